@@ -218,12 +218,27 @@ func TestJournalLeftBehind(t *testing.T) {
 // bank has accounts with one tag. Clients move money between them at several processes, which die and join meanwhile.
 type bank struct {
 	c      *cluster
-	moved  atomic.Int64 // transfers that were acknowledged
-	added  atomic.Int64 // visits that were counted
-	unsure atomic.Int64 // either, if nobody knows whether it took effect
+	moved  tally        // transfers
+	added  tally        // visits
 	open   atomic.Int64 // clients at work
 	guests atomic.Int64 // who visit and watch meanwhile
 	left   atomic.Int64 // records that are sent until their sender dies
+}
+
+// tally counts the requests of one kind.
+type tally struct {
+	sure   atomic.Int64 // that were acknowledged
+	unsure atomic.Int64 // of which nobody knows whether they took effect
+}
+
+// explains reports whether just n of the requests may have taken effect.
+func (t *tally) explains(n int) bool {
+	more := int64(n) - t.sure.Load()
+	return more >= 0 && more <= t.unsure.Load()
+}
+
+func (t *tally) String() string {
+	return fmt.Sprintf("%d (and maybe %d more)", t.sure.Load(), t.unsure.Load())
 }
 
 // The accounts: the transfers so far, the money, and the visits.
@@ -288,7 +303,7 @@ func (b *bank) read(p *process, accounts ...int) (values []int, versions []node.
 
 // do repeats a request until its outcome is known, and counts it if it has taken effect. It reports false if it has
 // not.
-func (b *bank) do(rng *rand.Rand, op node.Op, count *atomic.Int64) bool {
+func (b *bank) do(rng *rand.Rand, op node.Op, count *tally) bool {
 	binary.BigEndian.PutUint64(op.Request[:8], rng.Uint64())
 	binary.BigEndian.PutUint64(op.Request[8:], rng.Uint64())
 	began, maybe := time.Now(), false
@@ -298,10 +313,10 @@ func (b *bank) do(rng *rand.Rand, op node.Op, count *atomic.Int64) bool {
 		maybe = maybe || errors.Is(err, node.ErrUnknown)
 		switch {
 		case err == nil:
-			count.Add(1)
+			count.sure.Add(1)
 			return true
 		case errors.Is(err, node.ErrForgotten): // a process that remembers requests for a few seconds only has taken the place of the dead one
-			b.unsure.Add(1)
+			count.unsure.Add(1)
 			return true
 		case errors.Is(err, node.ErrCondition) && !errors.Is(err, node.ErrUnknown), !maybe:
 			return false
@@ -354,7 +369,7 @@ func (b *bank) work(rng *rand.Rand) {
 // visit counts visits while others work.
 func (b *bank) visit(rng *rand.Rand) {
 	for b.open.Load() > 0 {
-		b.do(rng, node.Op{Kind: node.OpIncrement, Key: account(visits), Add: 1, Initial: 1}, &b.added)
+		b.do(rng, node.Op{Kind: node.OpIncrement, Key: account(visits), Add: 1}, &b.added)
 		time.Sleep(time.Duration(rng.IntN(60)) * time.Millisecond)
 	}
 	b.guests.Add(-1)
@@ -408,10 +423,12 @@ func TestBank(t *testing.T) {
 					c.converge(time.Minute)
 				}
 				had, _, err := b.read(c.all()[0], transfers, 1, 2, 3, 4, visits)
-				moved, added, unsure := int(b.moved.Load()), int(b.added.Load()), int(b.unsure.Load())
-				within := func(got, sure int) bool { return got >= sure && got <= sure+unsure }
-				if err != nil || had[1]+had[2]+had[3]+had[4] != 0 || !within(had[0], moved) || !within(had[5], moved+added) || unsure > 20 {
-					t.Errorf("accounts %v after %d transfers, %d visits, and %d that may have taken effect; %v", had, moved, added, unsure, err)
+				if err != nil {
+					t.Fatal(err)
+				}
+				// A transfer counts as a visit, too.
+				if had[1]+had[2]+had[3]+had[4] != 0 || !b.moved.explains(had[0]) || !b.added.explains(had[5]-had[0]) || b.moved.unsure.Load()+b.added.unsure.Load() > 20 {
+					t.Errorf("accounts %v after %v transfers and %v visits", had, &b.moved, &b.added)
 				}
 			})
 		})
