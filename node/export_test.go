@@ -32,8 +32,8 @@ func (p *Process) CopyFrom(ctx context.Context, m kv.Member, arc ring.Arc, fille
 	return c.CatchUp(ctx, c.Spans[0])
 }
 
-// Attempt notes that a message of a request is about to put a record into the own store.
-func (p *Process) Attempt(r kv.RequestID, v kv.Version) { p.replica.Requests().Attempt(r, v) }
+// Give notes that a request was given a version.
+func (p *Process) Give(r kv.RequestID, v kv.Version) { p.replica.Requests().Add(r, v) }
 
 // RefillAnew fetches what the store has lost of a promise, of which something newer was promised since.
 func (p *Process) RefillAnew(ctx context.Context, d kv.Promise) error {

@@ -130,8 +130,8 @@ func TestRepeatedAfterALostRace(t *testing.T) {
 	})
 }
 
-// One message of a request is about to take effect, and never does: another one, whose condition does not hold, waits a
-// moment, and says that it does not know.
+// One message of a request was given a version that the owner's store does not have: another one, whose condition does
+// not hold, says that it does not know.
 func TestRepeatedBesideALostMessage(t *testing.T) {
 	inCluster(t, 404, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)
@@ -142,7 +142,7 @@ func TestRepeatedBesideALostMessage(t *testing.T) {
 		create.Request = node.RequestID{1}
 		version := before.Version
 		version.Time++
-		owner.Attempt(create.Request, version)
+		owner.Give(create.Request, version)
 		ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
 		defer cancel()
 		if _, err := owner.Do(ctx, create); !errors.Is(err, node.ErrUnknown) || ctx.Err() != nil {

@@ -114,4 +114,6 @@ const (
 	NearHalfway
 	// SeveralAnew: an owner changes several keys again if the request comes again.
 	SeveralAnew
+	// MessagesOverlap: an owner carries out several messages of one request at the same time.
+	MessagesOverlap
 )

@@ -20,6 +20,7 @@ type requests struct {
 type requestShard struct {
 	mu         sync.Mutex
 	young, old map[kv.RequestID]kv.Version
+	busy       map[kv.RequestID][]func()         // of which a message is being carried out, and whom to wake when that is over
 	begun      uint64                            // when the younger generation began
 	turned     func(dropped uint64) (now uint64) // called when the older generation is dropped: the requests from before dropped are forgotten
 }
@@ -28,6 +29,47 @@ const (
 	requestShards     = 64
 	requestGeneration = 4096 // requests per shard and generation: 262,144 to 524,288 in all, some 40 MB at most
 )
+
+// Enter begins to carry out a message of a request. It reports false while another one is being carried out.
+func (w *requests) Enter(r kv.RequestID) bool {
+	s := w.shard(r)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, busy := s.busy[r]; busy {
+		return false
+	}
+	if s.busy == nil {
+		s.busy = make(map[kv.RequestID][]func())
+	}
+	s.busy[r] = nil
+	return true
+}
+
+// Leave ends what Enter has begun.
+func (w *requests) Leave(r kv.RequestID) {
+	s := w.shard(r)
+	s.mu.Lock()
+	waiting := s.busy[r]
+	delete(s.busy, r)
+	s.mu.Unlock()
+	for _, wake := range waiting {
+		wake()
+	}
+}
+
+// WhenLeft calls wake, at once or later, when no message of a request is being carried out.
+func (w *requests) WhenLeft(r kv.RequestID, wake func()) {
+	s := w.shard(r)
+	s.mu.Lock()
+	waiting, busy := s.busy[r]
+	if busy {
+		s.busy[r] = append(waiting, wake)
+	}
+	s.mu.Unlock()
+	if !busy {
+		wake()
+	}
+}
 
 // Add remembers the version of a request.
 func (w *requests) Add(r kv.RequestID, v kv.Version) {
@@ -41,41 +83,24 @@ func (w *requests) Add(r kv.RequestID, v kv.Version) {
 var noRoom = kv.Version{Origin: 1}
 
 // Claim gives a request a version, unless it has one. It returns the version that counts, and whether that is an
-// earlier one: zero if the request was refused for want of room.
+// earlier one.
 func (w *requests) Claim(r kv.RequestID, v kv.Version) (kv.Version, bool) {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch earlier, _ := s.find(r); {
-	case earlier == noRoom:
-		return kv.Version{}, true
-	case !earlier.IsZero():
+	if earlier, _ := s.find(r); !earlier.IsZero() {
 		return earlier, true
 	}
 	s.add(r, v)
 	return v, false
 }
 
-// Attempt notes the version by which a request is about to take effect. It reports false if the request was refused
-// before.
-func (w *requests) Attempt(r kv.RequestID, v kv.Version) bool {
+// Refuse notes that the condition of a request did not hold. It reports false if the request has been given a version.
+func (w *requests) Refuse(r kv.RequestID) bool {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if earlier, ok := s.find(r); ok && (earlier.IsZero() || earlier == noRoom) {
-		return false
-	}
-	s.add(r, v)
-	return true
-}
-
-// Refuse notes that the condition of a request did not hold. It reports false if the request has been given a version
-// other than vain, which is known to have come to nothing.
-func (w *requests) Refuse(r kv.RequestID, vain kv.Version) bool {
-	s := w.shard(r)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if earlier, ok := s.find(r); ok && !earlier.IsZero() && earlier != vain {
+	if earlier, _ := s.find(r); !earlier.IsZero() {
 		return false
 	}
 	s.add(r, kv.Version{})

@@ -65,6 +65,7 @@ type owned struct {
 	e      *owner.Range
 	began  uint64 // see Env.Turn
 	open   bool   // of a write: it is counted as under way
+	sole   bool   // of a write: other messages of its request wait for it
 
 	latch *tagLatch  // of its key's tag, which it has entered; nil: the key has none
 	by    *kv.Ballot // of the change of several keys that it is part of; nil: none
@@ -79,6 +80,10 @@ func (o *owned) settle() {
 	if o.open {
 		o.server.replica.Requests().Underway.End(o.place)
 		o.open = false
+	}
+	if o.sole {
+		o.server.replica.Requests().Leave(o.Request)
+		o.sole = false
 	}
 }
 
@@ -96,7 +101,9 @@ func (b *batch) run() {
 		b.several()
 		return
 	}
-	if b.enterTags(); len(b.ops) == 0 {
+	b.letIn((*Server).enterTag, (*Server).awaitTag)
+	b.letIn((*Server).enterRequest, (*Server).awaitRequest)
+	if len(b.ops) == 0 {
 		return
 	}
 	slices.SortStableFunc(b.ops, func(x, y owned) int { return x.e.Arc.Through.Compare(y.e.Arc.Through) })
@@ -108,6 +115,36 @@ func (b *batch) run() {
 	} else {
 		b.write()
 	}
+}
+
+// letIn keeps the operations for which enter reports true. Each of the others calls await first, on a task of its own
+// if it would hold up the batch.
+func (b *batch) letIn(enter func(*Server, *owned) bool, await func(*Server, *owned) error) {
+	alone := len(b.ops) == 1 && !b.ops[0].Reads() // its caller waits for it
+	kept := b.ops[:0]
+	for i := range b.ops {
+		switch o := &b.ops[i]; {
+		case enter(b.server, o):
+			kept = append(kept, *o)
+		case alone:
+			if err := await(b.server, o); err != nil {
+				b.answer(o, kv.Result{}, err)
+			} else {
+				kept = append(kept, *o)
+			}
+		default:
+			late := &batch{server: b.server, e: o.e, ops: []owned{*o}, deliver: b.deliver}
+			b.server.Runtime.Go(func() {
+				if err := await(late.server, &late.ops[0]); err != nil {
+					late.refuse(err)
+					return
+				}
+				late.run()
+			})
+		}
+	}
+	b.ops = kept
+	b.flush()
 }
 
 // answer keeps the outcome of an operation until flush delivers it.

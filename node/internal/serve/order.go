@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -85,7 +84,7 @@ func (b *batch) place(open []*write) (again []*write) {
 		case done[i]:
 			w.stage = placed
 			w.unfence()
-		default: // nobody may wait for that version: this message may end before it gets another one
+		default: // no record has that version, and this message may end before it gets another one
 			b.server.replica.Requests().Forget(w.Request, w.record.Version)
 			again = append(again, w)
 		}
@@ -167,10 +166,10 @@ func (w *write) decide(latest kv.Record) error {
 	if w.record.Version, err = s.replica.Clock.Next(latest.Version); err != nil {
 		return err
 	}
-	if latest.History == "" && !w.Conditional() && w.Request != (kv.RequestID{}) { // no History would show another message of the request
-		var given bool // to the other message, whose version this is then
+	if latest.History == "" && !w.Conditional() && w.Request != (kv.RequestID{}) { // no History would show an earlier message of the request
+		var given bool // to the earlier message, whose version this is then
 		if w.record.Version, given = s.replica.Requests().Claim(w.Request, w.record.Version); !w.record.Version.Newer(latest.Version) {
-			return kv.ErrUnknown // the other message was faster, and its record is overwritten
+			return kv.ErrUnknown // its record may have been overwritten
 		}
 		if given {
 			began = 0
@@ -190,8 +189,8 @@ func (w *write) decide(latest kv.Record) error {
 		}
 		w.record.History = w.record.History.With(w.answer)
 	}
-	if !w.attempt() {
-		return w.refusedBefore(&latest)
+	if w.Request != (kv.RequestID{}) {
+		s.replica.Requests().Add(w.Request, w.record.Version)
 	}
 	if w.record.History == "" {
 		s.Gave(began, &w.record, kv.NoteGiven, kv.Version{})
@@ -223,7 +222,7 @@ func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
 			w.answer = kv.Outcome{Version: v, Existed: latest.Exists()} // another plain write has overwritten it
 			return true, nil
 		}
-	case !seen, v == w.vain, v.Newer(latest.Version): // v was given in vain, or another message of the request is about to place its record
+	case !seen, v.Newer(latest.Version): // no record has that version
 		seen = w.elsewhere(latest)
 	}
 	// The request has a version that is not in this chain: it was in another one, which this one has replaced.
@@ -233,22 +232,11 @@ func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
 	return false, nil
 }
 
-// attempt notes the version by which the request is about to take effect. It reports false if the client was told that
-// the request does not take effect.
-func (w *write) attempt() bool {
-	w.vain = w.record.Version // unless the own store takes the record
-	return w.Request == (kv.RequestID{}) || w.server.replica.Requests().Attempt(w.Request, w.record.Version) || mutant.RetryAnew.On()
-}
-
-// refuse notes that the condition of the request did not hold. It reports false if another message of the request has
-// taken effect, or is about to.
+// refuse notes that the condition of the request did not hold. It reports false if an earlier message of the request
+// was given a version, of which nobody knows what has become.
 func (w *write) refuse() bool {
-	return w.Request == (kv.RequestID{}) || w.server.replica.Requests().Refuse(w.Request, w.vain) || mutant.RetryAnew.On()
+	return w.Request == (kv.RequestID{}) || w.server.replica.Requests().Refuse(w.Request) || mutant.RetryAnew.On()
 }
-
-// maxWaits is how often a write whose condition does not hold waits for another message of its request, each time for
-// twice as long: 0.25 s in all. That message has its record in the own store by then, or has found that it cannot.
-const maxWaits = 8
 
 // answerUnchanged answers a write that changes nothing, because its condition does not hold or its request has taken
 // effect before. Like a read, that answer shows a record: so many members must have it that no later read can miss it,
@@ -275,9 +263,6 @@ func (b *batch) answerUnchanged(w *write, read kv.Version, err error) (again boo
 	case newest != read:
 		return true
 	case err != nil && !w.refuse():
-		if w.waits++; w.waits <= maxWaits && b.server.Runtime.Sleep(b.server.Context, time.Millisecond<<(w.waits-1)) == nil {
-			return true
-		}
 		b.end(w, fmt.Errorf("%w: another message of the request may take effect", kv.ErrUnknown))
 	case err != nil:
 		b.end(w, err)

@@ -95,7 +95,7 @@ func (c *change) run(o *owned) error {
 				return fmt.Errorf("%w: %w", kv.ErrUnknown, failed)
 			}
 		}
-		c.server.replica.Requests().Refuse(o.Request, kv.Version{})
+		c.server.replica.Requests().Refuse(o.Request)
 	}
 	if err != nil || !slices.ContainsFunc(c.parts, func(part kv.Op) bool { return !part.Reads() }) {
 		return err

@@ -11,44 +11,11 @@ import (
 // While several keys with one {tag} change (see several.go), all other operations on keys with the tag wait here. Keys
 // without one pass.
 
-// enterTags begins the operations of a batch on keys with a {tag}. Those that have to wait, because several keys of
-// their tag change, go on by themselves.
-func (b *batch) enterTags() {
-	if b.server.Placement() != ring.BySlot {
-		return
-	}
-	alone := len(b.ops) == 1 && !b.ops[0].Reads()
-	kept := b.ops[:0]
-	for i := range b.ops {
-		o := b.ops[i]
-		if o.latch == nil && o.by == nil && len(ring.Tag(o.Key)) < len(o.Key) {
-			if !b.server.enterTag(&o) {
-				if alone { // its caller waits for it
-					if err := b.server.awaitTag(&o); err != nil {
-						b.answer(&o, kv.Result{}, err)
-						continue
-					}
-				} else {
-					b.server.Runtime.Go(func() {
-						late := batch{server: b.server, e: o.e, ops: []owned{o}, deliver: b.deliver}
-						if err := b.server.awaitTag(&late.ops[0]); err != nil {
-							late.refuse(err)
-							return
-						}
-						late.run()
-					})
-					continue
-				}
-			}
-		}
-		kept = append(kept, o)
-	}
-	b.ops = kept
-	b.flush()
-}
-
-// enterTag begins a single operation on a key with a tag, unless it has to wait.
+// enterTag begins a single operation, unless its key has a tag of which several keys change.
 func (s *Server) enterTag(o *owned) bool {
+	if o.latch != nil || o.by != nil || s.Placement() != ring.BySlot || len(ring.Tag(o.Key)) == len(o.Key) {
+		return true
+	}
 	latch := s.tags.at(o.place)
 	if mutant.TagOpen.On() {
 		return true

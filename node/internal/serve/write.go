@@ -89,10 +89,8 @@ type write struct {
 	doubtful bool        // too few members remember requests for long enough to know of this one
 	answer   kv.Outcome  // that the client gets
 	replaced []byte      // the manifest that the record replaces
-	vain     kv.Version  // of the last attempt to place the record: if another write came between, no record has it
 	chain    int         // position among the writes of its key in one call of place, from 1
 	fenced   bool        // this write keeps plain writes of the key from beginning
-	waits    int         // how often it waited for another message of the request
 	turn     int32       // Latch.Begun when this write began; -1: another plain write may have come between was and record
 	round
 }
@@ -167,10 +165,8 @@ func (w *write) make(latest kv.Record) error {
 		if v, err = w.server.replica.Clock.Next(latest.Version); err != nil {
 			return err
 		}
-		if w.Request != (kv.RequestID{}) && !mutant.RetryAnew.On() { // another message of the request may have been faster
-			if v, known = w.server.replica.Requests().Claim(w.Request, v); v.IsZero() {
-				return w.refusedBefore(&latest)
-			}
+		if w.Request != (kv.RequestID{}) && !mutant.RetryAnew.On() { // an earlier owner may have given it a version that no record has
+			v, known = w.server.replica.Requests().Claim(w.Request, v)
 		}
 	}
 	w.record.Version, w.answer.Version, w.known = v, v, known
@@ -195,7 +191,7 @@ func (w *write) earlierVersion(latest kv.Record) (v kv.Version, known bool, err 
 	if known && v.IsZero() && w.server.replica.Requests().RefusedForRoom(w.Request) {
 		return kv.Version{}, false, w.refusedBefore(&latest)
 	}
-	if known && (v != w.vain || latest.History == "" || latest.History.Follows(v)) && w.e.Gave(v) {
+	if known && w.e.Gave(v) {
 		return v, true, nil
 	}
 	switch {

@@ -1,0 +1,35 @@
+package serve
+
+import (
+	"fmt"
+
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// A client that gets no answer sends its request again, so several messages of one request may be at the owner at the
+// same time. The owner carries out one of them at a time, up to its answer. The next one then finds what has become of
+// the request: side by side, one could be refused while another takes effect.
+
+// enterRequest begins a write, unless another message of its request is being carried out. The writes of a change of
+// several keys come one at a time anyway: their tag is shut.
+func (s *Server) enterRequest(o *owned) bool {
+	if o.sole || o.Reads() || o.by != nil || o.Request == (kv.RequestID{}) || mutant.MessagesOverlap.On() {
+		return true
+	}
+	o.sole = s.replica.Requests().Enter(o.Request)
+	return o.sole
+}
+
+// awaitRequest waits until a write can begin.
+func (s *Server) awaitRequest(o *owned) error {
+	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
+	defer cancel()
+	// Bound: the deadline of ctx; each turn follows the answer to another message.
+	for !s.enterRequest(o) {
+		if s.Runtime.Await(ctx, func(wake func()) { s.replica.Requests().WhenLeft(o.Request, wake) }) != nil {
+			return fmt.Errorf("%w: another message of the request is still being carried out", kv.ErrUnknown)
+		}
+	}
+	return nil
+}
