@@ -17,6 +17,9 @@ import (
 // ChangeSeveral is a Change of several keys: it gets what each has, and returns a write for each, or nil.
 type ChangeSeveral func(old []node.Result) ([]*node.Op, error)
 
+// errUnconfirmed takes the place of an unknown outcome where keys were only read: nothing can have taken effect.
+var errUnconfirmed = fmt.Errorf("%w: the owner has not confirmed that the keys are as they were read", node.ErrUnreachable)
+
 // UpdateSeveral is Update for several keys, no two the same, which have one {tag}. All of them change, or none, and
 // only if none has changed since it was read. So what change has seen is as it was at one moment. The error is a
 // node.ErrApart if the ring cannot do that.
@@ -63,6 +66,9 @@ func (k *Keys) UpdateSeveral(ctx context.Context, keys [][]byte, change ChangeSe
 		}
 		op.Request = newRequestID()
 		r, err := k.Do(ctx, op)
+		if errors.Is(err, node.ErrUnknown) && !slices.ContainsFunc(parts, func(part node.Op) bool { return !part.Reads() }) {
+			return node.Result{}, errUnconfirmed
+		}
 		if !conflicts(err) {
 			for i := range old {
 				if err == nil && frees(&old[i], &parts[i]) {

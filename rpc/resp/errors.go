@@ -25,6 +25,7 @@ const (
 	errEmptyKey  failure = "ERR an empty key is not possible here"
 	errReserved  failure = "ERR keys that begin with \\x00chord. are the ring's own"
 	errUnknown   failure = "UNKNOWN the write may or may not have taken effect"
+	errSilent    failure = "UNAVAILABLE the process that owns the key does not answer, and is replaced within seconds; nothing was applied"
 	errTooMuch   failure = "ERR this is too much of a large collection at once: read it in parts, as by HSCAN or LRANGE, or change less at a time"
 )
 
@@ -80,6 +81,9 @@ func failureOf(err error) failure {
 	}
 	if is == door.Closed {
 		return failure("UNAVAILABLE " + door.WhyClosed(err) + "; nothing was applied")
+	}
+	if is == door.Unavailable && errors.Is(err, node.ErrSilent) {
+		return errSilent
 	}
 	if is == door.Invalid {
 		return failure("ERR " + strings.TrimPrefix(err.Error(), node.ErrInvalid.Error()+": "))

@@ -18,3 +18,13 @@ func TestClosedKeyNamesWhoIsMissed(t *testing.T) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }
+
+// Who is refused at once because the owner is silent reads that, unless the write may have taken effect before.
+func TestSilentOwnerIsNamed(t *testing.T) {
+	silent := fmt.Errorf("increment: %w: 10.0.0.2:7400", node.ErrSilent)
+	for err, want := range map[error]failure{silent: errSilent, fmt.Errorf("%w: %w", node.ErrUnknown, silent): errUnknown} {
+		if got := failureOf(err); got != want {
+			t.Errorf("%v: got %q, want %q", err, got, want)
+		}
+	}
+}
