@@ -30,7 +30,7 @@ func newStatus(a *app) *cobra.Command {
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.status(cmd.Context(), check) },
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit code 9 if the process is not ready, is draining, or cannot write")
+	cmd.Flags().BoolVar(&check, "check", false, "exit code 9 unless the health of the process is ok")
 	return cmd
 }
 
