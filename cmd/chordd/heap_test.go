@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
+	"os"
+	"os/exec"
 	"runtime"
-	"runtime/debug"
 	"runtime/metrics"
 	"testing"
 	"time"
@@ -18,7 +20,16 @@ func TestPercentFor(t *testing.T) {
 
 // GOGC follows what is live, up and down, collection after collection.
 func TestPaceHeap(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	// In a program of its own: what other tests have left would be live, too, and nothing ends the pacing.
+	const alone = "CHORD_TEST_HEAP"
+	if os.Getenv(alone) == "" {
+		run := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestPaceHeap$", "-test.v")
+		run.Env = append(os.Environ(), alone+"=1")
+		if out, err := run.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS: TestPaceHeap")) {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return
+	}
 	paceHeap()
 	percent := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 	until := func(what string, ok func(percent uint64) bool) {
