@@ -65,7 +65,8 @@ type owned struct {
 	e      *owner.Range
 	began  uint64 // see Env.Turn
 	open   bool   // of a write: it is counted as under way
-	sole   bool   // of a write: other messages of its request wait for it
+
+	holdsRequest bool // other messages of its request wait for it
 
 	latch *tagLatch  // of its key's tag, which it has entered; nil: the key has none
 	by    *kv.Ballot // of the change of several keys that it is part of; nil: none
@@ -81,9 +82,9 @@ func (o *owned) settle() {
 		o.server.replica.Requests().Underway.End(o.place)
 		o.open = false
 	}
-	if o.sole {
+	if o.holdsRequest {
 		o.server.replica.Requests().Leave(o.Request)
-		o.sole = false
+		o.holdsRequest = false
 	}
 }
 

@@ -14,11 +14,11 @@ import (
 // enterRequest begins a write, unless another message of its request is being carried out. The writes of a change of
 // several keys come one at a time anyway: their tag is shut.
 func (s *Server) enterRequest(o *owned) bool {
-	if o.sole || o.Reads() || o.by != nil || o.Request == (kv.RequestID{}) || mutant.MessagesOverlap.On() {
+	if o.holdsRequest || o.Reads() || o.by != nil || o.Request == (kv.RequestID{}) || mutant.MessagesOverlap.On() {
 		return true
 	}
-	o.sole = s.replica.Requests().Enter(o.Request)
-	return o.sole
+	o.holdsRequest = s.replica.Requests().Enter(o.Request)
+	return o.holdsRequest
 }
 
 // awaitRequest waits until a write can begin.
