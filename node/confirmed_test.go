@@ -269,12 +269,13 @@ func TestDoubtBeyondTheArc(t *testing.T) {
 	})
 }
 
-// powerless is the network of a process that nobody elects.
+// powerless is the network of a process that nobody elects. The others refuse: if they did not answer, it would drop
+// them from its successor list at each attempt, and the ring would not come to rest.
 type powerless struct{ *wire }
 
 func (p powerless) Grant(ctx context.Context, to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Granted, error) {
 	if !ballot.IsZero() {
-		return node.Granted{}, node.ErrUnreachable
+		return node.Granted{}, node.ErrNotReady
 	}
 	return p.wire.Grant(ctx, to, ballot, arcs)
 }
