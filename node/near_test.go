@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -175,7 +176,12 @@ func TestNearReadByWhoKnowsAnOldGroup(t *testing.T) {
 			for round := range 3 {
 				for i := range 60 {
 					key, value := fmt.Sprint("key", i), fmt.Sprint("round ", round)
-					c.put(newcomers[i%3], key, value)
+					// If the owner changes under the put, and most of the next group are newcomers, too few remember it.
+					if _, err := newcomers[i%3].Do(c.t.Context(), put(key, value, node.Always)); errors.Is(err, node.ErrForgotten) {
+						c.put(newcomers[i%3], key, value)
+					} else if err != nil {
+						c.t.Fatalf("put %q: %v", key, err)
+					}
 					for _, p := range []*process{procs[i%8], newcomers[(i+1)%3]} {
 						c.wantValue(p, key, value)
 					}
