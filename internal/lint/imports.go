@@ -39,7 +39,7 @@ var ours = []struct {
 	{"rpc/internal/peers", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link"}},
 	{"rpc/internal/gate", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/frames", "rpc/internal/link"}},
 	{"rpc/internal/server", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/client", "rpc/internal/gate"}},
-	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/server", "internal/plaintext", "internal/redisfloat", "internal/shell"}},
+	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/server", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell"}},
 	{"sim", []string{"ring", "node", "node/store", "proto", "sim", "internal/outfile", "internal/plaintext", "internal/proof", "internal/typed"}},
 	{"internal/cli", []string{"internal/outfile", "internal/plaintext", "internal/typed"}},
 	{"internal/live", nil},
@@ -48,14 +48,15 @@ var ours = []struct {
 	{"internal/proof", nil},
 	{"internal/shell", nil},
 	{"internal/redisfloat", nil},
+	{"internal/redis", []string{"ring", "node", "node/kv", "internal/redis", "internal/plaintext", "internal/redisfloat"}},
 	{"internal/typed", nil},
 	{"internal/doctor", []string{"internal/shell"}},
 	{"internal/selfcheck", []string{"ring", "node", "proto", "internal/journal", "internal/outfile", "internal/proof"}},
 	{"internal/journal", []string{"ring", "node"}},
-	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/dash", "internal/doctor", "internal/journal", "internal/redisfloat"}},
+	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/dash", "internal/doctor", "internal/journal", "internal/redis", "internal/redisfloat"}},
 	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/selfcheck", "internal/typed"}},
-	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redisfloat", "internal/shell", "internal/typed", "cmd"}},
-	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal"}},
+	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd"}},
+	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal"}},
 }
 
 // pureStd are the packages of the standard library that the ring does without, although they are harmless elsewhere: it

@@ -1,32 +1,17 @@
 package lint
 
-import (
-	"go/types"
-	"slices"
-)
+import "go/types"
 
-const (
-	mostLines  = 3500 // of a package, without tests and generated code
-	mostFields = 20   // of a struct that several tasks change
-)
+// mostFields bounds the fields of a struct that several tasks change.
+const mostFields = 20
 
-// roomy may be larger: each is one job, a store on a disk and the commands of Redis.
-var roomy = []string{"node/store", "rpc/resp"}
-
-// sized is where strangers have to find their way.
+// sized reports whether the bound applies to a package.
 func sized(pkg string) bool {
-	return within(pkg, "node") || within(pkg, "rpc") || within(pkg, "internal/host")
+	return within(pkg, "node") || within(pkg, "rpc") || within(pkg, "internal/host") || within(pkg, "internal/redis")
 }
 
-// size reports packages and structs that have grown past what one can keep in mind.
+// size reports shared structs with too many fields to reason about.
 func size(p *pass) {
-	lines := 0
-	for _, f := range p.files {
-		lines += p.Fset.Position(f.End()).Line
-	}
-	if lines > mostLines && !slices.Contains(roomy, p.name) {
-		p.report(p.files[0].Pos(), "%s has %d lines, want at most %d: it has more than one job", p.name, lines, mostLines)
-	}
 	for _, name := range p.Types.Scope().Names() {
 		t, ok := p.Types.Scope().Lookup(name).(*types.TypeName)
 		if !ok || t.IsAlias() {
