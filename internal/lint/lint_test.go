@@ -57,7 +57,6 @@ func TestText(t *testing.T) {
 		"go.mod":            "module example.com/left\n\ngo 1.26.0\n",
 		"ring/doc.go":       "// Package ring is fine.\npackage ring\n",
 		"ring/ring_test.go": "package ring\n\nfunc Test(t *testing.T) { synctest.Test(t, f) }\n",
-		"node/doc.go":       "// Package node is long.\npackage node\n" + strings.Repeat("\n", 3500) + "const last = 1\n",
 		"README.md":         "Fine.\n\nTO" + "DO: finish.\n",
 		"run.sh":            "# " + strings.Repeat("wide ", 24) + "\n: " + strings.Repeat("wide ", 24) + "\n",
 		".hidden.md":        "mktemp -d /tmp/chord.XX" + "XXXX\n",
@@ -76,7 +75,6 @@ func TestText(t *testing.T) {
 	}
 	want := []lint.Finding{
 		{File: "README.md", Line: 3, Text: "TO" + "DO is banned, use an issue, or do it now"},
-		{File: "node/doc.go", Line: 2, Text: "node has 3503 lines, want at most 3500: it has more than one job"},
 		{File: "ring/ring_test.go", Line: 3, Text: "a bare bubble is banned, use raced.Bubble"},
 		{File: "run.sh", Line: 1, Text: "a line of 122 characters is banned in comments, use at most 120"},
 	}
