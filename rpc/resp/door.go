@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/channels"
-	"github.com/chordkv/chord/rpc/collection"
 	"github.com/chordkv/chord/rpc/door"
-	"github.com/chordkv/chord/rpc/resp/script"
 )
 
 // Config is what a Door needs.
@@ -39,7 +39,7 @@ type Door struct {
 
 	lines   lines
 	crowds  crowds
-	scripts *script.Scripts
+	scripts *lua.Scripts
 	queued  atomic.Int64 // bytes of commands that wait for EXEC
 	table   atomic.Pointer[slots]
 	tabling sync.Mutex // one makes a new one
@@ -56,7 +56,7 @@ func New(cfg Config) *Door {
 		cfg.Ring = alone{}
 	}
 	return &Door{
-		cfg: cfg, keys: cfg.Keys, collections: collection.SizesFor(cfg.MaxValue), commands: newCommands(tables, cfg.Metrics), lines: lines{keys: cfg.Keys}, crowds: crowds{lines: make(map[place][]*joint)}, scripts: script.New(), started: time.Now(),
+		cfg: cfg, keys: cfg.Keys, collections: collection.SizesFor(cfg.MaxValue), commands: newCommands(tables, cfg.Metrics), lines: lines{keys: cfg.Keys}, crowds: crowds{lines: make(map[place][]*joint)}, scripts: lua.New(), started: time.Now(),
 	}
 }
 

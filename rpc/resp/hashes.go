@@ -1,8 +1,8 @@
 package resp
 
 import (
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // forHashes are the commands on hashes.

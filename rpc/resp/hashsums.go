@@ -3,9 +3,9 @@ package resp
 import (
 	"strconv"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // changeField returns a change that makes a field's new value of its old one, which is 0 if it was not there. next

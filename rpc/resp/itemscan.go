@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"strconv"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/channels"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 const scanDiffers = "a pattern has at most 1,024 bytes"

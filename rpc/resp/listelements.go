@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // Commands on elements of a list by their places, which count from the end if they are negative, or by their values.

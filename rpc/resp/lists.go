@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // forLists are the commands on lists.

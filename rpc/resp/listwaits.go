@@ -1,8 +1,8 @@
 package resp
 
 import (
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // popWaiting is BLPOP and BRPOP: it takes an element from an end of the first list that has one.

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // Commands that take elements from an end of the first of several lists or sorted sets that has some.

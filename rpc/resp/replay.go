@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // Replay is what one key has while the commands of a file change it, without a ring.

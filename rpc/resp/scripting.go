@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
-	"github.com/chordkv/chord/rpc/resp/script"
 )
 
 var scriptCommands = []command{
@@ -59,7 +59,7 @@ func killScript(_ context.Context, s *session, _ [][]byte) {
 }
 
 func eval(ctx context.Context, s *session, args [][]byte) {
-	s.run(ctx, args, func(source []byte) (*script.Program, error) {
+	s.run(ctx, args, func(source []byte) (*lua.Program, error) {
 		p, err := s.door.scripts.Load(source)
 		if err != nil {
 			err = failure("ERR " + err.Error())
@@ -74,7 +74,7 @@ func evalSum(ctx context.Context, s *session, args [][]byte) {
 		s.pipeline.refuse(unknown)
 		return
 	}
-	s.run(ctx, args, func(sum []byte) (*script.Program, error) {
+	s.run(ctx, args, func(sum []byte) (*lua.Program, error) {
 		if p := s.door.scripts.Find(strings.ToLower(string(sum))); p != nil {
 			return p, nil
 		}
@@ -83,9 +83,9 @@ func evalSum(ctx context.Context, s *session, args [][]byte) {
 }
 
 // run puts a script into the pipeline: as a change of its key, if it has one.
-func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*script.Program, error)) {
+func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lua.Program, error)) {
 	keys, rest, err := scriptKeys(args)
-	var p *script.Program
+	var p *lua.Program
 	if err == nil {
 		p, err = find(args[1])
 	}
@@ -99,7 +99,7 @@ func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*sc
 	cmd := s.door.commands.find(args[0])
 	r := &scriptRun{
 		names: copied(keys), given: len(keys), prefix: s.prefix(), ctx: ctx, door: s.door, client: s.client, visitor: s.visitor, program: p, now: time.Now(), readonly: p.ReadOnly || cmd.flags&readonly != 0,
-		call: script.Call{Args: copied(rest), Seed: rand.Uint32(), RESP: 2},
+		call: lua.Call{Args: copied(rest), Seed: rand.Uint32(), RESP: 2},
 	}
 	if r.call.Keys = r.names; s.v3 {
 		r.call.RESP = 3
@@ -121,7 +121,7 @@ func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*sc
 
 // stays reports whether a script that is given one key uses no other, as far as can be seen. If so, it can be carried
 // out together with what others do to the key.
-func (d *Door) stays(p *script.Program) bool {
+func (d *Door) stays(p *lua.Program) bool {
 	return p.Plain && !slices.ContainsFunc(p.Commands, func(name string) bool {
 		cmd := d.commands.find([]byte(name))
 		return cmd != nil && (cmd.key == nil || cmd.join != single || cmd.counted > 0)
@@ -157,8 +157,8 @@ type scriptRun struct {
 	door     *Door
 	client   *client
 	visitor  *door.Visitor
-	program  *script.Program
-	call     script.Call
+	program  *lua.Program
+	call     lua.Call
 	now      time.Time
 	readonly bool
 

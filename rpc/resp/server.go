@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/chordkv/chord/rpc/resp/script"
+	"github.com/chordkv/chord/internal/redis/lua"
 )
 
 var serverCommands = []command{
@@ -63,7 +63,7 @@ var serverCommands = []command{
 }
 
 // redisVersion is what clients are told: they look at it to know which commands there are.
-const redisVersion = script.Version
+const redisVersion = lua.Version
 
 func done(_ context.Context, s *session, _ [][]byte)    { s.ok() }
 func zero(_ context.Context, s *session, _ [][]byte)    { s.integer(0) }

@@ -5,8 +5,8 @@ import (
 	"context"
 	"math"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // setsCommand is one that makes one set of several. Each key replies with its members, and the join reads these.

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // sorted is members of a sorted set, in the order of score and then name.

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // addition is a ZADD or ZINCRBY.

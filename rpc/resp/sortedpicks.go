@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // popScored is the key of ZPOPMIN and ZPOPMAX.

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // stretch finds the members that a command is about: those from one place up to another. In reverse it looks for them

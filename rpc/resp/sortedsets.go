@@ -3,8 +3,8 @@ package resp
 import (
 	"bytes"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // forSortedSets are the commands on sorted sets.

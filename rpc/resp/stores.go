@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 	"github.com/chordkv/chord/rpc/door"
 )
 

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // change is a command on one key, as a function of what the key has: it looks at it, changes it and replies. It is

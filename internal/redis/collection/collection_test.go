@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // fakeRing is keys with versions. Each head is put by version, as commands do it.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // world is a ring with clients of one collection, each of whose operations may come between any two of others. Some
