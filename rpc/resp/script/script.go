@@ -1,0 +1,27 @@
+package script
+
+import "github.com/chordkv/chord/internal/redis/lua"
+
+// Version is the Redis version that is reported to scripts and clients.
+const Version = lua.Version
+
+// Call holds the inputs of one run of a script: its keys, its arguments, and the function that executes its commands.
+type Call = lua.Call
+
+// Command executes a command for a script and appends the reply to out, in the given RESP version.
+type Command = lua.Command
+
+// Error is a compilation error, worded as Redis words it.
+type Error = lua.Error
+
+// Program is a compiled script. Several goroutines may run it at the same time.
+type Program = lua.Program
+
+// Scripts is a cache of compiled scripts with a pool of interpreters that run them.
+type Scripts = lua.Scripts
+
+// Compile compiles the source of a script without caching it.
+func Compile(source []byte) (p *Program, err error) { return lua.Compile(source) }
+
+// New returns an empty script cache.
+func New() *Scripts { return lua.New() }
