@@ -71,7 +71,7 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	d.told = &entrance.Directory{
 		Identity: d.local.Identity, Addr: d.local.Addr, Advertise: d.cfg.RespAdvertise, Core: d.core, Gossip: d.chatter.running, Ask: d.chatter.member.serves, Live: d.live,
 	}
-	keys := door.NewKeys(entrance.Here{Client: d.client, One: d.inside.doInCompany, Together: d.inside.doTogether})
+	keys := door.NewLocalKeys(d.client, d.inside)
 	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.inside.encryption.guard
 	memory := door.NewMemory(int64(max(d.budget.visitors, 4*d.cfg.MaxValueBytes)))
 	conns := 2 * d.budget.doors / max(len(d.cfg.doors()), 2)

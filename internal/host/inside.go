@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -24,29 +23,25 @@ type inside struct {
 	encryption *encryption
 	listener   *bufconn.Listener
 
-	room    *semaphore.Weighted // for the bytes of large values that are being stored
-	company door.Company        // of the operations that come through doors
+	room *semaphore.Weighted // for the bytes of large values that are being stored
 
 	mu     sync.Mutex
 	closed bool
 	calls  sync.WaitGroup
 }
 
+var _ door.Local = (*inside)(nil)
+
 func newInside(e *env, encryption *encryption) *inside {
-	i := &inside{
+	return &inside{
 		env: e, encryption: encryption, listener: bufconn.Listen(maxInMemory),
 		room: semaphore.NewWeighted(int64(max(e.budget.visitors, e.cfg.MaxValueBytes))),
 	}
-	i.company.Each = i.doEach
-	return i
 }
-
-// largeValue is from what length on a value waits for room. Smaller ones are bound by the connections that bring them.
-const largeValue = 16 << 10
 
 // here returns the process for clients in the same program.
 func (i *inside) here() *rpc.Here {
-	here := &rpc.Here{Addr: i.local.Addr, Do: i.do, Dial: i.listener.DialContext}
+	here := &rpc.Here{Addr: i.local.Addr, Do: i.Do, Dial: i.listener.DialContext}
 	if guard := i.encryption.guard; guard != nil {
 		here.Access = guard.Certificates().Pass()
 	}
@@ -60,10 +55,10 @@ func (i *inside) client() (*rpc.Client, error) {
 	return rpc.NewClient(cfg)
 }
 
-// do is node.Process.Do, but no later than ctx: what is owned here takes no notice of that.
-func (i *inside) do(ctx context.Context, op node.Op) (node.Result, error) {
+// Do is node.Process.Do, but no later than ctx: what is owned here takes no notice of that.
+func (i *inside) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	size := int64(min(len(op.Value), i.cfg.MaxValueBytes)) // what is longer is refused
-	if size >= largeValue {
+	if size >= door.LargeValue {
 		if i.room.Acquire(ctx, size) != nil {
 			return node.Result{}, errNoRoom
 		}
@@ -99,25 +94,8 @@ func (i *inside) doWith(ctx context.Context, op node.Op, ended func()) (node.Res
 // errNoRoom is the answer to an operation of which nothing was begun.
 var errNoRoom = fmt.Errorf("%w: it has no memory for more large values until others are stored", node.ErrNotReady)
 
-// doInCompany is do for an operation that may share messages with those of other connections.
-func (i *inside) doInCompany(ctx context.Context, op node.Op) (node.Result, error) {
-	if len(op.Value) >= largeValue {
-		return i.do(ctx, op)
-	}
-	return i.company.Do(ctx, op)
-}
-
-// doTogether makes an attempt at operations that come together, with those of other connections. Large values gain
-// nothing from that, and may be under way for longer than it takes notice of them.
-func (i *inside) doTogether(ctx context.Context, ops []node.Op) []node.Answer {
-	if slices.ContainsFunc(ops, func(op node.Op) bool { return len(op.Value) >= largeValue }) {
-		return rpc.DoAll(ctx, i.do, ops)
-	}
-	return i.company.DoTogether(ctx, ops)
-}
-
-// doEach is node.Process.DoEach.
-func (i *inside) doEach(ctx context.Context, ops []node.Op, answer func(n int, r node.Result, err error)) {
+// DoEach is node.Process.DoEach.
+func (i *inside) DoEach(ctx context.Context, ops []node.Op, answer func(n int, r node.Result, err error)) {
 	if !i.enter() {
 		for n := range ops {
 			answer(n, node.Result{}, node.ErrNotReady)

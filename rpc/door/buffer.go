@@ -16,9 +16,9 @@ type buffer struct {
 	notice *Notice // whose bytes these are; nil: they are the buffer's own
 }
 
-func lendBuffer() *buffer { return buffers.Get().(*buffer) }
+func getBuffer() *buffer { return buffers.Get().(*buffer) }
 
-func (b *buffer) giveBack() {
+func (b *buffer) recycle() {
 	if b.ended != nil {
 		b.ended()
 		b.ended = nil

@@ -16,13 +16,13 @@ import (
 const (
 	// maxCommand is what a session may wait for before it takes anything.
 	maxCommand = 64 << 20
-	// patience is how long a client may take nothing of what waits for it, or a command may wait for room.
-	patience = 30 * time.Second
-	// silence is how long a client may send nothing of a command for whose room others wait.
-	silence = 10 * time.Second
-	// lastWords is how long a connection reads on, without looking at it, when it has said its last: if something unread
+	// stallTimeout is how long a client may take nothing of what waits for it, or a command may wait for room.
+	stallTimeout = 30 * time.Second
+	// idleTimeout is how long a client may send nothing of a command for whose room others wait.
+	idleTimeout = 10 * time.Second
+	// lingerTimeout is how long a connection reads on, without looking at it, when it has said its last: if something unread
 	// were left when it closes, the other side would lose the reply.
-	lastWords = time.Second
+	lingerTimeout = time.Second
 )
 
 // conn is a connection of a client. One goroutine reads, carries out commands and writes; another one takes over what
@@ -38,16 +38,16 @@ type conn struct {
 	readNow func(fd uintptr) bool
 	readErr error
 
-	in    *buffer // what was read and not taken; nil while nothing is there
-	held  int     // bytes that Memory has for the command at its front
-	need  int     // bytes without which the session need not look
-	reads int     // values that the next run may read
-	says  int     // bytes that its replies are taken to have
-	skip  int64   // bytes to come that are dropped
+	in         *buffer // what was read and not taken; nil while nothing is there
+	held       int     // bytes that Memory has for the command at its front
+	need       int     // bytes without which the session need not look
+	reads      int     // values that the next run may read
+	replyBytes int     // bytes that its replies are taken to have
+	skip       int64   // bytes to come that are dropped
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{server: s, reads: minReads, says: firstSaid}
+	c := &conn{server: s, reads: minReads, replyBytes: firstRunReplies}
 	c.socket.init(nc)
 	c.readNow = c.read
 	c.replies.init(&c.socket, s.cfg.Memory, s.cfg.Metrics)
@@ -59,7 +59,7 @@ func (c *conn) stopReading() {
 	if !c.stop.Swap(true) {
 		_ = c.SetReadDeadline(time.Unix(1, 0)) // a connection that is closed does not mind
 	}
-	c.replies.hurry()
+	c.replies.shortenTimeout()
 }
 
 // refuse says why the client is not served.
@@ -85,7 +85,7 @@ func (c *conn) serve() {
 		err := c.fill()
 		closes := c.work()
 		switch {
-		case closes, c.stop.Load() && time.Since(c.began) < lastWords:
+		case closes, c.stop.Load() && time.Since(c.began) < lingerTimeout:
 			c.leave()
 			return
 		case err != nil:
@@ -110,7 +110,7 @@ func (c *conn) drop(n int) {
 	}
 	rest := copy(c.in.bytes, c.in.bytes[n:])
 	if c.in.bytes = c.in.bytes[:rest]; rest == 0 {
-		c.in.giveBack()
+		c.in.recycle()
 		c.in = nil
 		c.release(0)
 	} else if n > 0 && c.held > 0 && rest < cap(c.in.bytes)/4 {
@@ -150,7 +150,7 @@ func (c *conn) fill() error {
 	}
 	for {
 		if c.held > 0 {
-			c.wait(time.Now().Add(silence))
+			c.wait(time.Now().Add(idleTimeout))
 		}
 		err := c.readSome()
 		if c.held == 0 || c.stop.Load() || !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -192,7 +192,7 @@ func (c *conn) read(fd uintptr) bool {
 // space returns what is free behind what was read.
 func (c *conn) space() []byte {
 	if c.in == nil {
-		c.in = lendBuffer()
+		c.in = getBuffer()
 	}
 	return c.in.bytes[len(c.in.bytes):cap(c.in.bytes)]
 }
@@ -218,7 +218,7 @@ func (c *conn) grow() error {
 		size = min(have+have/8, maxCommand)
 	}
 	if more := max(size, whole) - c.held; more > 0 {
-		ctx, cancel := context.WithTimeout(c.server.life, patience)
+		ctx, cancel := context.WithTimeout(c.server.life, stallTimeout)
 		defer cancel()
 		if !c.server.cfg.Memory.takeCommand(ctx, c.held, more) {
 			return errTooLong
@@ -258,13 +258,13 @@ func (c *conn) work() (closes bool) {
 			cancel()
 			ctx, cancel = c.begin()
 		}
-		ended := c.server.cfg.Memory.makeReplies(ctx, c.says)
-		out := lendBuffer()
+		ended := c.server.cfg.Memory.makeReplies(ctx, c.replyBytes)
+		out := getBuffer()
 		out.ended = ended
 		run := Run{Out: out.bytes, reads: c.reads}
 		taken := c.session.Serve(ctx, in, &run)
 		c.need, c.skip, out.bytes, c.reads = run.Need, run.Skip, run.Out, run.nextReads()
-		c.says = max(len(run.Out), c.says/4)
+		c.replyBytes = max(len(run.Out), c.replyBytes/4)
 		c.drop(taken)
 		c.replies.send(out)
 		if run.Close || run.Wait != nil && !c.await(run.Wait) {
@@ -285,7 +285,7 @@ func (c *conn) leave() {
 	c.replies.flush()
 	c.stop.Store(true)
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
-		_ = c.SetReadDeadline(time.Now().Add(lastWords))
+		_ = c.SetReadDeadline(time.Now().Add(lingerTimeout))
 		_, _ = io.Copy(io.Discard, c.Conn) // until the other side has closed, too, or the time is up
 	}
 	_ = c.Close()

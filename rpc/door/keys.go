@@ -23,14 +23,14 @@ type Keys struct {
 	MaxValue int           // bytes of the largest value; 0: 1 MiB
 	Guard    *access.Guard // of an encrypted ring: clients do what their tokens allow; nil: everybody does everything
 
-	turns    turns
-	together asked
-	freeing  chan struct{} // a token for each large value whose blocks are being deleted
+	locks   keyLocks
+	txn     txnSupport
+	freeing chan struct{} // a token for each large value whose blocks are being deleted
 }
 
 // NewKeys returns the Keys of a ring.
 func NewKeys(r Ring) *Keys {
-	return &Keys{Ring: r, turns: turns{of: make(map[string]*turn)}, freeing: make(chan struct{}, maxFreeing)}
+	return &Keys{Ring: r, locks: keyLocks{byKey: make(map[string]*keyLock)}, freeing: make(chan struct{}, maxFreeing)}
 }
 
 var _ Ring = (*Keys)(nil)
@@ -54,14 +54,14 @@ func (k *Keys) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	if err := k.allow(ctx, &op); err != nil {
 		return node.Result{}, err
 	}
-	name(&op)
+	assignRequestID(&op)
 	began := time.Now()
 	r, err := k.Ring.Do(ctx, op)
-	return k.settle(ctx, began, op, r, err)
+	return k.retry(ctx, began, op, r, err)
 }
 
-// settle repeats an operation of which the first attempt, at that time, has had this outcome, unless that is certain.
-func (k *Keys) settle(ctx context.Context, began time.Time, op node.Op, r node.Result, err error) (node.Result, error) {
+// retry repeats an operation of which the first attempt, at that time, has had this outcome, unless that is certain.
+func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Result, err error) (node.Result, error) {
 	writes := op.Kind != node.OpGet
 	maybe := false // an attempt may have taken effect: only an answer to the same request can tell
 	for try, wait := 1, minPause; ; try, wait = try+1, min(2*wait, maxPause) {
@@ -74,7 +74,7 @@ func (k *Keys) settle(ctx context.Context, began time.Time, op node.Op, r node.R
 			return r, nil
 		case certain(err):
 			return r, err
-		case errors.Is(err, node.ErrForgotten), !maybe && hopeless(err, try), client.Pause(ctx, wait) != nil:
+		case errors.Is(err, node.ErrForgotten), !maybe && permanent(err, try), client.Pause(ctx, wait) != nil:
 			if maybe && !errors.Is(err, node.ErrUnknown) {
 				err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
 			}
@@ -103,11 +103,11 @@ func (k *Keys) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 		answers[0].Result, answers[0].Err = k.Do(ctx, ops[0])
 		return answers
 	}
-	return k.doSeveral(ctx, ops)
+	return k.doMany(ctx, ops)
 }
 
-// doSeveral does some operations at a time, and reads no more when the values are too large together.
-func (k *Keys) doSeveral(ctx context.Context, ops []node.Op) []node.Answer {
+// doMany does some operations at a time, and reads no more when the values are too large together.
+func (k *Keys) doMany(ctx context.Context, ops []node.Op) []node.Answer {
 	if k.Guard != nil && slices.ContainsFunc(ops, func(op node.Op) bool { return k.allow(ctx, &op) != nil }) {
 		return rpc.DoAll(ctx, k.Do, ops) // which refuses those
 	}
@@ -156,8 +156,8 @@ func certain(err error) bool {
 	return !errors.Is(err, node.ErrUnknown) && (errors.Is(err, node.ErrCondition) || errors.Is(err, node.ErrInvalid))
 }
 
-// hopeless reports whether what failed, without any effect, will not succeed within the time of a command.
-func hopeless(err error, tries int) bool {
+// permanent reports whether what failed, without any effect, will not succeed within the time of a command.
+func permanent(err error, tries int) bool {
 	return errors.Is(err, node.ErrSilent) || errors.Is(err, node.ErrKeysClosed) || errors.Is(err, node.ErrMinority) || errors.Is(err, node.ErrStoreFull) || errors.Is(err, rpc.ErrClosed) ||
 		errors.Is(err, node.ErrConsistency) && tries >= fewTries
 }
@@ -178,8 +178,8 @@ func (k *Keys) free(ctx context.Context, op node.Op, r node.Result) {
 	}()
 }
 
-// name gives a write a request id, so that it can be repeated.
-func name(op *node.Op) {
+// assignRequestID gives a write a request id, so that it can be repeated.
+func assignRequestID(op *node.Op) {
 	if op.Kind != node.OpGet && op.Request == (node.RequestID{}) {
 		op.Request = newRequestID()
 	}

@@ -87,7 +87,7 @@ func TestUnknownIsRepeated(t *testing.T) {
 		t.Run(fmt.Sprintf("applied %v", applied), func(t *testing.T) {
 			inRing(t, func(t *testing.T, ctx context.Context, d *disturbed, k *door.Keys) {
 				put(t, d.Ring, "n", "5", 0)
-				lost, asked := 0, 0
+				lost, txnSupport := 0, 0
 				d.disturb = func(op node.Op, next func() (node.Result, error)) (node.Result, error) {
 					if op.Kind == node.OpGet || lost == 2 {
 						return next()
@@ -98,11 +98,11 @@ func TestUnknownIsRepeated(t *testing.T) {
 					return node.Result{}, fmt.Errorf("%w: no answer", node.ErrUnknown)
 				}
 				_, err := k.Update(ctx, []byte("n"), func(old *node.Result) (*node.Op, error) {
-					asked++
+					txnSupport++
 					return plusOne(old)
 				})
-				if err != nil || asked != 1 {
-					t.Errorf("%v, the value was computed %d times, want once", err, asked)
+				if err != nil || txnSupport != 1 {
+					t.Errorf("%v, the value was computed %d times, want once", err, txnSupport)
 				}
 				want(t, d.Ring, "n", "6")
 				for i, w := range d.writes() {

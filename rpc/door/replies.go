@@ -21,19 +21,19 @@ type replies struct {
 	memory  *Memory
 	metrics *Metrics
 
-	mu      sync.Mutex
-	fewer   sync.Cond
-	queue   []*buffer
-	bytes   int
-	writing bool          // a goroutine is at the queue
-	err     error         // nothing can be written any more
-	cut     bool          // because the client has not read for too long
-	patient time.Duration // with a client that reads nothing
+	mu           sync.Mutex
+	fewer        sync.Cond
+	queue        []*buffer
+	bytes        int
+	writing      bool          // a goroutine is at the queue
+	err          error         // nothing can be written any more
+	cut          bool          // because the client has not read for too long
+	writeTimeout time.Duration // with a client that reads nothing
 }
 
 func (r *replies) init(s *socket, m *Memory, metrics *Metrics) {
 	r.socket, r.memory, r.metrics = s, m, metrics
-	r.fewer.L, r.patient = &r.mu, patience
+	r.fewer.L, r.writeTimeout = &r.mu, stallTimeout
 }
 
 // send writes what the client takes at once, and has the rest written. The buffer is not the caller's any more.
@@ -46,7 +46,7 @@ func (r *replies) send(b *buffer) {
 		n, r.err = r.socket.writeNow(b.bytes)
 	}
 	if r.err != nil || n == len(b.bytes) {
-		b.giveBack()
+		b.recycle()
 		return
 	}
 	// The buffer is kept whole until all of it is written, so all of it counts.
@@ -86,7 +86,7 @@ func (r *replies) write(done int) {
 		if r.err != nil {
 			for _, b := range r.queue {
 				r.drop(b)
-				b.giveBack()
+				b.recycle()
 			}
 			r.queue = nil
 		}
@@ -113,14 +113,14 @@ func (r *replies) write(done int) {
 		}
 		r.fewer.Broadcast()
 		r.mu.Unlock()
-		b.giveBack()
+		b.recycle()
 	}
 }
 
 func (r *replies) writeAll(b []byte) error {
 	for len(b) > 0 {
 		r.mu.Lock()
-		_ = r.socket.SetWriteDeadline(time.Now().Add(r.patient))
+		_ = r.socket.SetWriteDeadline(time.Now().Add(r.writeTimeout))
 		r.mu.Unlock()
 		n, err := r.socket.Write(b[:min(piece, len(b))])
 		if err != nil {
@@ -131,12 +131,12 @@ func (r *replies) writeAll(b []byte) error {
 	return nil
 }
 
-// hurry has the client no more time than for the last words: the process stops.
-func (r *replies) hurry() {
+// shortenTimeout has the client no more time than for the last words: the process stops.
+func (r *replies) shortenTimeout() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.patient = lastWords; r.writing {
-		_ = r.socket.SetWriteDeadline(time.Now().Add(lastWords))
+	if r.writeTimeout = lingerTimeout; r.writing {
+		_ = r.socket.SetWriteDeadline(time.Now().Add(lingerTimeout))
 	}
 }
 

@@ -33,22 +33,22 @@ type Run struct {
 }
 
 const (
-	maxReads = 32      // values of 1 MiB: more would be too large together
-	minReads = 1       // at first, until it shows how large they are
-	maxSaid  = 1 << 20 // bytes of replies to one run, roughly
+	maxReads      = 32      // values of 1 MiB: more would be too large together
+	minReads      = 1       // at first, until it shows how large they are
+	maxRunReplies = 1 << 20 // bytes of replies to one run, roughly
 
-	firstSaid = 256 << 10 // what the first replies to a client are taken to have
+	firstRunReplies = 256 << 10 // what the first replies to a client are taken to have
 )
 
 // Enough reports whether replies are to go out before another command is carried out: so many values are to be read for
 // those that have none yet, and the others have so many bytes.
 func (r *Run) Enough(reads, replies int) bool {
-	return reads >= cmp.Or(r.reads, maxReads) || replies >= maxSaid
+	return reads >= cmp.Or(r.reads, maxReads) || replies >= maxRunReplies
 }
 
 // nextReads returns how many values the next run may read.
 func (r *Run) nextReads() int {
-	if len(r.Out) >= maxSaid {
+	if len(r.Out) >= maxRunReplies {
 		return max(r.reads/2, 1)
 	}
 	return min(2*r.reads, maxReads)

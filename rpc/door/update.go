@@ -24,20 +24,20 @@ type Change func(old *node.Result) (*node.Op, error)
 var ErrBusy = errors.New("others keep changing the key")
 
 const (
-	minAgain = 2 * time.Millisecond // bounds the random wait after the first conflict: a round trip or two
-	maxAgain = 64 * time.Millisecond
+	minBackoff = 2 * time.Millisecond // bounds the random wait after the first conflict: a round trip or two
+	maxBackoff = 64 * time.Millisecond
 )
 
 // Update reads a key, has change decide, and writes if the key is still the same; else it begins anew. It returns the
 // result of the write or, without one, of the read. Errors: those of Do; ErrBusy; and, as it is, that of change.
 func (k *Keys) Update(ctx context.Context, key []byte, change Change) (node.Result, error) {
-	done, err := k.turns.take(ctx, string(key))
+	done, err := k.locks.lock(ctx, string(key))
 	if err != nil {
 		return node.Result{}, err
 	}
 	defer done()
 	var stale Staleness
-	for again := minAgain; ; again = min(2*again, maxAgain) {
+	for again := minBackoff; ; again = min(2*again, maxBackoff) {
 		old, err := k.Do(ctx, node.Op{Kind: node.OpGet, Key: key}) // by quorum: with an old copy each round conflicts
 		if err != nil {
 			return node.Result{}, err

@@ -1,14 +1,12 @@
 package entrance
 
 import (
-	"context"
 	"net"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
 	"github.com/chordkv/chord/rpc/memcache"
@@ -68,29 +66,4 @@ func (p *Protocols) count(protocol string) *door.Metrics {
 	m := door.NewMetrics(protocol)
 	p.Registry.MustRegister(m)
 	return m
-}
-
-// Here is a client of the ring that has operations carried out by the process itself.
-type Here struct {
-	*rpc.Client
-	One      func(ctx context.Context, op node.Op) (node.Result, error)
-	Together func(ctx context.Context, ops []node.Op) []node.Answer
-}
-
-var (
-	_ door.Ring     = Here{}
-	_ door.Together = Here{}
-)
-
-// DoTogether implements door.Together.
-func (h Here) DoTogether(ctx context.Context, ops []node.Op) []node.Answer {
-	return h.Together(ctx, ops)
-}
-
-// Do implements door.KV.
-func (h Here) Do(ctx context.Context, op node.Op) (node.Result, error) { return h.One(ctx, op) }
-
-// DoAll implements door.KV.
-func (h Here) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
-	return rpc.DoAll(ctx, h.One, ops)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // If the owner does not answer, only who has written something is told that it may have taken effect.
-func TestSeveralUnanswered(t *testing.T) {
+func TestTxnUnanswered(t *testing.T) {
 	for want, write := range map[door.Failure]*node.Op{
 		door.Unavailable: nil,
 		door.Unknown:     {Kind: node.OpPut, Value: []byte("v")},
@@ -21,7 +21,7 @@ func TestSeveralUnanswered(t *testing.T) {
 				}
 				return next()
 			}
-			_, err := k.UpdateSeveral(ctx, [][]byte{[]byte("{a}1"), []byte("{a}2")}, func([]node.Result) ([]*node.Op, error) {
+			_, err := k.UpdateTxn(ctx, [][]byte{[]byte("{a}1"), []byte("{a}2")}, func([]node.Result) ([]*node.Op, error) {
 				return []*node.Op{nil, write}, nil
 			})
 			if got := door.FailureOf(err); got != want {

@@ -9,17 +9,28 @@ import (
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// Together is a Ring that can make an attempt at many operations for little more than what one costs: see
-// node.Process.DoTogether.
-type Together interface {
-	DoTogether(ctx context.Context, ops []node.Op) []node.Answer // no two on one key
+// BatchRing is implemented by a Ring that can attempt many operations for little more than the cost of one.
+type BatchRing interface {
+	// DoBatch makes one attempt at each operation. No two operations may have the same key. The batch is not atomic.
+	DoBatch(ctx context.Context, ops []node.Op) []node.Answer
+}
+
+// batchRing returns the Ring as a BatchRing, if it is one.
+func (k *Keys) batchRing() (BatchRing, bool) {
+	switch r := k.Ring.(type) {
+	case Together: // first, because a type that embeds a ring and overrides DoTogether also inherits DoBatch
+		return formerBatchRing{r}, true
+	case BatchRing:
+		return r, true
+	}
+	return nil, false
 }
 
 // doAll carries out those on one key in their order, others at once. The first ones of the keys go to the ring
 // together. What comes behind one waits until the outcome of that is certain, or it could be overtaken by its own
 // repetition.
 func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
-	ring, ok := k.Ring.(Together)
+	ring, ok := k.batchRing()
 	chains := client.ChainsOf(ops)
 	var tasks Tasks
 	if !ok || len(chains) < 2 || ctx.Err() != nil {
@@ -33,13 +44,13 @@ func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
 	first := make([]node.Op, len(chains))
 	for i, chain := range chains {
 		first[i] = ops[chain[0]]
-		name(&first[i])
+		assignRequestID(&first[i])
 	}
 	answers, began := make([]node.Answer, len(ops)), time.Now()
-	for i, a := range ring.DoTogether(ctx, first) {
+	for i, a := range ring.DoBatch(ctx, first) {
 		chain := chains[i]
 		carryOn := func() {
-			r, err := k.settle(ctx, began, first[i], a.Result, a.Err)
+			r, err := k.retry(ctx, began, first[i], a.Result, a.Err)
 			answers[chain[0]] = node.Answer{Index: chain[0], Result: r, Err: err}
 			for _, n := range chain[1:] {
 				r, err := k.Do(ctx, ops[n])

@@ -12,13 +12,13 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// forgetful is a ring that loses what came together, or the answers to it: every third is lost, every third answer.
-type forgetful struct {
+// lossyRing is a ring that loses what came together, or the answers to it: every third is lost, every third answer.
+type lossyRing struct {
 	*doortest.Process
 	together int // operations
 }
 
-func (f *forgetful) DoTogether(ctx context.Context, ops []node.Op) []node.Answer {
+func (f *lossyRing) DoTogether(ctx context.Context, ops []node.Op) []node.Answer {
 	f.together += len(ops)
 	answers := make([]node.Answer, len(ops))
 	for i, op := range ops {
@@ -37,7 +37,7 @@ func (f *forgetful) DoTogether(ctx context.Context, ops []node.Op) []node.Answer
 // overtaken.
 func TestPipelineKeepsOrder(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		f := &forgetful{Process: doortest.New(t)}
+		f := &lossyRing{Process: doortest.New(t)}
 		k := door.NewKeys(f)
 		var ops []node.Op
 		for i := range 30 {
@@ -59,20 +59,20 @@ func TestPipelineKeepsOrder(t *testing.T) {
 	})
 }
 
-// crowd is a ring that notes how many operations came together at most.
-type crowd struct {
+// batchCounter is a ring that notes how many operations came together at most.
+type batchCounter struct {
 	*doortest.Process
 	most int
 }
 
-func (c *crowd) DoTogether(_ context.Context, ops []node.Op) []node.Answer {
+func (c *batchCounter) DoTogether(_ context.Context, ops []node.Op) []node.Answer {
 	c.most = max(c.most, len(ops))
 	return make([]node.Answer, len(ops))
 }
 
 // A command with very many keys does not have the ring begin with all of them.
 func TestManyKeys(t *testing.T) {
-	c := &crowd{Process: doortest.New(t)}
+	c := &batchCounter{Process: doortest.New(t)}
 	ops := make([]node.Op, 10_000)
 	for i := range ops {
 		ops[i] = node.Op{Kind: node.OpDelete, Key: fmt.Append(nil, i)}

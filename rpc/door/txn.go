@@ -14,17 +14,17 @@ import (
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// ChangeSeveral is a Change of several keys: it gets what each has, and returns a write for each, or nil.
-type ChangeSeveral func(old []node.Result) ([]*node.Op, error)
+// TxnChange is a Change of several keys: it gets what each has, and returns a write for each, or nil.
+type TxnChange func(old []node.Result) ([]*node.Op, error)
 
 // errUnconfirmed takes the place of an unknown outcome where keys were only read: nothing can have taken effect.
 var errUnconfirmed = fmt.Errorf("%w: the owner has not confirmed that the keys are as they were read", node.ErrUnreachable)
 
-// UpdateSeveral is Update for several keys, no two the same, which have one {tag}. All of them change, or none, and
+// UpdateTxn is Update for several keys, no two the same, which have one {tag}. All of them change, or none, and
 // only if none has changed since it was read. So what change has seen is as it was at one moment. The error is a
 // node.ErrApart if the ring cannot do that.
-func (k *Keys) UpdateSeveral(ctx context.Context, keys [][]byte, change ChangeSeveral) (node.Result, error) {
-	leave, err := k.takeTurns(ctx, keys)
+func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (node.Result, error) {
+	leave, err := k.lockKeys(ctx, keys)
 	defer leave()
 	if err != nil {
 		return node.Result{}, err
@@ -34,7 +34,7 @@ func (k *Keys) UpdateSeveral(ctx context.Context, keys [][]byte, change ChangeSe
 		gets[i] = node.Op{Kind: node.OpGet, Key: key}
 	}
 	var stale Staleness
-	for again := minAgain; ; again = min(2*again, maxAgain) {
+	for again := minBackoff; ; again = min(2*again, maxBackoff) {
 		old := make([]node.Result, len(keys))
 		for i, a := range k.DoAll(ctx, gets) {
 			if a.Err != nil {
@@ -90,9 +90,9 @@ func frees(old *node.Result, write *node.Op) bool {
 	return (write.Kind == node.OpPut || write.Kind == node.OpDelete) && before.Frees(&now)
 }
 
-// takeTurns waits for the turns of all keys, so that updates of single ones do not always come first. It takes them in
+// lockKeys waits for the turns of all keys, so that updates of single ones do not always come first. It takes them in
 // one order, or two updates could wait for each other.
-func (k *Keys) takeTurns(ctx context.Context, keys [][]byte) (leave func(), err error) {
+func (k *Keys) lockKeys(ctx context.Context, keys [][]byte) (leave func(), err error) {
 	names := make([]string, len(keys))
 	for i, key := range keys {
 		names[i] = string(key)
@@ -101,7 +101,7 @@ func (k *Keys) takeTurns(ctx context.Context, keys [][]byte) (leave func(), err 
 	taken := make([]func(), 0, len(keys))
 	for _, name := range names {
 		var done func()
-		if done, err = k.turns.take(ctx, name); err != nil {
+		if done, err = k.locks.lock(ctx, name); err != nil {
 			break
 		}
 		taken = append(taken, done)
@@ -113,21 +113,21 @@ func (k *Keys) takeTurns(ctx context.Context, keys [][]byte) (leave func(), err 
 	}, err
 }
 
-// asked is what the ring has last said about changing several keys together.
-type asked struct {
+// txnSupport is what the ring has last said about changing several keys together.
+type txnSupport struct {
 	at  atomic.Int64 // milliseconds since 1970
 	can atomic.Bool
 }
 
-// askAgain is after how long the ring is asked again: it may be upgraded, or a process of an earlier version may have
+// txnRecheck is after how long the ring is asked again: it may be upgraded, or a process of an earlier version may have
 // joined.
-const askAgain = 10 * time.Second
+const txnRecheck = 10 * time.Second
 
-// Together reports whether the ring can change several keys with the tag of this one together.
-func (k *Keys) Together(ctx context.Context, key []byte) bool {
+// SupportsTxn reports whether the ring can change several keys with the tag of this one together.
+func (k *Keys) SupportsTxn(ctx context.Context, key []byte) bool {
 	now := time.Now().UnixMilli()
-	if now-k.together.at.Load() < askAgain.Milliseconds() {
-		return k.together.can.Load()
+	if now-k.txn.at.Load() < txnRecheck.Milliseconds() {
+		return k.txn.can.Load()
 	}
 	op, err := node.Several([]node.Op{{Kind: node.OpGet, Key: key}})
 	if err != nil {
@@ -135,8 +135,8 @@ func (k *Keys) Together(ctx context.Context, key []byte) bool {
 	}
 	_, err = k.Do(Own(ctx), op)
 	if apart := errors.Is(err, node.ErrApart); apart || err == nil {
-		k.together.can.Store(!apart)
-		k.together.at.Store(now)
+		k.txn.can.Store(!apart)
+		k.txn.at.Store(now)
 		return !apart
 	}
 	return true

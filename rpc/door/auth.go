@@ -23,8 +23,8 @@ type Visitor struct {
 // Bounds for who has not logged in: else strangers could take all connections, and the memory that these share.
 const (
 	firstLogin = 10 * time.Second // after it has connected
-	// MaxStrange is how many bytes its command may have.
-	MaxStrange = 4 << 10
+	// MaxUnauthenticated is how many bytes its command may have.
+	MaxUnauthenticated = 4 << 10
 )
 
 // Visitor returns who has just connected. It must Leave.
@@ -140,7 +140,7 @@ func (v *Visitor) Context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, grantKey{}, &v.visit.Token.Grant)
 }
 
-var errNobody = &access.Refusal{Text: "not logged in", Err: access.ErrLogin}
+var errNotLoggedIn = &access.Refusal{Text: "not logged in", Err: access.ErrLogin}
 
 // allow returns why an operation is refused to the client of ctx. It is asked before anything is looked up, so that a
 // refusal does not tell what is there.
@@ -150,7 +150,7 @@ func (k *Keys) allow(ctx context.Context, op *node.Op) error {
 	}
 	grant, _ := ctx.Value(grantKey{}).(*access.Grant)
 	if grant == nil {
-		return errNobody
+		return errNotLoggedIn
 	}
 	return rpc.Allow(grant, op)
 }

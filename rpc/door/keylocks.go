@@ -1,0 +1,49 @@
+package door
+
+import (
+	"context"
+	"fmt"
+	"sync"
+)
+
+// keyLocks lets one update of a key at a time through, in the order in which they came: many workers at one queue would
+// keep each other from succeeding.
+type keyLocks struct {
+	mu    sync.Mutex
+	byKey map[string]*keyLock
+}
+
+type keyLock struct {
+	users int           // that have it or wait for it
+	free  chan struct{} // a token
+}
+
+// lock waits for the turn of a key. Whoever has it calls done.
+func (t *keyLocks) lock(ctx context.Context, key string) (done func(), err error) {
+	t.mu.Lock()
+	l := t.byKey[key]
+	if l == nil {
+		l = &keyLock{free: make(chan struct{}, 1)}
+		l.free <- struct{}{}
+		t.byKey[key] = l
+	}
+	l.users++
+	t.mu.Unlock()
+	leave := func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if l.users--; l.users == 0 {
+			delete(t.byKey, key)
+		}
+	}
+	select {
+	case <-l.free:
+		return func() {
+			l.free <- struct{}{}
+			leave()
+		}, nil
+	case <-ctx.Done():
+		leave()
+		return nil, fmt.Errorf("%w: %w", ErrBusy, ctx.Err())
+	}
+}
