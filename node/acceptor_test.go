@@ -166,7 +166,7 @@ func TestLateMessages(t *testing.T) {
 		wantIs(c.t, "a late write", err, node.ErrSuperseded)
 		_, err = p.Apply(ctx, self, old, record(at(3), "late"), []node.Version{second})
 		wantIs(c.t, "late records", err, node.ErrSuperseded)
-		wantIs(c.t, "a late deed", settle(old, own, node.Member{Process: ring.ID{9}, Birth: 1}), node.ErrSuperseded)
+		wantIs(c.t, "a late promise", settle(old, own, node.Member{Process: ring.ID{9}, Birth: 1}), node.ErrSuperseded)
 		for _, late := range [][]node.Record{record(first, "given"), {{Key: []byte("k")}}} { // put it in the place of what was written, or remove that
 			if _, err := p.Apply(ctx, self, now, late, []node.Version{second}); err != nil {
 				c.t.Error(err)
@@ -175,7 +175,7 @@ func TestLateMessages(t *testing.T) {
 
 		_, here := c.holdings(p, ring.FullArc())
 		if d := here[0].Deed; len(here) != 1 || d.Promised != now || d.Settled != now || d.Filled != now || len(d.Group) != 1 {
-			c.t.Errorf("the deed is %+v", here)
+			c.t.Errorf("the promise is %+v", here)
 		}
 		if r, _, err := p.disk().Get([]byte("k")); err != nil || string(r.Value) != "written" || r.Version != second {
 			c.t.Errorf("the record is %q of %v, %v", r.Value, r.Version, err)

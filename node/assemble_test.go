@@ -55,15 +55,15 @@ func TestMoreThanExpected(t *testing.T) {
 					addrs = append(addrs, all[i].addr)
 				}
 				begin := func(tr *traveler) (end func()) {
-					tr.way.Seeds, tr.way.Expect = addrs, 3
-					tr.way.Around = losesHellos{tr, func() bool { return draw(100) < loss }}
+					tr.joiner.Seeds, tr.joiner.Expect = addrs, 3
+					tr.joiner.Around = losesHellos{tr, func() bool { return draw(100) < loss }}
 					ctx, cancel := context.WithTimeout(ts.t.Context(), 5*time.Minute)
 					done := make(chan struct{})
 					go func() {
 						defer close(done)
 						time.Sleep(time.Duration(draw(1000)) * time.Millisecond)
-						if err := tr.way.Enter(ctx); err == nil {
-							tr.way.Remember()
+						if err := tr.joiner.Enter(ctx); err == nil {
+							tr.joiner.Remember()
 						} else if ctx.Err() == nil {
 							ts.t.Errorf("%s: %v", tr.addr, err)
 						}
@@ -122,10 +122,10 @@ func TestFounderThatIsLeftBehind(t *testing.T) {
 				addrs = append(addrs, all[i].addr)
 			}
 			enter := func(tr *traveler) (end func() error) {
-				tr.way.Seeds, tr.way.Expect = addrs, 3
+				tr.joiner.Seeds, tr.joiner.Expect = addrs, 3
 				ctx, cancel := context.WithCancel(ts.t.Context())
 				done := make(chan error, 1)
-				go func() { done <- tr.way.Enter(ctx) }()
+				go func() { done <- tr.joiner.Enter(ctx) }()
 				return func() error { cancel(); return <-done }
 			}
 			ends := make([]func() error, len(all))

@@ -20,7 +20,7 @@ type outcome struct {
 }
 
 // together executes operations that come to a process together, and waits for all answers.
-func (c *cluster) together(p *process, ops []node.Op) []outcome {
+func (c *cluster) batch(p *process, ops []node.Op) []outcome {
 	c.t.Helper()
 	began := time.Now()
 	answers := make(chan outcome, len(ops))
@@ -87,14 +87,14 @@ func gets(keys []string) []node.Op {
 }
 
 // Operations that come together cost about as many calls as one, from whichever of a process's arcs they are.
-func TestTogetherIsCheap(t *testing.T) {
+func TestBatchIsCheap(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(5, 16)
 		c.converge(30 * time.Second)
 		keys := c.ownKeys(procs[0], 200)
 		for _, ops := range [][]node.Op{puts(keys), gets(keys)} {
 			before := c.calls
-			for i, o := range c.together(procs[0], ops) {
+			for i, o := range c.batch(procs[0], ops) {
 				if o.Err != nil || o.Result.Acks < 2 || !o.Result.Arc.Contains(o.Result.Owner.ID) {
 					c.t.Fatalf("%v %q: result %+v, error %v", ops[i].Kind, ops[i].Key, o.Result, o.Err)
 				}
@@ -122,13 +122,13 @@ func TestTogetherIsCheap(t *testing.T) {
 
 // Who has owned keys for less than a minute asks whether the requests of writes were given a version before, of all
 // that came together at once.
-func TestTogetherAtANewOwnerIsCheap(t *testing.T) {
+func TestBatchAtANewOwnerIsCheap(t *testing.T) {
 	inCluster(t, 6, node.DefaultConfig(), func(c *cluster) {
 		owner := c.join(c.bootstrap(3, 1)[0], 1)
 		c.converge(30 * time.Second)
 		keys := c.ownKeys(owner, 200)
 		before := c.calls
-		for _, o := range c.together(owner, puts(keys)) {
+		for _, o := range c.batch(owner, puts(keys)) {
 			if o.Err != nil {
 				c.t.Fatal(o.Err)
 			}
@@ -140,7 +140,7 @@ func TestTogetherAtANewOwnerIsCheap(t *testing.T) {
 }
 
 // Each operation of a batch has its own outcome.
-func TestTogetherEachForItself(t *testing.T) {
+func TestBatchOpsAreIndependent(t *testing.T) {
 	inCluster(t, 2, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 2)
 		c.converge(30 * time.Second)
@@ -152,7 +152,7 @@ func TestTogetherEachForItself(t *testing.T) {
 			put[1], puts(foreign)[0], gets([]string{own[2]})[0], put[0],
 			{Kind: node.OpDelete, Key: []byte(own[1])},
 		}
-		got := c.together(procs[0], ops)
+		got := c.batch(procs[0], ops)
 		for i, want := range []error{nil, node.ErrInvalid, nil, node.ErrNotOwner, nil, nil, nil} {
 			if !errors.Is(got[i].Err, want) {
 				c.t.Errorf("operation %d: got %v, want %v", i, got[i].Err, want)
@@ -175,12 +175,12 @@ func TestTogetherEachForItself(t *testing.T) {
 }
 
 // A replica that does not answer holds up only what needs it.
-func TestTogetherWithASilentReplica(t *testing.T) {
+func TestBatchWithASilentReplica(t *testing.T) {
 	inCluster(t, 3, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(3, 1)
 		c.converge(30 * time.Second)
 		keys := c.ownKeys(procs[0], 10)
-		for _, o := range c.together(procs[0], puts(keys)) {
+		for _, o := range c.batch(procs[0], puts(keys)) {
 			if o.Err != nil {
 				c.t.Fatal(o.Err)
 			}
@@ -189,7 +189,7 @@ func TestTogetherWithASilentReplica(t *testing.T) {
 			c.setFault(silent.addr, errSilent)
 			ops := append(gets(keys), puts(keys)...)
 			ops[0].Level, ops[10].Level = node.LevelAll, node.LevelAll
-			for i, o := range c.together(procs[0], ops) {
+			for i, o := range c.batch(procs[0], ops) {
 				op, limit := ops[i], 3*delay
 				if op.Kind == node.OpGet {
 					limit += c.cfg.HedgeDelay
@@ -209,20 +209,20 @@ func TestTogetherWithASilentReplica(t *testing.T) {
 }
 
 // A key whose replicas disagree is repaired without its company.
-func TestTogetherWithAStaleReplica(t *testing.T) {
+func TestBatchWithAStaleReplica(t *testing.T) {
 	inCluster(t, 4, node.DefaultConfig(), func(c *cluster) {
 		c.peers = func(w *wire) node.Peers { return elder{w} }
 		procs := c.bootstrap(3, 1)
 		c.converge(30 * time.Second)
 		keys := c.ownKeys(procs[0], 10)
-		c.together(procs[0], puts(keys))
+		c.batch(procs[0], puts(keys))
 		ahead := node.Version{Time: uint64(time.Now().Add(c.cfg.MaxClockAhead/2).UnixMilli()) << 16, Origin: 77}
 		for _, p := range procs[1:] {
 			if _, err := p.disk().Apply([]node.Record{{Key: []byte(keys[3]), Value: []byte("elsewhere"), Version: ahead}}); err != nil {
 				c.t.Fatal(err)
 			}
 		}
-		for i, o := range c.together(procs[0], gets(keys)) {
+		for i, o := range c.batch(procs[0], gets(keys)) {
 			want := "value of " + keys[i]
 			if i == 3 {
 				want = "elsewhere"
@@ -238,7 +238,7 @@ func TestTogetherWithAStaleReplica(t *testing.T) {
 }
 
 // A version that the replicas refuse because it lies too far ahead fails its own write and no other.
-func TestTogetherWithAVersionAhead(t *testing.T) {
+func TestBatchWithAVersionAhead(t *testing.T) {
 	inCluster(t, 5, node.DefaultConfig(), func(c *cluster) {
 		owner := c.bootstrap(1, 1)[0]
 		c.cfg.MaxClockAhead /= 5
@@ -253,7 +253,7 @@ func TestTogetherWithAVersionAhead(t *testing.T) {
 		// That write comes last: versions that the clock gives later are as far ahead.
 		ops := puts(keys)
 		ops[4], ops[8] = ops[8], ops[4]
-		for i, o := range c.together(owner, ops) {
+		for i, o := range c.batch(owner, ops) {
 			if refused := string(ops[i].Key) == keys[4]; (o.Err != nil) != refused || refused && !errors.Is(o.Err, node.ErrClockSkew) {
 				c.t.Errorf("put %q: version %v, error %v", ops[i].Key, o.Result.Version, o.Err)
 			}

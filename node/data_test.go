@@ -545,16 +545,16 @@ func TestCrashInAYoungRing(t *testing.T) {
 	}
 }
 
-// roomless is a store that has room only at times, and cannot tell beforehand.
-type roomless struct {
+// fillable is a store that has room only at times, and cannot tell beforehand.
+type fillable struct {
 	node.Store
 	full atomic.Bool
 }
 
-// roomless returns a ring of three processes with such stores.
-func (c *cluster) roomless() (procs []*process, stores []*roomless) {
+// fillable returns a ring of three processes with such stores.
+func (c *cluster) fillable() (procs []*process, stores []*fillable) {
 	for i := range 3 {
-		s := &roomless{Store: store.NewMemory()}
+		s := &fillable{Store: store.NewMemory()}
 		id := node.Identity{Process: [16]byte{byte(i + 1)}, VNodes: 1}
 		procs, stores = append(procs, c.restart(id, fmt.Sprintf("10.0.0.%d:7400", i+1), s)), append(stores, s)
 	}
@@ -563,17 +563,17 @@ func (c *cluster) roomless() (procs []*process, stores []*roomless) {
 	return procs, stores
 }
 
-func (r *roomless) Apply(records []node.Record) ([]node.Version, error) {
+func (r *fillable) Apply(records []node.Record) ([]node.Version, error) {
 	if r.full.Load() {
 		return nil, fmt.Errorf("apply: %w", node.ErrStoreFull)
 	}
 	return r.Store.Apply(records)
 }
 
-// TestNoRoom: a write for which too few replicas had room was not applied, and says so.
-func TestNoRoom(t *testing.T) {
+// TestFullStores: a write for which too few replicas had room was not applied, and says so.
+func TestFullStores(t *testing.T) {
 	inCluster(t, 141, node.DefaultConfig(), func(c *cluster) {
-		procs, stores := c.roomless()
+		procs, stores := c.fillable()
 		op := node.Op{Kind: node.OpPut, Key: []byte("key"), Value: []byte("before"), Level: node.LevelQuorum}
 		before, err := procs[0].Do(c.t.Context(), op)
 		if err != nil {
@@ -610,7 +610,7 @@ func TestNoRoom(t *testing.T) {
 // acknowledged since, also where the key remembers the outcomes of earlier writes.
 func TestRefusedForGood(t *testing.T) {
 	inCluster(t, 142, node.DefaultConfig(), func(c *cluster) {
-		procs, stores := c.roomless()
+		procs, stores := c.fillable()
 		c.do(procs[0], node.Op{Kind: node.OpAppend, Key: []byte("built"), Value: []byte("before")})
 		for n, key := range []string{"plain", "built"} {
 			put := node.Op{Kind: node.OpPut, Key: []byte(key), Value: []byte("refused"), Request: node.RequestID{byte(n + 1)}}

@@ -4,7 +4,7 @@
 //
 // The exported methods of a Process are of four kinds: what an embedding program calls (Create, Bootstrap, Join, Leave,
 // Do, Lookup), what the network calls on behalf of other processes (the methods in members.go, and ServeAll), what
-// gossip tells it (Hear...), and what shows the inside (Status). A [Way] finds the ring for a process: it joins what is
+// gossip tells it (Hear...), and what shows the inside (Status). A [Joiner] finds the ring for a process: it joins what is
 // there, takes up a ring that was stopped as a whole, or starts one together with others.
 //
 // This package has the life of a process and its front door. The work is done in the packages below node/internal:

@@ -258,7 +258,7 @@ func TestAnotherMember(t *testing.T) {
 		}
 		twice := node.Promise{Arc: ring.FullArc(), Settled: node.Ballot{Epoch: 9}, Group: []node.Member{g.Member, g.Member}}
 		if err := p.Settle(c.t.Context(), node.Member{}, []node.Promise{twice}); !errors.Is(err, node.ErrInvalid) {
-			t.Errorf("a deed with one member twice: %v", fmt.Sprint(err))
+			t.Errorf("a promise with one member twice: %v", fmt.Sprint(err))
 		}
 	})
 }

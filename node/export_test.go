@@ -42,14 +42,14 @@ func (p *Process) RefillAnew(ctx context.Context, d kv.Promise) error {
 
 // Level makes this process and a peer equal in an arc, both of which have the records of one owner.
 func (p *Process) Level(ctx context.Context, arc ring.Arc, peer kv.Member, by kv.Ballot) (sent, received int, err error) {
-	r := reconcile.Comparison{Replica: p.replica, Peer: peer, By: by, Way: reconcile.Level, Hurry: true}
+	r := reconcile.Comparison{Replica: p.replica, Peer: peer, By: by, Direction: reconcile.Level, Hurry: true}
 	err = r.Perform(ctx, arc)
 	return r.Sent, r.Received, err
 }
 
 // GiveAll makes a peer that has promised a ballot equal to this process.
 func (p *Process) GiveAll(ctx context.Context, arc ring.Arc, peer kv.Member, by kv.Ballot) (received int, err error) {
-	r := reconcile.Comparison{Replica: p.replica, Peer: peer, By: by, Way: reconcile.GiveAll, Hurry: true}
+	r := reconcile.Comparison{Replica: p.replica, Peer: peer, By: by, Direction: reconcile.GiveAll, Hurry: true}
 	err = r.Perform(ctx, arc)
 	return r.Received, err
 }

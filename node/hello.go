@@ -9,15 +9,15 @@ import (
 const helloTimeout = 2 * time.Second
 
 // Greet asks the processes at the addresses who they are, and returns their answers in the same order.
-func (w *Way) Greet(ctx context.Context, addrs []string) []Greeting {
-	rt := w.Process.env.Runtime
+func (j *Joiner) Greet(ctx context.Context, addrs []string) []Greeting {
+	rt := j.Process.env.Runtime
 	ctx, cancel := rt.WithTimeout(ctx, helloTimeout)
 	defer cancel()
 	answers := make([]Greeting, len(addrs))
 	rt.Gather(len(addrs), func(i int) error {
 		g, began := &answers[i], rt.Now()
 		g.Asked = addrs[i]
-		g.Hello, g.Err = w.Around.Hello(ctx, addrs[i])
+		g.Hello, g.Err = j.Around.Hello(ctx, addrs[i])
 		now := rt.Now()
 		g.Took, g.Ahead = now.Sub(began), g.Clock.Sub(now.Round(0))
 		return g.Err

@@ -31,32 +31,32 @@ type Legacy struct {
 // legacyQuiet is how long no other process must have turned up before the known ones found a ring anew.
 const legacyQuiet = time.Second
 
-// ErrLeftOut is an error of Way.Enter: other processes have founded the ring anew without this one, which has
+// ErrLeftOut is an error of Joiner.Enter: other processes have founded the ring anew without this one, which has
 // records of it, or have begun without it a ring that it had founded with them. It has to start over with no
 // records.
 var ErrLeftOut = errors.New("the ring was founded anew without this process")
 
 // refound makes the process a member of the ring of which it has records, and no promises.
-func (w *Way) refound(ctx context.Context) error {
-	p, old := w.Process, w.Legacy
+func (j *Joiner) refound(ctx context.Context) error {
+	p, old := j.Process, j.Legacy
 	if old.Founders != nil {
 		if old.Cluster.IsZero() {
-			p.env.SetPlacement(w.Placement)
+			p.env.SetPlacement(j.Placement)
 		}
-		w.Around.Announce(FoundedWith(old.Founders, old.Cluster))
-		return w.foundRing(old.Cluster, old.Founders)
+		j.Around.Announce(FoundedWith(old.Founders, old.Cluster))
+		return j.foundRing(old.Cluster, old.Founders)
 	}
-	h := refounding{w: w, a: NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address, WasAt: old.WasAt}, w.Expect), quiet: p.env.Runtime.Now()}
+	h := refounding{j: j, a: NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address, WasAt: old.WasAt}, j.Expect), quiet: p.env.Runtime.Now()}
 	h.a.old, h.a.Placement = old.Cluster, p.env.Placement()
 	h.a.want(old.Peers)
-	w.Around.Announce(h.a)
+	j.Around.Announce(h.a)
 	p.replica.Refounds.Store(true)
 	defer p.replica.Refounds.Store(false)
-	base, err := h.a.gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, w.Around.Hello, w.seeds, func(answers []Greeting) error { return h.evaluate(ctx, answers) })
+	base, err := h.a.gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, j.Around.Hello, j.seeds, func(answers []Greeting) error { return h.evaluate(ctx, answers) })
 	var exists *RingExistsError
 	switch {
 	case err == nil:
-		return w.foundRing(old.Cluster, base)
+		return j.foundRing(old.Cluster, base)
 	case !errors.As(err, &exists):
 		return err
 	case exists.Cluster != old.Cluster:
@@ -64,17 +64,17 @@ func (w *Way) refound(ctx context.Context) error {
 	}
 	// The others have the ring still. The process joins them as a new member: it has lost the promises of the old one.
 	if err = p.replica.Born(replica.AnotherBirth(p.env.Runtime)); err == nil {
-		err = w.Around.SetCluster(old.Cluster, nil)
+		err = j.Around.SetCluster(old.Cluster, nil)
 	}
 	if err != nil {
 		return err
 	}
-	return w.join(ctx)
+	return j.join(ctx)
 }
 
 // refounding is a process that waits to found a ring anew.
 type refounding struct {
-	w     *Way
+	j     *Joiner
 	a     *Assembly
 	heard [2]int    // numbers of known and of missing processes in the round before
 	quiet time.Time // since when these numbers are the same
@@ -83,7 +83,7 @@ type refounding struct {
 // evaluate prepares the process to found the ring with the known processes if enough are there, or else tells what it
 // waits for.
 func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
-	p, list, missing := h.w.Process, h.a.list(), h.a.missing()
+	p, list, missing := h.j.Process, h.a.list(), h.a.missing()
 	if len(answers) > 0 && p.env.Events.Greeted != nil {
 		p.env.Events.Greeted(answers)
 	}
@@ -95,7 +95,7 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 	errs := []error{ErrNotReady}
 	for _, g := range answers {
 		asked = append(asked, g.Asked)
-		if !g.Cluster.IsZero() && g.Cluster != h.a.old && g.Was != h.a.old && slices.Contains(h.w.Seeds, g.Asked) {
+		if !g.Cluster.IsZero() && g.Cluster != h.a.old && g.Was != h.a.old && slices.Contains(h.j.Seeds, g.Asked) {
 			return fmt.Errorf("join %s: %w: it belongs to cluster %v, this process to %v", g.Asked, ErrWrongCluster, g.Cluster, h.a.old)
 		}
 		if slices.Contains(missing, g.Asked) {
@@ -113,7 +113,7 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 	// fewer of them have lost their records than have each write: two, unless WriteQuorum was set, whatever the number
 	// of replicas.
 	write := cmp.Or(p.env.Config.WriteQuorum, 2)
-	enough := h.w.Expect > 0 && len(list) >= h.w.Expect || empty == len(missing) && empty < write
+	enough := h.j.Expect > 0 && len(list) >= h.j.Expect || empty == len(missing) && empty < write
 	var why error
 	switch waits, ready := h.a.others(list); {
 	case len(missing) > 0 && enough && rest < p.env.Config.Grace:
@@ -138,7 +138,7 @@ var errNoPart = errors.New("it has no part in the ring")
 // prepare fetches, from all processes in the list, newer versions of the records that this one keeps in their ideal
 // ring. Then this process agrees to the list.
 func (h *refounding) prepare(ctx context.Context, list []Candidate) error {
-	p := h.w.Process
+	p := h.j.Process
 	members, err := NewMembership(membersOf(list))
 	if err != nil {
 		return err
@@ -150,14 +150,14 @@ func (h *refounding) prepare(ctx context.Context, list []Candidate) error {
 		}
 		peers = append(peers, c.Addr)
 		for _, d := range p.owner.KeptIn(members) {
-			r := reconcile.Comparison{Replica: p.replica, Peer: Member{Addr: c.Addr}, Way: reconcile.TakeNewer, Hurry: true}
+			r := reconcile.Comparison{Replica: p.replica, Peer: Member{Addr: c.Addr}, Direction: reconcile.TakeNewer, Hurry: true}
 			if err := r.Perform(ctx, d.Arc); err != nil {
 				return err
 			}
 		}
 	}
 	// If this process is killed, it must find the others when it starts again: they may have founded the ring.
-	if err := h.w.Legacy.Note(peers); err != nil {
+	if err := h.j.Legacy.Note(peers); err != nil {
 		return err
 	}
 	h.a.prepared(list)

@@ -71,7 +71,7 @@ func inheritance(t *testing.T, seed uint64, n, keys int, f func(hs *heirs)) {
 			if next := hs.all[(i+1)%n]; next != h { // which does not remember this one
 				h.peers = []string{next.addr}
 			}
-			h.way.Legacy.Peers = h.peers
+			h.joiner.Legacy.Peers = h.peers
 		}
 		f(hs)
 	})
@@ -89,13 +89,13 @@ func (hs *heirs) start(id node.Identity, addr string, disk node.Store, notes *lo
 	h := &heir{all: hs, disk: disk, dead: new(atomic.Bool)}
 	h.life, h.end = context.WithTimeout(hs.t.Context(), time.Minute)
 	h.traveler = hs.add(hs.restart(id, addr, mortal{disk, h}), notes, nil)
-	h.way.Around = h
+	h.joiner.Around = h
 	if !h.cluster.IsZero() {
 		h.assembly = node.FoundedWith(h.founders, oldRing)
 		return h
 	}
 	h.assembly = nil
-	h.way.Legacy = &node.Legacy{Cluster: oldRing, Peers: slices.Clone(h.peers), Founders: h.founders, Note: func(peers []string) error {
+	h.joiner.Legacy = &node.Legacy{Cluster: oldRing, Peers: slices.Clone(h.peers), Founders: h.founders, Note: func(peers []string) error {
 		return h.write(func() error { h.SetPeers(peers); return nil })
 	}}
 	return h
@@ -186,8 +186,8 @@ func (hs *heirs) enterAt(i int) error {
 		} else if h.Ready() {
 			return nil
 		}
-		if err := h.way.Enter(h.life); !h.dead.Load() {
-			h.way.Remember()
+		if err := h.joiner.Enter(h.life); !h.dead.Load() {
+			h.joiner.Remember()
 			return err
 		}
 	}
@@ -236,9 +236,9 @@ func TestFoundAnewElsewhere(t *testing.T) {
 			inheritance(t, 1, 3, 50, func(hs *heirs) {
 				was := []string{hs.all[1].addr, "lost one", "lost two"}
 				for i, h := range hs.all {
-					h.way.Legacy.WasAt = was[i]
-					h.way.Legacy.Peers = slices.Delete(slices.Clone(was), i, i+1)
-					h.peers, h.way.Seeds = nil, []string{hs.all[0].addr}
+					h.joiner.Legacy.WasAt = was[i]
+					h.joiner.Legacy.Peers = slices.Delete(slices.Clone(was), i, i+1)
+					h.peers, h.joiner.Seeds = nil, []string{hs.all[0].addr}
 				}
 				hs.all = hs.all[absent:]
 				if absent == 0 {
@@ -247,7 +247,7 @@ func TestFoundAnewElsewhere(t *testing.T) {
 					return
 				}
 				for i, h := range hs.all { // the first one is to be restored still, and the second is where that was
-					if err := h.way.Enter(h.life); !errors.Is(err, context.DeadlineExceeded) {
+					if err := h.joiner.Enter(h.life); !errors.Is(err, context.DeadlineExceeded) {
 						t.Errorf("process %d went on without the one that is missed: %v", i, err)
 					}
 				}
@@ -298,12 +298,12 @@ func TestFoundAnewWithoutADisk(t *testing.T) {
 				fresh := hs.add(hs.restart(id, lost.addr, store.NewMemory()), new(logbook), []string{hs.all[0].addr, hs.all[1].addr})
 				hs.all = hs.all[:2]
 				for _, h := range hs.all {
-					h.way.Expect = expect
+					h.joiner.Expect = expect
 					h.life, h.end = context.WithTimeout(hs.t.Context(), 5*time.Minute) // more than Config.Grace
 				}
-				fresh.way.Expect = expect
+				fresh.joiner.Expect = expect
 				joined := make(chan error, 1)
-				go func() { joined <- fresh.way.Enter(hs.all[0].life) }()
+				go func() { joined <- fresh.joiner.Enter(hs.all[0].life) }()
 				hs.found()
 				if err := <-joined; err != nil {
 					t.Fatal(err)

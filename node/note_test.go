@@ -72,7 +72,7 @@ func TestNotes(t *testing.T) {
 		again.Again(time.Second)
 		weak := get
 		weak.Level = node.LevelOne
-		together := []node.Op{
+		batch := []node.Op{
 			{Kind: node.OpPut, Key: []byte(keys[2]), Value: []byte{}, Request: node.RequestID{2}},
 			{Kind: node.OpPut, Key: []byte(keys[3]), Value: []byte("c"), Request: node.RequestID{3}},
 		}
@@ -91,12 +91,12 @@ func TestNotes(t *testing.T) {
 			{"increment", owner, []node.Op{increment(keys[1], 7)}, []string{"built by " + o + ` "7"`, "seen by " + o}},
 			{"delete", owner, []node.Op{{Kind: node.OpDelete, Key: put.Key}}, []string{"given by " + o + " gone", "seen by " + o}},
 			{"get of nothing", owner, []node.Op{get}, []string{"seen by " + o + " gone"}},
-			{"puts in one message", door, together, []string{
+			{"puts in one message", door, batch, []string{
 				"given by " + o + ` ""`, "seen by " + o, "seen by " + d, "given by " + o + ` "c"`, "seen by " + o, "seen by " + d,
 			}},
 		} {
 			if len(step.ops) > 1 {
-				step.at.DoTogether(c.t.Context(), step.ops)
+				step.at.DoBatch(c.t.Context(), step.ops)
 			} else {
 				_, _ = step.at.Do(c.t.Context(), step.ops[0]) // what becomes of it, the notes say
 			}

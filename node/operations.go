@@ -17,20 +17,20 @@ func (p *Process) Do(ctx context.Context, op Op) (Result, error) {
 	return p.serving().Do(ctx, op)
 }
 
-// DoEach is DoTogether for a caller that does not wait. It calls answer once for each operation, from whatever task, as
+// DoEach is DoBatch for a caller that does not wait. It calls answer once for each operation, from whatever task, as
 // soon as the outcome is known; answer must not wait either. Several operations may be on one key, in whatever order.
 func (p *Process) DoEach(ctx context.Context, ops []Op, answer func(i int, r Result, err error)) {
 	p.serving().DoEach(ctx, ops, answer)
 }
 
-// DoTogether makes one attempt at operations that came together. Those on one key take effect in any order. Those of
+// DoBatch makes one attempt at operations that came together. Those on one key take effect in any order. Those of
 // each owner go there in one message. It returns when all are answered or ctx ends. Unless an error says what is wrong
 // with the operation itself, Do may succeed afterwards. For a write it needs Op.Retry and the same request id, which
 // must not be zero here.
 //
 // Errors: as Do.
-func (p *Process) DoTogether(ctx context.Context, ops []Op) []Answer {
-	return p.serving().DoTogether(ctx, ops)
+func (p *Process) DoBatch(ctx context.Context, ops []Op) []Answer {
+	return p.serving().DoBatch(ctx, ops)
 }
 
 // Serve executes an operation whose key an own node owns. Errors: as Do, and a NotOwnerError, which hints at the

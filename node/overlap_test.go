@@ -83,12 +83,12 @@ func TestMessagesOfARequestAgree(t *testing.T) {
 }
 
 // Messages of a request that come in one batch do not wait for each other for ever, and get its one outcome.
-func TestMessagesOfARequestTogether(t *testing.T) {
+func TestMessagesOfARequestInABatch(t *testing.T) {
 	inCluster(t, 406, node.DefaultConfig(), func(c *cluster) {
 		owner := c.sluggishOwner(5 * time.Millisecond)
 		count := increment("k", 1)
 		count.Request = overlapping
-		for _, a := range owner.DoTogether(c.t.Context(), []node.Op{count, count, count}) {
+		for _, a := range owner.DoBatch(c.t.Context(), []node.Op{count, count, count}) {
 			if a.Err != nil || a.Result.Number != 1 {
 				c.t.Errorf("message %d: got %d, %v; want 1", a.Index, a.Result.Number, a.Err)
 			}

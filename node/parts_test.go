@@ -68,7 +68,7 @@ func TestOneMessageForAllStretches(t *testing.T) {
 		} {
 			ops, nodes := step.ops(c.ownKeys(step.at, 20)), map[ring.ID]bool{}
 			before := sent.Load()
-			for i, o := range c.together(step.at, ops) {
+			for i, o := range c.batch(step.at, ops) {
 				if o.Err != nil {
 					c.t.Fatalf("%v %q: %v", ops[i].Kind, ops[i].Key, o.Err)
 				}

@@ -57,7 +57,7 @@ func TestReadsWithoutReplicas(t *testing.T) {
 				keys := c.ownKeys(owner, 20)
 				value := "value of "
 				read := func(claimed bool) (failed int) {
-					for _, o := range c.together(owner, gets(keys)) {
+					for _, o := range c.batch(owner, gets(keys)) {
 						if o.Err != nil {
 							failed++
 						}
@@ -68,7 +68,7 @@ func TestReadsWithoutReplicas(t *testing.T) {
 					}
 					return failed
 				}
-				c.together(owner, puts(keys))
+				c.batch(owner, puts(keys))
 				for _, p := range others {
 					c.setFault(p.addr, fault)
 				}

@@ -16,9 +16,9 @@ const (
 	rememberDelay = 200 * time.Millisecond
 )
 
-// reunion is the Way by which a member looks for members that the ring has lost, and what the last look has shown.
+// reunion is the Joiner by which a member looks for members that the ring has lost, and what the last look has shown.
 type reunion struct {
-	Way
+	Joiner
 	noting atomic.Bool // the note of a change is due
 
 	// Addresses at the last look: known to the process, named by Around.Look, and named but not known. Most looks find
@@ -29,10 +29,10 @@ type reunion struct {
 // Remember has a member look, now and then until it stops, for members that the ring has lost, and note the
 // processes that it knows. It also notes them soon after a change of neighbors: a process that starts a ring and
 // crashes must not come back knowing no other, or it would take itself for the whole ring.
-func (w *Way) Remember() {
-	r := &reunion{Way: *w}
-	w.Process.reunion.Store(r)
-	w.Process.env.Every(0, func(ctx context.Context) time.Duration {
+func (j *Joiner) Remember() {
+	r := &reunion{Joiner: *j}
+	j.Process.reunion.Store(r)
+	j.Process.env.Every(0, func(ctx context.Context) time.Duration {
 		r.Note()
 		r.meet(ctx)
 		return cmp.Or(r.Interval, rememberInterval)
@@ -40,14 +40,14 @@ func (w *Way) Remember() {
 }
 
 // Note writes down which processes this one knows, and that it is alive. Call it before the process stops, too.
-func (w *Way) Note() {
-	w.notePeers()
-	w.Around.SetAlive()
+func (j *Joiner) Note() {
+	j.notePeers()
+	j.Around.SetAlive()
 }
 
-func (w *Way) notePeers() {
-	if known := w.Process.ring.Known(); len(known) > 0 {
-		w.Around.SetPeers(known)
+func (j *Joiner) notePeers() {
+	if known := j.Process.ring.Known(); len(known) > 0 {
+		j.Around.SetPeers(known)
 	}
 }
 

@@ -77,8 +77,8 @@ func TestRefusingOwner(t *testing.T) {
 	})
 }
 
-// TestRefusingOwnerTogether: so it is for writes that come together.
-func TestRefusingOwnerTogether(t *testing.T) {
+// TestRefusingOwnerInABatch: so it is for writes that come together.
+func TestRefusingOwnerInABatch(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		var sent messages
 		c.peers = func(w *wire) node.Peers { return batcher{w, &sent} }
@@ -87,7 +87,7 @@ func TestRefusingOwnerTogether(t *testing.T) {
 		p, owner := procs[0], procs[1]
 		c.setFault(owner.addr, fmt.Errorf("%w: %w", node.ErrUnreachable, node.ErrNotSent))
 		keys := c.keysOf(owner, 2)
-		for _, a := range p.DoTogether(c.t.Context(), []node.Op{put(keys[0], "v", node.Always), put(keys[1], "v", node.Always)}) {
+		for _, a := range p.DoBatch(c.t.Context(), []node.Op{put(keys[0], "v", node.Always), put(keys[1], "v", node.Always)}) {
 			if errors.Is(a.Err, node.ErrUnknown) {
 				c.t.Errorf("got %v", a.Err)
 			}

@@ -26,21 +26,21 @@ type survey struct {
 // reason returns why the survey has found no member.
 func (s survey) reason() error {
 	errs := slices.Clone(s.errs)
-	for _, w := range s.waiting {
-		errs = append(errs, fmt.Errorf("%s: %w", w.Addr, ErrNotReady))
+	for _, h := range s.waiting {
+		errs = append(errs, fmt.Errorf("%s: %w", h.Addr, ErrNotReady))
 	}
 	return errors.Join(errs...)
 }
 
 // survey asks the processes at the addresses who they are. It returns an error if a seed belongs to another cluster.
 // An address from elsewhere may lead to another process next time.
-func (w *Way) survey(ctx context.Context, addrs []string) (s survey, err error) {
-	p := w.Process
-	greetings := w.Greet(ctx, addrs)
+func (j *Joiner) survey(ctx context.Context, addrs []string) (s survey, err error) {
+	p := j.Process
+	greetings := j.Greet(ctx, addrs)
 	if len(addrs) > 0 && p.env.Events.Greeted != nil {
 		p.env.Events.Greeted(greetings)
 	}
-	own, known := w.Around.Cluster()
+	own, known := j.Around.Cluster()
 	for _, g := range greetings {
 		h, err := g.Hello, g.Err
 		if err == nil && h.Process.Process == p.env.Identity.Process {
@@ -57,7 +57,7 @@ func (w *Way) survey(ctx context.Context, addrs []string) (s survey, err error) 
 		switch {
 		case errors.Is(err, ErrWrongCluster) && p.leftBehind(&h):
 			return survey{}, ErrLeftOut
-		case errors.Is(err, ErrWrongCluster) && slices.Contains(w.Seeds, g.Asked):
+		case errors.Is(err, ErrWrongCluster) && slices.Contains(j.Seeds, g.Asked):
 			return survey{}, fmt.Errorf("join %s: %w", g.Asked, err)
 		case errors.Is(err, ErrEncryption) && !known:
 			return survey{}, err
@@ -73,7 +73,7 @@ func (w *Way) survey(ctx context.Context, addrs []string) (s survey, err error) 
 		case known && h.Cluster == own:
 			s.waiting = append(s.waiting, h)
 		default:
-			if h.Expect > 0 && h.Expect == w.Expect || known && h.Was == own {
+			if h.Expect > 0 && h.Expect == j.Expect || known && h.Was == own {
 				s.founders++
 			}
 			s.errs = append(s.errs, fmt.Errorf("%s: %w", g.Asked, ErrNotReady))
@@ -103,9 +103,9 @@ func (p *Process) leftBehind(other *Hello) bool {
 // mayBegin decides whether a process with sources begins a ring alone: an operator has told it to, and the sources
 // name no other process. A source that fails or is empty does not count as that, nor does one that names a process
 // that does not answer.
-func (w *Way) mayBegin(l Lookout, s survey) bool {
+func (j *Joiner) mayBegin(l Lookout, s survey) bool {
 	alone := !l.Gaps && (l.Own || s.self > 0) && s.self == len(l.Addrs)
-	return w.Sources && w.Expect == 1 && alone
+	return j.Sources && j.Expect == 1 && alone
 }
 
 // mayResume decides whether a process that was a member stops looking for its ring, and takes up its place alone. So
@@ -114,13 +114,13 @@ func (w *Way) mayBegin(l Lookout, s survey) bool {
 // may be why none answers. That may also be a process that still waits to start the ring: then this one was the
 // first to know that all agree, and crashed before another heard of it. waited says that silent processes had the
 // time to answer. Processes that are there, and only do not understand this one, may be a ring.
-func (w *Way) mayResume(s survey, waited bool) bool {
-	own, known := w.Around.Cluster()
-	if !known || own.IsZero() || s.deaf > 0 || len(s.waiting)+s.founders == 0 && len(w.Seeds) > 0 {
+func (j *Joiner) mayResume(s survey, waited bool) bool {
+	own, known := j.Around.Cluster()
+	if !known || own.IsZero() || s.deaf > 0 || len(s.waiting)+s.founders == 0 && len(j.Seeds) > 0 {
 		return false
 	}
 	for _, h := range s.waiting {
-		if bytes.Compare(h.Process.Process[:], w.Process.env.Identity.Process[:]) < 0 && !mutant.ResumeAny.On() {
+		if bytes.Compare(h.Process.Process[:], j.Process.env.Identity.Process[:]) < 0 && !mutant.ResumeAny.On() {
 			return false
 		}
 	}

@@ -42,7 +42,7 @@ func TestMayResume(t *testing.T) {
 		{name: "some wait, some are silent, at first", cluster: kv.ClusterID{1}, seeds: seeds, waiting: [][16]byte{higher}, silent: 1},
 		{name: "some wait, some are silent", cluster: kv.ClusterID{1}, seeds: seeds, waiting: [][16]byte{higher}, silent: 1, waited: true, want: true},
 	} {
-		w := Way{Process: &Process{env: env.Env{Identity: kv.Identity{Process: own}}}, Around: belonging{cluster: test.cluster}, Seeds: test.seeds}
+		w := Joiner{Process: &Process{env: env.Env{Identity: kv.Identity{Process: own}}}, Around: belonging{cluster: test.cluster}, Seeds: test.seeds}
 		s := survey{silent: test.silent, founders: test.founders, deaf: test.deaf}
 		for _, id := range test.waiting {
 			s.waiting = append(s.waiting, kv.Hello{Process: kv.Identity{Process: id}})
@@ -71,7 +71,7 @@ func TestMayBegin(t *testing.T) {
 		{name: "another is silent", expect: 1, l: Lookout{Own: true, Addrs: []string{"a"}}, s: survey{silent: 1}},
 		{name: "another waits", expect: 1, l: Lookout{Own: true, Addrs: []string{"a", "b"}}, s: survey{self: 1}},
 	} {
-		w := Way{Sources: true, Expect: test.expect}
+		w := Joiner{Sources: true, Expect: test.expect}
 		if got := w.mayBegin(test.l, test.s); got != test.want {
 			t.Errorf("%s: got %v, want %v", test.name, got, test.want)
 		}

@@ -14,8 +14,8 @@ type Toll func(Ref) float64
 // make more calls, and take hardly less time.
 const patience = 1.25
 
-// way is a next hop, and the estimated cost of the whole way to the identifier that begins with it.
-type way struct {
+// candidate is a next hop, and the estimated cost of the whole way to the identifier that begins with it.
+type candidate struct {
 	via  Ref
 	cost float64
 }
@@ -23,8 +23,8 @@ type way struct {
 // cheapest returns up to maxAlternatives nodes strictly between self and x, sorted by the cost of the way to x that
 // begins with a hop to them. Of nodes with the same cost, the closest to x comes first.
 func (s *State) cheapest(x ID, avoid func(ID) bool, toll Toll) []Ref {
-	var room [maxAlternatives]way
-	ways, usual, hops := room[:0], s.usualToll(toll), s.hopsOver()
+	var inline [maxAlternatives]candidate
+	best, usual, hops := inline[:0], s.usualToll(toll), s.hopsOver()
 	for _, table := range [2][]Ref{s.fingers, s.succs} {
 		for i := len(table) - 1; i >= 0; i-- {
 			n := table[i]
@@ -35,30 +35,30 @@ func (s *State) cheapest(x ID, avoid func(ID) bool, toll Toll) []Ref {
 			if cost == 0 {
 				cost = usual
 			}
-			ways = insertWay(ways, way{n, cost + patience*usual*hops(Distance(n.ID, x))})
+			best = insertCandidate(best, candidate{n, cost + patience*usual*hops(Distance(n.ID, x))})
 		}
 	}
-	nodes := make([]Ref, len(ways))
-	for i := range ways {
-		nodes[i] = ways[i].via
+	nodes := make([]Ref, len(best))
+	for i := range best {
+		nodes[i] = best[i].via
 	}
 	return nodes
 }
 
-// insertWay inserts w into ways, which are sorted by cost. If their capacity is used up, the most expensive one falls
+// insertCandidate inserts w into ways, which are sorted by cost. If their capacity is used up, the most expensive one falls
 // out.
-func insertWay(ways []way, w way) []way {
-	at := len(ways)
-	for at > 0 && w.cost < ways[at-1].cost {
+func insertCandidate(best []candidate, w candidate) []candidate {
+	at := len(best)
+	for at > 0 && w.cost < best[at-1].cost {
 		at--
 	}
-	if at == cap(ways) {
-		return ways
+	if at == cap(best) {
+		return best
 	}
-	ways = ways[:min(len(ways)+1, cap(ways))]
-	copy(ways[at+1:], ways[at:])
-	ways[at] = w
-	return ways
+	best = best[:min(len(best)+1, cap(best))]
+	copy(best[at+1:], best[at:])
+	best[at] = w
+	return best
 }
 
 // usualToll returns the mean of the known tolls to the fingers; if none of these is known, of those to the successors;

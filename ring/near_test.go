@@ -25,8 +25,8 @@ func TestRouteNearWithoutDifferences(t *testing.T) {
 	}
 }
 
-// place gives each of some nodes a point on a line, and returns the tolls of one of them.
-func place(rng *rand.Rand, members []Ref) (tolls func(from ID) Toll) {
+// scatter gives each of some nodes a point on a line, and returns the tolls of one of them.
+func scatter(rng *rand.Rand, members []Ref) (tolls func(from ID) Toll) {
 	at := make(map[ID]float64, len(members))
 	for _, m := range members {
 		at[m.ID] = rng.Float64()
@@ -42,7 +42,7 @@ func TestRouteNearEnds(t *testing.T) {
 	rng := rand.New(rand.NewPCG(23, 24))
 	for _, base := range []int{2, 16} {
 		members := randomMembers(rng, 500)
-		nodes, owner, tolls := ringOf(members, 4), successorIn(members), place(rng, members)
+		nodes, owner, tolls := ringOf(members, 4), successorIn(members), scatter(rng, members)
 		for _, s := range nodes {
 			s.SpaceFingers(base)
 			s.Ideal(members)
@@ -80,7 +80,7 @@ func TestRouteNearEnds(t *testing.T) {
 func TestRouteNearIsCheaper(t *testing.T) {
 	rng := rand.New(rand.NewPCG(25, 26))
 	members := randomMembers(rng, 2000)
-	nodes, tolls := ringOf(members, 16), place(rng, members)
+	nodes, tolls := ringOf(members, 16), scatter(rng, members)
 	var cost, calls [2]float64 // greedy, by toll
 	for range 3000 {
 		from, x := members[rng.IntN(len(members))].ID, randomMembers(rng, 1)[0].ID

@@ -23,13 +23,13 @@ func ringOf(members []Ref, r int) map[ID]*State {
 // to other nodes, that to the owner included; ok is false if there is no way.
 func walk(nodes map[ID]*State, from *State, x ID, dead map[ID]bool) (owner Ref, calls int, ok bool) {
 	avoided := make(map[ID]bool)
-	way := []*State{from}
-	for len(way) > 0 {
-		at := way[len(way)-1]
+	path := []*State{from}
+	for len(path) > 0 {
+		at := path[len(path)-1]
 		step := at.Route(x, func(id ID) bool { return avoided[id] })
 		if len(step.Nodes) == 0 {
 			avoided[at.self.ID] = true
-			way = way[:len(way)-1]
+			path = path[:len(path)-1]
 			continue
 		}
 		next := step.Nodes[0]
@@ -42,7 +42,7 @@ func walk(nodes map[ID]*State, from *State, x ID, dead map[ID]bool) (owner Ref, 
 		case step.Covered:
 			return next, calls, true
 		default:
-			way = append(way, nodes[next.ID])
+			path = append(path, nodes[next.ID])
 		}
 	}
 	return Ref{}, calls, false

@@ -21,7 +21,7 @@ const (
 	OpPrepend   // puts Op.Value before the value, if there is one
 	OpManifest  // puts the manifest of a large value: see Record.Manifest
 	OpTouch     // keeps the value, which the key must have, and changes when it expires
-	OpSeveral   // changes several keys together: see Several
+	OpTxn       // changes several keys together: see Several
 )
 
 func (k Kind) String() string {

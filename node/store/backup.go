@@ -81,7 +81,7 @@ func (d *Dir) makeBackupDir(to string) error {
 }
 
 // markCopied notes in the directory of a store that it is a copy: what its process has promised since, the original may
-// know, and the copy does not. See openDeeds.
+// know, and the copy does not. See openPromises.
 func markCopied(records string) error {
 	err := replaceFile(filepath.Join(records, copiedName), nil)
 	if errors.Is(err, fs.ErrNotExist) {

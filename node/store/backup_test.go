@@ -173,7 +173,7 @@ func TestRestoreAsRoot(t *testing.T) {
 }
 
 // A backup for which there is no room fails, and leaves nothing. It does not wait for room as the store itself does.
-func TestBackupWithoutRoom(t *testing.T) {
+func TestBackupOnFullDisk(t *testing.T) {
 	path := t.TempDir()
 	backup := filepath.Join(path, "backup")
 	disk := &fullFS{FS: vfs.Default, dir: backup}

@@ -237,7 +237,7 @@ func TestDirRefuses(t *testing.T) {
 	}
 }
 
-func TestDirRefusesOddPlaces(t *testing.T) {
+func TestDirRefusesOddPaths(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -62,7 +62,7 @@ func (t *slowTable) ReadAt(b []byte, offset int64) (int, error) {
 func TestReadersOfTablesTakeTurns(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		disk := &slowDisk{FS: vfs.NewMem()}
-		if took := readTogether(t, disk, 2); took != time.Millisecond {
+		if took := readConcurrently(t, disk, 2); took != time.Millisecond {
 			t.Errorf("100 reads took %v, want the millisecond that one takes", took)
 		}
 		if got := disk.most.Load(); got != 2 {
@@ -75,15 +75,15 @@ func TestReadersOfTablesTakeTurns(t *testing.T) {
 func TestReadersOfTablesDoNotWaitForStuckOnes(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		disk := &slowDisk{FS: vfs.NewMem(), stuck: 2}
-		if took := readTogether(t, disk, 2); took > 20*time.Millisecond {
+		if took := readConcurrently(t, disk, 2); took > 20*time.Millisecond {
 			t.Errorf("98 reads took %v beside two of a minute", took)
 		}
 	})
 }
 
-// readTogether reads a hundred parts of a table at the same time, and returns how long it took until all were there
+// readConcurrently reads a hundred parts of a table at the same time, and returns how long it took until all were there
 // that are not stuck.
-func readTogether(t *testing.T, disk *slowDisk, turns int) time.Duration {
+func readConcurrently(t *testing.T, disk *slowDisk, turns int) time.Duration {
 	t.Helper()
 	writeTable(t, disk.FS, "1.sst", make([]byte, 100))
 	file, err := store.NewDiskFS(disk, turns).Open("1.sst")

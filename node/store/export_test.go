@@ -97,14 +97,14 @@ func EncodeRecord(r kv.Record) []byte {
 // DecodeRecord reads what EncodeRecord returns.
 func DecodeRecord(diskKey, raw []byte) (kv.Record, error) { return decodeRecord(diskKey, raw) }
 
-// DeedKey returns where a Pebble keeps the promise whose arc ends at a place.
-func DeedKey(through ring.ID) []byte { return appendDeedKey(nil, through) }
+// PromiseKey returns where a Pebble keeps the promise whose arc ends at a place.
+func PromiseKey(through ring.ID) []byte { return appendPromiseKey(nil, through) }
 
-// EncodeDeed returns what a Pebble keeps there.
-func EncodeDeed(d kv.Promise) []byte { return encodeDeed(DeedKey(d.Arc.Through), &d) }
+// EncodePromise returns what a Pebble keeps there.
+func EncodePromise(d kv.Promise) []byte { return encodePromise(PromiseKey(d.Arc.Through), &d) }
 
-// DecodeDeed reads what EncodeDeed returns.
-func DecodeDeed(diskKey, raw []byte) (kv.Promise, error) { return decodeDeed(diskKey, raw) }
+// DecodePromise reads what EncodePromise returns.
+func DecodePromise(diskKey, raw []byte) (kv.Promise, error) { return decodePromise(diskKey, raw) }
 
 // Seal gives what lies under a disk key the checksum that belongs to it.
 func Seal(diskKey, raw []byte) {

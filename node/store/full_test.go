@@ -241,7 +241,7 @@ func (f *fullFile) Write(p []byte) (int, error) {
 
 // Without a ballast, or when that is not enough, a write under way waits for room; it neither fails nor ends the
 // process.
-func TestWriteUnderWayWaitsForRoom(t *testing.T) {
+func TestWriteInFlightWaitsForSpace(t *testing.T) {
 	disk := &fullFS{FS: vfs.NewMem()}
 	opts := smallOptions()
 	opts.FS = disk

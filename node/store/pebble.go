@@ -32,7 +32,7 @@ type Pebble struct {
 
 	tree     treeState
 	lost     lost
-	promises deeds
+	promises promiseTable
 	stop     context.CancelFunc
 	helpers  sync.WaitGroup
 	closed   bool
@@ -110,7 +110,7 @@ func (p *Pebble) open() error {
 	if err := p.space.opened(); err != nil {
 		return errors.Join(err, db.Close())
 	}
-	if err := errors.Join(p.openDeeds(), p.openLost(), p.openTree(), p.openIndex()); err != nil {
+	if err := errors.Join(p.openPromises(), p.openLost(), p.openTree(), p.openIndex()); err != nil {
 		return errors.Join(err, db.Close())
 	}
 	ctx, stop := context.WithCancel(context.Background())

@@ -45,21 +45,23 @@ func (c *compactions) Unregister() {
 func (c *compactions) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.room() {
+	if !c.hasCapacity() {
 		return false, nil
 	}
 	c.running++
 	return true, c
 }
 
-// room reports whether another compaction may run; mu is held.
-func (c *compactions) room() bool { return !c.closed && c.running < c.db.GetAllowedWithoutPermission() }
+// hasCapacity reports whether another compaction may run; mu is held.
+func (c *compactions) hasCapacity() bool {
+	return !c.closed && c.running < c.db.GetAllowedWithoutPermission()
+}
 
 // UpdateGetAllowedWithoutPermission is called after a flush.
 func (c *compactions) UpdateGetAllowedWithoutPermission() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.room() {
+	if c.hasCapacity() {
 		c.helpers.Go(c.grant)
 	}
 }
@@ -78,9 +80,9 @@ func (c *compactions) grant() {
 	defer c.granting.Unlock()
 	for {
 		c.mu.Lock()
-		room := c.room()
+		free := c.hasCapacity()
 		c.mu.Unlock()
-		if !room {
+		if !free {
 			return
 		}
 		if waiting, _ := c.db.GetWaitingCompaction(); !waiting || !c.db.Schedule(c) {

@@ -152,7 +152,7 @@ func (p *Pebble) distrustOwn() error {
 	p.promises.mu.Lock()
 	defer p.promises.mu.Unlock()
 	b := p.db.NewBatch()
-	err := errors.Join(b.Delete(indexKey, nil), b.Delete(checkpointKey, nil), p.writeDeeds(b))
+	err := errors.Join(b.Delete(indexKey, nil), b.Delete(checkpointKey, nil), p.writePromises(b))
 	for _, s := range p.lost.all() {
 		err = errors.Join(err, b.Set(appendLostKey(nil, s), nil, nil))
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // Clients fill the disk, and then delete what they can: writes are accepted again, without anybody else's help.
-func TestDeletesMakeRoomOnFullDisk(t *testing.T) {
+func TestDeletesFreeSpaceOnFullDisk(t *testing.T) {
 	for _, size := range []int{100_000, 1 << 20} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			opts := diskOptions()

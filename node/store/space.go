@@ -49,8 +49,8 @@ const (
 	unknownSpace uint64 = math.MaxUint64
 	// lookEvery bounds the age of what is known about the free space, and so what another program can take unnoticed.
 	lookEvery = 100 * time.Millisecond
-	// waitForRoom is the time between two attempts of an operation that found the disk full.
-	waitForRoom = 20 * time.Millisecond
+	// spacePollInterval is the time between two attempts of an operation that found the disk full.
+	spacePollInterval = 20 * time.Millisecond
 	// tableDelay is how long no table is begun after one could not be written: Pebble tries again at once.
 	tableDelay = time.Second
 )
@@ -250,7 +250,7 @@ func (s *space) tableRanOut() {
 // awaitTable waits until another table may be tried. Deletes use the room meanwhile.
 func (s *space) awaitTable() {
 	for time.Since(s.start) < time.Duration(s.noTables.Load()) && !s.closing.Load() {
-		time.Sleep(waitForRoom)
+		time.Sleep(spacePollInterval)
 	}
 }
 

@@ -72,7 +72,7 @@ func (f *spaceFS) try(use use, op func() error) error {
 		if opening || f.space.closing.Load() {
 			return err
 		}
-		time.Sleep(waitForRoom)
+		time.Sleep(spacePollInterval)
 	}
 }
 

@@ -57,13 +57,13 @@ func findIn(table []Row, hash uint64) (uint64, *atomic.Uint64) {
 	var free *atomic.Uint64
 	row := rowOf(table, hash)
 	for i := range row {
-		place := &row[i]
-		word := place.Load()
+		slot := &row[i]
+		word := slot.Load()
 		if word != 0 && word>>Bits == hash {
-			return word, place
+			return word, slot
 		}
 		if word == 0 && free == nil {
-			free = place
+			free = slot
 		}
 	}
 	return 0, free
@@ -83,8 +83,8 @@ func (t *Table) Place(hash uint64) (uint64, *atomic.Uint64) {
 	for rows := 1; ; rows *= 2 {
 		table := t.sized(rows)
 		rows = len(table)
-		if word, place := findIn(table, hash); place != nil || rows >= MostRows {
-			return word, place
+		if word, slot := findIn(table, hash); slot != nil || rows >= MostRows {
+			return word, slot
 		}
 	}
 }
@@ -101,8 +101,8 @@ func (t *Table) sized(rows int) []Row {
 		if old != nil {
 			for i := range len(*old) * len(Row{}) {
 				word := (*old)[i/len(Row{})][i%len(Row{})].Load()
-				if _, place := findIn(table, word>>Bits); word != 0 && place != nil {
-					place.Store(word)
+				if _, slot := findIn(table, word>>Bits); word != 0 && slot != nil {
+					slot.Store(word)
 				}
 			}
 		}

@@ -60,15 +60,15 @@ func (t *RoundTrips) note(addr string, rtt time.Duration, evicts bool) {
 		return // the clock was set back
 	}
 	hash := Hash(addr)
-	word, place := t.Place(hash)
+	word, slot := t.Place(hash)
 	switch {
 	case word != 0:
-		place.CompareAndSwap(word, uint64(Estimate(word).Observe(rtt))) // else another call was first: one is enough
+		slot.CompareAndSwap(word, uint64(Estimate(word).Observe(rtt))) // else another call was first: one is enough
 		return
-	case place == nil && !evicts:
+	case slot == nil && !evicts:
 		return
-	case place == nil:
-		place = t.Taken(hash)
+	case slot == nil:
+		slot = t.Taken(hash)
 	}
-	place.Store(uint64(newEstimate(hash, rtt, rtt/2)))
+	slot.Store(uint64(newEstimate(hash, rtt, rtt/2)))
 }

@@ -1,4 +1,4 @@
-// Package env has what all rooms of a process share: its identity, its settings, its timers, its way to call other
+// Package env has what all packages of a process share: its identity, its settings, its timers, its way to call other
 // processes, the processes that did not answer lately, and the pauses that its background work makes for the sake of
 // clients.
 //

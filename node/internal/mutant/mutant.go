@@ -112,8 +112,8 @@ const (
 	TagOpen
 	// NearHalfway: a member answers reads without the owner, though several keys of the tag are being changed.
 	NearHalfway
-	// SeveralAnew: an owner changes several keys again if the request comes again.
-	SeveralAnew
+	// TxnAnew: an owner changes several keys again if the request comes again.
+	TxnAnew
 	// MessagesOverlap: an owner carries out several messages of one request at the same time.
 	MessagesOverlap
 )

@@ -65,9 +65,9 @@ func (o *Overlay) holds(nodes []ring.Ref) (ring.Ref, bool) {
 	return ring.Ref{}, false
 }
 
-// rosterRoom is how many nodes the roster may have: those of Config.RoutingPeers processes, and an eighth more for
+// rosterCapacity is how many nodes the roster may have: those of Config.RoutingPeers processes, and an eighth more for
 // dead nodes, because a death is heard of some seconds later than the process that replaces the dead one.
-func (o *Overlay) rosterRoom() int {
+func (o *Overlay) rosterCapacity() int {
 	wanted := o.Config.RoutingPeers * len(o.Nodes)
 	return wanted + wanted/8
 }
@@ -82,7 +82,7 @@ func (o *Overlay) HearAlive(ctx context.Context, nodes []ring.Ref) {
 		return
 	}
 	o.Contacts.hear(nodes[0].Addr, o.Address)
-	o.Contacts.enrol(nodes, o.rosterRoom())
+	o.Contacts.enrol(nodes, o.rosterCapacity())
 	if !o.Ready() {
 		return // the own nodes have no places yet to compare with
 	}
@@ -105,7 +105,7 @@ func (o *Overlay) HearRoundTrip(addr string, rtt time.Duration, at kv.Coordinate
 	o.RoundTrips.Glimpse(addr, rtt)
 	if !at.IsZero() {
 		o.Contacts.move(rtt, at, peertable.Hash(o.Address)^peertable.Hash(addr))
-		o.places.see(kv.NewSighting(addr, at))
+		o.coordinates.see(kv.NewSighting(addr, at))
 	}
 }
 

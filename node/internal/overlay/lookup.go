@@ -56,10 +56,10 @@ func (w *Walk) end() {
 	walks.Put(w)
 }
 
-// openRoom and hopsRoom are the capacities of Walk.open and Walk.Hops that most lookups in a large ring need.
+// openCapacity and hopsCapacity are the capacities of Walk.open and Walk.Hops that most lookups in a large ring need.
 const (
-	openRoom = 24
-	hopsRoom = 8
+	openCapacity = 24
+	hopsCapacity = 8
 )
 
 // Walk is one lookup under way, of the owner of ID.
@@ -213,7 +213,7 @@ func (w *Walk) Approach(ctx context.Context) ([]ring.Ref, error) {
 func (w *Walk) push(refs []ring.Ref) {
 	refs = w.overlay.SuspectsLast(refs)
 	if w.open == nil {
-		w.open = make([]ring.Ref, 0, openRoom)
+		w.open = make([]ring.Ref, 0, openCapacity)
 	}
 	for i := len(refs) - 1; i >= 0; i-- {
 		w.open = append(w.open, refs[i])
@@ -225,7 +225,7 @@ func (w *Walk) Hop(ctx context.Context, to ring.Ref, call func() (covered bool, 
 	began := w.overlay.Runtime.Now()
 	covered, err := call()
 	if w.Hops == nil {
-		w.Hops = make([]kv.Hop, 0, hopsRoom)
+		w.Hops = make([]kv.Hop, 0, hopsCapacity)
 	}
 	w.Hops = append(w.Hops, kv.Hop{Node: to, Covered: covered, RTT: w.overlay.Runtime.Now().Sub(began), Err: err})
 	if err != nil && ctx.Err() == nil && !to.ID.IsZero() && !mutant.AvoidNone.On() {

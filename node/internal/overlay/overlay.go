@@ -16,7 +16,7 @@ type Overlay struct {
 	first            Node         // the memory of one of them: most processes have no more
 	healsSinceChange atomic.Int32 // heals since a change last stirred an own node
 	sending          atomic.Int32 // queries that tasks are forwarding
-	places           places
+	coordinates      coordinates
 	Contacts         contacts
 	forwarded        atomic.Pointer[passed]
 	nearby           atomic.Pointer[nearby]

@@ -25,13 +25,13 @@ func (r *Roster) find(id ring.ID) (at int, found bool) {
 
 // add takes in the nodes of a process while the roster has fewer than room. One that it has already may have another
 // address.
-func (r *Roster) add(nodes []ring.Ref, room int) {
+func (r *Roster) add(nodes []ring.Ref, capacity int) {
 	for _, n := range nodes {
 		at, found := r.find(n.ID)
 		switch {
 		case found:
 			r.nodes[at] = n
-		case len(r.nodes) < room:
+		case len(r.nodes) < capacity:
 			r.nodes = slices.Insert(r.nodes, at, n)
 		default:
 			r.outside++

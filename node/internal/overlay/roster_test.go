@@ -11,7 +11,7 @@ import (
 
 // TestRoster compares a roster with a map, over random changes.
 func TestRoster(t *testing.T) {
-	const room = 40
+	const capacity = 40
 	rng := rand.New(rand.NewPCG(1, 0))
 	var r Roster
 	model := map[ring.ID]string{}
@@ -20,9 +20,9 @@ func TestRoster(t *testing.T) {
 		addr := [...]string{"a", "b"}[rng.IntN(2)]
 		nodes := []ring.Ref{{ID: idOf(process, 0), Addr: addr}, {ID: idOf(process, 1), Addr: addr}}
 		if rng.IntN(3) > 0 {
-			r.add(nodes, room)
+			r.add(nodes, capacity)
 			for _, n := range nodes {
-				if _, ok := model[n.ID]; ok || len(model) < room {
+				if _, ok := model[n.ID]; ok || len(model) < capacity {
 					model[n.ID] = n.Addr
 				}
 			}

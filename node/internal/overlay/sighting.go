@@ -8,11 +8,11 @@ import (
 	"github.com/chordkv/chord/ring/vivaldi"
 )
 
-// places has a sighting, and so the coordinate, of each of many processes.
-type places struct{ peertable.Table }
+// coordinates has a sighting, and so the coordinate, of each of many processes.
+type coordinates struct{ peertable.Table }
 
 // see takes in the sighting that a process has told of itself. It may replace that of another process.
-func (t *places) see(s kv.Sighting) {
+func (t *coordinates) see(s kv.Sighting) {
 	_, place := t.Place(s.Hash())
 	if place == nil {
 		place = t.Taken(s.Hash())
@@ -22,7 +22,7 @@ func (t *places) see(s kv.Sighting) {
 
 // hear takes in a sighting that a third process has told, unless the known one is more exact. It replaces no other
 // process.
-func (t *places) hear(s kv.Sighting) {
+func (t *coordinates) hear(s kv.Sighting) {
 	word, place := t.Place(s.Hash())
 	if place != nil && (word == 0 || s.At().Error() <= kv.Sighting(word).At().Error()) {
 		place.CompareAndSwap(word, uint64(s)) // if another task was first, its sighting will do
@@ -30,7 +30,7 @@ func (t *places) hear(s kv.Sighting) {
 }
 
 // of returns the coordinate of the process at addr, zero if no sighting tells it.
-func (t *places) of(addr string) kv.Coordinate {
+func (t *coordinates) of(addr string) kv.Coordinate {
 	if t.Rows() == nil {
 		return 0
 	}
@@ -39,7 +39,7 @@ func (t *places) of(addr string) kv.Coordinate {
 
 // Coordinate is Process.Coordinate.
 func (o *Overlay) Coordinate() kv.Coordinate {
-	return max(kv.Coordinate(o.Contacts.place.Load()), vivaldi.Newcomer.Coordinate())
+	return max(kv.Coordinate(o.Contacts.coordinate.Load()), vivaldi.Newcomer.Coordinate())
 }
 
 // maxSightings bounds the sightings that a member is told at a time. In a cluster of a thousand, they are one byte
@@ -48,7 +48,7 @@ const maxSightings = 512
 
 // Sightings is Process.Sightings.
 func (o *Overlay) Sightings(newcomer bool) (sightings []kv.Sighting) {
-	table := o.places.Rows()
+	table := o.coordinates.Rows()
 	if table == nil {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (o *Overlay) Sightings(newcomer bool) (sightings []kv.Sighting) {
 func (o *Overlay) HearSightings(sightings []kv.Sighting) {
 	for _, s := range sightings {
 		if s.Hash() != 0 && !s.At().IsZero() {
-			o.places.hear(s)
+			o.coordinates.hear(s)
 		}
 	}
 }
@@ -82,7 +82,7 @@ const tolerable = 0.4
 
 // guess estimates, by coordinates, the round trip to a process to which none was measured; 0 if they do not tell.
 func (o *Overlay) guess(addr string) time.Duration {
-	own, at := kv.Coordinate(o.Contacts.place.Load()), o.places.of(addr)
+	own, at := kv.Coordinate(o.Contacts.coordinate.Load()), o.coordinates.of(addr)
 	if own.IsZero() || at.IsZero() || own.Error() > tolerable || at.Error() > tolerable {
 		return 0
 	}

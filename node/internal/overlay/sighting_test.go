@@ -12,7 +12,7 @@ import (
 // What a process says of itself counts more than what others say of it, of whom the most exact does; nothing drives it
 // out of a full table but another such.
 func TestSightings(t *testing.T) {
-	var seen places
+	var seen coordinates
 	at := func(x, err float64) kv.Coordinate { return vivaldi.Position{X: x, Error: err}.Coordinate() }
 	seen.hear(kv.NewSighting("a", at(1, 0.4)))
 	seen.hear(kv.NewSighting("a", at(2, 0.6)))

@@ -14,7 +14,7 @@ import (
 // contacts is what a process knows of other processes, and of its own position among them.
 type contacts struct {
 	RosterSize atomic.Int32  // len(roster.nodes), which the data path reads without mu
-	place      atomic.Uint64 // the coordinate of position, for the same reason
+	coordinate atomic.Uint64 // the coordinate of position, for the same reason
 
 	mu       sync.Mutex
 	known    []string                    // addresses of processes, the latest seen last; replaced, never changed in place
@@ -32,7 +32,7 @@ func (m *contacts) move(rtt time.Duration, to kv.Coordinate, direction uint64) {
 		m.position = vivaldi.Newcomer
 	}
 	m.position = m.position.Observe(rtt, to, direction)
-	m.place.Store(uint64(m.position.Coordinate()))
+	m.coordinate.Store(uint64(m.position.Coordinate()))
 }
 
 // recall adds addresses that an earlier run knew.
@@ -77,10 +77,10 @@ func (m *contacts) hear(addr, own string) {
 }
 
 // enrol adds the nodes of a process that is said to be alive to the roster.
-func (m *contacts) enrol(nodes []ring.Ref, room int) {
+func (m *contacts) enrol(nodes []ring.Ref, capacity int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.roster.add(nodes, room)
+	m.roster.add(nodes, capacity)
 	m.RosterSize.Store(int32(len(m.roster.nodes)))
 }
 

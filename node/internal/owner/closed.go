@@ -19,8 +19,8 @@ func besides(err error, id ring.ID) (rest []error) {
 	if err == error(closed) {
 		return slices.DeleteFunc([]error{err}, func(error) bool { return !closed.Arc.Contains(id) })
 	}
-	if several, ok := err.(interface{ Unwrap() []error }); ok {
-		for _, one := range several.Unwrap() {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, one := range joined.Unwrap() {
 			rest = append(rest, besides(one, id)...)
 		}
 	}
@@ -53,8 +53,8 @@ func closedIn(err error) (all []*kv.ClosedError) {
 	if closed, ok := err.(*kv.ClosedError); ok && !errors.Is(closed.Err, kv.ErrSuperseded) {
 		return []*kv.ClosedError{closed}
 	}
-	if several, ok := err.(interface{ Unwrap() []error }); ok {
-		for _, one := range several.Unwrap() {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, one := range joined.Unwrap() {
 			all = append(all, closedIn(one)...)
 		}
 	}

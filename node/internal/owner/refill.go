@@ -69,8 +69,8 @@ func (o *Owner) RefillAnew(ctx context.Context, d kv.Promise) error {
 	return nil
 }
 
-func (o *Owner) refillFrom(ctx context.Context, m kv.Member, arc ring.Arc, by kv.Ballot, how reconcile.Way) error {
-	r := reconcile.Comparison{Replica: o.replica, Peer: m, By: by, Way: how}
+func (o *Owner) refillFrom(ctx context.Context, m kv.Member, arc ring.Arc, by kv.Ballot, how reconcile.Direction) error {
+	r := reconcile.Comparison{Replica: o.replica, Peer: m, By: by, Direction: how}
 	err := r.Perform(ctx, arc)
 	if o.Events.Reconciled != nil && (err != nil || r.Received > 0) {
 		o.Events.Reconciled(ring.Ref{Addr: o.Address}, r.Ref(), r.Sent, r.Received, err)

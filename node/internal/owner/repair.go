@@ -225,7 +225,7 @@ func (n *Node) equalize(ctx context.Context, e *Range, m kv.Member, g *reconcile
 			return err
 		}
 	}
-	return n.compare(ctx, e, reconcile.Comparison{Replica: o.replica, Peer: m, By: e.Ballot, Way: reconcile.Level, Progress: g}, report)
+	return n.compare(ctx, e, reconcile.Comparison{Replica: o.replica, Peer: m, By: e.Ballot, Direction: reconcile.Level, Progress: g}, report)
 }
 
 // prepare gives process m the records of a range, because it is to be a member, or has missed that it is one.
@@ -238,7 +238,7 @@ func (n *Node) prepare(ctx context.Context, e *Range, m kv.Member, g *reconcile.
 		}
 		return err
 	}
-	return n.compare(ctx, e, reconcile.Comparison{Replica: n.owner.replica, Peer: m, By: e.Ballot, Way: reconcile.GiveAll, Progress: g}, report)
+	return n.compare(ctx, e, reconcile.Comparison{Replica: n.owner.replica, Peer: m, By: e.Ballot, Direction: reconcile.GiveAll, Progress: g}, report)
 }
 
 func (n *Node) compare(ctx context.Context, e *Range, r reconcile.Comparison, report func(kv.Repaired)) error {

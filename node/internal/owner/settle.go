@@ -40,7 +40,7 @@ func (c *Election) CatchUp(ctx context.Context, q *Span) error {
 	if here() {
 		return nil // meanwhile an owner has filled this store, and has written records here that the other voter may lack
 	}
-	r := reconcile.Comparison{Replica: o.replica, Peer: from.Member, By: c.Ballot, Way: reconcile.TakeNewer, Urgent: c.urgent}
+	r := reconcile.Comparison{Replica: o.replica, Peer: from.Member, By: c.Ballot, Direction: reconcile.TakeNewer, Urgent: c.urgent}
 	// Bound: the first pass that has little to do is the last; what is written meanwhile is left for merge.
 	for before := 0; ; before = r.Received {
 		if err := r.Perform(ctx, q.Arc); err != nil {
@@ -78,8 +78,8 @@ func (c *Election) merge(ctx context.Context, q *Span) error {
 		return fmt.Errorf("%w: nobody has the records of %v", kv.ErrConsistency, q.Arc)
 	}
 	newest := has(from)
-	take := func(v *Voter, how reconcile.Way) error {
-		r := reconcile.Comparison{Replica: c.Node.owner.replica, Peer: v.Member, By: c.Ballot, Way: how, Hurry: true}
+	take := func(v *Voter, how reconcile.Direction) error {
+		r := reconcile.Comparison{Replica: c.Node.owner.replica, Peer: v.Member, By: c.Ballot, Direction: how, Hurry: true}
 		return r.Perform(ctx, q.Arc)
 	}
 	if from != c.Voters[0] {
@@ -265,7 +265,7 @@ func (c *Election) fill(ctx context.Context, m kv.Member) error {
 		if h := q.holdingFrom(granted); h.Deed.Arc == q.Arc && h.Summary == ours[0] {
 			continue
 		}
-		r := reconcile.Comparison{Replica: o.replica, Peer: m, By: c.Ballot, Way: reconcile.GiveAll, Hurry: true}
+		r := reconcile.Comparison{Replica: o.replica, Peer: m, By: c.Ballot, Direction: reconcile.GiveAll, Hurry: true}
 		if err := r.Perform(ctx, q.Arc); err != nil {
 			return err
 		}

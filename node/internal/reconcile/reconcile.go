@@ -17,17 +17,17 @@ import (
 // versions where few records are left, and moves the records in which the two sides differ. An arc without
 // differences costs one small message each way. It keeps no state on either side and can be started over at any time.
 type Comparison struct {
-	Replica  *replica.Replica
-	Peer     kv.Member
-	By       kv.Ballot // the ballot of the owner or proposer that needs the comparison
-	Way      Way
-	Hurry    bool        // an election, or a new ring, waits for it: no rests
-	Urgent   func() bool // asked before each rest whether there are to be none any more; may be nil
-	Sent     int
-	Received int
-	each     int           // size of a record, on average, in the last batch that was fetched
-	travel   time.Duration // duration of the quickest call to the peer: no more of a call than that goes by on the way
-	Progress *Progress     // of the repair that this is a part of; may be nil
+	Replica   *replica.Replica
+	Peer      kv.Member
+	By        kv.Ballot // the ballot of the owner or proposer that needs the comparison
+	Direction Direction
+	Hurry     bool        // an election, or a new ring, waits for it: no rests
+	Urgent    func() bool // asked before each rest whether there are to be none any more; may be nil
+	Sent      int
+	Received  int
+	each      int           // size of a record, on average, in the last batch that was fetched
+	travel    time.Duration // duration of the quickest call to the peer: no more of a call than that goes by on the way
+	Progress  *Progress     // of the repair that this is a part of; may be nil
 
 	// Records that are known to differ, and wait to become a batch.
 	extra   []kv.Entry   // here, and not at the peer in this version
@@ -37,14 +37,14 @@ type Comparison struct {
 	fetches []difference
 }
 
-// Way is what happens to a record in which the two sides differ.
-type Way uint8
+// Direction is what happens to a record in which the two sides differ.
+type Direction uint8
 
 const (
-	Level     Way = iota // the newer record goes to the side that lacks it; both sides have records of one ballot
-	TakeAll              // this process gets all records of the peer, and loses those that the peer lacks
-	TakeNewer            // this process gets the records that are newer at the peer
-	GiveAll              // the peer gets all records of this process, and loses those that this process lacks
+	Level     Direction = iota // the newer record goes to the side that lacks it; both sides have records of one ballot
+	TakeAll                    // this process gets all records of the peer, and loses those that the peer lacks
+	TakeNewer                  // this process gets the records that are newer at the peer
+	GiveAll                    // the peer gets all records of this process, and loses those that this process lacks
 )
 
 // difference is a key of which the two sides have different versions, zero for no record.
@@ -84,7 +84,7 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 	us, them := ours[0], theirs[0]
 	r.Progress.expect(max(us.Count, them.Count) - min(us.Count, them.Count))
 	switch {
-	case us == them || them.Count == 0 && r.Way == TakeNewer:
+	case us == them || them.Count == 0 && r.Direction == TakeNewer:
 		return nil
 	case us.Count/4 > them.Count || them.Count/4 > us.Count || us.Count == 0 || them.Count == 0:
 		return r.exchange(ctx, arc) // nearly all records differ
@@ -216,9 +216,9 @@ func (r *Comparison) differ(d difference) {
 	newer := d.theirs.Newer(d.ours)
 	switch {
 	case d.ours == d.theirs:
-	case r.Way == GiveAll, r.Way == Level && !newer:
+	case r.Direction == GiveAll, r.Direction == Level && !newer:
 		r.sends = append(r.sends, d)
-	case r.Way == TakeAll, newer:
+	case r.Direction == TakeAll, newer:
 		r.fetches = append(r.fetches, d)
 	}
 }

@@ -77,7 +77,7 @@ func (r *Comparison) send(ctx context.Context, all []difference) error {
 		if !ok {
 			rec = kv.Record{Place: d.place, Key: d.key}
 		}
-		if ok || r.Way == GiveAll {
+		if ok || r.Direction == GiveAll {
 			batch, replaces, size = append(batch, rec), append(replaces, d.theirs), size+rec.Size()
 		}
 		full := size >= portion.Of(r.Replica.Config.BatchBytes) || len(batch) >= r.Replica.Config.BatchRecords
@@ -95,7 +95,7 @@ func (r *Comparison) send(ctx context.Context, all []difference) error {
 // because they lie next to data that cannot be read.
 func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv.Version, size int) error {
 	began := r.Replica.Runtime.Now()
-	if r.Way != GiveAll {
+	if r.Direction != GiveAll {
 		replaces = nil
 	}
 	versions, err := r.Replica.CallApply(ctx, r.Peer, r.By, batch, replaces)
@@ -145,7 +145,7 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 		for i, f := range found {
 			d := part[i]
 			if f.Record.Version.IsZero() { // the peer may have dropped it since it was listed
-				if r.Way == TakeAll {
+				if r.Direction == TakeAll {
 					batch, replaces = append(batch, kv.Record{Place: d.place, Key: d.key}), append(replaces, d.ours)
 				}
 				continue
@@ -156,7 +156,7 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 			r.Replica.Clock.Follow(f.Record.Version.Time)
 			batch, replaces, size = append(batch, f.Record), append(replaces, d.ours), size+f.Record.Size()
 		}
-		if r.Way == Level {
+		if r.Direction == Level {
 			_, err = r.Replica.ApplyBy(r.By, batch)
 			r.Replica.Remember(batch)
 		} else {

@@ -275,7 +275,7 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 	if len(replaces) != len(records) {
 		return nil, fmt.Errorf("%w: %d versions to replace by %d records", kv.ErrInvalid, len(replaces), len(records))
 	}
-	if err := r.roomToFill(records); err != nil {
+	if err := r.checkFillCapacity(records); err != nil {
 		return nil, err
 	}
 	var put, newer []kv.Record

@@ -41,9 +41,9 @@ func (r *Replica) replaceOlder(record []kv.Record) (kv.Version, error) {
 	}
 }
 
-// roomToFill returns an error if the store has no room for records by which an owner fills this process. A member of
+// checkFillCapacity returns an error if the store has no room for records by which an owner fills this process. A member of
 // the group may use the space that is left, as it lacks only some records; a newcomer would need all.
-func (r *Replica) roomToFill(records []kv.Record) error {
+func (r *Replica) checkFillCapacity(records []kv.Record) error {
 	full := r.Store.Writable()
 	if full == nil {
 		return nil

@@ -79,8 +79,8 @@ func (w *requests) Add(r kv.RequestID, v kv.Version) {
 	s.add(r, v)
 }
 
-// noRoom stands for the version of a request that was refused for want of room: no message of it may take effect later.
-var noRoom = kv.Version{Origin: 1}
+// refusedAsFull stands for the version of a request that was refused for want of room: no message of it may take effect later.
+var refusedAsFull = kv.Version{Origin: 1}
 
 // Claim gives a request a version, unless it has one. It returns the version that counts, and whether that is an
 // earlier one.
@@ -107,24 +107,24 @@ func (w *requests) Refuse(r kv.RequestID) bool {
 	return true
 }
 
-// RefuseForRoom notes that there was no room for the record of a request, unless the request has been given a version
+// RefuseAsFull notes that there was no room for the record of a request, unless the request has been given a version
 // other than vain, which is known to have come to nothing.
-func (w *requests) RefuseForRoom(r kv.RequestID, vain kv.Version) {
+func (w *requests) RefuseAsFull(r kv.RequestID, vain kv.Version) {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if earlier, ok := s.find(r); !ok || earlier == vain {
-		s.add(r, noRoom)
+		s.add(r, refusedAsFull)
 	}
 }
 
-// RefusedForRoom reports whether that was noted.
-func (w *requests) RefusedForRoom(r kv.RequestID) bool {
+// RefusedAsFull reports whether that was noted.
+func (w *requests) RefusedAsFull(r kv.RequestID) bool {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, _ := s.find(r)
-	return v == noRoom
+	return v == refusedAsFull
 }
 
 // Forget notes that a version of a request has come to nothing, though the request may still take effect.
@@ -145,7 +145,7 @@ func (w *requests) Find(r kv.RequestID) (kv.Version, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, known := s.find(r)
-	if v == noRoom {
+	if v == refusedAsFull {
 		v = kv.Version{}
 	}
 	return v, known

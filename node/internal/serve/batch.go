@@ -92,14 +92,14 @@ func (o *owned) settle() {
 // several ranges.
 func (b *batch) suits(o *owned, exchanges bool) bool {
 	first := &b.ops[0]
-	return first.Kind != kv.OpSeveral && o.Kind != kv.OpSeveral && first.Reads() == o.Reads() && first.Conditional() == o.Conditional() && first.Level == o.Level &&
+	return first.Kind != kv.OpTxn && o.Kind != kv.OpTxn && first.Reads() == o.Reads() && first.Conditional() == o.Conditional() && first.Level == o.Level &&
 		(b.e == o.e || exchanges && kv.SameMembers(b.e.Group, o.e.Group, slices.Contains))
 }
 
 func (b *batch) run() {
 	b.server.Pace.Served.Add(uint64(len(b.ops)))
-	if b.ops[0].Kind == kv.OpSeveral {
-		b.several()
+	if b.ops[0].Kind == kv.OpTxn {
+		b.txn()
 		return
 	}
 	b.letIn((*Server).enterTag, (*Server).awaitTag)

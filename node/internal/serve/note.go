@@ -5,22 +5,22 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// noted is an operation of an errand whose answer is noted, for kv.Notes.
+// noted is an operation of an ownerBatch whose answer is noted, for kv.Notes.
 type noted struct {
-	op    int // its number in the errand
+	op    int // its number in the ownerBatch
 	place ring.ID
 	began uint64 // see Env.Turn
 }
 
-// begin begins the operation that the errand gets next, if operations on keys at its place are noted.
-func (e *errand) begin(place ring.ID) {
+// begin begins the operation that the ownerBatch gets next, if operations on keys at its place are noted.
+func (e *ownerBatch) begin(place ring.ID) {
 	if began := e.server.Turn(place); began != 0 {
 		e.noted = append(e.noted, noted{len(e.ops), place, began})
 	}
 }
 
 // saw notes the answer that another process gave to the operation with number i.
-func (e *errand) saw(i int, r *kv.Result, err error) {
+func (e *ownerBatch) saw(i int, r *kv.Result, err error) {
 	for _, n := range e.noted {
 		if n.op == i {
 			e.server.Saw(n.began, n.place, &e.ops[i], r, err)

@@ -24,17 +24,17 @@ func (b *batch) order(writes []write) []write {
 	}
 	// Bound: each time around, the first write of each key is done, unless another write of the key has come between.
 	for len(undecided) > 0 {
-		undecided = b.place(undecided)
+		undecided = b.storeLocally(undecided)
 	}
 	b.flush()
 	return slices.DeleteFunc(writes, func(w write) bool { return w.stage == answered })
 }
 
-// place decides writes by the records in the own store, puts the new records there, and returns the writes that have to
-// be decided anew.
-func (b *batch) place(open []*write) (again []*write) {
+// storeLocally evaluates writes against the local store and stores the new records there. It returns the writes that
+// must be evaluated again.
+func (b *batch) storeLocally(open []*write) (again []*write) {
 	made := make(map[string]*write, len(open)) // by key, the last write decided in this call
-	var placing []*write
+	var storing []*write
 	var stored []kv.Version
 	for _, w := range open {
 		var latest kv.Record
@@ -65,14 +65,14 @@ func (b *batch) place(open []*write) (again []*write) {
 				w.chain = 1
 			}
 			made[string(w.Key)] = w
-			placing, stored = append(placing, w), append(stored, latest.Version)
+			storing, stored = append(storing, w), append(stored, latest.Version)
 		}
 	}
-	if len(placing) == 0 {
+	if len(storing) == 0 {
 		return again
 	}
-	done, errs := b.server.replaceEach(placing, stored)
-	for i, w := range placing {
+	done, errs := b.server.replaceEach(storing, stored)
+	for i, w := range storing {
 		switch {
 		case errs[i] != nil:
 			if w.node.Refused(w.e, errs[i]); kv.Refusal(errs[i]) {
@@ -82,7 +82,7 @@ func (b *batch) place(open []*write) (again []*write) {
 			}
 			b.end(w, errs[i])
 		case done[i]:
-			w.stage = placed
+			w.stage = storedLocally
 			w.unfence()
 		default: // no record has that version, and this message may end before it gets another one
 			b.server.replica.Requests().Forget(w.Request, w.record.Version)
@@ -267,7 +267,7 @@ func (b *batch) answerUnchanged(w *write, read kv.Version, err error) (again boo
 	case err != nil:
 		b.end(w, err)
 	default: // members that have answered show the record, but may not have synced it yet
-		w.stage = placed
+		w.stage = storedLocally
 	}
 	return false
 }

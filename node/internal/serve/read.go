@@ -100,7 +100,7 @@ type quorumRead struct {
 	expiryClock uint64     // time by which newest has expired or not; the members follow it, so that no later read finds the value again; 0: it does not expire
 	given       kv.Version // the oldest that the request of a write was given, as far as the members know that have answered
 	remember    int        // members that would know if the request had come to them
-	room        [3]answer
+	inline      [3]answer
 }
 
 type answer struct {
@@ -111,7 +111,7 @@ type answer struct {
 // begin takes in the record of the own store, as the first answer.
 func (q *quorumRead) begin(o *owned) {
 	q.owned = o
-	q.answers = q.room[:0]
+	q.answers = q.inline[:0]
 	own, err := o.server.replica.ReadBy(o.e.Ballot, o.place, o.Key)
 	if err != nil {
 		q.corrupt = errors.Is(err, kv.ErrCorrupt)

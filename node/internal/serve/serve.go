@@ -176,7 +176,7 @@ func (s *Server) awaitRange(ctx context.Context, at ring.ID, op *kv.Op) (e *owne
 // validate returns an error if an operation breaks a limit, makes no sense or is repeated too late.
 func (s *Server) validate(op *kv.Op) error {
 	switch {
-	case op.Kind < kv.OpGet || op.Kind > kv.OpSeveral:
+	case op.Kind < kv.OpGet || op.Kind > kv.OpTxn:
 		return fmt.Errorf("%w: operation %d", kv.ErrInvalid, op.Kind)
 	case op.If > kv.IfVersion || op.If != kv.Always && op.Reads() || op.If == kv.IfAbsent && op.Kind == kv.OpDelete:
 		return fmt.Errorf("%w: a %v %v", kv.ErrInvalid, op.Kind, op.If)
@@ -194,11 +194,11 @@ func (s *Server) validate(op *kv.Op) error {
 		return fmt.Errorf("%w: the key is empty", kv.ErrInvalid)
 	case len(op.Name()) > s.Config.MaxKeyBytes:
 		return fmt.Errorf("%w: the key has %d bytes, the limit is %d", kv.ErrInvalid, len(op.Key), s.Config.MaxKeyBytes)
-	case len(op.Value) > s.Config.MaxValueBytes && op.Kind != kv.OpSeveral:
+	case len(op.Value) > s.Config.MaxValueBytes && op.Kind != kv.OpTxn:
 		return fmt.Errorf("%w: the value has %d bytes, the limit is %d", kv.ErrInvalid, len(op.Value), s.Config.MaxValueBytes)
 	}
 	switch {
-	case op.Kind == kv.OpSeveral:
+	case op.Kind == kv.OpTxn:
 		return s.validateParts(op)
 	case kv.IsJournal(op.Key) && !op.Reads():
 		return fmt.Errorf("%w: the key is for changes of several keys together", kv.ErrInvalid)
@@ -211,7 +211,7 @@ func (s *Server) validate(op *kv.Op) error {
 	return nil
 }
 
-// validateParts is validate for the operations that an OpSeveral carries out.
+// validateParts is validate for the operations that an OpTxn carries out.
 func (s *Server) validateParts(op *kv.Op) error {
 	if s.Placement() != ring.BySlot {
 		return fmt.Errorf("%w: it places them by their hashes, not by their {tags}", kv.ErrApart)

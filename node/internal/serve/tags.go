@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// While several keys with one {tag} change (see several.go), all other operations on keys with the tag wait here. Keys
+// While several keys with one {tag} change (see txn.go), all other operations on keys with the tag wait here. Keys
 // without one pass.
 
 // enterTag begins a single operation, unless its key has a tag of which several keys change.
@@ -41,8 +41,8 @@ func (s *Server) awaitTag(o *owned) error {
 		if s.replica.Journaled(o.Key) && latch.shut() {
 			err := s.Runtime.Await(ctx, latch.whenQuiet)
 			if err == nil {
-				var c *change
-				if c, err = s.changeOf(o); err == nil {
+				var c *txn
+				if c, err = s.txnOf(o); err == nil {
 					err = c.finish()
 				}
 			}

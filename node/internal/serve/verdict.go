@@ -15,11 +15,11 @@ func (w *write) verdict(need int) error {
 		return nil
 	}
 	failed := errors.Join(w.failures...)
-	if w.refused == len(w.failures) && !w.known && (w.acks == 0 && w.stage != placed || w.kept && w.acks == 1 && w.takeBack() || mutant.OwnStoreForgotten.On()) {
+	if w.refused == len(w.failures) && !w.known && (w.acks == 0 && w.stage != storedLocally || w.kept && w.acks == 1 && w.takeBack() || mutant.OwnStoreForgotten.On()) {
 		switch requests := w.server.replica.Requests(); {
 		case w.Request == (kv.RequestID{}):
 		case errors.Is(failed, kv.ErrStoreFull) && !errors.Is(failed, kv.ErrSuperseded) && w.by == nil: // the client is told that it is not applied
-			requests.RefuseForRoom(w.Request, w.record.Version)
+			requests.RefuseAsFull(w.Request, w.record.Version)
 		default: // it is tried again before the client hears of it
 			requests.Forget(w.Request, w.record.Version)
 		}
@@ -67,7 +67,7 @@ func (w *write) takeBack() bool {
 // refusedBefore returns the error of a request whose client was told that it is not applied: another message of it must
 // not undo what has been written since.
 func (w *write) refusedBefore(latest *kv.Record) error {
-	if !w.server.replica.Requests().RefusedForRoom(w.Request) {
+	if !w.server.replica.Requests().RefusedAsFull(w.Request) {
 		return kv.Unmet(kv.Earlier, latest)
 	}
 	return fmt.Errorf("%w: so it was when the request came first; it has to be sent as a new one", kv.ErrStoreFull)

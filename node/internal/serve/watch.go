@@ -40,7 +40,7 @@ func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, tell f
 // dormant waits until a record is stored under a watched key, or the neighbors of the process change, and so what it
 // owns, or the time left until the value expires is over; 0 stands for a value that does not expire. It ends after
 // RepairInterval in any case, so that an owner that is cut off from the other members finds out. It reports whether a
-// change has woken it.
+// txn has woken it.
 func (s *Server) dormant(ctx context.Context, w *watch.Watch, left time.Duration) bool {
 	most := s.Config.RepairInterval
 	if left > 0 {

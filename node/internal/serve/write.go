@@ -89,7 +89,7 @@ type write struct {
 	doubtful bool        // too few members remember requests for long enough to know of this one
 	answer   kv.Outcome  // that the client gets
 	replaced []byte      // the manifest that the record replaces
-	chain    int         // position among the writes of its key in one call of place, from 1
+	chain    int         // position among the writes of its key in one call of storeLocally, from 1
 	fenced   bool        // this write keeps plain writes of the key from beginning
 	turn     int32       // Latch.Begun when this write began; -1: another plain write may have come between was and record
 	round
@@ -99,10 +99,10 @@ type write struct {
 type stage uint8
 
 const (
-	begun    stage = iota
-	parallel       // the record is made, and the own store gets it when the other members do
-	ordered        // it has to be decided by the record that is in the own store
-	placed         // the own store has the record
+	begun         stage = iota
+	parallel            // the record is made, and the own store gets it when the other members do
+	ordered             // it has to be decided by the record that is in the own store
+	storedLocally       // the own store has the record
 	answered
 )
 
@@ -188,7 +188,7 @@ func (w *write) earlierVersion(latest kv.Record) (v kv.Version, known bool, err 
 		return latest.Version, true, nil
 	}
 	v, known = w.server.replica.Requests().Find(w.Request)
-	if known && v.IsZero() && w.server.replica.Requests().RefusedForRoom(w.Request) {
+	if known && v.IsZero() && w.server.replica.Requests().RefusedAsFull(w.Request) {
 		return kv.Version{}, false, w.refusedBefore(&latest)
 	}
 	if known && w.e.Gave(v) {

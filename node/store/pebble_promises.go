@@ -20,14 +20,14 @@ import (
 // from any other: what it has promised counts for nothing as soon as it may have forgotten some of it.
 //
 //	0x00 'b'                 birth (8); none: 0
-//	0x00 'g' | through (20)  a promise: see encodeDeed
+//	0x00 'g' | through (20)  a promise: see encodePromise
 //
 // Without a birth, what there is of promises are those of the store that this one is a copy of. They are good for
 // nothing but WasAt.
 var birthKey = []byte{metaSpace, 'b'}
 
 const (
-	deedSpace byte = 'g'
+	promiseSpace byte = 'g'
 
 	// copiedName is a file in the directory of a store that is a copy of another one.
 	copiedName = "copied"
@@ -35,15 +35,15 @@ const (
 
 // promises is what a Pebble knows of its own. It is in memory too, to be written again when a block that it may be in
 // is cut out.
-type deeds struct {
+type promiseTable struct {
 	birth atomic.Uint64
 	mu    sync.Mutex         // of who changes any of it on disk
 	rows  map[ring.ID][]byte // encoded promises by the end of their arc
 }
 
-// openDeeds reads birth and promises. A copy, or a store whose own cannot be read, has none.
-func (p *Pebble) openDeeds() error {
-	err := p.readDeeds()
+// openPromises reads birth and promises. A copy, or a store whose own cannot be read, has none.
+func (p *Pebble) openPromises() error {
+	err := p.readPromises()
 	if err != nil && !isCorrupt(err) {
 		return err
 	}
@@ -65,7 +65,7 @@ func (p *Pebble) openDeeds() error {
 // disown makes the promises those of somebody else.
 func (p *Pebble) disown() error {
 	if err := p.db.Set(birthKey, binary.BigEndian.AppendUint64(nil, 0), pebble.Sync); err != nil {
-		return storeError("disown the deeds of a copy", err)
+		return storeError("disown the promises of a copy", err)
 	}
 	p.promises.birth.Store(0)
 	return nil
@@ -81,7 +81,7 @@ func (p *Pebble) WasAt(id kv.Identity) (addr string) {
 	defer p.promises.mu.Unlock()
 	self, last := slices.MinFunc(id.Nodes(), ring.ID.Compare), kv.Ballot{}
 	for through, row := range p.promises.rows {
-		d, err := decodeDeed(appendDeedKey(nil, through), row)
+		d, err := decodePromise(appendPromiseKey(nil, through), row)
 		if err != nil {
 			continue
 		}
@@ -104,7 +104,7 @@ func syncFS(in vfs.FS, path string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-func (p *Pebble) readDeeds() error {
+func (p *Pebble) readPromises() error {
 	p.promises.rows = make(map[ring.ID][]byte)
 	raw, closer, err := p.db.Get(birthKey)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -120,8 +120,8 @@ func (p *Pebble) readDeeds() error {
 	if err := closer.Close(); err != nil {
 		return err
 	}
-	return p.eachMeta([]byte{metaSpace, deedSpace}, []byte{metaSpace, deedSpace + 1}, func(key, raw []byte) error {
-		d, err := decodeDeed(key, raw)
+	return p.eachMeta([]byte{metaSpace, promiseSpace}, []byte{metaSpace, promiseSpace + 1}, func(key, raw []byte) error {
+		d, err := decodePromise(key, raw)
 		if err == nil {
 			p.promises.rows[d.Arc.Through] = slices.Clone(raw)
 		}
@@ -140,7 +140,7 @@ func (p *Pebble) SetBirth(birth uint64) error {
 	p.promises.mu.Lock()
 	defer p.promises.mu.Unlock()
 	b := p.db.NewBatch()
-	err := errors.Join(b.DeleteRange([]byte{metaSpace, deedSpace}, []byte{metaSpace, deedSpace + 1}, nil),
+	err := errors.Join(b.DeleteRange([]byte{metaSpace, promiseSpace}, []byte{metaSpace, promiseSpace + 1}, nil),
 		b.Set(birthKey, binary.BigEndian.AppendUint64(nil, birth), nil))
 	if err == nil {
 		err = b.Commit(pebble.Sync)
@@ -153,11 +153,11 @@ func (p *Pebble) SetBirth(birth uint64) error {
 	return nil
 }
 
-// writeDeeds puts all of it into a batch. The caller holds mu, or is the only one.
-func (p *Pebble) writeDeeds(b *pebble.Batch) error {
+// writePromises puts all of it into a batch. The caller holds mu, or is the only one.
+func (p *Pebble) writePromises(b *pebble.Batch) error {
 	err := b.Set(birthKey, binary.BigEndian.AppendUint64(nil, p.promises.birth.Load()), nil)
 	for through, row := range p.promises.rows {
-		err = errors.Join(err, b.Set(appendDeedKey(nil, through), row, nil))
+		err = errors.Join(err, b.Set(appendPromiseKey(nil, through), row, nil))
 	}
 	return err
 }
@@ -171,9 +171,9 @@ func (p *Pebble) Deeds() ([]kv.Promise, error) {
 	defer p.promises.mu.Unlock()
 	all := make([]kv.Promise, 0, len(p.promises.rows))
 	for through, row := range p.promises.rows {
-		d, err := decodeDeed(appendDeedKey(nil, through), row)
+		d, err := decodePromise(appendPromiseKey(nil, through), row)
 		if err != nil {
-			return nil, storeError("read the deeds", err)
+			return nil, storeError("read the promises", err)
 		}
 		all = append(all, d)
 	}
@@ -191,29 +191,29 @@ func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	if err := p.space.admitDrop(); err != nil {
 		return err
 	}
-	c, err := p.changeDeeds(gone, promises)
+	c, err := p.changePromises(gone, promises)
 	if err == nil {
 		err = p.settle(c)
 	}
 	if err != nil {
-		return storeError(fmt.Sprintf("note %d deeds", len(promises)), err)
+		return storeError(fmt.Sprintf("note %d promises", len(promises)), err)
 	}
 	return nil
 }
 
-// changeDeeds commits a change of promises. Those that wait for the disk do not keep others from theirs.
-func (p *Pebble) changeDeeds(gone []ring.ID, promises []kv.Promise) (*change, error) {
+// changePromises commits a change of promises. Those that wait for the disk do not keep others from theirs.
+func (p *Pebble) changePromises(gone []ring.ID, promises []kv.Promise) (*change, error) {
 	p.promises.mu.Lock()
 	defer p.promises.mu.Unlock()
 	b := p.db.NewBatch()
 	var err error
 	for _, through := range gone {
-		err = errors.Join(err, b.Delete(appendDeedKey(nil, through), nil))
+		err = errors.Join(err, b.Delete(appendPromiseKey(nil, through), nil))
 	}
 	rows := make([][]byte, len(promises))
 	for i := range promises {
-		key := appendDeedKey(nil, promises[i].Arc.Through)
-		rows[i] = encodeDeed(key, &promises[i])
+		key := appendPromiseKey(nil, promises[i].Arc.Through)
+		rows[i] = encodePromise(key, &promises[i])
 		err = errors.Join(err, b.Set(key, rows[i], nil))
 	}
 	if err == nil {

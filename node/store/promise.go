@@ -15,16 +15,16 @@ import (
 // where a ballot is epoch (8) and owner (20), a group the number of its members, and a member its process (20), birth
 // (8), and address with its length. The checksum covers the disk key too.
 const (
-	deedFormat  byte = 1
-	memberBytes      = len(ring.ID{}) + 8
+	promiseFormat byte = 1
+	memberBytes        = len(ring.ID{}) + 8
 )
 
-func appendDeedKey(dst []byte, through ring.ID) []byte {
-	return append(append(dst, metaSpace, deedSpace), through[:]...)
+func appendPromiseKey(dst []byte, through ring.ID) []byte {
+	return append(append(dst, metaSpace, promiseSpace), through[:]...)
 }
 
-func encodeDeed(diskKey []byte, d *kv.Promise) []byte {
-	dst := append([]byte{deedFormat}, d.Arc.After[:]...)
+func encodePromise(diskKey []byte, d *kv.Promise) []byte {
+	dst := append([]byte{promiseFormat}, d.Arc.After[:]...)
 	for _, t := range []kv.Ballot{d.Promised, d.Settled, d.Filled} {
 		dst = append(binary.BigEndian.AppendUint64(dst, t.Epoch), t.Owner[:]...)
 	}
@@ -38,32 +38,32 @@ func encodeDeed(diskKey []byte, d *kv.Promise) []byte {
 	return binary.BigEndian.AppendUint32(dst, checksum(diskKey, dst))
 }
 
-// decodeDeed reads what encodeDeed returns. The error wraps kv.ErrCorrupt.
-func decodeDeed(diskKey, raw []byte) (kv.Promise, error) {
+// decodePromise reads what encodePromise returns. The error wraps kv.ErrCorrupt.
+func decodePromise(diskKey, raw []byte) (kv.Promise, error) {
 	end := len(raw) - checksumBytes
 	if len(diskKey) != 2+len(ring.ID{}) || end < 0 || checksum(diskKey, raw[:end]) != binary.BigEndian.Uint32(raw[end:]) {
-		return kv.Promise{}, fmt.Errorf("%w: a deed of %d bytes under a key of %d", kv.ErrCorrupt, len(raw), len(diskKey))
+		return kv.Promise{}, fmt.Errorf("%w: a promise of %d bytes under a key of %d", kv.ErrCorrupt, len(raw), len(diskKey))
 	}
-	r := deedReader{rest: raw[:end]}
+	r := promiseReader{rest: raw[:end]}
 	var d kv.Promise
 	format := r.take(1)[0]
 	copy(d.Arc.After[:], r.take(len(ring.ID{})))
 	copy(d.Arc.Through[:], diskKey[2:])
-	d.Promised, d.Settled, d.Filled = r.title(), r.title(), r.title()
+	d.Promised, d.Settled, d.Filled = r.ballot(), r.ballot(), r.ballot()
 	d.Group, d.Before = r.group(), r.group()
-	if format != deedFormat || r.short || len(r.rest) > 0 {
-		return kv.Promise{}, fmt.Errorf("%w: a deed of %d bytes and format %d", kv.ErrCorrupt, len(raw), format)
+	if format != promiseFormat || r.short || len(r.rest) > 0 {
+		return kv.Promise{}, fmt.Errorf("%w: a promise of %d bytes and format %d", kv.ErrCorrupt, len(raw), format)
 	}
 	return d, nil
 }
 
-// deedReader reads the parts of a promise. Once short, all that it returns is zero.
-type deedReader struct {
+// promiseReader reads the parts of a promise. Once short, all that it returns is zero.
+type promiseReader struct {
 	rest  []byte
 	short bool
 }
 
-func (r *deedReader) take(n int) []byte {
+func (r *promiseReader) take(n int) []byte {
 	if n > len(r.rest) || r.short {
 		r.short = true
 		return make([]byte, n)
@@ -74,7 +74,7 @@ func (r *deedReader) take(n int) []byte {
 }
 
 // length reads a number of things that take at least so many bytes each.
-func (r *deedReader) length(each int) int {
+func (r *promiseReader) length(each int) int {
 	v, n := binary.Uvarint(r.rest)
 	if r.short || n <= 0 || v > uint64((len(r.rest)-n)/each) {
 		r.short = true
@@ -84,13 +84,13 @@ func (r *deedReader) length(each int) int {
 	return int(v)
 }
 
-func (r *deedReader) title() (t kv.Ballot) {
+func (r *promiseReader) ballot() (t kv.Ballot) {
 	t.Epoch = binary.BigEndian.Uint64(r.take(8))
 	copy(t.Owner[:], r.take(len(ring.ID{})))
 	return t
 }
 
-func (r *deedReader) group() []kv.Member {
+func (r *promiseReader) group() []kv.Member {
 	n := r.length(memberBytes + 1)
 	if n == 0 {
 		return nil

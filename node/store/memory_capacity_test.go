@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// fillRoom writes as clients do, until there is no room, and returns how many records there are then.
-func fillRoom(t *testing.T, s kv.Store, name string) (n int) {
+// fillToCapacity writes as clients do, until there is no room, and returns how many records there are then.
+func fillToCapacity(t *testing.T, s kv.Store, name string) (n int) {
 	t.Helper()
 	for ; s.Writable() == nil; n++ {
 		apply(t, s, put(fmt.Sprintf("%s%06d", name, n), strings.Repeat("v", 1000), 1))
@@ -30,8 +30,8 @@ func fillRoom(t *testing.T, s kv.Store, name string) (n int) {
 // A store in memory refuses what is new when it is full, and takes it again when something was deleted. What others
 // have decided finds room for longer, deletes for longest, and reads go on.
 func TestMemoryIsFull(t *testing.T) {
-	s := store.NewMemoryIn(store.NewRoom(1 << 20))
-	n := fillRoom(t, s, "key")
+	s := store.NewMemoryIn(store.NewCapacity(1 << 20))
+	n := fillToCapacity(t, s, "key")
 	if stats := s.Stats(); stats.MemoryLimit != 1<<20 || stats.MemoryBytes < 1<<20 || stats.MemoryBytes > 1<<20+2000 {
 		t.Errorf("full at %+v", stats)
 	}
@@ -60,8 +60,8 @@ func TestMemoryIsFull(t *testing.T) {
 
 // Deletes of what is not there, which only take room, end as well.
 func TestDeletesDoNotFillMemory(t *testing.T) {
-	s := store.NewMemoryIn(store.NewRoom(1 << 20))
-	fillRoom(t, s, "key")
+	s := store.NewMemoryIn(store.NewCapacity(1 << 20))
+	fillToCapacity(t, s, "key")
 	var err error
 	for i := 0; err == nil && i < 100_000; i++ {
 		_, err = s.Apply([]kv.Record{tombstone(fmt.Sprint("none", i), 1)})
@@ -74,25 +74,25 @@ func TestDeletesDoNotFillMemory(t *testing.T) {
 
 // While the machine is short of memory, there is room for deletes alone.
 func TestShortOfMemory(t *testing.T) {
-	room := store.NewRoom(1 << 20)
-	s := store.NewMemoryIn(room)
+	capacity := store.NewCapacity(1 << 20)
+	s := store.NewMemoryIn(capacity)
 	apply(t, s, put("key", "v", 1))
-	if !room.SetShort(true) || room.SetShort(true) {
+	if !capacity.SetShort(true) || capacity.SetShort(true) {
 		t.Error("only the first time is news")
 	}
 	if _, err := s.Apply([]kv.Record{put("other", "v", 1)}); !errors.Is(err, kv.ErrStoreFull) || !errors.Is(s.Writable(), kv.ErrStoreFull) {
 		t.Errorf("got %v, want a kv.ErrStoreFull", err)
 	}
 	apply(t, s, tombstone("key", 2))
-	room.SetShort(false)
+	capacity.SetShort(false)
 	apply(t, s, put("other", "v", 1))
 }
 
 // Stores that share their room are full together, and one that is closed makes room for the others.
-func TestSharedRoom(t *testing.T) {
-	room := store.NewRoom(1 << 20)
-	a, b := store.NewMemoryIn(room), store.NewMemoryIn(room)
-	fillRoom(t, a, "key")
+func TestSharedCapacity(t *testing.T) {
+	capacity := store.NewCapacity(1 << 20)
+	a, b := store.NewMemoryIn(capacity), store.NewMemoryIn(capacity)
+	fillToCapacity(t, a, "key")
 	if err := b.Writable(); !errors.Is(err, kv.ErrStoreFull) {
 		t.Errorf("got %v of an empty store, want that its room is taken", err)
 	}
@@ -122,7 +122,7 @@ func TestMemoryIsMeasured(t *testing.T) {
 		"tombstone": {Tombstone: true},
 		"expiring":  {Value: make([]byte, 30), Expires: 1},
 	} {
-		s := store.NewMemoryIn(store.NewRoom(1 << 30))
+		s := store.NewMemoryIn(store.NewCapacity(1 << 30))
 		before := heap()
 		for i := range n {
 			r := like

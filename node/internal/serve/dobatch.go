@@ -11,9 +11,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// DoTogether is Process.DoTogether.
-func (s *Server) DoTogether(ctx context.Context, ops []kv.Op) []kv.Answer {
-	t := together{answers: make([]kv.Answer, len(ops)), answered: make([]bool, len(ops)), left: len(ops)}
+// DoBatch is Process.DoBatch.
+func (s *Server) DoBatch(ctx context.Context, ops []kv.Op) []kv.Answer {
+	t := batchAnswers{answers: make([]kv.Answer, len(ops)), answered: make([]bool, len(ops)), left: len(ops)}
 	if len(ops) == 0 {
 		return t.answers
 	}
@@ -31,14 +31,14 @@ func (s *Server) DoTogether(ctx context.Context, ops []kv.Op) []kv.Answer {
 
 // DoEach is Process.DoEach.
 func (s *Server) DoEach(ctx context.Context, ops []kv.Op, answer func(i int, r kv.Result, err error)) {
-	for _, e := range s.errands(ops) {
+	for _, e := range s.ownerBatches(ops) {
 		e.alone = len(ops) == 1
 		s.Runtime.Go(func() { e.run(ctx, answer) })
 	}
 }
 
-// errand is a list of operations on keys that one process seems to own.
-type errand struct {
+// ownerBatch is a list of operations on keys that one process seems to own.
+type ownerBatch struct {
 	server *Server
 	to     ring.Ref // the node that seems to own them; zero if none is known to
 	ops    []kv.Op
@@ -47,17 +47,17 @@ type errand struct {
 	alone  bool // nothing else came with its operation
 }
 
-// errands sorts operations by the processes that seem to own their keys.
-func (s *Server) errands(ops []kv.Op) (list []*errand) {
+// ownerBatches sorts operations by the processes that seem to own their keys.
+func (s *Server) ownerBatches(ops []kv.Op) (list []*ownerBatch) {
 	for i := range ops {
 		var to ring.Ref
 		place, err := s.PlaceOf(ops[i].Key)
 		if err == nil {
 			to = s.presumedOwner(place)
 		}
-		at := slices.IndexFunc(list, func(e *errand) bool { return e.to.Addr == to.Addr && !to.IsZero() })
+		at := slices.IndexFunc(list, func(e *ownerBatch) bool { return e.to.Addr == to.Addr && !to.IsZero() })
 		if at < 0 {
-			at, list = len(list), append(list, &errand{server: s, to: to})
+			at, list = len(list), append(list, &ownerBatch{server: s, to: to})
 		}
 		list[at].begin(place)
 		list[at].ops, list[at].index = append(list[at].ops, ops[i]), append(list[at].index, i)
@@ -83,7 +83,7 @@ func (s *Server) presumedOwner(id ring.ID) ring.Ref {
 	return owner
 }
 
-func (e *errand) run(ctx context.Context, answer func(i int, r kv.Result, err error)) {
+func (e *ownerBatch) run(ctx context.Context, answer func(i int, r kv.Result, err error)) {
 	alone := func(i int) error {
 		r, err := e.server.Do(ctx, e.ops[i])
 		answer(e.index[i], r, err)
@@ -124,7 +124,7 @@ func (e *errand) run(ctx context.Context, answer func(i int, r kv.Result, err er
 
 // doubt returns the error of an operation that was sent to another process: ErrUnknown if that process may have applied
 // it.
-func (e *errand) doubt(op *kv.Op, err error) error {
+func (e *ownerBatch) doubt(op *kv.Op, err error) error {
 	if err == nil || op.Reads() || errors.Is(err, kv.ErrUnknown) || kv.NotBegun(err) ||
 		!kv.Dead(err) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
 		return err

@@ -32,8 +32,8 @@ func inTaggedCluster(t *testing.T, seed uint64, n int, prepare func(c *cluster),
 	})
 }
 
-func (c *cluster) several(p *process, parts ...node.Op) error {
-	op, err := node.Several(parts)
+func (c *cluster) txn(p *process, parts ...node.Op) error {
+	op, err := node.Txn(parts)
 	if err != nil {
 		return err
 	}
@@ -46,10 +46,10 @@ func putOp(key, value string) node.Op {
 }
 
 // Several keys with a tag change together, or not at all.
-func TestSeveral(t *testing.T) {
+func TestTxn(t *testing.T) {
 	inTaggedCluster(t, 1, 5, func(*cluster) {}, func(c *cluster, procs []*process) {
 		one, two := procs[0], procs[1]
-		if err := c.several(one, putOp("{a}1", "x"), putOp("{a}2", "y")); err != nil {
+		if err := c.txn(one, putOp("{a}1", "x"), putOp("{a}2", "y")); err != nil {
 			t.Fatal(err)
 		}
 		c.wantValue(two, "{a}1", "x")
@@ -57,7 +57,7 @@ func TestSeveral(t *testing.T) {
 		absent := putOp("{a}3", "z")
 		absent.If = node.IfAbsent
 		touch := node.Op{Kind: node.OpTouch, Key: []byte("{a}2"), TTL: time.Minute}
-		if err := c.several(two, node.Op{Kind: node.OpDelete, Key: []byte("{a}1")}, absent, touch); err != nil {
+		if err := c.txn(two, node.Op{Kind: node.OpDelete, Key: []byte("{a}1")}, absent, touch); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := one.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte("{a}1")}); err != nil || r.Found {
@@ -66,7 +66,7 @@ func TestSeveral(t *testing.T) {
 		if r, err := one.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte("{a}2")}); err != nil || string(r.Value) != "y" || r.Left < 58*time.Second {
 			t.Errorf("what was touched: %+v, %v", r, err)
 		}
-		if err := c.several(one, putOp("{a}1", "again"), absent); !errors.Is(err, node.ErrCondition) {
+		if err := c.txn(one, putOp("{a}1", "again"), absent); !errors.Is(err, node.ErrCondition) {
 			t.Errorf("a condition that does not hold: got %v", err)
 		}
 		if r, err := two.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte("{a}1")}); err != nil || r.Found {
@@ -80,7 +80,7 @@ func TestSeveral(t *testing.T) {
 			{putOp("{a}1", "x"), {Kind: node.OpIncrement, Key: []byte("{a}2")}},
 			{putOp("{a}1", "x"), {Kind: node.OpTouch, Key: []byte("{a}2")}},
 		} {
-			if err := c.several(one, parts...); !errors.Is(err, node.ErrInvalid) {
+			if err := c.txn(one, parts...); !errors.Is(err, node.ErrInvalid) {
 				t.Errorf("%v: got %v, want %v", parts, err, node.ErrInvalid)
 			}
 		}
@@ -91,7 +91,7 @@ func TestSeveral(t *testing.T) {
 			t.Fatal(err)
 		}
 		gone := node.Op{Kind: node.OpDelete, Key: []byte("{a}2"), If: node.IfVersion, Version: r.Version}
-		if err := c.several(one, gone, putOp("{a}3", "y")); err != nil {
+		if err := c.txn(one, gone, putOp("{a}3", "y")); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := two.Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte("{a}2")}); err != nil || r.Found || r.Expires != 0 {
@@ -101,15 +101,15 @@ func TestSeveral(t *testing.T) {
 }
 
 // A request that comes again gets its first outcome, also from the next owner.
-func TestSeveralAgain(t *testing.T) {
+func TestTxnRetry(t *testing.T) {
 	inTaggedCluster(t, 1, 5, func(*cluster) {}, func(c *cluster, procs []*process) {
 		absent := func(key string) node.Op {
 			op := putOp(key, "x")
 			op.If = node.IfAbsent
 			return op
 		}
-		made, err := node.Several([]node.Op{absent("{a}1"), absent("{a}2")})
-		refused, err2 := node.Several([]node.Op{absent("{a}1"), absent("{a}3")})
+		made, err := node.Txn([]node.Op{absent("{a}1"), absent("{a}2")})
+		refused, err2 := node.Txn([]node.Op{absent("{a}1"), absent("{a}3")})
 		if err := errors.Join(err, err2); err != nil {
 			t.Fatal(err)
 		}
@@ -137,9 +137,9 @@ func TestSeveralAgain(t *testing.T) {
 }
 
 // Rings that place keys by their hashes have the keys of a tag at many owners.
-func TestSeveralInAnOldRing(t *testing.T) {
+func TestTxnInAnOldRing(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
-		if err := c.several(c.bootstrap(3, 1)[0], putOp("{a}1", "x"), putOp("{a}2", "y")); !errors.Is(err, node.ErrApart) {
+		if err := c.txn(c.bootstrap(3, 1)[0], putOp("{a}1", "x"), putOp("{a}2", "y")); !errors.Is(err, node.ErrApart) {
 			t.Errorf("got %v, want %v", err, node.ErrApart)
 		}
 	})
@@ -147,7 +147,7 @@ func TestSeveralInAnOldRing(t *testing.T) {
 
 // What changes together has a limit, which counts values that only get another expiry too: nothing is changed beyond
 // it.
-func TestSeveralLarge(t *testing.T) {
+func TestTxnLarge(t *testing.T) {
 	inTaggedCluster(t, 1, 3, func(c *cluster) { c.cfg.MaxValueBytes = 1000 }, func(c *cluster, procs []*process) {
 		var parts []node.Op
 		for i := range 3 {
@@ -155,10 +155,10 @@ func TestSeveralLarge(t *testing.T) {
 			c.put(procs[0], key, strings.Repeat("x", 900))
 			parts = append(parts, node.Op{Kind: node.OpTouch, Key: []byte(key), TTL: time.Minute})
 		}
-		if err := c.several(procs[1], parts...); !errors.Is(err, node.ErrInvalid) {
+		if err := c.txn(procs[1], parts...); !errors.Is(err, node.ErrInvalid) {
 			t.Errorf("2,700 bytes: got %v, want %v", err, node.ErrInvalid)
 		}
-		if err := c.several(procs[1], parts[:2]...); err != nil {
+		if err := c.txn(procs[1], parts[:2]...); err != nil {
 			t.Errorf("1,800 bytes: %v", err)
 		}
 		r, err := procs[2].Do(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte("{a}2")})
@@ -190,7 +190,7 @@ func TestJournalLeftBehind(t *testing.T) {
 			change.If, change.Version = node.IfVersion, r.Version
 			parts = append(parts, change)
 		}
-		op, err := node.Several(parts)
+		op, err := node.Txn(parts)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -345,7 +345,7 @@ func (b *bank) move(rng *rand.Rand, from, to int) {
 			}
 			return op
 		}
-		op, err := node.Several([]node.Op{set(0, transfers, had[0]+1), set(1, from, had[1]-1), set(2, to, had[2]+1), set(3, visits, had[3]+1)})
+		op, err := node.Txn([]node.Op{set(0, transfers, had[0]+1), set(1, from, had[1]-1), set(2, to, had[2]+1), set(3, visits, had[3]+1)})
 		if err != nil {
 			b.c.t.Error(err)
 			return

@@ -113,7 +113,7 @@ const (
 	OpPrepend   = kv.OpPrepend
 	OpManifest  = kv.OpManifest
 	OpTouch     = kv.OpTouch
-	OpSeveral   = kv.OpSeveral
+	OpTxn       = kv.OpTxn
 	Always      = kv.Always
 	IfAbsent    = kv.IfAbsent
 	IfPresent   = kv.IfPresent
@@ -221,13 +221,13 @@ func NewTimekeeper(rt Steadier, most time.Duration, doubt func()) *Timekeeper {
 	return hlc.NewTimekeeper(rt, most, doubt)
 }
 
-// Several returns the operation that carries out others on keys with one {tag} together: all of them, or none, and
+// Txn returns the operation that carries out others on keys with one {tag} together: all of them, or none, and
 // nobody sees some keys changed and others not. They are puts, deletes and touches, each with its condition, and gets,
 // of which only the condition counts. Errors: ErrInvalid.
-func Several(parts []Op) (Op, error) { return kv.Several(parts) }
+func Txn(parts []Op) (Op, error) { return kv.Txn(parts) }
 
-// MostTogether is how many bytes the values of an OpSeveral may have together, if a single one may have most.
-func MostTogether(most int) int { return kv.MostTogether(most) }
+// MaxTxnBytes is how many bytes the values of an OpTxn may have together, if a single one may have most.
+func MaxTxnBytes(maxValueBytes int) int { return kv.MaxTxnBytes(maxValueBytes) }
 
 // IsJournal reports whether a key is the ring's own: what several keys become is noted there while they change.
 func IsJournal(key []byte) bool { return kv.IsJournal(key) }

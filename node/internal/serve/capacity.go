@@ -48,9 +48,9 @@ func (b *batch) crowded() error {
 		return nil
 	}
 	now := s.Steady()
-	roomy := slices.DeleteFunc(slices.Clone(b.e.Group), func(m kv.Member) bool { return s.full.Has(m.Addr, now) })
-	if need := s.Need(b.ops[0].Level, s.Config.WriteQuorum, len(b.e.Group)); len(roomy) < need {
-		return fmt.Errorf("%w: %d of %d replicas had room lately", kv.ErrStoreFull, len(roomy), len(b.e.Group))
+	withSpace := slices.DeleteFunc(slices.Clone(b.e.Group), func(m kv.Member) bool { return s.full.Has(m.Addr, now) })
+	if need := s.Need(b.ops[0].Level, s.Config.WriteQuorum, len(b.e.Group)); len(withSpace) < need {
+		return fmt.Errorf("%w: %d of %d replicas had room lately", kv.ErrStoreFull, len(withSpace), len(b.e.Group))
 	}
 	return nil
 }

@@ -41,9 +41,9 @@ func (b batcher) DoAll(ctx context.Context, to ring.Ref, ops []node.Op, answer f
 	}
 }
 
-// TestDoTogether: operations that came together go to each owner in one message, each is answered for itself, and one
+// TestDoBatch: operations that came together go to each owner in one message, each is answered for itself, and one
 // whose answer was lost has an unknown outcome, which the same request settles.
-func TestDoTogether(t *testing.T) {
+func TestDoBatch(t *testing.T) {
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		var sent messages
 		c.peers = func(w *wire) node.Peers { return batcher{w, &sent} }
@@ -64,7 +64,7 @@ func TestDoTogether(t *testing.T) {
 		defer cancel()
 		sent.next = 2
 		unknown := 0
-		for i, a := range p.DoTogether(ctx, ops) {
+		for i, a := range p.DoBatch(ctx, ops) {
 			var conflict *node.ConditionError
 			switch {
 			case a.Index != i:
@@ -84,15 +84,15 @@ func TestDoTogether(t *testing.T) {
 		if unknown != 2 || fmt.Sprint(sent.ops) != "[6 6]" {
 			c.t.Errorf("%d unknown outcomes, messages of %v operations; want the two that were lost, and two of 6", unknown, sent.ops)
 		}
-		if got := p.DoTogether(ctx, nil); len(got) != 0 {
+		if got := p.DoBatch(ctx, nil); len(got) != 0 {
 			c.t.Errorf("nothing to do: %v", got)
 		}
 	})
 }
 
-// TestDoTogetherEnds: what a silent owner has does not keep the others from being answered, nor the caller longer than
+// TestDoBatchEnds: what a silent owner has does not keep the others from being answered, nor the caller longer than
 // he wants to wait.
-func TestDoTogetherEnds(t *testing.T) {
+func TestDoBatchEnds(t *testing.T) {
 	inCluster(t, 2, node.DefaultConfig(), func(c *cluster) {
 		var sent messages
 		c.peers = func(w *wire) node.Peers { return batcher{w, &sent} }
@@ -112,7 +112,7 @@ func TestDoTogetherEnds(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 			began := time.Now()
-			answers := p.DoTogether(ctx, ops)
+			answers := p.DoBatch(ctx, ops)
 			if took := time.Since(began); took > patience {
 				c.t.Errorf("round %d took %v", round, took)
 			}
@@ -126,9 +126,9 @@ func TestDoTogetherEnds(t *testing.T) {
 	})
 }
 
-// TestDoTogetherWhileOthersJoin: whoever joins copies its share for as long as that takes. Until it has all, operations
+// TestDoBatchWhileOthersJoin: whoever joins copies its share for as long as that takes. Until it has all, operations
 // that came together reach the old owner, too, from whatever process.
-func TestDoTogetherWhileOthersJoin(t *testing.T) {
+func TestDoBatchWhileOthersJoin(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.RepairRate = 20 << 10 // it takes seconds
 	inCluster(t, 600, cfg, func(c *cluster) {
@@ -143,7 +143,7 @@ func TestDoTogetherWhileOthersJoin(t *testing.T) {
 		}
 		for range 10 {
 			for _, p := range procs {
-				for i, a := range p.DoTogether(c.t.Context(), ops) {
+				for i, a := range p.DoBatch(c.t.Context(), ops) {
 					if errors.Is(a.Err, node.ErrNotOwner) {
 						c.t.Errorf("%s at %s: %v", ops[i].Key, p.addr, a.Err)
 					}

@@ -8,17 +8,17 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// memoryDeeds is what a Memory knows of its own. Most of a million stores never have any.
-type memoryDeeds struct {
+// memoryPromises is what a Memory knows of its own. Most of a million stores never have any.
+type memoryPromises struct {
 	mu    sync.Mutex
 	birth uint64
 	all   []kv.Promise // by the end of their arcs
 }
 
 // own returns the promises, made when they are first wanted.
-func (m *Memory) own() *memoryDeeds {
+func (m *Memory) own() *memoryPromises {
 	if m.promises.Load() == nil {
-		m.promises.CompareAndSwap(nil, new(memoryDeeds))
+		m.promises.CompareAndSwap(nil, new(memoryPromises))
 	}
 	return m.promises.Load()
 }
@@ -74,6 +74,6 @@ func (m *Memory) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	return nil
 }
 
-func (d *memoryDeeds) find(through ring.ID) (i int, found bool) {
+func (d *memoryPromises) find(through ring.ID) (i int, found bool) {
 	return slices.BinarySearchFunc(d.all, through, func(d kv.Promise, id ring.ID) int { return d.Arc.Through.Compare(id) })
 }

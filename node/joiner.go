@@ -13,9 +13,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Way is how a process finds its ring: when it has been started (Enter), and again when a partition has split the
+// Joiner is how a process finds its ring: when it has been started (Enter), and again when a partition has split the
 // ring, or a bad start has made two of it (Remember).
-type Way struct {
+type Joiner struct {
 	Process   *Process
 	Around    Surroundings
 	Seeds     []string       // what an operator has named; a process of another cluster at such an address is an error
@@ -70,26 +70,26 @@ const (
 
 // Enter makes the process a member of a ring. It returns an error only when it makes no sense to try on: at the end
 // of ctx, ErrWrongCluster, ErrEncryption, or ErrLeftOut, after which the process may start over without its records.
-func (w *Way) Enter(ctx context.Context) error {
-	if w.Legacy != nil && w.Process.replica != nil {
-		return w.refound(ctx)
+func (j *Joiner) Enter(ctx context.Context) error {
+	if j.Legacy != nil && j.Process.replica != nil {
+		return j.refound(ctx)
 	}
-	if w.Sources && w.Expect <= 1 {
-		return w.join(ctx) // it begins a ring alone only if no other process is named: see mayBegin
+	if j.Sources && j.Expect <= 1 {
+		return j.join(ctx) // it begins a ring alone only if no other process is named: see mayBegin
 	}
-	if w.Expect <= 1 && len(w.look(ctx).Addrs) == 0 {
-		return w.begin()
+	if j.Expect <= 1 && len(j.look(ctx).Addrs) == 0 {
+		return j.begin()
 	}
-	if _, known := w.Around.Cluster(); w.Expect > 0 && !known {
-		return w.bootstrap(ctx)
+	if _, known := j.Around.Cluster(); j.Expect > 0 && !known {
+		return j.bootstrap(ctx)
 	}
-	return w.join(ctx)
+	return j.join(ctx)
 }
 
 // look returns where the ring may be found. It adds the other members of the process's groups: they are in the ring,
 // even if an earlier run was killed before it noted the processes that it knew.
-func (w *Way) look(ctx context.Context) Lookout {
-	l, p := w.Around.Look(ctx), w.Process
+func (j *Joiner) look(ctx context.Context) Lookout {
+	l, p := j.Around.Look(ctx), j.Process
 	if p.replica == nil {
 		return l
 	}
@@ -109,17 +109,17 @@ var errGone = errors.New("the ring that was found has gone")
 
 // bootstrap starts a ring together with other processes, for which it waits. If there is a ring already, because
 // this process comes late or in place of a lost one, it joins that.
-func (w *Way) bootstrap(ctx context.Context) error {
-	p := w.Process
-	a := NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address}, w.Expect)
-	a.Placement = w.Placement
-	p.env.SetPlacement(w.Placement) // others may start the ring first, and send records here at once
-	w.Around.Announce(a)
+func (j *Joiner) bootstrap(ctx context.Context) error {
+	p := j.Process
+	a := NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address}, j.Expect)
+	a.Placement = j.Placement
+	p.env.SetPlacement(j.Placement) // others may start the ring first, and send records here at once
+	j.Around.Announce(a)
 	// Bound: the end of ctx, and for each turn a process that had a ring and has gone.
 	for {
-		_, _, err := a.Gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, w.helloToElders, w.seeds, p.env.Events.Gathering)
+		_, _, err := a.Gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, j.helloToElders, j.seeds, p.env.Events.Gathering)
 		if err == nil {
-			return w.foundRing(ClusterID{}, a.started(nil))
+			return j.foundRing(ClusterID{}, a.started(nil))
 		}
 		var exists *RingExistsError
 		if !errors.As(err, &exists) {
@@ -128,7 +128,7 @@ func (w *Way) bootstrap(ctx context.Context) error {
 		if p.env.Events.RingExists != nil {
 			p.env.Events.RingExists(err)
 		}
-		if err := w.join(ctx, exists.Addr); !errors.Is(err, errGone) { // the seeds may still wait, as this process does
+		if err := j.join(ctx, exists.Addr); !errors.Is(err, errGone) { // the seeds may still wait, as this process does
 			return err
 		}
 	}
@@ -136,41 +136,41 @@ func (w *Way) bootstrap(ctx context.Context) error {
 
 // helloToElders is Surroundings.Hello. If the process that answers has a ring that is to come back, it reports that
 // this one waits for that ring, and does not begin a new one.
-func (w *Way) helloToElders(ctx context.Context, addr string) (Hello, error) {
-	h, err := w.Around.Hello(ctx, addr)
-	if tell := w.Process.env.Events.Outside; tell != nil && err == nil && !h.Member && h.OfOldRing() {
+func (j *Joiner) helloToElders(ctx context.Context, addr string) (Hello, error) {
+	h, err := j.Around.Hello(ctx, addr)
+	if tell := j.Process.env.Events.Outside; tell != nil && err == nil && !h.Member && h.OfOldRing() {
 		tell([]string{addr}, fmt.Errorf("%w: %s has the records of a ring, which this process joins when it is back", ErrNotReady, addr))
 	}
 	return h, err
 }
 
 // seeds returns the addresses at which other processes may be.
-func (w *Way) seeds(ctx context.Context) []string { return w.Around.Look(ctx).Addrs }
+func (j *Joiner) seeds(ctx context.Context) []string { return j.Around.Look(ctx).Addrs }
 
 // foundRing makes the process a member of the ring that it founds with the processes in base, or that these have
 // founded with it already. If the process is killed on the way, it goes on with that when it is started again.
-func (w *Way) foundRing(old ClusterID, base []Candidate) error {
+func (j *Joiner) foundRing(old ClusterID, base []Candidate) error {
 	members, err := NewMembership(membersOf(base))
 	if err == nil {
-		err = w.Around.SetFounders(base)
+		err = j.Around.SetFounders(base)
 	}
-	if err == nil && w.Process.owner != nil {
-		err = w.Process.owner.Found(members)
+	if err == nil && j.Process.owner != nil {
+		err = j.Process.owner.Found(members)
 	}
 	if err == nil {
-		err = w.Around.SetCluster(clusterOf(old, base), w.Process.othersIn(members.Refs))
+		err = j.Around.SetCluster(clusterOf(old, base), j.Process.othersIn(members.Refs))
 	}
 	if err != nil {
 		return err
 	}
-	return w.Process.Bootstrap(members)
+	return j.Process.Bootstrap(members)
 }
 
 // begin makes the process a ring of its own, a new one unless it was a member before. If it was, the other members
 // join it when they come back, or merge with it; and if it has nothing of its ring left, it owns nothing until then.
-func (w *Way) begin() error {
-	p := w.Process
-	cluster, known := w.Around.Cluster()
+func (j *Joiner) begin() error {
+	p := j.Process
+	cluster, known := j.Around.Cluster()
 	if known {
 		if err := p.openStore(); err != nil {
 			return err
@@ -179,8 +179,8 @@ func (w *Way) begin() error {
 		for i := range cluster {
 			cluster[i] = byte(p.env.Runtime.Uint64())
 		}
-		p.env.SetPlacement(w.Placement)
-		if err := w.Around.SetCluster(cluster, nil); err != nil {
+		p.env.SetPlacement(j.Placement)
+		if err := j.Around.SetCluster(cluster, nil); err != nil {
 			return err
 		}
 	}
@@ -193,39 +193,39 @@ func (w *Way) begin() error {
 // join tries to make the process a member, for ever. A seed that is down, or belongs to no ring, is no reason to
 // give up: it may come up. more are addresses to ask besides those from Look. If there are some, join gives up with
 // errGone when no process is a member.
-func (w *Way) join(ctx context.Context, more ...string) error {
-	p := w.Process
+func (j *Joiner) join(ctx context.Context, more ...string) error {
+	p := j.Process
 	patience, cancel := p.env.Runtime.WithTimeout(ctx, resumeAfter)
 	defer cancel()
 	// Bound: the end of ctx. The waits get longer.
 	for retry := minRetry; ; retry = min(2*retry, maxRetry) {
-		l := w.look(ctx)
+		l := j.look(ctx)
 		l.Addrs = slices.Concat(l.Addrs, more)
-		s, err := w.survey(ctx, l.Addrs)
+		s, err := j.survey(ctx, l.Addrs)
 		if err = cmp.Or(err, ctx.Err()); err != nil { // at the end of ctx no process has answered: that says nothing
 			return err
 		}
 		switch {
 		case len(s.members) > 0:
-			if _, known := w.Around.Cluster(); !known {
+			if _, known := j.Around.Cluster(); !known {
 				self := NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address}, 0)
 				for i := range s.members {
 					if base := self.foundedWith(&s.members[i]); base != nil {
-						if err := w.takePlaces(s.members[i]); err != nil {
+						if err := j.adoptPlacement(s.members[i]); err != nil {
 							return err
 						}
-						return w.foundRing(ClusterID{}, base)
+						return j.foundRing(ClusterID{}, base)
 					}
 				}
 			}
-			if err := w.belong(s.members); err != nil {
+			if err := j.belong(s.members); err != nil {
 				return err
 			}
 			if err = p.Join(ctx, s.entrances(p.env.Runtime)); err == nil {
 				return nil
 			}
-		case w.mayBegin(l, s), w.mayResume(s, patience.Err() != nil):
-			return w.begin()
+		case j.mayBegin(l, s), j.mayResume(s, patience.Err() != nil):
+			return j.begin()
 		case len(l.Addrs) == 0:
 			err = l.Nobody
 		default:
@@ -249,8 +249,8 @@ func (w *Way) join(ctx context.Context, more ...string) error {
 
 // belong makes the process one of the cluster of the members that it has found. It fails if they are of several
 // clusters, or if their ring places keys by another rule than the one that the process was in.
-func (w *Way) belong(members []Hello) error {
-	p := w.Process
+func (j *Joiner) belong(members []Hello) error {
+	p := j.Process
 	cluster := members[0].Cluster
 	addrs := make([]string, len(members))
 	for i, m := range members {
@@ -259,10 +259,10 @@ func (w *Way) belong(members []Hello) error {
 		}
 		addrs[i] = m.Addr
 	}
-	if err := w.takePlaces(members[0]); err != nil {
+	if err := j.adoptPlacement(members[0]); err != nil {
 		return err
 	}
-	if err := w.Around.SetCluster(cluster, addrs); err != nil {
+	if err := j.Around.SetCluster(cluster, addrs); err != nil {
 		return err
 	}
 	write, read := p.env.Config.Quorums()
@@ -297,14 +297,14 @@ func (p *Process) othersIn(refs []ring.Ref) (addrs []string) {
 	return slices.Compact(addrs)
 }
 
-// takePlaces takes over the rule by which keys get their places in the ring of the member m. It fails if the process
+// adoptPlacement takes over the rule by which keys get their places in the ring of the member m. It fails if the process
 // has been in a ring with another rule.
-func (w *Way) takePlaces(m Hello) error {
-	p := w.Process
+func (j *Joiner) adoptPlacement(m Hello) error {
+	p := j.Process
 	if p.env.Placement() == m.Placement {
 		return nil
 	}
-	if _, known := w.Around.Cluster(); known {
+	if _, known := j.Around.Cluster(); known {
 		return fmt.Errorf("%w: %s has its keys placed by %v, this process by %v", ErrWrongCluster, m.Addr, m.Placement, p.env.Placement())
 	}
 	p.env.SetPlacement(m.Placement)

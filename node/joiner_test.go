@@ -25,8 +25,8 @@ type travelers struct {
 type traveler struct {
 	*process
 	*logbook
-	ts  *travelers
-	way node.Way
+	ts     *travelers
+	joiner node.Joiner
 }
 
 // logbook is what a disk remembers of a process.
@@ -54,7 +54,7 @@ func (ts *travelers) begin(seeds ...string) *traveler {
 func (ts *travelers) again(old *traveler) *traveler {
 	id := old.id
 	id.Incarnation++
-	tr := ts.add(ts.restart(id, old.addr, old.store), old.logbook, old.way.Seeds)
+	tr := ts.add(ts.restart(id, old.addr, old.store), old.logbook, old.joiner.Seeds)
 	tr.SetPlacement(old.Placement())
 	tr.logbook.mu.Lock()
 	defer tr.logbook.mu.Unlock()
@@ -65,7 +65,7 @@ func (ts *travelers) again(old *traveler) *traveler {
 
 func (ts *travelers) add(p *process, on *logbook, seeds []string) *traveler {
 	tr := &traveler{process: p, logbook: on, ts: ts}
-	tr.way = node.Way{Process: p.Process, Around: tr, Seeds: seeds}
+	tr.joiner = node.Joiner{Process: p.Process, Around: tr, Seeds: seeds}
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	ts.all[p.addr] = tr
@@ -80,8 +80,8 @@ func (ts *travelers) enter(all ...*traveler) []error {
 		tasks.Go(func() {
 			ctx, cancel := context.WithTimeout(ts.t.Context(), time.Minute)
 			defer cancel()
-			if errs[i] = tr.way.Enter(ctx); errs[i] == nil {
-				tr.way.Remember()
+			if errs[i] = tr.joiner.Enter(ctx); errs[i] == nil {
+				tr.joiner.Remember()
 			}
 		})
 	}
@@ -126,7 +126,7 @@ func (tr *traveler) Hello(ctx context.Context, addr string) (node.Hello, error) 
 func (tr *traveler) Look(context.Context) node.Lookout {
 	tr.logbook.mu.Lock()
 	defer tr.logbook.mu.Unlock()
-	addrs := slices.Concat(tr.way.Seeds, tr.peers)
+	addrs := slices.Concat(tr.joiner.Seeds, tr.peers)
 	slices.Sort(addrs)
 	return node.Lookout{Addrs: slices.DeleteFunc(slices.Compact(addrs), func(a string) bool { return a == tr.addr })}
 }
@@ -197,7 +197,7 @@ func TestWholeRingComesBack(t *testing.T) {
 				back := all[1:]
 				for i, old := range back {
 					if back[i] = ts.again(old); !seeded {
-						back[i].way.Seeds = nil
+						back[i].joiner.Seeds = nil
 					}
 				}
 				ts.mustEnter(back...)
@@ -273,7 +273,7 @@ func TestRingsMeet(t *testing.T) {
 				all[0].store = store.NewMemory()
 			}
 			for i, tr := range all {
-				tr.way.Seeds, tr.peers = nil, nil
+				tr.joiner.Seeds, tr.peers = nil, nil
 				all[i] = ts.again(tr)
 				ts.mustEnter(all[i])
 				if i == 0 {
@@ -296,14 +296,14 @@ func TestStartTogether(t *testing.T) {
 		first := ts.begin()
 		all := []*traveler{first, ts.begin(first.addr), ts.begin(first.addr)}
 		for _, tr := range all {
-			tr.way.Expect = 3
+			tr.joiner.Expect = 3
 		}
 		ts.mustEnter(all...)
 		if err := ring.CheckIdeal(ts.views(), ts.cfg.Successors); err != nil {
 			ts.t.Errorf("the ring is not ideal from the start: %v", err)
 		}
 		late := ts.begin(first.addr)
-		late.way.Expect = 3
+		late.joiner.Expect = 3
 		ts.mustEnter(late)
 		if late.cluster != first.cluster {
 			ts.t.Errorf("clusters %v and %v, want one", late.cluster, first.cluster)
@@ -318,13 +318,13 @@ func TestPlacesOfTheRing(t *testing.T) {
 	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
 		first := ts.begin()
 		first.SetPlacement(ring.Unplaced)
-		first.way.Placement = ring.BySlot
+		first.joiner.Placement = ring.BySlot
 		ts.mustEnter(first)
 		ts.put(first.process, "{a}1", "value")
 
 		waits, joins := ts.begin(first.addr), ts.begin(first.addr)
 		joins.SetPlacement(ring.Unplaced)
-		waits.way.Expect = 3 // as its command line says since the ring began
+		waits.joiner.Expect = 3 // as its command line says since the ring began
 		waits.SetPlacement(ring.BySHA256)
 		stray := []node.Record{{Key: []byte("stray"), Version: node.Version{Time: uint64(time.Now().UnixMilli()) << 16, Origin: 1}}}
 		for _, tr := range []*traveler{waits, joins} {
@@ -350,8 +350,8 @@ func TestStartTogetherWithOnePlacement(t *testing.T) {
 	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
 		one := ts.begin()
 		other := ts.begin(one.addr)
-		one.way.Seeds = []string{other.addr}
-		one.way.Placement, one.way.Expect, other.way.Expect = ring.BySlot, 2, 2
+		one.joiner.Seeds = []string{other.addr}
+		one.joiner.Placement, one.joiner.Expect, other.joiner.Expect = ring.BySlot, 2, 2
 		for _, err := range ts.enter(one, other) {
 			if err == nil || !strings.Contains(err.Error(), "--placement") {
 				ts.t.Errorf("got %v", err)
@@ -361,7 +361,7 @@ func TestStartTogetherWithOnePlacement(t *testing.T) {
 }
 
 // What trying again would not cure ends the search at once, and says why.
-func TestNoWayIn(t *testing.T) {
+func TestJoinerFindsNoRing(t *testing.T) {
 	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
 		one, other := ts.begin(), ts.begin()
 		ts.mustEnter(one, other)

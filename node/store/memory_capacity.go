@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Room is how much memory records may take. Several Memorys can share one, as the processes of one program do.
-type Room struct {
+// Capacity is how much memory records may take. Several Memorys can share one, as the processes of one program do.
+type Capacity struct {
 	limit int64
 	used  atomic.Int64
 	short atomic.Bool
@@ -25,15 +25,15 @@ const (
 	forDeletes = 11
 )
 
-// NewRoom returns room for so many bytes, more than 0.
-func NewRoom(limit int64) *Room { return &Room{limit: limit} }
+// NewCapacity returns room for so many bytes, more than 0.
+func NewCapacity(limit int64) *Capacity { return &Capacity{limit: limit} }
 
 // SetShort says whether the machine has hardly any memory left, whoever has it. Then nothing but deletes finds room. It
 // reports whether that is news.
-func (r *Room) SetShort(short bool) (news bool) { return r.short.Swap(short) != short }
+func (r *Capacity) SetShort(short bool) (news bool) { return r.short.Swap(short) != short }
 
 // below returns a kv.ErrStoreFull unless less is used than so many eighths of the limit. Nil has no limit.
-func (r *Room) below(eighths int64) error {
+func (r *Capacity) below(eighths int64) error {
 	switch {
 	case r == nil:
 		return nil
@@ -47,9 +47,9 @@ func (r *Room) below(eighths int64) error {
 
 // admit returns a kv.ErrStoreFull if records that were decided already are not to be stored now.
 func (m *Memory) admit(records []kv.Record) error {
-	err := m.room.below(forCopies)
+	err := m.capacity.below(forCopies)
 	if err != nil && modest(m, records) {
-		err = m.room.below(forDeletes)
+		err = m.capacity.below(forDeletes)
 	}
 	return err
 }

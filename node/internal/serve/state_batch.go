@@ -6,8 +6,8 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// together collects the answers to operations that came together.
-type together struct {
+// batchAnswers collects the answers to operations that came together.
+type batchAnswers struct {
 	mu       sync.Mutex
 	answers  []kv.Answer
 	answered []bool
@@ -17,7 +17,7 @@ type together struct {
 }
 
 // put takes in the outcome of operation i, unless it has one or the caller does not wait any more.
-func (t *together) put(i int, r kv.Result, err error) {
+func (t *batchAnswers) put(i int, r kv.Result, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.over || t.answered[i] {
@@ -30,7 +30,7 @@ func (t *together) put(i int, r kv.Result, err error) {
 }
 
 // end returns the answers. An operation that has none gets the error that missing returns for it.
-func (t *together) end(missing func(i int) error) []kv.Answer {
+func (t *batchAnswers) end(missing func(i int) error) []kv.Answer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.over = true

@@ -14,12 +14,12 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// withRooms starts a ring of processes in memory that have room for so many bytes each.
-func (c *cluster) withRooms(bytes ...int64) (procs []*process) {
+// withCapacities starts a ring of processes in memory that have room for so many bytes each.
+func (c *cluster) withCapacities(bytes ...int64) (procs []*process) {
 	c.t.Helper()
 	for i, most := range bytes {
 		id := node.Identity{Process: [16]byte{byte(i + 1)}, VNodes: 8}
-		procs = append(procs, c.restart(id, fmt.Sprintf("10.0.0.%d:7400", i+1), store.NewMemoryIn(store.NewRoom(most))))
+		procs = append(procs, c.restart(id, fmt.Sprintf("10.0.0.%d:7400", i+1), store.NewMemoryIn(store.NewCapacity(most))))
 	}
 	c.assemble(procs)
 	c.converge(time.Minute)
@@ -51,7 +51,7 @@ func (c *cluster) fillUp(p *process, inARow int) (stored []string) {
 // made room, it takes writes again.
 func TestFullRing(t *testing.T) {
 	const mib = 1 << 20
-	for name, rooms := range map[string][]int64{
+	for name, capacities := range map[string][]int64{
 		"equals":    {mib, mib, mib, mib, mib},
 		"one small": {mib, mib, mib / 4, mib, mib},
 		"two small": {mib, mib / 4, mib / 4},
@@ -59,7 +59,7 @@ func TestFullRing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, 28, node.DefaultConfig(), func(c *cluster) {
-				procs := c.withRooms(rooms...)
+				procs := c.withCapacities(capacities...)
 				keys := c.fillUp(procs[0], 100)
 				c.t.Logf("full with %d keys", len(keys))
 				for i, key := range keys {
@@ -88,12 +88,12 @@ func TestFullRing(t *testing.T) {
 }
 
 // What `chord doctor` advises where records have no room: one more process takes a share, and writes go on.
-func TestAnotherProcessMakesRoom(t *testing.T) {
+func TestAnotherProcessAddsCapacity(t *testing.T) {
 	const mib = 1 << 20
 	inCluster(t, 31, node.DefaultConfig(), func(c *cluster) {
-		procs := c.withRooms(mib, mib, mib)
+		procs := c.withCapacities(mib, mib, mib)
 		stored := c.fillUp(procs[0], 100)
-		newcomer := c.restart(node.Identity{Process: [16]byte{9}, VNodes: 8}, "10.0.0.9:7400", store.NewMemoryIn(store.NewRoom(mib)))
+		newcomer := c.restart(node.Identity{Process: [16]byte{9}, VNodes: 8}, "10.0.0.9:7400", store.NewMemoryIn(store.NewCapacity(mib)))
 		if err := newcomer.Join(c.t.Context(), []string{procs[0].addr}); err != nil {
 			c.t.Fatal(err)
 		}
@@ -116,11 +116,11 @@ func TestAnotherProcessMakesRoom(t *testing.T) {
 func TestAnotherProcessRelievesAFullOne(t *testing.T) {
 	const mib = 1 << 20
 	inCluster(t, 32, node.DefaultConfig(), func(c *cluster) {
-		procs := c.withRooms(mib/4, 4*mib, 4*mib)
+		procs := c.withCapacities(mib/4, 4*mib, 4*mib)
 		for i := 0; procs[0].store.Writable() == nil; i++ {
 			c.put(procs[1], fmt.Sprint("key-", i), string(make([]byte, 4000)))
 		}
-		newcomer := c.restart(node.Identity{Process: [16]byte{9}, VNodes: 8}, "10.0.0.9:7400", store.NewMemoryIn(store.NewRoom(4*mib)))
+		newcomer := c.restart(node.Identity{Process: [16]byte{9}, VNodes: 8}, "10.0.0.9:7400", store.NewMemoryIn(store.NewCapacity(4*mib)))
 		if err := newcomer.Join(c.t.Context(), []string{procs[1].addr}); err != nil {
 			c.t.Fatal(err)
 		}
@@ -134,7 +134,7 @@ func TestFullProcessLeaves(t *testing.T) {
 	for _, others := range []int{2, 3} {
 		t.Run(fmt.Sprint(others, " others"), func(t *testing.T) {
 			inCluster(t, 33, node.DefaultConfig(), func(c *cluster) {
-				procs := c.withRooms(append([]int64{mib / 4}, slices.Repeat([]int64{8 * mib}, others)...)...)
+				procs := c.withCapacities(append([]int64{mib / 4}, slices.Repeat([]int64{8 * mib}, others)...)...)
 				for i := range 400 {
 					op := node.Op{Kind: node.OpPut, Key: fmt.Append(nil, "key-", i), Value: make([]byte, 4000)}
 					c.eventually(time.Minute, func() error { // until it has stepped aside
@@ -162,11 +162,11 @@ func TestFullProcessLeaves(t *testing.T) {
 }
 
 // Values whose time is over make way for a write that comes before anybody would have cleaned up.
-func TestExpiredMakeRoom(t *testing.T) {
+func TestExpiryFreesCapacity(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.SweepInterval = time.Hour
 	inCluster(t, 29, cfg, func(c *cluster) {
-		procs := c.withRooms(1<<20, 1<<20, 1<<20)
+		procs := c.withCapacities(1<<20, 1<<20, 1<<20)
 		op := node.Op{Kind: node.OpPut, Value: make([]byte, 4000), TTL: 10 * time.Second}
 		var err error
 		n := 0

@@ -22,7 +22,7 @@ import (
 )
 
 // promise returns one whose arc ends at a place, by the n-th ballot.
-func deed(through byte, n int) kv.Promise {
+func promise(through byte, n int) kv.Promise {
 	t := kv.Ballot{Epoch: uint64(n), Owner: ring.ID{through}}
 	member := func(i int) kv.Member {
 		return kv.Member{Process: ring.ID{byte(i)}, Birth: uint64(i), Addr: fmt.Sprintf("10.0.0.%d:7400", i)}
@@ -34,7 +34,7 @@ func deed(through byte, n int) kv.Promise {
 	return d
 }
 
-func wantDeeds(t *testing.T, s kv.Store, birth uint64, want ...kv.Promise) {
+func wantPromises(t *testing.T, s kv.Store, birth uint64, want ...kv.Promise) {
 	t.Helper()
 	got, err := s.Deeds()
 	if err != nil || s.Birth() != birth || len(got) != len(want) || len(want) > 0 && !reflect.DeepEqual(got, want) {
@@ -42,32 +42,32 @@ func wantDeeds(t *testing.T, s kv.Store, birth uint64, want ...kv.Promise) {
 	}
 }
 
-func TestDeeds(t *testing.T) {
+func TestPromises(t *testing.T) {
 	stores(t, func(t *testing.T, s kv.Store) {
-		wantDeeds(t, s, 0)
-		err := errors.Join(s.SetBirth(5), s.SetDeeds(nil, []kv.Promise{deed(9, 1), deed(3, 2), deed(7, 3)}))
+		wantPromises(t, s, 0)
+		err := errors.Join(s.SetBirth(5), s.SetDeeds(nil, []kv.Promise{promise(9, 1), promise(3, 2), promise(7, 3)}))
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantDeeds(t, s, 5, deed(3, 2), deed(7, 3), deed(9, 1))
+		wantPromises(t, s, 5, promise(3, 2), promise(7, 3), promise(9, 1))
 		// One that is set where another goes stays; who goes need not be there.
-		if err := s.SetDeeds([]ring.ID{{9}, {7}, {1}}, []kv.Promise{deed(7, 4), deed(3, 5)}); err != nil {
+		if err := s.SetDeeds([]ring.ID{{9}, {7}, {1}}, []kv.Promise{promise(7, 4), promise(3, 5)}); err != nil {
 			t.Fatal(err)
 		}
-		wantDeeds(t, s, 5, deed(3, 5), deed(7, 4))
+		wantPromises(t, s, 5, promise(3, 5), promise(7, 4))
 		if n := s.Stats().Records; n != 0 {
 			t.Errorf("%d records", n)
 		}
 		if err := s.SetBirth(6); err != nil {
 			t.Fatal(err)
 		}
-		wantDeeds(t, s, 6)
+		wantPromises(t, s, 6)
 	})
 }
 
 // A promise that was confirmed is there after a power cut, whatever becomes of records, and all that a call changes
 // goes together.
-func TestDeedsSurviveAPowerCut(t *testing.T) {
+func TestPromisesSurviveAPowerCut(t *testing.T) {
 	for seed := range uint64(30) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		opts, disk := smallOptions(), newCutDisk()
@@ -82,7 +82,7 @@ func TestDeedsSurviveAPowerCut(t *testing.T) {
 		writer.Go(func() {
 			for n := 1; !stopped.Load(); n++ { // two promises of one ballot, at places that move on
 				at := byte(n%50) * 4
-				err := s.SetDeeds([]ring.ID{{at + 1}, {at + 2}}, []kv.Promise{deed(at+5, n), deed(at+6, n)})
+				err := s.SetDeeds([]ring.ID{{at + 1}, {at + 2}}, []kv.Promise{promise(at+5, n), promise(at+6, n)})
 				if err != nil {
 					panic(err)
 				}
@@ -99,7 +99,7 @@ func TestDeedsSurviveAPowerCut(t *testing.T) {
 		after := openPebble(t, "records", opts)
 		promises, err := after.Deeds()
 		if err != nil || len(promises)%2 != 0 || after.Birth() != 7 {
-			t.Fatalf("seed %d: birth %d, %d deeds, %v", seed, after.Birth(), len(promises), err)
+			t.Fatalf("seed %d: birth %d, %d promises, %v", seed, after.Birth(), len(promises), err)
 		}
 		newest := uint64(0)
 		for i := 0; i < len(promises); i += 2 {
@@ -109,7 +109,7 @@ func TestDeedsSurviveAPowerCut(t *testing.T) {
 			newest = max(newest, promises[i].Promised.Epoch)
 		}
 		if newest < uint64(floor) {
-			t.Fatalf("seed %d: the newest deed is of title %d, but %d was confirmed", seed, newest, floor)
+			t.Fatalf("seed %d: the newest promise is of title %d, but %d was confirmed", seed, newest, floor)
 		}
 	}
 }
@@ -121,7 +121,7 @@ func TestCopiesAreBornAnew(t *testing.T) {
 	d := openDir(t, filepath.Join(path, "data"), dirOptions())
 	s := openPebble(t, d.RecordsPath(), smallOptions())
 	apply(t, s, put("key", "value", 1))
-	moved := deed(1, 1)
+	moved := promise(1, 1)
 	moved.Group = []kv.Member{{Process: slices.MinFunc(d.Identity().Nodes(), ring.ID.Compare), Birth: 8, Addr: "here"}}
 	if err := errors.Join(s.SetBirth(8), s.SetDeeds(nil, []kv.Promise{moved})); err != nil {
 		t.Fatal(err)
@@ -149,50 +149,50 @@ func TestCopiesAreBornAnew(t *testing.T) {
 				t.Fatal(err)
 			}
 			s = openPebble(t, filepath.Join(to, "records"), smallOptions())
-			wantDeeds(t, s, 0)
+			wantPromises(t, s, 0)
 			if addr := s.WasAt(d.Identity()); addr != "here" {
 				t.Errorf("the process was at %q, want that it was here", addr)
 			}
 			if r, ok := get(t, s, "key"); !ok || string(r.Value) != "value" {
 				t.Errorf("got %+v, %v", r, ok)
 			}
-			if err := errors.Join(s.SetBirth(9), s.SetDeeds(nil, []kv.Promise{deed(2, 2)}), s.Close()); err != nil {
+			if err := errors.Join(s.SetBirth(9), s.SetDeeds(nil, []kv.Promise{promise(2, 2)}), s.Close()); err != nil {
 				t.Fatal(err)
 			}
-			wantDeeds(t, openPebble(t, filepath.Join(to, "records"), smallOptions()), 9, deed(2, 2))
+			wantPromises(t, openPebble(t, filepath.Join(to, "records"), smallOptions()), 9, promise(2, 2))
 		}
 	}
-	wantDeeds(t, openPebble(t, filepath.Join(path, "data", "records"), smallOptions()), 8, moved)
+	wantPromises(t, openPebble(t, filepath.Join(path, "data", "records"), smallOptions()), 8, moved)
 }
 
 // Promises that cannot be read count for nothing, and neither does the process's birth. What is noted then is there to
 // stay.
-func TestDamagedDeeds(t *testing.T) {
+func TestCorruptPromises(t *testing.T) {
 	dir := t.TempDir()
 	s := openPebble(t, dir, smallOptions())
 	apply(t, s, put("key", "value", 1))
-	if err := errors.Join(s.SetBirth(8), s.SetDeeds(nil, []kv.Promise{deed(1, 1), deed(2, 2)})); err != nil {
+	if err := errors.Join(s.SetBirth(8), s.SetDeeds(nil, []kv.Promise{promise(1, 1), promise(2, 2)})); err != nil {
 		t.Fatal(err)
 	}
-	raw, err := s.Raw(store.DeedKey(ring.ID{2}))
+	raw, err := s.Raw(store.PromiseKey(ring.ID{2}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	spoilt := slices.Clone(raw)
 	spoilt[len(spoilt)/2] ^= 1
-	if err := errors.Join(s.SetRaw(store.DeedKey(ring.ID{2}), spoilt), s.Close()); err != nil {
+	if err := errors.Join(s.SetRaw(store.PromiseKey(ring.ID{2}), spoilt), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	s = openPebble(t, dir, smallOptions())
-	wantDeeds(t, s, 0)
-	if err := errors.Join(s.SetBirth(9), s.SetDeeds(nil, []kv.Promise{deed(3, 3)}), s.Close()); err != nil {
+	wantPromises(t, s, 0)
+	if err := errors.Join(s.SetBirth(9), s.SetDeeds(nil, []kv.Promise{promise(3, 3)}), s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	wantDeeds(t, openPebble(t, dir, smallOptions()), 9, deed(3, 3))
+	wantPromises(t, openPebble(t, dir, smallOptions()), 9, promise(3, 3))
 }
 
 // Promises are spoilt on the disk of a process that runs, and knows them: it writes them again.
-func TestDeedsAreSpoiltWhileOpen(t *testing.T) {
+func TestPromisesCorruptedWhileOpen(t *testing.T) {
 	disk, opts := newCutDisk(), smallOptions()
 	var met atomic.Bool
 	opts.FS, opts.CacheBytes, opts.Log = disk, 0, zerolog.New(&whenLogged{words: "cut a damaged block", do: func() { met.Store(true) }})
@@ -200,7 +200,7 @@ func TestDeedsAreSpoiltWhileOpen(t *testing.T) {
 	var promises []kv.Promise
 	rng := rand.New(rand.NewPCG(1, 1))
 	for i := range 2000 {
-		d := deed(1, 4)
+		d := promise(1, 4)
 		d.Arc.Through = ring.ID{byte(i >> 8), byte(i)}
 		for m := range d.Group {
 			d.Group[m].Birth = rng.Uint64()
@@ -216,27 +216,27 @@ func TestDeedsAreSpoiltWhileOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitFor(t, func() bool { return s.Compact() == nil && met.Load() })
-	wantDeeds(t, s, 8, promises...)
+	wantPromises(t, s, 8, promises...)
 	opts.FS = disk.CrashClone(vfs.CrashCloneCfg{})
-	wantDeeds(t, openPebble(t, "records", opts), 8, promises...)
+	wantPromises(t, openPebble(t, "records", opts), 8, promises...)
 }
 
-func FuzzDecodeDeed(f *testing.F) {
-	key := store.DeedKey(ring.ID{2})
+func FuzzDecodePromise(f *testing.F) {
+	key := store.PromiseKey(ring.ID{2})
 	for n := range 4 {
-		f.Add(store.EncodeDeed(deed(2, n)))
+		f.Add(store.EncodePromise(promise(2, n)))
 	}
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		store.Seal(key, raw)
-		d, err := store.DecodeDeed(key, raw)
+		d, err := store.DecodePromise(key, raw)
 		if err != nil {
 			if !errors.Is(err, kv.ErrCorrupt) {
 				t.Errorf("got %v", err)
 			}
 			return
 		}
-		again, err := store.DecodeDeed(key, store.EncodeDeed(d))
+		again, err := store.DecodePromise(key, store.EncodePromise(d))
 		if err != nil || !reflect.DeepEqual(again, d) {
 			t.Errorf("%+v became %+v, %v", d, again, err)
 		}

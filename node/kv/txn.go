@@ -9,24 +9,24 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// An OpSeveral carries out several operations on keys with one {tag}: all of them, or none. Nobody sees some keys
+// An OpTxn carries out several operations on keys with one {tag}: all of them, or none. Nobody sees some keys
 // changed and others not.
 
 // journals is what the keys begin with under which changes of several keys are noted until they are made.
 const journals = "\x00chord.journal\x00"
 
-// Several returns the operation that carries out others together: puts, deletes and touches, each with its condition,
+// Txn returns the operation that carries out others together: puts, deletes and touches, each with its condition,
 // and gets, of which only the condition counts. Errors: ErrInvalid.
-func Several(parts []Op) (Op, error) {
+func Txn(parts []Op) (Op, error) {
 	if len(parts) == 0 {
 		return Op{}, fmt.Errorf("%w: no operations", ErrInvalid)
 	}
-	o := Op{Kind: OpSeveral, Key: JournalOf(parts[0].Key), Value: AppendParts(nil, parts)}
+	o := Op{Kind: OpTxn, Key: JournalOf(parts[0].Key), Value: AppendParts(nil, parts)}
 	return o, o.CheckParts()
 }
 
-// MostTogether is how many bytes the values of an OpSeveral may have together, if a single one may have most.
-func MostTogether(most int) int { return 2 * most }
+// MaxTxnBytes is how many bytes the values of an OpTxn may have together, if a single one may have most.
+func MaxTxnBytes(maxValueBytes int) int { return 2 * maxValueBytes }
 
 // JournalOf returns the key under which changes of several keys are noted that have the tag of the given one; nil if
 // the key has no {tag}, as it changes only by itself then.
@@ -40,7 +40,7 @@ func JournalOf(key []byte) []byte {
 // IsJournal reports whether a key is one that JournalOf returns.
 func IsJournal(key []byte) bool { return bytes.HasPrefix(key, []byte(journals)) }
 
-// CheckParts returns an error unless the parts of an OpSeveral can be carried out together.
+// CheckParts returns an error unless the parts of an OpTxn can be carried out together.
 func (o *Op) CheckParts() error {
 	parts, err := o.Parts()
 	if err != nil {
@@ -79,7 +79,7 @@ func AppendParts(b []byte, parts []Op) []byte {
 	return b
 }
 
-// Parts returns the operations that an OpSeveral carries out. Errors: ErrInvalid.
+// Parts returns the operations that an OpTxn carries out. Errors: ErrInvalid.
 func (o *Op) Parts() (parts []Op, err error) {
 	rest, damaged := o.Value, false
 	number := func(read func([]byte) (uint64, int)) uint64 {
@@ -121,7 +121,7 @@ func (o *Op) Parts() (parts []Op, err error) {
 
 // Name returns what the operation is about, for errors: its key, or the tag of its keys.
 func (o *Op) Name() []byte {
-	if o.Kind == OpSeveral {
+	if o.Kind == OpTxn {
 		return ring.Tag(o.Key)
 	}
 	return o.Key

@@ -25,15 +25,15 @@ import (
 // while it has a journal of the tag. If the owner dies while few members have the journal, it may come to light late.
 // Then it counts if no key has changed since: the client was told that the outcome is unknown.
 
-// several answers the OpSeveral that a batch consists of.
-func (b *batch) several() {
+// txn answers the OpTxn that a batch consists of.
+func (b *batch) txn() {
 	o := &b.ops[0]
-	r, err := b.server.several(o)
+	r, err := b.server.txn(o)
 	b.answer(o, r, err)
 	b.flush()
 }
 
-func (s *Server) several(o *owned) (kv.Result, error) {
+func (s *Server) txn(o *owned) (kv.Result, error) {
 	if !s.knownToAll(o) {
 		return kv.Result{}, fmt.Errorf("%w: a process that keeps them has an earlier version", kv.ErrApart)
 	}
@@ -41,7 +41,7 @@ func (s *Server) several(o *owned) (kv.Result, error) {
 	if err := s.shutTag(latch); err != nil {
 		return kv.Result{}, err
 	}
-	c, err := s.changeOf(o)
+	c, err := s.txnOf(o)
 	if err == nil {
 		err = c.run(o)
 	}
@@ -56,8 +56,8 @@ func (s *Server) several(o *owned) (kv.Result, error) {
 	return kv.Result{Fresh: true, Acks: s.Need(kv.LevelQuorum, s.Config.WriteQuorum, len(o.e.Group))}, nil
 }
 
-// change is what keys with one tag become. Whoever has one has shut the tag.
-type change struct {
+// txn is an atomic change of keys with one tag. The task that holds a txn has shut the tag.
+type txn struct {
 	server  *Server
 	journal []byte    // its key
 	ballot  kv.Ballot // by which this process owns the tag: with another one, somebody else may have decided something in between
@@ -66,18 +66,18 @@ type change struct {
 	made    bool    // the keys have changed, and the journal is left
 }
 
-// changeOf returns the change that an operation on a key with the tag is in the way of, or is itself, without parts
+// txnOf returns the change that an operation on a key with the tag is in the way of, or is itself, without parts
 // yet.
-func (s *Server) changeOf(o *owned) (*change, error) {
+func (s *Server) txnOf(o *owned) (*txn, error) {
 	e := s.owner.Owning(o.place, o.Op)
 	if e == nil {
 		return nil, s.owner.WhyUnowned(o.place)
 	}
-	return &change{server: s, journal: kv.JournalOf(o.Key), ballot: e.Ballot, request: o.Request}, nil
+	return &txn{server: s, journal: kv.JournalOf(o.Key), ballot: e.Ballot, request: o.Request}, nil
 }
 
-// run carries out an OpSeveral.
-func (c *change) run(o *owned) error {
+// run carries out an OpTxn.
+func (c *txn) run(o *owned) error {
 	if err := c.finish(); err != nil {
 		return err
 	}
@@ -117,7 +117,7 @@ func (c *change) run(o *owned) error {
 }
 
 // plan reads the keys, and finds out what they become. Its error is that of the first condition that does not hold.
-func (c *change) plan(parts []kv.Op) error {
+func (c *txn) plan(parts []kv.Op) error {
 	reads := make([]kv.Op, len(parts))
 	for i, part := range parts {
 		reads[i] = kv.Op{Kind: kv.OpGet, Key: part.Key, Bare: true}
@@ -126,7 +126,7 @@ func (c *change) plan(parts []kv.Op) error {
 	if err != nil {
 		return err
 	}
-	size, most := 0, kv.MostTogether(c.server.Config.MaxValueBytes)
+	size, most := 0, kv.MaxTxnBytes(c.server.Config.MaxValueBytes)
 	for i := range parts {
 		if size += len(parts[i].Key) + len(parts[i].Value) + 32; parts[i].Kind == kv.OpTouch {
 			size += found[i].Result.Size
@@ -162,7 +162,7 @@ func (c *change) plan(parts []kv.Op) error {
 }
 
 // touched makes of a touch a put of the value that is there.
-func (c *change) touched(part kv.Op, found *kv.Result) (kv.Op, error) {
+func (c *txn) touched(part kv.Op, found *kv.Result) (kv.Op, error) {
 	latest := kv.Record{Version: found.Version, Manifest: found.Manifest}
 	if found.Manifest {
 		return part, fmt.Errorf("%q: %w", part.Key, kv.Unmet(kv.Chunked, &latest))
@@ -181,7 +181,7 @@ func (c *change) touched(part kv.Op, found *kv.Result) (kv.Op, error) {
 }
 
 // note writes the journal: the request that the change is of, and what the keys become.
-func (c *change) note() error {
+func (c *txn) note() error {
 	if mutant.Unjournaled.On() {
 		return nil
 	}
@@ -191,7 +191,7 @@ func (c *change) note() error {
 
 // write changes the keys. Each write has a request id of its own, by which it is known again. The deletes come last: a
 // full store takes them, and may refuse the puts.
-func (c *change) write() error {
+func (c *txn) write() error {
 	for _, kind := range []kv.Kind{kv.OpPut, kv.OpDelete} {
 		var writes []kv.Op
 		for i, part := range c.parts {
@@ -215,8 +215,8 @@ func partOf(r kv.RequestID, i int) kv.RequestID {
 
 // doneBefore reports whether the request has changed the keys already, or was refused, which is the error then. No
 // journal is left, so all of the changes were made, or none: one of them tells.
-func (c *change) doneBefore(o *owned, parts []kv.Op) (bool, error) {
-	if mutant.SeveralAnew.On() {
+func (c *txn) doneBefore(o *owned, parts []kv.Op) (bool, error) {
+	if mutant.TxnAnew.On() {
 		return false, nil
 	}
 	s := c.server
@@ -271,7 +271,7 @@ func (w *write) givenElsewhere(latest kv.Record) (bool, error) {
 }
 
 // finish does what a journal in the own store says, if there is one.
-func (c *change) finish() error {
+func (c *txn) finish() error {
 	found, err := c.stored(c.journal)
 	if err != nil || !found.Exists() || mutant.JournalMissed.On() {
 		return err
@@ -304,7 +304,7 @@ func (c *change) finish() error {
 
 // asFound reports whether a key is as the change has found it, or has left it. If neither, the journal has come to
 // light late, or its changes were made long ago.
-func (c *change) asFound(i int) (bool, error) {
+func (c *txn) asFound(i int) (bool, error) {
 	part := &c.parts[i]
 	r, err := c.stored(part.Key)
 	made := !part.Reads() && r.Request == partOf(c.request, i)
@@ -313,7 +313,7 @@ func (c *change) asFound(i int) (bool, error) {
 
 // stored returns the record of a key in the own store. If it cannot be read there, it is fetched from other members
 // first.
-func (c *change) stored(key []byte) (kv.Record, error) {
+func (c *txn) stored(key []byte) (kv.Record, error) {
 	place, err := c.server.PlaceOf(key)
 	if err != nil {
 		return kv.Record{}, err
@@ -329,7 +329,7 @@ func (c *change) stored(key []byte) (kv.Record, error) {
 
 // forget deletes the journal when all is done. Nothing else may happen to the tag before most members have forgotten
 // it.
-func (c *change) forget() {
+func (c *txn) forget() {
 	s, pause := c.server, time.Millisecond
 	// Bound: the range. With another ballot, whoever comes next finds the journal, and that all is done.
 	for {
@@ -342,7 +342,7 @@ func (c *change) forget() {
 }
 
 // do carries out operations on keys of the tag, all at once. The error is that of the first that failed.
-func (c *change) do(ops ...kv.Op) ([]kv.Answer, error) {
+func (c *txn) do(ops ...kv.Op) ([]kv.Answer, error) {
 	if len(ops) == 0 {
 		return nil, nil
 	}
@@ -357,7 +357,7 @@ func (c *change) do(ops ...kv.Op) ([]kv.Answer, error) {
 	}
 	// Bound: MaxAttempts.
 	for attempt := 0; ; attempt++ {
-		t := together{answers: make([]kv.Answer, len(ops)), answered: make([]bool, len(ops)), left: len(ops)}
+		t := batchAnswers{answers: make([]kv.Answer, len(ops)), answered: make([]bool, len(ops)), left: len(ops)}
 		stopped := s.Runtime.Await(s.Context, func(wake func()) {
 			t.wake = wake
 			s.Runtime.Go(func() {
