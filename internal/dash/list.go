@@ -100,11 +100,11 @@ func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit i
 	}
 	answer := listAnswer{Keys: []listed{}, After: base64Of(last), Seen: 1, Done: err == nil && !more}
 	if len(last) > 0 && !answer.Done {
-		place, err := client.Place(ctx, last)
+		position, err := client.Place(ctx, last)
 		if err != nil {
 			return listAnswer{}, err
 		}
-		answer.Seen = ring.Arc{After: ring.FullArc().After, Through: place}.Share()
+		answer.Seen = ring.Arc{After: ring.FullArc().After, Through: position}.Share()
 	} else if !answer.Done {
 		answer.Seen = 0
 	}
@@ -116,7 +116,7 @@ func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit i
 		if !r.Found {
 			continue // deleted
 		}
-		place, err := client.Place(ctx, key)
+		position, err := client.Place(ctx, key)
 		if err != nil {
 			return listAnswer{}, err
 		}
@@ -124,7 +124,7 @@ func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit i
 		if r.Manifest {
 			size = -1
 		}
-		answer.Keys = append(answer.Keys, listed{base64Of(key), place.String(), r.Version.String(), size, r.Expires, r.Manifest})
+		answer.Keys = append(answer.Keys, listed{base64Of(key), position.String(), r.Version.String(), size, r.Expires, r.Manifest})
 	}
 	return answer, nil
 }

@@ -92,12 +92,12 @@ func (x *exam) stop(addr string) []Step {
 	}}
 }
 
-// asleep reports whether those who should check the answers of a process do not. One drill can be missed when the ring
+// unchecked reports whether those who should check the answers of a process do not. One drill can be missed when the ring
 // changes.
-func (p *Process) asleep() bool { return p.Check != nil && p.Check.Missed >= 2 }
+func (p *Process) unchecked() bool { return p.Check != nil && p.Check.Missed >= 2 }
 
 func unwatched(x *exam) []Finding {
-	all := slices.DeleteFunc(slices.Clone(x.members), func(p *Process) bool { return !p.asleep() })
+	all := slices.DeleteFunc(slices.Clone(x.members), func(p *Process) bool { return !p.unchecked() })
 	if len(all) == 0 {
 		return nil
 	}
@@ -113,7 +113,7 @@ func unwatched(x *exam) []Finding {
 func (x *exam) checked() string {
 	answers, wrong := uint64(0), uint64(0)
 	for _, p := range x.members {
-		if p.asleep() {
+		if p.unchecked() {
 			return ""
 		}
 		if p.Check != nil {

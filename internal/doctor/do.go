@@ -18,8 +18,8 @@ func (p *Process) machine() string {
 	return host
 }
 
-// startAgain is what brings a process back that is away.
-func (p *Process) startAgain() Step {
+// restart is what brings a process back that is away.
+func (p *Process) restart() Step {
 	s := Step{On: p.machine(), Text: "start it again", Command: p.Run.Command}
 	if strings.HasPrefix(p.Run.Command, "kubectl ") {
 		s.On = "" // it works from anywhere

@@ -38,9 +38,9 @@ func storeRefuses(x *exam) []Finding {
 		}
 	}
 	return x.each(func(p *Process) (Finding, bool) {
-		f := p.found("refuses writes", p.StoreError, p.makeRoom())
+		f := p.found("refuses writes", p.StoreError, p.addCapacity())
 		if full <= p.Replicas-p.WriteQuorum && len(x.members)-full >= p.WriteQuorum { // any key has a quorum with room
-			f = p.found("has no room", p.StoreError+"; others own its keys as long as they have room", p.makeRoom())
+			f = p.found("has no room", p.StoreError+"; others own its keys as long as they have room", p.addCapacity())
 		}
 		if p.MemoryLimit > 0 {
 			f.Doc = fullMemory
@@ -59,7 +59,7 @@ func slowStore(x *exam) []Finding {
 // fullMemory is the section about processes that keep their records in memory.
 const fullMemory = "full-memory"
 
-func (p *Process) makeRoom() Step {
+func (p *Process) addCapacity() Step {
 	if p.MemoryLimit > 0 {
 		return Step{Text: "delete keys, or start one more process on another machine"}
 	}
@@ -137,7 +137,7 @@ func (p *Process) absent() Finding {
 	case p.State == Stopped:
 		what, why = "has stopped", "it said so, and kept what it has"
 	}
-	f := p.found(what, why, p.startAgain())
+	f := p.found(what, why, p.restart())
 	if f.Since = p.Since; p.State == Alive {
 		f.Since = p.Seen
 	}
@@ -250,7 +250,7 @@ func space(x *exam) []Finding {
 			return Finding{}, false // which says it
 		}
 		if p.MemoryLimit > 0 {
-			f := p.found("has little room for records left", fmt.Sprintf("%s of %s are used", size(p.MemoryBytes), size(p.MemoryLimit)), p.makeRoom())
+			f := p.found("has little room for records left", fmt.Sprintf("%s of %s are used", size(p.MemoryBytes), size(p.MemoryLimit)), p.addCapacity())
 			f.Doc = fullMemory
 			return f, p.MemoryBytes > p.MemoryLimit/10*9
 		}
@@ -264,7 +264,7 @@ func space(x *exam) []Finding {
 		if !full {
 			what = "has a disk that will be full within a day if that goes on"
 		}
-		return p.found(what, why, p.makeRoom()), p.DiskBytes > 0 && (soon || full)
+		return p.found(what, why, p.addCapacity()), p.DiskBytes > 0 && (soon || full)
 	})
 }
 

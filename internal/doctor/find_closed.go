@@ -28,11 +28,11 @@ func closed(x *exam) []Finding {
 		f.Why = "most of the processes that keep them have to take part, and there is no answer from " + list(missed)
 	}
 	for _, addr := range missed {
-		f.Do = append(f.Do, x.bringBack(addr)...)
+		f.Do = append(f.Do, x.restore(addr)...)
 	}
 	if len(missed) == 0 {
 		for _, p := range x.away {
-			f.Do = append(f.Do, p.startAgain())
+			f.Do = append(f.Do, p.restart())
 		}
 	}
 	if keepers {
@@ -56,11 +56,11 @@ func (x *exam) blocking() (addrs []string) {
 	return slices.Compact(addrs)
 }
 
-// bringBack says how to have a process back that keeps closed keys.
-func (x *exam) bringBack(addr string) []Step {
+// restore says how to have a process back that keeps closed keys.
+func (x *exam) restore(addr string) []Step {
 	for _, p := range x.away {
 		if p.Addr == addr {
-			again := p.startAgain()
+			again := p.restart()
 			again.Text = strings.Replace(again.Text, "it", addr, 1)
 			return []Step{again}
 		}
