@@ -14,18 +14,18 @@ tests:
         exp_alerts:
           - exp_labels: {severity: now, job: c}
             exp_annotations:
-              summary: 30% of all keys can be neither read nor written
-              description: 'start them again, with their data; only if they are lost for good, chord recover goes on without what they have: docs/operations.md#closed-keys'
+              summary: 'Quorum lost: 30% of keys are unavailable'
+              description: 'Start the missing servers with their data, or repair the network. Only if they are permanently lost, run chord recover, which gives up the writes that only they received. See https://github.com/chordkv/chord/blob/main/docs/operations.md#closed-keys'
       - {eval_time: 3m, alertname: ChordClockWrong, exp_alerts: []}
       - eval_time: 7m
         alertname: ChordClockWrong
         exp_alerts:
           - exp_labels: {severity: now, job: c, instance: a}
             exp_annotations:
-              summary: a refuses writes because of its clock
-              description: 'set the clocks by NTP; if they are right, wait, or remove the file clock: docs/operations.md#clocks'
+              summary: a is rejecting writes because of clock skew
+              description: 'Synchronize the clocks with NTP. If they are correct now, wait, or stop the server and delete the file named clock in its data directory. See https://github.com/chordkv/chord/blob/main/docs/operations.md#clocks'
 
-  # a finds a wrong answer; b alone is not watched.
+  # Server a detects a wrong response. Only b has missed enough drills to count as unchecked.
   - interval: 30s
     input_series:
       - {series: 'chord_wrong_answers_total{job="c",instance="a"}', values: '0x10 1x20'}
@@ -39,17 +39,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: now, job: c, instance: a}
             exp_annotations:
-              summary: a has found an answer that cannot be right
-              description: 'report it with the file that chord doctor names, and move that away; if all wrong answers are from one process, stop it: docs/operations.md#wrong-answers'
+              summary: a detected an inconsistent response
+              description: 'Report a bug with the history file that chord doctor names, then move the file. If one server returned all the wrong responses, stop that server. See https://github.com/chordkv/chord/blob/main/docs/operations.md#wrong-answers'
       - eval_time: 8m
         alertname: ChordUnwatched
         exp_alerts:
           - exp_labels: {severity: note, job: c, instance: b}
             exp_annotations:
-              summary: nobody checks the answers of b
-              description: 'upgrade processes of earlier versions, which cannot check; if there are none, report it with the log: docs/operations.md#wrong-answers'
+              summary: The consistency check is not working for b
+              description: 'Upgrade any servers that are too old to run the check. If there are none, report a bug and attach the server log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#wrong-answers'
 
-  # One process is gone: both that are left say so, which is one alert.
+  # One server is down. Both remaining servers report it, which must yield one alert.
   - interval: 30s
     input_series:
       - {series: 'chord_gossip_dead{job="c",instance="a"}', values: '0x10 1x20'}
@@ -61,10 +61,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: soon, job: c}
             exp_annotations:
-              summary: 'processes that do not answer: 1'
-              description: 'start it again; if it is gone for good, chord repair at each of the others makes the copies now: docs/operations.md#a-machine-is-lost'
+              summary: 'Servers not responding: 1'
+              description: 'Restart the server, or repair the network. If the server is permanently lost, run chord repair on each remaining server to re-replicate now. See https://github.com/chordkv/chord/blob/main/docs/operations.md#a-machine-is-lost'
 
-  # a knows of two processes and wants three copies; b wants one, as the only process of its ring.
+  # Server a knows two servers and needs three replicas. Server b is alone in its ring and needs one.
   - interval: 30s
     input_series:
       - {series: 'chord_node_group_size{job="c",instance="a",node="1"}', values: '3x60'}
@@ -80,8 +80,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: soon, job: c, instance: a}
             exp_annotations:
-              summary: keys of a are on 2 processes only
-              description: 'start more processes: docs/operations.md#starting'
+              summary: 'Some keys on a are under-replicated (replicas: 2)'
+              description: 'Add servers. See https://github.com/chordkv/chord/blob/main/docs/operations.md#starting'
 
   # Two of three and three of five are majorities, two of five are not.
   - interval: 1m
@@ -98,10 +98,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: soon, job: c, instance: d}
             exp_annotations:
-              summary: an acknowledged write of d can be lost with one process
-              description: 'leave both out, which means more than half, and restart the processes one after the other: docs/operations.md#settings'
+              summary: One server failure can lose a write that d acknowledged
+              description: 'Remove --write-quorum and --read-quorum, which default to a majority, and restart the servers one at a time. See https://github.com/chordkv/chord/blob/main/docs/operations.md#settings'
 
-  # The arcs of a are behind and stay so; b makes progress.
+  # Server a stays out of sync, while repair on b makes progress.
   - interval: 30s
     input_series:
       - {series: 'chord_node_settled{job="c",instance="a",node="1"}', values: '1x4 0x80'}
@@ -115,10 +115,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: soon, job: c, instance: a}
             exp_annotations:
-              summary: copies at a still differ from others
-              description: 'chord repair there names the process and the error: docs/operations.md#troubleshooting'
+              summary: a is out of sync with other replicas, and repair is making no progress
+              description: 'Run chord repair on that server to see which peer fails and why. See https://github.com/chordkv/chord/blob/main/docs/operations.md#troubleshooting'
 
-  # The disk of a loses 8 MB a minute; m keeps its records in memory.
+  # Server a uses up 8 MB of disk a minute. Server m stores its records in memory.
   - interval: 30s
     input_series:
       - {series: 'chord_store_disk_bytes{job="c",instance="a"}', values: '1000000x200'}
@@ -131,10 +131,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: soon, job: c, instance: a}
             exp_annotations:
-              summary: the disk of a is full within a day
-              description: 'free or add space, or start one more process: docs/operations.md#full-disk'
+              summary: a will run out of disk space within a day
+              description: 'Free up or add space, or add a server. See https://github.com/chordkv/chord/blob/main/docs/operations.md#full-disk'
 
-  # A hash tree that is wrong is a bug, unless the disk has spoilt what it was made of.
+  # A wrong hash tree indicates a bug, unless disk corruption explains it.
   - interval: 30s
     input_series:
       - {series: 'chord_store_tree_errors_total{job="c",instance="a"}', values: '0x10 1x20'}
@@ -147,5 +147,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: now, job: c, instance: a}
             exp_annotations:
-              summary: report it with the log of a
-              description: 'report it with the log: docs/operations.md#alerts'
+              summary: a has hit a bug or a malicious peer
+              description: 'Report a bug and attach the server log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#alerts'

@@ -8,21 +8,21 @@ import (
 	"github.com/chordkv/chord/internal/shell"
 )
 
-// did says what a process has done that it never should, by the rule that it broke.
+// did describes a wrong response, by the consistency rule that it broke.
 var did = map[string]string{
-	"back":    "answered with old data: the key had been changed before",
-	"between": "changed a key without regard to an earlier change, which is lost",
-	"nowhere": "answered with a value that nobody had written",
-	"twice":   "carried out one write twice",
+	"back":    "served a stale read",
+	"between": "lost an update: one write to a key ignored an earlier write",
+	"nowhere": "returned a value that was never written",
+	"twice":   "applied a write twice",
 }
 
-// caught is a wrong answer, and who has noticed.
+// caught is a wrong response and the server that detected it.
 type caught struct {
 	WrongAnswer
 	by *Process
 }
 
-// wrongAnswer finds who has given answers that cannot be right.
+// wrongAnswer finds the servers whose responses failed the consistency check.
 func wrongAnswer(x *exam) (all []Finding) {
 	var every []caught
 	for _, p := range x.members {
@@ -45,30 +45,30 @@ func wrongAnswer(x *exam) (all []Finding) {
 	return all
 }
 
-// blame says that a process has given so many wrong answers, of which one is the last.
+// blame returns the finding for one server, given its latest wrong response and how many there were.
 func (x *exam) blame(last caught, answers int) Finding {
-	f := Finding{Addr: last.Addr, Since: last.At, What: last.Addr + " " + cmp.Or(did[last.Rule], "gave an answer that cannot be right")}
+	f := Finding{Addr: last.Addr, Since: last.At, What: last.Addr + " " + cmp.Or(did[last.Rule], "returned an inconsistent response")}
 	if p := x.at(last.Addr); p != nil {
 		f.Process = p.ID
 	}
 	if last.File == "" {
-		f.Why = last.by.Addr + " has noticed, but could not write its history down"
-		f.Do = []Step{last.by.readLog("report it with the log")}
+		f.Why = last.by.Addr + " detected it, but could not save the key's history"
+		f.Do = []Step{last.by.readLog(reportBug)}
 	} else {
-		f.Why = fmt.Sprintf("its history is in %s at %s", last.File, last.by.Addr)
+		f.Why = fmt.Sprintf("the key's history is saved in %s on %s", last.File, last.by.Addr)
 		move := "mv " + shell.Quote(last.File) + " ."
 		f.Do = []Step{{
 			On: last.by.machine(), Command: last.by.byHand(move, "sudo "+move),
-			Text: "move the file away, which ends this finding, and report the answer with it; chordsim replay draws what happened",
+			Text: "move the file to clear this finding, and attach it to a bug report; chordsim replay draws the history",
 		}}
 	}
 	if answers > 1 {
-		f.Why += fmt.Sprintf("; %d of its answers were wrong", answers)
+		f.Why += fmt.Sprintf("; %s returned %d wrong responses", last.Addr, answers)
 	}
 	return f
 }
 
-// at returns the member at an address; nil if there is none.
+// at returns the live server at addr, or nil.
 func (x *exam) at(addr string) *Process {
 	if i := slices.IndexFunc(x.members, func(p *Process) bool { return p.Addr == addr }); i >= 0 {
 		return x.members[i]
@@ -76,7 +76,7 @@ func (x *exam) at(addr string) *Process {
 	return nil
 }
 
-// stop is what ends the wrong answers if all are from one process, and the others can serve its keys.
+// stop advises stopping the server at addr, provided that the other servers still have a quorum without it.
 func (x *exam) stop(addr string) []Step {
 	p := x.at(addr)
 	if p == nil {
@@ -88,12 +88,12 @@ func (x *exam) stop(addr string) []Step {
 	}
 	return []Step{{
 		On: p.machine(), Command: p.byHand(fmt.Sprintf("kill %d", p.Run.PID), "sudo systemctl stop "+p.unit()),
-		Text: "if it goes on, stop this process: all wrong answers are from it, and others serve its keys",
+		Text: "if it happens again, stop this server: it returned all the wrong responses, and other servers can serve its keys",
 	}}
 }
 
-// unchecked reports whether those who should check the answers of a process do not. One drill can be missed when the ring
-// changes.
+// unchecked reports whether the consistency check has stopped covering p. One missed drill does not count, because a
+// membership change can cause that.
 func (p *Process) unchecked() bool { return p.Check != nil && p.Check.Missed >= 2 }
 
 func unwatched(x *exam) []Finding {
@@ -102,14 +102,14 @@ func unwatched(x *exam) []Finding {
 		return nil
 	}
 	return []Finding{{
-		What: "nobody checks the answers of " + names(all),
-		Why: fmt.Sprintf("once an hour a process makes up a wrong answer, to see whether that is noticed: the last %d of %s were not",
+		What: "the consistency check is not working for " + names(all),
+		Why: fmt.Sprintf("each server tests the check hourly with a fake wrong response; the last %d tests by %s went undetected",
 			all[0].Check.Missed, all[0].Addr),
-		Do: []Step{all[0].readLog("upgrade processes of earlier versions, which cannot check; if there are none, report it with the log")},
+		Do: []Step{all[0].readLog("upgrade any servers that are too old to run the check; if there are none, " + reportBug)},
 	}}
 }
 
-// checked says how many answers were checked; empty if nobody tells, or it cannot be relied on.
+// checked summarizes the consistency check. It returns "" if no response was checked or the check is not working.
 func (x *exam) checked() string {
 	answers, wrong := uint64(0), uint64(0)
 	for _, p := range x.members {
@@ -124,9 +124,9 @@ func (x *exam) checked() string {
 	case answers == 0:
 		return ""
 	case answers == 1 && wrong == 0:
-		return " 1 answer checked, and right."
+		return " 1 response checked for consistency, none wrong."
 	case wrong == 0:
-		return fmt.Sprintf(" %s answers checked, none wrong.", many(answers))
+		return fmt.Sprintf(" %s responses checked for consistency, none wrong.", many(answers))
 	}
-	return fmt.Sprintf(" %s answers checked, %d wrong until now.", many(answers), wrong)
+	return fmt.Sprintf(" %s responses checked for consistency, %d wrong.", many(answers), wrong)
 }

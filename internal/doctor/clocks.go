@@ -6,32 +6,32 @@ import (
 	"time"
 )
 
-// clock finds who gives no versions because of the time.
+// clock finds the servers that reject writes because they cannot trust their clocks.
 func clock(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
 		do := []Step{p.setClock()}
 		if strings.Contains(p.ClockError, "was set back") {
-			do = append(do, Step{On: p.machine(), Text: "if the clock is right, writes wait until it has caught up. To have them now, stop the process, " +
-				"remove the file clock in its data directory, and start it: then only keys that were written while the clock was ahead have to wait"})
+			do = append(do, Step{On: p.machine(), Text: "if the clock is correct now, writes resume once it passes its earlier, wrong time. To resume sooner, stop the server, " +
+				`delete the file "clock" in its data directory, and start the server; then only keys written while the clock was ahead stay blocked`})
 		}
-		return p.found("refuses writes because of its clock", p.ClockError, do...), p.ClockError != ""
+		return p.found("is rejecting writes because of clock skew", p.ClockError, do...), p.ClockError != ""
 	})
 }
 
-// clockOff finds whose clock others have found wrong.
+// clockOff finds the servers whose clocks disagree with the majority.
 func clockOff(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
 		off, which := time.Duration(p.ClockOffMS)*time.Millisecond, "ahead of"
 		if off < 0 {
 			off, which = -off, "behind"
 		}
-		return p.found("has a clock that is wrong", fmt.Sprintf("it is %v %s the clocks of most others, by which the process goes", off.Round(100*time.Millisecond), which),
+		return p.found("has a skewed clock", fmt.Sprintf("its clock is %v %s most other servers, so it uses their time instead", off.Round(100*time.Millisecond), which),
 			p.setClock()), off > 0 && p.ClockError == ""
 	})
 }
 
 func (p *Process) setClock() Step {
-	set := Step{On: p.machine(), Text: "set the clock by NTP"}
+	set := Step{On: p.machine(), Text: "synchronize the clock with NTP"}
 	if p.unit() != "" {
 		set.Command = "sudo timedatectl set-ntp true"
 	}

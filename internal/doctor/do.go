@@ -9,7 +9,10 @@ import (
 	"github.com/chordkv/chord/internal/shell"
 )
 
-// machine returns where a process runs, by its address.
+// reportBug is the remedy for findings that only the developers can fix.
+const reportBug = "report a bug and attach the server's log"
+
+// machine returns the host part of the server's address.
 func (p *Process) machine() string {
 	host, _, err := net.SplitHostPort(p.Addr)
 	if err != nil {
@@ -18,25 +21,26 @@ func (p *Process) machine() string {
 	return host
 }
 
-// restart is what brings a process back that is away.
-func (p *Process) restart() Step {
-	s := Step{On: p.machine(), Text: "start it again", Command: p.Run.Command}
+// restart returns the step that brings back an unresponsive server, which the text calls name. Unless the server
+// announced its shutdown, it may still be running behind a network partition.
+func (p *Process) restart(name string) Step {
+	s := Step{On: p.machine(), Text: "start " + name + " if it is not running; otherwise check the network", Command: p.Run.Command}
 	if strings.HasPrefix(p.Run.Command, "kubectl ") {
-		s.On = "" // it works from anywhere
+		s.On = "" // kubectl works from any machine
 	}
 	switch {
-	case p.Run.Command == "":
-		s.Text = "start it again as it was started before, or another one in its place"
-	case p.Hangs && p.Run.PID > 0: // whoever listens there is this process still, so nobody else has its number
-		s.Text = "end it, and start it again"
+	case p.Hangs && p.Run.PID > 0 && p.Run.Command != "": // it still holds its port, so its PID has not been reused
+		s.Text = "kill and restart " + name
 		s.Command = fmt.Sprintf("kill -9 %d; sleep 1; %s", p.Run.PID, p.Run.Command)
 	case p.Hangs:
-		s.Text = "restart it"
+		s.Text = "restart " + name
+	case p.State == Stopped:
+		s.Text = "start " + name
 	}
 	return s
 }
 
-// unit returns the unit of systemd that the process is; empty if it is none.
+// unit returns the server's systemd unit, or "" if systemd does not run it.
 func (p *Process) unit() string {
 	if _, unit, ok := strings.Cut(p.Run.Command, "systemctl restart "); ok {
 		return unit
@@ -44,8 +48,8 @@ func (p *Process) unit() string {
 	return ""
 }
 
-// byHand returns the command for a process that somebody has started, or the one for a unit of systemd; empty if it is
-// neither, such as a pod.
+// byHand returns command for a server that was started by hand, unit for one that systemd runs, and "" for any other,
+// such as a pod.
 func (p *Process) byHand(command, unit string) string {
 	switch {
 	case p.unit() != "":
@@ -56,7 +60,7 @@ func (p *Process) byHand(command, unit string) string {
 	return ""
 }
 
-// readLog shows what a process has logged.
+// readLog returns a step that shows the server's log.
 func (p *Process) readLog(text string) Step {
 	s := Step{On: p.machine(), Text: text}
 	if unit := p.unit(); unit != "" {
@@ -65,12 +69,12 @@ func (p *Process) readLog(text string) Step {
 	return s
 }
 
-// chord is a command for one process, which works from wherever clients do.
+// chord returns a step that runs a chord command against p, from any machine that can reach it.
 func (p *Process) chord(text, command string) Step {
 	return Step{Text: text, Command: fmt.Sprintf("chord %s --server %s", command, shell.Quote(p.Addr))}
 }
 
-// forEach is a command of chord for several processes.
+// forEach returns a step that runs a chord command against each of the given servers.
 func forEach(text, command string, at []*Process) Step {
 	if len(at) == 1 {
 		return at[0].chord(text, command)
@@ -82,10 +86,11 @@ func forEach(text, command string, at []*Process) Step {
 	return Step{Text: text, Command: fmt.Sprintf("for p in %s; do chord %s --server \"$p\"; done", strings.Join(addrs, " "), command)}
 }
 
-// dataOf finds the data directory in the command that starts a process again. Words of a shell may be quoted.
+// dataOf finds the working directory and the data directory in a server's restart command. Shell words may be quoted.
 var dataOf = regexp.MustCompile(strings.ReplaceAll(`^cd (WORD) && .* --data[ =](WORD)`, "WORD", `(?:'[^']*'|\\.|[^\s'\\])+`))
 
-// dataFlag names the data directory of a process that somebody has started with one; chordd finds the usual ones.
+// dataFlag returns the --data flag of a server that was started by hand with one. chordd finds the default directories
+// by itself.
 func (p *Process) dataFlag() string {
 	m := dataOf.FindStringSubmatch(p.Run.Command)
 	switch {

@@ -7,33 +7,33 @@ import (
 	"time"
 )
 
-// Page is where the documentation explains findings.
-const Page = "docs/operations.md"
+// Docs is the URL of the documentation. Findings link to it by URL because operators may not have the repository.
+const Docs = "https://github.com/chordkv/chord/blob/main/docs/"
 
 const (
-	// grace is how long a process may take to answer.
+	// grace is how long a server may take to respond.
 	grace = 10 * time.Second
-	// closing is how long the others may take to find out, after a death, which keys have a copy less.
+	// closing is how long the other servers may take, after a failure, to work out which keys are under-replicated.
 	closing = 5 * time.Second
 )
 
-// exam is a View, sorted by what the rules ask of it.
+// exam is a View with the servers grouped as the rules need them.
 type exam struct {
 	View
-	members []*Process // that are alive, and have told about themselves
-	away    []*Process // that are missed: nobody has taken their place
-	waiting bool       // copies of those that are away are not made again yet
+	members []*Process // alive, and have reported their status
+	away    []*Process // not responding, and not replaced
+	waiting bool       // the data of the servers in away has not been re-replicated yet
 }
 
-// Examine says what is wrong.
+// Examine applies every rule to v and returns the findings, most severe first.
 func Examine(v View) Report {
 	x := newExam(v)
 	report := Report{Severity: OK, Findings: []Finding{}}
 	for _, r := range Rules() {
 		for _, f := range r.find(x) {
-			f.ID, f.Doc = r.ID, Page+"#"+cmp.Or(f.Doc, r.Section)
+			f.ID, f.Doc = r.ID, Docs+cmp.Or(f.Doc, r.Section)
 			f.Severity = cmp.Or(f.Severity, r.Severity)
-			f.Addr, f.What, f.Why = readable(f.Addr), readable(f.What), readable(cmp.Or(f.Why, "it gives no reason"))
+			f.Addr, f.What, f.Why = readable(f.Addr), readable(f.What), readable(cmp.Or(f.Why, "no reason was reported"))
 			for i, d := range f.Do {
 				f.Do[i] = Step{readable(d.On), readable(d.Text), readable(d.Command)}
 			}
@@ -67,36 +67,36 @@ func newExam(v View) *exam {
 	return x
 }
 
-// serving reports whether any process is in the ring.
+// serving reports whether any server has joined the ring.
 func (x *exam) serving() bool {
 	return slices.ContainsFunc(x.members, func(p *Process) bool { return p.Ready || p.Draining })
 }
 
-// missed reports whether a process should be there and is not.
+// missed reports whether p should be serving but does not respond.
 func (x *exam) missed(p *Process) bool {
 	switch p.State {
 	case Dead, Stopped:
 		return !slices.ContainsFunc(x.Processes, func(o Process) bool { return o.State == Alive && o.Addr == p.Addr })
-	case Alive: // as gossip has it, which notices later
+	case Alive: // according to gossip, which detects failures later than a direct request does
 		return p.Hangs
 	}
 	return false
 }
 
-// awaited reports whether keys have a copy less because a process is away, as far as can be known yet.
+// awaited reports whether keys are under-replicated because p is down, or it is too early to tell.
 func (x *exam) awaited(p *Process) bool {
 	return x.waiting || p.State == Alive || x.At.Sub(p.Since) <= closing
 }
 
-// sum says the whole in two sentences.
+// sum returns the report's headline and its explanation.
 func (x *exam) sum(r Report) (sentence, detail string) {
 	switch {
 	case len(x.members) == 0:
-		return "Nobody has told anything yet.", "What is shown is hearsay."
+		return "No server has reported its status yet.", "The information shown is unconfirmed."
 	case r.Severity.rank() >= Note.rank() && !x.serving():
-		return "No process is in the ring yet.", "They are looking for one another; their logs say who is missed."
+		return "No server has joined the ring yet.", "The servers are looking for each other; their logs show which ones are missing."
 	case r.Severity.rank() >= Note.rank():
-		return "All is well.", x.copies() + x.checked()
+		return "The ring is healthy.", x.copies() + x.checked()
 	}
 	first := r.Findings[0]
 	if first.ID == "away" {
@@ -110,57 +110,64 @@ func (x *exam) sum(r Report) (sentence, detail string) {
 	return sentence, capital(first.Why) + "."
 }
 
-// copies says how many there are of each key.
+// copies states the number of servers and replicas.
 func (x *exam) copies() string {
-	p, who := x.members[0], capital(count(len(x.members), "process"))
+	p, who := x.members[0], capital(count(len(x.members), "server"))
 	if p.Alone || p.Replicas == 1 {
-		return who + ", one copy of each key."
+		return who + ", one replica of each key."
 	}
-	return fmt.Sprintf("%s, %d copies of each key.", who, p.Replicas)
+	return fmt.Sprintf("%s, %d replicas of each key.", who, p.Replicas)
 }
 
-// refusing reports whether some keys may lack a quorum that is more than a majority. Those that lack a majority say so.
+// refusing reports whether some keys may lack a configured quorum that is larger than a majority. The servers
+// themselves report keys that lack a majority.
 func (x *exam) refusing() bool {
 	p := x.members[0]
 	quorum := max(p.WriteQuorum, p.ReadQuorum)
 	return quorum > p.Replicas/2+1 && len(x.away) > p.Replicas-quorum
 }
 
-// missing says what it means that processes are away. What was acknowledged is on W processes at least.
+// missing summarizes the effect of unresponsive servers. Every acknowledged write is on at least a write quorum of
+// servers, so no data is lost while fewer than that are down.
 func (x *exam) missing() (sentence, detail string) {
 	quorum := x.members[0].WriteQuorum
 	verb := "is"
 	if len(x.away) > 1 {
 		verb = "are"
 	}
-	sentence = fmt.Sprintf("%s %s gone.", capital(count(len(x.away), "process")), verb)
+	sentence = fmt.Sprintf("%s %s not responding.", capital(count(len(x.away), "server")), verb)
+	const safe = " No data has been lost."
 	switch {
 	case x.members[0].Alone:
-		return sentence, "One copy of each key is left, until they are back or others have joined."
+		return sentence, "Each key has only one replica until " + x.back() + " or new servers join."
 	case len(x.away) >= quorum:
-		return sentence, "Some keys may be out of reach until they are back."
+		return sentence, "Some keys may be unavailable until " + x.back() + "."
 	case x.refusing():
-		return sentence + " Nothing is lost.", "Some keys are refused until they are back."
+		return sentence + safe, "Requests for some keys are rejected until " + x.back() + "."
 	}
-	return sentence + " Nothing is lost.", "Clients are served. " + x.until()
+	return sentence + safe, "The remaining servers are serving clients. " + x.until()
 }
 
-// until says for how long keys have fewer copies.
-func (x *exam) until() string {
-	back := "it is"
+// back completes "until ..." for the unresponsive servers.
+func (x *exam) back() string {
 	if len(x.away) > 1 {
-		back = "all are"
+		return "those servers return"
 	}
+	return "that server returns"
+}
+
+// until says how long keys stay under-replicated.
+func (x *exam) until() string {
 	if held := x.held(); held > 0 {
-		return fmt.Sprintf("Some keys have fewer copies until %s back, or for %s more.", back, about(held))
+		return fmt.Sprintf("Some keys are under-replicated until %s or re-replication starts in %s.", x.back(), about(held))
 	}
 	if slices.ContainsFunc(x.members, func(p *Process) bool { return p.group() < p.Replicas }) {
-		return fmt.Sprintf("Some keys have fewer copies until %s back, or others have joined.", back)
+		return fmt.Sprintf("Some keys are under-replicated until %s or new servers join.", x.back())
 	}
-	return "Copies are being made."
+	return "Missing replicas are being rebuilt."
 }
 
-// held returns how long copies are not made again at most.
+// held returns the longest time for which any server still postpones re-replication.
 func (x *exam) held() (longest time.Duration) {
 	for _, p := range x.members {
 		if p.Repair.Held > 0 {

@@ -44,52 +44,52 @@ func TestExamine(t *testing.T) {
 		findings string // id severity process: command, one a line
 		why      string // what the first says, among other things
 	}{
-		{"well", func(*View) {}, "All is well.", "", ""},
-		{"nobody", func(v *View) { v.Processes = nil }, "Nobody has told anything yet.", "", ""},
+		{"well", func(*View) {}, "The ring is healthy.", "", ""},
+		{"nobody", func(v *View) { v.Processes = nil }, "No server has reported its status yet.", "", ""},
 		{"alone", func(v *View) {
 			v.Processes = v.Processes[:1]
 			v.Processes[0].Alone, v.Processes[0].Group = true, 1
-		}, "All is well.", "", ""},
+		}, "The ring is healthy.", "", ""},
 		{
-			"dead", func(v *View) { die(v, Dead) }, "One process is gone. Nothing is lost.",
-			"away soon id4: cd / && chordd --data /data4; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done", "nothing listens there",
+			"dead", func(v *View) { die(v, Dead) }, "One server is not responding. No data has been lost.",
+			"away soon id4: cd / && chordd --data /data4; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done", "the network may be partitioned",
 		},
 		{
-			"hangs", func(v *View) { die(v, Dead).Hangs = true }, "One process is gone. Nothing is lost.",
-			"away soon id4: kill -9 103; sleep 1; cd / && chordd --data /data4; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done", "stands still",
+			"hangs", func(v *View) { die(v, Dead).Hangs = true }, "One server is not responding. No data has been lost.",
+			"away soon id4: kill -9 103; sleep 1; cd / && chordd --data /data4; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done", "it may be paused",
 		},
 		{
-			"stopped", func(v *View) { die(v, Stopped) }, "One process is gone. Nothing is lost.",
-			"away soon id4: cd / && chordd --data /data4; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done", "it said so",
+			"stopped", func(v *View) { die(v, Stopped) }, "One server is not responding. No data has been lost.",
+			"away soon id4: cd / && chordd --data /data4; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done", "announced its shutdown",
 		},
 		{"a unit of systemd hangs", func(v *View) {
 			p := die(v, Dead)
 			p.Hangs, p.Run = true, Run{Command: "sudo systemctl restart chordd.service"}
 			v.Processes[1].Repair.Held, v.Processes[2].Repair.Held = 0, 0
-		}, "One process is gone. Nothing is lost.", "away soon id4: sudo systemctl restart chordd.service; chord repair --server 10.0.0.1:7400", ""},
+		}, "One server is not responding. No data has been lost.", "away soon id4: sudo systemctl restart chordd.service; chord repair --server 10.0.0.1:7400", ""},
 		{"just died", func(v *View) {
 			v.Processes[3].State, v.Processes[3].Since = Dead, ago(time.Second)
-		}, "One process is gone. Nothing is lost.", "away soon id4: cd / && chordd --data /data4", ""},
+		}, "One server is not responding. No data has been lost.", "away soon id4: cd / && chordd --data /data4", ""},
 		{"gossip does not know yet", func(v *View) {
 			v.Processes[3].Hangs, v.Processes[3].Error = true, "deadline exceeded"
-		}, "One process is gone. Nothing is lost.", "away soon id4: kill -9 103; sleep 1; cd / && chordd --data /data4", ""},
-		{"a slow answer", func(v *View) { v.Processes[3].Error = "deadline exceeded" }, "All is well.", "", ""},
+		}, "One server is not responding. No data has been lost.", "away soon id4: kill -9 103; sleep 1; cd / && chordd --data /data4", ""},
+		{"a slow answer", func(v *View) { v.Processes[3].Error = "deadline exceeded" }, "The ring is healthy.", "", ""},
 		{"an older version", func(v *View) {
 			v.Processes[3].Seen, v.Processes[3].Error = 0, "of another version"
-		}, "All is well.", "silent note id4: chord status --server 10.0.0.4:7400", "of another version"},
+		}, "The ring is healthy.", "silent note id4: chord status --server 10.0.0.4:7400", "of another version"},
 		{"copied again", func(v *View) {
 			v.Processes[3].State, v.Processes[3].Since = Dead, ago(time.Minute)
-		}, "All is well.", "gone note id4: cd / && chordd --data /data4", "all their copies"},
+		}, "The ring is healthy.", "gone note id4: cd / && chordd --data /data4", "fully replicated"},
 		{"another in its place", func(v *View) {
 			die(v, Dead)
 			v.Processes[4].Addr = v.Processes[3].Addr
-		}, "Some keys have a copy less.", `few-copies soon : for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server "$p"; done`, "for 10 minutes more"},
-		{"left", func(v *View) { v.Processes[3].State = Left }, "All is well.", "", ""},
+		}, "Some keys are under-replicated.", `few-copies soon : for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server "$p"; done`, "starts in 10 minutes"},
+		{"left", func(v *View) { v.Processes[3].State = Left }, "The ring is healthy.", "", ""},
 		{
 			"two dead", func(v *View) {
 				die(v, Dead)
 				v.Processes[4].State, v.Processes[4].Since, v.Processes[4].Run = Dead, ago(20*time.Second), Run{}
-			}, "2 processes are gone.",
+			}, "2 servers are not responding.",
 			"away soon id4: cd / && chordd --data /data4; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done\n" +
 				"away soon id5: ; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done", "",
 		},
@@ -102,138 +102,138 @@ func TestExamine(t *testing.T) {
 				}
 				v.Processes[0].Closed = []Closed{{Share: 0.1, Keep: []string{"a", "b", "c"}, Missed: []string{"10.0.0.5:7400", "10.0.0.4:7400"}}, {Share: 0.02, Keep: []string{"a"}, Missed: []string{"10.0.0.4:7400"}}}
 				v.Processes[2].Closed = []Closed{{Share: 0.005, Keep: []string{"a"}, Missed: []string{"10.0.0.4:7400"}}}
-			}, "12.5% of all keys can be neither read nor written.",
-			"closed now : cd / && chordd --data /data4; cd / && chordd --data /data5; for p in 10.0.0.1:7400 10.0.0.3:7400; do chord recover --server \"$p\"; done", "no answer from 10.0.0.4:7400, 10.0.0.5:7400",
+			}, "Quorum lost: 12.5% of keys are unavailable.",
+			"closed now : cd / && chordd --data /data4; cd / && chordd --data /data5; for p in 10.0.0.1:7400 10.0.0.3:7400; do chord recover --server \"$p\"; done", "no response from 10.0.0.4:7400, 10.0.0.5:7400",
 		},
 		{"closed by a disk that was lost", func(v *View) {
 			v.Processes[0].Closed = []Closed{{Share: 1, Keep: []string{"a"}, Missed: []string{"10.0.0.2:7400", "10.0.0.9:7400"}}}
-		}, "All keys can be neither read nor written.", "closed now : ; ; chord recover --server 10.0.0.1:7400", ""},
+		}, "Quorum lost: all keys are unavailable.", "closed now : ; ; chord recover --server 10.0.0.1:7400", ""},
 		{"closed, and nobody knows who keeps it", func(v *View) {
 			v.Processes[0].Closed = []Closed{{Share: 1e-9}}
-		}, "Less than 0.1% of all keys can be neither read nor written.", "closed now : ", "nobody who answers knows"},
+		}, "Quorum lost: less than 0.1% of keys are unavailable.", "closed now : ", "no responding server knows"},
 		{"all have to take part", func(v *View) {
 			for i := range v.Processes {
 				v.Processes[i].WriteQuorum = 3
 			}
 			die(v, Dead)
-		}, "One process is gone. Nothing is lost.", "away now id4: cd / && chordd --data /data4; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done", "some keys are refused"},
+		}, "One server is not responding. No data has been lost.", "away now id4: cd / && chordd --data /data4; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done", "some keys are rejected"},
 		{"nobody in its place", func(v *View) {
 			v.Processes = v.Processes[2:]
 			v.Processes[0].Group, v.Processes[2].Group = 2, 2
 			v.Processes[1].State, v.Processes[1].Since = Dead, ago(time.Hour)
-		}, "One process is gone. Nothing is lost.", "away soon id4: cd / && chordd --data /data4; ", ""},
-		{"full disk", func(v *View) { v.Processes[1].StoreError = "no space left" }, "10.0.0.2:7400 has no room.", "store-refuses now id2: ", "no space left; others own its keys"},
+		}, "One server is not responding. No data has been lost.", "away soon id4: cd / && chordd --data /data4; ", ""},
+		{"full disk", func(v *View) { v.Processes[1].StoreError = "no space left" }, "10.0.0.2:7400 is out of space.", "store-refuses now id2: ", "no space left; other servers handle its writes"},
 		{"two full disks", func(v *View) {
 			v.Processes[1].StoreError, v.Processes[2].StoreError = "no space left", "no space left"
-		}, "10.0.0.2:7400 refuses writes.", "store-refuses now id2: \nstore-refuses now id3: ", "no space left"},
-		{"slow disk", func(v *View) { v.Processes[1].SlowStore = "of late a sync takes 1s" }, "10.0.0.2:7400 has a slow disk.", "slow-disk soon id2: ", "a sync takes 1s; others own its keys"},
+		}, "10.0.0.2:7400 is rejecting writes.", "store-refuses now id2: \nstore-refuses now id3: ", "no space left"},
+		{"slow disk", func(v *View) { v.Processes[1].SlowStore = "of late a sync takes 1s" }, "10.0.0.2:7400 has a slow disk.", "slow-disk soon id2: ", "a sync takes 1s; other servers handle its writes"},
 		{"clock", func(v *View) {
 			v.Processes[1].ClockError, v.Processes[1].Run = "clocks too far apart", Run{Command: "sudo systemctl restart chordd.service"}
-		}, "10.0.0.2:7400 refuses writes because of its clock.", "clock now id2: sudo timedatectl set-ntp true", "too far apart"},
-		{"all clocks were set back", func(v *View) { v.Processes[1].ClockError = "clocks too far apart: the clock was set back" }, "10.0.0.2:7400 refuses writes because of its clock.", "clock now id2: ; ", "was set back"},
-		{"one wrong clock", func(v *View) { v.Processes[1].ClockOffMS = -3_600_000 }, "10.0.0.2:7400 has a clock that is wrong.", "clock-off soon id2: ", "it is 1h0m0s behind the clocks of most others"},
+		}, "10.0.0.2:7400 is rejecting writes because of clock skew.", "clock now id2: sudo timedatectl set-ntp true", "too far apart"},
+		{"all clocks were set back", func(v *View) { v.Processes[1].ClockError = "clocks too far apart: the clock was set back" }, "10.0.0.2:7400 is rejecting writes because of clock skew.", "clock now id2: ; ", "was set back"},
+		{"one wrong clock", func(v *View) { v.Processes[1].ClockOffMS = -3_600_000 }, "10.0.0.2:7400 has a skewed clock.", "clock-off soon id2: ", "its clock is 1h0m0s behind most other servers"},
 		{"outside", func(v *View) {
 			v.Processes[1].Ready, v.Processes[1].Run = false, Run{Command: "sudo systemctl restart chordd.service"}
-		}, "10.0.0.2:7400 is not in the ring.", "not-joined now id2: sudo journalctl -n 200 -u chordd.service", "up for 60 minutes"},
+		}, "10.0.0.2:7400 has not joined the ring.", "not-joined now id2: sudo journalctl -n 200 -u chordd.service", "running for 60 minutes"},
 		{"nobody is in the ring", func(v *View) {
 			v.Processes = v.Processes[:1]
 			v.Processes[0].Ready, v.Processes[0].Started = false, ago(20*time.Second)
-		}, "10.0.0.1:7400 is not in the ring.", "not-joined now id1: ", "less than a minute"},
+		}, "10.0.0.1:7400 has not joined the ring.", "not-joined now id1: ", "less than a minute"},
 		{"nobody is in the ring yet", func(v *View) {
 			v.Processes = v.Processes[:1]
 			v.Processes[0].Ready, v.Processes[0].Started = false, ago(5*time.Second)
-		}, "No process is in the ring yet.", "", ""},
+		}, "No server has joined the ring yet.", "", ""},
 		{"one is left", func(v *View) {
 			v.Processes = v.Processes[2:4]
 			v.Processes[0].Alone, v.Processes[0].Group = true, 1
 			v.Processes[1].State, v.Processes[1].Since = Dead, ago(time.Hour)
-		}, "One process is gone.", "away soon id4: cd / && chordd --data /data4; ", ""},
-		{"joins", func(v *View) { v.Processes[1].Ready, v.Processes[1].Repair.Comparing = false, 1 }, "All is well.", "", ""},
+		}, "One server is not responding.", "away soon id4: cd / && chordd --data /data4; ", ""},
+		{"joins", func(v *View) { v.Processes[1].Ready, v.Processes[1].Repair.Comparing = false, 1 }, "The ring is healthy.", "", ""},
 		{"few copies, encrypted", func(v *View) {
 			v.Encrypted, v.Processes = true, v.Processes[:2]
 			v.Processes[0].Group, v.Processes[1].Group = 2, 2
-		}, "Some keys are on 2 processes, not 3.", "few-copies soon : sudo chordd token --data /data1; ", ""},
+		}, "Some keys have 2 replicas instead of 3.", "few-copies soon : sudo chordd token --data /data1; ", ""},
 		{"few copies, a data directory with a blank", func(v *View) {
 			v.Encrypted, v.Processes = true, v.Processes[:2]
 			v.Processes[0].Group, v.Processes[1].Group = 2, 2
 			v.Processes[0].Run.Command = `cd '/srv/my ring' && chordd --config chordd.yaml --data 'it'\''s here'`
-		}, "Some keys are on 2 processes, not 3.", `few-copies soon : sudo chordd token --data '/srv/my ring'/'it'\''s here'; `, ""},
+		}, "Some keys have 2 replicas instead of 3.", `few-copies soon : sudo chordd token --data '/srv/my ring'/'it'\''s here'; `, ""},
 		{"few copies", func(v *View) {
 			v.Processes = v.Processes[:2]
 			v.Processes[0].Group, v.Processes[1].Group = 2, 2
-		}, "Some keys are on 2 processes, not 3.", "few-copies soon : ", ""},
+		}, "Some keys have 2 replicas instead of 3.", "few-copies soon : ", ""},
 		{
 			"replaced by an empty one", func(v *View) { v.Processes[1].Repair = Repair{Held: 3, HeldMS: 90_000} },
-			"Some keys have a copy less.", "few-copies soon : chord repair --server 10.0.0.2:7400", "it is not made again yet, for 2 minutes more",
+			"Some keys are under-replicated.", "few-copies soon : chord repair --server 10.0.0.2:7400", "re-replication starts in 2 minutes",
 		},
-		{"lost", func(v *View) { v.Processes[0].Counts = Counts{LostStretches: 2, CorruptReads: 2} }, "Some keys cannot be read.", "lost now id1: \ncorrupt soon id1: ", "2 stretches"},
+		{"lost", func(v *View) { v.Processes[0].Counts = Counts{LostStretches: 2, CorruptReads: 2} }, "Some keys cannot be read.", "lost now id1: \ncorrupt soon id1: ", "2 key ranges"},
 		{
 			"wrong answer", func(v *View) {
 				v.Processes[2].Run = Run{Command: "sudo systemctl restart chordd.service"}
 				v.Processes[4].Check = &Check{Wrong: 1, Latest: []WrongAnswer{{Addr: "10.0.0.3:7400", Rule: "back", File: "/var/lib/chord/wrong/5f3a.history"}}}
-			}, "10.0.0.3:7400 answered with old data: the key had been changed before.",
-			"wrong-answer now id3: sudo systemctl stop chordd.service; mv /var/lib/chord/wrong/5f3a.history .", "its history is in /var/lib/chord/wrong/5f3a.history at 10.0.0.5:7400",
+			}, "10.0.0.3:7400 served a stale read.",
+			"wrong-answer now id3: sudo systemctl stop chordd.service; mv /var/lib/chord/wrong/5f3a.history .", "history is saved in /var/lib/chord/wrong/5f3a.history on 10.0.0.5:7400",
 		},
 		{"wrong answers of one process", func(v *View) {
 			v.Processes[0].Check = &Check{Latest: []WrongAnswer{{At: 3, Addr: "10.0.0.3:7400", Rule: "between", File: "a"}}}
 			v.Processes[1].Check = &Check{Latest: []WrongAnswer{{At: 4, Addr: "10.0.0.3:7400", Rule: "twice", File: "b c"}, {At: 1, Addr: "10.0.0.3:7400", Rule: "back", File: "c"}}}
-		}, "10.0.0.3:7400 carried out one write twice.", "wrong-answer now id3: kill 102; mv 'b c' .", "at 10.0.0.2:7400; 3 of its answers were wrong"},
+		}, "10.0.0.3:7400 applied a write twice.", "wrong-answer now id3: kill 102; mv 'b c' .", "on 10.0.0.2:7400; 10.0.0.3:7400 returned 3 wrong responses"},
 		{"wrong answers of several", func(v *View) {
 			v.Processes[0].Check = &Check{Latest: []WrongAnswer{{Addr: "10.0.0.3:7400", Rule: "nowhere", File: "a"}, {Addr: "10.0.0.9:7400", Rule: "between", File: "b"}}}
-		}, "10.0.0.3:7400 answered with a value that nobody had written.", "wrong-answer now id3: mv a .\nwrong-answer now : mv b .", ""},
+		}, "10.0.0.3:7400 returned a value that was never written.", "wrong-answer now id3: mv a .\nwrong-answer now : mv b .", ""},
 		{"wrong answer of who is needed", func(v *View) {
 			v.Processes[4].Check = &Check{Latest: []WrongAnswer{{Addr: "10.0.0.3:7400", Rule: "new", File: "a"}}}
 			v.Processes[4].Run = Run{Command: "sudo systemctl restart chordd.service"}
 			die(v, Dead)
-		}, "10.0.0.3:7400 gave an answer that cannot be right.", "wrong-answer now id3: sudo mv a .\n" +
+		}, "10.0.0.3:7400 returned an inconsistent response.", "wrong-answer now id3: sudo mv a .\n" +
 			"away soon id4: cd / && chordd --data /data4; for p in 10.0.0.1:7400 10.0.0.2:7400 10.0.0.3:7400; do chord repair --server \"$p\"; done", ""},
 		{"wrong answer without a file", func(v *View) {
 			v.Processes[4].Check = &Check{Latest: []WrongAnswer{{Addr: "10.0.0.9:7400", Rule: "back"}}}
-		}, "10.0.0.9:7400 answered with old data: the key had been changed before.", "wrong-answer now : ", "10.0.0.5:7400 has noticed"},
-		{"one missed drill", func(v *View) { v.Processes[1].Check = &Check{Missed: 1} }, "All is well.", "", ""},
+		}, "10.0.0.9:7400 served a stale read.", "wrong-answer now : ", "10.0.0.5:7400 detected it"},
+		{"one missed drill", func(v *View) { v.Processes[1].Check = &Check{Missed: 1} }, "The ring is healthy.", "", ""},
 		{"unwatched", func(v *View) {
 			v.Processes[1].Check, v.Processes[3].Check = &Check{Missed: 2}, &Check{Missed: 3}
-		}, "All is well.", "unwatched note : ", "the last 2 of 10.0.0.2:7400 were not"},
-		{"bug", func(v *View) { v.Processes[0].Counts.Panics = 1 }, "10.0.0.1:7400 has a bug, or meets a hostile process.", "bug now id1: ", "one call ended in a panic"},
+		}, "The ring is healthy.", "unwatched note : ", "the last 2 tests by 10.0.0.2:7400 went undetected"},
+		{"bug", func(v *View) { v.Processes[0].Counts.Panics = 1 }, "10.0.0.1:7400 has hit a bug or a malicious peer.", "bug now id1: ", "one request caused a panic"},
 		{"broken invariant", func(v *View) {
 			v.Processes[0].Troubles = []Trouble{{Kind: "violation", Text: "no successor", Count: 1, Last: now}}
-		}, "10.0.0.1:7400 has a bug, or meets a hostile process.", "bug now id1: ", "no successor"},
+		}, "10.0.0.1:7400 has hit a bug or a malicious peer.", "bug now id1: ", "no successor"},
 		{"stuck", func(v *View) {
 			v.Processes[0].Repair = Repair{Behind: 1, Progress: ago(11 * time.Minute)}
 			v.Processes[0].Troubles = []Trouble{{Kind: "compared", Addr: "10.0.0.2:7400", Text: "no room", Count: 9, Last: now}}
-		}, "10.0.0.1:7400 has copies that differ from others.", "stuck soon id1: chord repair --server 10.0.0.1:7400", "with 10.0.0.2:7400: no room"},
+		}, "10.0.0.1:7400 is out of sync with other replicas.", "stuck soon id1: chord repair --server 10.0.0.1:7400", "with 10.0.0.2:7400 failed: no room"},
 		{"quorums of another number of replicas", func(v *View) {
 			for i := range v.Processes {
 				v.Processes[i].Replicas, v.Processes[i].Group = 5, 5
 			}
-		}, "Keys are not linearizable, and an acknowledged write can be lost with one process.", "small-quorums soon : ", "10.0.0.1:7400 and 4 more: of 5 copies 2 must have a write"},
+		}, "Keys are not linearizable, and one server failure can lose an acknowledged write.", "small-quorums soon : ", "10.0.0.1:7400 and 4 more the write quorum is 2 and the read quorum is 2, but a majority of 5 replicas is 3"},
 		{"reads of one", func(v *View) {
 			v.Processes[1].ReadQuorum = 1
-		}, "Keys are not linearizable: reads may miss the last write.", "small-quorums soon : \nmixed note : ", "10.0.0.2:7400: of 3 copies 2 must have a write, and 1 answer a read; more than half is 2"},
-		{"busy", func(v *View) { v.Processes[0].Repair = Repair{Behind: 1, Progress: ago(time.Minute)} }, "All is well.", "", ""},
+		}, "Keys are not linearizable: reads may miss the latest write.", "small-quorums soon : \nmixed note : ", "on 10.0.0.2:7400 the write quorum is 2 and the read quorum is 1"},
+		{"busy", func(v *View) { v.Processes[0].Repair = Repair{Behind: 1, Progress: ago(time.Minute)} }, "The ring is healthy.", "", ""},
 		{"one-way cut", func(v *View) {
 			v.Processes[0].Troubles = []Trouble{{Kind: "unreachable", Addr: "10.0.0.2:7400", Text: "timeout", Count: 3, Last: ago(2 * time.Second)}}
-		}, "10.0.0.2:7400 is not reached by 10.0.0.1:7400, though it is there.", "cut soon id2: chord status --server 10.0.0.2:7400", "timeout"},
+		}, "10.0.0.2:7400 is running but unreachable from 10.0.0.1:7400.", "cut soon id2: chord status --server 10.0.0.2:7400", "timeout"},
 		{"no reason", func(v *View) {
 			v.Processes[0].Troubles = []Trouble{{Kind: "unreachable", Addr: "10.0.0.2:7400", Count: 3, Last: ago(2 * time.Second)}}
-		}, "10.0.0.2:7400 is not reached by 10.0.0.1:7400, though it is there.", "cut soon id2: chord status --server 10.0.0.2:7400", "no reason"},
+		}, "10.0.0.2:7400 is running but unreachable from 10.0.0.1:7400.", "cut soon id2: chord status --server 10.0.0.2:7400", "no reason"},
 		{
 			"hostile address", func(v *View) { v.Processes[2].Addr, v.Processes[2].Draining = "a;reboot\x1b[2J:1", true },
-			"All is well.", "draining note id3: chord drain --undo --server 'a;reboot\ufffd[2J:1'", "",
+			"The ring is healthy.", "draining note id3: chord drain --undo --server 'a;reboot\ufffd[2J:1'", "",
 		},
-		{"hostile text", func(v *View) { v.Processes[1].StoreError = "\x1b[2Jübel\n" }, "10.0.0.2:7400 has no room.", "store-refuses now id2: ", "\ufffd[2Jübel\ufffd"},
+		{"hostile text", func(v *View) { v.Processes[1].StoreError = "\x1b[2Jübel\n" }, "10.0.0.2:7400 is out of space.", "store-refuses now id2: ", "\ufffd[2Jübel\ufffd"},
 		{"was away until now", func(v *View) {
 			v.Processes[1].Since = ago(5 * time.Second)
 			v.Processes[0].Troubles = []Trouble{{Kind: "unreachable", Addr: "10.0.0.2:7400", Text: "timeout", Count: 3, Last: ago(4 * time.Second)}}
-		}, "All is well.", "", ""},
-		{"nearly full", func(v *View) { v.Processes[2].FreeBytes = 90 << 20 }, "10.0.0.3:7400 has a disk that is nearly full.", "space soon id3: ", "90 MiB are free"},
-		{"full soon", func(v *View) { v.Processes[2].FreeBytes = 95 << 30 }, "10.0.0.3:7400 has a disk that will be full within a day if that goes on.", "space soon id3: ", "5120 MiB less than an hour ago"},
+		}, "The ring is healthy.", "", ""},
+		{"nearly full", func(v *View) { v.Processes[2].FreeBytes = 90 << 20 }, "10.0.0.3:7400 is low on disk space.", "space soon id3: ", "90 MiB free"},
+		{"full soon", func(v *View) { v.Processes[2].FreeBytes = 95 << 30 }, "10.0.0.3:7400 will run out of disk space within a day at the current rate.", "space soon id3: ", "down by 5120 MiB in the last hour"},
 		{"memory", func(v *View) {
 			p := &v.Processes[2]
 			p.DiskBytes, p.FreeBytes, p.MemoryBytes, p.MemoryLimit = 0, 0, 95<<20, 100<<20
-		}, "10.0.0.3:7400 has little room for records left.", "space soon id3: ", "95 MiB of 100 MiB"},
-		{"draining", func(v *View) { v.Processes[2].Draining = true }, "All is well.", "draining note id3: chord drain --undo --server 10.0.0.3:7400", ""},
-		{"mixed", func(v *View) { v.Processes[2].Version, v.Processes[4].WriteQuorum = "2", 3 }, "All is well.", "mixed note : \nmixed note : ", "10.0.0.1:7400 has 1, 10.0.0.3:7400 has 2"},
+		}, "10.0.0.3:7400 is close to its memory limit.", "space soon id3: ", "95 MiB of 100 MiB"},
+		{"draining", func(v *View) { v.Processes[2].Draining = true }, "The ring is healthy.", "draining note id3: chord drain --undo --server 10.0.0.3:7400", ""},
+		{"mixed", func(v *View) { v.Processes[2].Version, v.Processes[4].WriteQuorum = "2", 3 }, "The ring is healthy.", "mixed note : \nmixed note : ", "10.0.0.1:7400 has 1, 10.0.0.3:7400 has 2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v := five()
@@ -246,7 +246,7 @@ func TestExamine(t *testing.T) {
 					commands = append(commands, d.Command)
 				}
 				lines = append(lines, fmt.Sprintf("%s %s %s: %s", f.ID, f.Severity, f.Process, strings.Join(commands, "; ")))
-				if f.What == "" || f.Why == "" || len(f.Do) == 0 || !strings.HasPrefix(f.Doc, Page+"#") {
+				if f.What == "" || f.Why == "" || len(f.Do) == 0 || !strings.HasPrefix(f.Doc, Docs) {
 					t.Errorf("says too little: %+v", f)
 				}
 			}
@@ -266,18 +266,38 @@ func TestExamine(t *testing.T) {
 	}
 }
 
-// When all is well, the report says what was checked.
+// A server that does not respond may be running behind a partition, so only one that announced its shutdown is started
+// without a condition.
+func TestRestartAdvice(t *testing.T) {
+	for _, c := range []struct {
+		state State
+		hangs bool
+		want  string
+	}{
+		{Dead, false, "start the server if it is not running; otherwise check the network"},
+		{Dead, true, "kill and restart the server"},
+		{Stopped, false, "start the server"},
+	} {
+		v := five()
+		die(&v, c.state).Hangs = c.hangs
+		if got := Examine(v).Findings[0].Do[0].Text; got != c.want {
+			t.Errorf("%s, hangs %v: got %q, want %q", c.state, c.hangs, got, c.want)
+		}
+	}
+}
+
+// The report on a healthy ring says how many responses were checked.
 func TestChecked(t *testing.T) {
-	const copies = "5 processes, 3 copies of each key."
+	const copies = "5 servers, 3 replicas of each key."
 	for _, c := range []struct {
 		checks []*Check
 		want   string
 	}{
 		{nil, copies},
 		{[]*Check{{Keys: 3}}, copies},
-		{[]*Check{nil, {Answers: 300}, {Answers: 99}}, copies + " 399 answers checked, none wrong."},
-		{[]*Check{{Answers: 40_203}, {Answers: 1000}}, copies + " 41 thousand answers checked, none wrong."},
-		{[]*Check{{Answers: 2e6, Wrong: 1}, {Answers: 1e6, Wrong: 1}}, copies + " 3 million answers checked, 2 wrong until now."},
+		{[]*Check{nil, {Answers: 300}, {Answers: 99}}, copies + " 399 responses checked for consistency, none wrong."},
+		{[]*Check{{Answers: 40_203}, {Answers: 1000}}, copies + " 41 thousand responses checked for consistency, none wrong."},
+		{[]*Check{{Answers: 2e6, Wrong: 1}, {Answers: 1e6, Wrong: 1}}, copies + " 3 million responses checked for consistency, 2 wrong."},
 		{[]*Check{{Answers: 41_203}, {Missed: 2}}, copies},
 	} {
 		v := five()

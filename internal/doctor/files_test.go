@@ -10,12 +10,18 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the alert rules and the table of the documentation anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate the alert rules and the documentation's table of findings")
 
-// rulesFile writes the alerts as Prometheus reads them.
+const (
+	docsDir = "../../docs/"
+	// findingsPage is the page that contains the table of findings.
+	findingsPage = "operations.md"
+)
+
+// rulesFile returns the Prometheus rules file.
 func rulesFile() string {
 	var b strings.Builder
-	b.WriteString("# Made from the table in internal/doctor/rules.go: go test ./internal/doctor -rewrite\n" +
+	b.WriteString("# Generated from internal/doctor/rules.go by: go test ./internal/doctor -rewrite\n" +
 		"groups:\n  - name: chord\n    rules:\n")
 	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 	for _, r := range Rules() {
@@ -25,30 +31,30 @@ func rulesFile() string {
 				fmt.Fprintf(&b, "        for: %s\n", a.For)
 			}
 			fmt.Fprintf(&b, "        labels: {severity: %s}\n        annotations:\n          summary: %s\n          description: %s\n",
-				cmp.Or(a.Severity, r.Severity), quote(a.Summary), quote(strings.ReplaceAll(r.Do, "`", "")+": "+Page+"#"+r.Section))
+				cmp.Or(a.Severity, r.Severity), quote(a.Summary), quote(strings.ReplaceAll(r.Do, "`", "")+" See "+Docs+r.Section))
 		}
 	}
 	return b.String()
 }
 
-// table writes the rules as the documentation has them. What to do is what chord doctor and the alerts say.
+// table returns the documentation's table of findings. It omits the remedies, which chord doctor and the alerts give.
 func table() string {
 	var b strings.Builder
-	b.WriteString("| finding | when | means |\n|---|---|---|\n")
+	b.WriteString("| finding | severity | meaning |\n|---|---|---|\n")
 	for _, r := range Rules() {
-		fmt.Fprintf(&b, "| [`%s`](#%s) | %s | %s |\n", r.ID, r.Section, r.Severity, r.Means)
+		fmt.Fprintf(&b, "| [`%s`](%s) | %s | %s |\n", r.ID, r.Section, r.Severity, r.Means)
 	}
-	return b.String()
+	return strings.ReplaceAll(b.String(), "("+findingsPage+"#", "(#")
 }
 
-// The alert rules and the documentation say what the page and chord doctor do.
+// The alert rules and the documentation's table match the rules.
 func TestFiles(t *testing.T) {
 	for _, c := range []struct {
 		path, want string
 		part       *regexp.Regexp
 	}{
 		{"../../deploy/prometheus/chord.rules.yaml", rulesFile(), regexp.MustCompile(`(?s)^.*$`)},
-		{"../../" + Page, table(), regexp.MustCompile(`(?m)^\| finding \|.*\n(\|.*\n)+`)},
+		{docsDir + findingsPage, table(), regexp.MustCompile(`(?mi)^\| finding \|.*\n(\|.*\n)+`)},
 	} {
 		text, err := os.ReadFile(c.path)
 		if err != nil && !*rewrite {
@@ -62,20 +68,30 @@ func TestFiles(t *testing.T) {
 			continue
 		}
 		if !*rewrite {
-			t.Errorf("%s does not say what the table of findings does: go test ./internal/doctor -rewrite", c.path)
+			t.Errorf("%s is out of date; run: go test ./internal/doctor -rewrite", c.path)
 			continue
 		}
 		if err := os.WriteFile(c.path, []byte(string(text[:at[0]])+c.want+string(text[at[1]:])), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	page, err := os.ReadFile("../../" + Page)
-	if err != nil {
-		t.Fatal(err)
-	}
+}
+
+// Every link in a finding leads to a heading or an explicit anchor.
+func TestSectionsExist(t *testing.T) {
+	sections := []string{fullMemory}
 	for _, r := range Rules() {
-		if title := strings.ReplaceAll(r.Section, "-", "[ ,?]+"); !regexp.MustCompile(`(?mi)^##+ ` + title + `\??$`).Match(page) {
-			t.Errorf("%s: %s has no section %s", r.ID, Page, r.Section)
+		sections = append(sections, r.Section)
+	}
+	for _, section := range sections {
+		name, anchor, _ := strings.Cut(section, "#")
+		page, err := os.ReadFile(docsDir + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		heading := `^#+ ` + strings.ReplaceAll(anchor, "-", "[ ,?-]+") + `\??$`
+		if !regexp.MustCompile(`(?mi)` + heading + `|<a (id|name)="` + anchor + `">`).Match(page) {
+			t.Errorf("%s has no section %q", name, anchor)
 		}
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// found is a finding about one process.
+// found returns a finding about p.
 func (p *Process) found(what, why string, do ...Step) Finding {
 	return Finding{Process: p.ID, Addr: p.Addr, What: p.Addr + " " + what, Why: why, Do: do}
 }
 
-// each returns what there is to say about members, one by one.
+// each returns the findings of f for the live servers for which it reports true.
 func (x *exam) each(f func(p *Process) (Finding, bool)) (all []Finding) {
 	for _, p := range x.members {
 		if found, wrong := f(p); wrong {
@@ -24,9 +24,9 @@ func (x *exam) each(f func(p *Process) (Finding, bool)) (all []Finding) {
 
 func lost(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
-		return p.found("has lost records, and no other copy has replaced them yet",
-			fmt.Sprintf("%s of its keys were cut out because their blocks on disk were damaged", count(int(p.Counts.LostStretches), "stretch")),
-			Step{Text: "start the processes that are missing; without other copies, restore a backup"}), p.Counts.LostStretches > 0
+		return p.found("has lost records that no other replica has restored yet",
+			fmt.Sprintf("it discarded %s because of corrupt disk blocks", count(int(p.Counts.LostStretches), "key range")),
+			Step{Text: "start any servers that are down; if there is no other replica, restore a backup"}), p.Counts.LostStretches > 0
 	})
 }
 
@@ -38,9 +38,9 @@ func storeRefuses(x *exam) []Finding {
 		}
 	}
 	return x.each(func(p *Process) (Finding, bool) {
-		f := p.found("refuses writes", p.StoreError, p.addCapacity())
-		if full <= p.Replicas-p.WriteQuorum && len(x.members)-full >= p.WriteQuorum { // any key has a quorum with room
-			f = p.found("has no room", p.StoreError+"; others own its keys as long as they have room", p.addCapacity())
+		f := p.found("is rejecting writes", p.StoreError, p.addCapacity())
+		if full <= p.Replicas-p.WriteQuorum && len(x.members)-full >= p.WriteQuorum { // every key has a writable quorum
+			f = p.found("is out of space", p.StoreError+"; other servers handle its writes while they have space", p.addCapacity())
 		}
 		if p.MemoryLimit > 0 {
 			f.Doc = fullMemory
@@ -51,30 +51,30 @@ func storeRefuses(x *exam) []Finding {
 
 func slowStore(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
-		look := Step{On: p.machine(), Text: "find out what else uses the disk, and replace it if nothing does"}
-		return p.found("has a slow disk", p.SlowStore+"; others own its keys as long as their disks are quicker", look), p.SlowStore != ""
+		look := Step{On: p.machine(), Text: "check what else is using the disk; if nothing is, replace the disk"}
+		return p.found("has a slow disk", p.SlowStore+"; other servers handle its writes while their disks are faster", look), p.SlowStore != ""
 	})
 }
 
-// fullMemory is the section about processes that keep their records in memory.
-const fullMemory = "full-memory"
+// fullMemory is the section about servers that store their records in memory.
+const fullMemory = "operations.md#full-memory"
 
 func (p *Process) addCapacity() Step {
 	if p.MemoryLimit > 0 {
-		return Step{Text: "delete keys, or start one more process on another machine"}
+		return Step{Text: "delete keys, or add a server on another machine"}
 	}
-	return Step{On: p.machine(), Text: "free space on the disk of its data, or start one more process elsewhere"}
+	return Step{On: p.machine(), Text: "free up space on the data disk, or add a server on another machine"}
 }
 
 func notJoined(x *exam) []Finding {
-	patience := time.Minute // to find its place beside others
+	patience := time.Minute // joining a ring that already serves can take this long
 	if !x.serving() {
 		patience = grace
 	}
 	return x.each(func(p *Process) (Finding, bool) {
 		outside := !p.Ready && !p.Draining && p.Repair.Comparing == 0 && x.At.Sub(p.Started) > patience
-		return p.found("is not in the ring", "it has been up for "+about(x.At.Sub(p.Started))+", and has no place yet",
-			p.readLog("its log says which it has tried to reach, and what to do if they are gone for good")), outside
+		return p.found("has not joined the ring", "it has been running for "+about(x.At.Sub(p.Started))+" and is not a member yet",
+			p.readLog("read its log, which lists the servers it tried to reach and what to do if they are permanently lost")), outside
 	})
 }
 
@@ -82,15 +82,15 @@ func bug(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
 		var why []string
 		if i := slices.IndexFunc(p.Troubles, func(t Trouble) bool { return t.Kind == "violation" }); i >= 0 {
-			why = append(why, "an invariant is broken: "+p.Troubles[i].Text)
+			why = append(why, "an invariant was violated: "+p.Troubles[i].Text)
 		}
 		if p.Counts.Panics > 0 {
-			why = append(why, count(int(p.Counts.Panics), "call")+" ended in a panic")
+			why = append(why, count(int(p.Counts.Panics), "request")+" caused a panic")
 		}
 		if p.Counts.TreeErrors > 0 && p.Counts.CorruptReads == 0 {
-			why = append(why, "the hash tree of its records was wrong")
+			why = append(why, "its hash tree did not match its records")
 		}
-		return p.found("has a bug, or meets a hostile process", strings.Join(why, "; "), p.readLog("report it with the log")), len(why) > 0
+		return p.found("has hit a bug or a malicious peer", strings.Join(why, "; "), p.readLog(reportBug)), len(why) > 0
 	})
 }
 
@@ -98,27 +98,27 @@ func away(x *exam) (all []Finding) {
 	holding, blocking := x.holding(), x.blocking()
 	for _, p := range x.away {
 		if !x.awaited(p) || slices.Contains(blocking, p.Addr) {
-			continue // gone, below, or closed, above
+			continue // the rule "gone" or "closed" reports this server
 		}
 		f := p.absent()
 		if x.refusing() {
 			f.Severity = Now
-			f.Why += "; some keys are refused, because W or R (--write-quorum, --read-quorum) wants more of their processes than are there"
+			f.Why += "; requests for some keys are rejected because --write-quorum or --read-quorum requires more replicas than are up"
 		}
 		switch {
 		case len(x.members) < x.members[0].Replicas:
 			f.Do = append(f.Do, x.more(x.members[0], 1)...)
 			last := &f.Do[len(f.Do)-1]
-			last.Text = "if it is gone for good, " + last.Text
+			last.Text = "if the server is permanently lost, " + last.Text
 		case len(holding) > 0:
-			f.Do = append(f.Do, forEach("if it is gone for good, make its copies now", "repair", holding))
+			f.Do = append(f.Do, forEach("if the server is permanently lost, re-replicate its data now", "repair", holding))
 		}
 		all = append(all, f)
 	}
 	return all
 }
 
-// holding returns the processes that do not make copies again yet, because who has them may come back.
+// holding returns the servers that postpone re-replication because the missing replica may return.
 func (x *exam) holding() (all []*Process) {
 	for _, p := range x.members {
 		if p.Repair.Held > 0 {
@@ -128,16 +128,16 @@ func (x *exam) holding() (all []*Process) {
 	return all
 }
 
-// absent says that a process is away.
+// absent returns the finding for a server that is stopped or does not respond.
 func (p *Process) absent() Finding {
-	what, why := "does not answer", "nothing listens there, or its machine cannot be reached"
+	what, why := "is not responding", "the server or its machine may be down, or the network may be partitioned"
 	switch {
 	case p.Hangs:
-		why = "its port takes connections, but no call is answered: the program or its disk stands still"
+		why = "it accepts connections but does not respond to requests; it may be paused, overloaded, or blocked on its disk"
 	case p.State == Stopped:
-		what, why = "has stopped", "it said so, and kept what it has"
+		what, why = "is stopped", "it announced its shutdown and kept its data"
 	}
-	f := p.found(what, why, p.restart())
+	f := p.found(what, why, p.restart("the server"))
 	if f.Since = p.Since; p.State == Alive {
 		f.Since = p.Seen
 	}
@@ -148,7 +148,7 @@ func gone(x *exam) (all []Finding) {
 	for _, p := range x.away {
 		if !x.awaited(p) && !slices.Contains(x.blocking(), p.Addr) {
 			f := p.absent()
-			f.Why += "; its keys have all their copies again"
+			f.Why += "; its keys are fully replicated on other servers"
 			all = append(all, f)
 		}
 	}
@@ -161,37 +161,37 @@ func fewCopies(x *exam) []Finding {
 	}
 	least := slices.MinFunc(x.members, func(a, b *Process) int { return a.group() - b.group() })
 	few := least.group()
-	if len(x.away) > 0 { // which is why, then
+	if len(x.away) > 0 { // the rule "away" explains the missing replicas
 		return nil
 	}
-	if held := x.held(); held > 0 { // for a process that was replaced by an empty one
-		f := Finding{What: "some keys have a copy less", Why: "who had it may come back, so it is not made again yet, for " + about(held) + " more"}
-		f.Do = []Step{forEach("if it is gone for good, make the copies now", "repair", x.holding())}
+	if held := x.held(); held > 0 { // a server was replaced by an empty one
+		f := Finding{What: "some keys are under-replicated", Why: "the server that held the missing replicas may return, so re-replication starts in " + about(held)}
+		f.Do = []Step{forEach("if that server is permanently lost, re-replicate now", "repair", x.holding())}
 		return []Finding{f}
 	}
 	if few >= least.Replicas {
 		return nil
 	}
 	return []Finding{{
-		What: fmt.Sprintf("some keys are on %s, not %d", count(few, "process"), least.Replicas),
-		Why:  fmt.Sprintf("%s knows no other process that could keep a copy", least.Addr),
+		What: fmt.Sprintf("some keys have %s instead of %d", count(few, "replica"), least.Replicas),
+		Why:  fmt.Sprintf("%s knows of no other server that could hold a replica", least.Addr),
 		Do:   x.more(least, least.Replicas-few),
 	}}
 }
 
-// more says how to have more processes.
+// more returns the steps that add servers to the ring.
 func (x *exam) more(member *Process, missing int) []Step {
-	start := fmt.Sprintf("start %s with --join %s", count(missing, "more process"), member.Addr)
+	start := fmt.Sprintf("start %s with --join %s", count(missing, "more server"), member.Addr)
 	if !x.Encrypted {
 		return []Step{{Text: start}}
 	}
 	return []Step{
-		{On: member.machine(), Text: "get a token for the ring, which is encrypted", Command: "sudo chordd token" + member.dataFlag()},
-		{Text: start + ", and with the token as CHORDD_TOKEN"},
+		{On: member.machine(), Text: "create a join token, because the ring is encrypted", Command: "sudo chordd token" + member.dataFlag()},
+		{Text: start + " and the token in CHORDD_TOKEN"},
 	}
 }
 
-// group returns on how many processes keys are at least, as far as that says anything.
+// group returns the size of p's smallest replica set, or a huge number if that size is not meaningful yet.
 func (p *Process) group() int {
 	if p.Alone || !p.Ready {
 		return 1 << 30
@@ -202,11 +202,11 @@ func (p *Process) group() int {
 func stuck(x *exam) []Finding {
 	const patience = 10 * time.Minute
 	return x.each(func(p *Process) (Finding, bool) {
-		why := fmt.Sprintf("%s of its keys behind, and no progress for %s", count(p.Repair.Behind, "stretch"), about(x.At.Sub(p.Repair.Progress)))
+		why := fmt.Sprintf("%s out of sync, and repair has made no progress for %s", count(p.Repair.Behind, "key range"), about(x.At.Sub(p.Repair.Progress)))
 		if i := slices.IndexFunc(p.Troubles, func(t Trouble) bool { return t.Kind == "compared" }); i >= 0 {
-			why += fmt.Sprintf("; with %s: %s", p.Troubles[i].Addr, p.Troubles[i].Text)
+			why += fmt.Sprintf("; the last repair with %s failed: %s", p.Troubles[i].Addr, p.Troubles[i].Text)
 		}
-		return p.found("has copies that differ from others", why, p.chord("compare them now, and see what fails", "repair")),
+		return p.found("is out of sync with other replicas", why, p.chord("run a repair now to see the error", "repair")),
 			p.Repair.Behind > 0 && p.Repair.Progress > 0 && x.At.Sub(p.Repair.Progress) >= patience
 	})
 }
@@ -221,15 +221,15 @@ func cut(x *exam) (all []Finding) {
 				if t.Addr != peer.Addr || t.Count < often || x.At.Sub(t.Last) > recent {
 					continue
 				}
-				if t.Kind == "unreachable" && t.Last.Sub(max(peer.Since, peer.Started)) > grace && peer.Error == "" { // and not of when it was away
+				if t.Kind == "unreachable" && t.Last.Sub(max(peer.Since, peer.Started)) > grace && peer.Error == "" { // ignore errors from while it was down
 					from, last = append(from, p), t
 				}
 			}
 		}
 		if len(from) > 0 {
-			look := peer.chord("see there whether it is reached", "status")
+			look := peer.chord("test the connection", "status")
 			look.On = from[0].machine()
-			all = append(all, peer.found("is not reached by "+names(from)+", though it is there", last.Text, look))
+			all = append(all, peer.found("is running but unreachable from "+names(from), last.Text, look))
 		}
 	}
 	return all
@@ -237,8 +237,8 @@ func cut(x *exam) (all []Finding) {
 
 func corrupt(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
-		return p.found("has a disk that returns other bytes than were written",
-			count(int(p.Counts.CorruptReads), "damaged block")+" since it was started",
+		return p.found("has read corrupt data from its disk",
+			count(int(p.Counts.CorruptReads), "corrupt block")+" since the server started",
 			Step{On: p.machine(), Text: "if it happens again, replace the disk"}), p.Counts.CorruptReads > 0
 	})
 }
@@ -247,22 +247,22 @@ func space(x *exam) []Finding {
 	const least = 256 << 20
 	return x.each(func(p *Process) (Finding, bool) {
 		if p.StoreError != "" {
-			return Finding{}, false // which says it
+			return Finding{}, false // the rule "store-refuses" reports this server
 		}
 		if p.MemoryLimit > 0 {
-			f := p.found("has little room for records left", fmt.Sprintf("%s of %s are used", size(p.MemoryBytes), size(p.MemoryLimit)), p.addCapacity())
+			f := p.found("is close to its memory limit", fmt.Sprintf("records use %s of %s", size(p.MemoryBytes), size(p.MemoryLimit)), p.addCapacity())
 			f.Doc = fullMemory
 			return f, p.MemoryBytes > p.MemoryLimit/10*9
 		}
-		why := size(p.FreeBytes) + " are free"
+		why := size(p.FreeBytes) + " free"
 		perHour := p.FreeBytesHourAgo - p.FreeBytes
 		soon := p.FreeBytesHourAgo >= 0 && perHour*24 > p.FreeBytes
 		if soon {
-			why += fmt.Sprintf(", %s less than an hour ago", size(perHour))
+			why += fmt.Sprintf(", down by %s in the last hour", size(perHour))
 		}
-		what, full := "has a disk that is nearly full", p.FreeBytes < max(least, p.DiskBytes/10)
+		what, full := "is low on disk space", p.FreeBytes < max(least, p.DiskBytes/10)
 		if !full {
-			what = "has a disk that will be full within a day if that goes on"
+			what = "will run out of disk space within a day at the current rate"
 		}
 		return p.found(what, why, p.addCapacity()), p.DiskBytes > 0 && (soon || full)
 	})
@@ -272,9 +272,9 @@ func silent(x *exam) (all []Finding) {
 	for i := range x.Processes {
 		p := &x.Processes[i]
 		if p.State == Alive && p.Error != "" && !p.Hangs && x.At.Sub(max(p.Seen, p.Since)) > grace {
-			look := p.chord("see whether it answers where it runs", "status")
+			look := p.chord("check whether the server responds locally", "status")
 			look.On = p.machine()
-			all = append(all, p.found("does not say how it is, though others hear of it", p.Error, look))
+			all = append(all, p.found("is alive according to gossip but does not report its status", p.Error, look))
 		}
 	}
 	return all
@@ -282,7 +282,7 @@ func silent(x *exam) (all []Finding) {
 
 func draining(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
-		return p.found("refuses clients", "an operator has told it to", p.chord("make it take clients again", "drain --undo")), p.Draining && p.Ready
+		return p.found("is drained", "an operator told it to reject clients", p.chord("accept clients again", "drain --undo")), p.Draining && p.Ready
 	})
 }
 
@@ -292,17 +292,19 @@ func mixed(x *exam) (all []Finding) {
 		of   func(p *Process) string
 	}{
 		{"versions", func(p *Process) string { return p.Version }},
-		{"copies and quorums", func(p *Process) string { return fmt.Sprintf("%d/%d/%d", p.Replicas, p.WriteQuorum, p.ReadQuorum) }},
-		{"limits", func(p *Process) string {
-			return fmt.Sprintf("keys of %d and values of %d bytes", p.MaxKeyBytes, p.MaxValueBytes)
+		{"replication settings", func(p *Process) string {
+			return fmt.Sprintf("--replicas %d --write-quorum %d --read-quorum %d", p.Replicas, p.WriteQuorum, p.ReadQuorum)
+		}},
+		{"size limits", func(p *Process) string {
+			return fmt.Sprintf("--max-key-bytes %d --max-value-bytes %d", p.MaxKeyBytes, p.MaxValueBytes)
 		}},
 	} {
 		for _, p := range x.members {
 			if first := x.members[0]; kind.of(p) != kind.of(first) {
 				all = append(all, Finding{
-					What: "processes have different " + kind.name,
+					What: "servers have different " + kind.name,
 					Why:  fmt.Sprintf("%s has %s, %s has %s", first.Addr, kind.of(first), p.Addr, kind.of(p)),
-					Do:   []Step{{Text: "restart those that differ, one after the other, with the same program and settings"}},
+					Do:   []Step{{Text: "restart the servers that differ, one at a time, with the same version and settings"}},
 				})
 				break
 			}

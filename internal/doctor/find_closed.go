@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// closed says which keys nobody may decide on, because most of those who keep them are away, and what to do: first what
-// loses nothing.
+// closed reports the keys that are unavailable because a majority of their replicas does not respond. The remedies that
+// lose no data come first.
 func closed(x *exam) []Finding {
 	var at []*Process
 	share, keepers, missed := 0.0, false, x.blocking()
@@ -23,29 +23,29 @@ func closed(x *exam) []Finding {
 	if len(at) == 0 {
 		return nil
 	}
-	f := Finding{What: part(share) + " can be neither read nor written", Why: "nobody who answers knows who keeps them"}
+	f := Finding{What: "quorum lost: " + part(share) + " are unavailable", Why: "no responding server knows which servers hold their replicas"}
 	if len(missed) > 0 {
-		f.Why = "most of the processes that keep them have to take part, and there is no answer from " + list(missed)
+		f.Why = "reads and writes need a majority of a key's replicas, and there is no response from " + list(missed)
 	}
 	for _, addr := range missed {
 		f.Do = append(f.Do, x.restore(addr)...)
 	}
 	if len(missed) == 0 {
 		for _, p := range x.away {
-			f.Do = append(f.Do, p.restart())
+			f.Do = append(f.Do, p.restart(p.Addr))
 		}
 	}
 	if keepers {
-		f.Do = append(f.Do, forEach("only if they are lost for good, go on with the copies that are left: writes that only the missing ones have are lost then, "+
-			"and all that they take meanwhile if they are alive elsewhere", "recover", at))
+		f.Do = append(f.Do, forEach("only if the missing servers are permanently lost, continue with the surviving replicas. This loses writes that reached only "+
+			"the missing servers and, if those are still running behind a network partition, any writes that they accept from now on", "recover", at))
 	}
 	if len(f.Do) == 0 {
-		f.Do = []Step{{Text: "start all processes again that the ring has had, with their data"}}
+		f.Do = []Step{{Text: "start every server that belonged to the ring, each with its data directory"}}
 	}
 	return []Finding{f}
 }
 
-// blocking returns the addresses of those without whom keys are closed.
+// blocking returns the addresses of the servers whose absence makes keys unavailable.
 func (x *exam) blocking() (addrs []string) {
 	for _, p := range x.members {
 		for _, c := range p.Closed {
@@ -56,34 +56,32 @@ func (x *exam) blocking() (addrs []string) {
 	return slices.Compact(addrs)
 }
 
-// restore says how to have a process back that keeps closed keys.
+// restore returns the step that brings back a server that holds replicas of unavailable keys.
 func (x *exam) restore(addr string) []Step {
 	for _, p := range x.away {
 		if p.Addr == addr {
-			again := p.restart()
-			again.Text = strings.Replace(again.Text, "it", addr, 1)
-			return []Step{again}
+			return []Step{p.restart(addr)}
 		}
 	}
 	p := &Process{Addr: addr}
 	if slices.ContainsFunc(x.members, func(m *Process) bool { return m.Addr == addr }) {
-		return []Step{{On: p.machine(), Text: addr + " is there, but cut off from the others, or without the data that it had: look at its network, and at its log"}}
+		return []Step{{On: p.machine(), Text: addr + " is running, but is partitioned from the other servers or has lost its data; check its network and its log"}}
 	}
-	return []Step{{On: p.machine(), Text: "start " + addr + " again, with its data"}}
+	return []Step{{On: p.machine(), Text: "start " + addr + " with its data directory if it is not running; otherwise check the network"}}
 }
 
-// part says how many keys lie on a share of the ring.
+// part describes a share of the ring as a share of the keys.
 func part(share float64) string {
 	switch {
 	case share < 0.001:
-		return "less than 0.1% of all keys"
+		return "less than 0.1% of keys"
 	case share > 0.999:
 		return "all keys"
 	}
-	return fmt.Sprintf("%.1f%% of all keys", 100*share)
+	return fmt.Sprintf("%.1f%% of keys", 100*share)
 }
 
-// list names processes, but not all of many.
+// list joins addresses, abbreviating a long list.
 func list(addrs []string) string {
 	const most = 5
 	if n := len(addrs); n > most {

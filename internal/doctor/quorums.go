@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// SmallQuorums says what it means if a write or a read by quorum takes no more than half of the replicas, and so is
-// done by any one of them; it is empty if both take more.
+// SmallQuorums describes the consequence of a write or read quorum that is not a majority of the replicas. It returns
+// "" if both are majorities.
 func SmallQuorums(replicas, write, read int) string {
 	switch {
 	case 2*write <= replicas:
-		return "keys are not linearizable, and an acknowledged write can be lost with one process"
+		return "keys are not linearizable, and one server failure can lose an acknowledged write"
 	case 2*read <= replicas:
-		return "keys are not linearizable: reads may miss the last write"
+		return "keys are not linearizable: reads may miss the latest write"
 	}
 	return ""
 }
@@ -26,8 +26,8 @@ func smallQuorums(x *exam) []Finding {
 	most := p.Replicas/2 + 1
 	return []Finding{{
 		What: SmallQuorums(p.Replicas, p.WriteQuorum, p.ReadQuorum),
-		Why: fmt.Sprintf("%s: of %d copies %d must have a write, and %d answer a read; more than half is %d",
-			names(small), p.Replicas, p.WriteQuorum, p.ReadQuorum, most),
-		Do: []Step{{Text: fmt.Sprintf("restart them, one after the other, with --write-quorum %d --read-quorum %d", most, most)}},
+		Why: fmt.Sprintf("on %s the write quorum is %d and the read quorum is %d, but a majority of %d replicas is %d",
+			names(small), p.WriteQuorum, p.ReadQuorum, p.Replicas, most),
+		Do: []Step{{Text: fmt.Sprintf("restart those servers one at a time with --write-quorum %d --read-quorum %d", most, most)}},
 	}}
 }

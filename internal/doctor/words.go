@@ -8,18 +8,15 @@ import (
 	"unicode/utf8"
 )
 
-// count says how many there are of something.
+// count formats a quantity of a noun whose plural ends in s.
 func count(n int, what string) string {
-	switch {
-	case n == 1:
+	if n == 1 {
 		return "one " + what
-	case strings.HasSuffix(what, "s"), strings.HasSuffix(what, "ch"):
-		what += "e"
 	}
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// many says a large number so that it does not change all the time.
+// many rounds a large number down, so that the report does not change with every update.
 func many(n uint64) string {
 	for _, unit := range []struct {
 		size uint64
@@ -37,7 +34,7 @@ func capital(s string) string {
 	return string(unicode.ToUpper(first)) + s[size:]
 }
 
-// readable returns a text that others may have a part in, without what would steer a terminal or hide from a reader.
+// readable replaces unprintable characters, so that text from other servers cannot control a terminal or hide anything.
 func readable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
@@ -47,7 +44,7 @@ func readable(s string) string {
 	}, s)
 }
 
-// about says a duration so that it does not change all the time.
+// about rounds a duration up, so that the report does not change with every update.
 func about(d time.Duration) string {
 	switch {
 	case d <= time.Minute:
@@ -58,7 +55,7 @@ func about(d time.Duration) string {
 	return count(int((d+time.Hour-1)/time.Hour), "hour")
 }
 
-// size writes a number of bytes.
+// size formats a number of bytes.
 func size(n int64) string {
 	const mib = 1 << 20
 	if n < 10<<30 {
@@ -67,7 +64,7 @@ func size(n int64) string {
 	return fmt.Sprintf("%d GiB", n>>30)
 }
 
-// names says which processes, but not all of many.
+// names returns the first server's address and the number of other servers.
 func names(all []*Process) string {
 	if len(all) == 1 {
 		return all[0].Addr
