@@ -12,7 +12,7 @@ import (
 func answersText(st cli.Style, c *chordv1.CheckStatus) string {
 	text := "none checked since it was started"
 	if c.GetAnswers() > 0 {
-		text = cli.GroupDigits(int64(c.GetAnswers())) + " checked on " + plural(int64(c.GetKeys()), "key")
+		text = cli.GroupDigits(int64(c.GetAnswers())) + " checked on " + cli.Plural(int64(c.GetKeys()), "key")
 	}
 	files := uint64(len(c.GetLatest())) // also from before it was started
 	switch wrong := cli.GroupDigits(int64(max(c.GetWrong(), files))); {

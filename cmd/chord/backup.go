@@ -75,7 +75,7 @@ func (a *app) backup(ctx context.Context, dir string, wait time.Duration) error 
 		if a.JSON() {
 			return a.PrintJSON(backupJSON{addr, dir, done.GetRecords()})
 		}
-		a.Printf("%s has backed up %s into %s\n", addr, plural(done.GetRecords(), "record"), dir)
+		a.Printf("%s has backed up %s into %s\n", addr, cli.Plural(done.GetRecords(), "record"), dir)
 		return nil
 	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 )
@@ -59,9 +60,9 @@ func (f *conditionFlags) apply(op *node.Op) error {
 // write executes a write and prints what became of it with show, or as JSON.
 func (a *app) write(ctx context.Context, op node.Op, show func(r node.Result)) error {
 	return a.withClient(ctx, func(ctx context.Context, c client) error {
-		if err := checkPair(ctx, c, pair{key: op.Key, value: op.Value}); err != nil {
-			f := explain(fmt.Errorf("%v %s: %w", op.Kind, quoteKey(op.Key), err))
-			if op.Kind == node.OpPut && checkPair(ctx, c, pair{key: op.Key}) == nil {
+		if err := checkPair(ctx, c, format.Pair{Key: op.Key, Value: op.Value}); err != nil {
+			f := explain(fmt.Errorf("%v %s: %w", op.Kind, format.QuoteKey(op.Key), err))
+			if op.Kind == node.OpPut && checkPair(ctx, c, format.Pair{Key: op.Key}) == nil {
 				f.Hint = "Larger values are stored in blocks: chord put --chunked KEY FILE"
 			}
 			return f
@@ -122,7 +123,7 @@ version of the value compares that instead: "chord put --if-version".`,
 			var values [2][]byte
 			for i := range values {
 				if values[i], err = a.readValue(rest[i]); err != nil {
-					return fmt.Errorf("cas %s: %w", quoteKey(k), err)
+					return fmt.Errorf("cas %s: %w", format.QuoteKey(k), err)
 				}
 			}
 			op := node.Op{Kind: node.OpPut, Key: k, Value: values[1], If: node.IfVersion}
@@ -141,8 +142,8 @@ version of the value compares that instead: "chord put --if-version".`,
 func (a *app) cas(ctx context.Context, op node.Op, old []byte) error {
 	key := op.Key
 	return a.withClient(ctx, func(ctx context.Context, c client) error {
-		if err := checkPair(ctx, c, pair{key: key, value: op.Value}); err != nil {
-			return fmt.Errorf("cas %s: %w", quoteKey(key), err)
+		if err := checkPair(ctx, c, format.Pair{Key: key, Value: op.Value}); err != nil {
+			return fmt.Errorf("cas %s: %w", format.QuoteKey(key), err)
 		}
 		for {
 			now, err := c.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Level: a.globals.level})
@@ -171,10 +172,10 @@ func (a *app) cas(ctx context.Context, op node.Op, old []byte) error {
 // otherValue is the failure of a cas whose key does not have the value OLD.
 func otherValue(key []byte, now node.Result) error {
 	f := &cli.Failure{Exit: cli.ExitPrecondition, Code: "CONDITION", Err: node.ErrCondition}
-	f.Message = fmt.Sprintf("cas %s: condition not met: the key has no value", quoteKey(key))
+	f.Message = fmt.Sprintf("cas %s: condition not met: the key has no value", format.QuoteKey(key))
 	f.Hint = `Create it with "chord put --create".`
 	if now.Found {
-		f.Message = fmt.Sprintf("cas %s: condition not met: the key has another value, version %v", quoteKey(key), now.Version)
+		f.Message = fmt.Sprintf("cas %s: condition not met: the key has another value, version %v", format.QuoteKey(key), now.Version)
 		f.Hint = `Read it with "chord get", and decide again.`
 	}
 	return f
@@ -214,7 +215,7 @@ A request that is repeated because its answer was lost counts once.`,
 			n := int64(1)
 			if len(rest) > 0 {
 				if n, err = strconv.ParseInt(rest[0], 10, 64); err != nil || sign*n == n && n < 0 && sign < 0 {
-					return cli.Usagef("%s %s: %q is no integer of 64 bits", name, quoteKey(k), rest[0])
+					return cli.Usagef("%s %s: %q is no integer of 64 bits", name, format.QuoteKey(k), rest[0])
 				}
 			}
 			op := node.Op{Kind: node.OpIncrement, Key: k, Add: sign * n, Initial: initial}
@@ -264,14 +265,14 @@ A request that is repeated because its answer was lost takes effect once.`,
 			}
 			v, err := a.readValue(rest[0])
 			if err != nil {
-				return fmt.Errorf("%v %s: %w", kind, quoteKey(k), err)
+				return fmt.Errorf("%v %s: %w", kind, format.QuoteKey(k), err)
 			}
 			op := node.Op{Kind: kind, Key: k, Value: v}
 			if err := ttl.apply(&op); err != nil {
 				return err
 			}
 			return a.write(cmd.Context(), op, func(r node.Result) {
-				a.Printf("ok: %s, version %s, %s\n", plural(r.Number, "byte"), r.Version, copiesText(r.Acks))
+				a.Printf("ok: %s, version %s, %s\n", cli.Plural(r.Number, "byte"), r.Version, copiesText(r.Acks))
 			})
 		},
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/outfile"
 	"github.com/chordkv/chord/rpc"
@@ -20,7 +21,7 @@ import (
 // acknowledged (or was skipped).
 type importCheckpoint struct {
 	Input        fingerprint `json:"input"`
-	Format       lineFormat  `json:"format"`
+	Format       format.Name `json:"format"`
 	Line         int64       `json:"line"`
 	Offset       int64       `json:"offset"` // noOffset
 	Redo         []lineRef   `json:"redo"`   // entries among them that are not acknowledged: under way or failed

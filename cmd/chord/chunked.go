@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/outfile"
 	"github.com/chordkv/chord/node"
@@ -67,7 +68,7 @@ func (a *app) noteLeft(values int64) {
 	case values == 1:
 		a.Note(`Not all blocks of the value before could be freed: "chord gc-chunks" finds them.`)
 	case values > 1:
-		a.Note(`Not all blocks of %s that were there before could be freed: "chord gc-chunks" finds them.`, plural(values, "value"))
+		a.Note(`Not all blocks of %s that were there before could be freed: "chord gc-chunks" finds them.`, cli.Plural(values, "value"))
 	}
 }
 
@@ -143,8 +144,8 @@ func (a *app) putChunked(ctx context.Context, key []byte, path string, condition
 	if a.JSON() {
 		return a.PrintJSON(chunkedJSON{opJSON: opResult(key, u.Result), Upload: u.Manifest.Upload.String(), Bytes: u.Manifest.Size, Blocks: u.Manifest.Blocks(), Known: u.Known})
 	}
-	a.Printf("ok: version %s, %s, %s in %s%s, in %s\n", u.Result.Version, copiesText(u.Result.Acks), plural(u.Manifest.Size, "byte"),
-		plural(u.Manifest.Blocks(), "block"), wereThere(u.Known), roundDuration(took))
+	a.Printf("ok: version %s, %s, %s in %s%s, in %s\n", u.Result.Version, copiesText(u.Result.Acks), cli.Plural(u.Manifest.Size, "byte"),
+		cli.Plural(u.Manifest.Blocks(), "block"), wereThere(u.Known), roundDuration(took))
 	return nil
 }
 
@@ -152,7 +153,7 @@ func wereThere(bytes int64) string {
 	if bytes == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (%s of them were there)", plural(bytes, "byte"))
+	return fmt.Sprintf(" (%s of them were there)", cli.Plural(bytes, "byte"))
 }
 
 // chunkedError words the failure of an upload or download.
@@ -167,7 +168,7 @@ func chunkedError(op string, key []byte, err error) error {
 		return failure("TAKEN_OVER", "Repeat the command when the other one has ended.")
 	case op == "put" && errors.Is(err, context.Canceled):
 		f := explain(err)
-		f.Message, f.Hint = fmt.Sprintf("put %s: interrupted", quoteKey(key)), "The same command again sends the rest."
+		f.Message, f.Hint = fmt.Sprintf("put %s: interrupted", format.QuoteKey(key)), "The same command again sends the rest."
 		return f
 	}
 	return err
@@ -188,7 +189,7 @@ func (a *app) getChunked(ctx context.Context, c client, key []byte, r node.Resul
 	t.size = v.Size
 	if to == "" {
 		if a.JSON() {
-			return false, cli.Usagef("get %s: the value has %s: name a file for it with --to", quoteKey(key), plural(v.Size, "byte"))
+			return false, cli.Usagef("get %s: the value has %s: name a file for it with --to", format.QuoteKey(key), cli.Plural(v.Size, "byte"))
 		}
 		if v.Size > heldBytes {
 			return false, chunkedError("get", key, v.Download(ctx, a.Stdout, 0))
@@ -213,7 +214,7 @@ func (a *app) getChunked(ctx context.Context, c client, key []byte, r node.Resul
 		out.Existed = nil
 		return false, a.PrintJSON(out)
 	}
-	a.Printf("ok: version %s, %s%s, in %s\n", r.Version, plural(v.Size, "byte"), wereThere(t.known.Load()), roundDuration(took))
+	a.Printf("ok: version %s, %s%s, in %s\n", r.Version, cli.Plural(v.Size, "byte"), wereThere(t.known.Load()), roundDuration(took))
 	return false, nil
 }
 
@@ -262,7 +263,7 @@ func (a *app) getToFile(key []byte, r node.Result, path string) error {
 		out.Existed = nil
 		return a.PrintJSON(out)
 	}
-	a.Printf("ok: version %s, %s\n", r.Version, plural(int64(len(r.Value)), "byte"))
+	a.Printf("ok: version %s, %s\n", r.Version, cli.Plural(int64(len(r.Value)), "byte"))
 	return nil
 }
 
@@ -326,7 +327,7 @@ func (a *app) gcChunks(ctx context.Context, olderThan time.Duration, yes bool) e
 		return a.PrintJSON(map[string]int64{"freed_blocks": freed})
 	case a.JSON():
 	case yes:
-		a.Printf("%s freed\n", plural(freed, "block"))
+		a.Printf("%s freed\n", cli.Plural(freed, "block"))
 	case len(left) > 0:
 		a.Note("Nothing was deleted: --yes does that.")
 	default:
@@ -338,20 +339,20 @@ func (a *app) gcChunks(ctx context.Context, olderThan time.Duration, yes bool) e
 func (a *app) showLeftover(l chunk.Leftover) error {
 	if a.JSON() {
 		out := struct {
-			jsonPair
+			format.JSONPair
 			Upload string    `json:"upload"`
 			Blocks int64     `json:"blocks"`
 			Last   time.Time `json:"last"`
 		}{Upload: l.Upload.String(), Blocks: l.Blocks, Last: l.Last.UTC()}
 		if l.Key != nil {
-			out.Key, out.KeyBase64 = textOrBase64(l.Key)
+			out.Key, out.KeyBase64 = format.TextOrBase64(l.Key)
 		}
 		return a.PrintJSON(out)
 	}
 	key := "a key that is not known any more"
 	if l.Key != nil {
-		key = quoteKey(l.Key)
+		key = format.QuoteKey(l.Key)
 	}
-	_, err := fmt.Fprintf(a.Page(), "%s  %s  %s  %s\n", l.Last.UTC().Format(time.DateTime), l.Upload, strings.TrimSpace(plural(l.Blocks, "block")), key)
+	_, err := fmt.Fprintf(a.Page(), "%s  %s  %s  %s\n", l.Last.UTC().Format(time.DateTime), l.Upload, strings.TrimSpace(cli.Plural(l.Blocks, "block")), key)
 	return err
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/chunk"
@@ -114,7 +115,7 @@ func (a *app) readValue(arg string) ([]byte, error) {
 
 // opJSON is what get and the writes print with -o json.
 type opJSON struct {
-	jsonPair
+	format.JSONPair
 	Version string `json:"version"`
 	Acks    int    `json:"acks"`
 	Existed *bool  `json:"existed,omitempty"` // of a write: whether the key had a value before
@@ -250,8 +251,8 @@ func (a *app) get(ctx context.Context, key []byte, to string, patience time.Dura
 func (a *app) getOnce(ctx context.Context, key []byte, to string, patience time.Duration) (again bool, err error) {
 	all := ctx // --timeout is for the first read alone
 	err = a.withClient(ctx, func(ctx context.Context, c client) error {
-		if err := checkPair(ctx, c, pair{key: key}); err != nil {
-			return fmt.Errorf("get %s: %w", quoteKey(key), err)
+		if err := checkPair(ctx, c, format.Pair{Key: key}); err != nil {
+			return fmt.Errorf("get %s: %w", format.QuoteKey(key), err)
 		}
 		r, err := c.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Level: a.globals.level})
 		if err != nil {
@@ -265,12 +266,12 @@ func (a *app) getOnce(ctx context.Context, key []byte, to string, patience time.
 		}
 		if isLarge(r.Form, r.Value) {
 			return &cli.Failure{
-				Exit: cli.ExitPrecondition, Code: "WRONG_FORM", Message: fmt.Sprintf("get %s: it is a large %v", quoteKey(key), r.Form),
+				Exit: cli.ExitPrecondition, Code: "WRONG_FORM", Message: fmt.Sprintf("get %s: it is a large %v", format.QuoteKey(key), r.Form),
 				Hint: "Read it with a client of Redis.",
 			}
 		}
 		if r.Form != node.Plain && (to != "" || !a.JSON()) {
-			if r.Value = printCollection(r.Form, r.Value); r.Value == nil {
+			if r.Value = format.IndentCollection(r.Form, r.Value); r.Value == nil {
 				return notPlain(key, r.Form)
 			}
 		}
@@ -283,7 +284,7 @@ func (a *app) getOnce(ctx context.Context, key []byte, to string, patience time.
 		}
 		if a.JSON() {
 			out := opResult(key, r)
-			out.fill(r.Value, r.Flags, r.Form)
+			out.SetValue(r.Value, r.Flags, r.Form)
 			out.Existed = nil
 			return a.PrintJSON(out)
 		}
@@ -332,8 +333,8 @@ message has the version that is there.`,
 func (a *app) del(ctx context.Context, op node.Op) error {
 	key := op.Key
 	return a.withClient(ctx, func(ctx context.Context, c client) error {
-		if err := checkPair(ctx, c, pair{key: key}); err != nil {
-			return fmt.Errorf("delete %s: %w", quoteKey(key), err)
+		if err := checkPair(ctx, c, format.Pair{Key: key}); err != nil {
+			return fmt.Errorf("delete %s: %w", format.QuoteKey(key), err)
 		}
 		op.Level, op.Request = a.globals.level, newRequestID()
 		r, err := c.Do(ctx, op)
@@ -360,8 +361,8 @@ func newRequestID() (id node.RequestID) {
 
 func opResult(key []byte, r node.Result) opJSON {
 	out := opJSON{Version: r.Version.String(), Acks: r.Acks, Existed: &r.Found}
-	out.Key, out.KeyBase64 = textOrBase64(key)
-	if out.Expires = expiryText(r.Expires); r.Left > 0 {
+	out.Key, out.KeyBase64 = format.TextOrBase64(key)
+	if out.Expires = format.ExpiryText(r.Expires); r.Left > 0 {
 		left := r.Left.Milliseconds()
 		out.TTL = &left
 	}
@@ -369,30 +370,18 @@ func opResult(key []byte, r node.Result) opJSON {
 }
 
 func notFound(op string, key []byte) error {
-	return &cli.Failure{Exit: cli.ExitNotFound, Code: "NOT_FOUND", Message: fmt.Sprintf("%s %s: not found", op, quoteKey(key)), Err: errNotFound}
+	return &cli.Failure{Exit: cli.ExitNotFound, Code: "NOT_FOUND", Message: fmt.Sprintf("%s %s: not found", op, format.QuoteKey(key)), Err: errNotFound}
 }
 
 // notPlain refuses to print a collection where that would be taken for text, or that another program has made.
 func notPlain(key []byte, form node.Form) error {
 	return &cli.Failure{
-		Exit: cli.ExitPrecondition, Code: "WRONG_FORM", Message: fmt.Sprintf("get %s: it is a %v", quoteKey(key), form),
+		Exit: cli.ExitPrecondition, Code: "WRONG_FORM", Message: fmt.Sprintf("get %s: it is a %v", format.QuoteKey(key), form),
 		Hint: `"-o json" prints it.`,
 	}
 }
 
-// quoteKey shows a key in a Message: quoted, and cut where it is longer than anyone reads.
-func quoteKey(key []byte) string {
-	const most = 64
-	if len(key) <= most {
-		return fmt.Sprintf("%q", key)
-	}
-	return fmt.Sprintf("%q... (%s bytes)", key[:most], cli.GroupDigits(int64(len(key))))
-}
-
-// plural writes "1 replica", "2 replicas".
-func plural(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return cli.GroupDigits(n) + " " + noun + "s"
+// isLarge reports whether a value is a collection whose elements are in other records.
+func isLarge(form node.Form, value []byte) bool {
+	return form != node.Plain && len(value) > 0 && value[0] == 2
 }

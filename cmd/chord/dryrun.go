@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 )
 
@@ -13,35 +14,35 @@ const shownPairs = 10
 
 // dryRunJSON is what a dry run prints with -o json.
 type dryRunJSON struct {
-	Format  lineFormat       `json:"format"`
-	First   []jsonPair       `json:"first"`
-	Pairs   int64            `json:"pairs"`
-	Bad     int64            `json:"bad"`
-	LeftOut map[string]int64 `json:"left_out"`
+	Format  format.Name       `json:"format"`
+	First   []format.JSONPair `json:"first"`
+	Pairs   int64             `json:"pairs"`
+	Bad     int64             `json:"bad"`
+	LeftOut map[string]int64  `json:"left_out"`
 }
 
 // dryRun shows how a file is read. It asks no ring, so that one can look before there is one.
-func (a *app) dryRun(ctx context.Context, in *input, format lineFormat) error {
+func (a *app) dryRun(ctx context.Context, in *input, name format.Name) error {
 	l := defaultLimits()
-	format, read, err := in.entries(format, within(l, func(text string) { a.Note("%s", text) }))
+	entries, err := in.open(name, l.readOptions(func(text string) { a.Note("%s", text) }))
 	if err != nil {
 		return err
 	}
 	if !a.JSON() {
-		a.Printf("format %s\n", format)
+		a.Printf("format %s\n", entries.Format())
 	}
-	out := dryRunJSON{Format: format, First: []jsonPair{}, LeftOut: make(map[string]int64)}
+	out := dryRunJSON{Format: entries.Format(), First: []format.JSONPair{}, LeftOut: make(map[string]int64)}
 	reports := &badLines{a: a, left: maxReports}
-	err = read(func(e entry) error {
-		for _, what := range e.leftOut {
+	err = entries.Each(func(e format.Entry) error {
+		for _, what := range e.LeftOut {
 			out.LeftOut[what]++
 		}
 		if err := l.checkEntry(e); err != nil {
 			out.Bad++
 			reports.report(err)
-		} else if !e.passed {
+		} else if !e.Skip {
 			if out.Pairs++; out.Pairs <= shownPairs {
-				out.First = append(out.First, a.showPair(e.pair))
+				out.First = append(out.First, a.showPair(e.Pair))
 			}
 		}
 		return context.Cause(ctx)
@@ -52,7 +53,7 @@ func (a *app) dryRun(ctx context.Context, in *input, format lineFormat) error {
 	if a.JSON() {
 		err = a.PrintJSON(out)
 	} else {
-		a.Printf("%s within the limits of a ring with default settings, %s malformed; nothing was sent\n", plural(out.Pairs, "pair"), cli.GroupDigits(out.Bad))
+		a.Printf("%s within the limits of a ring with default settings, %s malformed; nothing was sent\n", cli.Plural(out.Pairs, "pair"), cli.GroupDigits(out.Bad))
 		a.noteLeftOut(out.LeftOut)
 	}
 	if err == nil && out.Bad > 0 {
@@ -71,22 +72,22 @@ func cut(text []byte) string {
 }
 
 // showPair prints a pair for people, cut where it is long, and returns it for JSON.
-func (a *app) showPair(p pair) (j jsonPair) {
-	j.Key, j.KeyBase64 = textOrBase64(p.key)
-	j.fill(p.value, p.flags, p.form)
-	j.Expires, j.Manifest = expiryText(p.expires), p.manifest
+func (a *app) showPair(p format.Pair) (j format.JSONPair) {
+	j.Key, j.KeyBase64 = format.TextOrBase64(p.Key)
+	j.SetValue(p.Value, p.Flags, p.Form)
+	j.Expires, j.Manifest = format.ExpiryText(p.Expires), p.Manifest
 	if !a.JSON() {
 		until := ""
 		if j.Expires != nil {
 			until = ", expires " + *j.Expires
 		}
-		value := quoteKey(p.value)
-		if text, encoded := collectionJSON(p.form, p.value, ","); encoded {
-			value = fmt.Sprintf("%v in base64 %s", p.form, cut(text))
+		value := format.QuoteKey(p.Value)
+		if text, encoded := format.CollectionJSON(p.Form, p.Value, ","); encoded {
+			value = fmt.Sprintf("%v in base64 %s", p.Form, cut(text))
 		} else if text != nil {
-			value = fmt.Sprintf("%v %s", p.form, cut(text))
+			value = fmt.Sprintf("%v %s", p.Form, cut(text))
 		}
-		fmt.Fprintf(a.Page(), "  %s = %s%s\n", quoteKey(p.key), value, until)
+		fmt.Fprintf(a.Page(), "  %s = %s%s\n", format.QuoteKey(p.Key), value, until)
 	}
 	return j
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/typed"
 	"github.com/chordkv/chord/node"
@@ -59,26 +60,6 @@ func untilText(r node.Result) string {
 		return ""
 	}
 	return ", expires " + time.UnixMilli(r.Expires).UTC().Format(time.DateTime) + " UTC"
-}
-
-// expiryText writes a time to expire for JSON, nil for never.
-func expiryText(millis int64) *string {
-	if millis == 0 {
-		return nil
-	}
-	s := time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05.000Z07:00")
-	return &s
-}
-
-// parseExpiry reads what expiryText writes, or another time of RFC 3339, also with a blank for the T or without the
-// colon in the offset.
-func parseExpiry(text string) (int64, error) {
-	for _, layout := range []string{time.RFC3339, "2006-01-02 15:04:05Z07:00", "2006-01-02T15:04:05Z0700"} {
-		if t, err := time.Parse(layout, text); err == nil && t.UnixMilli() > 0 {
-			return t.UnixMilli(), nil
-		}
-	}
-	return 0, fmt.Errorf("expires %q: want a time like 2030-01-31T12:00:00.000Z", text)
 }
 
 func newTouch(a *app) *cobra.Command {
@@ -141,8 +122,8 @@ neither "expires" nor "ttl_ms", and "forever" is true.`,
 
 func (a *app) ttl(ctx context.Context, key []byte) error {
 	return a.withClient(ctx, func(ctx context.Context, c client) error {
-		if err := checkPair(ctx, c, pair{key: key}); err != nil {
-			return fmt.Errorf("ttl %s: %w", quoteKey(key), err)
+		if err := checkPair(ctx, c, format.Pair{Key: key}); err != nil {
+			return fmt.Errorf("ttl %s: %w", format.QuoteKey(key), err)
 		}
 		r, err := c.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: true, Level: a.globals.level})
 		switch {
@@ -167,8 +148,8 @@ func (a *app) ttl(ctx context.Context, key []byte) error {
 }
 
 // noteExpiring says that a file has lost the times at which keys expire.
-func (a *app) noteExpiring(f lineFormat, keys int64) {
-	if keys > 0 && f != formatJSON {
-		a.Note("The file does not say when %s will expire: use --format json to keep that.", plural(keys, "key"))
+func (a *app) noteExpiring(f format.Name, keys int64) {
+	if keys > 0 && f != format.JSON {
+		a.Note("The file does not say when %s will expire: use --format json to keep that.", cli.Plural(keys, "key"))
 	}
 }

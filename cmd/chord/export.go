@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/outfile"
 	"github.com/chordkv/chord/node"
@@ -68,7 +69,7 @@ there after an interruption. A pipe or device is written to directly.`,
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&f.format, "format", string(formatAuto), "auto, json or tsv")
+	fl.StringVar(&f.format, "format", string(format.Auto), "auto, json or tsv")
 	fl.BoolVar(&f.resume, "resume", false, "go on where the checkpoint says")
 	fl.BoolVar(&f.force, "force", false, "overwrite FILE")
 	fl.StringVar(&f.checkpoint, "checkpoint", "", "`file` for the checkpoint (default FILE.checkpoint)")
@@ -77,13 +78,13 @@ there after an interruption. A pipe or device is written to directly.`,
 }
 
 func (f *exportFlags) check(path string) error {
-	switch lineFormat(f.format) {
-	case formatJSON, formatTSV:
-	case formatAuto:
-		f.format = string(formatJSON)
+	switch format.Name(f.format) {
+	case format.JSON, format.TSV:
+	case format.Auto:
+		f.format = string(format.JSON)
 		switch ext := strings.ToLower(filepath.Ext(path)); ext {
 		case ".tsv":
-			f.format = string(formatTSV)
+			f.format = string(format.TSV)
 		case ".csv", ".xls", ".xlsx", ".ods":
 			return cli.Usagef("export: %s: the formats are json and tsv", path).WithHint("Spreadsheets open tsv: chord export %s.tsv", strings.TrimSuffix(path, filepath.Ext(path)))
 		case ".gz", ".zst", ".xz", ".bz2", ".zip":
@@ -110,7 +111,7 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 		return err // before a file is made for nothing
 	}
 	defer c.Close()
-	x := &exporter{level: a.globals.level, state: exportCheckpoint{Format: lineFormat(f.format)}}
+	x := &exporter{level: a.globals.level, state: exportCheckpoint{Format: format.Name(f.format)}}
 	summary := a.Stderr // where it is out of the way of the data
 	if path == "-" {
 		x.out = bufio.NewWriterSize(a.Stdout, exportBuffer)
@@ -137,8 +138,8 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 		return err
 	}
 	a.noteExpiring(x.state.Format, x.expiring)
-	if x.flagged > 0 && x.state.Format != formatJSON {
-		a.Note("The file does not have the flags of %s: use --format json to keep them.", plural(x.flagged, "key"))
+	if x.flagged > 0 && x.state.Format != format.JSON {
+		a.Note("The file does not have the flags of %s: use --format json to keep them.", cli.Plural(x.flagged, "key"))
 	}
 	if err := a.reportExport(summary, x, took); err != nil {
 		return err
@@ -150,14 +151,14 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 func (x *exporter) incomplete() error {
 	var left []string
 	if x.large > 0 {
-		left = append(left, plural(x.large, "large value"))
+		left = append(left, cli.Plural(x.large, "large value"))
 	}
 	if x.collections > 0 {
-		left = append(left, plural(x.collections, "collection"))
+		left = append(left, cli.Plural(x.collections, "collection"))
 	}
 	hint := "The format json has them."
 	if x.huge > 0 {
-		left, hint = append(left, plural(x.huge, "collection")+" of more than 256 MiB"), ""
+		left, hint = append(left, cli.Plural(x.huge, "collection")+" of more than 256 MiB"), ""
 	}
 	if left == nil {
 		return nil
@@ -174,7 +175,7 @@ func (a *app) reportExport(w io.Writer, x *exporter, took time.Duration) error {
 		return a.PrintJSON(map[string]any{"keys": x.state.Keys, "elapsed_ns": int64(took), "keys_per_second": rate})
 	}
 	if !a.Quiet {
-		fmt.Fprintf(w, "%s exported in %s (%s/s)\n", plural(x.state.Keys, "key"), roundDuration(took), cli.GroupDigits(int64(rate)))
+		fmt.Fprintf(w, "%s exported in %s (%s/s)\n", cli.Plural(x.state.Keys, "key"), roundDuration(took), cli.GroupDigits(int64(rate)))
 	}
 	return nil
 }
@@ -196,7 +197,7 @@ type exporter struct {
 	saved    time.Time
 
 	large, collections int64 // values that the format cannot say
-	huge               int64 // collections that are more than maxCollection
+	huge               int64 // collections that are more than MaxCollection
 
 	count atomic.Int64  // state.Keys, for the progress bar
 	part  atomic.Uint64 // bits of the part of the ring that is done
@@ -240,7 +241,7 @@ func (x *exporter) pass(r *node.Record) { x.state.LastKey = append(x.state.LastK
 
 // leavesOut passes over what the format cannot say, and reports whether it has.
 func (x *exporter) leavesOut(r *node.Record) bool {
-	if x.state.Format != formatTSV || !r.Manifest && r.Form == node.Plain && door.DatabaseOf(r.Key) >= 0 {
+	if x.state.Format != format.TSV || !r.Manifest && r.Form == node.Plain && door.DatabaseOf(r.Key) >= 0 {
 		return false
 	}
 	switch {
@@ -254,7 +255,8 @@ func (x *exporter) leavesOut(r *node.Record) bool {
 }
 
 func (x *exporter) add(r node.Record) error {
-	x.line = x.state.Format.appendLine(x.line[:0], pair{r.Key, r.Value, r.Manifest, r.Expires, r.Flags, r.Form})
+	p := format.Pair{Key: r.Key, Value: r.Value, Manifest: r.Manifest, Expires: r.Expires, Flags: r.Flags, Form: r.Form}
+	x.line = x.state.Format.AppendLine(x.line[:0], p)
 	if r.Expires != 0 {
 		x.expiring++
 	}

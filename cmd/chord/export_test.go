@@ -15,6 +15,14 @@ import (
 	"github.com/chordkv/chord/rpc/resp"
 )
 
+// awkward are byte strings that line-based formats tend to mangle.
+var awkward = []string{
+	"plain", "", " ", " leading and trailing ", "tab\there", "new\nline", "cr\rhere", "ends with cr\r", `back\slash`, `\t`, `\x41`, "nul\x00byte",
+	"\xff\xfe not UTF-8", "half \xe2\x82", "ümlaut 漢字 🙂", "\uFFFD", "<html>&amp;", "\u2028", "\x1b[31mred", "\x7f", `{"key":1}`, `"quoted"`,
+	`"quoted, ""twice"""`, "key", "value", "SET", "sep=;", "a,b", "*3", "\uFEFFmark",
+	"Q:\nWhat?", "a \"b:\tc", `C:\temp`,
+}
+
 // fillAwkward puts keys and values that are hard to write.
 func fillAwkward(t *testing.T, f *fakeRing) {
 	t.Helper()
@@ -286,10 +294,7 @@ func TestCollectionsTravel(t *testing.T) {
 		`HSET hash name Anna "" "" a\xff "\x00"`, `HSET text name Anna age 42`, `RPUSH list b a b ""`, `SADD set b a "ü\n"`, `SADD binary "\xff" a`,
 		`ZADD ranks 1.5 b 1.5 a -inf low inf high 9007199254740993 big 5e-324 tiny 0.1 "\xff"`, `ZADD board 3 c 1 a 2 b`,
 	} {
-		args, err := splitRedisLine([]byte(line))
-		if err != nil {
-			t.Fatal(err)
-		}
+		args := redisArgs(t, line)
 		r := resp.ReplayOf(node.Plain, nil)
 		if _, err := r.Do(args, 1000); err != nil {
 			t.Fatal(err)

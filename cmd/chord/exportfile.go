@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/outfile"
 	"github.com/chordkv/chord/rpc"
@@ -18,13 +19,13 @@ import (
 // exportCheckpoint says how far an export got: FILE.part holds every key up to LastKey, in ring order, in its first
 // Offset bytes.
 type exportCheckpoint struct {
-	Format  lineFormat `json:"format"`
-	Offset  int64      `json:"offset"`
-	LastKey []byte     `json:"last_key"`
-	Keys    int64      `json:"keys"`
-	Part    bool       `json:"part"`              // false: of an earlier version, which wrote FILE itself
-	Force   bool       `json:"force"`             // a FILE that is there may be replaced
-	Cluster string     `json:"cluster,omitempty"` // that the keys are from; not known of an earlier version
+	Format  format.Name `json:"format"`
+	Offset  int64       `json:"offset"`
+	LastKey []byte      `json:"last_key"`
+	Keys    int64       `json:"keys"`
+	Part    bool        `json:"part"`              // false: of an earlier version, which wrote FILE itself
+	Force   bool        `json:"force"`             // a FILE that is there may be replaced
+	Cluster string      `json:"cluster,omitempty"` // that the keys are from; not known of an earlier version
 }
 
 // openFile opens or makes what becomes FILE when it is whole, cut to where the checkpoint says that it is complete.

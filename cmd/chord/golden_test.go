@@ -16,6 +16,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -180,7 +181,7 @@ func splitWords(t *testing.T, line string) (words []string) {
 			if end < 0 {
 				t.Fatalf("unbalanced quote: %s", line)
 			}
-			b, err := unescape([]byte(line[2 : end+2]))
+			b, err := format.Unescape([]byte(line[2 : end+2]))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 )
@@ -71,7 +72,7 @@ second). The checkpoint is deleted when all is done.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return a.importFile(cmd.Context(), args[0], f) },
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&f.format, "format", string(formatAuto), strings.Join(importFormats[:len(importFormats)-1], ", ")+" or "+importFormats[len(importFormats)-1])
+	fl.StringVar(&f.format, "format", string(format.Auto), strings.Join(importFormats[:len(importFormats)-1], ", ")+" or "+importFormats[len(importFormats)-1])
 	fl.BoolVar(&f.dryRun, "dry-run", false, "show how the file is read, and send nothing")
 	fl.IntVar(&f.inFlight, "in-flight", 128, "puts under way at a time")
 	fl.DurationVar(&f.retryFor, "retry-for", time.Minute, "how long a pair that fails is tried")
@@ -84,11 +85,11 @@ second). The checkpoint is deleted when all is done.`,
 }
 
 // checkImportFormat refuses a --format that is none of those of import.
-func checkImportFormat(format string) error {
-	if slices.Contains(importFormats, format) {
+func checkImportFormat(name string) error {
+	if slices.Contains(importFormats, name) {
 		return nil
 	}
-	return cli.Usagef("--format %q: want %s", format, strings.Join(importFormats, ", "))
+	return cli.Usagef("--format %q: want %s", name, strings.Join(importFormats, ", "))
 }
 
 func (f *importFlags) check(path string) error {
@@ -122,7 +123,7 @@ func (a *app) importFile(ctx context.Context, path string, f importFlags) error 
 	}
 	defer in.close()
 	if f.dryRun {
-		return a.dryRun(ctx, in, lineFormat(f.format))
+		return a.dryRun(ctx, in, format.Name(f.format))
 	}
 	var from importCheckpoint
 	if f.resume {
@@ -133,14 +134,14 @@ func (a *app) importFile(ctx context.Context, path string, f importFlags) error 
 			return cli.Usagef("%s is not, or not any more, the file that checkpoint %s belongs to", path, f.checkpoint).
 				WithHint("Leave out --resume to import it from the beginning.")
 		}
-		if from.Format == formatRedis && from.Numbering != numbering {
+		if from.Format == format.Redis && from.Numbering != numbering {
 			return cli.Usagef("checkpoint %s is of an earlier version, which has read files of Redis in another way", f.checkpoint).
 				WithHint("Leave out --resume to import it from the beginning.")
 		}
 	}
 	from.Input, from.Numbering = in.print, numbering
 	if from.Format == "" {
-		from.Format = lineFormat(f.format)
+		from.Format = format.Name(f.format)
 	}
 	c, err := a.open()
 	if err != nil {
@@ -167,12 +168,12 @@ func (a *app) importFrom(ctx context.Context, in *input, f importFlags, from imp
 	if err := a.validate(ctx, in, from.Format, cfg); err != nil {
 		return err
 	}
-	o := within(cfg.limits, func(text string) { a.Note("%s%s", a.clearLine(), text) })
-	format, read, err := in.entries(from.Format, o)
+	o := cfg.limits.readOptions(func(text string) { a.Note("%s%s", a.clearLine(), text) })
+	entries, err := in.open(from.Format, o)
 	if err != nil {
 		return err
 	}
-	from.Format = format
+	from.Format = entries.Format()
 	reports := &badLines{a: a, left: maxReports}
 	var left atomic.Int64 // large values that were replaced, of which some blocks may be left
 	do := func(ctx context.Context, op node.Op) (node.Result, error) {
@@ -189,7 +190,7 @@ func (a *app) importFrom(ctx context.Context, in *input, f importFlags, from imp
 		return cli.Gauge{Done: in.part(), Count: r.Acknowledged, Suffix: failedSuffix(r)}
 	})
 	began := time.Now()
-	stopped := im.run(ctx, read)
+	stopped := im.run(ctx, entries.Each)
 	took := time.Since(began)
 	bar.Stop()
 	state := im.checkpoint()
@@ -211,18 +212,18 @@ func failedSuffix(r importResult) string {
 }
 
 // validate checks a file from beginning to end before anything is sent.
-func (a *app) validate(ctx context.Context, in *input, format lineFormat, cfg importConfig) error {
+func (a *app) validate(ctx context.Context, in *input, name format.Name, cfg importConfig) error {
 	if in.file == nil {
 		return nil
 	}
-	_, read, err := in.entries(format, within(cfg.limits, func(string) {}))
+	entries, err := in.open(name, cfg.limits.readOptions(nil))
 	if err != nil {
 		return err
 	}
 	var count atomic.Int64
 	bar := a.startProgress("check", "lines", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: count.Load()} })
 	defer bar.Stop()
-	return read(func(e entry) error {
+	return entries.Each(func(e format.Entry) error {
 		count.Add(1)
 		if err := cfg.limits.checkEntry(e); err != nil && !cfg.skipBad {
 			return cli.Usagef("%s: %v", in.name, err).WithHint("Nothing was sent. Correct the file, or leave out what is malformed with --skip-bad.")
@@ -253,7 +254,7 @@ func (a *app) reportImport(r importResult, took time.Duration, checkpoint string
 			Complete       bool    `json:"complete"`
 		}{r, int64(took), rate, complete})
 	}
-	a.Printf("%s: %s acknowledged, %s failed, %s skipped, in %s (%s/s)\n", plural(r.Lines, "line"), cli.GroupDigits(r.Acknowledged),
+	a.Printf("%s: %s acknowledged, %s failed, %s skipped, in %s (%s/s)\n", cli.Plural(r.Lines, "line"), cli.GroupDigits(r.Acknowledged),
 		cli.GroupDigits(r.Failed), cli.GroupDigits(r.Skipped), roundDuration(took), cli.GroupDigits(int64(rate)))
 	for _, code := range slices.Sorted(maps.Keys(r.Errors)) {
 		a.Printf("  %-16s %s\n", code, cli.GroupDigits(r.Errors[code]))
@@ -271,7 +272,7 @@ func importError(r importResult, stopped error) error {
 	case errors.Is(stopped, errTooManyFailures):
 		return &cli.Failure{
 			Exit: cli.ExitOther, Code: "INCOMPLETE", Retryable: true,
-			Message: fmt.Sprintf("import stopped: %s failed", plural(r.Failed, "line")),
+			Message: fmt.Sprintf("import stopped: %s failed", cli.Plural(r.Failed, "line")),
 			Hint:    `Look at the ring with "chord ring", then go on with --resume.`,
 		}
 	case stopped != nil:
@@ -279,7 +280,7 @@ func importError(r importResult, stopped error) error {
 	case r.Failed > 0:
 		return &cli.Failure{
 			Exit: cli.ExitOther, Code: "INCOMPLETE", Retryable: true,
-			Message: fmt.Sprintf("import incomplete: %s failed", plural(r.Failed, "line")),
+			Message: fmt.Sprintf("import incomplete: %s failed", cli.Plural(r.Failed, "line")),
 			Hint:    "The same command with --resume tries them again.",
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
@@ -74,22 +75,22 @@ func newImporter(cfg importConfig, from importCheckpoint, do func(context.Contex
 
 // run imports what read gives it, from the beginning of a file, until something is malformed, too much failed, or ctx
 // ends. Puts that are under way then are finished, but not tried again. It returns why it stopped before the end.
-func (im *importer) run(ctx context.Context, read func(emit func(entry) error) error) error {
-	jobs := make(chan entry)
+func (im *importer) run(ctx context.Context, read func(emit func(format.Entry) error) error) error {
+	jobs := make(chan format.Entry)
 	var workers sync.WaitGroup
 	for range im.cfg.inFlight {
 		workers.Go(func() {
 			for e := range jobs {
-				im.finish(e, im.put(ctx, e.pair))
+				im.finish(e, im.put(ctx, e.Pair))
 			}
 		})
 	}
 	resumed := im.state.Line
-	err := read(func(e entry) error {
+	err := read(func(e format.Entry) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if e.number <= resumed && !im.pending(e.number) {
+		if e.Number <= resumed && !im.pending(e.Number) {
 			return nil // an earlier run has had it acknowledged
 		}
 		return im.take(e, jobs)
@@ -100,18 +101,18 @@ func (im *importer) run(ctx context.Context, read func(emit func(entry) error) e
 }
 
 // checkEntry returns why an entry cannot be stored, and where it is.
-func (l limits) checkEntry(e entry) error {
-	if e.bad == nil && !e.passed {
-		e.bad = l.check(e.pair)
+func (l limits) checkEntry(e format.Entry) error {
+	if e.Err == nil && !e.Skip {
+		e.Err = l.check(e.Pair)
 	}
-	if e.bad == nil {
+	if e.Err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", e.place(), e.bad)
+	return fmt.Errorf("%s: %w", e.Position(), e.Err)
 }
 
 // take hands a pair to the workers. What has none is counted.
-func (im *importer) take(e entry, jobs chan<- entry) error {
+func (im *importer) take(e format.Entry, jobs chan<- format.Entry) error {
 	if err := im.cfg.limits.checkEntry(e); err != nil {
 		if !im.cfg.skipBad {
 			return cli.Usagef("%v", err).WithHint("All before it was sent. Correct it and go on with --resume, or leave out what is malformed with --skip-bad.")
@@ -120,7 +121,7 @@ func (im *importer) take(e entry, jobs chan<- entry) error {
 		im.pass(e, true)
 		return nil
 	}
-	if e.passed {
+	if e.Skip {
 		im.pass(e, false)
 		return nil
 	}
@@ -140,11 +141,11 @@ func (im *importer) pending(number int64) bool {
 }
 
 // pass counts an entry of which nothing is sent.
-func (im *importer) pass(e entry, bad bool) {
+func (im *importer) pass(e format.Entry, bad bool) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	im.advance(e)
-	delete(im.open, e.number)
+	delete(im.open, e.Number)
 	if bad {
 		im.result.Lines++
 		im.result.Skipped++
@@ -152,31 +153,31 @@ func (im *importer) pass(e entry, bad bool) {
 }
 
 // advance notes that an entry has been read.
-func (im *importer) advance(e entry) {
-	im.state.Line = max(im.state.Line, e.number)
-	for _, what := range e.leftOut {
+func (im *importer) advance(e format.Entry) {
+	im.state.Line = max(im.state.Line, e.Number)
+	for _, what := range e.LeftOut {
 		im.result.LeftOut[what]++
 	}
 }
 
 // begin waits until no other pair with the key is under way, nor too much together with this one. It reports false if
 // the import has failed too often to go on.
-func (im *importer) begin(e entry) bool {
-	key := string(e.key)
+func (im *importer) begin(e format.Entry) bool {
+	key := string(e.Key)
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	for {
 		if len(im.failed) >= im.cfg.maxFailures {
 			return false
 		}
-		if _, busy := im.keys[key]; !busy && (im.bytes == 0 || im.bytes+len(e.value) <= maxCollection) {
+		if _, busy := im.keys[key]; !busy && (im.bytes == 0 || im.bytes+len(e.Value) <= format.MaxCollection) {
 			break
 		}
 		im.freed.Wait()
 	}
 	im.keys[key] = struct{}{}
-	im.bytes += len(e.value)
-	im.open[e.number] = struct{}{}
+	im.bytes += len(e.Value)
+	im.open[e.Number] = struct{}{}
 	im.advance(e)
 	im.result.Lines++
 	return true
@@ -185,9 +186,9 @@ func (im *importer) begin(e entry) bool {
 // put tries a pair until it is acknowledged, cannot work, has been tried for the key's deadline, or the import is
 // interrupted. A try that may have taken effect is followed by others with its request id, so that they do not count
 // as another write.
-func (im *importer) put(ctx context.Context, p pair) error {
-	op := node.Op{Kind: node.OpPut, Key: p.key, Value: p.value, Expires: p.expires, Flags: p.flags, Form: p.form, Level: im.cfg.level, Request: newRequestID()}
-	if p.manifest {
+func (im *importer) put(ctx context.Context, p format.Pair) error {
+	op := node.Op{Kind: node.OpPut, Key: p.Key, Value: p.Value, Expires: p.Expires, Flags: p.Flags, Form: p.Form, Level: im.cfg.level, Request: newRequestID()}
+	if p.Manifest {
 		op.Kind = node.OpManifest
 	}
 	first := time.Now()
@@ -230,25 +231,25 @@ func retryWait(try int) time.Duration {
 }
 
 // finish notes what became of a pair.
-func (im *importer) finish(e entry, err error) {
-	key := string(e.key)
+func (im *importer) finish(e format.Entry, err error) {
+	key := string(e.Key)
 	im.mu.Lock()
 	delete(im.keys, key)
-	im.bytes -= len(e.value)
+	im.bytes -= len(e.Value)
 	im.freed.Broadcast()
 	if err != nil {
 		if earlier, ok := im.failed[key]; ok {
 			delete(im.open, earlier) // this one would overwrite it
 		}
-		im.failed[key] = e.number
+		im.failed[key] = e.Number
 		im.result.Errors[errorKind(err)]++
 		im.result.Failed++
 		im.mu.Unlock()
-		im.bad(fmt.Errorf("%s: %w", e.place(), err))
+		im.bad(fmt.Errorf("%s: %w", e.Position(), err))
 		return
 	}
 	defer im.mu.Unlock()
-	delete(im.open, e.number)
+	delete(im.open, e.Number)
 	if earlier, ok := im.failed[key]; ok {
 		delete(im.open, earlier)
 		delete(im.failed, key)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -170,7 +171,7 @@ func TestImportResumeAfterKill(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer in.close()
-	_, read, err := in.entries(formatTSV, readOptions{maxBytes: 1 << 20})
+	entries, err := in.open(format.TSV, defaultLimits().readOptions(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,8 +188,8 @@ func TestImportResumeAfterKill(t *testing.T) {
 		}
 		return nil
 	}
-	im = newImporter(cfg, importCheckpoint{Input: in.print, Format: formatTSV}, first.Do, func(error) {})
-	if err := im.run(t.Context(), read); err != nil {
+	im = newImporter(cfg, importCheckpoint{Input: in.print, Format: format.TSV}, first.Do, func(error) {})
+	if err := im.run(t.Context(), entries.Each); err != nil {
 		t.Fatal(err)
 	}
 	if len(killed.Redo) == 0 || len(killed.Redo) > 17 {
@@ -399,7 +400,7 @@ func TestImportWaitsForRoom(t *testing.T) {
 		}
 		return node.Result{}, nil
 	}, func(err error) { t.Error(err) })
-	if err := im.put(t.Context(), pair{key: []byte("k"), value: []byte("v")}); err != nil {
+	if err := im.put(t.Context(), format.Pair{Key: []byte("k"), Value: []byte("v")}); err != nil {
 		t.Error(err)
 	}
 }

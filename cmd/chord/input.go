@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"sync/atomic"
-	"time"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 )
 
@@ -26,7 +26,7 @@ func (a *app) openInput(path string) (*input, error) {
 	if path == "-" {
 		return &input{from: a.stdin, name: "standard input", print: fingerprint{Size: -1}, close: func() error { return nil }}, nil
 	}
-	if log, err := openAppendOnly(path); err != nil {
+	if log, err := format.OpenAppendOnly(path); err != nil {
 		return nil, err
 	} else if log != nil {
 		return newInput(path, log, nil)
@@ -68,35 +68,40 @@ func (in *input) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// entries reads the input, a file from its beginning, and gives emit one entry after the other. It returns the format
-// as soon as that is known; from then on the other function reads.
-func (in *input) entries(name lineFormat, o readOptions) (lineFormat, func(emit func(entry) error) error, error) {
+// inputEntries are the entries of an input, with errors that name the input.
+type inputEntries struct {
+	*format.Reader
+	in *input
+}
+
+// open rewinds the input if it is a file, and detects its format.
+func (in *input) open(name format.Name, o format.Options) (inputEntries, error) {
 	if in.file != nil {
 		if _, err := in.file.Seek(0, io.SeekStart); err != nil {
-			return "", nil, err
+			return inputEntries{}, err
 		}
 		in.done.Store(0)
 	}
-	f, text, err := recognize(in, name, in.file == nil)
+	o.Stream = in.file == nil
+	_, o.CompleteLog = in.file.(*format.AppendOnlyFile)
+	r, err := format.Open(in, name, o)
 	if err != nil {
-		return "", nil, in.explain(err)
+		return inputEntries{}, in.explain(err)
 	}
-	o.now, o.guessed = time.Now(), name == formatAuto
-	_, o.whole = in.file.(*appendOnlyFile)
-	return f.name, func(emit func(entry) error) error {
-		var stopped error // by emit, which has its own words
-		err := f.read(text, o, func(e entry) error {
-			if e.bad == nil && !e.passed && e.expires != 0 && e.expires <= o.now.UnixMilli() {
-				e.passed, e.leftOut = true, []string{"pair that has expired"}
-			}
-			stopped = emit(e)
-			return stopped
-		})
-		if stopped != nil || err == nil {
-			return stopped
-		}
-		return in.explain(err)
-	}, nil
+	return inputEntries{r, in}, nil
+}
+
+// Each calls emit for every entry. An error from emit is returned unchanged.
+func (e inputEntries) Each(emit func(format.Entry) error) error {
+	var stopped error
+	err := e.Reader.Each(func(entry format.Entry) error {
+		stopped = emit(entry)
+		return stopped
+	})
+	if stopped != nil || err == nil {
+		return stopped
+	}
+	return e.in.explain(err)
 }
 
 // explain makes a mistake in the file out of everything that stops its reading, but for what the system reports.

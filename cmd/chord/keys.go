@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/shell"
 	"github.com/chordkv/chord/node"
@@ -55,7 +56,7 @@ A terminal gets 1,000 keys at a time, and the command for those that follow.`,
 			}
 			if cmd.Flags().Changed("after") {
 				var err error
-				if l.after, err = unescape([]byte(after)); err != nil {
+				if l.after, err = format.Unescape([]byte(after)); err != nil {
 					return cli.Usagef("--after %q: %v", after, err)
 				}
 			}
@@ -102,20 +103,20 @@ func (a *app) keys(ctx context.Context, l listing) error {
 		return a.printKey(&r, l.long)
 	})
 	if errors.Is(err, errEnoughKeys) {
-		a.Note("There are more keys: go on with --after %s, or list all with --limit 0.", shell.Quote(string(appendEscaped(nil, last))))
+		a.Note("There are more keys: go on with --after %s, or list all with --limit 0.", shell.Quote(string(format.AppendEscaped(nil, last))))
 		return nil
 	}
 	return err
 }
 
 // wholeRecord gives what a scan has met all of its elements, if it is a large collection. If that has changed since, it
-// is as it is now. It returns false if there is none any more, and collection.ErrTooMuch if it is over maxCollection.
+// is as it is now. It returns false if there is none any more, and collection.ErrTooMuch if it is over MaxCollection.
 func wholeRecord(ctx context.Context, c client, r *node.Record) (there bool, err error) {
 	found := node.Result{Found: true, Value: r.Value, Version: r.Version, Expires: r.Expires, Manifest: r.Manifest, Flags: r.Flags, Form: r.Form}
 	if found, err = chunk.Whole(ctx, c, r.Key, found); err != nil {
 		return false, err
 	}
-	if found.Form != node.Plain && len(found.Value) > maxCollection {
+	if found.Form != node.Plain && len(found.Value) > format.MaxCollection {
 		return false, collection.ErrTooMuch
 	}
 	r.Value, r.Version, r.Expires, r.Manifest, r.Flags, r.Form = found.Value, found.Version, found.Expires, found.Manifest, found.Flags, found.Form
@@ -130,14 +131,14 @@ func (a *app) printKey(r *node.Record, long bool) error {
 	known := r.Form == node.Plain || !collection.Large(r.Value)
 	if a.JSON() {
 		var out keyJSON
-		if out.Key, out.KeyBase64 = textOrBase64(r.Key); long {
-			if out.Expires = expiryText(r.Expires); known {
+		if out.Key, out.KeyBase64 = format.TextOrBase64(r.Key); long {
+			if out.Expires = format.ExpiryText(r.Expires); known {
 				out.Size = &size
 			}
 		}
 		return a.PrintJSON(out)
 	}
-	line := appendEscaped(nil, r.Key)
+	line := format.AppendEscaped(nil, r.Key)
 	if long {
 		expires := "-"
 		if r.Expires != 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -94,7 +95,7 @@ type hopJSON struct {
 }
 
 type lookupJSON struct {
-	jsonPair
+	format.JSONPair
 	ID        string    `json:"id"`
 	Owner     refJSON   `json:"owner"`
 	Arc       *arcJSON  `json:"arc"`
@@ -106,8 +107,8 @@ type lookupJSON struct {
 
 func (a *app) lookup(ctx context.Context, key []byte, style node.Style, trace bool) error {
 	return a.withClient(ctx, func(ctx context.Context, c client) error {
-		if err := checkPair(ctx, c, pair{key: key}); err != nil {
-			return fmt.Errorf("lookup %s: %w", quoteKey(key), err)
+		if err := checkPair(ctx, c, format.Pair{Key: key}); err != nil {
+			return fmt.Errorf("lookup %s: %w", format.QuoteKey(key), err)
 		}
 		t, err := a.find(ctx, c, style, key)
 		if err != nil {
@@ -128,12 +129,12 @@ func (a *app) lookup(ctx context.Context, key []byte, style node.Style, trace bo
 		if trace {
 			a.printHops(t)
 		}
-		fmt.Fprintf(a.Page(), "key %s is at %s\n", quoteKey(key), t.ID)
+		fmt.Fprintf(a.Page(), "key %s is at %s\n", format.QuoteKey(key), t.ID)
 		fmt.Fprintf(a.Page(), "owner    %s  %s  arc %s\n", t.Owner.Self.ID.Short(), t.Owner.Self.Addr, t.Owner.Arc())
 		for _, r := range t.Group[min(1, len(t.Group)):] {
 			fmt.Fprintf(a.Page(), "copy     %s  %s\n", r.ID.Short(), r.Addr)
 		}
-		a.Printf("found in %s with %s\n", roundDuration(t.Elapsed), plural(int64(len(t.Hops)), "call"))
+		a.Printf("found in %s with %s\n", roundDuration(t.Elapsed), cli.Plural(int64(len(t.Hops)), "call"))
 		return nil
 	})
 }
@@ -148,7 +149,7 @@ func (a *app) find(ctx context.Context, c client, style node.Style, key []byte) 
 		return c.Lookup(ctx, id, nil)
 	}
 	err = a.withAdmin(ctx, func(ctx context.Context, c adminConn) error {
-		m, err := call(ctx, c, "lookup "+quoteKey(key), a.globals.timeout, c.Trace,
+		m, err := call(ctx, c, "lookup "+format.QuoteKey(key), a.globals.timeout, c.Trace,
 			&chordv1.TraceRequest{Key: key, Style: chordv1.LookupStyle_LOOKUP_STYLE_RECURSIVE})
 		t = traceOfWire(m)
 		return err
@@ -180,7 +181,7 @@ func lookupResult(key []byte, t rpc.Trace) lookupJSON {
 		ID: t.ID.String(), Owner: refOf(t.Owner.Self), Arc: arcOf(t.Owner.Arc()), Replicas: refsOf(t.Group),
 		Hops: make([]hopJSON, len(t.Hops)), ElapsedNS: int64(t.Elapsed),
 	}
-	out.Key, out.KeyBase64 = textOrBase64(key)
+	out.Key, out.KeyBase64 = format.TextOrBase64(key)
 	for i, h := range t.Hops {
 		out.Hops[i] = hopJSON{Node: refOf(h.Node), Arc: arcOf(h.Arc), RTTNS: int64(h.RTT), Ends: h.Covered}
 		if h.Err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -22,7 +23,7 @@ Each key succeeds or fails for itself: what fails is reported and keeps no other
 The exit code is 0 if all went well, else that of the failures, or 1 if they have several.`
 
 func newMGet(a *app) *cobra.Command {
-	var format string
+	var formatName string
 	cmd := &cobra.Command{
 		Use:   "mget KEY...|-",
 		Short: "Print the values of many keys",
@@ -39,15 +40,15 @@ With -o json a line for each key: {"key","found","value","version","acks"} or {"
   cut -f1 pairs.tsv | chord mget -`,
 		Args: manyArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.many(cmd.Context(), node.Op{Kind: node.OpGet}, args, format)
+			return a.many(cmd.Context(), node.Op{Kind: node.OpGet}, args, formatName)
 		},
 	}
-	addKeysFormat(cmd, &format)
+	addKeysFormat(cmd, &formatName)
 	return cmd
 }
 
 func newMDel(a *app) *cobra.Command {
-	var format string
+	var formatName string
 	cmd := &cobra.Command{
 		Use:   "mdel KEY...|-",
 		Short: "Delete many keys",
@@ -61,15 +62,15 @@ With -o json a line for each key: {"key","version","acks","existed"} or {"key","
   chord export | grep '"key":"tmp-' | chord mdel - --format json`,
 		Args: manyArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.many(cmd.Context(), node.Op{Kind: node.OpDelete}, args, format)
+			return a.many(cmd.Context(), node.Op{Kind: node.OpDelete}, args, formatName)
 		},
 	}
-	addKeysFormat(cmd, &format)
+	addKeysFormat(cmd, &formatName)
 	return cmd
 }
 
 func newMPut(a *app) *cobra.Command {
-	var format string
+	var formatName string
 	var ttl ttlFlag
 	cmd := &cobra.Command{
 		Use:   "mput KEY=VALUE...|-",
@@ -90,19 +91,19 @@ With -o json a line for each pair: {"key","version","acks","existed"} or {"key",
 			if err := ttl.apply(&op); err != nil {
 				return err
 			}
-			return a.many(cmd.Context(), op, args, format)
+			return a.many(cmd.Context(), op, args, formatName)
 		},
 	}
-	cmd.Flags().StringVar(&format, "format", string(formatAuto), `of standard input, as for "chord import"`)
+	cmd.Flags().StringVar(&formatName, "format", string(format.Auto), `of standard input, as for "chord import"`)
 	ttl.add(cmd, " (default: what the input says, else forever)")
 	cli.CompleteWith(cmd, "format", slices.DeleteFunc(slices.Clone(importFormats), isKeys)...)
 	return cmd
 }
 
-func isKeys(format string) bool { return format == string(formatKeys) }
+func isKeys(formatName string) bool { return formatName == string(format.Keys) }
 
-func addKeysFormat(cmd *cobra.Command, format *string) {
-	cmd.Flags().StringVar(format, "format", string(formatKeys), "of standard input: keys, json or tsv")
+func addKeysFormat(cmd *cobra.Command, formatName *string) {
+	cmd.Flags().StringVar(formatName, "format", string(format.Keys), "of standard input: keys, json or tsv")
 	cli.CompleteWith(cmd, "format", "keys", "json", "tsv")
 }
 
@@ -123,14 +124,14 @@ const (
 )
 
 // many carries out an operation on many keys, page by page: what is read from standard input may be larger than memory.
-func (a *app) many(ctx context.Context, op node.Op, args []string, format string) error {
-	if err := checkManyFormat(op.Kind, format); err != nil {
+func (a *app) many(ctx context.Context, op node.Op, args []string, formatName string) error {
+	if err := checkManyFormat(op.Kind, formatName); err != nil {
 		return err
 	}
-	var pairs []pair // of the command line, all of which is checked before anything is sent
+	var pairs []format.Pair // of the command line, all of which is checked before anything is sent
 	if args[0] != "-" {
 		for _, arg := range args {
-			p, err := pair{key: []byte(arg)}, error(nil)
+			p, err := format.Pair{Key: []byte(arg)}, error(nil)
 			if op.Kind == node.OpPut {
 				p, err = parseAssignment(arg)
 			}
@@ -148,7 +149,7 @@ func (a *app) many(ctx context.Context, op node.Op, args []string, format string
 	op.Level = a.globals.level
 	m := &many{a: a, c: c, op: op, leftOut: make(map[string]int64)}
 	if args[0] == "-" {
-		err = m.addInput(ctx, lineFormat(format), limitsOf(hello))
+		err = m.addInput(ctx, format.Name(formatName), limitsOf(hello))
 	}
 	for _, p := range pairs {
 		err = errors.Join(err, m.add(ctx, p))
@@ -159,25 +160,25 @@ func (a *app) many(ctx context.Context, op node.Op, args []string, format string
 	return m.outcome()
 }
 
-func checkManyFormat(kind node.Kind, format string) error {
+func checkManyFormat(kind node.Kind, formatName string) error {
 	switch {
-	case kind == node.OpPut && isKeys(format):
+	case kind == node.OpPut && isKeys(formatName):
 		return cli.Usagef("--format keys: pairs are wanted").WithHint(`For keys with empty values there is "chord import --format keys".`)
 	case kind == node.OpPut:
-		return checkImportFormat(format)
-	case isKeys(format), format == string(formatJSON), format == string(formatTSV):
+		return checkImportFormat(formatName)
+	case isKeys(formatName), formatName == string(format.JSON), formatName == string(format.TSV):
 		return nil
 	}
-	return cli.Usagef("--format %q: want keys, json or tsv", format)
+	return cli.Usagef("--format %q: want keys, json or tsv", formatName)
 }
 
 // parseAssignment reads KEY=VALUE.
-func parseAssignment(arg string) (pair, error) {
+func parseAssignment(arg string) (format.Pair, error) {
 	key, value, ok := strings.Cut(arg, "=")
 	if !ok {
-		return pair{}, cli.Usagef("%q: want KEY=VALUE", arg).WithHint("A key with = in it is read from standard input: chord mput -")
+		return format.Pair{}, cli.Usagef("%q: want KEY=VALUE", arg).WithHint("A key with = in it is read from standard input: chord mput -")
 	}
-	return pair{key: []byte(key), value: []byte(value)}, nil
+	return format.Pair{Key: []byte(key), Value: []byte(value)}, nil
 }
 
 // many is one operation on many keys.
@@ -198,42 +199,42 @@ type many struct {
 }
 
 // addInput reads standard input.
-func (m *many) addInput(ctx context.Context, format lineFormat, l limits) error {
+func (m *many) addInput(ctx context.Context, formatName format.Name, l limits) error {
 	in, err := m.a.openInput("-")
 	if err != nil {
 		return err
 	}
-	o := within(l, func(text string) { m.a.Note("%s", text) })
-	o.keysOnly = m.op.Kind != node.OpPut
-	_, read, err := in.entries(format, o)
+	o := l.readOptions(func(text string) { m.a.Note("%s", text) })
+	o.KeysOnly = m.op.Kind != node.OpPut
+	entries, err := in.open(formatName, o)
 	if err != nil {
 		return err
 	}
-	return read(func(e entry) error {
-		if e.bad != nil {
-			return cli.Usagef("%s: %s: %v", in.name, e.place(), e.bad).WithHint("All before it was sent.")
+	return entries.Each(func(e format.Entry) error {
+		if e.Err != nil {
+			return cli.Usagef("%s: %s: %v", in.name, e.Position(), e.Err).WithHint("All before it was sent.")
 		}
-		for _, what := range e.leftOut {
+		for _, what := range e.LeftOut {
 			m.leftOut[what]++
 		}
-		if e.passed {
+		if e.Skip {
 			return nil
 		}
-		return m.add(ctx, e.pair)
+		return m.add(ctx, e.Pair)
 	})
 }
 
 // add takes one more key, and carries out what is waiting when it is enough.
-func (m *many) add(ctx context.Context, p pair) error {
+func (m *many) add(ctx context.Context, p format.Pair) error {
 	op := m.op
-	op.Key, op.Value = p.key, p.value
+	op.Key, op.Value = p.Key, p.Value
 	if op.TTL == 0 {
-		op.Expires = p.expires
+		op.Expires = p.Expires
 	}
 	if op.Kind == node.OpPut {
-		op.Flags, op.Form = p.flags, p.form
+		op.Flags, op.Form = p.Flags, p.Form
 	}
-	if p.manifest {
+	if p.Manifest {
 		op.Kind = node.OpManifest
 	}
 	m.ops = append(m.ops, op)
@@ -241,7 +242,7 @@ func (m *many) add(ctx context.Context, p pair) error {
 	if op.Kind == node.OpGet {
 		most = maxManyGets
 	}
-	if m.bytes += len(p.key) + len(p.value); m.bytes < maxManyBytes && len(m.ops) < most {
+	if m.bytes += len(p.Key) + len(p.Value); m.bytes < maxManyBytes && len(m.ops) < most {
 		return nil
 	}
 	return m.flush(ctx)
@@ -268,7 +269,7 @@ func (m *many) flush(ctx context.Context) error {
 
 // manyJSON is a line of the output with -o json.
 type manyJSON struct {
-	jsonPair
+	format.JSONPair
 	Found   *bool      `json:"found,omitempty"` // of a get
 	Version string     `json:"version,omitempty"`
 	Acks    int        `json:"acks,omitempty"`
@@ -290,7 +291,7 @@ func (m *many) show(key []byte, r node.Result, err error) error {
 	case err != nil || m.op.Kind != node.OpGet:
 	case r.Manifest:
 		err = &cli.Failure{
-			Exit: cli.ExitPrecondition, Code: "CHUNKED", Message: fmt.Sprintf("get %s: it has a large value", quoteKey(key)), Hint: `Read it with "chord get".`,
+			Exit: cli.ExitPrecondition, Code: "CHUNKED", Message: fmt.Sprintf("get %s: it has a large value", format.QuoteKey(key)), Hint: `Read it with "chord get".`,
 		}
 	case r.Form != node.Plain && !m.a.JSON():
 		err = notPlain(key, r.Form)
@@ -314,13 +315,13 @@ func (m *many) show(key []byte, r node.Result, err error) error {
 			if r.Expires != 0 {
 				m.expiring++
 			}
-			_, err := m.a.Stdout.Write(formatTSV.appendLine(nil, pair{key: key, value: r.Value}))
+			_, err := m.a.Stdout.Write(format.TSV.AppendLine(nil, format.Pair{Key: key, Value: r.Value}))
 			return err
 		}
 		return nil
 	}
 	var out manyJSON
-	out.Key, out.KeyBase64 = textOrBase64(key)
+	out.Key, out.KeyBase64 = format.TextOrBase64(key)
 	switch {
 	case failure != nil:
 		out.Error = &manyError{failure.Code, failure.Message, failure.Retryable}
@@ -330,11 +331,11 @@ func (m *many) show(key []byte, r node.Result, err error) error {
 	default:
 		out.Found = &r.Found
 		if r.Found {
-			out.fill(r.Value, r.Flags, r.Form)
+			out.SetValue(r.Value, r.Flags, r.Form)
 		}
 	}
 	if r.Found || m.op.Kind == node.OpPut {
-		out.Expires = expiryText(r.Expires)
+		out.Expires = format.ExpiryText(r.Expires)
 	}
 	out.Acks = r.Acks
 	if !r.Version.IsZero() {
@@ -356,25 +357,25 @@ func (m *many) fail(f *cli.Failure) {
 func (m *many) outcome() error {
 	m.a.noteLeft(m.left)
 	if m.expiring > 0 && !m.a.StdoutTTY { // what goes elsewhere may be meant to be put again
-		m.a.Note("The output does not say when %s will expire: -o json does.", plural(m.expiring, "key"))
+		m.a.Note("The output does not say when %s will expire: -o json does.", cli.Plural(m.expiring, "key"))
 	}
 	m.a.noteLeftOut(m.leftOut)
 	name := map[node.Kind]string{node.OpGet: "mget", node.OpPut: "mput", node.OpDelete: "mdel"}[m.op.Kind]
 	switch {
 	case m.failed > 0:
 		f := *m.worst
-		f.Message = fmt.Sprintf("%s: %s of %s failed", name, cli.GroupDigits(m.failed), plural(m.keys, "key"))
+		f.Message = fmt.Sprintf("%s: %s of %s failed", name, cli.GroupDigits(m.failed), cli.Plural(m.keys, "key"))
 		f.Err = nil // what is said of the addresses of one operation does not hold for all
 		return &f
 	case m.absent > 0 && !m.a.JSON():
 		return &cli.Failure{
 			Exit: cli.ExitNotFound, Code: "NOT_FOUND", Err: errNotFound,
-			Message: fmt.Sprintf("%s: %s of %s not found", name, cli.GroupDigits(m.absent), plural(m.keys, "key")),
+			Message: fmt.Sprintf("%s: %s of %s not found", name, cli.GroupDigits(m.absent), cli.Plural(m.keys, "key")),
 		}
 	case m.absent > 0:
 		return errSilent{cli.ExitNotFound} // each has been said to be
 	case m.op.Kind != node.OpGet && !m.a.JSON():
-		m.a.Printf("ok: %s\n", plural(m.keys, "key"))
+		m.a.Printf("ok: %s\n", cli.Plural(m.keys, "key"))
 	}
 	return nil
 }

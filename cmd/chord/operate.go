@@ -150,7 +150,7 @@ func (a *app) confirm(s *chordv1.StatusResponse, yes bool, consequence string) e
 	for _, n := range s.GetNodes() {
 		share += n.GetShare()
 	}
-	fmt.Fprintf(a.ErrPage(), "%s: %s, %.2f%% of the ring, %s, %s.\n%s\nGo on? [y/N] ", s.GetAddr(), plural(int64(len(s.GetNodes())), "node"), 100*share,
+	fmt.Fprintf(a.ErrPage(), "%s: %s, %.2f%% of the ring, %s, %s.\n%s\nGo on? [y/N] ", s.GetAddr(), cli.Plural(int64(len(s.GetNodes())), "node"), 100*share,
 		storeText(s), copiesOf(int64(s.GetReplicas()))+" of a key", consequence)
 	answer, err := bufio.NewReader(a.stdin).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {

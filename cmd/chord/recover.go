@@ -92,5 +92,5 @@ func (a *app) showClosed(addr string, closed []*chordv1.ClosedArc) {
 		keys = fmt.Sprintf("%.1f%% of all keys", 100*share)
 	}
 	a.Note("%s are closed. Missing: %s.\n%s has %s of these keys; what only the missing ones have will be lost.",
-		keys, strings.Join(slices.Compact(missed), ", "), addr, plural(records, "record"))
+		keys, strings.Join(slices.Compact(missed), ", "), addr, cli.Plural(records, "record"))
 }

@@ -196,7 +196,7 @@ func (a *app) printRepair(r repairReportJSON) {
 	for _, addr := range r.away() {
 		a.Printf("%s does not answer\n", addr)
 	}
-	fmt.Fprintf(a.Page(), "%s, %s sent, %s received, after %s\n", plural(int64(len(r.Comparisons)), "comparison"), plural(r.Sent, "record"),
+	fmt.Fprintf(a.Page(), "%s, %s sent, %s received, after %s\n", cli.Plural(int64(len(r.Comparisons)), "comparison"), cli.Plural(r.Sent, "record"),
 		cli.GroupDigits(r.Received), roundDuration(time.Duration(r.Seconds*float64(time.Second))))
 }
 
@@ -235,10 +235,10 @@ func repairText(status *chordv1.StatusResponse) string {
 		parts[0] = "the copies that are left agree: stop no other process"
 	}
 	if s.GetBehind() > 0 {
-		parts[0] = plural(int64(s.GetBehind()), "arc") + " behind"
+		parts[0] = cli.Plural(int64(s.GetBehind()), "arc") + " behind"
 	}
 	if s.GetHeld() > 0 {
-		held := plural(int64(s.GetHeld()), "arc") + " with a copy away, made again in " + roundDuration(time.Duration(s.GetHeldMs())*time.Millisecond)
+		held := cli.Plural(int64(s.GetHeld()), "arc") + " with a copy away, made again in " + roundDuration(time.Duration(s.GetHeldMs())*time.Millisecond)
 		if s.GetBehind() == 0 {
 			parts[0] = held
 		} else {
@@ -255,7 +255,7 @@ func repairText(status *chordv1.StatusResponse) string {
 		parts = append(parts, fmt.Sprintf("%d waiting", s.GetWaiting()))
 	}
 	if s.GetMoved() > 0 {
-		parts = append(parts, plural(s.GetMoved(), "record")+" ("+bytesText(s.GetBytes())+") moved")
+		parts = append(parts, cli.Plural(s.GetMoved(), "record")+" ("+bytesText(s.GetBytes())+") moved")
 	}
 	if s.GetLeft() > 0 {
 		left := fmt.Sprintf("%s to go", cli.GroupDigits(s.GetLeft()))

@@ -151,7 +151,7 @@ func (a *app) writeSVG(path string, p ringPicture) error {
 	if a.JSON() {
 		return a.PrintJSON(p.json())
 	}
-	a.Printf("%s: %s of %s\n", path, plural(int64(len(p.nodes)), "node"), pluralProcesses(len(p.processes)))
+	a.Printf("%s: %s of %s\n", path, cli.Plural(int64(len(p.nodes)), "node"), pluralProcesses(len(p.processes)))
 	return nil
 }
 
@@ -187,7 +187,7 @@ func (a *app) printRing(p ringPicture) {
 	fmt.Fprintln(a.Page())
 	printProcesses(a.Page().Columns(), p.processes)
 	if len(p.problems) > 0 {
-		fmt.Fprintf(a.Page(), "\n%s:\n", st.Red(plural(int64(len(p.problems)), "problem")))
+		fmt.Fprintf(a.Page(), "\n%s:\n", st.Red(cli.Plural(int64(len(p.problems)), "problem")))
 		for _, problem := range p.problems {
 			fmt.Fprintln(a.Page(), "  "+problem)
 		}

@@ -163,7 +163,7 @@ func copiesOfKeys(s *chordv1.StatusResponse) string {
 func storeText(s *chordv1.StatusResponse) string {
 	parts := []string{s.GetStore()}
 	if s.GetRecords() >= 0 {
-		parts = append(parts, plural(s.GetRecords(), "record"))
+		parts = append(parts, cli.Plural(s.GetRecords(), "record"))
 	}
 	if s.GetDiskBytes() > 0 || s.GetFreeBytes() > 0 {
 		parts = append(parts, bytesText(s.GetDiskBytes())+" on disk", bytesText(s.GetFreeBytes())+" free")

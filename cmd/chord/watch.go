@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -24,7 +25,7 @@ type watchFlags struct {
 
 // eventJSON is what watch prints with -o json.
 type eventJSON struct {
-	jsonPair
+	format.JSONPair
 	Version string `json:"version"`
 	Deleted bool   `json:"deleted"`
 	Undone  bool   `json:"undone,omitempty"` // what was printed before is gone, and this is older
@@ -147,8 +148,8 @@ func (a *app) watch(ctx context.Context, key []byte, flags watchFlags) error {
 	start := func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, a.globals.timeout)
 		defer cancel()
-		if err := checkPair(ctx, c, pair{key: key}); err != nil {
-			return fmt.Errorf("watch %s: %w", quoteKey(key), err)
+		if err := checkPair(ctx, c, format.Pair{Key: key}); err != nil {
+			return fmt.Errorf("watch %s: %w", format.QuoteKey(key), err)
 		}
 		if flags.changes {
 			r, err := c.Do(ctx, node.Op{Kind: node.OpGet, Key: key})
@@ -180,14 +181,14 @@ func (a *app) showEvent(key []byte, r node.Result, withKey bool) error {
 	}
 	if a.JSON() {
 		out := eventJSON{Version: r.Version.String(), Deleted: !r.Found, Undone: r.Undone}
-		out.Key, out.KeyBase64 = textOrBase64(key)
+		out.Key, out.KeyBase64 = format.TextOrBase64(key)
 		if out.Manifest = r.Manifest; r.Found && !r.Manifest {
-			out.fill(r.Value, r.Flags, r.Form)
+			out.SetValue(r.Value, r.Flags, r.Form)
 		}
 		return a.PrintJSON(out)
 	}
 	what := "put"
-	if text, _ := collectionJSON(r.Form, r.Value, ","); text != nil {
+	if text, _ := format.CollectionJSON(r.Form, r.Value, ","); text != nil {
 		r.Value = text
 	}
 	switch {
@@ -197,11 +198,11 @@ func (a *app) showEvent(key []byte, r node.Result, withKey bool) error {
 		what, r.Value = "large", nil
 	}
 	line := fmt.Appendf(nil, "%v\t", r.Version)
-	p := pair{key: []byte(what), value: r.Value}
+	p := format.Pair{Key: []byte(what), Value: r.Value}
 	if withKey {
 		line = fmt.Appendf(line, "%s\t", what)
-		p.key = key
+		p.Key = key
 	}
-	_, err := a.Stdout.Write(formatTSV.appendLine(line, p))
+	_, err := a.Stdout.Write(format.TSV.AppendLine(line, p))
 	return err
 }

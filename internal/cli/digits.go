@@ -10,3 +10,11 @@ func GroupDigits(n int64) string {
 	}
 	return s
 }
+
+// Plural formats a count with a noun whose plural ends in s: "1 key", "1,200 keys".
+func Plural(n int64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return GroupDigits(n) + " " + noun + "s"
+}

@@ -1,0 +1,143 @@
+package format
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/chordkv/chord/internal/cli"
+)
+
+// AppendOnlyFile is that of a Redis, which keeps it in a directory, in several parts: the base, which has everything as
+// it was at some time, and the commands since. A manifest names them in their order.
+type AppendOnlyFile struct {
+	parts []*os.File
+	at    int
+}
+
+// appendOnlyPart is the name of a part, or of a copy of it: that of the whole, and what kind it is.
+var appendOnlyPart = regexp.MustCompile(`^(.+)\.\d+\.(base|incr)\.(?:aof|rdb)(?:\.\w+)?$`)
+
+// OpenAppendOnly opens all of the file of which path is the directory, the manifest or a part, and returns nil if it is
+// none of these.
+func OpenAppendOnly(path string) (*AppendOnlyFile, error) {
+	manifest := path
+	part := appendOnlyPart.FindStringSubmatch(filepath.Base(path))
+	inside, _ := filepath.Glob(filepath.Join(path, "*.aof.manifest"))
+	switch {
+	case len(inside) == 1:
+		manifest = inside[0]
+	case part != nil:
+		manifest = filepath.Join(filepath.Dir(path), part[1]+".manifest")
+	case !strings.HasSuffix(path, ".aof.manifest"):
+		return nil, nil
+	}
+	text, err := os.ReadFile(manifest)
+	switch {
+	case errors.Is(err, os.ErrNotExist) && part != nil && part[2] == "base":
+		return nil, nil // which is whole in itself
+	case errors.Is(err, os.ErrNotExist):
+		return nil, cli.Usagef("import: %s is only the end of an append-only file", path).
+			WithHint("Import the directory that it is from, appendonlydir.")
+	case err != nil:
+		return nil, fmt.Errorf("import: %w", err)
+	}
+	a := &AppendOnlyFile{}
+	for line := range bytes.Lines(text) {
+		words, err := splitRedisLine(bytes.TrimSpace(line))
+		if err != nil || len(words) < 6 || string(words[0]) != "file" || string(words[4]) != "type" {
+			err = cli.Usagef("import: %s is no manifest of an append-only file of Redis: %q", manifest, line)
+		} else if string(words[5]) != "h" { // which is history
+			err = a.open(filepath.Join(filepath.Dir(manifest), filepath.Base(string(words[1]))))
+		}
+		if err != nil {
+			a.Close()
+			return nil, err
+		}
+	}
+	return a, nil
+}
+
+// open opens the next part.
+func (a *AppendOnlyFile) open(name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return fmt.Errorf("import: %w", err)
+	}
+	a.parts = append(a.parts, f)
+	head := make([]byte, 1024)
+	n, err := io.ReadFull(f, head)
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("import: %w", err)
+	}
+	switch head = head[:n]; {
+	case !bytes.HasPrefix(head, []byte("REDIS")):
+	case emptySnapshot(head):
+		a.parts = a.parts[:len(a.parts)-1]
+		return f.Close()
+	default:
+		return cli.Usagef("import: %s is a snapshot (RDB), which cannot be read here", name).
+			WithHint("Let Redis write commands instead: CONFIG SET aof-use-rdb-preamble no, then BGREWRITEAOF. Then import the directory.")
+	}
+	_, err = f.Seek(0, io.SeekStart)
+	return err
+}
+
+// emptySnapshot reports whether a snapshot of Redis has no keys, as the base of one that had none at its start: only
+// notes, each a name and a value, stand between its version and its end.
+func emptySnapshot(file []byte) bool {
+	const version, note, end = len("REDIS0011"), 0xfa, 0xff
+	rest := file[min(version, len(file)):]
+	for len(rest) > 0 && rest[0] == note {
+		rest = rest[1:]
+		for range 2 {
+			if len(rest) == 0 {
+				return false
+			}
+			size := 1 + int(rest[0]) // a short text
+			if rest[0] >= 0xc0 {     // a number of 1, 2 or 4 bytes
+				size = 1 + 1<<(rest[0]&0x3f)
+			}
+			rest = rest[min(size, len(rest)):]
+		}
+	}
+	return len(rest) > 0 && rest[0] == end
+}
+
+// Read implements io.Reader.
+func (a *AppendOnlyFile) Read(p []byte) (int, error) {
+	for a.at < len(a.parts) {
+		if n, err := a.parts[a.at].Read(p); n > 0 || !errors.Is(err, io.EOF) {
+			return n, err
+		}
+		a.at++
+	}
+	return 0, io.EOF
+}
+
+// Seek implements io.Seeker, but goes to the beginning and the end alone.
+func (a *AppendOnlyFile) Seek(_ int64, whence int) (at int64, err error) {
+	a.at = 0
+	for _, f := range a.parts {
+		part, err := f.Seek(0, whence)
+		if err != nil {
+			return 0, err
+		}
+		at += part
+	}
+	return at, nil
+}
+
+// Close implements io.Closer.
+func (a *AppendOnlyFile) Close() error {
+	var all error
+	for _, f := range a.parts {
+		all = errors.Join(all, f.Close())
+	}
+	return all
+}

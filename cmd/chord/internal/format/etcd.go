@@ -1,0 +1,118 @@
+package format
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+)
+
+// etcdPair is an element of "kvs" in the answer to a range request, as etcdctl and etcd's JSON gateway print it.
+type etcdPair struct {
+	Key   jsontext.Value `json:"key"`
+	Value jsontext.Value `json:"value"` // missing if it is empty
+	Lease jsontext.Value `json:"lease"`
+
+	CreateRevision jsontext.Value `json:"create_revision"`
+	ModRevision    jsontext.Value `json:"mod_revision"`
+	Version        jsontext.Value `json:"version"`
+
+	Others map[string]jsontext.Value `json:",embed"`
+}
+
+func isEtcd(head []byte) bool {
+	names, inArray, _ := jsonNames(head)
+	return !inArray && len(names) > 0 && (names[0] == "header" || slices.Contains(names, "kvs")) || isEtcdPairs(head)
+}
+
+// isEtcdPairs recognizes pairs that were taken out of the answer, unless they were decoded, too.
+func isEtcdPairs(head []byte) bool {
+	if names, _, _ := jsonNames(head); !slices.Contains(names, "mod_revision") {
+		return false
+	}
+	return decodes(membersOf(head, "key"))
+}
+
+// readEtcd reads one answer, or several one after the other.
+func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
+	head, _ := in.Peek(in.Buffered())
+	if o.guessed && bytes.Contains(head, []byte(`"key"`)) && !bytes.Contains(head, []byte(`"value"`)) {
+		return errors.New("no key has a value, as with etcdctl's --keys-only; if they are empty, say --format etcd")
+	}
+	s := newJSONStream(in, o)
+	if names, _, _ := jsonNames(head); slices.Contains(names, "key") {
+		return s.eachObject(parseEtcd, emit) // they were taken out of the answer
+	}
+	for {
+		switch s.PeekKind() {
+		case '{':
+		case 0:
+			if _, err := s.token(); !errors.Is(err, io.EOF) {
+				return err
+			}
+			return nil
+		default:
+			return errors.New(`this is not what "etcdctl get --prefix '' -w json" prints`)
+		}
+		err := s.inside(func() error {
+			name, err := s.token()
+			if err != nil {
+				return err
+			}
+			switch member := name.String(); {
+			case member == "kvs" && s.PeekKind() == '[':
+				return s.inside(func() error {
+					s.read++
+					v, err := s.next()
+					if err != nil {
+						return err
+					}
+					e := parseEtcd(v)
+					e.Number = s.read
+					return emit(e)
+				})
+			case member == "more" && s.PeekKind() == 't':
+				o.remark("etcd had more keys than it was asked for: the file has only the first ones.")
+			}
+			return s.skip()
+		})
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func parseEtcd(v jsontext.Value) (e Entry) {
+	var p etcdPair
+	if err := json.Unmarshal(v, &p); err != nil {
+		e.Err = jsonError(err)
+		return e
+	}
+	if p.Key == nil {
+		e.Err = errors.New(`no member "key"`)
+		return e
+	}
+	if e.Key, e.Err = jsonBase64("key", p.Key); e.Err != nil {
+		return e
+	}
+	e.Value = []byte{}
+	if p.Value != nil {
+		if e.Value, e.Err = jsonBase64("value", p.Value); e.Err != nil {
+			e.Err = fmt.Errorf("%s: %w", QuoteKey(e.Key), e.Err)
+			return e
+		}
+	}
+	if lease := string(p.Lease); lease != "" && lease != "0" && lease != `"0"` {
+		e.LeftOut = append(e.LeftOut, "lease: the pair does not expire")
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Others)) {
+		e.LeftOut = append(e.LeftOut, fmt.Sprintf("member %q", name))
+	}
+	return e
+}

@@ -1,0 +1,203 @@
+package format
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/chordkv/chord/internal/cli"
+)
+
+// redisCommands carries out commands as a Redis does that was empty: what is imported is what they leave.
+type redisCommands struct {
+	redisKeys
+	db       int   // that is selected
+	log      bool  // they are those of an append-only file, or written like these: each one has changed something
+	line     int64 // of the command, 0 in files whose lines mean nothing
+	commands int64 // begun
+	warned   bool  // that the beginning may be missing
+	waits    bool  // for EXEC
+	waiting  [][][]byte
+}
+
+type redisEffect func(c *redisCommands, name string, args [][]byte) error
+
+// redisEffects are the commands that make and change strings, those for keys of any type, and those that look at
+// several collections.
+var redisEffects map[string]redisEffect
+
+func init() { // because EXEC uses it
+	redisEffects = map[string]redisEffect{
+		"SET": (*redisCommands).set, "SETNX": (*redisCommands).setShort, "GETSET": (*redisCommands).setShort,
+		"SETEX": (*redisCommands).setExpiring, "PSETEX": (*redisCommands).setExpiring,
+		"MSET": (*redisCommands).setMany, "MSETNX": (*redisCommands).setMany,
+		"EXPIRE": (*redisCommands).expire, "PEXPIRE": (*redisCommands).expire,
+		"EXPIREAT": (*redisCommands).expire, "PEXPIREAT": (*redisCommands).expire,
+		"PERSIST": (*redisCommands).persist, "GETEX": (*redisCommands).getExpiring,
+		"DEL": (*redisCommands).del, "UNLINK": (*redisCommands).del, "GETDEL": (*redisCommands).del,
+		"RENAME": (*redisCommands).rename, "RENAMENX": (*redisCommands).rename,
+		"COPY": (*redisCommands).copy, "MOVE": (*redisCommands).move,
+		"SELECT": (*redisCommands).choose, "SWAPDB": (*redisCommands).swap,
+		"FLUSHDB": (*redisCommands).flush, "FLUSHALL": (*redisCommands).flush,
+		"LMOVE": (*redisCommands).moveElement, "BLMOVE": (*redisCommands).moveElement, "SMOVE": (*redisCommands).moveElement,
+		"RPOPLPUSH": (*redisCommands).moveElement, "BRPOPLPUSH": (*redisCommands).moveElement,
+		"SINTERSTORE": (*redisCommands).store, "SUNIONSTORE": (*redisCommands).store, "SDIFFSTORE": (*redisCommands).store,
+		"ZINTERSTORE": (*redisCommands).store, "ZUNIONSTORE": (*redisCommands).store, "ZDIFFSTORE": (*redisCommands).store,
+		"ZRANGESTORE": (*redisCommands).store, "GEOSEARCHSTORE": (*redisCommands).store,
+		"HSETEX": (*redisCommands).changeFields, "HGETEX": (*redisCommands).changeFields, "HGETDEL": (*redisCommands).changeFields,
+		"HEXPIRE": (*redisCommands).changeFields, "HPEXPIRE": (*redisCommands).changeFields, "HPERSIST": (*redisCommands).changeFields,
+		"HEXPIREAT": (*redisCommands).changeFields, "HPEXPIREAT": (*redisCommands).changeFields,
+		"MULTI": (*redisCommands).transaction, "EXEC": (*redisCommands).transaction, "DISCARD": (*redisCommands).transaction,
+	}
+}
+
+// redisReads change nothing that is imported.
+var redisReads = strings.Fields(`PING ECHO AUTH HELLO CLIENT INFO DBSIZE WATCH UNWATCH PUBLISH SCRIPT FUNCTION TOUCH EXISTS
+	TYPE KEYS SCAN TTL PTTL GET MGET GETRANGE STRLEN`)
+
+// do takes a command and its arguments. An error ends the reading: without the command, what the others leave is not
+// what was there. A mistake that concerns one key alone becomes that key's.
+func (c *redisCommands) do(line int64, args [][]byte) error {
+	c.line = line
+	c.commands++
+	err := c.carryOut(args)
+	switch {
+	case err == nil:
+		return c.makeRoom()
+	case line > 0:
+		return fmt.Errorf("line %d: %w", line, err)
+	}
+	return fmt.Errorf("command %d: %w", c.commands, err)
+}
+
+func (c *redisCommands) carryOut(args [][]byte) error {
+	if len(args) == 0 {
+		return nil
+	}
+	name := strings.ToUpper(string(args[0]))
+	if c.waits && name != "EXEC" && name != "DISCARD" {
+		c.waiting = append(c.waiting, args)
+		return nil
+	}
+	args = args[1:]
+	if effect := redisEffects[name]; effect != nil {
+		return effect(c, name, args)
+	}
+	if _, ok := redisEdits[name]; ok {
+		return c.edit(name, args)
+	}
+	if _, ok := redisTypes[name]; ok {
+		return c.collect(name, args)
+	}
+	if slices.Contains(redisReads, name) {
+		return nil
+	}
+	return fmt.Errorf("what the command %.20q leaves behind is not known here%s", name, c.remedy())
+}
+
+// remedy is how to get a file that can be read.
+func (c *redisCommands) remedy() string {
+	if !c.log {
+		return "; if the line is part of a value, let the tool that made the file write JSON or Redis's own protocol"
+	}
+	return "; Redis writes plain SETs instead after CONFIG SET aof-use-rdb-preamble no and BGREWRITEAOF"
+}
+
+// end is for the end of the file.
+func (c *redisCommands) end() error {
+	if c.waits {
+		return errors.New("the file ends between MULTI and EXEC: it is not all there")
+	}
+	left := c.inOrder()
+	for _, k := range left {
+		if c.log && k.kind == deleted {
+			return c.missing("DEL", k.Key)
+		}
+	}
+	for _, k := range left {
+		if err := c.release(k); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// missing is about a key that has to be there, and that nothing in the file has made.
+func (c *redisCommands) missing(name string, key []byte) error {
+	err := fmt.Errorf("%s %s: no command before makes this key", name, QuoteKey(key))
+	if c.log {
+		err = fmt.Errorf("%w, so this is only the end of an append-only file: %s", err, wholeLog)
+	}
+	return err
+}
+
+// wholeLog is where all of an append-only file is.
+const wholeLog = "import the directory that it is from, appendonlydir"
+
+// fromNothing is about a command that also works if nothing has made the key, as at the end of an append-only file.
+func (c *redisCommands) fromNothing(name string, key []byte) {
+	if c.log && !c.o.whole && !c.warned {
+		c.warned = true
+		c.o.remark(fmt.Sprintf("%s %s finds no value before it. If this is only the end of an append-only file, %s.", name, QuoteKey(key), wholeLog))
+	}
+}
+
+// transaction is MULTI, EXEC and DISCARD.
+func (c *redisCommands) transaction(name string, _ [][]byte) error {
+	if !c.waits && name != "MULTI" {
+		return fmt.Errorf("%s without MULTI", name)
+	}
+	commands := c.waiting
+	c.waits, c.waiting = name == "MULTI", nil
+	if name != "EXEC" {
+		return nil
+	}
+	for _, args := range commands {
+		if err := c.carryOut(args); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// wrongCount says that a command cannot have so many arguments.
+func wrongCount(name string, args [][]byte) error {
+	return fmt.Errorf("%s with %s", name, cli.Plural(int64(len(args)), "argument"))
+}
+
+func (c *redisCommands) choose(name string, args [][]byte) (err error) {
+	if len(args) != 1 {
+		return wrongCount(name, args)
+	}
+	c.db, err = parseDatabase(args[0])
+	return err
+}
+
+func (c *redisCommands) swap(name string, args [][]byte) error {
+	if len(args) != 2 {
+		return wrongCount(name, args)
+	}
+	a, err := parseDatabase(args[0])
+	if err != nil {
+		return err
+	}
+	b, err := parseDatabase(args[1])
+	if err != nil {
+		return err
+	}
+	return c.exchange(a, b)
+}
+
+// flush is FLUSHDB and FLUSHALL.
+func (c *redisCommands) flush(name string, _ [][]byte) error {
+	if name == "FLUSHDB" {
+		return c.clear(c.db)
+	}
+	for db := range c.databases {
+		if err := c.clear(db); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,154 @@
+package format
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/resp"
+)
+
+// This file is what commands do to hashes, lists, sets and sorted sets. The port for clients of Redis carries them out,
+// on one key at a time. Streams and the like are left out: all that counts of them is which keys have one.
+
+// redisType is a type of which a command needs or makes a value.
+type redisType struct {
+	form  node.Form // of a collection
+	kind  string    // of what is left out
+	makes bool      // the key need not be there before
+	lost  bool      // nobody can say here what the key has afterwards
+	key   int       // its place among the arguments
+}
+
+var redisTypes = func() map[string]redisType {
+	types := make(map[string]redisType)
+	for _, t := range []struct {
+		redisType
+		commands string
+	}{
+		{redisType{form: node.Hash, makes: true}, "HSET HMSET HSETNX HINCRBY HINCRBYFLOAT"},
+		{redisType{form: node.Hash}, "HDEL"},
+		{redisType{form: node.List, makes: true}, "LPUSH RPUSH"},
+		{redisType{form: node.List}, "LPUSHX RPUSHX LINSERT LSET LPOP RPOP LREM LTRIM BLPOP BRPOP"},
+		{redisType{form: node.Set, makes: true}, "SADD"},
+		{redisType{form: node.Set}, "SREM"},
+		{redisType{form: node.Set, lost: true}, "SPOP"},
+		{redisType{form: node.SortedSet, makes: true}, "ZADD ZINCRBY"},
+		{redisType{form: node.SortedSet}, "ZREM ZPOPMIN ZPOPMAX ZREMRANGEBYLEX ZREMRANGEBYRANK ZREMRANGEBYSCORE"},
+		{redisType{form: node.SortedSet, makes: true, lost: true}, "GEOADD"},
+		{redisType{kind: "stream", makes: true}, "XADD XDEL XTRIM XACK XCLAIM XAUTOCLAIM XSETID"},
+		{redisType{kind: "stream", makes: true, key: 1}, "XGROUP"},
+		{redisType{kind: hyperLogLog, makes: true}, "PFADD PFMERGE"},
+	} {
+		for name := range strings.FieldsSeq(t.commands) {
+			types[name] = t.redisType
+		}
+	}
+	return types
+}()
+
+// hyperLogLog is a string in truth, which the ring takes if the file has it whole.
+const hyperLogLog = "hyperloglog"
+
+// tooLarge is behind the type of a collection that is more than MaxCollection.
+const tooLarge = " of more than 256 MiB"
+
+// collect carries out a command of redisTypes.
+func (c *redisCommands) collect(name string, args [][]byte) error {
+	t := redisTypes[name]
+	if len(args) <= t.key {
+		return wrongCount(name, args)
+	}
+	k, err := c.typed(name, args[t.key], t)
+	switch {
+	case err != nil || k == nil || !k.known():
+	case t.lost:
+		c.alter(k, func() { k.giveUp(" changed by " + name) })
+	default:
+		c.change(k, append([][]byte{[]byte(name)}, args...))
+	}
+	return err
+}
+
+// typed returns a key that a command of one type is for, nil if the key is not there and the command does nothing then.
+func (c *redisCommands) typed(name string, key []byte, t redisType) (*redisKey, error) {
+	k, err := c.find(c.db, key)
+	switch {
+	case err != nil:
+		return nil, err
+	case k == nil && !t.makes && c.log:
+		return nil, c.missing(name, key)
+	case k == nil && !t.makes:
+		return nil, nil
+	case k == nil:
+		made := c.made(key, nil)
+		made.Form, made.kind = t.form, t.kind
+		return c.put(c.db, made), nil
+	case k.bad != nil:
+	case t.kind == hyperLogLog && k.Form == node.Plain && k.kind == "":
+		k.kind = hyperLogLog
+	case k.Form != t.form || k.Form == node.Plain && k.kind != t.kind:
+		return nil, fmt.Errorf("%s %s: this key has a %s, maybe in another database", name, QuoteKey(key), k.typeName())
+	}
+	return k, nil
+}
+
+// change carries out a command on a collection.
+func (c *redisCommands) change(k *redisKey, args [][]byte) {
+	c.alter(k, func() {
+		if args[len(args)-1] == nil { // it is over the limits
+			k.giveUp(tooLarge)
+			return
+		}
+		k.do(args, c.o.collection)
+	})
+}
+
+// do carries out a command on a collection, and returns what Redis replies.
+func (k *redisKey) do(args [][]byte, most int) []byte {
+	if !k.known() {
+		return nil
+	}
+	reply, err := k.open().Do(args, most)
+	switch {
+	case errors.Is(err, resp.ErrTooLarge):
+		k.giveUp(tooLarge)
+	case err != nil:
+		k.bad = fmt.Errorf("%s %s: %s", args[0], QuoteKey(k.Key), strings.TrimPrefix(err.Error(), "ERR "))
+	}
+	return reply
+}
+
+// open returns what commands can change.
+func (k *redisKey) open() *resp.Replay {
+	if k.Form == node.Plain || !k.known() {
+		return resp.ReplayOf(k.Form, k.Value)
+	}
+	if k.replay == nil {
+		k.replay, k.Value = resp.ReplayOf(k.Form, k.Value), nil
+	}
+	return k.replay
+}
+
+// giveUp lets go of a collection that cannot be taken. why follows its type.
+func (k *redisKey) giveUp(why string) {
+	k.kind, k.Value, k.replay = k.Form.String()+why, nil, nil
+}
+
+// known reports whether it is known what the key has.
+func (k *redisKey) known() bool { return k.kind == "" && k.bad == nil }
+
+// empty reports whether a collection has lost its last element: then there is no such key.
+func (k *redisKey) empty() bool {
+	return k.known() && k.replay != nil && !k.replay.Found()
+}
+
+// typeName is the type of what a key has.
+func (k *redisKey) typeName() string {
+	if k.Form != node.Plain {
+		return k.Form.String()
+	}
+	return cmp.Or(k.kind, "string")
+}

@@ -1,0 +1,41 @@
+package format
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// databaseNames says under which key of the ring the clients of Redis find one of a database.
+type databaseNames struct {
+	remark func(string)
+	said   bool
+}
+
+func (n *databaseNames) in(db int, key []byte) ([]byte, error) {
+	switch {
+	case db >= door.Databases:
+		return key, fmt.Errorf("it is in database %d: a ring has those from 0 to %d", db, door.Databases-1)
+	case db == 0 && bytes.HasPrefix(key, []byte(door.Reserved)):
+		return key, errors.New("keys that begin so are the ring's own")
+	case db == 0 || len(key) == 0:
+		return key, nil
+	}
+	if !n.said {
+		n.said = true
+		n.remark("Keys of other databases than 0 are stored where clients of Redis find them, by SELECT.")
+	}
+	return append([]byte(door.DatabasePrefix(db)), key...), nil
+}
+
+// parseDatabase reads the number of a database.
+func parseDatabase(text []byte) (int, error) {
+	n, err := strconv.Atoi(string(text))
+	if err != nil || n < 0 {
+		return 0, fmt.Errorf("database %q: want a number", text)
+	}
+	return n, nil
+}

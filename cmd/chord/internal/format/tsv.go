@@ -1,0 +1,214 @@
+package format
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+// isTSV recognizes KEY<TAB>VALUE, unless a spreadsheet has written it, which has other escapes.
+func isTSV(head []byte) bool {
+	return bytes.IndexByte(firstLine(head), '\t') >= 0 && !isSheet(head)
+}
+
+// quotedField is a field in quotation marks, and what is between them.
+var quotedField = regexp.MustCompile(`(?m)(?:^|\t)"((?:[^"\t\n]|"")*)"(?:\t|\r?$)`)
+
+// isSheet reports whether lines with a TAB come from a spreadsheet: it names the columns, has empty rows, and puts
+// fields in quotation marks where that is needed. "chord export" does not, ends lines with LF, and has one TAB in each.
+func isSheet(head []byte) bool {
+	if end := bytes.LastIndexByte(head, '\n'); end > 0 {
+		head = head[:end+1] // the last line may not be whole
+	}
+	first, windows := firstLine(head), bytes.Contains(head, []byte("\r\n"))
+	if bytes.Equal(first, []byte("sep=\t")) && len(head) > len("sep=\t\r\n") || allQuoted(head) {
+		return true
+	}
+	if _, named := findHeader(head, '\t'); named && (windows || first[0] == '"' || bytes.Count(first, []byte("\t")) > 1 || !inRingOrder(tsvKeys(head))) {
+		return true
+	}
+	open := false // a quotation mark, before this line
+	for line := range bytes.Lines(head) {
+		quoted := line[0] == '"' || bytes.Contains(line, []byte("\t\""))
+		tabs, blank := bytes.Count(line, []byte("\t")), len(bytes.Trim(line, "\t\r\n")) == 0
+		if tabs != 1 && quoted || tabs > 0 && blank || tabs == 0 && !blank && open {
+			return true
+		}
+		if (open || quoted) && bytes.Count(line, []byte(`"`))%2 == 1 {
+			open = !open
+		}
+	}
+	if !windows && bytes.IndexByte(head, '\\') >= 0 {
+		return false
+	}
+	quoted := quotedField.FindAllSubmatch(head, -1)
+	for _, field := range quoted {
+		if needed := bytes.Contains(field[1], []byte(`""`)) || windows && bytes.Contains(field[1], []byte(",")); !needed && first[0] != '"' {
+			return false
+		}
+	}
+	return len(quoted) > 0
+}
+
+// allQuoted reports whether each line begins with a quotation mark. "chord export" writes such keys in another way.
+func allQuoted(head []byte) bool {
+	for line := range bytes.Lines(head) {
+		if line[0] != '"' {
+			return false
+		}
+	}
+	return len(head) > 0
+}
+
+// tsvKeys returns the keys in the beginning of a file. If "chord export" has written key<TAB>value, that is a pair.
+func tsvKeys(head []byte) (keys [][]byte) {
+	for line := range bytes.Lines(head) {
+		if e := parseTSVLine(bytes.TrimSuffix(line, []byte("\n")), true); !e.Skip && e.Err == nil {
+			keys = append(keys, e.Key)
+		}
+	}
+	return keys
+}
+
+// drivePath is C:\temp where the backslash does not stand for itself. Behind a letter and a colon "chord export" writes
+// what is no path in another way.
+var drivePath = regexp.MustCompile(`(?:^|[\t "])[A-Za-z]:\\[^\\x]`)
+
+func readTSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
+	head, _ := in.Peek(in.Buffered())
+	foreign := o.guessed && !exported(tsvKeys(head))
+	doubts := map[string]bool{} // said
+	doubt := func(doubtful bool, text string) {
+		if doubtful && o.guessed && !doubts[text] {
+			doubts[text] = true
+			o.remark(text + " If a spreadsheet has made the file, use --format csv.")
+		}
+	}
+	first := true
+	return eachLine(in, o, func(line []byte) Entry {
+		e := parseTSVLine(line, o.keysOnly)
+		if !foreign || e.Err != nil || !bytes.Contains(line, []byte(`:\`)) { // which is much faster to find in a long value
+		} else if path := drivePath.Find(line); path != nil {
+			e.Err = fmt.Errorf(`%s may begin a path, or be an escape: say --format csv if backslashes stand for themselves, else --format tsv`, bytes.Trim(path, "\t \""))
+		}
+		doubt(first && strings.EqualFold(string(line), "key\tvalue"), `The first line is stored like the others, under "key".`)
+		doubt(len(e.Value) > 1 && e.Value[0] == '"' && e.Value[len(e.Value)-1] == '"', `Quotation marks around values are stored as part of them.`)
+		first = false
+		return e
+	}, emit)
+}
+
+func parseTSVLine(line []byte, keysOnly bool) (e Entry) {
+	// A CR at the end is a line end made on Windows; one that belongs to the value is written \r.
+	line = bytes.TrimSuffix(line, []byte("\r"))
+	k, v, ok := bytes.Cut(line, []byte("\t"))
+	if len(bytes.Trim(line, "\t")) == 0 || !ok && len(bytes.TrimSpace(line)) == 0 { // an empty row of a spreadsheet
+		e.Skip = true
+		return e
+	}
+	if !ok && !keysOnly {
+		e.Err = errors.New("no TAB between key and value")
+		return e
+	}
+	if e.Key, e.Err = Unescape(k); e.Err != nil {
+		e.Err = fmt.Errorf("key: %w", e.Err)
+		return e
+	}
+	if keysOnly {
+		return e
+	}
+	v, more, _ := bytes.Cut(v, []byte("\t"))
+	if len(bytes.Trim(more, "\t")) > 0 {
+		e.Err = fmt.Errorf(`%d columns: a TAB within a value is written \t; of a spreadsheet, name the columns to take in a first line, "key" and "value"`,
+			bytes.Count(line, []byte("\t"))+1)
+		return e
+	}
+	if e.Value, e.Err = Unescape(v); e.Err != nil {
+		e.Err = fmt.Errorf("value: %w", e.Err)
+	}
+	return e
+}
+
+// appendField writes a key or value. A quotation mark at its beginning that might be taken for a spreadsheet's is
+// escaped.
+func appendField(dst, b []byte, like bool) []byte {
+	if like {
+		dst, b = append(dst, `\x22`...), b[1:]
+	}
+	return AppendEscaped(dst, b)
+}
+
+// likeDrive is text behind which an escape would look like a path.
+var likeDrive = regexp.MustCompile(`(?:^|[\t "])[A-Za-z]:$`)
+
+// AppendEscaped writes what would break a line, what a terminal would act on and what is not UTF-8 as escapes.
+func AppendEscaped(dst, b []byte) []byte {
+	for len(b) > 0 {
+		r, size := utf8.DecodeRune(b)
+		switch {
+		case r == '\\':
+			dst = append(dst, `\\`...)
+		case r < ' ' && likeDrive.Match(dst[max(0, len(dst)-3):]):
+			dst = hex.AppendEncode(append(dst, `\x`...), b[:1])
+		case r == '\t':
+			dst = append(dst, `\t`...)
+		case r == '\n':
+			dst = append(dst, `\n`...)
+		case r == '\r':
+			dst = append(dst, `\r`...)
+		case string(b[:size]) == byteOrderMark: // at the beginning of the file it would not be read as part of the key
+			dst = append(dst, `\xef\xbb\xbf`...)
+		case r < ' ' || r == 0x7f || r == utf8.RuneError && size == 1:
+			dst = append(dst, `\x`...)
+			dst = hex.AppendEncode(dst, b[:1])
+		default:
+			dst = append(dst, b[:size]...)
+		}
+		b = b[size:]
+	}
+	return dst
+}
+
+func Unescape(b []byte) ([]byte, error) {
+	i := bytes.IndexByte(b, '\\')
+	if i < 0 {
+		return bytes.Clone(b), nil
+	}
+	out := make([]byte, 0, len(b))
+	for ; i >= 0; i = bytes.IndexByte(b, '\\') {
+		out = append(out, b[:i]...)
+		b = b[i+1:]
+		if len(b) == 0 {
+			return nil, errors.New(`a single backslash at the end: write \\`)
+		}
+		c := b[0]
+		b = b[1:]
+		switch c {
+		case '\\':
+			out = append(out, '\\')
+		case 't':
+			out = append(out, '\t')
+		case 'n':
+			out = append(out, '\n')
+		case 'r':
+			out = append(out, '\r')
+		case 'x':
+			if len(b) < 2 {
+				return nil, errors.New(`\x wants two hexadecimal digits`)
+			}
+			var err error
+			if out, err = hex.AppendDecode(out, b[:2]); err != nil {
+				return nil, fmt.Errorf(`\x%s: want two hexadecimal digits`, b[:2])
+			}
+			b = b[2:]
+		default:
+			return nil, fmt.Errorf(`unknown escape \%c: a backslash is written \\`, c)
+		}
+	}
+	return append(out, b...), nil
+}
