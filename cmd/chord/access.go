@@ -121,7 +121,7 @@ func accessResult(addrs []string, answers []*chordv1.AccessResponse, silent map[
 		out.Ring = cmp.Or(out.Ring, m.GetRing())
 		out.Processes = append(out.Processes, accessProcessJSON{Addr: addrs[i], Secrets: m.GetSecrets()})
 		for _, v := range m.GetVisitors() {
-			out.Connections = append(out.Connections, connectionJSON{v.GetGrant(), v.GetAddr(), addrs[i], second(v.GetSince()), second(v.GetMade())})
+			out.Connections = append(out.Connections, connectionJSON{v.GetGrant(), v.GetAddr(), addrs[i], unixText(v.GetSince()), unixText(v.GetMade())})
 		}
 		for _, r := range m.GetRevocations() {
 			newest[r.GetName()] = max(newest[r.GetName()], r.GetBefore())
@@ -131,12 +131,12 @@ func accessResult(addrs []string, answers []*chordv1.AccessResponse, silent map[
 		out.Processes = append(out.Processes, accessProcessJSON{Addr: addr, Secrets: []string{}, Error: silent[addr].Error()})
 	}
 	for _, name := range slices.Sorted(maps.Keys(newest)) {
-		out.Revoked = append(out.Revoked, revokedJSON{name, second(newest[name])})
+		out.Revoked = append(out.Revoked, revokedJSON{name, unixText(newest[name])})
 	}
 	return out
 }
 
-func second(unix int64) string { return time.Unix(unix, 0).UTC().Format(time.RFC3339) }
+func unixText(unix int64) string { return time.Unix(unix, 0).UTC().Format(time.RFC3339) }
 
 func (a *app) printAccess(out accessJSON) {
 	tw := a.Page().Columns()
@@ -245,7 +245,7 @@ func (a *app) revoke(ctx context.Context, r access.Revocation) error {
 	}
 	until := "now"
 	if !r.Before.IsZero() {
-		until = second(r.Before.Unix())
+		until = unixText(r.Before.Unix())
 	}
 	a.Printf("Tokens of %s that were made until %s end within 10 s, and what is under way with them.\n", cmp.Or(r.Name, "everybody"), until)
 	return nil
@@ -258,7 +258,7 @@ func (a *app) revokeAt(ctx context.Context, addr string, m *chordv1.RevokeReques
 	}
 	defer c.Close()
 	_, err = call(ctx, c, "revoke", a.globals.timeout, c.Revoke, m)
-	own := a.who != nil && (m.GetRevocation().GetName() == "" || m.GetRevocation().GetName() == a.who.Token.Grant.ID())
+	own := a.identity != nil && (m.GetRevocation().GetName() == "" || m.GetRevocation().GetName() == a.identity.Token.Grant.ID())
 	if err != nil && own && explain(err).Code == "UNAVAILABLE" {
 		// Who revokes himself is turned out before he is answered.
 		if _, now := call(ctx, c, "revoke", a.globals.timeout, c.Access, &chordv1.AccessRequest{}); errors.Is(now, access.ErrLogin) {

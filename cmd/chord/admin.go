@@ -69,7 +69,7 @@ func (a *app) findAdmin(ctx context.Context) (adminConn, error) {
 	}
 	c, err := a.openAdmin(ctx, server)
 	if status.Code(err) == codes.Unimplemented {
-		return a.openOlder(ctx, server, hello)
+		return a.openLegacyAdmin(ctx, server, hello)
 	}
 	return c, err
 }
@@ -79,7 +79,7 @@ func (a *app) checkNamed() error {
 	if err := a.identify(); err != nil {
 		return err
 	}
-	if a.who != nil && a.who.Name != "" && !a.globals.serverNamed && a.globals.admin == "" {
+	if a.identity != nil && a.identity.Name != "" && !a.globals.serverNamed && a.globals.admin == "" {
 		return cli.Usagef("%s: which process? Name it with --server", a.command)
 	}
 	return nil
@@ -99,9 +99,9 @@ func (a *app) openAdmin(ctx context.Context, addr string) (adminConn, error) {
 	return c, nil
 }
 
-// openOlder connects to a process of a version that offers AdminService at its admin listener alone. The address that
+// openLegacyAdmin connects to a process of a version that offers AdminService at its admin listener alone. The address that
 // it tells of that is one of its own machine, most of the time loopback: here it may be another process's, or nobody's.
-func (a *app) openOlder(ctx context.Context, server string, hello rpc.Hello) (adminConn, error) {
+func (a *app) openLegacyAdmin(ctx context.Context, server string, hello rpc.Hello) (adminConn, error) {
 	elsewhere := func(why string) *cli.Failure {
 		f := &cli.Failure{Exit: cli.ExitUnavailable, Code: codeWrongProcess, Attempted: []string{server}}
 		f.Message = fmt.Sprintf("%s is of an older version, which takes this only at its admin listener, and %s: nothing was done", server, why)

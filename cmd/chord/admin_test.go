@@ -21,7 +21,7 @@ var operations = map[string]string{
 
 // TestOperateThere: what is asked of the process at --server is done by that one, though the admin address that it
 // tells is another process's here, as loopback addresses of other machines are.
-func TestOperateThere(t *testing.T) {
+func TestOperateNamedServer(t *testing.T) {
 	here := startRing(t, 2)
 	for command, want := range operations {
 		there := startRingWith(t, 2, variant{ring: 1, tells: here[0].admin})

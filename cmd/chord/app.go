@@ -42,9 +42,9 @@ var _ client = (*rpc.Client)(nil)
 // app is the world of a command: its streams, its environment and the way to the ring. Tests fill it with fakes.
 type app struct {
 	cli.Console
-	stdin        io.Reader
-	stdinTTY     bool
-	readSecretly func(ctx context.Context) (string, error) // a line from the terminal on stdin, which does not show it
+	stdin      io.Reader
+	stdinTTY   bool
+	readHidden func(ctx context.Context) (string, error) // a line from the terminal on stdin, which does not show it
 
 	dial      func(cfg rpc.ClientConfig) (client, error)
 	dialAdmin func(addr string, pass *access.Pass) (operatorClient, io.Closer, error)
@@ -54,7 +54,7 @@ type app struct {
 	globals  globals
 	contexts access.Contexts // of the user
 
-	who        *access.Context // as whom the command speaks to the ring; nil: in plaintext
+	identity   *access.Context // as whom the command speaks to the ring; nil: in plaintext
 	identified bool            // who is decided
 	dialed     []client        // with which the command has entered the ring
 }
@@ -151,12 +151,12 @@ func (a *app) open() (client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return freeing{client: c}, nil
+	return pagingClient{client: c}, nil
 }
 
-// enter connects to the ring for a command of many operations, and asks a process for its limits: that fails before
+// openWithLimits connects to the ring for a command of many operations, and asks a process for its limits: that fails before
 // anything is done if nobody answers.
-func (a *app) enter(ctx context.Context) (client, rpc.Hello, error) {
+func (a *app) openWithLimits(ctx context.Context) (client, rpc.Hello, error) {
 	c, err := a.open()
 	if err != nil {
 		return nil, rpc.Hello{}, err
@@ -201,17 +201,17 @@ func (a *app) withClient(ctx context.Context, f func(ctx context.Context, c clie
 	defer c.Close()
 	limited, cancel := context.WithTimeout(ctx, a.globals.timeout+a.globals.wait)
 	defer cancel()
-	return f(limited, freeing{c, ctx})
+	return f(limited, pagingClient{c, ctx})
 }
 
-// freeing is a client whose writes free the blocks and pages of what they take the place of, which may take longer than
+// pagingClient is a client whose writes free the blocks and pages of what they take the place of, which may take longer than
 // the operation itself. Puts have collections whole, whatever their size.
-type freeing struct {
+type pagingClient struct {
 	client
 	ctx context.Context // of that; nil: the operation's
 }
 
-func (f freeing) Do(ctx context.Context, op node.Op) (node.Result, error) {
+func (f pagingClient) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	op, err := chunk.Spread(ctx, f.client, op)
 	if err != nil {
 		return node.Result{}, err

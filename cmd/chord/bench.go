@@ -104,7 +104,7 @@ func (f *benchFlags) check() error {
 }
 
 func (a *app) bench(ctx context.Context, f benchFlags) error {
-	c, hello, err := a.enter(ctx)
+	c, hello, err := a.openWithLimits(ctx)
 	if err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ func (a *app) write(ctx context.Context, op node.Op, show func(r node.Result)) e
 		op.Level, op.Request = a.globals.level, newRequestID()
 		r, err := c.Do(ctx, op)
 		if err != nil {
-			return unsure(op, err)
+			return withUnknownOutcomeHint(op, err)
 		}
 		a.noteReplaced(r)
 		if a.JSON() {
@@ -85,8 +85,8 @@ func (a *app) write(ctx context.Context, op node.Op, show func(r node.Result)) e
 	})
 }
 
-// unsure says what to do about a write that may have taken effect, where repeating the command does harm.
-func unsure(op node.Op, err error) error {
+// withUnknownOutcomeHint says what to do about a write that may have taken effect, where repeating the command does harm.
+func withUnknownOutcomeHint(op node.Op, err error) error {
 	if op.Kind <= node.OpDelete || !errors.Is(err, node.ErrUnknown) {
 		return err
 	}
@@ -95,7 +95,7 @@ func unsure(op node.Op, err error) error {
 
 // showWritten is how a write is shown whose result is no more than that.
 func (a *app) showWritten(r node.Result) {
-	a.Printf("ok: version %s%s, %s\n", r.Version, untilText(r), copiesText(r.Acks))
+	a.Printf("ok: version %s%s, %s\n", r.Version, untilText(r), ackedText(r.Acks))
 }
 
 func newCas(a *app) *cobra.Command {
@@ -272,7 +272,7 @@ A request that is repeated because its answer was lost takes effect once.`,
 				return err
 			}
 			return a.write(cmd.Context(), op, func(r node.Result) {
-				a.Printf("ok: %s, version %s, %s\n", cli.Plural(r.Number, "byte"), r.Version, copiesText(r.Acks))
+				a.Printf("ok: %s, version %s, %s\n", cli.Plural(r.Number, "byte"), r.Version, ackedText(r.Acks))
 			})
 		},
 	}
@@ -281,12 +281,12 @@ A request that is repeated because its answer was lost takes effect once.`,
 	return cmd
 }
 
-// copiesText says how many copies there were of a write when it was acknowledged.
-func copiesText(acks int) string {
-	return copiesOf(int64(acks)) + " so far"
+// ackedText says how many copies there were of a write when it was acknowledged.
+func ackedText(acks int) string {
+	return pluralReplicas(int64(acks)) + " so far"
 }
 
-func copiesOf(n int64) string {
+func pluralReplicas(n int64) string {
 	if n == 1 {
 		return "1 copy"
 	}

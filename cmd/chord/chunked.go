@@ -26,16 +26,16 @@ import (
 type chunkedFlags struct {
 	on       bool
 	parallel int
-	patience time.Duration
+	retryFor time.Duration
 }
 
 func (f *chunkedFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.on, "chunked", false, "store a file of nearly any size, in blocks")
 	cmd.Flags().IntVar(&f.parallel, "parallel", 16, "with --chunked: blocks that are sent at a time, and held in memory")
-	addPatience(cmd, &f.patience)
+	addRetryFor(cmd, &f.retryFor)
 }
 
-func addPatience(cmd *cobra.Command, d *time.Duration) {
+func addRetryFor(cmd *cobra.Command, d *time.Duration) {
 	cmd.Flags().DurationVar(d, "retry-for", time.Minute, "how long a block of a large value that fails is tried")
 }
 
@@ -46,10 +46,10 @@ func (f *chunkedFlags) check(condition conditionFlags) error {
 	case f.parallel < 1 || f.parallel > 1024:
 		return cli.Usagef("--parallel %d: want 1 to 1024", f.parallel)
 	}
-	return checkPatience(f.patience)
+	return checkRetryFor(f.retryFor)
 }
 
-func checkPatience(d time.Duration) error {
+func checkRetryFor(d time.Duration) error {
 	if d <= 0 {
 		return cli.Usagef("--retry-for %v: want more than 0", d)
 	}
@@ -59,11 +59,11 @@ func checkPatience(d time.Duration) error {
 // noteReplaced says that a write took the place of a large value, of which some blocks may be left.
 func (a *app) noteReplaced(r node.Result) {
 	if r.Replaced != nil {
-		a.noteLeft(1)
+		a.noteUnfreed(1)
 	}
 }
 
-func (a *app) noteLeft(values int64) {
+func (a *app) noteUnfreed(values int64) {
 	switch {
 	case values == 1:
 		a.Note(`Not all blocks of the value before could be freed: "chord gc-chunks" finds them.`)
@@ -134,7 +134,7 @@ func (a *app) putChunked(ctx context.Context, key []byte, path string, condition
 	defer c.Close()
 	bar := a.startProgress("put", "KiB", t.gauge)
 	start := time.Now()
-	u, err := chunk.Upload(ctx, c, key, src, t.size, chunk.Options{Level: a.globals.level, Parallel: f.parallel, Patience: f.patience, Progress: t.progress})
+	u, err := chunk.Upload(ctx, c, key, src, t.size, chunk.Options{Level: a.globals.level, Parallel: f.parallel, Patience: f.retryFor, Progress: t.progress})
 	took := time.Since(start)
 	bar.Stop()
 	if err != nil {
@@ -144,12 +144,12 @@ func (a *app) putChunked(ctx context.Context, key []byte, path string, condition
 	if a.JSON() {
 		return a.PrintJSON(chunkedJSON{opJSON: opResult(key, u.Result), Upload: u.Manifest.Upload.String(), Bytes: u.Manifest.Size, Blocks: u.Manifest.Blocks(), Known: u.Known})
 	}
-	a.Printf("ok: version %s, %s, %s in %s%s, in %s\n", u.Result.Version, copiesText(u.Result.Acks), cli.Plural(u.Manifest.Size, "byte"),
-		cli.Plural(u.Manifest.Blocks(), "block"), wereThere(u.Known), roundDuration(took))
+	a.Printf("ok: version %s, %s, %s in %s%s, in %s\n", u.Result.Version, ackedText(u.Result.Acks), cli.Plural(u.Manifest.Size, "byte"),
+		cli.Plural(u.Manifest.Blocks(), "block"), resumedText(u.Known), roundDuration(took))
 	return nil
 }
 
-func wereThere(bytes int64) string {
+func resumedText(bytes int64) string {
 	if bytes == 0 {
 		return ""
 	}
@@ -174,15 +174,15 @@ func chunkedError(op string, key []byte, err error) error {
 	return err
 }
 
-// heldBytes is how large a value may be that is printed when all of it is there: nobody who reads standard output can
+// maxBufferedValue is how large a value may be that is printed when all of it is there: nobody who reads standard output can
 // be told to begin again.
-const heldBytes = defaultMaxRead
+const maxBufferedValue = defaultMaxRead
 
 // getChunked writes a large value to standard output or a file. It is to be called again with what the key has then if
 // the value was replaced before any of it was seen.
-func (a *app) getChunked(ctx context.Context, c client, key []byte, r node.Result, to string, patience time.Duration) (again bool, err error) {
+func (a *app) getChunked(ctx context.Context, c client, key []byte, r node.Result, to string, retryFor time.Duration) (again bool, err error) {
 	t := &transfer{}
-	v, err := chunk.Open(c, key, r, chunk.Options{Level: a.globals.level, Patience: patience, Progress: t.progress})
+	v, err := chunk.Open(c, key, r, chunk.Options{Level: a.globals.level, Patience: retryFor, Progress: t.progress})
 	if err != nil {
 		return false, err
 	}
@@ -191,7 +191,7 @@ func (a *app) getChunked(ctx context.Context, c client, key []byte, r node.Resul
 		if a.JSON() {
 			return false, cli.Usagef("get %s: the value has %s: name a file for it with --to", format.QuoteKey(key), cli.Plural(v.Size, "byte"))
 		}
-		if v.Size > heldBytes {
+		if v.Size > maxBufferedValue {
 			return false, chunkedError("get", key, v.Download(ctx, a.Stdout, 0))
 		}
 		var held bytes.Buffer
@@ -214,7 +214,7 @@ func (a *app) getChunked(ctx context.Context, c client, key []byte, r node.Resul
 		out.Existed = nil
 		return false, a.PrintJSON(out)
 	}
-	a.Printf("ok: version %s, %s%s, in %s\n", r.Version, cli.Plural(v.Size, "byte"), wereThere(t.known.Load()), roundDuration(took))
+	a.Printf("ok: version %s, %s%s, in %s\n", r.Version, cli.Plural(v.Size, "byte"), resumedText(t.known.Load()), roundDuration(took))
 	return false, nil
 }
 
@@ -295,7 +295,7 @@ It asks all processes that keep an upload, and fails while one of them is missin
 }
 
 func (a *app) gcChunks(ctx context.Context, olderThan time.Duration, yes bool) error {
-	c, _, err := a.enter(ctx)
+	c, _, err := a.openWithLimits(ctx)
 	if err != nil {
 		return err
 	}

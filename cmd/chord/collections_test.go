@@ -15,8 +15,8 @@ import (
 	"github.com/chordkv/chord/rpc/chunk"
 )
 
-// ownKeys returns how many keys of a ring are not the user's.
-func ownKeys(t *testing.T, p *liveProcess) (n int) {
+// internalKeys returns how many keys of a ring are not the user's.
+func internalKeys(t *testing.T, p *liveProcess) (n int) {
 	t.Helper()
 	c, err := rpc.NewClient(rpc.DefaultClientConfig(p.addr))
 	if err != nil {
@@ -73,14 +73,14 @@ func TestRealLargeCollections(t *testing.T) {
 	out, _ = runReal(t, cli.ExitOK, one, "keys", "--long")
 	wantContains(t, out, "   108,891  -                    list\n")
 
-	if out, _ := runReal(t, cli.ExitOK, one, "gc-chunks"); out != "nothing is left over\n" || ownKeys(t, one[0]) == 0 {
+	if out, _ := runReal(t, cli.ExitOK, one, "gc-chunks"); out != "nothing is left over\n" || internalKeys(t, one[0]) == 0 {
 		t.Errorf("gc-chunks: %s", out)
 	}
 	runReal(t, cli.ExitOK, one, "import", dump)
 	runReal(t, cli.ExitOK, one, "put", "list", "plain")
 	runReal(t, cli.ExitOK, one, "mput", "hash=plain", "set=plain")
 	runReal(t, cli.ExitOK, one, "del", "ranks")
-	if n := ownKeys(t, one[0]); n != 0 {
+	if n := internalKeys(t, one[0]); n != 0 {
 		t.Errorf("%d pages are left", n)
 	}
 }

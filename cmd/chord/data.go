@@ -191,7 +191,7 @@ and the message has the version that is there.`,
 func newGet(a *app) *cobra.Command {
 	var key keyFlags
 	var to string
-	var patience time.Duration
+	var retryFor time.Duration
 	cmd := &cobra.Command{
 		Use:        "get KEY",
 		Short:      "Print the value of a key",
@@ -223,24 +223,24 @@ value_base64 stand in for what is not UTF-8.`,
 			if err != nil {
 				return err
 			}
-			return a.get(cmd.Context(), k, to, patience)
+			return a.get(cmd.Context(), k, to, retryFor)
 		},
 	}
 	key.add(cmd)
 	cmd.Flags().StringVar(&to, "to", "", "write the value to this `file`")
-	addPatience(cmd, &patience)
+	addRetryFor(cmd, &retryFor)
 	return cmd
 }
 
-func (a *app) get(ctx context.Context, key []byte, to string, patience time.Duration) error {
-	if err := checkPatience(patience); err != nil {
+func (a *app) get(ctx context.Context, key []byte, to string, retryFor time.Duration) error {
+	if err := checkRetryFor(retryFor); err != nil {
 		return err
 	}
 	if isStdout(to) {
 		to = ""
 	}
 	for {
-		again, err := a.getOnce(ctx, key, to, patience)
+		again, err := a.getOnce(ctx, key, to, retryFor)
 		if !again || ctx.Err() != nil {
 			return err
 		}
@@ -248,7 +248,7 @@ func (a *app) get(ctx context.Context, key []byte, to string, patience time.Dura
 }
 
 // getOnce prints what a key has, unless that is replaced before it could.
-func (a *app) getOnce(ctx context.Context, key []byte, to string, patience time.Duration) (again bool, err error) {
+func (a *app) getOnce(ctx context.Context, key []byte, to string, retryFor time.Duration) (again bool, err error) {
 	all := ctx // --timeout is for the first read alone
 	err = a.withClient(ctx, func(ctx context.Context, c client) error {
 		if err := checkPair(ctx, c, format.Pair{Key: key}); err != nil {
@@ -277,7 +277,7 @@ func (a *app) getOnce(ctx context.Context, key []byte, to string, patience time.
 		}
 		switch {
 		case r.Manifest:
-			again, err = a.getChunked(all, c, key, r, to, patience)
+			again, err = a.getChunked(all, c, key, r, to, retryFor)
 			return err
 		case to != "":
 			return a.getToFile(key, r, to)

@@ -23,17 +23,17 @@ import (
 var (
 	// errNotChord: something listens at an address, but it is not a chordd.
 	errNotChord = errors.New("answers, but not as a chordd")
-	// errNobody: no connection can be made. The error that wraps it is the reason.
-	errNobody = errors.New("nobody listens")
-	// errMute: connections are accepted, and that is all.
-	errMute = errors.New("accepts connections, but does not answer: it is stopped, stuck, or no chordd")
+	// errNoListener: no connection can be made. The error that wraps it is the reason.
+	errNoListener = errors.New("nobody listens")
+	// errUnresponsive: connections are accepted, and that is all.
+	errUnresponsive = errors.New("accepts connections, but does not answer: it is stopped, stuck, or no chordd")
 )
 
-// nobody is an errNobody with the reason, in the words of the operating system.
-type nobody struct{ reason string }
+// dialError is an errNoListener with the reason, in the words of the operating system.
+type dialError struct{ reason string }
 
-func (e nobody) Error() string        { return e.reason }
-func (e nobody) Is(target error) bool { return target == errNobody }
+func (e dialError) Error() string        { return e.reason }
+func (e dialError) Is(target error) bool { return target == errNoListener }
 
 const (
 	diagnoseTimeout = time.Second
@@ -55,7 +55,7 @@ func diagnose(ctx context.Context, addr string, pass *access.Pass) error {
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
-		return nobody{dialReason(err)}
+		return dialError{dialReason(err)}
 	}
 	defer conn.Close()
 	deadline, _ := ctx.Deadline()
@@ -77,7 +77,7 @@ func diagnose(ctx context.Context, addr string, pass *access.Pass) error {
 	var timeout net.Error
 	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():
-		return errMute
+		return errUnresponsive
 	case err != nil || header[3] != http2Settings:
 		return errNotChord
 	}
@@ -98,7 +98,7 @@ func refusedTLS(err error) error {
 	case errors.As(err, &other), errors.As(err, &invalid):
 		return err
 	case errors.As(err, &late) && late.Timeout():
-		return errMute
+		return errUnresponsive
 	}
 	return errNotChord
 }

@@ -45,7 +45,7 @@ func (a *app) doctor(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	view.Encrypted = a.who != nil
+	view.Encrypted = a.identity != nil
 	report := doctor.Examine(view)
 	if a.JSON() {
 		err = a.PrintJSON(report)

@@ -106,7 +106,7 @@ func (f *exportFlags) check(path string) error {
 }
 
 func (a *app) export(ctx context.Context, path string, f exportFlags) error {
-	c, hello, err := a.enter(ctx)
+	c, hello, err := a.openWithLimits(ctx)
 	if err != nil {
 		return err // before a file is made for nothing
 	}

@@ -331,8 +331,8 @@ type world struct {
 	env      map[string]string
 	out, err bytes.Buffer
 
-	notChord, nobody []string // addresses that diagnose says it of
-	terminal         bool     // what is printed goes to one
+	notChord, noListener []string // addresses that diagnose says it of
+	terminal             bool     // what is printed goes to one
 }
 
 func newWorld() *world {
@@ -354,8 +354,8 @@ func newWorld() *world {
 			switch {
 			case slices.Contains(w.notChord, addr):
 				return errNotChord
-			case slices.Contains(w.nobody, addr):
-				return nobody{"connection refused"}
+			case slices.Contains(w.noListener, addr):
+				return dialError{"connection refused"}
 			}
 			return nil
 		},

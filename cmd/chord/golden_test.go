@@ -83,12 +83,12 @@ func golden(t *testing.T, w *world, failures map[string]error, d *datadriven.Tes
 		if !ok {
 			d.Fatalf(t, "no failure %q", d.CmdArgs[0].Key)
 		}
-		w.ring.down, w.notChord, w.nobody = err, nil, nil
+		w.ring.down, w.notChord, w.noListener = err, nil, nil
 		switch d.CmdArgs[0].Key {
 		case "not-chord":
 			w.notChord = []string{"127.0.0.1:80"}
 		case "refused", "refused-lookup":
-			w.nobody = []string{testServer}
+			w.noListener = []string{testServer}
 		}
 		return ""
 	case "fail-key":

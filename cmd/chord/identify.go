@@ -24,7 +24,7 @@ func (a *app) identify() error {
 	if who != nil && !a.globals.serverNamed && len(who.Servers) > 0 {
 		a.globals.servers = slices.Clone(who.Servers)
 	}
-	a.who, a.identified = who, true
+	a.identity, a.identified = who, true
 	return nil
 }
 
@@ -57,8 +57,8 @@ func (a *app) chooseContext() (*access.Context, error) {
 	if err != nil || knows != nil {
 		return knows, err
 	}
-	away := slices.DeleteFunc(slices.Clone(addrs), isLoopback)
-	if len(away) == 0 {
+	remote := slices.DeleteFunc(slices.Clone(addrs), isLoopback)
+	if len(remote) == 0 {
 		return nil, nil
 	}
 	if used != nil {
@@ -66,10 +66,10 @@ func (a *app) chooseContext() (*access.Context, error) {
 	}
 	all, err := a.contexts.List()
 	if err != nil || len(all) > 0 {
-		return nil, fmt.Errorf("no context knows %s, and none is in use: choose one with --context, log in, or add --insecure if the ring is plaintext", shortList(away))
+		return nil, fmt.Errorf("no context knows %s, and none is in use: choose one with --context, log in, or add --insecure if the ring is plaintext", shortList(remote))
 	}
 	if !a.JSON() {
-		a.Note("Warning: what goes to %s can be read and changed on the way: this is plaintext. --insecure says that it is meant.", shortList(away))
+		a.Note("Warning: what goes to %s can be read and changed on the way: this is plaintext. --insecure says that it is meant.", shortList(remote))
 	}
 	return nil, nil
 }
@@ -83,8 +83,8 @@ func isLoopback(addr string) bool {
 
 // pass gets the command into an encrypted ring; nil for plaintext.
 func (a *app) pass() *access.Pass {
-	if a.who == nil {
+	if a.identity == nil {
 		return nil
 	}
-	return a.who.Pass()
+	return a.identity.Pass()
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // TestWhoIsMeant: which context a command line takes, or plaintext, and whom it then calls.
-func TestWhoIsMeant(t *testing.T) {
+func TestContextSelection(t *testing.T) {
 	const secure, plain, warned, refused = "secure", "plaintext", "plaintext, with a warning", "refused"
 	token := tokenOf(t, ringSecret, webGrant, time.Now(), 0)
 	some, none := access.NewContexts(filepath.Join(t.TempDir(), "some")), access.NewContexts(filepath.Join(t.TempDir(), "none"))

@@ -197,7 +197,7 @@ func (a *app) importFrom(ctx context.Context, in *input, f importFlags, from imp
 	complete := stopped == nil && len(state.Redo) == 0
 	saveErr := saver.stop(complete)
 	result := im.counts()
-	a.noteLeft(left.Load())
+	a.noteUnfreed(left.Load())
 	if err := a.reportImport(result, took, f.checkpoint, complete); err != nil {
 		return err
 	}

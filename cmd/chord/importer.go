@@ -197,10 +197,10 @@ func (im *importer) put(ctx context.Context, p format.Pair) error {
 	for try := 0; ; try++ {
 		// An interruption does not cut a try off, which would leave open whether the line is stored; --timeout bounds it.
 		_, err := im.do(context.WithoutCancel(ctx), op)
-		if err == nil || hopeless(err) || !time.Now().Before(until) {
+		if err == nil || isPermanent(err) || !time.Now().Before(until) {
 			return err
 		}
-		if try == triesInSilence {
+		if try == quietRetries {
 			im.refused.Do(func() { im.bad(fmt.Errorf("%w: trying again for up to %v", err, im.cfg.keyDeadline)) })
 		}
 		if maybe = maybe || errors.Is(err, node.ErrUnknown); maybe {
@@ -216,11 +216,11 @@ func (im *importer) put(ctx context.Context, p format.Pair) error {
 	}
 }
 
-// triesInSilence is how often a put may fail in passing, before somebody who waits is told.
-const triesInSilence = 3
+// quietRetries is how often a put may fail in passing, before somebody who waits is told.
+const quietRetries = 3
 
-// hopeless reports whether a pair that failed so will fail again.
-func hopeless(err error) bool {
+// isPermanent reports whether a pair that failed so will fail again.
+func isPermanent(err error) bool {
 	return errors.Is(err, node.ErrInvalid) || errors.Is(err, access.ErrLogin) || errors.Is(err, access.ErrDenied)
 }
 

@@ -389,7 +389,7 @@ func TestImportStdinResume(t *testing.T) {
 }
 
 // A request that was refused for want of room stays refused, so the pair is put by another one when there is room.
-func TestImportWaitsForRoom(t *testing.T) {
+func TestImportWaitsForCapacity(t *testing.T) {
 	var refused node.RequestID
 	im := newImporter(importConfig{keyDeadline: time.Minute}, importCheckpoint{}, func(_ context.Context, op node.Op) (node.Result, error) {
 		if refused == (node.RequestID{}) {

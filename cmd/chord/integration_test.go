@@ -341,7 +341,7 @@ func TestRealWatch(t *testing.T) {
 
 // TestRealMany: a batch through any process, of more keys than are sent together, and again when the owner of some of
 // them has died.
-func TestRealMany(t *testing.T) {
+func TestRealBatch(t *testing.T) {
 	processes := startRing(t, 4)
 	a, out, errs := realApp(processes[1])
 	var pairs, keys strings.Builder

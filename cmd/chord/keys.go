@@ -81,7 +81,7 @@ type keyJSON struct {
 func (a *app) keys(ctx context.Context, l listing) error {
 	var last []byte
 	listed := 0
-	c, _, err := a.enter(ctx)
+	c, _, err := a.openWithLimits(ctx)
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ From then on chord uses it for this address, and wherever no other context is me
 
 func (a *app) login(ctx context.Context, addr string) error {
 	token, err := a.readToken(ctx)
-	if errors.Is(err, errNoToken) && a.isOpen(ctx, addr) {
+	if errors.Is(err, errNoToken) && a.isPlaintext(ctx, addr) {
 		return &cli.Failure{
 			Exit: cli.ExitPrecondition, Code: "PLAINTEXT", Message: "login: the ring at " + addr + " is not encrypted, and needs no login",
 			Hint: fmt.Sprintf("chord --server %s get KEY", addr),
@@ -52,7 +52,7 @@ func (a *app) login(ctx context.Context, addr string) error {
 	if err != nil {
 		return err
 	}
-	a.who, a.identified = token, true
+	a.identity, a.identified = token, true
 	c, err := a.operator(addr)
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func (a *app) login(ctx context.Context, addr string) error {
 	if err := a.contexts.Use(name); err != nil {
 		return err
 	}
-	a.who, a.globals.servers = made, made.Servers
+	a.identity, a.globals.servers = made, made.Servers
 	if a.JSON() {
 		return a.PrintJSON(contextResult(made, true))
 	}
@@ -91,8 +91,8 @@ func (a *app) login(ctx context.Context, addr string) error {
 
 var errNoToken = errors.New("no token")
 
-// isOpen reports whether a process answers without encryption.
-func (a *app) isOpen(ctx context.Context, addr string) bool {
+// isPlaintext reports whether a process answers without encryption.
+func (a *app) isPlaintext(ctx context.Context, addr string) bool {
 	c, err := a.dial(rpc.DefaultClientConfig(addr))
 	if err != nil {
 		return false
@@ -110,7 +110,7 @@ func (a *app) readToken(ctx context.Context) (*access.Context, error) {
 	if a.stdinTTY {
 		fmt.Fprint(a.Stderr, "Token: ")
 		for rest := true; rest; { // a terminal may have broken the line that was copied
-			line, err := a.readSecretly(ctx)
+			line, err := a.readHidden(ctx)
 			fmt.Fprintln(a.Stderr)
 			if err != nil {
 				return nil, err
@@ -150,8 +150,8 @@ func (a *app) readToken(ctx context.Context) (*access.Context, error) {
 // maxTokenText is more than any token has.
 const maxTokenText = 64 << 10
 
-// readSecretly reads a line from a terminal that does not show it. If ctx ends before, the terminal is as it was.
-func readSecretly(ctx context.Context, f *os.File) (string, error) {
+// readHidden reads a line from a terminal that does not show it. If ctx ends before, the terminal is as it was.
+func readHidden(ctx context.Context, f *os.File) (string, error) {
 	terminal := int(f.Fd())
 	before, err := term.GetState(terminal)
 	if err != nil {

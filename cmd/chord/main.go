@@ -28,11 +28,11 @@ func main() {
 func newApp() *app {
 	return &app{
 		Console: cli.NewConsole(), stdin: os.Stdin, stdinTTY: cli.IsTTY(os.Stdin),
-		readSecretly: func(ctx context.Context) (string, error) { return readSecretly(ctx, os.Stdin) },
-		dial:         func(cfg rpc.ClientConfig) (client, error) { return rpc.NewClient(cfg) },
-		dialAdmin:    dialAdmin,
-		diagnose:     diagnose,
-		contexts:     access.UserContexts(),
+		readHidden: func(ctx context.Context) (string, error) { return readHidden(ctx, os.Stdin) },
+		dial:       func(cfg rpc.ClientConfig) (client, error) { return rpc.NewClient(cfg) },
+		dialAdmin:  dialAdmin,
+		diagnose:   diagnose,
+		contexts:   access.UserContexts(),
 	}
 }
 
@@ -55,7 +55,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	var silent errSilent
 	switch {
 	case err == nil:
-		a.learn(ctx)
+		a.refreshContext(ctx)
 		return cli.ExitOK
 	case errors.As(err, &silent):
 		return silent.exit
@@ -86,7 +86,7 @@ func (a *app) enrich(ctx context.Context, f *cli.Failure) *cli.Failure {
 	var reasons []string
 	for _, addr := range looked {
 		err := a.diagnose(ctx, addr, a.pass())
-		if g := a.strangers(addr, err); g != nil {
+		if g := a.wrongRingFailure(addr, err); g != nil {
 			return g
 		}
 		switch {
@@ -94,7 +94,7 @@ func (a *app) enrich(ctx context.Context, f *cli.Failure) *cli.Failure {
 			g := explain(fmt.Errorf("%s%s %w", opPrefix(oe), addr, err))
 			g.Attempted = f.Attempted
 			return g
-		case errors.Is(err, errNobody):
+		case errors.Is(err, errNoListener):
 			reasons = append(reasons, addr+": "+err.Error())
 		case err != nil:
 			f.Hint = addr + " " + err.Error() + ". " + f.Hint

@@ -39,7 +39,7 @@ A process that is only restarted need not leave: stop it with SIGTERM and start 
 				return cli.Usagef("--wait %v: want more than 0", wait)
 			}
 			if undo {
-				return a.letIn(cmd.Context())
+				return a.rejoin(cmd.Context())
 			}
 			return a.leave(cmd.Context(), yes, wait)
 		},
@@ -67,8 +67,8 @@ func (a *app) leave(ctx context.Context, yes bool, wait time.Duration) error {
 	})
 }
 
-// letIn has a process join the ring again that has left it.
-func (a *app) letIn(ctx context.Context) error {
+// rejoin has a process join the ring again that has left it.
+func (a *app) rejoin(ctx context.Context) error {
 	if err := a.checkNamed(); err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (a *app) confirm(s *chordv1.StatusResponse, yes bool, consequence string) e
 		share += n.GetShare()
 	}
 	fmt.Fprintf(a.ErrPage(), "%s: %s, %.2f%% of the ring, %s, %s.\n%s\nGo on? [y/N] ", s.GetAddr(), cli.Plural(int64(len(s.GetNodes())), "node"), 100*share,
-		storeText(s), copiesOf(int64(s.GetReplicas()))+" of a key", consequence)
+		storeText(s), pluralReplicas(int64(s.GetReplicas()))+" of a key", consequence)
 	answer, err := bufio.NewReader(a.stdin).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err

@@ -106,10 +106,10 @@ func (a *app) repair(ctx context.Context, request *chordv1.RepairRequest) error 
 		if err == nil {
 			return nil
 		}
-		if away, alive := report.away(), int64(members(c.status.GetGossip())); len(away) > 0 && alive > 0 && alive < int64(c.status.GetReplicas()) {
+		if down, alive := report.unreachable(), int64(members(c.status.GetGossip())); len(down) > 0 && alive > 0 && alive < int64(c.status.GetReplicas()) {
 			return (&cli.Failure{
 				Exit: cli.ExitPrecondition, Code: "FEW_PROCESSES",
-				Message: fmt.Sprintf("repair: nobody can take the copies of %s: there are %s for %s", strings.Join(away, ", "), pluralProcesses(int(alive)), copiesOf(int64(c.status.GetReplicas()))),
+				Message: fmt.Sprintf("repair: nobody can take the copies of %s: there are %s for %s", strings.Join(down, ", "), pluralServers(int(alive)), pluralReplicas(int64(c.status.GetReplicas()))),
 			}).WithHint("Start it again, or one more in its place.")
 		}
 		return c.failure(ctx, "repair", start, err)
@@ -165,8 +165,8 @@ func (r *repairReportJSON) add(m *chordv1.RepairedArc) {
 	}
 }
 
-// away returns the addresses of those who did not answer.
-func (r *repairReportJSON) away() (addrs []string) {
+// unreachable returns the addresses of those who did not answer.
+func (r *repairReportJSON) unreachable() (addrs []string) {
 	for _, c := range r.Comparisons {
 		if strings.Contains(c.Error, node.ErrUnreachable.Error()) {
 			addrs = append(addrs, c.Peer.Addr)
@@ -180,7 +180,7 @@ func (a *app) printRepair(r repairReportJSON) {
 	tw := a.Page().Columns()
 	fmt.Fprintln(tw, "arc\tcompared with\tsent\treceived\tresult")
 	for _, c := range r.Comparisons {
-		if slices.Contains(r.away(), c.Peer.Addr) {
+		if slices.Contains(r.unreachable(), c.Peer.Addr) {
 			continue // said below
 		}
 		result := "equal"
@@ -193,7 +193,7 @@ func (a *app) printRepair(r repairReportJSON) {
 		fmt.Fprintf(tw, "%.8s..%.8s\t%s\t%d\t%d\t%s\n", c.After, c.Through, c.Peer.Addr, c.Sent, c.Received, result)
 	}
 	tw.Flush()
-	for _, addr := range r.away() {
+	for _, addr := range r.unreachable() {
 		a.Printf("%s does not answer\n", addr)
 	}
 	fmt.Fprintf(a.Page(), "%s, %s sent, %s received, after %s\n", cli.Plural(int64(len(r.Comparisons)), "comparison"), cli.Plural(r.Sent, "record"),
@@ -231,7 +231,7 @@ func repairText(status *chordv1.StatusResponse) string {
 	switch {
 	case !member:
 		parts[0] = "has no place in the ring yet"
-	case fewAreLeft(status.GetGossip(), status.GetReplicas()):
+	case underReplicated(status.GetGossip(), status.GetReplicas()):
 		parts[0] = "the copies that are left agree: stop no other process"
 	}
 	if s.GetBehind() > 0 {

@@ -78,19 +78,19 @@ func pictureOf(members []rpc.Member) ringPicture {
 			p.nodes = append(p.nodes, n)
 			continue
 		}
-		before, behind := live[(at+len(live)-1)%len(live)], live[(at+1)%len(live)]
+		before, next := live[(at+len(live)-1)%len(live)], live[(at+1)%len(live)]
 		at++
 		succ := m.Node // of a node that is alone
 		if len(m.View.Succs) > 0 {
 			succ = m.View.Succs[0]
 		}
 		n.share = m.View.Arc().Share()
-		n.predOK, n.succOK = m.View.Pred.ID == before.ID, succ.ID == behind.ID
+		n.predOK, n.succOK = m.View.Pred.ID == before.ID, succ.ID == next.ID
 		if !n.predOK {
 			p.problems = append(p.problems, fmt.Sprintf("%v has predecessor %v, not %v", m.Node, m.View.Pred, before))
 		}
 		if !n.succOK {
-			p.problems = append(p.problems, fmt.Sprintf("%v has successor %v, not %v", m.Node, succ, behind))
+			p.problems = append(p.problems, fmt.Sprintf("%v has successor %v, not %v", m.Node, succ, next))
 		}
 		p.nodes = append(p.nodes, n)
 		p.count(n)
@@ -151,7 +151,7 @@ func (a *app) writeSVG(path string, p ringPicture) error {
 	if a.JSON() {
 		return a.PrintJSON(p.json())
 	}
-	a.Printf("%s: %s of %s\n", path, cli.Plural(int64(len(p.nodes)), "node"), pluralProcesses(len(p.processes)))
+	a.Printf("%s: %s of %s\n", path, cli.Plural(int64(len(p.nodes)), "node"), pluralServers(len(p.processes)))
 	return nil
 }
 

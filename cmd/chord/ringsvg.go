@@ -58,7 +58,7 @@ func writeRingSVG(w io.Writer, p ringPicture) error {
 	width := svgDiameter + svgLegendWide
 	s.line(`<?xml version="1.0" encoding="UTF-8"?>`)
 	s.line(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" role="img">`, width, height, width, height)
-	s.line(`<title>Chord ring: %s, %s</title>`, cli.Plural(int64(len(p.nodes)), "node"), pluralProcesses(len(p.processes)))
+	s.line(`<title>Chord ring: %s, %s</title>`, cli.Plural(int64(len(p.nodes)), "node"), pluralServers(len(p.processes)))
 	s.line(`<style>%s</style>`, svgStyle)
 	s.line(`<circle class="rail" cx="%g" cy="%g" r="%g"/>`, svgCenter, svgCenter, svgRadius)
 	for _, n := range p.nodes {
@@ -144,7 +144,7 @@ func (s svgWriter) middle(p ringPicture) {
 			html.EscapeString(content))
 	}
 	text(-14, 30, "", cli.Plural(int64(len(p.nodes)), "node"))
-	text(14, 17, "quiet", "in "+pluralProcesses(len(p.processes)))
+	text(14, 17, "quiet", "in "+pluralServers(len(p.processes)))
 	if len(p.problems) > 0 {
 		text(44, 15, "bad", cli.Plural(int64(len(p.problems)), "problem"))
 		return
@@ -186,7 +186,7 @@ func onCircle(degrees, radius float64) (x, y float64) {
 	return svgCenter + radius*sin, svgCenter - radius*cos
 }
 
-func pluralProcesses(n int) string {
+func pluralServers(n int) string {
 	if n == 1 {
 		return "1 process"
 	}

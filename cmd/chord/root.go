@@ -43,7 +43,7 @@ func newRoot(a *app) *cobra.Command {
 			return a.globals.check()
 		})
 	root.SetIn(a.stdin)
-	root.RunE = unlessOfChordd(root.RunE)
+	root.RunE = suggestChordd(root.RunE)
 	addGlobalFlags(root, a)
 	if err := root.RegisterFlagCompletionFunc("context", func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return a.contextNames(), cobra.ShellCompDirectiveDefault // or a path
@@ -82,8 +82,8 @@ func newRoot(a *app) *cobra.Command {
 	return root
 }
 
-// unlessOfChordd refuses words that mean the other program, and leaves the rest to run.
-func unlessOfChordd(run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+// suggestChordd refuses words that mean the other program, and leaves the rest to run.
+func suggestChordd(run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		meant := ""
 		if len(args) > 0 {

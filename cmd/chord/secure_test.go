@@ -157,7 +157,7 @@ func TestPastedTokens(t *testing.T) {
 	a, _, errs := realApp()
 	a.contexts, a.stdinTTY = u.contexts, true
 	lines := []string{token[:40], token[40:80], token[80:]}
-	a.readSecretly = func(context.Context) (string, error) {
+	a.readHidden = func(context.Context) (string, error) {
 		line := lines[0]
 		lines = lines[1:]
 		return line, nil
@@ -172,7 +172,7 @@ func TestPastedTokens(t *testing.T) {
 }
 
 // TestContextKnowsSeveral: the way into a ring does not end with the process to which somebody has logged in.
-func TestContextKnowsSeveral(t *testing.T) {
+func TestContextSurvivesServerLoss(t *testing.T) {
 	ring := secureRing(t, 3, variant{}, ringSecret)
 	u := newUser(t)
 	u.run(cli.ExitOK, tokenOf(t, ringSecret, loginWith(aliceGrant), time.Now(), time.Hour), "login "+ring[0].addr)

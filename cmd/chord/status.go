@@ -112,14 +112,14 @@ func (a *app) printStatus(s *chordv1.StatusResponse) {
 	row("cluster", "%s", hex.EncodeToString(s.GetCluster()))
 	row("version", "%s, start number %d, up %s", s.GetVersion(), s.GetIncarnation(), uptime(s.GetStartedMs()))
 	row("health", "%s", healthText(st, unhealthy(s)))
-	row("copies", "%s", copiesOfKeys(s))
+	row("copies", "%s", replicationText(s))
 	row("store", "%s", storeText(s))
 	if off := time.Duration(s.GetClockOffMs()) * time.Millisecond; off != 0 {
 		row("clock", "%s", st.Red(fmt.Sprintf("wrong by %v: the process goes by those of others; set it by NTP", off)))
 	}
 	row("repair", "%s", repairText(s))
 	if s.GetCheck() != nil {
-		row("answers", "%s", answersText(st, s.GetCheck()))
+		row("answers", "%s", selfCheckText(st, s.GetCheck()))
 	}
 	row("gossip", "%s", gossipText(s.GetGossip()))
 	tw.Flush()
@@ -143,7 +143,7 @@ func healthText(st cli.Style, why []string) string {
 	return st.Red(strings.Join(why, "; "))
 }
 
-func copiesOfKeys(s *chordv1.StatusResponse) string {
+func replicationText(s *chordv1.StatusResponse) string {
 	text := fmt.Sprintf("%d of a key, %d to write, %d to read", s.GetReplicas(), s.GetWriteQuorum(), s.GetReadQuorum())
 	if means := doctor.SmallQuorums(int(s.GetReplicas()), int(s.GetWriteQuorum()), int(s.GetReadQuorum())); means != "" {
 		text += ", which is not more than half: " + means
@@ -151,7 +151,7 @@ func copiesOfKeys(s *chordv1.StatusResponse) string {
 	if s.GetAlone() && s.GetReplicas() > 1 {
 		return "1 copy of each key: nobody else keeps any; with others " + text
 	}
-	if g := s.GetGossip(); fewAreLeft(g, s.GetReplicas()) {
+	if g := s.GetGossip(); underReplicated(g, s.GetReplicas()) {
 		return fmt.Sprintf("%s; %d left until a process is back or has joined", text, members(g))
 	}
 	if n := members(s.GetGossip()); n > 1 && n < s.GetReplicas() {
@@ -183,7 +183,7 @@ func gossipText(g *chordv1.GossipStatus) string {
 	for _, z := range g.GetZones() {
 		zones = append(zones, fmt.Sprintf("%d in %s", z.GetMembers(), cmp.Or(z.GetZone(), "no zone")))
 	}
-	text := pluralProcesses(int(members(g))) + " alive"
+	text := pluralServers(int(members(g))) + " alive"
 	if g.GetDead() > 0 {
 		text += fmt.Sprintf(", %d away", g.GetDead())
 	}
@@ -202,8 +202,8 @@ func members(g *chordv1.GossipStatus) (alive uint32) {
 	return alive
 }
 
-// fewAreLeft reports whether there are fewer processes than copies of a key, because some are away.
-func fewAreLeft(g *chordv1.GossipStatus, replicas uint32) bool {
+// underReplicated reports whether there are fewer processes than copies of a key, because some are away.
+func underReplicated(g *chordv1.GossipStatus, replicas uint32) bool {
 	return g.GetDead() > 0 && members(g) < replicas
 }
 

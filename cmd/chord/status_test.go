@@ -34,7 +34,7 @@ func TestReplicasText(t *testing.T) {
 			"3 of a key, 1 to write, 2 to read, which is not more than half: keys are not linearizable, and an acknowledged write can be lost with one process",
 		},
 	} {
-		if got := copiesOfKeys(c.status); got != c.want {
+		if got := replicationText(c.status); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
 		}
 	}

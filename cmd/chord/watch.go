@@ -97,7 +97,7 @@ func (a *app) watchPrefix(ctx context.Context, prefix []byte, flags watchFlags) 
 	opts := rpc.PrefixOptions{
 		Changes: flags.changes,
 		Only:    func(key []byte) bool { return !chunk.Internal(key) },
-		Begun:   func(processes int) { a.Note("Changes from here on, of %s.", pluralProcesses(processes)) },
+		Begun:   func(processes int) { a.Note("Changes from here on, of %s.", pluralServers(processes)) },
 	}
 	count := counted(flags.count)
 	return ended(c.WatchPrefix(ctx, prefix, opts, chunk.Changes(ctx, c, func(key []byte, r node.Result) error {

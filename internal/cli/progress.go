@@ -109,10 +109,10 @@ func (p *Progress) bar(elapsed time.Duration, g Gauge, width int) string {
 	if g.Done >= 0 {
 		tail = fmt.Sprintf(" %3.0f%%%s", 100*min(g.Done, 1), tail)
 	}
-	if room := width - 1 - len([]rune(head)) - len([]rune(tail)) - 2; g.Done >= 0 && room >= 10 {
-		room = min(room, 40)
-		full := int(min(g.Done, 1) * float64(room))
-		head += "[" + strings.Repeat("=", full) + strings.Repeat(" ", room-full) + "]"
+	if space := width - 1 - len([]rune(head)) - len([]rune(tail)) - 2; g.Done >= 0 && space >= 10 {
+		space = min(space, 40)
+		full := int(min(g.Done, 1) * float64(space))
+		head += "[" + strings.Repeat("=", full) + strings.Repeat(" ", space-full) + "]"
 	}
 	text := []rune(head + tail)
 	return string(text[:min(len(text), max(width-1, 0))])

@@ -44,14 +44,14 @@ func checkEncoded(f *inputFormat, head []byte) error {
 	in := bufio.NewReaderSize(bytes.NewReader(head), headBytes)
 	_, _ = in.Peek(1) // which fills it
 	var keys [][]byte
-	o := readOptions{maxBytes: headBytes, collection: headBytes, remark: func(string) {}}
+	o := readOptions{maxBytes: headBytes, collection: headBytes, warn: func(string) {}}
 	_ = f.read(in, o, func(e Entry) error {
 		if e.Err == nil && !e.Skip {
 			keys = append(keys, e.Key)
 		}
 		return nil
 	})
-	if !looksEncoded(keys) || exported(keys) {
+	if !looksEncoded(keys) || looksExported(keys) {
 		return nil
 	}
 	plain, _ := base64.StdEncoding.DecodeString(string(keys[0]))
@@ -63,16 +63,16 @@ func checkEncoded(f *inputFormat, head []byte) error {
 		WithHint("%s If they are to stay as they are, say --format %s.", hint, f.name)
 }
 
-// remarkEncoded says that values are taken as they are where the keys of the file tell no more.
-func remarkEncoded(in *bufio.Reader, o readOptions) {
+// warnEncoded says that values are taken as they are where the keys of the file tell no more.
+func warnEncoded(in *bufio.Reader, o readOptions) {
 	head, _ := in.Peek(in.Buffered())
-	if o.guessed && looksEncoded(membersOf(head, "value")) && !exported(membersOf(head, "key")) {
-		o.remark("The values are base64, and stay so. If that is not meant, decode them (jq: .value |= @base64d).")
+	if o.guessed && looksEncoded(membersOf(head, "value")) && !looksExported(membersOf(head, "key")) {
+		o.warn("The values are base64, and stay so. If that is not meant, decode them (jq: .value |= @base64d).")
 	}
 }
 
-// exported reports whether there are enough keys to tell by their order that they come from a ring.
-func exported(keys [][]byte) bool { return len(keys) > 7 && inRingOrder(keys) }
+// looksExported reports whether there are enough keys to tell by their order that they come from a ring.
+func looksExported(keys [][]byte) bool { return len(keys) > 7 && inRingOrder(keys) }
 
 // inRingOrder reports whether keys come as "chord export" writes them, from a ring of either kind.
 func inRingOrder(keys [][]byte) bool {

@@ -109,13 +109,13 @@ func separates(head []byte, separator rune) bool {
 	if len(rows) == 0 { // quotation marks do not match
 		return bytes.ContainsRune(firstLine(head), separator)
 	}
-	several := 0
+	multiColumn := 0
 	for _, row := range rows {
 		if len(row) > 1 {
-			several++
+			multiColumn++
 		}
 	}
-	return len(rows[0]) > 1 && 2*several > len(rows)
+	return len(rows[0]) > 1 && 2*multiColumn > len(rows)
 }
 
 // betweenDigits and beforeBlank are commas and semicolons as numbers and sentences have them.
@@ -193,7 +193,7 @@ func readCSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 				e.Err = errors.New(`a backslash stands for itself in a spreadsheet, and begins an escape in what mysql --batch prints: say --format csv for the first, or let mysql leave out the names of the columns (-N)`)
 			}
 			if n == s.above && s.header == nil && e.Err == nil && !e.Skip {
-				o.remark(fmt.Sprintf(`No column is called "key" and none "value", so the first line is stored like the others: %s = %s.`, QuoteKey(e.Key), QuoteKey(e.Value)))
+				o.warn(fmt.Sprintf(`No column is called "key" and none "value", so the first line is stored like the others: %s = %s.`, QuoteKey(e.Key), QuoteKey(e.Value)))
 			}
 		}
 		e.Number, e.Line = r.line, r.line

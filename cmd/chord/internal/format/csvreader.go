@@ -44,13 +44,13 @@ func (r *csvReader) read() ([]string, error) {
 		if r.trim {
 			rest = strings.TrimLeft(rest, " \t")
 		}
-		field, behind, more := strings.Cut(rest, r.separator)
+		field, after, more := strings.Cut(rest, r.separator)
 		if strings.HasPrefix(rest, `"`) {
 			var err error
-			if field, behind, err = r.quoted(rest[1:]); err != nil {
+			if field, after, err = r.quoted(rest[1:]); err != nil {
 				return nil, err
 			}
-			if behind, more = strings.CutPrefix(behind, r.separator); !more && behind != "" && behind != "\r" {
+			if after, more = strings.CutPrefix(after, r.separator); !more && after != "" && after != "\r" {
 				return nil, errQuotes
 			}
 		} else if strings.Contains(field, `"`) {
@@ -66,12 +66,12 @@ func (r *csvReader) read() ([]string, error) {
 		if fields = append(fields, field); !more {
 			return fields, nil
 		}
-		rest = behind
+		rest = after
 	}
 }
 
 // quoted reads a field up to the quotation mark that closes it, which may be on a later line.
-func (r *csvReader) quoted(text string) (field, behind string, err error) {
+func (r *csvReader) quoted(text string) (field, after string, err error) {
 	var b strings.Builder
 	for {
 		part, rest, closed := strings.Cut(text, `"`)

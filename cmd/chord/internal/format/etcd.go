@@ -60,14 +60,14 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		default:
 			return errors.New(`this is not what "etcdctl get --prefix '' -w json" prints`)
 		}
-		err := s.inside(func() error {
+		err := s.eachChild(func() error {
 			name, err := s.token()
 			if err != nil {
 				return err
 			}
 			switch member := name.String(); {
 			case member == "kvs" && s.PeekKind() == '[':
-				return s.inside(func() error {
+				return s.eachChild(func() error {
 					s.read++
 					v, err := s.next()
 					if err != nil {
@@ -78,7 +78,7 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 					return emit(e)
 				})
 			case member == "more" && s.PeekKind() == 't':
-				o.remark("etcd had more keys than it was asked for: the file has only the first ones.")
+				o.warn("etcd had more keys than it was asked for: the file has only the first ones.")
 			}
 			return s.skip()
 		})

@@ -39,13 +39,13 @@ type inputFormat struct {
 
 // readOptions are what reading depends on besides the file.
 type readOptions struct {
-	maxBytes   int          // that an entry may have, about: what is longer is over the limits of the ring
-	collection int          // bytes that a collection may have
-	now        time.Time    // from which a time to live counts
-	keysOnly   bool         // values may be missing
-	guessed    bool         // nobody has said that the file is of this format
-	whole      bool         // an append-only file of Redis begins with its beginning
-	remark     func(string) // told of what may have been meant otherwise
+	maxBytes    int          // that an entry may have, about: what is longer is over the limits of the ring
+	collection  int          // bytes that a collection may have
+	now         time.Time    // from which a time to live counts
+	keysOnly    bool         // values may be missing
+	guessed     bool         // nobody has said that the file is of this format
+	completeLog bool         // an append-only file of Redis begins with its beginning
+	warn        func(string) // told of what may have been meant otherwise
 }
 
 // maxEntryBytes is the longest that a pair of so many bytes can be written: in JSON a byte becomes six at worst.
@@ -58,7 +58,7 @@ func (o *readOptions) collectionBytes() int { return max(o.maxBytes, maxEntryByt
 var inputFormats = []inputFormat{
 	{Redis, true, isRESP, readRESP},
 	{Memcached, true, isMemcached, readMemcached},
-	{Keys, true, notByItself, readKeys},
+	{Keys, true, neverDetected, readKeys},
 	{Etcd, false, isEtcd, readEtcd},
 	{Consul, false, isConsul, readConsul},
 	{Redis, false, isRedisJSON, readRedisJSON},
@@ -71,8 +71,8 @@ var inputFormats = []inputFormat{
 	{CSV, false, isCSV, readCSV},
 }
 
-// notByItself is for a format that has to be named.
-func notByItself([]byte) bool { return false }
+// neverDetected is for a format that has to be named.
+func neverDetected([]byte) bool { return false }
 
 // QuoteKey shows a key in a Message: quoted, and cut where it is longer than anyone reads.
 func QuoteKey(key []byte) string {

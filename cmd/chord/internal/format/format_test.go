@@ -58,7 +58,7 @@ func readEntries(t *testing.T, file io.Reader, name Name, stream bool) string {
 	fmt.Fprintln(b, f.name)
 	o := readOptions{
 		maxBytes: 4096, collection: 4096, now: time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC), guessed: name == Auto,
-		remark: func(text string) { fmt.Fprintln(b, "remark:", text) },
+		warn: func(text string) { fmt.Fprintln(b, "remark:", text) },
 	}
 	last := int64(0)
 	err = f.read(in, o, func(e Entry) error {

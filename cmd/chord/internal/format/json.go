@@ -33,11 +33,11 @@ type jsonMembers struct {
 	Others map[string]jsontext.Value `json:",embed"`
 }
 
-// tellTale are members that "chord" itself prints with a pair, and that mean nothing to another ring.
-var tellTale = []string{"version", "acks", "existed", "ttl_ms"}
+// ignoredFields are members that "chord" itself prints with a pair, and that mean nothing to another ring.
+var ignoredFields = []string{"version", "acks", "existed", "ttl_ms"}
 
-// ours reports whether an object has a member of JSON, or one that was to be it.
-func ours(names []string) bool {
+// hasPairField reports whether an object has a member of JSON, or one that was to be it.
+func hasPairField(names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		name = strings.ToLower(name)
 		return name == "key" || name == "key_base64" || name == "value" || name == "value_base64"
@@ -46,22 +46,22 @@ func ours(names []string) bool {
 
 func isJSONLines(head []byte) bool {
 	names, _, _ := jsonNames(head)
-	return ours(names)
+	return hasPairField(names)
 }
 
 // isJSONDocument recognizes objects that do not have a line each: an array, or what jq and editors spread over lines.
 func isJSONDocument(head []byte) bool {
 	names, inArray, _ := jsonNames(head)
-	return ours(names) && (inArray || strings.TrimSpace(string(firstLine(head))) == "{")
+	return hasPairField(names) && (inArray || strings.TrimSpace(string(firstLine(head))) == "{")
 }
 
 func readJSONLines(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
-	remarkEncoded(in, o)
+	warnEncoded(in, o)
 	return eachLine(in, o, func(line []byte) Entry { return parseJSON(line, o) }, emit)
 }
 
 func readJSONDocument(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
-	remarkEncoded(in, o)
+	warnEncoded(in, o)
 	return newJSONStream(in, o).eachObject(func(v jsontext.Value) Entry { return parseJSON(v, o) }, emit)
 }
 
@@ -86,7 +86,7 @@ func parseJSON(text []byte, o readOptions) (e Entry) {
 		return e
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Others)) {
-		if !slices.Contains(tellTale, name) {
+		if !slices.Contains(ignoredFields, name) {
 			e.LeftOut = append(e.LeftOut, fmt.Sprintf("member %q", name))
 		}
 	}

@@ -16,13 +16,13 @@ import (
 // letter: what is not UTF-8, and half a surrogate pair, is an error.
 type jsonStream struct {
 	*jsontext.Decoder
-	part       allowance
+	part       partLimiter
 	collection int   // bytes that a part may have which is an object or array
 	read       int64 // entries begun
 }
 
 func newJSONStream(in io.Reader, o readOptions) *jsonStream {
-	s := &jsonStream{part: allowance{r: in, max: 2*o.maxBytes + headBytes}, collection: o.collectionBytes()}
+	s := &jsonStream{part: partLimiter{r: in, max: 2*o.maxBytes + headBytes}, collection: o.collectionBytes()}
 	s.part.renew()
 	// The names of all keys of a dump would fill the memory. Where one comes twice, the last wins, as in every format.
 	s.Decoder = jsontext.NewDecoder(&s.part, jsontext.AllowDuplicateNames(true))
@@ -62,8 +62,8 @@ func (s *jsonStream) PeekKind() jsontext.Kind {
 	return s.Decoder.PeekKind()
 }
 
-// inside calls member for each element of the array or object that comes next, to read it.
-func (s *jsonStream) inside(member func() error) error {
+// eachChild calls member for each element of the array or object that comes next, to read it.
+func (s *jsonStream) eachChild(member func() error) error {
 	if _, err := s.token(); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (s *jsonStream) eachObject(parse func(object jsontext.Value) Entry, emit fu
 	for {
 		var err error
 		if s.PeekKind() == '[' {
-			err = s.inside(one)
+			err = s.eachChild(one)
 		} else {
 			err = one()
 		}
@@ -229,17 +229,17 @@ func jsonBase64(name string, v jsontext.Value) ([]byte, error) {
 	return b, nil
 }
 
-// allowance is a reader that fails where a part of a file is longer than it may be: a quotation mark that is never
+// partLimiter is a reader that fails where a part of a file is longer than it may be: a quotation mark that is never
 // closed would otherwise bring the rest of the file into memory.
-type allowance struct {
+type partLimiter struct {
 	r         io.Reader
 	max, left int
 }
 
 // renew is for the beginning of a part.
-func (a *allowance) renew() { a.left = a.max }
+func (a *partLimiter) renew() { a.left = a.max }
 
-func (a *allowance) Read(p []byte) (int, error) {
+func (a *partLimiter) Read(p []byte) (int, error) {
 	if a.left <= 0 {
 		return 0, errTooLong
 	}

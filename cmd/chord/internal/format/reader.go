@@ -40,7 +40,7 @@ func Open(r io.Reader, name Name, o Options) (*Reader, error) {
 	}
 	return &Reader{format: f, in: in, o: readOptions{
 		maxBytes: maxEntryBytes(o.MaxPairBytes), collection: MaxCollection, now: time.Now(),
-		keysOnly: o.KeysOnly, guessed: name == Auto, whole: o.CompleteLog, remark: o.Warn,
+		keysOnly: o.KeysOnly, guessed: name == Auto, completeLog: o.CompleteLog, warn: o.Warn,
 	}}, nil
 }
 

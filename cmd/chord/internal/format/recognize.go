@@ -22,11 +22,11 @@ const headBytes = 64 << 10
 // text. A name other than Auto leaves the choice between the shapes of that format. Of a stream, which may go on
 // for days, no more is awaited than it takes.
 func recognize(r io.Reader, name Name, stream bool) (*inputFormat, *bufio.Reader, error) {
-	in, err := unpack(bufio.NewReaderSize(r, headBytes), stream)
+	in, err := decompress(bufio.NewReaderSize(r, headBytes), stream)
 	if err != nil {
 		return nil, nil, err
 	}
-	head, err := look(in, stream)
+	head, err := peekHead(in, stream)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -37,8 +37,8 @@ func recognize(r io.Reader, name Name, stream bool) (*inputFormat, *bufio.Reader
 		if !returned || f.name == CSV {
 			return f, in, nil
 		}
-		in = bufio.NewReaderSize(returns{in}, headBytes)
-		_, err := look(in, stream)
+		in = bufio.NewReaderSize(crReader{in}, headBytes)
+		_, err := peekHead(in, stream)
 		return f, in, err
 	}
 	for i := range inputFormats {
@@ -48,7 +48,7 @@ func recognize(r io.Reader, name Name, stream bool) (*inputFormat, *bufio.Reader
 		}
 		if !f.raw && !text {
 			in = bufio.NewReaderSize(plaintext.NewReader(in), headBytes)
-			if head, err = look(in, stream); err != nil {
+			if head, err = peekHead(in, stream); err != nil {
 				return nil, nil, err
 			}
 			text, returned, head = true, endsWithReturns(head), withNewlines(head)
@@ -83,9 +83,9 @@ func formatNamed(name Name) *inputFormat {
 	panic("chord: no input format " + string(name))
 }
 
-// unpack reads what gzip and zstd have packed, and everything else as it is.
-func unpack(in *bufio.Reader, stream bool) (*bufio.Reader, error) {
-	head, err := look(in, stream)
+// decompress reads what gzip and zstd have packed, and everything else as it is.
+func decompress(in *bufio.Reader, stream bool) (*bufio.Reader, error) {
+	head, err := peekHead(in, stream)
 	if err != nil {
 		return nil, err
 	}
@@ -132,10 +132,10 @@ func withNewlines(head []byte) []byte {
 	return head
 }
 
-// returns reads text whose lines end with CR, as Excel for the Mac saves it, as if they ended with LF.
-type returns struct{ r io.Reader }
+// crReader reads text whose lines end with CR, as Excel for the Mac saves it, as if they ended with LF.
+type crReader struct{ r io.Reader }
 
-func (r returns) Read(p []byte) (int, error) {
+func (r crReader) Read(p []byte) (int, error) {
 	n, err := r.r.Read(p)
 	for i, b := range p[:n] {
 		if b == '\r' {
@@ -145,9 +145,9 @@ func (r returns) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// look returns the beginning of a file and leaves it there: headBytes, if it has as many. Of a stream the first line is
+// peekHead returns the beginning of a file and leaves it there: headBytes, if it has as many. Of a stream the first line is
 // enough, if it is not the beginning of a longer JSON text.
-func look(in *bufio.Reader, stream bool) ([]byte, error) {
+func peekHead(in *bufio.Reader, stream bool) ([]byte, error) {
 	for {
 		head, _ := in.Peek(in.Buffered())
 		if len(head) == headBytes || stream && hasFirstLine(head) {

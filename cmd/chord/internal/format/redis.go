@@ -17,8 +17,8 @@ type redisCommands struct {
 	line     int64 // of the command, 0 in files whose lines mean nothing
 	commands int64 // begun
 	warned   bool  // that the beginning may be missing
-	waits    bool  // for EXEC
-	waiting  [][][]byte
+	inMulti  bool  // for EXEC
+	queued   [][][]byte
 }
 
 type redisEffect func(c *redisCommands, name string, args [][]byte) error
@@ -38,7 +38,7 @@ func init() { // because EXEC uses it
 		"DEL": (*redisCommands).del, "UNLINK": (*redisCommands).del, "GETDEL": (*redisCommands).del,
 		"RENAME": (*redisCommands).rename, "RENAMENX": (*redisCommands).rename,
 		"COPY": (*redisCommands).copy, "MOVE": (*redisCommands).move,
-		"SELECT": (*redisCommands).choose, "SWAPDB": (*redisCommands).swap,
+		"SELECT": (*redisCommands).selectDatabase, "SWAPDB": (*redisCommands).swap,
 		"FLUSHDB": (*redisCommands).flush, "FLUSHALL": (*redisCommands).flush,
 		"LMOVE": (*redisCommands).moveElement, "BLMOVE": (*redisCommands).moveElement, "SMOVE": (*redisCommands).moveElement,
 		"RPOPLPUSH": (*redisCommands).moveElement, "BRPOPLPUSH": (*redisCommands).moveElement,
@@ -61,23 +61,23 @@ var redisReads = strings.Fields(`PING ECHO AUTH HELLO CLIENT INFO DBSIZE WATCH U
 func (c *redisCommands) do(line int64, args [][]byte) error {
 	c.line = line
 	c.commands++
-	err := c.carryOut(args)
+	err := c.execute(args)
 	switch {
 	case err == nil:
-		return c.makeRoom()
+		return c.evict()
 	case line > 0:
 		return fmt.Errorf("line %d: %w", line, err)
 	}
 	return fmt.Errorf("command %d: %w", c.commands, err)
 }
 
-func (c *redisCommands) carryOut(args [][]byte) error {
+func (c *redisCommands) execute(args [][]byte) error {
 	if len(args) == 0 {
 		return nil
 	}
 	name := strings.ToUpper(string(args[0]))
-	if c.waits && name != "EXEC" && name != "DISCARD" {
-		c.waiting = append(c.waiting, args)
+	if c.inMulti && name != "EXEC" && name != "DISCARD" {
+		c.queued = append(c.queued, args)
 		return nil
 	}
 	args = args[1:]
@@ -106,7 +106,7 @@ func (c *redisCommands) remedy() string {
 
 // end is for the end of the file.
 func (c *redisCommands) end() error {
-	if c.waits {
+	if c.inMulti {
 		return errors.New("the file ends between MULTI and EXEC: it is not all there")
 	}
 	left := c.inOrder()
@@ -116,7 +116,7 @@ func (c *redisCommands) end() error {
 		}
 	}
 	for _, k := range left {
-		if err := c.release(k); err != nil {
+		if err := c.emitKey(k); err != nil {
 			return err
 		}
 	}
@@ -135,26 +135,26 @@ func (c *redisCommands) missing(name string, key []byte) error {
 // wholeLog is where all of an append-only file is.
 const wholeLog = "import the directory that it is from, appendonlydir"
 
-// fromNothing is about a command that also works if nothing has made the key, as at the end of an append-only file.
-func (c *redisCommands) fromNothing(name string, key []byte) {
-	if c.log && !c.o.whole && !c.warned {
+// warnMissing is about a command that also works if nothing has made the key, as at the end of an append-only file.
+func (c *redisCommands) warnMissing(name string, key []byte) {
+	if c.log && !c.o.completeLog && !c.warned {
 		c.warned = true
-		c.o.remark(fmt.Sprintf("%s %s finds no value before it. If this is only the end of an append-only file, %s.", name, QuoteKey(key), wholeLog))
+		c.o.warn(fmt.Sprintf("%s %s finds no value before it. If this is only the end of an append-only file, %s.", name, QuoteKey(key), wholeLog))
 	}
 }
 
 // transaction is MULTI, EXEC and DISCARD.
 func (c *redisCommands) transaction(name string, _ [][]byte) error {
-	if !c.waits && name != "MULTI" {
+	if !c.inMulti && name != "MULTI" {
 		return fmt.Errorf("%s without MULTI", name)
 	}
-	commands := c.waiting
-	c.waits, c.waiting = name == "MULTI", nil
+	commands := c.queued
+	c.inMulti, c.queued = name == "MULTI", nil
 	if name != "EXEC" {
 		return nil
 	}
 	for _, args := range commands {
-		if err := c.carryOut(args); err != nil {
+		if err := c.execute(args); err != nil {
 			return err
 		}
 	}
@@ -166,7 +166,7 @@ func wrongCount(name string, args [][]byte) error {
 	return fmt.Errorf("%s with %s", name, cli.Plural(int64(len(args)), "argument"))
 }
 
-func (c *redisCommands) choose(name string, args [][]byte) (err error) {
+func (c *redisCommands) selectDatabase(name string, args [][]byte) (err error) {
 	if len(args) != 1 {
 		return wrongCount(name, args)
 	}

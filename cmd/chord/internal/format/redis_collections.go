@@ -15,11 +15,11 @@ import (
 
 // redisType is a type of which a command needs or makes a value.
 type redisType struct {
-	form  node.Form // of a collection
-	kind  string    // of what is left out
-	makes bool      // the key need not be there before
-	lost  bool      // nobody can say here what the key has afterwards
-	key   int       // its place among the arguments
+	form     node.Form // of a collection
+	kind     string    // of what is left out
+	makes    bool      // the key need not be there before
+	lost     bool      // nobody can say here what the key has afterwards
+	keyIndex int       // its place among the arguments
 }
 
 var redisTypes = func() map[string]redisType {
@@ -39,7 +39,7 @@ var redisTypes = func() map[string]redisType {
 		{redisType{form: node.SortedSet}, "ZREM ZPOPMIN ZPOPMAX ZREMRANGEBYLEX ZREMRANGEBYRANK ZREMRANGEBYSCORE"},
 		{redisType{form: node.SortedSet, makes: true, lost: true}, "GEOADD"},
 		{redisType{kind: "stream", makes: true}, "XADD XDEL XTRIM XACK XCLAIM XAUTOCLAIM XSETID"},
-		{redisType{kind: "stream", makes: true, key: 1}, "XGROUP"},
+		{redisType{kind: "stream", makes: true, keyIndex: 1}, "XGROUP"},
 		{redisType{kind: hyperLogLog, makes: true}, "PFADD PFMERGE"},
 	} {
 		for name := range strings.FieldsSeq(t.commands) {
@@ -58,14 +58,14 @@ const tooLarge = " of more than 256 MiB"
 // collect carries out a command of redisTypes.
 func (c *redisCommands) collect(name string, args [][]byte) error {
 	t := redisTypes[name]
-	if len(args) <= t.key {
+	if len(args) <= t.keyIndex {
 		return wrongCount(name, args)
 	}
-	k, err := c.typed(name, args[t.key], t)
+	k, err := c.typed(name, args[t.keyIndex], t)
 	switch {
 	case err != nil || k == nil || !k.known():
 	case t.lost:
-		c.alter(k, func() { k.giveUp(" changed by " + name) })
+		c.alter(k, func() { k.abandon(" changed by " + name) })
 	default:
 		c.change(k, append([][]byte{[]byte(name)}, args...))
 	}
@@ -83,10 +83,10 @@ func (c *redisCommands) typed(name string, key []byte, t redisType) (*redisKey, 
 	case k == nil && !t.makes:
 		return nil, nil
 	case k == nil:
-		made := c.made(key, nil)
+		made := c.newKey(key, nil)
 		made.Form, made.kind = t.form, t.kind
 		return c.put(c.db, made), nil
-	case k.bad != nil:
+	case k.err != nil:
 	case t.kind == hyperLogLog && k.Form == node.Plain && k.kind == "":
 		k.kind = hyperLogLog
 	case k.Form != t.form || k.Form == node.Plain && k.kind != t.kind:
@@ -99,7 +99,7 @@ func (c *redisCommands) typed(name string, key []byte, t redisType) (*redisKey, 
 func (c *redisCommands) change(k *redisKey, args [][]byte) {
 	c.alter(k, func() {
 		if args[len(args)-1] == nil { // it is over the limits
-			k.giveUp(tooLarge)
+			k.abandon(tooLarge)
 			return
 		}
 		k.do(args, c.o.collection)
@@ -114,9 +114,9 @@ func (k *redisKey) do(args [][]byte, most int) []byte {
 	reply, err := k.open().Do(args, most)
 	switch {
 	case errors.Is(err, resp.ErrTooLarge):
-		k.giveUp(tooLarge)
+		k.abandon(tooLarge)
 	case err != nil:
-		k.bad = fmt.Errorf("%s %s: %s", args[0], QuoteKey(k.Key), strings.TrimPrefix(err.Error(), "ERR "))
+		k.err = fmt.Errorf("%s %s: %s", args[0], QuoteKey(k.Key), strings.TrimPrefix(err.Error(), "ERR "))
 	}
 	return reply
 }
@@ -132,13 +132,13 @@ func (k *redisKey) open() *resp.Replay {
 	return k.replay
 }
 
-// giveUp lets go of a collection that cannot be taken. why follows its type.
-func (k *redisKey) giveUp(why string) {
+// abandon lets go of a collection that cannot be taken. why follows its type.
+func (k *redisKey) abandon(why string) {
 	k.kind, k.Value, k.replay = k.Form.String()+why, nil, nil
 }
 
 // known reports whether it is known what the key has.
-func (k *redisKey) known() bool { return k.kind == "" && k.bad == nil }
+func (k *redisKey) known() bool { return k.kind == "" && k.err == nil }
 
 // empty reports whether a collection has lost its last element: then there is no such key.
 func (k *redisKey) empty() bool {

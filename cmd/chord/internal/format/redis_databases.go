@@ -11,8 +11,8 @@ import (
 
 // databaseNames says under which key of the ring the clients of Redis find one of a database.
 type databaseNames struct {
-	remark func(string)
-	said   bool
+	warn   func(string)
+	warned bool
 }
 
 func (n *databaseNames) in(db int, key []byte) ([]byte, error) {
@@ -24,9 +24,9 @@ func (n *databaseNames) in(db int, key []byte) ([]byte, error) {
 	case db == 0 || len(key) == 0:
 		return key, nil
 	}
-	if !n.said {
-		n.said = true
-		n.remark("Keys of other databases than 0 are stored where clients of Redis find them, by SELECT.")
+	if !n.warned {
+		n.warned = true
+		n.warn("Keys of other databases than 0 are stored where clients of Redis find them, by SELECT.")
 	}
 	return append([]byte(door.DatabasePrefix(db)), key...), nil
 }

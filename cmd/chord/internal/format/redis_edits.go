@@ -30,10 +30,10 @@ func (c *redisCommands) edit(name string, args [][]byte) error {
 	if err != nil {
 		return err
 	}
-	k := c.made(args[0], nil)
+	k := c.newKey(args[0], nil)
 	switch {
 	case old == nil:
-		c.fromNothing(name, k.Key)
+		c.warnMissing(name, k.Key)
 	case old.kind == hyperLogLog:
 		return nil // it stays unknown
 	case old.kind != "" || old.Form != node.Plain:

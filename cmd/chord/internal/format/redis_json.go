@@ -22,7 +22,7 @@ import (
 // objects with other members are rows of something else.
 func isRedisJSON(head []byte) bool {
 	names, inArray, more := jsonNames(head)
-	return isRedisRecord(names) || len(names) > 0 && !ours(names) && (isRDBTool(head) || !inArray && !more)
+	return isRedisRecord(names) || len(names) > 0 && !hasPairField(names) && (isRDBTool(head) || !inArray && !more)
 }
 
 // isRDBTool recognizes what "rdb --command json" prints: an array of objects that map keys to values, one for each
@@ -52,10 +52,10 @@ func readRedisJSON(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 	head, _ := in.Peek(in.Buffered())
 	names, _, _ := jsonNames(head)
 	r := redisJSON{
-		jsonStream: newJSONStream(in, o), o: o, emit: emit, records: isRedisRecord(names), rdbTool: isRDBTool(head), names: databaseNames{remark: o.remark},
+		jsonStream: newJSONStream(in, o), o: o, emit: emit, records: isRedisRecord(names), rdbTool: isRDBTool(head), names: databaseNames{warn: o.warn},
 	}
 	if r.rdbTool {
-		o.remark("The file says neither when keys expire nor of which database they are: rdb --command protocol does.")
+		o.warn("The file says neither when keys expire nor of which database they are: rdb --command protocol does.")
 	}
 	for n := 0; ; n++ {
 		var err error
@@ -66,13 +66,13 @@ func readRedisJSON(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 			}
 			return nil
 		case r.records && kind == '[':
-			err = r.inside(func() error { return r.one(nil) })
+			err = r.eachChild(func() error { return r.one(nil) })
 		case r.records && kind == '{':
 			err = r.one(nil)
 		case kind == '{' && n == 0:
-			err = r.inside(r.member)
+			err = r.eachChild(r.member)
 		case kind == '[' && r.rdbTool && n == 0:
-			err = r.inside(r.database)
+			err = r.eachChild(r.database)
 		case kind == '{':
 			return errors.New(`several objects, of which the members are no keys: want {"key":...,"value":...} on each line`)
 		default:
@@ -89,7 +89,7 @@ func (r *redisJSON) database() error {
 	if r.databases++; r.databases > 1 {
 		return errors.New("there are several databases, of which the file does not say the numbers: take rdb --command protocol")
 	}
-	return r.inside(r.member)
+	return r.eachChild(r.member)
 }
 
 // member reads a key and what it is mapped to.
@@ -221,7 +221,7 @@ var redisMembers = []string{"key", "type", "value", "db", "ttl", "expireat"}
 func (r *redisJSON) object(e *Entry) error {
 	members, twice := make(map[string]jsontext.Value), ""
 	hash := jsontext.Value("{") // all of it, nil if that is too long
-	err := r.inside(func() error {
+	err := r.eachChild(func() error {
 		t, err := r.token()
 		if err != nil {
 			return err
@@ -271,14 +271,14 @@ func (r *redisJSON) object(e *Entry) error {
 	default:
 		e.Err = r.value(e, kind, value)
 	}
-	if wrong := r.beside(e, members); e.Err == nil {
+	if wrong := r.readMetadata(e, members); e.Err == nil {
 		e.Err = wrong
 	}
 	return nil
 }
 
-// beside takes what is said of a key besides its value.
-func (r *redisJSON) beside(e *Entry, members map[string]jsontext.Value) (err error) {
+// readMetadata takes what is said of a key besides its value.
+func (r *redisJSON) readMetadata(e *Entry, members map[string]jsontext.Value) (err error) {
 	if key := members["key"]; r.records && key != nil {
 		if e.Key, err = jsonText("key", key); err != nil {
 			return err

@@ -17,7 +17,7 @@ type redisKey struct {
 	number   int64  // grows with each command that makes a value
 	line     int64  // of that command
 	kind     string // of what is left out
-	bad      error  // why nobody can say what it has
+	err      error  // why nobody can say what it has
 
 	// Of a collection, once a command has changed it.
 	replay       *resp.Replay // in place of the value
@@ -38,9 +38,9 @@ const deleted = "command DEL of a key that is not set again"
 
 // redisDatabase is one of those that SELECT chooses.
 type redisDatabase struct {
-	number int
-	keys   map[string]*redisKey
-	gone   map[uint64]struct{} // hashes of keys that were released
+	number  int
+	keys    map[string]*redisKey
+	evicted map[uint64]struct{} // hashes of keys that were released
 }
 
 // redisKeys are the databases that commands make. All is kept in memory until the end of the file, because a command
@@ -49,7 +49,7 @@ type redisDatabase struct {
 type redisKeys struct {
 	o         readOptions
 	emit      func(Entry) error
-	most      int // bytes to keep
+	capacity  int // bytes to keep
 	held      int
 	latest    *redisKey // that was changed: a dump may need many commands for one collection
 	databases map[int]*redisDatabase
@@ -58,30 +58,30 @@ type redisKeys struct {
 	names     databaseNames
 }
 
-const mostHeld = 512 << 20
+const defaultCapacity = 512 << 20
 
 var (
-	errReleased = errors.New("this changes a key that was made so long before that it is not in memory any more: while nobody writes, let Redis write the file anew (BGREWRITEAOF)")
-	hashSeed    = maphash.MakeSeed()
+	errEvicted = errors.New("this changes a key that was made so long before that it is not in memory any more: while nobody writes, let Redis write the file anew (BGREWRITEAOF)")
+	hashSeed   = maphash.MakeSeed()
 )
 
 func newRedisKeys(o readOptions, emit func(Entry) error) redisKeys {
-	return redisKeys{o: o, emit: emit, most: mostHeld, databases: make(map[int]*redisDatabase), names: databaseNames{remark: o.remark}}
+	return redisKeys{o: o, emit: emit, capacity: defaultCapacity, databases: make(map[int]*redisDatabase), names: databaseNames{warn: o.warn}}
 }
 
 func (r *redisKeys) database(number int) *redisDatabase {
 	d := r.databases[number]
 	if d == nil {
-		d = &redisDatabase{number: number, keys: make(map[string]*redisKey), gone: make(map[uint64]struct{})}
+		d = &redisDatabase{number: number, keys: make(map[string]*redisKey), evicted: make(map[uint64]struct{})}
 		r.databases[number] = d
 	}
 	return d
 }
 
-// reach returns an error if a key was released.
-func (d *redisDatabase) reach(key []byte) error {
-	if _, ok := d.gone[maphash.Bytes(hashSeed, key)]; ok {
-		return errReleased
+// checkEvicted returns an error if a key was released.
+func (d *redisDatabase) checkEvicted(key []byte) error {
+	if _, ok := d.evicted[maphash.Bytes(hashSeed, key)]; ok {
+		return errEvicted
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (r *redisKeys) find(db int, key []byte) (*redisKey, error) {
 	d := r.database(db)
 	k := d.keys[string(key)]
 	if k == nil {
-		return nil, d.reach(key)
+		return nil, d.checkEvicted(key)
 	}
 	if k.kind == deleted {
 		return nil, nil
@@ -131,8 +131,8 @@ func (r *redisKeys) drop(db int, key []byte) {
 // exchange is SWAPDB.
 func (r *redisKeys) exchange(a, b int) error {
 	x, y := r.database(a), r.database(b)
-	if len(x.gone)+len(y.gone) > 0 {
-		return errReleased
+	if len(x.evicted)+len(y.evicted) > 0 {
+		return errEvicted
 	}
 	x.number, y.number = b, a
 	r.databases[a], r.databases[b] = y, x
@@ -142,8 +142,8 @@ func (r *redisKeys) exchange(a, b int) error {
 // clear deletes all keys of a database.
 func (r *redisKeys) clear(db int) error {
 	d := r.database(db)
-	if len(d.gone) > 0 {
-		return errReleased
+	if len(d.evicted) > 0 {
+		return errEvicted
 	}
 	for _, k := range d.keys {
 		r.held -= k.bytes()
@@ -164,31 +164,31 @@ func (r *redisKeys) inOrder() []*redisKey {
 	return all
 }
 
-// makeRoom releases the older half of the keys when they are too many to keep.
-func (r *redisKeys) makeRoom() error {
-	if r.held <= r.most {
+// evict releases the older half of the keys when they are too many to keep.
+func (r *redisKeys) evict() error {
+	if r.held <= r.capacity {
 		return nil
 	}
 	for _, k := range r.inOrder() {
-		if r.held <= r.most/2 {
+		if r.held <= r.capacity/2 {
 			break
 		}
-		if k.kind != "" || k.bad != nil || k == r.latest {
+		if k.kind != "" || k.err != nil || k == r.latest {
 			continue
 		}
-		if err := r.release(k); err != nil {
+		if err := r.emitKey(k); err != nil {
 			return err
 		}
 		r.drop(k.database.number, k.Key)
-		k.database.gone[maphash.Bytes(hashSeed, k.Key)] = struct{}{}
+		k.database.evicted[maphash.Bytes(hashSeed, k.Key)] = struct{}{}
 	}
 	return nil
 }
 
-// release emits a key, with what its database has before it.
-func (r *redisKeys) release(k *redisKey) error {
+// emitKey emits a key, with what its database has before it.
+func (r *redisKeys) emitKey(k *redisKey) error {
 	r.emitted++
-	e := Entry{Number: r.emitted, Line: k.line, Pair: k.Pair, Err: k.bad}
+	e := Entry{Number: r.emitted, Line: k.line, Pair: k.Pair, Err: k.err}
 	if k.replay != nil {
 		e.Value = k.replay.Value()
 	}

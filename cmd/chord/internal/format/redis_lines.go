@@ -45,11 +45,11 @@ func readRedisCommands(in *bufio.Reader, o readOptions, emit func(Entry) error) 
 	}
 	c := redisCommands{redisKeys: newRedisKeys(o, emit)}
 	lines := lineReader{r: in, max: o.maxBytes, collection: o.collectionBytes()}
-	var by lineAuthor
+	var by dumpGoDetector
 	for {
 		line, err := lines.read()
 		if errors.Is(err, io.EOF) {
-			if err := by.doubt(); err != nil {
+			if err := by.check(); err != nil {
 				return err
 			}
 			return c.end()
@@ -65,7 +65,7 @@ func readRedisCommands(in *bufio.Reader, o readOptions, emit func(Entry) error) 
 		}
 		args, wrong := splitRedisLine(line)
 		if err == nil {
-			by.see(lines.line, line, args)
+			by.observe(lines.line, line, args)
 			err = wrong
 		}
 		if bytes.HasPrefix(line, []byte("#")) {
@@ -90,7 +90,7 @@ func (c *redisCommands) doLine(line int64, args [][]byte, wrong error) error {
 		return c.do(line, [][]byte{args[0], args[1], nil})
 	}
 	if c.line = line; !errors.Is(wrong, errOpen) && len(args) > 1 {
-		wrong = c.mistake(args[1:], wrong)
+		wrong = c.failKey(args[1:], wrong)
 	}
 	if wrong != nil {
 		return fmt.Errorf("line %d: %w", line, wrong)
@@ -167,12 +167,12 @@ func unquoteRedis(text []byte, escaped string) (arg, rest []byte, err error) {
 	return nil, nil, errOpen
 }
 
-// lineAuthor finds out who has written lines with commands. redis-dump-go puts what has a blank, or is empty, between
+// dumpGoDetector finds out who has written lines with commands. redis-dump-go puts what has a blank, or is empty, between
 // quotation marks, and escapes nothing: redis-cli, and people who write for it, may mean something else by such a line.
-type lineAuthor struct {
-	selects  bool  // the first line is SELECT, as with redis-dump-go
-	other    bool  // redis-dump-go does not write such lines
-	doubtful int64 // the first line that means two things
+type dumpGoDetector struct {
+	selects   bool  // the first line is SELECT, as with redis-dump-go
+	other     bool  // redis-dump-go does not write such lines
+	ambiguous int64 // the first line that means two things
 }
 
 // dumpGoLine is what redis-dump-go may have written, with the value of a string, or the elements of a collection.
@@ -182,8 +182,8 @@ var dumpGoLine = regexp.MustCompile(strings.ReplaceAll(
 // withBlank is an argument for which there have to be quotation marks.
 var withBlank = regexp.MustCompile(`(?:^| )"[^"]* `)
 
-// see looks at a line, and at its arguments for redis-cli.
-func (a *lineAuthor) see(number int64, line []byte, args [][]byte) {
+// observe looks at a line, and at its arguments for redis-cli.
+func (a *dumpGoDetector) observe(number int64, line []byte, args [][]byte) {
 	m := dumpGoLine.FindSubmatch(line)
 	if m == nil {
 		a.other = true
@@ -199,15 +199,15 @@ func (a *lineAuthor) see(number int64, line []byte, args [][]byte) {
 		}
 	}
 	value := slices.Concat(m[1], m[2])
-	if value != nil && written != string(line) && (a.selects || withBlank.Match(value)) && a.doubtful == 0 {
-		a.doubtful = number
+	if value != nil && written != string(line) && (a.selects || withBlank.Match(value)) && a.ambiguous == 0 {
+		a.ambiguous = number
 	}
 }
 
-// doubt returns an error if nobody can say what a line means.
-func (a *lineAuthor) doubt() error {
-	if a.other || a.doubtful == 0 {
+// check returns an error if nobody can say what a line means.
+func (a *dumpGoDetector) check() error {
+	if a.other || a.ambiguous == 0 {
 		return nil
 	}
-	return fmt.Errorf("line %d has quotation marks or backslashes that redis-dump-go does not escape: let it write its own format, with -output resp; if the file is not from there, put one of the keys between quotation marks, too", a.doubtful)
+	return fmt.Errorf("line %d has quotation marks or backslashes that redis-dump-go does not escape: let it write its own format, with -output resp; if the file is not from there, put one of the keys between quotation marks, too", a.ambiguous)
 }

@@ -52,7 +52,7 @@ func (c *redisCommands) moveElement(name string, args [][]byte) error {
 	case !k.known():
 		to, err := c.typed(name, args[1], redisTypes[add])
 		if err == nil {
-			c.alter(to, func() { to.giveUp(" with elements of one that is left out") })
+			c.alter(to, func() { to.abandon(" with elements of one that is left out") })
 		}
 		return err
 	case name != "SMOVE":
@@ -76,7 +76,7 @@ func (c *redisCommands) store(name string, args [][]byte) error {
 	if len(args) < 2 {
 		return wrongCount(name, args)
 	}
-	err := c.database(c.db).reach(args[0])
+	err := c.database(c.db).checkEvicted(args[0])
 	lost := name == "GEOSEARCHSTORE"
 	of := func(key []byte) *resp.Replay {
 		k, missing := c.find(c.db, key)
@@ -86,7 +86,7 @@ func (c *redisCommands) store(name string, args [][]byte) error {
 		lost = lost || !k.known()
 		return k.open()
 	}
-	made := c.made(args[0], nil)
+	made := c.newKey(args[0], nil)
 	if made.Form = node.Set; name[0] != 'S' {
 		made.Form = node.SortedSet
 	}
@@ -99,9 +99,9 @@ func (c *redisCommands) store(name string, args [][]byte) error {
 	case err != nil:
 		return err
 	case lost:
-		made.giveUp(" made by " + name)
+		made.abandon(" made by " + name)
 	case errors.Is(wrong, resp.ErrTooLarge):
-		made.giveUp(tooLarge)
+		made.abandon(tooLarge)
 	case wrong != nil:
 		return fmt.Errorf("%s %s: %s", name, QuoteKey(args[0]), strings.TrimPrefix(wrong.Error(), "ERR "))
 	case made.empty():

@@ -13,21 +13,21 @@ import (
 // redisExpiry are the commands that say when a key expires, with the option that says it to SET and GETEX.
 var redisExpiry = map[string]string{"EXPIRE": "EX", "PEXPIRE": "PX", "EXPIREAT": "EXAT", "PEXPIREAT": "PXAT"}
 
-// made returns a key that the command makes.
-func (c *redisCommands) made(key, value []byte) redisKey {
+// newKey returns a key that the command makes.
+func (c *redisCommands) newKey(key, value []byte) redisKey {
 	return redisKey{Pair: Pair{Key: key, Value: value}, line: c.line}
 }
 
-// mistake is for a command from which nobody can tell what one key has.
-func (c *redisCommands) mistake(args [][]byte, why error) error {
+// failKey is for a command from which nobody can tell what one key has.
+func (c *redisCommands) failKey(args [][]byte, why error) error {
 	if len(args) == 0 {
 		return why
 	}
-	if err := c.database(c.db).reach(args[0]); err != nil {
+	if err := c.database(c.db).checkEvicted(args[0]); err != nil {
 		return err
 	}
-	k := c.made(args[0], nil)
-	k.bad = why
+	k := c.newKey(args[0], nil)
+	k.err = why
 	c.put(c.db, k)
 	return nil
 }
@@ -40,18 +40,18 @@ func (c *redisCommands) holds(db int, key []byte, there bool) (bool, error) {
 
 func (c *redisCommands) set(name string, args [][]byte) error {
 	if len(args) < 2 {
-		return c.mistake(args, wrongCount(name, args))
+		return c.failKey(args, wrongCount(name, args))
 	}
-	k, options := c.made(args[0], args[1]), args[2:]
+	k, options := c.newKey(args[0], args[1]), args[2:]
 	for i := 0; i < len(options); i++ {
 		switch option := strings.ToUpper(string(options[i])); option {
 		case "EX", "PX", "EXAT", "PXAT":
 			if i++; i == len(options) {
-				return c.mistake(args, fmt.Errorf("%s without a number", option))
+				return c.failKey(args, fmt.Errorf("%s without a number", option))
 			}
 			var err error
 			if k.Expires, err = c.expiry(option, options[i]); err != nil {
-				return c.mistake(args, err)
+				return c.failKey(args, err)
 			}
 		case "NX", "XX":
 			if ok, err := c.holds(c.db, k.Key, option == "XX"); err != nil || !ok {
@@ -67,7 +67,7 @@ func (c *redisCommands) set(name string, args [][]byte) error {
 			}
 		case "GET":
 		default:
-			return c.mistake(args, fmt.Errorf("unknown option %q of SET: a value with blanks is put in quotation marks", options[i]))
+			return c.failKey(args, fmt.Errorf("unknown option %q of SET: a value with blanks is put in quotation marks", options[i]))
 		}
 	}
 	c.put(c.db, k)
@@ -77,7 +77,7 @@ func (c *redisCommands) set(name string, args [][]byte) error {
 // setShort is SETNX and GETSET.
 func (c *redisCommands) setShort(name string, args [][]byte) error {
 	if len(args) != 2 {
-		return c.mistake(args, wrongCount(name, args))
+		return c.failKey(args, wrongCount(name, args))
 	}
 	if name == "SETNX" {
 		args = append(args, []byte("NX"))
@@ -88,7 +88,7 @@ func (c *redisCommands) setShort(name string, args [][]byte) error {
 // setExpiring is SETEX and PSETEX.
 func (c *redisCommands) setExpiring(name string, args [][]byte) error {
 	if len(args) != 3 {
-		return c.mistake(args, wrongCount(name, args))
+		return c.failKey(args, wrongCount(name, args))
 	}
 	option := map[string]string{"SETEX": "EX", "PSETEX": "PX"}[name]
 	return c.set(name, [][]byte{args[0], args[2], []byte(option), args[1]})
@@ -107,7 +107,7 @@ func (c *redisCommands) setMany(name string, args [][]byte) error {
 		}
 	}
 	for pairs := range slices.Chunk(args, 2) {
-		c.put(c.db, c.made(pairs[0], pairs[1]))
+		c.put(c.db, c.newKey(pairs[0], pairs[1]))
 	}
 	return nil
 }
@@ -206,7 +206,7 @@ func (c *redisCommands) del(name string, keys [][]byte) error {
 	some := false
 	var none [][]byte
 	for _, key := range keys {
-		if err := c.database(c.db).reach(key); err != nil {
+		if err := c.database(c.db).checkEvicted(key); err != nil {
 			return err
 		}
 		k, _ := c.find(c.db, key)
@@ -219,7 +219,7 @@ func (c *redisCommands) del(name string, keys [][]byte) error {
 	}
 	for _, key := range none {
 		if !some || !c.log {
-			k := c.made(key, nil)
+			k := c.newKey(key, nil)
 			k.kind = deleted
 			c.put(c.db, k)
 		}
@@ -293,7 +293,7 @@ func (c *redisCommands) relocate(name string, from []byte, db int, to []byte, re
 			moved.Value, moved.replay = k.replay.Value(), nil
 		}
 	} else {
-		if err := c.database(c.db).reach(from); err != nil {
+		if err := c.database(c.db).checkEvicted(from); err != nil {
 			return err
 		}
 		c.drop(c.db, from)

@@ -47,18 +47,18 @@ func TestLongDump(t *testing.T) {
 		{"SET new 1", ""},
 		{"SET k0 1", ""},
 		{"EXPIREAT k99 4102444800", ""},
-		{"INCR k0", errReleased.Error()},
-		{"DEL k0", errReleased.Error()},
+		{"INCR k0", errEvicted.Error()},
+		{"DEL k0", errEvicted.Error()},
 		{"RENAME k99 k0", ""},
-		{"FLUSHALL", errReleased.Error()},
-		{"SWAPDB 0 1", errReleased.Error()},
+		{"FLUSHALL", errEvicted.Error()},
+		{"SWAPDB 0 1", errEvicted.Error()},
 	} {
 		got := make(map[string]string)
 		c := redisCommands{log: true, redisKeys: newRedisKeys(readOptions{maxBytes: 100, collection: 100}, func(e Entry) error {
 			got[string(e.Key)] = string(e.Value)
 			return nil
 		})}
-		c.most = 20 * 350
+		c.capacity = 20 * 350
 		var err error
 		do := func(line string) {
 			args, _ := splitRedisLine([]byte(line))
@@ -89,7 +89,7 @@ func TestLongDumpOfOneKey(t *testing.T) {
 		got[string(e.Key)] = len(e.Value)
 		return nil
 	})}
-	c.most = 1000
+	c.capacity = 1000
 	args, err := splitRedisLine(fmt.Appendf(nil, "RPUSH list %099d", 0))
 	for range 100 {
 		if err == nil {

@@ -81,12 +81,12 @@ var drivePath = regexp.MustCompile(`(?:^|[\t "])[A-Za-z]:\\[^\\x]`)
 
 func readTSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 	head, _ := in.Peek(in.Buffered())
-	foreign := o.guessed && !exported(tsvKeys(head))
+	foreign := o.guessed && !looksExported(tsvKeys(head))
 	doubts := map[string]bool{} // said
 	doubt := func(doubtful bool, text string) {
 		if doubtful && o.guessed && !doubts[text] {
 			doubts[text] = true
-			o.remark(text + " If a spreadsheet has made the file, use --format csv.")
+			o.warn(text + " If a spreadsheet has made the file, use --format csv.")
 		}
 	}
 	first := true

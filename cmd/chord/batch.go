@@ -18,7 +18,7 @@ import (
 
 // This file is mget, mput and mdel: operations on many keys, each with an outcome of its own.
 
-const manyLong = `
+const batchLong = `
 Each key succeeds or fails for itself: what fails is reported and keeps no other from succeeding.
 The exit code is 0 if all went well, else that of the failures, or 1 if they have several.`
 
@@ -30,7 +30,7 @@ func newMGet(a *app) *cobra.Command {
 		Long: `Print keys and their values, in the order in which they were given, as lines KEY<TAB>VALUE with the
 escapes of "chord export --format tsv". With - the keys are read from standard input, one a line:
 as they stand, or with --format the keys of lines as "chord export" writes them.
-` + manyLong + `
+` + batchLong + `
 Keys that have no value are left out, and make the exit code 3 if nothing worse happened.
 
 With -o json a line for each key: {"key","found","value","version","acks"} or {"key","error"}, and
@@ -38,9 +38,9 @@ With -o json a line for each key: {"key","found","value","version","acks"} or {"
 		Example: `  chord mget hello photo
   chord mget -o json hello photo
   cut -f1 pairs.tsv | chord mget -`,
-		Args: manyArgs,
+		Args: batchArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.many(cmd.Context(), node.Op{Kind: node.OpGet}, args, formatName)
+			return a.runBatch(cmd.Context(), node.Op{Kind: node.OpGet}, args, formatName)
 		},
 	}
 	addKeysFormat(cmd, &formatName)
@@ -54,15 +54,15 @@ func newMDel(a *app) *cobra.Command {
 		Short: "Delete many keys",
 		Long: `Delete keys. With - they are read from standard input, one a line: as they stand, or with --format the
 keys of lines as "chord export" writes them.
-` + manyLong + `
+` + batchLong + `
 Keys that had no value make the exit code 3 if nothing worse happened.
 
 With -o json a line for each key: {"key","version","acks","existed"} or {"key","error"}.`,
 		Example: `  chord mdel hello photo
   chord export | grep '"key":"tmp-' | chord mdel - --format json`,
-		Args: manyArgs,
+		Args: batchArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.many(cmd.Context(), node.Op{Kind: node.OpDelete}, args, formatName)
+			return a.runBatch(cmd.Context(), node.Op{Kind: node.OpDelete}, args, formatName)
 		},
 	}
 	addKeysFormat(cmd, &formatName)
@@ -78,20 +78,20 @@ func newMPut(a *app) *cobra.Command {
 		Long: `Store values under keys. The key ends at the first =, and the value is what follows, as it stands.
 With - the pairs come from standard input, in a format of "chord import", which is the command for
 files: it checks them first, tries for longer, and can be resumed.
-` + manyLong + `
+` + batchLong + `
 Repeating the command does no harm. Where a key comes more than once, its last value stays.
 
 With -o json a line for each pair: {"key","version","acks","existed"} or {"key","error"}.`,
 		Example: `  chord mput hello=world answer=42
   printf 'hello\tworld\n' | chord mput -
   chord mget -o json hello answer | chord mput - --server other:7400`,
-		Args: manyArgs,
+		Args: batchArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			op := node.Op{Kind: node.OpPut}
 			if err := ttl.apply(&op); err != nil {
 				return err
 			}
-			return a.many(cmd.Context(), op, args, formatName)
+			return a.runBatch(cmd.Context(), op, args, formatName)
 		},
 	}
 	cmd.Flags().StringVar(&formatName, "format", string(format.Auto), `of standard input, as for "chord import"`)
@@ -107,7 +107,7 @@ func addKeysFormat(cmd *cobra.Command, formatName *string) {
 	cli.CompleteWith(cmd, "format", "keys", "json", "tsv")
 }
 
-var manyArgs = cli.Args(func(cmd *cobra.Command, args []string) error {
+var batchArgs = cli.Args(func(cmd *cobra.Command, args []string) error {
 	for _, arg := range args {
 		if arg == "-" && len(args) > 1 {
 			return errors.New("- stands alone")
@@ -118,14 +118,14 @@ var manyArgs = cli.Args(func(cmd *cobra.Command, args []string) error {
 
 // Bounds of what is sent together, and held in memory.
 const (
-	maxManyKeys  = 2048
-	maxManyGets  = 256     // each brings a value, of a size that is not known before
-	maxManyBytes = 8 << 20 // of keys and values that are sent
+	maxBatchKeys  = 2048
+	maxBatchGets  = 256     // each brings a value, of a size that is not known before
+	maxBatchBytes = 8 << 20 // of keys and values that are sent
 )
 
-// many carries out an operation on many keys, page by page: what is read from standard input may be larger than memory.
-func (a *app) many(ctx context.Context, op node.Op, args []string, formatName string) error {
-	if err := checkManyFormat(op.Kind, formatName); err != nil {
+// runBatch carries out an operation on many keys, page by page: what is read from standard input may be larger than memory.
+func (a *app) runBatch(ctx context.Context, op node.Op, args []string, formatName string) error {
+	if err := checkBatchFormat(op.Kind, formatName); err != nil {
 		return err
 	}
 	var pairs []format.Pair // of the command line, all of which is checked before anything is sent
@@ -141,13 +141,13 @@ func (a *app) many(ctx context.Context, op node.Op, args []string, formatName st
 			pairs = append(pairs, p)
 		}
 	}
-	c, hello, err := a.enter(ctx)
+	c, hello, err := a.openWithLimits(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	op.Level = a.globals.level
-	m := &many{a: a, c: c, op: op, leftOut: make(map[string]int64)}
+	m := &batch{a: a, c: c, op: op, leftOut: make(map[string]int64)}
 	if args[0] == "-" {
 		err = m.addInput(ctx, format.Name(formatName), limitsOf(hello))
 	}
@@ -160,7 +160,7 @@ func (a *app) many(ctx context.Context, op node.Op, args []string, formatName st
 	return m.outcome()
 }
 
-func checkManyFormat(kind node.Kind, formatName string) error {
+func checkBatchFormat(kind node.Kind, formatName string) error {
 	switch {
 	case kind == node.OpPut && isKeys(formatName):
 		return cli.Usagef("--format keys: pairs are wanted").WithHint(`For keys with empty values there is "chord import --format keys".`)
@@ -181,8 +181,8 @@ func parseAssignment(arg string) (format.Pair, error) {
 	return format.Pair{Key: []byte(key), Value: []byte(value)}, nil
 }
 
-// many is one operation on many keys.
-type many struct {
+// batch is one operation on many keys.
+type batch struct {
 	a  *app
 	c  client
 	op node.Op // without its key and value
@@ -199,7 +199,7 @@ type many struct {
 }
 
 // addInput reads standard input.
-func (m *many) addInput(ctx context.Context, formatName format.Name, l limits) error {
+func (m *batch) addInput(ctx context.Context, formatName format.Name, l limits) error {
 	in, err := m.a.openInput("-")
 	if err != nil {
 		return err
@@ -225,7 +225,7 @@ func (m *many) addInput(ctx context.Context, formatName format.Name, l limits) e
 }
 
 // add takes one more key, and carries out what is waiting when it is enough.
-func (m *many) add(ctx context.Context, p format.Pair) error {
+func (m *batch) add(ctx context.Context, p format.Pair) error {
 	op := m.op
 	op.Key, op.Value = p.Key, p.Value
 	if op.TTL == 0 {
@@ -238,18 +238,18 @@ func (m *many) add(ctx context.Context, p format.Pair) error {
 		op.Kind = node.OpManifest
 	}
 	m.ops = append(m.ops, op)
-	most := maxManyKeys
+	most := maxBatchKeys
 	if op.Kind == node.OpGet {
-		most = maxManyGets
+		most = maxBatchGets
 	}
-	if m.bytes += len(p.Key) + len(p.Value); m.bytes < maxManyBytes && len(m.ops) < most {
+	if m.bytes += len(p.Key) + len(p.Value); m.bytes < maxBatchBytes && len(m.ops) < most {
 		return nil
 	}
 	return m.flush(ctx)
 }
 
 // flush carries out what is waiting and shows what became of it.
-func (m *many) flush(ctx context.Context) error {
+func (m *batch) flush(ctx context.Context) error {
 	answers := rpc.DoAll(ctx, m.c.Do, m.ops)
 	if err := ctx.Err(); err != nil {
 		return err
@@ -267,24 +267,24 @@ func (m *many) flush(ctx context.Context) error {
 	return nil
 }
 
-// manyJSON is a line of the output with -o json.
-type manyJSON struct {
+// batchJSON is a line of the output with -o json.
+type batchJSON struct {
 	format.JSONPair
-	Found   *bool      `json:"found,omitempty"` // of a get
-	Version string     `json:"version,omitempty"`
-	Acks    int        `json:"acks,omitempty"`
-	Existed *bool      `json:"existed,omitempty"` // of a write: whether the key had a value before
-	Error   *manyError `json:"error,omitempty"`
+	Found   *bool       `json:"found,omitempty"` // of a get
+	Version string      `json:"version,omitempty"`
+	Acks    int         `json:"acks,omitempty"`
+	Existed *bool       `json:"existed,omitempty"` // of a write: whether the key had a value before
+	Error   *batchError `json:"error,omitempty"`
 }
 
-type manyError struct {
+type batchError struct {
 	Code      string `json:"code"`
 	Message   string `json:"message"`
 	Retryable bool   `json:"retryable"`
 }
 
 // show counts the outcome of one operation, and prints it.
-func (m *many) show(key []byte, r node.Result, err error) error {
+func (m *batch) show(key []byte, r node.Result, err error) error {
 	m.keys++
 	var failure *cli.Failure
 	switch {
@@ -320,11 +320,11 @@ func (m *many) show(key []byte, r node.Result, err error) error {
 		}
 		return nil
 	}
-	var out manyJSON
+	var out batchJSON
 	out.Key, out.KeyBase64 = format.TextOrBase64(key)
 	switch {
 	case failure != nil:
-		out.Error = &manyError{failure.Code, failure.Message, failure.Retryable}
+		out.Error = &batchError{failure.Code, failure.Message, failure.Retryable}
 		return m.a.PrintJSON(out)
 	case m.op.Kind != node.OpGet:
 		out.Existed = &r.Found
@@ -344,7 +344,7 @@ func (m *many) show(key []byte, r node.Result, err error) error {
 	return m.a.PrintJSON(out)
 }
 
-func (m *many) fail(f *cli.Failure) {
+func (m *batch) fail(f *cli.Failure) {
 	m.failed++
 	if m.worst == nil {
 		m.worst = f
@@ -354,8 +354,8 @@ func (m *many) fail(f *cli.Failure) {
 }
 
 // outcome is the end of the command.
-func (m *many) outcome() error {
-	m.a.noteLeft(m.left)
+func (m *batch) outcome() error {
+	m.a.noteUnfreed(m.left)
 	if m.expiring > 0 && !m.a.StdoutTTY { // what goes elsewhere may be meant to be put again
 		m.a.Note("The output does not say when %s will expire: -o json does.", cli.Plural(m.expiring, "key"))
 	}

@@ -15,24 +15,24 @@ import (
 // A context knows several processes of its ring, so that the way there does not end with the machine to which somebody
 // has once logged in.
 const (
-	maxKnown    = 5
-	learnEvery  = 24 * time.Hour
-	learnWithin = time.Second
+	maxKnown       = 5
+	refreshEvery   = 24 * time.Hour
+	refreshTimeout = time.Second
 )
 
-// learn has the context that a command has used know processes that answer now: after a login, then daily, and when one
+// refreshContext has the context that a command has used know processes that answer now: after a login, then daily, and when one
 // that it knows was silent. What goes wrong is no matter of the command, which has done its work.
-func (a *app) learn(ctx context.Context) {
-	if a.who == nil || a.who.Name == "" || time.Since(a.who.Learned) < learnEvery && !slices.ContainsFunc(a.who.Servers, a.silent) {
+func (a *app) refreshContext(ctx context.Context) {
+	if a.identity == nil || a.identity.Name == "" || time.Since(a.identity.Learned) < refreshEvery && !slices.ContainsFunc(a.identity.Servers, a.wasUnreachable) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, learnWithin)
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	known := a.neighborhood(ctx)
+	known := a.candidateServers(ctx)
 	answers := make([]rpc.Hello, len(known))
 	var asked sync.WaitGroup
 	for i, addr := range known {
-		asked.Go(func() { answers[i], _ = a.greet(ctx, addr) })
+		asked.Go(func() { answers[i], _ = a.hello(ctx, addr) })
 	}
 	asked.Wait()
 	var alive []string
@@ -44,18 +44,18 @@ func (a *app) learn(ctx context.Context) {
 		}
 	}
 	if len(alive) < 2 { // else those that are silent would be in the way
-		for _, addr := range a.who.Servers {
+		for _, addr := range a.identity.Servers {
 			if !slices.Contains(alive, addr) {
 				alive = append(alive, addr)
 			}
 		}
 	}
-	_ = a.contexts.Learn(a.who, alive)
+	_ = a.contexts.Learn(a.identity, alive)
 }
 
-// neighborhood returns the addresses that the context knows, and those of nodes somewhere on the ring.
-func (a *app) neighborhood(ctx context.Context) []string {
-	known := slices.Clone(a.who.Servers)
+// candidateServers returns the addresses that the context knows, and those of nodes somewhere on the ring.
+func (a *app) candidateServers(ctx context.Context) []string {
+	known := slices.Clone(a.identity.Servers)
 	c, err := a.dialServers(known...)
 	if err != nil {
 		return known
@@ -75,8 +75,8 @@ func (a *app) neighborhood(ctx context.Context) []string {
 	return known
 }
 
-// greet asks the process at an address who it is.
-func (a *app) greet(ctx context.Context, addr string) (rpc.Hello, error) {
+// hello asks the process at an address who it is.
+func (a *app) hello(ctx context.Context, addr string) (rpc.Hello, error) {
 	c, err := a.dialServers(addr)
 	if err != nil {
 		return rpc.Hello{}, err
@@ -85,7 +85,7 @@ func (a *app) greet(ctx context.Context, addr string) (rpc.Hello, error) {
 	return c.Hello(ctx)
 }
 
-// silent reports whether the command has called a server in vain.
-func (a *app) silent(addr string) bool {
+// wasUnreachable reports whether the command has called a server in vain.
+func (a *app) wasUnreachable(addr string) bool {
 	return slices.ContainsFunc(a.dialed, func(c client) bool { return slices.Contains(c.Silent(), addr) })
 }

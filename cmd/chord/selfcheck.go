@@ -7,9 +7,9 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// answersText says what a process has checked of the ring's answers. That some are wrong does not make it unhealthy: it
+// selfCheckText says what a process has checked of the ring's answers. That some are wrong does not make it unhealthy: it
 // serves, and the wrong ones are mostly those of others.
-func answersText(st cli.Style, c *chordv1.CheckStatus) string {
+func selfCheckText(st cli.Style, c *chordv1.CheckStatus) string {
 	text := "none checked since it was started"
 	if c.GetAnswers() > 0 {
 		text = cli.GroupDigits(int64(c.GetAnswers())) + " checked on " + cli.Plural(int64(c.GetKeys()), "key")
