@@ -68,7 +68,7 @@ func startMember(t *testing.T, data, listen string, join []string) (kill func())
 		_ = cmd.Wait()
 	}
 	t.Cleanup(kill)
-	late := time.AfterFunc(patience, kill)
+	late := time.AfterFunc(testTimeout, kill)
 	defer late.Stop()
 	if line, err := bufio.NewReader(out).ReadString('\n'); line != "member\n" {
 		t.Errorf("%s is no member: %q, %v", listen, line, err)
@@ -87,7 +87,7 @@ func TestProgramIsKilled(t *testing.T) {
 	for i := range n {
 		addrs[i], dirs[i] = freeport.Take(t), filepath.Join(t.TempDir(), "data")
 	}
-	together(n, func(i int) { kills[i] = startMember(t, dirs[i], addrs[i], addrs) })
+	concurrently(n, func(i int) { kills[i] = startMember(t, dirs[i], addrs[i], addrs) })
 	if t.Failed() {
 		t.FailNow()
 	}

@@ -28,8 +28,8 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// patience is how long a condition may take before a test gives up on it.
-const patience = time.Minute
+// testTimeout is how long a condition may take before a test gives up on it.
+const testTimeout = time.Minute
 
 // listen returns a listener on a port that is free again when it is closed.
 func listen(t *testing.T) net.Listener {
@@ -47,7 +47,7 @@ func start(t *testing.T, cfg chord.Config) *chord.Ring {
 	if cfg.Listener == nil && cfg.Listen == "" {
 		cfg.Listener = listen(t)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	r, err := chord.Start(ctx, cfg)
 	if err != nil {
@@ -68,8 +68,8 @@ func wantFree(t *testing.T, addr string) {
 	l.Close()
 }
 
-// together does something with all processes at the same time.
-func together(n int, do func(i int)) {
+// concurrently does something with all processes at the same time.
+func concurrently(n int, do func(i int)) {
 	var all sync.WaitGroup
 	for i := range n {
 		all.Go(func() { do(i) })
@@ -86,7 +86,7 @@ func TestEndedBeforeItIsAMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	left := make(chan error, 1)
 	go func() {
@@ -116,7 +116,7 @@ func TestCloseAndStartAgain(t *testing.T) {
 	}
 	for again := range 2 {
 		rings := make([]*chord.Ring, len(cfgs))
-		together(len(cfgs), func(i int) {
+		concurrently(len(cfgs), func(i int) {
 			cfgs[i].Join = addrs
 			rings[i] = start(t, cfgs[i])
 			cfgs[i].Listener, cfgs[i].Listen = nil, addrs[i]
@@ -132,7 +132,7 @@ func TestCloseAndStartAgain(t *testing.T) {
 		if families, err := metrics.Gather(); err != nil || len(families) == 0 {
 			t.Errorf("%d families of metrics, %v", len(families), err)
 		}
-		together(len(rings), func(i int) {
+		concurrently(len(rings), func(i int) {
 			if err := rings[i].Close(); err != nil {
 				t.Error(err)
 			}

@@ -64,7 +64,7 @@ func TestConfig(t *testing.T) {
 func runForTest(t *testing.T, environ []string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, errOut bytes.Buffer
-	code = run(context.Background(), surroundings{args: args, environ: environ, stdout: &out, stderr: &errOut})
+	code = run(context.Background(), environment{args: args, environ: environ, stdout: &out, stderr: &errOut})
 	return code, out.String(), errOut.String()
 }
 

@@ -41,8 +41,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// patienceForTests is how long a condition may take before a test gives up on it.
-const patienceForTests = time.Minute
+// testTimeout is how long a condition may take before a test gives up on it.
+const testTimeout = time.Minute
 
 // daemon is a chordd that a test runs, in the test's process or in one of its own.
 type daemon struct {
@@ -66,7 +66,7 @@ func startHereIn(t *testing.T, environ []string, args ...string) *daemon {
 	d := &daemon{log: newLogLines(), stdout: newLogLines(), done: make(chan struct{}), signal: func(s os.Signal) { signals <- s }}
 	go func() {
 		defer close(d.done)
-		d.code = run(context.Background(), surroundings{args: args, environ: environ, stdout: d.stdout, stderr: d.log, signals: func() <-chan os.Signal { return signals }})
+		d.code = run(context.Background(), environment{args: args, environ: environ, stdout: d.stdout, stderr: d.log, signals: func() <-chan os.Signal { return signals }})
 	}()
 	d.stopAtEnd(t, args)
 	return d
@@ -137,7 +137,7 @@ func (d *daemon) exit(t *testing.T) int {
 	select {
 	case <-d.done:
 		return d.code
-	case <-time.After(patienceForTests):
+	case <-time.After(testTimeout):
 		d.signal(syscall.SIGKILL)
 		t.Fatalf("chordd does not end; its log:\n%s", d.log.text())
 		return 0
@@ -168,7 +168,7 @@ func (d *daemon) awaitMatch(t *testing.T, pattern string) []string {
 
 func (d *daemon) awaitLine(t *testing.T, what string, is func(line string) bool) {
 	t.Helper()
-	deadline := time.After(patienceForTests)
+	deadline := time.After(testTimeout)
 	for from := 0; ; {
 		lines, more := d.log.since(from)
 		if slices.ContainsFunc(lines, is) {
@@ -265,7 +265,7 @@ func dial(t *testing.T, addr string) *grpc.ClientConn {
 // came of a write may not be known.
 func insist[A any](t *testing.T, call func(ctx context.Context) (A, error)) A {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patienceForTests)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	for {
 		answer, err := call(ctx)

@@ -29,18 +29,18 @@ const (
 )
 
 // runDev is chordd --dev: a ring of several processes in this one, until it is told to stop.
-func runDev(ctx context.Context, s *settings, sur surroundings) error {
-	log := s.logger(sur)
-	stop, now, release := patience(ctx, sur.signals(), log)
+func runDev(ctx context.Context, s *settings, env environment) error {
+	log := s.logger(env)
+	stop, now, release := stopContexts(ctx, env.signals(), log)
 	defer release()
 	d, err := startDev(stop, s.cfg, log)
 	if err != nil {
 		return err
 	}
-	stdout := cli.NewSpool(sur.stdout)
+	stdout := cli.NewSpool(env.stdout)
 	defer stdout.Flush()
-	welcome(cli.Page{Writer: stdout, Width: sur.columns}, d.Ring, s.cfg.VNodes)
-	return atOnce(now, func() error { return d.Run(stop, now) })
+	printBanner(cli.Page{Writer: stdout, Width: env.columns}, d.Ring, s.cfg.VNodes)
+	return runInterruptibly(now, func() error { return d.Run(stop, now) })
 }
 
 func startDev(stop context.Context, cfg Config, log zerolog.Logger) (*host.Lab, error) {
@@ -98,8 +98,8 @@ func (c Config) devDoor(usual int) string {
 	return net.JoinHostPort(name, strconv.Itoa(usual))
 }
 
-// welcome says what is there and what to type next.
-func welcome(w io.Writer, d host.Ring, nodes int) {
+// printBanner says what is there and what to type next.
+func printBanner(w io.Writer, d host.Ring, nodes int) {
 	var b strings.Builder
 	processes := "one process"
 	if len(d) > 1 {

@@ -87,7 +87,7 @@ func TestDevWelcome(t *testing.T) {
 	defer other.Close()
 	d := startDevForTest(t, "--resp", other.Addr().String())
 	var b bytes.Buffer
-	welcome(&b, d, DefaultConfig().VNodes)
+	printBanner(&b, d, DefaultConfig().VNodes)
 	server := " --server " + d[0].Addr()
 	for _, want := range []string{
 		"5 processes with 8 nodes each", "clients of memcached      " + d[0].Doors()[2].Addr, "in use by others          " + other.Addr().String(), d[4].Addr(), "http://" + d[4].AdminAddr() + "/", "Ctrl-C",

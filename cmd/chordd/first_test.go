@@ -36,7 +36,7 @@ func TestFirstProcess(t *testing.T) {
 	second := start(1, "--join", listen[0])
 	second.ready(t)
 	admin := chordv1.NewAdminServiceClient(dial(t, listen[0]))
-	for deadline := time.Now().Add(patienceForTests); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
 		if s, err := admin.Status(t.Context(), &chordv1.StatusRequest{}); err == nil && !s.GetAlone() {
 			break
 		}

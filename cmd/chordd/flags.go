@@ -35,8 +35,8 @@ const (
 	flagLogFormat  = "log-format"
 )
 
-// withoutEffect are flags of earlier versions that are still taken.
-var withoutEffect = []string{flagMinority, flagCatchUp}
+// obsoleteFlags are flags of earlier versions that are still taken.
+var obsoleteFlags = []string{flagMinority, flagCatchUp}
 
 // newFlags returns the flags that fill cfg, in the order of --help. Their names are also the keys of a configuration
 // file and, in capitals, the environment variables.
@@ -62,7 +62,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.DurationVar(&cfg.ForgetDead, "forget-dead", d.ForgetDead, "how long keys stay closed of which most copies are away, before this process goes on with those that are there: writes that only the others have are lost then. 0: never")
 	f.DurationVar(&cfg.Grace, flagGrace, d.Grace, "how long to wait for a process that has gone, at most, before its copies are made again. Until then its keys have a copy less. 0, as with --dev: not at all")
 	f.IntVar(&cfg.CatchUp, flagCatchUp, d.CatchUp, "has no effect any more")
-	for _, name := range withoutEffect {
+	for _, name := range obsoleteFlags {
 		f.Lookup(name).Hidden = true
 	}
 	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "how long a delete is remembered at least: longer than any message is under way. 0: for ever. The same in the whole ring")

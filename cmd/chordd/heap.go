@@ -9,15 +9,15 @@ import (
 // Most of what a small heap holds at any moment is messages: collecting them at every doubling takes a quarter of the
 // CPU under load. Most of a large one is records in memory, and twice as much room for garbage as for records would be
 // paid for by nothing. So there is room for four times what is live while that is little, and for half of it, and
-// freeRoom, when it is much.
+// garbageAllowance, when it is much.
 const (
-	mostPercent = 400
-	freeRoom    = 128 << 20
+	maxPercent       = 400
+	garbageAllowance = 128 << 20
 )
 
 // percentFor returns GOGC for a heap of which so many bytes are live.
 func percentFor(live uint64) int {
-	return int(min(mostPercent, 50+100*freeRoom/max(live, 1)))
+	return int(min(maxPercent, 50+100*garbageAllowance/max(live, 1)))
 }
 
 // boundHeap has garbage collected more often before the program takes all the memory that it can have. Some is not the
@@ -31,7 +31,7 @@ func boundHeap(most int64) {
 // paceHeap sets GOGC after each collection, by what that has left. GOMEMLIMIT still bounds the heap.
 func paceHeap() {
 	type collected struct{ _ *byte } // with a pointer, or it may share its memory with what stays
-	percent := mostPercent
+	percent := maxPercent
 	debug.SetGCPercent(percent)
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	var after func(*collected)

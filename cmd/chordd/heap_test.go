@@ -46,9 +46,9 @@ func TestPaceHeap(t *testing.T) {
 			}
 		}
 	}
-	until("little is live", func(p uint64) bool { return p == mostPercent })
+	until("little is live", func(p uint64) bool { return p == maxPercent })
 	much := make([]byte, 256<<20)
 	until("much is live", func(p uint64) bool { return p <= 100 })
 	runtime.KeepAlive(much)
-	until("little is live again", func(p uint64) bool { return p == mostPercent })
+	until("little is live again", func(p uint64) bool { return p == maxPercent })
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // newInspectCommand returns "chordd inspect".
-func newInspectCommand(sur surroundings) *cobra.Command {
+func newInspectCommand(env environment) *cobra.Command {
 	output := "table"
 	cmd := &cobra.Command{
 		Use:   "inspect DIR",
@@ -33,14 +33,14 @@ copies.`,
   chordd inspect ./chord-data -o json`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := inspectDir(cmd.Context(), args[0], sur.stderr)
+			r, err := inspectDir(cmd.Context(), args[0], env.stderr)
 			if err != nil {
 				return err
 			}
 			if output == "json" {
-				err = printInspectionJSON(sur.stdout, r)
+				err = printInspectionJSON(env.stdout, r)
 			} else {
-				err = printInspection(sur.page(), r)
+				err = printInspection(env.page(), r)
 			}
 			if err != nil {
 				return fmt.Errorf("print: %w", err)

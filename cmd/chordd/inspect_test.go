@@ -13,7 +13,7 @@ import (
 func inspectCommand(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, err bytes.Buffer
-	code = run(t.Context(), surroundings{args: append([]string{"inspect"}, args...), stdout: &out, stderr: &err})
+	code = run(t.Context(), environment{args: append([]string{"inspect"}, args...), stdout: &out, stderr: &err})
 	return code, out.String(), err.String()
 }
 

@@ -48,7 +48,7 @@ func TestNewDataDirectory(t *testing.T) {
 		var log bytes.Buffer
 		cfg := host.DefaultConfig()
 		cfg.Data = dir
-		if begins := nameNewData(cfg, zerolog.New(&log)); begins != nil {
+		if begins := warnIfNewData(cfg, zerolog.New(&log)); begins != nil {
 			if err := errors.Join(begins(), begins()); err != nil {
 				t.Error(err)
 			}

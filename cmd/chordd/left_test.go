@@ -50,7 +50,7 @@ func TestLeftStaysOut(t *testing.T) {
 	}
 	back := startHere(t, again...)
 	out := operator(t, ready["advertise"])
-	for deadline := time.Now().Add(patienceForTests); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
 		s, err := out.Status(t.Context(), &chordv1.StatusRequest{})
 		if strings.Contains(s.GetOutside(), advice) {
 			break

@@ -19,8 +19,8 @@ import (
 const shortTombstoneGrace = time.Minute
 
 // logger returns the logger for these settings, after it has logged what is dubious about them.
-func (s *settings) logger(sur surroundings) zerolog.Logger {
-	log := newLogger(s.cfg, sur.stderr, sur.environ)
+func (s *settings) logger(env environment) zerolog.Logger {
+	log := newLogger(s.cfg, env.stderr, env.environ)
 	for _, w := range s.warnings {
 		log.Warn().Msg(w)
 	}

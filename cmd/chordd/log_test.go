@@ -43,7 +43,7 @@ func TestLogThatNobodyReads(t *testing.T) {
 	quorums := []string{"--write-quorum", "1", "--read-quorum", "1"}
 	args := append(inMemory("--listen", addr, "--log-level", "debug"), quorums...)
 	go func() {
-		done <- run(context.Background(), surroundings{
+		done <- run(context.Background(), environment{
 			args: args, stdout: newLogLines(), stderr: stderr, signals: func() <-chan os.Signal { return signals },
 		})
 	}()
@@ -56,7 +56,7 @@ func TestLogThatNobodyReads(t *testing.T) {
 		if code != cli.ExitOK || !stderr.Behind() {
 			t.Errorf("exit code %d, want %d; log behind: %v", code, cli.ExitOK, stderr.Behind())
 		}
-	case <-time.After(patienceForTests):
+	case <-time.After(testTimeout):
 		t.Fatal("chordd does not stop")
 	}
 }

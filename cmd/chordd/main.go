@@ -23,7 +23,7 @@ func main() {
 		boundHeap(host.Memory())
 	}
 	stderr := spoolOf(os.Stderr)
-	code := run(context.Background(), surroundings{args: os.Args[1:], environ: os.Environ(), stdout: os.Stdout, stderr: stderr, columns: cli.TerminalWidth(os.Stdout), signals: listenForSignals})
+	code := run(context.Background(), environment{args: os.Args[1:], environ: os.Environ(), stdout: os.Stdout, stderr: stderr, columns: cli.TerminalWidth(os.Stdout), signals: listenForSignals})
 	stderr.Flush()
 	os.Exit(code)
 }
@@ -35,8 +35,8 @@ func listenForSignals() <-chan os.Signal {
 	return signals
 }
 
-// surroundings is what the program gets from outside, so that tests can be the outside.
-type surroundings struct {
+// environment is what the program gets from outside, so that tests can be the outside.
+type environment struct {
 	args           []string
 	environ        []string
 	stdout, stderr io.Writer
@@ -45,10 +45,10 @@ type surroundings struct {
 }
 
 // page takes text for people.
-func (s surroundings) page() cli.Page { return cli.Page{Writer: s.stdout, Width: s.columns} }
+func (s environment) page() cli.Page { return cli.Page{Writer: s.stdout, Width: s.columns} }
 
 // run executes a command line and returns the exit code.
-func run(ctx context.Context, s surroundings) int {
+func run(ctx context.Context, s environment) int {
 	out := cli.NewOutput(s.stdout)
 	s.stdout = out
 	cmd := newRootCommand(s)
@@ -85,7 +85,7 @@ func explain(err error) *cli.Failure {
 }
 
 // newRootCommand returns chordd with its subcommands. Without one it serves.
-func newRootCommand(sur surroundings) *cobra.Command {
+func newRootCommand(env environment) *cobra.Command {
 	s := newSettings()
 	root := &cobra.Command{
 		Use:   "chordd",
@@ -108,18 +108,18 @@ names; a flag beats the environment, which beats the file. "chordd config" shows
 		},
 		Version: version().String(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := s.load(sur.environ); err != nil {
+			if err := s.load(env.environ); err != nil {
 				return err
 			}
 			if s.cfg.Dev {
-				return runDev(cmd.Context(), s, sur)
+				return runDev(cmd.Context(), s, env)
 			}
-			return runServe(cmd.Context(), s, sur)
+			return runServe(cmd.Context(), s, env)
 		},
 	}
 	root.Flags().SortFlags = false
 	root.Flags().AddFlagSet(s.flags)
 	registerCompletions(root, s.flags)
-	root.AddCommand(newConfigCommand(s, sur), newInspectCommand(sur), newRestoreCommand(sur), newTokenCommand(sur), newSecretCommand(sur), newAuthorityCommand(sur), newVersionCommand(sur))
+	root.AddCommand(newConfigCommand(s, env), newInspectCommand(env), newRestoreCommand(env), newTokenCommand(env), newSecretCommand(env), newAuthorityCommand(env), newVersionCommand(env))
 	return root
 }

@@ -33,12 +33,12 @@ func TestNotifySystemd(t *testing.T) {
 	signals, ended := make(chan os.Signal, 2), make(chan int)
 	log := newLogLines()
 	go func() {
-		ended <- run(context.Background(), surroundings{
+		ended <- run(context.Background(), environment{
 			args: inMemory("--join", silent.Addr().String()), environ: []string{"NOTIFY_SOCKET=" + systemd.LocalAddr().String()},
 			stdout: log, stderr: log, signals: func() <-chan os.Signal { return signals },
 		})
 	}()
-	if err := systemd.SetReadDeadline(time.Now().Add(patienceForTests)); err != nil {
+	if err := systemd.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	message := make([]byte, 100)

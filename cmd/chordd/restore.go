@@ -15,8 +15,8 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// mayNotWrite adds to the error of a restore how it is done where only root may write, as in what a service has.
-func mayNotWrite(err error, command string, args []string) error {
+// explainPermission adds to the error of a restore how it is done where only root may write, as in what a service has.
+func explainPermission(err error, command string, args []string) error {
 	if !errors.Is(err, fs.ErrPermission) || os.Geteuid() == 0 {
 		return err
 	}
@@ -27,7 +27,7 @@ func mayNotWrite(err error, command string, args []string) error {
 }
 
 // newRestoreCommand returns "chordd restore".
-func newRestoreCommand(sur surroundings) *cobra.Command {
+func newRestoreCommand(env environment) *cobra.Command {
 	damaged := false
 	cmd := &cobra.Command{
 		Use:   "restore BACKUP DIR",
@@ -42,7 +42,7 @@ import".`,
   chordd --data /var/lib/chord --join 10.0.0.2:7400`,
 		Args: cli.Args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := inspectDir(cmd.Context(), args[0], sur.stderr)
+			r, err := inspectDir(cmd.Context(), args[0], env.stderr)
 			if err != nil {
 				return err
 			}
@@ -53,19 +53,19 @@ import".`,
 				}
 			}
 			if !r.Listed {
-				fmt.Fprintln(sur.stderr, "This is no backup of this version, so it cannot be told whether all of its files are there: if some were not copied, writes may be missing.")
+				fmt.Fprintln(env.stderr, "This is no backup of this version, so it cannot be told whether all of its files are there: if some were not copied, writes may be missing.")
 			}
 			var copied atomic.Int64
-			bar := startBar(sur.stderr, "copy", "bytes", &copied)
+			bar := startBar(env.stderr, "copy", "bytes", &copied)
 			defer bar.Stop()
 			if err := store.Restore(cmd.Context(), args[0], args[1], &copied); err != nil {
-				return mayNotWrite(err, cmd.CommandPath(), args)
+				return explainPermission(err, cmd.CommandPath(), args)
 			}
 			bar.Stop()
-			_, err = fmt.Fprintf(sur.stdout, "%s has the %s records of process %x: start it with --data %s\n", args[1], cli.GroupDigits(r.Records),
+			_, err = fmt.Fprintf(env.stdout, "%s has the %s records of process %x: start it with --data %s\n", args[1], cli.GroupDigits(r.Records),
 				r.Identity.Process, args[1])
 			if info, e := os.Stat(args[1]); e == nil && os.Geteuid() == 0 && info.Sys().(*syscall.Stat_t).Uid == 0 {
-				fmt.Fprintf(sur.stderr, "It belongs to root. If chordd runs as another user: chown -R USER %s\n", shell.Quote(args[1]))
+				fmt.Fprintf(env.stderr, "It belongs to root. If chordd runs as another user: chown -R USER %s\n", shell.Quote(args[1]))
 			}
 			return err
 		},

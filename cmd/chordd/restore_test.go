@@ -30,7 +30,7 @@ func TestBackupAndRestore(t *testing.T) {
 	d.stop(t)
 
 	var out, errs bytes.Buffer
-	restore := surroundings{args: []string{"restore", backup, restored}, stdout: &out, stderr: &errs}
+	restore := environment{args: []string{"restore", backup, restored}, stdout: &out, stderr: &errs}
 	if code := run(t.Context(), restore); code != cli.ExitOK || !strings.Contains(out.String(), first["process"]) {
 		t.Fatalf("restore: exit %d, %s%s", code, &out, &errs)
 	}

@@ -21,21 +21,21 @@ import (
 )
 
 // runServe is chordd without --dev: one process, until it is told to stop.
-func runServe(ctx context.Context, s *settings, sur surroundings) error {
-	log := s.logger(sur)
-	stop, now, release := patience(ctx, sur.signals(), log)
+func runServe(ctx context.Context, s *settings, env environment) error {
+	log := s.logger(env)
+	stop, now, release := stopContexts(ctx, env.signals(), log)
 	defer release()
 	options := hostOptions(log)
-	options.Launch = launched(s.withData(os.Args), sur.environ)
-	options.MayBegin = nameNewData(s.cfg.Config, log)
+	options.Launch = launched(s.withData(os.Args), env.environ)
+	options.MayBegin = warnIfNewData(s.cfg.Config, log)
 	options.Founded = func(secrets []access.Secret, joins access.Token, addr string) {
-		if _, terminal := terminalOf(sur.stdout); terminal {
-			showToken(sur.stdout, joins, addr)
+		if _, terminal := terminalOf(env.stdout); terminal {
+			showToken(env.stdout, joins, addr)
 			return
 		}
 		cfg := s.cfg.Config
 		if cfg.Store == host.StoreMemory {
-			file, err := lendSecrets(secrets)
+			file, err := writeTempSecrets(secrets)
 			if err != nil {
 				log.Warn().Err(err).Msg("a new ring, encrypted, that nobody can join, because its secret is in memory only: start all processes with the same --secret-file")
 				return
@@ -46,16 +46,16 @@ func runServe(ctx context.Context, s *settings, sur surroundings) error {
 		log.Info().Msgf("a new ring, encrypted: %q on this machine lets others in", tokenCommand(cfg))
 	}
 	options.Listening = func() {
-		if err := notifySystemd(sur.environ); err != nil {
+		if err := notifySystemd(env.environ); err != nil {
 			log.Error().Err(err).Msg("systemd will take this process for one that does not start")
 		}
 	}
-	return atOnce(now, func() error { return host.Run(stop, now, s.cfg.Config, options) })
+	return runInterruptibly(now, func() error { return host.Run(stop, now, s.cfg.Config, options) })
 }
 
-// nameNewData has the log name a data directory that is not there yet when the process begins a new ring: perhaps
+// warnIfNewData has the log name a data directory that is not there yet when the process begins a new ring: perhaps
 // another one was meant.
-func nameNewData(cfg host.Config, log zerolog.Logger) func() error {
+func warnIfNewData(cfg host.Config, log zerolog.Logger) func() error {
 	if _, err := os.Stat(cfg.Data); cfg.Store == host.StoreMemory || !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -75,9 +75,9 @@ func showToken(terminal io.Writer, joins access.Token, addr string) {
 `, tokenVariable, joins.Text(), addr)
 }
 
-// lendSecrets writes those of a ring in memory to a file in a directory of its own, which only this user may read: who
+// writeTempSecrets writes those of a ring in memory to a file in a directory of its own, which only this user may read: who
 // is to let others in needs them.
-func lendSecrets(secrets []access.Secret) (file string, err error) {
+func writeTempSecrets(secrets []access.Secret) (file string, err error) {
 	dir, err := os.MkdirTemp("", "chordd-")
 	if err != nil {
 		return "", err
@@ -90,8 +90,8 @@ func lendSecrets(secrets []access.Secret) (file string, err error) {
 	return file, os.WriteFile(file, []byte(text.String()), 0o600)
 }
 
-// atOnce runs what serves until it has ended, or a second signal has come: then the operating system cleans up.
-func atOnce(now context.Context, serve func() error) error {
+// runInterruptibly runs what serves until it has ended, or a second signal has come: then the operating system cleans up.
+func runInterruptibly(now context.Context, serve func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- serve() }()
 	select {

@@ -135,7 +135,7 @@ func TestSignalEndsOtherCommands(t *testing.T) {
 		if err := cmd.Process.Signal(sig); err != nil {
 			t.Fatal(err)
 		}
-		end := time.AfterFunc(patienceForTests, func() { _ = cmd.Process.Kill() })
+		end := time.AfterFunc(testTimeout, func() { _ = cmd.Process.Kill() })
 		_ = cmd.Wait()
 		end.Stop()
 		w.Close()
@@ -266,7 +266,7 @@ func TestFounderComesBackAfterCrash(t *testing.T) {
 	founder.ready(t)
 	other := startHere(t, inMemory("--join", addr)...).ready(t)["advertise"]
 	put(t, other, "hello", "world")
-	for deadline := time.Now().Add(patienceForTests); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
 		if text, err := os.ReadFile(filepath.Join(data, "chord.json")); err == nil && strings.Contains(string(text), other) {
 			break
 		}
@@ -327,7 +327,7 @@ func pair(t *testing.T, more ...string) (first *daemon, second map[string]string
 	first = startHere(t, append(inMemory(append(quorum, more...)...), "--admin", "127.0.0.1:0")...)
 	ready := first.ready(t)
 	second = startHere(t, inMemory(append(quorum, "--join", ready["advertise"])...)...).ready(t)
-	for deadline := time.Now().Add(patienceForTests); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
 		if code, body := get(t, ready["admin"]+"readyz?verbose&settled"); code == http.StatusOK && !strings.Contains(body, "1 copy of each key") {
 			break
 		}

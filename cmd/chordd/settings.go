@@ -56,7 +56,7 @@ func (s *settings) load(environ []string) error {
 	s.cfg.Tidy()
 	s.adjustForDev()
 	s.listenAsBefore()
-	for _, name := range withoutEffect {
+	for _, name := range obsoleteFlags {
 		if _, given := s.origins[name]; given {
 			s.warnings = append(s.warnings, "--"+name+" has no effect any more, and may be left out")
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 // newConfigCommand returns "chordd config".
-func newConfigCommand(s *settings, sur surroundings) *cobra.Command {
+func newConfigCommand(s *settings, env environment) *cobra.Command {
 	output := "table"
 	cmd := &cobra.Command{
 		Use:   "config",
@@ -28,11 +28,11 @@ func newConfigCommand(s *settings, sur surroundings) *cobra.Command {
 The YAML form is itself a configuration file: chordd config -o yaml > chord.yaml`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			wrong := s.load(sur.environ)
+			wrong := s.load(env.environ)
 			for _, w := range s.warnings {
-				fmt.Fprintf(sur.stderr, "chordd: warning: %s\n", w)
+				fmt.Fprintf(env.stderr, "chordd: warning: %s\n", w)
 			}
-			if err := s.print(sur.page(), output); err != nil {
+			if err := s.print(env.page(), output); err != nil {
 				return fmt.Errorf("print the configuration: %w", err)
 			}
 			return wrong
@@ -121,7 +121,7 @@ func version() build {
 func (b build) String() string { return b.Line("chordd", b.Platform, "protocol "+b.Protocol) }
 
 // newVersionCommand returns "chordd version".
-func newVersionCommand(sur surroundings) *cobra.Command {
+func newVersionCommand(env environment) *cobra.Command {
 	output := "text"
 	cmd := &cobra.Command{
 		Use:   "version",
@@ -129,11 +129,11 @@ func newVersionCommand(sur surroundings) *cobra.Command {
 		Args:  cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if output == "json" {
-				e := json.NewEncoder(sur.stdout)
+				e := json.NewEncoder(env.stdout)
 				e.SetIndent("", "  ")
 				return e.Encode(version())
 			}
-			_, err := fmt.Fprintln(sur.stdout, version())
+			_, err := fmt.Fprintln(env.stdout, version())
 			return err
 		},
 	}

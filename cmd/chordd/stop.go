@@ -15,10 +15,10 @@ import (
 // errInterrupted ends the program when a second signal asks to stop at once.
 var errInterrupted = errors.New("stopped at once by a second signal: clients were cut off; acknowledged writes are safe under --sync always")
 
-// patience turns signals into two contexts: stop ends with the first, when there is time for a graceful stop; now ends
+// stopContexts turns signals into two contexts: stop ends with the first, when there is time for a graceful stop; now ends
 // with the second. Both end with parent. SIGHUP ends neither: a terminal that closes sends it, and so do programs that
 // rotate logs. release ends the goroutine behind them.
-func patience(parent context.Context, signals <-chan os.Signal, log zerolog.Logger) (stop, now context.Context, release func()) {
+func stopContexts(parent context.Context, signals <-chan os.Signal, log zerolog.Logger) (stop, now context.Context, release func()) {
 	stop, cancelStop := context.WithCancelCause(parent)
 	now, cancelNow := context.WithCancelCause(parent)
 	done := make(chan struct{})

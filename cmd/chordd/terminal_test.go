@@ -12,10 +12,10 @@ import (
 func TestTerminal(t *testing.T) {
 	on := func(args ...string) (int, string) {
 		var out, errs bytes.Buffer
-		code := run(t.Context(), surroundings{args: args, stdout: &out, stderr: &errs, columns: clitest.Columns})
+		code := run(t.Context(), environment{args: args, stdout: &out, stderr: &errs, columns: clitest.Columns})
 		return code, out.String()
 	}
-	clitest.HelpFits(t, newRootCommand(surroundings{}), on)
+	clitest.HelpFits(t, newRootCommand(environment{}), on)
 
 	dir := t.TempDir()
 	d := startChild(t, alone(t, "--data", dir)...)
@@ -29,6 +29,6 @@ func TestTerminal(t *testing.T) {
 		clitest.Fits(t, args, out)
 	}
 	var b bytes.Buffer
-	welcome(cli.Page{Writer: &b, Width: clitest.Columns}, startDevForTest(t), DefaultConfig().VNodes)
+	printBanner(cli.Page{Writer: &b, Width: clitest.Columns}, startDevForTest(t), DefaultConfig().VNodes)
 	clitest.Fits(t, []string{"--dev"}, b.String())
 }

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// pasted is how long a token is good that people copy from one window to another.
-	pasted = time.Hour
+	// loginTokenTTL is how long a token is good that people copy from one window to another.
+	loginTokenTTL = time.Hour
 	// maxJoinTime bounds tokens that let processes in: who has one can take over the ring.
 	maxJoinTime = 24 * time.Hour
 )
@@ -89,7 +89,7 @@ func tokenCommand(cfg host.Config) string {
 }
 
 // newTokenCommand returns "chordd token".
-func newTokenCommand(sur surroundings) *cobra.Command {
+func newTokenCommand(env environment) *cobra.Command {
 	var from secretSource
 	var who, ttl string
 	var grant access.Grant
@@ -122,7 +122,7 @@ shows it as CHORD_TOKEN.`,
 			if err != nil {
 				return &cli.Failure{Exit: cli.ExitUsage, Message: err.Error(), Err: err}
 			}
-			secrets, err := from.read(sur.environ)
+			secrets, err := from.read(env.environ)
 			if err != nil {
 				return err
 			}
@@ -132,11 +132,11 @@ shows it as CHORD_TOKEN.`,
 			}
 			switch {
 			case grant.Role == access.Process:
-				fmt.Fprintf(sur.stderr, "Start chordd with it as %s, and --join with the address of a process. Who has it can take over the ring.\n", tokenVariable)
+				fmt.Fprintf(env.stderr, "Start chordd with it as %s, and --join with the address of a process. Who has it can take over the ring.\n", tokenVariable)
 			case grant.Login:
-				fmt.Fprintln(sur.stderr, `Good for an hour: run "chord login" with the address of a process, and paste:`)
+				fmt.Fprintln(env.stderr, `Good for an hour: run "chord login" with the address of a process, and paste:`)
 			}
-			_, err = fmt.Fprintln(sur.stdout, t.Text())
+			_, err = fmt.Fprintln(env.stdout, t.Text())
 			return err
 		},
 	}
@@ -157,7 +157,7 @@ shows it as CHORD_TOKEN.`,
 func grantFor(g *access.Grant, who, ttl string) (time.Duration, error) {
 	role, name, _ := strings.Cut(who, ":")
 	g.Role, g.Name = access.RoleOf(role), name
-	lasts := pasted
+	lasts := loginTokenTTL
 	switch {
 	case ttl == "never":
 		lasts = 0
@@ -181,7 +181,7 @@ func grantFor(g *access.Grant, who, ttl string) (time.Duration, error) {
 }
 
 // newSecretCommand returns "chordd secret".
-func newSecretCommand(sur surroundings) *cobra.Command {
+func newSecretCommand(env environment) *cobra.Command {
 	var from secretSource
 	cmd := &cobra.Command{
 		Use:   "secret",
@@ -189,9 +189,9 @@ func newSecretCommand(sur surroundings) *cobra.Command {
 		Long:  `Print the secret of the ring, for a file that --secret-file names. Whoever has it is the ring: any process, any operator, until it is replaced.`,
 		Args:  cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			secrets, err := from.read(sur.environ)
+			secrets, err := from.read(env.environ)
 			for _, s := range secrets {
-				fmt.Fprintln(sur.stdout, s.Hex())
+				fmt.Fprintln(env.stdout, s.Hex())
 			}
 			return err
 		},
@@ -202,7 +202,7 @@ func newSecretCommand(sur surroundings) *cobra.Command {
 }
 
 // newAuthorityCommand returns "chordd authority".
-func newAuthorityCommand(sur surroundings) *cobra.Command {
+func newAuthorityCommand(env environment) *cobra.Command {
 	var from secretSource
 	cmd := &cobra.Command{
 		Use:   "authority",
@@ -213,11 +213,11 @@ talk to. Never add it to the certificates that a machine trusts for everything: 
   redis-cli -h 10.0.0.1 --tls --cacert ring.pem --user shop --askpass`,
 		Args: cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			secrets, err := from.read(sur.environ)
+			secrets, err := from.read(env.environ)
 			if err != nil {
 				return err
 			}
-			_, err = sur.stdout.Write(access.NewKeys(secrets).Authorities())
+			_, err = env.stdout.Write(access.NewKeys(secrets).Authorities())
 			return err
 		},
 	}

@@ -88,7 +88,7 @@ func TestRefusedAccess(t *testing.T) {
 		"insecure":     {[]string{"--secret-file", file, "--insecure"}, "", "leave --insecure out"},
 	} {
 		var stdout, stderr bytes.Buffer
-		code := run(t.Context(), surroundings{
+		code := run(t.Context(), environment{
 			args: alone(t, tt.args...), environ: []string{tokenVariable + "=" + tt.token}, stdout: &stdout, stderr: &stderr,
 			signals: func() <-chan os.Signal { return nil },
 		})

@@ -11,7 +11,7 @@ import (
 )
 
 func TestUnfilledFlags(t *testing.T) {
-	clitest.RefusesUnfilled(t, newRootCommand(surroundings{}), func(args ...string) (int, string) {
+	clitest.RefusesUnfilled(t, newRootCommand(environment{}), func(args ...string) (int, string) {
 		code, _, stderr := runForTest(t, nil, args...)
 		return code, stderr
 	})

@@ -8,9 +8,6 @@ import (
 	"testing"
 )
 
-// page is where users look commands up, from the package of a front door.
-const page = "../../docs/clients.md"
-
 // Command is what the page says of a command: how it differs from that of the system whose clients come in, if it does.
 type Command struct{ Name, Differs string }
 
@@ -18,6 +15,7 @@ type Command struct{ Name, Differs string }
 // page say so. The place for it begins with a comment that names the package, as "./rpc/resp".
 func CheckPage(t *testing.T, pkg, system string, commands []Command, rewrite bool) {
 	t.Helper()
+	page := "../../docs/" + strings.ToLower(system) + ".md" // relative to the package under test
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +58,7 @@ func list(system string, commands []Command) []byte {
 		names[c.Differs] = append(names[c.Differs], name)
 	}
 	out := new(bytes.Buffer)
-	fmt.Fprintf(out, "\nAs in %s:", system)
+	fmt.Fprintf(out, "\nThese commands behave as in %s:", system)
 	width := out.Len() - 1
 	for i, name := range same {
 		if i < len(same)-1 {
@@ -75,7 +73,7 @@ func list(system string, commands []Command) []byte {
 			width = len(name)
 		}
 	}
-	fmt.Fprintf(out, "\n\n| command | different from %s |\n|---|---|\n", system)
+	fmt.Fprintf(out, "\n\n| Command | Difference from %s |\n|---|---|\n", system)
 	for _, d := range differences {
 		fmt.Fprintf(out, "| %s | %s |\n", strings.Join(names[d], ", "), strings.ReplaceAll(d, "|", `\|`))
 	}

@@ -126,8 +126,8 @@ func (p *Process) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 	return rpc.DoAll(ctx, p.Core.Do, ops)
 }
 
-// DoTogether is that of the process itself.
-func (p *Process) DoTogether(ctx context.Context, ops []node.Op) []node.Answer {
+// DoBatch is that of the process itself.
+func (p *Process) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
 	return p.Core.DoTogether(ctx, ops)
 }
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/internal/host/entrance"
+	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -85,7 +85,7 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 		}
 		return readSecrets(e.cfg.SecretFile, known.Names)
 	case len(known.Secrets) > 0 && e.tokenIsNewer(known.Secrets):
-		secrets, err := e.askForSecrets(ctx)
+		secrets, err := e.fetchSecrets(ctx)
 		if err != nil && ctx.Err() == nil {
 			e.log.Warn().Err(err).Msg("the token is for another secret than this process has, and does not let it in: going on with what it has")
 			return known.Secrets, nil
@@ -96,7 +96,7 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 	case len(known.Names) > 0:
 		return nil, refused("the secrets of this process were in a file: name it with --secret-file")
 	case e.cfg.Token != "":
-		return e.askForSecrets(ctx)
+		return e.fetchSecrets(ctx)
 	case !e.cfg.encrypts():
 		return nil, nil
 	case e.cfg.Bootstrap > 1:
@@ -142,8 +142,8 @@ const (
 	enterFor   = 30 * time.Second // then whoever has started the process is told, and may try again
 )
 
-// askForSecrets shows the token to the processes that are to be joined until one lets this one in.
-func (e *encryption) askForSecrets(ctx context.Context) ([]access.Secret, error) {
+// fetchSecrets shows the token to the processes that are to be joined until one lets this one in.
+func (e *encryption) fetchSecrets(ctx context.Context) ([]access.Secret, error) {
 	token, err := access.ParseToken(e.cfg.Token)
 	if err != nil {
 		return nil, &AccessError{err}
@@ -182,29 +182,29 @@ func (e *encryption) askForSecrets(ctx context.Context) ([]access.Secret, error)
 		if errors.Is(err, access.ErrLogin) || errors.Is(err, access.ErrDenied) || errors.Is(err, access.ErrStranger) {
 			return nil, &AccessError{err}
 		}
-		e.complaints.Do("enter", func() { e.log.Info().Err(err).Strs("join", seeds).Msg("asking to be let into the ring; still trying") })
+		e.logThrottle.Do("enter", func() { e.log.Info().Err(err).Strs("join", seeds).Msg("asking to be let into the ring; still trying") })
 		if e.live.Sleep(ctx, enterRetry) != nil {
 			return nil, fmt.Errorf("nobody has let this process into the ring: %w", err)
 		}
 	}
 }
 
-// deaf returns why a process did not answer a Hello, if that is because they have different secrets, or one of them has
+// explainHello returns why a process did not answer a Hello, if that is because they have different secrets, or one of them has
 // none; else err.
-func (e *encryption) deaf(ctx context.Context, addr string, err error) error {
+func (e *encryption) explainHello(ctx context.Context, addr string, err error) error {
 	_, member := e.local.Cluster()
 	theirs := "an encrypted"
 	var other *access.OtherRingError
 	switch {
 	case errors.Is(err, access.ErrDenied): // the certificate is not that of who this process says that it is
-		return &deafError{"refused: " + err.Error()}
+		return &encryptionError{"refused: " + err.Error()}
 	case e.guard == nil && !errors.Is(err, access.ErrLogin):
 		return err
 	case e.guard == nil && !member:
-		return &deafError{`joining needs a token: run "chordd token" on a machine of the ring`}
+		return &encryptionError{`joining needs a token: run "chordd token" on a machine of the ring`}
 	case e.guard == nil:
 	case member && errors.As(rpc.Greet(ctx, addr, e.guard.Certificates().Pass()), &other) && other.Ring == e.ringName():
-		return &deafError{addr + ` has another secret of this ring: whichever process was away needs --join and a new token from "chordd token"`}
+		return &encryptionError{addr + ` has another secret of this ring: whichever process was away needs --join and a new token from "chordd token"`}
 	case other != nil || !rpc.SpeaksPlaintext(ctx, addr):
 		return err
 	case !member:
@@ -212,21 +212,21 @@ func (e *encryption) deaf(ctx context.Context, addr string, err error) error {
 	default:
 		theirs = "a plaintext"
 	}
-	return &deafError{fmt.Sprintf("%s is %s process of this ring: stop all, then start all", addr, theirs)}
+	return &encryptionError{fmt.Sprintf("%s is %s process of this ring: stop all, then start all", addr, theirs)}
 }
 
 func plaintextRing(addr string) error {
-	return &AccessError{&deafError{addr + " is a plaintext ring: start with --insecure and without a token, or see docs/operations.md#security for how to encrypt the ring"}}
+	return &AccessError{&encryptionError{addr + " is a plaintext ring: start with --insecure and without a token, or see docs/operations.md#security for how to encrypt the ring"}}
 }
 
-// deafError is a node.ErrEncryption in words for the operator.
-type deafError struct{ text string }
+// encryptionError is a node.ErrEncryption in words for the operator.
+type encryptionError struct{ text string }
 
 // Error implements error.
-func (e *deafError) Error() string { return e.text }
+func (e *encryptionError) Error() string { return e.text }
 
 // Unwrap returns node.ErrEncryption.
-func (e *deafError) Unwrap() error { return node.ErrEncryption }
+func (e *encryptionError) Unwrap() error { return node.ErrEncryption }
 
 // ringName is the name of the process's ring: it begins the cluster id, and stays when the secret is replaced.
 func (e *encryption) ringName() string {
@@ -242,7 +242,7 @@ func (e *encryption) newGuard(process [16]byte, listen string) *access.Guard {
 		return nil
 	}
 	machine, _ := os.Hostname() // without it clients in other languages use an address
-	clients, _ := entrance.SplitAdvertised(e.cfg.RespAdvertise)
+	clients, _ := frontend.SplitAdvertised(e.cfg.RespAdvertise)
 	hosts := []string{machine, "localhost", clients}
 	for _, addr := range []string{e.cfg.Advertise, listen} {
 		if host, _, err := SplitAddr(addr); err == nil && !isUnspecified(host) {
@@ -262,8 +262,8 @@ func (e *encryption) newGuard(process [16]byte, listen string) *access.Guard {
 	return g
 }
 
-// tellFounder has the program tell whoever has started a new encrypted ring how others get in.
-func (e *encryption) tellFounder() error {
+// announceNewRing has the program tell whoever has started a new encrypted ring how others get in.
+func (e *encryption) announceNewRing() error {
 	if !e.founded || e.options.Founded == nil {
 		return nil
 	}

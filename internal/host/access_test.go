@@ -279,7 +279,7 @@ func TestOneByOne(t *testing.T) {
 // TestRefusedByTheRing: a process that is not taken for what it says that it is does not try on.
 func TestRefusedByTheRing(t *testing.T) {
 	said := &access.Refusal{Text: "certificate of process 7d, but it says that it is 41", Err: access.ErrDenied}
-	err := (&encryption{env: &env{local: new(rpc.Local)}}).deaf(t.Context(), "10.0.0.1:7400", said)
+	err := (&encryption{env: &env{local: new(rpc.Local)}}).explainHello(t.Context(), "10.0.0.1:7400", said)
 	if !errors.Is(err, node.ErrEncryption) || err.Error() != "refused: "+said.Text {
 		t.Errorf("got %v", err)
 	}

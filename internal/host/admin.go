@@ -20,12 +20,12 @@ import (
 // admin is what operators see of a process, and what they can have it do.
 type admin struct {
 	*env
-	data    *data
-	member  *member
-	chatter *chatter
-	inside  *inside
-	answers *selfcheck.Check
-	server  *rpc.Server
+	data        *data
+	member      *member
+	gossiper    *gossiper
+	localClient *localClient
+	selfCheck   *selfcheck.Check
+	server      *rpc.Server
 
 	listener  net.Listener // nil: operators have no address of their own
 	grpc      *grpc.Server
@@ -60,15 +60,15 @@ func (a *admin) readiness() telemetry.Readiness {
 // requests is what operators may ask of the process; leave is how it leaves its ring and ends.
 func (a *admin) requests(leave func(context.Context) error) rpc.AdminOptions {
 	options := rpc.AdminOptions{Started: a.started, Store: a.cfg.Store, Leave: leave, LetIn: a.member.letIn, Outside: a.member.whyOutside}
-	options.Checked, options.Recovering, options.HistoryName = a.answers.Status, a.answers.Recovering, a.answers.HistoryName
+	options.Checked, options.Recovering, options.HistoryName = a.selfCheck.Status, a.selfCheck.Recovering, a.selfCheck.HistoryName
 	if a.data.onDisk() != nil {
 		options.Backup = a.data.backup
 	}
 	if a.dashboard != nil {
 		options.Dashboard = a.linkTo
 	}
-	if a.chatter.listener != nil {
-		options.Zone, options.Zones, options.Away = a.cfg.Zone, a.chatter.zones, a.witness.Away
+	if a.gossiper.listener != nil {
+		options.Zone, options.Zones, options.Away = a.cfg.Zone, a.gossiper.zones, a.witness.Away
 	}
 	return options
 }

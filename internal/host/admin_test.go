@@ -17,7 +17,7 @@ func TestStopEndsLeave(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.member.way().Enter(t.Context()); err != nil {
+	if err := p.member.joiner().Enter(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var tasks sync.WaitGroup
@@ -40,7 +40,7 @@ func TestStopEndsLeave(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(patienceForTests):
+	case <-time.After(testTimeout):
 		t.Error("the process waits for the leave")
 		p.end()
 	}

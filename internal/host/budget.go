@@ -20,11 +20,11 @@ type budget struct {
 	// In bytes. What an operation stores takes some five times its length for a moment: it is received, decoded, and
 	// copied for the log and the memtable, and the garbage is collected later.
 
-	cache    int // what was read from disk: --cache-bytes, unless that is set
-	memTable int // what is not in a table yet, up to five times
-	load     int // operations of Chord's clients under way
-	unread   int // replies that those have not read, and as many that other processes have not
-	visitors int // commands of clients of Redis and memcached under way, replies being made, and unread ones: each
+	cache     int // what was read from disk: --cache-bytes, unless that is set
+	memTable  int // what is not in a table yet, up to five times
+	load      int // operations of Chord's clients under way
+	unread    int // replies that those have not read, and as many that other processes have not
+	frontends int // commands of clients of Redis and memcached under way, replies being made, and unread ones: each
 
 	// Open files. Other processes, operators and gossip have a quarter, which nobody else can take.
 
@@ -45,12 +45,12 @@ func newBudget(memory int64, files int) budget {
 	memory = cmp.Or(memory, math.MaxInt64)
 	share := func(part, least, most int64) int { return int(min(max(memory/part, least), most)) }
 	b := budget{
-		cache:    share(16, 1<<20, 64<<20),
-		memTable: share(64, 1<<20, 32<<20),
-		load:     share(32, 4<<20, 1<<30),
-		unread:   share(16, 8<<20, 256<<20),
-		visitors: share(64, 4<<20, 256<<20),
-		tables:   min(max(files/4, 64), 1000),
+		cache:     share(16, 1<<20, 64<<20),
+		memTable:  share(64, 1<<20, 32<<20),
+		load:      share(32, 4<<20, 1<<30),
+		unread:    share(16, 8<<20, 256<<20),
+		frontends: share(64, 4<<20, 256<<20),
+		tables:    min(max(files/4, 64), 1000),
 	}
 	clients := files - ownFiles - files/4 - b.tables
 	b.conns = min(max(clients/2, minConns), 10_000)
@@ -123,16 +123,16 @@ func (c Config) beyondBudget() (problems []string) {
 	return problems
 }
 
-// defaultRoom is shared by all processes of this program that keep records in memory and are not told how many. It is
+// defaultCapacity is shared by all processes of this program that keep records in memory and are not told how many. It is
 // two fifths of what there is: the garbage collector wants as much again, and copies may take more than their share.
-var defaultRoom = sync.OnceValue(func() *store.Room {
+var defaultCapacity = sync.OnceValue(func() *store.Room {
 	return store.NewRoom(cmp.Or(Memory(), math.MaxInt64) / 5 * 2)
 })
 
-// room returns where the records of the process go, or of several that share it.
-func (c Config) room() *store.Room {
+// capacity returns where the records of the process go, or of several that share it.
+func (c Config) capacity() *store.Room {
 	if c.MaxMemory > 0 {
 		return store.NewRoom(int64(c.MaxMemory))
 	}
-	return defaultRoom()
+	return defaultCapacity()
 }

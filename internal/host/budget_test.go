@@ -11,7 +11,7 @@ func TestBudgetFits(t *testing.T) {
 	)
 	for _, memory := range []int64{256 * mib, 512 * mib, 1 << 30, 4 << 30, 64 << 30} {
 		b := newBudget(memory, 1024)
-		all := program + b.cache + 5*b.memTable + copies*b.load + 2*b.unread + 3*b.visitors
+		all := program + b.cache + 5*b.memTable + copies*b.load + 2*b.unread + 3*b.frontends
 		if int64(all) > memory {
 			t.Errorf("%d MiB: the shares are %d MiB: %+v", memory/mib, all/mib, b)
 		}

@@ -54,7 +54,7 @@ func (w *clockWatch) run(ctx context.Context) {
 		answered := w.compare(ctx, w.core.Known())
 		wait, asked := clockInterval, w.asked
 		if err, off := w.Err(), w.Off(); err != nil || off != 0 {
-			w.complaints.Do("clock", func() {
+			w.logThrottle.Do("clock", func() {
 				if err != nil {
 					w.log.Error().Err(err).Msg("nobody knows the time, so writes are refused: set the clocks of this machine and its peers by NTP")
 				} else {
@@ -81,7 +81,7 @@ func (w *clockWatch) compare(ctx context.Context, addrs []string) bool {
 	if w.Err() != nil {
 		connected = func(string) bool { return false } // others than last time, who may agree
 	}
-	return w.compareWith(w.member.way().Greet(ctx, clocksToAsk(addrs, connected)))
+	return w.compareWith(w.member.joiner().Greet(ctx, clocksToAsk(addrs, connected)))
 }
 
 // clocksToAsk chooses at random, but first among those that are connected: connections that nobody else needs, each

@@ -44,7 +44,7 @@ func (a *admin) newDashboard() *dash.Dashboard {
 			id, _ := a.local.Cluster()
 			return id.String()
 		},
-		Ask: a.member.peers.Observe, Client: a.inside.client, Examine: doctor.Examine,
+		Ask: a.member.peers.Observe, Client: a.localClient.client, Examine: doctor.Examine,
 		Lookup: func(ctx context.Context, id ring.ID) (node.Lookup, error) {
 			return a.core.LookupBy(ctx, node.Iterative, id)
 		},
@@ -58,7 +58,7 @@ func (a *admin) newDashboard() *dash.Dashboard {
 		Replicas: a.cfg.Replicas, MaxValueBytes: a.cfg.MaxValueBytes,
 	}
 	o.Encrypted = a.member.encryption.guard != nil
-	if a.chatter.listener == nil {
+	if a.gossiper.listener == nil {
 		o.Walk = a.walkRing
 	}
 	if a.options.Lab != nil {
@@ -86,7 +86,7 @@ func (a *admin) linkTo(still func() error) (string, error) {
 
 // walkRing returns where all processes of the ring are.
 func (a *admin) walkRing(ctx context.Context) ([]string, error) {
-	client, err := a.inside.client()
+	client, err := a.localClient.client()
 	if err != nil {
 		return nil, err
 	}
@@ -105,13 +105,13 @@ type lab struct{ *Lab }
 // Start implements dash.Lab.
 func (l lab) Start() (id, addr string, err error) {
 	id, addr, err = l.Lab.Start()
-	return id, addr, refusalOf(err)
+	return id, addr, problemOf(err)
 }
 
 // Kill implements dash.Lab.
-func (l lab) Kill(id string) error { return refusalOf(l.Lab.Kill(id)) }
+func (l lab) Kill(id string) error { return problemOf(l.Lab.Kill(id)) }
 
-func refusalOf(err error) error {
+func problemOf(err error) error {
 	switch {
 	case errors.Is(err, ErrNoSuchProcess):
 		return &dash.Problem{Status: http.StatusNotFound, Code: "NOT_FOUND", Message: err.Error()}

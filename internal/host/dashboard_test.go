@@ -26,10 +26,10 @@ import (
 func watched(t *testing.T, gossip string) (l *Lab, api string) {
 	t.Helper()
 	stop, end := context.WithCancel(context.Background())
-	l, err := StartLab(stop, 5, func(place int) Config {
+	l, err := StartLab(stop, 5, func(index int) Config {
 		cfg := inMemory()
 		cfg.Grace, cfg.Gossip, cfg.Admin = 0, gossip, Off
-		if place == 0 {
+		if index == 0 {
 			cfg.Admin = "127.0.0.1:0"
 		}
 		return cfg

@@ -24,10 +24,10 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	if e.cfg.Store == StoreMemory {
 		identity := node.Identity{VNodes: e.cfg.VNodes, Incarnation: 1}
 		_, _ = rand.Read(identity.Process[:]) // never fails
-		if e.options.room == nil {
-			e.options.room = e.cfg.room()
+		if e.options.capacity == nil {
+			e.options.capacity = e.cfg.capacity()
 		}
-		d.records = store.NewMemoryIn(e.options.room)
+		d.records = store.NewMemoryIn(e.options.capacity)
 		return identity, nil
 	}
 	sync, err := store.ParseSyncMode(e.cfg.Sync)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chordkv/chord/internal/host/entrance"
+	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/channels"
@@ -23,12 +23,12 @@ type address struct{ setting, addr string }
 
 // door returns the setting of a name.
 func (c *Config) door(setting string) *string {
-	return map[string]*string{entrance.Resp: &c.Resp, entrance.RespCluster: &c.RespCluster, entrance.Memcached: &c.Memcached}[setting]
+	return map[string]*string{frontend.Resp: &c.Resp, frontend.RespCluster: &c.RespCluster, frontend.Memcached: &c.Memcached}[setting]
 }
 
 // doors returns where clients of Redis and memcached are to come in.
 func (c Config) doors() (all []address) {
-	for _, setting := range []string{entrance.Resp, entrance.RespCluster, entrance.Memcached} {
+	for _, setting := range []string{frontend.Resp, frontend.RespCluster, frontend.Memcached} {
 		if addr := *c.door(setting); addr != "" && addr != Off {
 			all = append(all, address{setting, addr})
 		}
@@ -51,11 +51,11 @@ type Door struct {
 // doors are all of a process, and its way into the ring for them.
 type doors struct {
 	*env
-	inside  *inside
-	chatter *chatter
-	all     []*Door
-	client  *rpc.Client
-	close   sync.Once
+	localClient *localClient
+	gossiper    *gossiper
+	all         []*Door
+	client      *rpc.Client
+	close       sync.Once
 
 	channels *channels.Bus // between the clients of all processes; there without doors, too
 }
@@ -65,19 +65,19 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	if !d.cfg.HasDoors() {
 		return nil
 	}
-	if d.client, err = d.inside.client(); err != nil {
+	if d.client, err = d.localClient.client(); err != nil {
 		return err
 	}
-	d.told = &entrance.Directory{
-		Identity: d.local.Identity, Addr: d.local.Addr, Advertise: d.cfg.RespAdvertise, Core: d.core, Gossip: d.chatter.running, Ask: d.chatter.member.serves, Live: d.live,
+	d.directory = &frontend.Directory{
+		Identity: d.local.Identity, Addr: d.local.Addr, Advertise: d.cfg.RespAdvertise, Core: d.core, Gossip: d.gossiper.running, Ask: d.gossiper.member.serves, Live: d.live,
 	}
-	keys := door.NewLocalKeys(d.client, d.inside)
-	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.inside.encryption.guard
-	memory := door.NewMemory(int64(max(d.budget.visitors, 4*d.cfg.MaxValueBytes)))
+	keys := door.NewLocalKeys(d.client, d.localClient)
+	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.encryption.guard
+	memory := door.NewMemory(int64(max(d.budget.frontends, 4*d.cfg.MaxValueBytes)))
 	conns := 2 * d.budget.doors / max(len(d.cfg.doors()), 2)
-	protocols := entrance.Protocols{
+	protocols := frontend.Protocols{
 		Keys: keys, Channels: d.channels, MaxValue: d.cfg.MaxValueBytes, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
-		Status: d.core.Status, Directory: d.told, Registry: registry,
+		Status: d.core.Status, Directory: d.directory, Registry: registry,
 	}
 	for _, a := range d.cfg.doors() {
 		server := protocols.At(a.setting)
@@ -112,7 +112,7 @@ func (d *doors) probe() error {
 
 // open lets clients in.
 func (d *doors) open() error {
-	guard := d.inside.encryption.guard
+	guard := d.localClient.encryption.guard
 	for _, each := range d.all {
 		l, err := listen(each.Setting, each.Addr)
 		if each.Taken = d.options.SpareDoors && errors.Is(err, syscall.EADDRINUSE); each.Taken {
@@ -122,7 +122,7 @@ func (d *doors) open() error {
 			return err
 		}
 		each.Addr = l.Addr().String()
-		d.told.Open(each.Setting, each.Addr)
+		d.directory.Open(each.Setting, each.Addr)
 		if host, _, _ := SplitAddr(each.Addr); guard != nil && !IsLoopback(host) { // on this machine the tokens are enough
 			l = tls.NewListener(l, guard.Certificates().Server())
 		}
@@ -161,7 +161,7 @@ func (d *doors) stop(ctx context.Context) {
 func (c Config) validateDoors() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	if err := entrance.CheckAdvertised(c.RespAdvertise); err != nil {
+	if err := frontend.CheckAdvertised(c.RespAdvertise); err != nil {
 		bad("resp-advertise: %w", err)
 	}
 	others := []address{{"listen", c.Listen}, {"admin", c.Admin}, {"gossip", c.GossipAddr()}}
@@ -180,7 +180,7 @@ func (c Config) validateDoors() error {
 			}
 		}
 		others = append(others, a)
-		if a.setting == entrance.RespCluster && c.Gossip == Off {
+		if a.setting == frontend.RespCluster && c.Gossip == Off {
 			bad("resp-cluster: --gossip off leaves no way to know where the other processes let such clients in; leave that out, or use --resp instead")
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/chordkv/chord/internal/host/entrance"
+	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -19,14 +19,14 @@ type env struct {
 	budget  budget
 	started time.Time
 
-	log        zerolog.Logger
-	complaints telemetry.Throttle
+	log         zerolog.Logger
+	logThrottle telemetry.Throttle
 
 	live  *node.Live
 	local *rpc.Local    // who the process is; nil until its data is open
 	core  *node.Process // the protocol; nil until its data and its peers are there
 
-	told *entrance.Directory // what clients of Redis Cluster are told; nil without doors
+	directory *frontend.Directory // what clients of Redis Cluster are told; nil without doors
 
 	serving sync.WaitGroup // the goroutines that accept connections
 	failed  chan error     // why the process cannot go on

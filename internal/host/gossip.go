@@ -31,8 +31,8 @@ const (
 	gossipLeaveTimeout = time.Second
 )
 
-// chatter is the gossip of a process.
-type chatter struct {
+// gossiper is the gossip of a process.
+type gossiper struct {
 	*env
 	member   *member       // the place in the ring, about whose neighbors gossip knows something
 	witness  *dash.Witness // remembers for the dashboard what gossip has said
@@ -44,7 +44,7 @@ type chatter struct {
 }
 
 // listen binds the address for gossip, if there is to be any.
-func (c *chatter) listen() error {
+func (c *gossiper) listen() error {
 	addr := c.cfg.GossipAddr()
 	if addr == "" {
 		return nil
@@ -78,7 +78,7 @@ func (c Config) GossipAddr() string {
 }
 
 // advertised returns where others reach the process's gossip; empty if there is none.
-func (c *chatter) advertised() string {
+func (c *gossiper) advertised() string {
 	switch {
 	case c.listener == nil:
 		return ""
@@ -96,7 +96,7 @@ func (c *chatter) advertised() string {
 // run makes the process a member of the gossip of its cluster, and sees to it that it stays with all others,
 // until ctx ends. It finds them as it has found the ring: a process that is known by its address is asked where it
 // gossips.
-func (c *chatter) run(ctx context.Context) {
+func (c *gossiper) run(ctx context.Context) {
 	if c.listener == nil {
 		return
 	}
@@ -106,13 +106,13 @@ func (c *chatter) run(ctx context.Context) {
 		if err := c.join(ctx); err != nil {
 			wait = retry
 			retry = min(2*retry, gossipMaxRetry)
-			c.complaints.Do("gossip", func() {
+			c.logThrottle.Do("gossip", func() {
 				c.log.Debug().Err(err).Msg("gossip does not reach all processes that are known; still trying")
 			})
 		} else {
 			retry = gossipMinRetry
 		}
-		if c.local.Identity.Incarnation > 1 && time.Since(started) < c.returning() {
+		if c.local.Identity.Incarnation > 1 && time.Since(started) < c.rejoinPeriod() {
 			wait = min(wait, time.Second)
 		}
 		if c.live.Sleep(ctx, wait/2+rand.N(wait)) != nil {
@@ -121,12 +121,12 @@ func (c *chatter) run(ctx context.Context) {
 	}
 }
 
-// returning is how long a process that was started again introduces itself over and over: under a new address it is
+// rejoinPeriod is how long a process that was started again introduces itself over and over: under a new address it is
 // not taken back before its old self is known to be dead.
-func (c *chatter) returning() time.Duration { return 10 * c.cfg.GossipPace }
+func (c *gossiper) rejoinPeriod() time.Duration { return 10 * c.cfg.GossipPace }
 
 // join introduces the process to some of the processes that it knows and gossip does not.
-func (c *chatter) join(ctx context.Context) error {
+func (c *gossiper) join(ctx context.Context) error {
 	g, err := c.start(ctx)
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func (c *chatter) join(ctx context.Context) error {
 
 // lost returns the addresses of processes that gossip does not show: those that the ring knows, seeds and
 // remembered ones.
-func (c *chatter) lost(ctx context.Context, g *gossip.Gossip, now time.Time) []string {
+func (c *gossiper) lost(ctx context.Context, g *gossip.Gossip, now time.Time) []string {
 	addrs := append(c.member.seeds.candidates(ctx), c.core.Known()...)
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
@@ -156,9 +156,9 @@ func (c *chatter) lost(ctx context.Context, g *gossip.Gossip, now time.Time) []s
 
 // shown returns a function that reports whether gossip shows the process at an address. A process that has just
 // been started again takes all others for lost, because it may be lost itself.
-func (c *chatter) shown(g *gossip.Gossip, now time.Time) func(addr string) bool {
+func (c *gossiper) shown(g *gossip.Gossip, now time.Time) func(addr string) bool {
 	members := g.Members()
-	if c.local.Identity.Incarnation > 1 && now.Sub(c.started) < c.returning() {
+	if c.local.Identity.Incarnation > 1 && now.Sub(c.started) < c.rejoinPeriod() {
 		members = nil
 	}
 	return func(addr string) bool {
@@ -167,8 +167,8 @@ func (c *chatter) shown(g *gossip.Gossip, now time.Time) func(addr string) bool 
 }
 
 // meet asks the process at an address where it gossips, and introduces this one there.
-func (c *chatter) meet(ctx context.Context, g *gossip.Gossip, addr string) error {
-	h := c.member.way().Greet(ctx, []string{addr})[0]
+func (c *gossiper) meet(ctx context.Context, g *gossip.Gossip, addr string) error {
+	h := c.member.joiner().Greet(ctx, []string{addr})[0]
 	if h.Err != nil || h.GossipAddr == "" {
 		return h.Err // who does not gossip is no failure
 	}
@@ -177,14 +177,14 @@ func (c *chatter) meet(ctx context.Context, g *gossip.Gossip, addr string) error
 
 // start returns the process's gossip, and starts it the first time. That fails while the name that others reach
 // it by cannot be resolved.
-func (c *chatter) start(ctx context.Context) (*gossip.Gossip, error) {
+func (c *gossiper) start(ctx context.Context) (*gossip.Gossip, error) {
 	if g := c.running(); g != nil {
 		return g, nil
 	}
 	cluster, _ := c.local.Cluster()
 	cfg := gossip.PacedConfig(c.cfg.GossipPace)
 	cfg.Cluster, cfg.Advertise = cluster.String(), c.local.GossipAddr
-	cfg.Self = gossip.Member{Identity: c.local.Identity, Addr: c.local.Addr, Zone: c.cfg.Zone, Version: c.local.Version, Launch: c.options.Launch, Door: c.told.Door()}
+	cfg.Self = gossip.Member{Identity: c.local.Identity, Addr: c.local.Addr, Zone: c.cfg.Zone, Version: c.local.Version, Launch: c.options.Launch, Door: c.directory.Door()}
 	if guard := c.member.encryption.guard; guard != nil {
 		cfg.Certificates = guard.Certificates()
 	}
@@ -199,7 +199,7 @@ func (c *chatter) start(ctx context.Context) (*gossip.Gossip, error) {
 }
 
 // events hands what gossip says on to the ring, as hearsay.
-func (c *chatter) events() gossip.Events {
+func (c *gossiper) events() gossip.Events {
 	said := func(m gossip.Member) *zerolog.Event {
 		return c.log.Debug().Str("peer", m.Addr).Stringer("member", m.Identity).Uint64("incarnation", m.Identity.Incarnation)
 	}
@@ -231,7 +231,7 @@ func (c *chatter) events() gossip.Events {
 		Sighted:   c.core.HearSightings,
 		Foreign: func(addr, cluster string) {
 			own, _ := c.local.Cluster()
-			c.complaints.Do("foreign "+cluster, func() {
+			c.logThrottle.Do("foreign "+cluster, func() {
 				c.log.Error().Str("with", addr).Str("theirs", cluster).Stringer("ours", own).
 					Msg("wrong cluster: refused to gossip with a process of another ring; nothing was mixed up. One of the two has an address that " +
 						"the other's ring knew before: give it another --gossip address, or correct --join of whoever asks")
@@ -241,7 +241,7 @@ func (c *chatter) events() gossip.Events {
 }
 
 // zones counts the processes that are alive, by zone.
-func (c *chatter) zones() map[string]int {
+func (c *gossiper) zones() map[string]int {
 	zones := map[string]int{}
 	if g := c.running(); g != nil {
 		for _, m := range g.Members() {
@@ -252,7 +252,7 @@ func (c *chatter) zones() map[string]int {
 }
 
 // members returns how many processes are alive, as far as is known.
-func (c *chatter) members() (n int) {
+func (c *gossiper) members() (n int) {
 	for _, in := range c.zones() {
 		n += in
 	}
@@ -260,7 +260,7 @@ func (c *chatter) members() (n int) {
 }
 
 // running returns the gossip, nil if it has not begun.
-func (c *chatter) running() *gossip.Gossip {
+func (c *gossiper) running() *gossip.Gossip {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.gossip
@@ -268,8 +268,8 @@ func (c *chatter) running() *gossip.Gossip {
 
 // leave tells the others that this process stops, and ends its gossip: who answers probes has not stopped. They
 // ask nevertheless, so it is time for that when it does not answer any more.
-func (c *chatter) leave() {
-	if c.listener == nil || c.options.together != nil && c.options.together.Err() != nil && !c.member.handedOver.Load() {
+func (c *gossiper) leave() {
+	if c.listener == nil || c.options.ringStop != nil && c.options.ringStop.Err() != nil && !c.member.handedOver.Load() {
 		return
 	}
 	if g := c.running(); g != nil {
@@ -283,7 +283,7 @@ func (c *chatter) leave() {
 
 // meetNeighbors introduces the process to those of its neighbors in the ring that gossip does not show, as it may be
 // for some time after one has joined: they above all are to hear that it stops.
-func (c *chatter) meetNeighbors(g *gossip.Gossip) {
+func (c *gossiper) meetNeighbors(g *gossip.Gossip) {
 	ctx, cancel := context.WithTimeout(context.Background(), gossipLeaveTimeout)
 	defer cancel()
 	met := map[string]bool{"": true, c.local.Addr: true}
@@ -303,7 +303,7 @@ func (c *chatter) meetNeighbors(g *gossip.Gossip) {
 }
 
 // close ends gossip. What it has said before is worked off.
-func (c *chatter) close() {
+func (c *gossiper) close() {
 	if c.listener == nil {
 		return
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// patienceForTests is how long a condition may take before a test gives up on it.
-const patienceForTests = time.Minute
+// testTimeout is how long a condition may take before a test gives up on it.
+const testTimeout = time.Minute
 
 // inMemory returns the settings of one process of several: any free port, and nothing on disk.
 func inMemory() Config {
@@ -25,7 +25,7 @@ func inMemory() Config {
 // eventually waits until there is nothing left to complain about.
 func eventually(t *testing.T, complaint func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(patienceForTests); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
 		err := complaint()
 		if err == nil {
 			return

@@ -14,17 +14,17 @@ import (
 type Lab struct {
 	Ring // as it was at the start
 
-	settings func(place int) Config // of the process at a place: the addresses of two differ
+	settings func(index int) Config // of the process at a place: the addresses of two differ
 	options  Options
 
 	mu      sync.Mutex
-	members []*specimen // by place; nil where none runs
-	run     func(place int, s *specimen, live func(context.Context) error)
+	members []*labServer // by place; nil where none runs
+	run     func(index int, s *labServer, live func(context.Context) error)
 	stop    context.Context // of the whole
 }
 
-// specimen is a process of a Lab.
-type specimen struct {
+// labServer is a process of a Lab.
+type labServer struct {
 	*process
 	done   chan struct{} // closed when it has ended
 	killed bool          // it ends
@@ -42,14 +42,14 @@ var (
 )
 
 // StartLab is StartRing for n processes.
-func StartLab(ctx context.Context, n int, settings func(place int) Config, o Options) (*Lab, error) {
-	o.room = settings(0).room()
+func StartLab(ctx context.Context, n int, settings func(index int) Config, o Options) (*Lab, error) {
+	o.capacity = settings(0).capacity()
 	l := &Lab{settings: settings}
 	o.Lab, o.processes = l, n
 	l.options = o
 	cfgs := make([]Config, n)
-	for place := range cfgs {
-		cfgs[place] = settings(place)
+	for index := range cfgs {
+		cfgs[index] = settings(index)
 	}
 	var err error
 	l.Ring, err = StartRing(ctx, cfgs, o)
@@ -65,9 +65,9 @@ func (l *Lab) Run(stop, now context.Context) error {
 	var errs []error
 	l.mu.Lock()
 	l.stop = stop
-	l.run = func(place int, s *specimen, live func(context.Context) error) { // with the lock
-		l.members = append(l.members, make([]*specimen, max(0, place+1-len(l.members)))...)
-		l.members[place] = s
+	l.run = func(index int, s *labServer, live func(context.Context) error) { // with the lock
+		l.members = append(l.members, make([]*labServer, max(0, index+1-len(l.members)))...)
+		l.members[index] = s
 		processes.Go(func() {
 			err := s.process.run(stop, now, live)
 			l.mu.Lock()
@@ -75,12 +75,12 @@ func (l *Lab) Run(stop, now context.Context) error {
 			if errs = append(errs, err); err != nil {
 				end(err)
 			}
-			l.members[place] = nil
+			l.members[index] = nil
 			close(s.done)
 		})
 	}
-	for place, p := range l.Ring {
-		l.run(place, &specimen{process: p, done: make(chan struct{})}, p.chat)
+	for index, p := range l.Ring {
+		l.run(index, &labServer{process: p, done: make(chan struct{})}, p.runGossip)
 	}
 	l.mu.Unlock()
 	processes.Wait()
@@ -98,20 +98,20 @@ func (l *Lab) Start() (id, addr string, err error) {
 	case len(seeds) >= maxLab:
 		return "", "", ErrLabFull
 	}
-	for place := range maxLab {
-		if place < len(l.members) && l.members[place] != nil {
+	for index := range maxLab {
+		if index < len(l.members) && l.members[index] != nil {
 			continue
 		}
-		cfg := l.settings(place)
+		cfg := l.settings(index)
 		cfg.Join = seeds
-		p, err := startTogether(l.stop, cfg, l.options)
+		p, err := startInProcess(l.stop, cfg, l.options)
 		if errors.Is(err, syscall.EADDRINUSE) {
 			continue // by another program
 		}
 		if err != nil {
 			return "", "", err
 		}
-		l.run(place, &specimen{process: p, done: make(chan struct{})}, p.belong)
+		l.run(index, &labServer{process: p, done: make(chan struct{})}, p.joinAndServe)
 		return p.local.Identity.String(), p.local.Addr, nil
 	}
 	return "", "", ErrLabFull
@@ -121,7 +121,7 @@ func (l *Lab) Start() (id, addr string, err error) {
 // answer gets none, and its records are gone.
 func (l *Lab) Kill(id string) error {
 	l.mu.Lock()
-	at := slices.IndexFunc(l.members, func(s *specimen) bool { return s != nil && !s.killed && s.local.Identity.String() == id })
+	at := slices.IndexFunc(l.members, func(s *labServer) bool { return s != nil && !s.killed && s.local.Identity.String() == id })
 	if at < 0 || len(l.addrs()) == 1 {
 		defer l.mu.Unlock()
 		if at < 0 {

@@ -62,7 +62,7 @@ const leaveProgress = 2 * time.Second
 
 // connectionLost has the ring look after a process that may have died.
 func (m *member) connectionLost(addr string) {
-	if !m.saysGoodbye() {
+	if !m.shuttingDown() {
 		m.core.HearLost(addr)
 		m.missed(addr)
 	}
@@ -71,19 +71,19 @@ func (m *member) connectionLost(addr string) {
 // missed has clients of Redis Cluster not be sent to a process that may have died.
 func (m *member) missed(addr string) {
 	if life := m.life.Load(); life != nil {
-		m.told.Lost(*life, addr)
+		m.directory.Lost(*life, addr)
 	}
 }
 
 // serves asks the process at an address whether it does.
 func (m *member) serves(ctx context.Context, addr string) bool {
-	h := m.way().Greet(ctx, []string{addr})[0]
+	h := m.joiner().Greet(ctx, []string{addr})[0]
 	return h.Err == nil && h.Member
 }
 
-// saysGoodbye reports whether the process stops and has nothing to hand over, or not any more. The others may be
+// shuttingDown reports whether the process stops and has nothing to hand over, or not any more. The others may be
 // stopping, too: that they do not answer means nothing then.
-func (m *member) saysGoodbye() bool {
+func (m *member) shuttingDown() bool {
 	life := m.life.Load()
 	return life != nil && (*life).Err() != nil && (!m.cfg.LeaveOnStop || m.handedOver.Load())
 }

@@ -46,9 +46,9 @@ func (m *member) enter(ctx context.Context) error {
 	if err := m.stayOut(ctx); err != nil {
 		return err
 	}
-	way := m.way()
-	way.Legacy = m.legacy
-	err := way.Enter(ctx)
+	joiner := m.joiner()
+	joiner.Legacy = m.legacy
+	err := joiner.Enter(ctx)
 	if errors.Is(err, node.ErrWrongCluster) {
 		return fmt.Errorf("%w; name processes of the own ring with --join, or use another --data", err)
 	}
@@ -58,8 +58,8 @@ func (m *member) enter(ctx context.Context) error {
 	return err
 }
 
-// way is how the process finds its ring.
-func (m *member) way() *node.Way {
+// joiner is how the process finds its ring.
+func (m *member) joiner() *node.Way {
 	placement, _ := ring.ParsePlacement(m.cfg.Placement) // which Config.Validate has done
 	return &node.Way{Process: m.core, Around: m, Seeds: m.cfg.Join, Sources: m.cfg.hasSources(), Expect: m.cfg.Bootstrap, Placement: placement}
 }
@@ -103,7 +103,7 @@ func (m *member) report(events *node.Events) {
 		}
 	}
 	events.OtherQuorums = func(other rpc.Hello) {
-		m.complaints.Do("settings", func() {
+		m.logThrottle.Do("settings", func() {
 			write, read := m.local.Config.Quorums()
 			m.log.Error().Str("member", other.Addr).Ints("theirs", []int{other.Replicas, other.WriteQuorum, other.ReadQuorum}).
 				Ints("ours", []int{m.cfg.Replicas, write, read}).
@@ -112,11 +112,11 @@ func (m *member) report(events *node.Events) {
 	}
 	events.Outside = func(tried []string, err error) {
 		m.outside(err)
-		m.complaints.Do("join", func() {
+		m.logThrottle.Do("join", func() {
 			m.log.Warn().Err(err).Strs("tried", tried).Msg("not a member of the ring yet; still trying")
 		})
 	}
 	events.WrongCluster = func(err error) {
-		m.complaints.Do("reunite", func() { m.log.Error().Err(err).Msg("a seed belongs to another ring") })
+		m.logThrottle.Do("reunite", func() { m.log.Error().Err(err).Msg("a seed belongs to another ring") })
 	}
 }

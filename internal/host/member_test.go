@@ -35,7 +35,7 @@ func twoRings(t *testing.T) (one, other *process) {
 		if i > 0 {
 			err = p.data.records.SetBirth(2)
 		}
-		if err := errors.Join(err, p.member.way().Around.SetCluster(rpc.ClusterID{1}, nil), p.core.Create()); err != nil {
+		if err := errors.Join(err, p.member.joiner().Around.SetCluster(rpc.ClusterID{1}, nil), p.core.Create()); err != nil {
 			t.Fatal(err)
 		}
 		rings = append(rings, p)
@@ -51,21 +51,21 @@ func twoRings(t *testing.T) (one, other *process) {
 func TestGossipReunites(t *testing.T) {
 	one, other := twoRings(t)
 	for _, p := range []*process{one, other} {
-		if err := p.chatter.join(t.Context()); err != nil { // there is nobody to introduce it to yet
+		if err := p.gossiper.join(t.Context()); err != nil { // there is nobody to introduce it to yet
 			t.Fatal(err)
 		}
 	}
 	other.cfg.Join = []string{one.local.Addr}
-	if err := other.chatter.join(t.Context()); err != nil {
+	if err := other.gossiper.join(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	put(t, one.local.Addr, "hello", "world") // needs both, by the default quorums
 	wantValue(t, other.local.Addr, "hello", "world")
-	g, err := other.chatter.start(t.Context())
+	g, err := other.gossiper.start(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if lost := other.chatter.lost(t.Context(), g, time.Now()); len(lost) != 0 {
+	if lost := other.gossiper.lost(t.Context(), g, time.Now()); len(lost) != 0 {
 		t.Errorf("%v are lost by gossip, want none", lost)
 	}
 }

@@ -12,8 +12,8 @@ const (
 	memoryInterval = 500 * time.Millisecond
 	// memoryReserve is the part of the machine's memory below which there is hardly any left.
 	memoryReserve = 16
-	// giveBackEvery is the time between two attempts to give what is garbage back to a machine that is short of memory.
-	giveBackEvery = 10 * time.Second
+	// freeMemoryInterval is the time between two attempts to give what is garbage back to a machine that is short of memory.
+	freeMemoryInterval = 10 * time.Second
 )
 
 // watchMemory has writes refused while the machine is short of memory, until ctx ends: other programs take some too,
@@ -21,22 +21,22 @@ const (
 // refused.
 func (e *env) watchMemory(ctx context.Context) {
 	machine, err := procfs.NewDefaultFS()
-	if err != nil || e.options.room == nil {
+	if err != nil || e.options.capacity == nil {
 		return
 	}
-	var gaveBack time.Time
+	var lastFreed time.Time
 	for e.live.Sleep(ctx, memoryInterval) == nil {
 		info, err := machine.Meminfo()
 		if err != nil {
 			return
 		}
 		short := isShort(info)
-		if e.options.room.SetShort(short) {
+		if e.options.capacity.SetShort(short) {
 			e.log.Warn().Bool("short", short).Msg("memory of the machine: writes are refused while it is short")
 		}
-		if short && time.Since(gaveBack) > giveBackEvery {
+		if short && time.Since(lastFreed) > freeMemoryInterval {
 			debug.FreeOSMemory()
-			gaveBack = time.Now()
+			lastFreed = time.Now()
 		}
 	}
 }

@@ -35,7 +35,7 @@ func TestExpiredPages(t *testing.T) {
 			t.Fatalf("%s %s: got %q, want %q, %v", args[0], args[1], got, want, err)
 		}
 	}
-	client, err := r[0].inside.client()
+	client, err := r[0].localClient.client()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,18 +23,18 @@ import (
 // process is a whole Chord process: its parts, and the order in which they start and stop.
 type process struct {
 	*env
-	data       *data
-	encryption *encryption
-	member     *member
-	clock      *clockWatch
-	chatter    *chatter
-	answers    *selfcheck.Check // that the ring gives
-	listener   net.Listener     // for nodes and clients
-	inside     *inside          // for clients in this program
-	doors      *doors
-	orphans    *chunk.Orphans
-	admin      *admin
-	server     *rpc.Server
+	data        *data
+	encryption  *encryption
+	member      *member
+	clock       *clockWatch
+	gossiper    *gossiper
+	selfCheck   *selfcheck.Check // that the ring gives
+	listener    net.Listener     // for nodes and clients
+	localClient *localClient     // for clients in this program
+	doors       *doors
+	orphans     *chunk.Orphans
+	admin       *admin
+	server      *rpc.Server
 
 	left     chan struct{} // closed when the process has left the ring because an operator asked
 	leftOnce sync.Once
@@ -51,10 +51,10 @@ func newProcess(cfg Config, o Options) *process {
 	seeds := &seeds{env: e, data: p.data}
 	p.encryption = &encryption{env: e, data: p.data, seeds: seeds}
 	p.member = &member{env: e, data: p.data, seeds: seeds, encryption: p.encryption}
-	p.chatter = &chatter{env: e, member: p.member}
-	p.inside = newInside(e, p.encryption)
-	p.doors = &doors{env: e, inside: p.inside, chatter: p.chatter}
-	p.admin = &admin{env: e, data: p.data, member: p.member, chatter: p.chatter, inside: p.inside}
+	p.gossiper = &gossiper{env: e, member: p.member}
+	p.localClient = newLocalClient(e, p.encryption)
+	p.doors = &doors{env: e, localClient: p.localClient, gossiper: p.gossiper}
+	p.admin = &admin{env: e, data: p.data, member: p.member, gossiper: p.gossiper, localClient: p.localClient}
 	p.ending, p.end = context.WithCancel(context.Background())
 	return p
 }
@@ -78,7 +78,7 @@ func startProcess(ctx context.Context, cfg Config, o Options, over bool) (_ *pro
 	if err = p.admin.listen(); err != nil {
 		return nil, err
 	}
-	if err = p.chatter.listen(); err != nil {
+	if err = p.gossiper.listen(); err != nil {
 		return nil, err
 	}
 	if err = p.doors.probe(); err != nil {
@@ -103,7 +103,7 @@ func (p *process) connect(ctx context.Context, identity node.Identity, registry 
 	machine := faults.Runtime(p.live)
 	p.local = &rpc.Local{
 		Identity: identity, Addr: p.cfg.Advertise, Version: p.options.Version, Config: p.cfg.nodeConfig(),
-		AdminAddr: p.admin.addr(), GossipAddr: p.chatter.advertised(), Now: machine.Now, // others compare the clocks of machines
+		AdminAddr: p.admin.addr(), GossipAddr: p.gossiper.advertised(), Now: machine.Now, // others compare the clocks of machines
 	}
 	if p.local.Addr == "" {
 		p.local.Addr = p.listener.Addr().String()
@@ -118,13 +118,13 @@ func (p *process) connect(ctx context.Context, identity node.Identity, registry 
 	p.encryption.guard = p.encryption.newGuard(identity.Process, p.listener.Addr().String())
 	p.member.connect(metrics)
 	counted, happened := telemetry.NewCounters(registry), journal.New(identity.String(), p.local.Now)
-	events := journal.Events(happened, counted.Events(p.log, p.member.saysGoodbye))
+	events := journal.Events(happened, counted.Events(p.log, p.member.shuttingDown))
 	p.admin.witness = p.admin.newWitness(happened, metrics, counted)
-	p.chatter.witness, p.chatter.counted = p.admin.witness, counted
+	p.gossiper.witness, p.gossiper.counted = p.admin.witness, counted
 	p.member.report(&events)
-	p.answers = p.newSelfCheck()
-	p.admin.answers = p.answers
-	p.answers.Watch(&events)
+	p.selfCheck = p.newSelfCheck()
+	p.admin.selfCheck = p.selfCheck
+	p.selfCheck.Watch(&events)
 	events.Greeted = p.clock.greeted
 	p.doors.tell(&events)
 	events.Orphaned = p.orphans.Add
@@ -147,22 +147,22 @@ func (p *process) answer(registry *prometheus.Registry, metrics *rpc.Metrics) er
 	requests := p.admin.requests(p.leaveForOperator)
 	p.doors.channels = channels.New(channels.Setup{Addr: p.local.Addr, Process: p.core, Peers: p.member.peers})
 	p.server = rpc.NewServer(p.local, p.core, rpc.ServerOptions{
-		Logger: p.log, Metrics: metrics, Access: p.encryption.guard, Admin: &requests, Observe: p.admin.witness.Observe, Tell: p.answers.Tell, Channels: p.doors.channels, Go: p.live.Go,
+		Logger: p.log, Metrics: metrics, Access: p.encryption.guard, Admin: &requests, Observe: p.admin.witness.Observe, Tell: p.selfCheck.Tell, Channels: p.doors.channels, Go: p.live.Go,
 		MaxLoad: p.budget.load, MaxUnread: p.budget.unread, MaxClients: p.budget.conns,
 	})
 	p.admin.server = p.server
-	registry.MustRegister(metrics, telemetry.Status(p.core.Status, p.server.Draining, p.local.Config), telemetry.Checked(p.answers.Status))
+	registry.MustRegister(metrics, telemetry.Status(p.core.Status, p.server.Draining, p.local.Config), telemetry.Checked(p.selfCheck.Status))
 	if records := p.data.onDisk(); records != nil {
 		registry.MustRegister(telemetry.Store(records.Metrics))
 	}
-	if p.chatter.listener != nil {
-		registry.MustRegister(telemetry.Gossip(p.chatter.listener, p.chatter.running, p.admin.witness.Away))
+	if p.gossiper.listener != nil {
+		registry.MustRegister(telemetry.Gossip(p.gossiper.listener, p.gossiper.running, p.admin.witness.Away))
 	}
 	if err := p.doors.build(registry); err != nil {
 		return err
 	}
 	p.serve(func() error { return p.server.Serve(p.listener) })
-	p.serve(func() error { return p.server.Serve(p.inside.listener) })
+	p.serve(func() error { return p.server.Serve(p.localClient.listener) })
 	if p.admin.listener != nil {
 		p.admin.open(registry, requests) // which registers metrics of its own
 	}
@@ -170,7 +170,7 @@ func (p *process) answer(registry *prometheus.Registry, metrics *rpc.Metrics) er
 }
 
 // Here returns the process for clients in the same program.
-func (p *process) Here() *rpc.Here { return p.inside.here() }
+func (p *process) Here() *rpc.Here { return p.localClient.here() }
 
 // Doors returns where clients of other systems come in.
 func (p *process) Doors() []*Door { return p.doors.all }

@@ -102,13 +102,13 @@ type restarted struct {
 func (r *restarted) start() {
 	r.t.Helper()
 	ready := make(chan struct{})
-	p, err := startProcess(r.t.Context(), r.cfg, Options{RenewCertificates: r.renew, Ready: func(*rpc.Here) { close(ready) }, doorTimeout: patienceForTests}, false)
+	p, err := startProcess(r.t.Context(), r.cfg, Options{RenewCertificates: r.renew, Ready: func(*rpc.Here) { close(ready) }, doorTimeout: testTimeout}, false)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	stop, end := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- p.run(stop, context.Background(), p.belong) }()
+	go func() { done <- p.run(stop, context.Background(), p.joinAndServe) }()
 	r.p, r.stop = p, sync.OnceFunc(func() {
 		end()
 		if err := <-done; err != nil {
@@ -118,7 +118,7 @@ func (r *restarted) start() {
 	r.t.Cleanup(r.stop)
 	select {
 	case <-ready:
-	case <-time.After(patienceForTests):
+	case <-time.After(testTimeout):
 		r.t.Fatal("not a member")
 	}
 }
@@ -199,7 +199,7 @@ func (l *secureLoad) visit(ctx context.Context) {
 func (l *secureLoad) once(c *rpc.Client, key, value string) {
 	l.underWay.RLock()
 	defer l.underWay.RUnlock()
-	ctx, cancel := context.WithTimeout(context.Background(), patienceForTests)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	_, err := c.Put(ctx, []byte(key), []byte(value), node.LevelQuorum)
 	if err != nil {

@@ -17,7 +17,7 @@ func (p *process) newSelfCheck() *selfcheck.Check {
 	return selfcheck.New(selfcheck.Setup{
 		Addr: p.local.Addr, Version: p.local.Version, Origin: p.local.Identity.Origin(), Config: p.local.Config, All: p.options.Lab != nil, Dir: dir,
 		Unsynced: p.data.dir != nil && p.cfg.Sync != "always",
-		Secret:   p.encryption.secretForNotes, Processes: p.chatter.members, Process: func() *node.Process { return p.core }, Peers: p.member.peers,
+		Secret:   p.encryption.secretForNotes, Processes: p.gossiper.members, Process: func() *node.Process { return p.core }, Peers: p.member.peers,
 	})
 }
 

@@ -21,13 +21,13 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 		if o.Listening != nil {
 			o.Listening()
 		}
-		if err := p.run(stop, now, p.belong); !errors.Is(err, node.ErrLeftOut) || stop.Err() != nil {
+		if err := p.run(stop, now, p.joinAndServe); !errors.Is(err, node.ErrLeftOut) || stop.Err() != nil {
 			return err
 		}
 		// It comes back where the others, and the program around it, know it.
 		o.Listener, cfg.Listen = nil, p.listener.Addr().String()
-		if p.chatter.listener != nil {
-			cfg.Gossip = p.chatter.listener.Addr()
+		if p.gossiper.listener != nil {
+			cfg.Gossip = p.gossiper.listener.Addr()
 		}
 		for _, d := range p.doors.all {
 			*cfg.door(d.Setting) = d.Addr
@@ -35,24 +35,24 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 	}
 }
 
-// belong is the life of a process that finds its ring.
-func (p *process) belong(life context.Context) error {
+// joinAndServe is the life of a process that finds its ring.
+func (p *process) joinAndServe(life context.Context) error {
 	if err := p.member.enter(life); err != nil {
 		return err
 	}
-	p.member.way().Remember()
+	p.member.joiner().Remember()
 	if err := p.doors.open(); err != nil {
 		return err
 	}
 	p.logReady()
-	if err := p.encryption.tellFounder(); err != nil {
+	if err := p.encryption.announceNewRing(); err != nil {
 		return err
 	}
 	if p.options.Ready != nil {
 		p.options.Ready(p.Here())
 	}
 	var tasks sync.WaitGroup
-	tasks.Go(func() { p.chatter.run(life) })
+	tasks.Go(func() { p.gossiper.run(life) })
 	tasks.Go(func() { p.clock.run(life) })
 	tasks.Wait()
 	return nil
@@ -72,9 +72,9 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	})
 	tasks.Go(func() { p.watchMemory(life) })
 	tasks.Go(func() { p.admin.witness.Run(life) })
-	tasks.Go(func() { p.answers.Run(life) })
+	tasks.Go(func() { p.selfCheck.Run(life) })
 	tasks.Go(func() {
-		p.orphans.Run(life, p.inside.client, p.core.Placement, func(err error) {
+		p.orphans.Run(life, p.localClient.client, p.core.Placement, func(err error) {
 			p.log.Warn().Err(err).Msg(`parts of a collection that has expired may be left: "chord gc-chunks" finds them`)
 		})
 	})
@@ -124,10 +124,10 @@ func (p *process) stop(now context.Context) error {
 		p.core.StopSoon()
 	}
 	if ctx.Err() == nil {
-		p.member.way().Note()
+		p.member.joiner().Note()
 	}
 	p.server.GracefulStop(ctx)
-	p.chatter.leave()
+	p.gossiper.leave()
 	p.admin.stop(ctx)
 	return errors.Join(err, p.release())
 }
@@ -152,9 +152,9 @@ func (p *process) release() error {
 	p.end()
 	p.doors.stop(p.ending)
 	p.doors.channels.Close()
-	p.inside.close()
+	p.localClient.close()
 	p.admin.unpublish()
-	p.chatter.close()
+	p.gossiper.close()
 	p.admin.close()
 	if p.server != nil {
 		p.server.Stop()

@@ -30,9 +30,9 @@ const (
 	maxNameBytes = 254
 )
 
-// errNamesNobody: a source was read, and nobody is there yet. That counts as failed, so that no process takes itself
+// errNoAddresses: a source was read, and nobody is there yet. That counts as failed, so that no process takes itself
 // for the first one.
-var errNamesNobody = errors.New("it names nobody")
+var errNoAddresses = errors.New("it names nobody")
 
 // source is one value of --join: where addresses of members come from, anew each time.
 type source interface {
@@ -218,10 +218,10 @@ func (s *seeds) look(ctx context.Context) node.Lookout {
 	for i, text := range s.cfg.Join {
 		err := errs[i]
 		if err == nil && len(found[i]) == 0 {
-			err = errNamesNobody
+			err = errNoAddresses
 		}
 		if err != nil && ctx.Err() == nil {
-			s.complaints.Do("source "+text, func() {
+			s.logThrottle.Do("source "+text, func() {
 				s.log.Warn().Str("source", text).Int("found", len(found[i])).Err(err).Msg("cannot resolve a source of --join; trying it again each time")
 			})
 		}

@@ -255,7 +255,7 @@ func TestReuniteByFile(t *testing.T) {
 	members := filepath.Join(t.TempDir(), "members")
 	other.cfg.Join = []string{"file://" + members}
 	write(t, members, one.local.Addr+"\n")
-	other.member.way().Remember()
+	other.member.joiner().Remember()
 	eventually(t, func() error {
 		if one.core.Alone() {
 			return errors.New("nobody else keeps any keys")

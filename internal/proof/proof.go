@@ -79,22 +79,22 @@ type write struct {
 // by the process that it names, and of the zero Version, whether everybody has told everything. What is not known may
 // have been a delete.
 func Check(notes []Note, told func(Version) bool) *Wrong {
-	writes, places, wrong := arrange(notes, told)
+	writes, positions, wrong := arrange(notes, told)
 	if wrong == nil {
 		wrong = follow(writes)
 	}
 	if wrong != nil {
 		return wrong
 	}
-	for i, b := range latest(notes, places) { // who found nothing gets the first place where that can be right
+	for i, b := range latest(notes, positions) { // who found nothing gets the first place where that can be right
 		if b >= 0 && notes[i].Version == (Version{}) && notes[b].Version != (Version{}) {
-			if at := writes[writeOf(places[b])].absent; at > 0 {
-				places[i] = seenAt(at)
+			if at := writes[writeOf(positions[b])].absent; at > 0 {
+				positions[i] = seenAt(at)
 			}
 		}
 	}
-	for i, b := range latest(notes, places) {
-		if b >= 0 && places[b] > places[i] && writes[writeOf(places[i])].seen != nil {
+	for i, b := range latest(notes, positions) {
+		if b >= 0 && positions[b] > positions[i] && writes[writeOf(positions[i])].seen != nil {
 			return &Wrong{Back, notes[b], notes[i]}
 		}
 	}
@@ -102,13 +102,13 @@ func Check(notes []Note, told func(Version) bool) *Wrong {
 }
 
 // Places in the order of everything are numbers: that of the i-th write, and then that of all who have seen it.
-func writtenAt(write int) int { return 2 * write }
-func seenAt(write int) int    { return 2*write + 1 }
-func writeOf(place int) int   { return place / 2 }
+func writtenAt(write int) int  { return 2 * write }
+func seenAt(write int) int     { return 2*write + 1 }
+func writeOf(position int) int { return position / 2 }
 
 // arrange returns the writes that the notes are about in the order of their versions, with nothing as the first, and
 // the place of each note in the order of everything.
-func arrange(notes []Note, told func(Version) bool) (writes []write, places []int, wrong *Wrong) {
+func arrange(notes []Note, told func(Version) bool) (writes []write, positions []int, wrong *Wrong) {
 	order := make([]int, len(notes))
 	for i := range order {
 		order[i] = i
@@ -117,7 +117,7 @@ func arrange(notes []Note, told func(Version) bool) (writes []write, places []in
 	slices.SortFunc(order, func(a, b int) int {
 		return cmp.Or(notes[a].Version.compare(notes[b].Version), cmp.Compare(seenLast(&notes[a]), seenLast(&notes[b])))
 	})
-	writes, places = []write{{gone: true}}, make([]int, len(notes))
+	writes, positions = []write{{gone: true}}, make([]int, len(notes))
 	gaps := !told(Version{})
 	var valued *Note // says which value the version has
 	for _, i := range order {
@@ -127,9 +127,9 @@ func arrange(notes []Note, told func(Version) bool) (writes []write, places []in
 		}
 		w := &writes[len(writes)-1]
 		if n.Kind == Seen {
-			places[i], w.seen = seenAt(len(writes)-1), n
+			positions[i], w.seen = seenAt(len(writes)-1), n
 		} else {
-			places[i], w.by = writtenAt(len(writes)-1), n
+			positions[i], w.by = writtenAt(len(writes)-1), n
 		}
 		w.gone = w.gone || n.Gone
 		w.vague = w.vague && n.Value == 0
@@ -143,7 +143,7 @@ func arrange(notes []Note, told func(Version) bool) (writes []write, places []in
 			valued = n
 		}
 	}
-	return writes, places, nil
+	return writes, positions, nil
 }
 
 // follow checks that what was Built comes right after what it found, and that no request has two versions that took
@@ -188,7 +188,7 @@ func follow(writes []write) *Wrong {
 }
 
 // latest returns, for each note, the one of the highest place that was over when it began; -1: none.
-func latest(notes []Note, places []int) []int {
+func latest(notes []Note, positions []int) []int {
 	type event struct {
 		line, at uint64 // of a process, or of all
 		note     int
@@ -214,9 +214,9 @@ func latest(notes []Note, places []int) []int {
 			if k > 0 && events[k-1].line != e.line {
 				top = -1
 			}
-			if e.end && (top < 0 || places[e.note] > places[top]) {
+			if e.end && (top < 0 || positions[e.note] > positions[top]) {
 				top = e.note
-			} else if !e.end && top >= 0 && (best[e.note] < 0 || places[top] > places[best[e.note]]) {
+			} else if !e.end && top >= 0 && (best[e.note] < 0 || positions[top] > positions[best[e.note]]) {
 				best[e.note] = top
 			}
 		}

@@ -48,8 +48,8 @@ func New(s Setup) *Check {
 	c.Teller = NewTeller(Options{
 		Addr: s.Addr, Version: s.Version, Origin: s.Origin, All: s.All, Secret: s.Secret, Processes: s.Processes,
 		Newest: func() uint64 { return s.Process().Newest() },
-		Owner: func(ctx context.Context, place ring.ID) (string, error) {
-			l, err := s.Process().LookupBy(ctx, node.Iterative, place)
+		Owner: func(ctx context.Context, id ring.ID) (string, error) {
+			l, err := s.Process().LookupBy(ctx, node.Iterative, id)
 			return l.Owner.Self.Addr, err
 		},
 		Send: func(ctx context.Context, addr string, m *chordv1.TellRequest) (*chordv1.TellResponse, error) {

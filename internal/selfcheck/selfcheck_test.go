@@ -73,8 +73,8 @@ func (h *house) start(i int) {
 	m.Teller = NewTeller(Options{
 		Addr: m.addr, Origin: uint64(i + 1), All: true, Processes: h.size,
 		Secret: func() []byte { return []byte(secret) }, Newest: h.newest.Load,
-		Owner: func(_ context.Context, place ring.ID) (string, error) {
-			return h.all[int(place[0])%len(h.all)].addr, nil
+		Owner: func(_ context.Context, id ring.ID) (string, error) {
+			return h.all[int(id[0])%len(h.all)].addr, nil
 		},
 		Send: func(_ context.Context, addr string, request *chordv1.TellRequest) (*chordv1.TellResponse, error) {
 			for _, to := range h.all {

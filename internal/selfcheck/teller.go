@@ -42,12 +42,12 @@ const (
 // Options are what a Teller needs of its process. All must be set but All.
 type Options struct {
 	Addr, Version string
-	Origin        uint64                                                   // of the versions that the process gives
-	All           bool                                                     // all keys are chosen
-	Secret        func() []byte                                            // what keys and values are hashed with, the same in the whole ring
-	Newest        func() uint64                                            // time of the newest version that the process has given or seen
-	Processes     func() int                                               // in the ring, as far as is known
-	Owner         func(ctx context.Context, place ring.ID) (string, error) // address of the process that owns a place
+	Origin        uint64                                                // of the versions that the process gives
+	All           bool                                                  // all keys are chosen
+	Secret        func() []byte                                         // what keys and values are hashed with, the same in the whole ring
+	Newest        func() uint64                                         // time of the newest version that the process has given or seen
+	Processes     func() int                                            // in the ring, as far as is known
+	Owner         func(ctx context.Context, id ring.ID) (string, error) // address of the process that owns a place
 	Send          func(ctx context.Context, addr string, m *chordv1.TellRequest) (*chordv1.TellResponse, error)
 }
 
@@ -99,14 +99,14 @@ func NewTeller(o Options) *Teller {
 // Notes returns what a process is to note.
 func (t *Teller) Notes() *node.Notes {
 	return &node.Notes{
-		Chosen: func(place ring.ID) bool { return t.o.All || chosen(place) < numbers },
+		Chosen: func(id ring.ID) bool { return t.o.All || chosen(id) < numbers },
 		Turn:   func() uint64 { return t.turn.Add(1) },
 		Note:   t.note,
 	}
 }
 
 // chosen returns the bytes by which a place is chosen. They are the same for all keys with one {tag}.
-func chosen(place ring.ID) uint16 { return binary.BigEndian.Uint16(place[4:]) }
+func chosen(id ring.ID) uint16 { return binary.BigEndian.Uint16(id[4:]) }
 
 // recoveryWait is how long all checkers are tried to be told of a recovery before it begins.
 const recoveryWait = 3 * time.Second

@@ -15,11 +15,11 @@ import (
 // lossyRing is a ring that loses what came together, or the answers to it: every third is lost, every third answer.
 type lossyRing struct {
 	*doortest.Process
-	together int // operations
+	batched int // operations
 }
 
-func (f *lossyRing) DoTogether(ctx context.Context, ops []node.Op) []node.Answer {
-	f.together += len(ops)
+func (f *lossyRing) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
+	f.batched += len(ops)
 	answers := make([]node.Answer, len(ops))
 	for i, op := range ops {
 		answers[i] = node.Answer{Index: i, Err: node.ErrUnknown}
@@ -53,13 +53,13 @@ func TestPipelineKeepsOrder(t *testing.T) {
 				t.Errorf("%s has %q, want %q", ops[i].Key, a.Result.Value, want)
 			}
 		}
-		if f.together != 6 {
-			t.Errorf("%d operations came together, want the first of each key", f.together)
+		if f.batched != 6 {
+			t.Errorf("%d operations came together, want the first of each key", f.batched)
 		}
 	})
 }
 
-// batchCounter is a ring that notes how many operations came together at most.
+// batchCounter records the size of the largest batch. It has the former method name, which Keys must still call.
 type batchCounter struct {
 	*doortest.Process
 	most int
@@ -78,7 +78,7 @@ func TestManyKeys(t *testing.T) {
 		ops[i] = node.Op{Kind: node.OpDelete, Key: fmt.Append(nil, i)}
 	}
 	answers := door.NewKeys(c).DoAll(t.Context(), ops)
-	if last := answers[len(answers)-1]; len(answers) != len(ops) || last.Index != len(ops)-1 || c.most > len(ops)/2 {
+	if last := answers[len(answers)-1]; len(answers) != len(ops) || last.Index != len(ops)-1 || c.most == 0 || c.most > len(ops)/2 {
 		t.Errorf("%d answers to %d operations, the last is %+v; %d came together", len(answers), len(ops), last, c.most)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/internal/doortest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "make the list of commands in docs/clients.md anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate the list of commands in docs/memcached.md")
 
 // The page says of each command what the tables of commands say.
 func TestPage(t *testing.T) {

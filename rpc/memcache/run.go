@@ -10,8 +10,8 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// patience is how long a write may take that no client waits for.
-const patience = 5 * time.Second
+// noreplyTimeout is how long a write may take that no client waits for.
+const noreplyTimeout = 5 * time.Second
 
 // maxUnawaited is how many requests may be under way before a connection reads no more.
 const maxUnawaited = 1024
@@ -19,28 +19,28 @@ const maxUnawaited = 1024
 // errTooLate is the end of a request whose time was up before its turn came. Nothing was applied.
 var errTooLate = fmt.Errorf("what came before on this key took too long: %w", context.DeadlineExceeded)
 
-// carryOut has the ring do what requests ask: those on one key in their order, others at once. It returns when those
+// execute has the ring do what requests ask: those on one key in their order, others at once. It returns when those
 // are done that the client waits for.
-func (s *session) carryOut(ctx context.Context, requests []request) {
+func (s *session) execute(ctx context.Context, requests []request) {
 	if s.unawaited.none() && !needTurns(requests) {
-		s.together = s.together[:0]
+		s.batch = s.batch[:0]
 		for i := range requests {
 			if requests[i].op.Kind != 0 {
-				s.together = append(s.together, &requests[i])
+				s.batch = append(s.batch, &requests[i])
 			}
 		}
-		s.ask(ctx, s.together)
+		s.ask(ctx, s.batch)
 		return
 	}
-	patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+	patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), noreplyTimeout)
 	var answered, all sync.WaitGroup
-	var together, quiet []*turn
+	var batch, quiet []*turn
 	for _, t := range s.turns(requests) {
 		switch {
 		case t.before == nil && !t.edits && t.quiet:
 			quiet = append(quiet, t)
 		case t.before == nil && !t.edits:
-			together = append(together, t)
+			batch = append(batch, t)
 		case t.quiet:
 			all.Go(func() { s.inTurn(patient, t, func() {}) })
 		default:
@@ -51,14 +51,14 @@ func (s *session) carryOut(ctx context.Context, requests []request) {
 	if len(quiet) > 0 {
 		all.Go(func() {
 			defer s.unawaited.tasks.Catch()
-			s.atOnce(patient, quiet)
+			s.executeBatch(patient, quiet)
 		})
 	}
 	s.unawaited.tasks.Go(func() {
 		all.Wait()
 		cancel()
 	})
-	s.atOnce(ctx, together)
+	s.executeBatch(ctx, batch)
 	answered.Wait()
 	s.unawaited.tasks.Check()
 }
@@ -136,8 +136,8 @@ func (s *session) inTurn(ctx context.Context, t *turn, answered func()) {
 	}
 }
 
-// atOnce carries out turns that have nothing to wait for.
-func (s *session) atOnce(ctx context.Context, turns []*turn) {
+// executeBatch carries out turns that have nothing to wait for.
+func (s *session) executeBatch(ctx context.Context, turns []*turn) {
 	var requests []*request
 	for _, t := range turns {
 		requests = append(requests, t.requests...)

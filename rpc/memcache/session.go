@@ -35,7 +35,7 @@ type session struct {
 type run struct {
 	next     request // that is being read
 	requests []request
-	together []*request // those of them that one call of the ring has
+	batch    []*request // those of them that one call of the ring has
 	argument int        // bytes of keys and values in them
 	reads    int        // values
 	args     [][]byte   // of the line that is being read
@@ -68,7 +68,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 		taken += n
 	}
 	ctx = s.visitor.Context(ctx)
-	s.carryOut(ctx, s.requests)
+	s.execute(ctx, s.requests)
 	if s.clearing != nil {
 		s.requests[len(s.requests)-1].err = s.clear(ctx)
 	}
@@ -112,9 +112,9 @@ func (r *run) inUse() bool {
 // reset lets go of what the run had, and keeps its room.
 func (r *run) reset() {
 	clear(r.requests)
-	clear(r.together)
+	clear(r.batch)
 	clear(r.args)
-	*r = run{requests: r.requests[:0], together: r.together[:0], args: r.args[:0]}
+	*r = run{requests: r.requests[:0], batch: r.batch[:0], args: r.args[:0]}
 }
 
 // Close implements door.Session. It waits for the writes whose client does not.

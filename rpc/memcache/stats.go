@@ -25,15 +25,17 @@ var statsOf = map[string]func(s *session) []stat{
 	"settings": settings,
 	"conns":    connections,
 	"items":    func(*session) []stat { return nil }, // there are no classes of sizes
-	"slabs":    func(s *session) []stat { return []stat{{"active_slabs", 0}, {"total_malloced", s.door.room().used}} },
+	"slabs": func(s *session) []stat {
+		return []stat{{"active_slabs", 0}, {"total_malloced", s.door.capacity().used}}
+	},
 }
 
 // generalStats are of this process. Of the items it counts only those that it owns.
 func generalStats(s *session) []stat {
 	d, c := s.door, &s.door.counts
-	now, room, totals := time.Now(), d.room(), d.cfg.Metrics.Totals()
+	now, capacity, totals := time.Now(), d.capacity(), d.cfg.Metrics.Totals()
 	if !s.visitor.ReadsAll() {
-		room.items = 0
+		capacity.items = 0
 	}
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // cannot fail with these arguments
@@ -70,12 +72,12 @@ func generalStats(s *session) []stat {
 		{"touch_misses", c.touch.misses.Load()},
 		{"bytes_read", totals.Received},
 		{"bytes_written", totals.Sent},
-		{"limit_maxbytes", room.limit},
+		{"limit_maxbytes", capacity.limit},
 		{"accepting_conns", 1},
 		{"listen_disabled_num", 0},
 		{"threads", runtime.GOMAXPROCS(0)},
-		{"bytes", room.used},
-		{"curr_items", room.items},
+		{"bytes", capacity.used},
+		{"curr_items", capacity.items},
 		{"total_items", c.set.hits.Load() + c.cas.hits.Load()},
 		{"evictions", 0},
 		{"reclaimed", 0},
@@ -87,7 +89,7 @@ func seconds(t syscall.Timeval) string { return fmt.Sprintf("%d.%06d", t.Sec, t.
 func settings(s *session) []stat {
 	d := s.door
 	return []stat{
-		{"maxbytes", d.room().limit},
+		{"maxbytes", d.capacity().limit},
 		{"maxconns", cmp.Or(d.cfg.MaxConns, door.DefaultMaxConns)},
 		{"verbosity", 0},
 		{"evictions", "off"},
@@ -129,19 +131,19 @@ func connections(s *session) []stat {
 	return stats
 }
 
-// room is what the store of this process has.
-type room struct{ used, limit, items int64 }
+// capacity is what the store of this process has.
+type capacity struct{ used, limit, items int64 }
 
-func (d *Door) room() room {
+func (d *Door) capacity() capacity {
 	if d.cfg.Status == nil {
-		return room{}
+		return capacity{}
 	}
 	st := d.cfg.Status()
 	copies := 1 // of each item, in as many processes
 	for _, n := range st.Nodes {
 		copies = max(copies, len(n.Group))
 	}
-	r := room{used: st.Store.DiskBytes, limit: st.Store.DiskBytes + st.Store.FreeBytes}
+	r := capacity{used: st.Store.DiskBytes, limit: st.Store.DiskBytes + st.Store.FreeBytes}
 	if st.Store.MemoryLimit > 0 {
 		r.used, r.limit = st.Store.MemoryBytes, st.Store.MemoryLimit
 	}

@@ -40,8 +40,8 @@ func (p crashingPeers) Grant(ctx context.Context, to node.Member, title node.Bal
 	return between(func() (node.Granted, error) { return p.Peers.Grant(ctx, to, title, arcs) })
 }
 
-func (p crashingPeers) Settle(ctx context.Context, to node.Member, deeds []node.Promise) error {
-	_, err := between(func() (struct{}, error) { return struct{}{}, p.Peers.Settle(ctx, to, deeds) })
+func (p crashingPeers) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {
+	_, err := between(func() (struct{}, error) { return struct{}{}, p.Peers.Settle(ctx, to, promises) })
 	return err
 }
 
@@ -74,8 +74,8 @@ func (s crashingStore) Strained() error {
 	return s.Writable()
 }
 
-func (s crashingStore) SetDeeds(gone []ring.ID, deeds []node.Promise) error {
-	_, err := between(func() (struct{}, error) { return struct{}{}, s.Store.SetDeeds(gone, deeds) })
+func (s crashingStore) SetDeeds(gone []ring.ID, promises []node.Promise) error {
+	_, err := between(func() (struct{}, error) { return struct{}{}, s.Store.SetDeeds(gone, promises) })
 	return err
 }
 

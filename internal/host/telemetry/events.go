@@ -26,11 +26,11 @@ const (
 // Events returns the hooks that log and count what a process reports. While ending, nothing is logged of peers that are
 // gone.
 func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
-	var complaints Throttle
-	m.ofPeers.interval = peerInterval
-	ofPeer := func(kind string, complain func()) {
+	var throttle Throttle
+	m.peerLogs.interval = peerInterval
+	ofPeer := func(kind string, emit func()) {
 		if !ending() {
-			m.ofPeers.Do(kind, complain)
+			m.peerLogs.Do(kind, emit)
 		}
 	}
 	return node.Events{
@@ -55,7 +55,7 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 		},
 		Held: func(n ring.Ref, arc ring.Arc, left time.Duration) {
 			log.Debug().Stringer("node", n.ID).Stringer("arc", arc).Dur("left_ms", left).Msg("copies of the arc are not made again yet")
-			complaints.Do("held", func() {
+			throttle.Do("held", func() {
 				log.Info().Stringer("for", left.Round(time.Second)).Msg("copies that are missing are not made again yet: those that have them may come back (--grace); 'chord repair' makes them now")
 			})
 		},
@@ -104,7 +104,7 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 		},
 		Violation: func(n ring.Ref, err error) {
 			m.violations.Inc()
-			complaints.Do("violation "+n.ID.String(), func() {
+			throttle.Do("violation "+n.ID.String(), func() {
 				log.Error().Stringer("node", n.ID).Err(err).Msg("the node's state breaks an invariant: a bug or a hostile peer; please report it")
 			})
 		},
@@ -118,22 +118,22 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 		Opened: func(n ring.Ref, arc ring.Arc, took time.Duration) {
 			m.claimSeconds.Observe(took.Seconds())
 			e := log.Debug()
-			if took >= worthTelling {
+			if took >= slowTakeover {
 				e = log.Info()
 			}
 			e.Stringer("node", n.ID).Stringer("arc", arc).Dur("took_ms", took).Msg("the node owns the keys of its arc")
 		},
 		ClockAhead: func(ahead time.Duration) {
 			m.clockAhead.Inc()
-			complaints.Do("clock", func() {
+			throttle.Do("clock", func() {
 				log.Error().Stringer("ahead", ahead).Msg("refused a write from the future: set the clocks of this machine and its peers by NTP")
 			})
 		},
 	}
 }
 
-// worthTelling is for how long the keys of an arc are without an owner, or with the old one, when somebody may notice.
-const worthTelling = 5 * time.Second
+// slowTakeover is for how long the keys of an arc are without an owner, or with the old one, when somebody may notice.
+const slowTakeover = 5 * time.Second
 
 func addressesOf(members []node.Member) []string {
 	addrs := make([]string, len(members))
@@ -159,7 +159,7 @@ func successor(v ring.View) ring.Ref {
 }
 
 // Back says that a process answers again: if it does not the next time, that is new.
-func (m *Counters) Back(addr string) { m.ofPeers.forget(addr) }
+func (m *Counters) Back(addr string) { m.peerLogs.forget(addr) }
 
 // firstLine shortens an error that has a line for each process that was asked.
 func firstLine(err error) error {
@@ -191,7 +191,7 @@ func (t *Throttle) forget(word string) {
 const maxKinds = 1024
 
 // Do calls complain, unless it has done that for the same kind within the last repeatInterval.
-func (t *Throttle) Do(kind string, complain func()) {
+func (t *Throttle) Do(kind string, emit func()) {
 	t.mu.Lock()
 	if t.kinds == nil || len(t.kinds) > maxKinds {
 		t.kinds = map[string]*rate.Sometimes{}
@@ -202,5 +202,5 @@ func (t *Throttle) Do(kind string, complain func()) {
 		t.kinds[kind] = s
 	}
 	t.mu.Unlock()
-	s.Do(complain)
+	s.Do(emit)
 }

@@ -25,7 +25,7 @@ type Counters struct {
 	clockAhead          prometheus.Counter
 	claimSeconds        prometheus.Histogram
 
-	ofPeers Throttle // of log lines
+	peerLogs Throttle // of log lines
 }
 
 // NewCounters returns counters at 0 that a registry shows.

@@ -25,9 +25,9 @@ type check struct {
 // settled is the name of a check that only those see who ask for it.
 const settled = "settled"
 
-// repeating is for how long clients repeat most writes that a process has not answered because it was stopped. One that
+// retryWindow is for how long clients repeat most writes that a process has not answered because it was stopped. One that
 // was just started does not remember any: until then, the next one had better not be stopped.
-const repeating = 1500 * time.Millisecond
+const retryWindow = 1500 * time.Millisecond
 
 // Assess derives the checks from what a process says about itself, and for how long it has been up. outside is why the
 // process is no member of its ring; nil if it is one, or does not know.
@@ -59,13 +59,13 @@ func Assess(s node.Status, outside error, up time.Duration, draining bool) Readi
 	quorum := check{name: "write-quorum", ok: len(closed) == 0, advisory: !s.Shut()}
 	switch {
 	case len(closed) > 0:
-		quorum.detail = closedOnes(closed)
+		quorum.detail = describeUnavailable(closed)
 	case s.Alone:
 		quorum.detail = "1 copy of each key, here"
 	}
 	return Readiness{
 		joined,
-		{name: settled, ok: agreeing == len(s.Nodes) && up >= repeating, detail: fmt.Sprintf("%d of %d nodes have copies that agree", agreeing, len(s.Nodes))},
+		{name: settled, ok: agreeing == len(s.Nodes) && up >= retryWindow, detail: fmt.Sprintf("%d of %d nodes have copies that agree", agreeing, len(s.Nodes))},
 		{name: "serving", ok: serving == len(s.Nodes), detail: fmt.Sprintf("%d of %d nodes have their place in the ring", serving, len(s.Nodes))},
 		{name: "not-draining", ok: !draining},
 		writable,
@@ -74,8 +74,8 @@ func Assess(s node.Status, outside error, up time.Duration, draining bool) Readi
 	}
 }
 
-// closedOnes says how much of the ring is closed, and who is missed for that.
-func closedOnes(closed []*node.ClosedError) string {
+// describeUnavailable says how much of the ring is closed, and who is missed for that.
+func describeUnavailable(closed []*node.ClosedError) string {
 	share, missed := 0.0, []string{}
 	for _, c := range closed {
 		share += c.Arc.Share()

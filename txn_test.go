@@ -91,7 +91,7 @@ func TestUpdate(t *testing.T) {
 	if err := rings[0].Together(ctx, chord.Put("{bank}0", nil), chord.Add("{bank}1", nil)); !errors.Is(err, chord.ErrConflict) {
 		t.Errorf("add what is there: got %v, want %v", err, chord.ErrConflict)
 	}
-	if err := rings[0].Together(ctx, chord.Put("{a}", nil), chord.Put("{b}", nil)); err == nil {
+	if err := rings[0].Txn(ctx, chord.Put("{a}", nil), chord.Put("{b}", nil)); err == nil {
 		t.Error("keys with different tags changed together")
 	}
 	if err := rings[0].Update(ctx, func(t *chord.Tx) error { return t.Put("one", []byte("x")) }, "one"); err != nil {

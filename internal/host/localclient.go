@@ -17,30 +17,30 @@ import (
 // maxInMemory is how many bytes a connection in memory holds that the other side has not read.
 const maxInMemory = 1 << 20
 
-// inside is the way to the process for the program that it is in.
-type inside struct {
+// localClient is the way to the process for the program that it is in.
+type localClient struct {
 	*env
 	encryption *encryption
 	listener   *bufconn.Listener
 
-	room *semaphore.Weighted // for the bytes of large values that are being stored
+	largeValues *semaphore.Weighted // for the bytes of large values that are being stored
 
 	mu     sync.Mutex
 	closed bool
 	calls  sync.WaitGroup
 }
 
-var _ door.Local = (*inside)(nil)
+var _ door.Local = (*localClient)(nil)
 
-func newInside(e *env, encryption *encryption) *inside {
-	return &inside{
+func newLocalClient(e *env, encryption *encryption) *localClient {
+	return &localClient{
 		env: e, encryption: encryption, listener: bufconn.Listen(maxInMemory),
-		room: semaphore.NewWeighted(int64(max(e.budget.visitors, e.cfg.MaxValueBytes))),
+		largeValues: semaphore.NewWeighted(int64(max(e.budget.frontends, e.cfg.MaxValueBytes))),
 	}
 }
 
 // here returns the process for clients in the same program.
-func (i *inside) here() *rpc.Here {
+func (i *localClient) here() *rpc.Here {
 	here := &rpc.Here{Addr: i.local.Addr, Do: i.Do, Dial: i.listener.DialContext}
 	if guard := i.encryption.guard; guard != nil {
 		here.Access = guard.Certificates().Pass()
@@ -49,26 +49,26 @@ func (i *inside) here() *rpc.Here {
 }
 
 // client returns a client of the ring that enters it here.
-func (i *inside) client() (*rpc.Client, error) {
+func (i *localClient) client() (*rpc.Client, error) {
 	cfg := rpc.DefaultClientConfig(i.local.Addr)
 	cfg.Here = i.here()
 	return rpc.NewClient(cfg)
 }
 
 // Do is node.Process.Do, but no later than ctx: what is owned here takes no notice of that.
-func (i *inside) Do(ctx context.Context, op node.Op) (node.Result, error) {
+func (i *localClient) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	size := int64(min(len(op.Value), i.cfg.MaxValueBytes)) // what is longer is refused
 	if size >= door.LargeValue {
-		if i.room.Acquire(ctx, size) != nil {
-			return node.Result{}, errNoRoom
+		if i.largeValues.Acquire(ctx, size) != nil {
+			return node.Result{}, errNoMemory
 		}
-		return i.doWith(ctx, op, func() { i.room.Release(size) })
+		return i.doWith(ctx, op, func() { i.largeValues.Release(size) })
 	}
 	return i.doWith(ctx, op, func() {})
 }
 
 // doWith carries out an operation, and calls ended when it has ended, which may be later.
-func (i *inside) doWith(ctx context.Context, op node.Op, ended func()) (node.Result, error) {
+func (i *localClient) doWith(ctx context.Context, op node.Op, ended func()) (node.Result, error) {
 	if !i.enter() {
 		ended()
 		return node.Result{}, node.ErrNotReady
@@ -91,11 +91,11 @@ func (i *inside) doWith(ctx context.Context, op node.Op, ended func()) (node.Res
 	}
 }
 
-// errNoRoom is the answer to an operation of which nothing was begun.
-var errNoRoom = fmt.Errorf("%w: it has no memory for more large values until others are stored", node.ErrNotReady)
+// errNoMemory is the answer to an operation of which nothing was begun.
+var errNoMemory = fmt.Errorf("%w: it has no memory for more large values until others are stored", node.ErrNotReady)
 
 // DoEach is node.Process.DoEach.
-func (i *inside) DoEach(ctx context.Context, ops []node.Op, answer func(n int, r node.Result, err error)) {
+func (i *localClient) DoEach(ctx context.Context, ops []node.Op, answer func(n int, r node.Result, err error)) {
 	if !i.enter() {
 		for n := range ops {
 			answer(n, node.Result{}, node.ErrNotReady)
@@ -113,7 +113,7 @@ func (i *inside) DoEach(ctx context.Context, ops []node.Op, answer func(n int, r
 }
 
 // enter counts a call, unless no more are taken.
-func (i *inside) enter() bool {
+func (i *localClient) enter() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if !i.closed {
@@ -123,7 +123,7 @@ func (i *inside) enter() bool {
 }
 
 // close takes no more calls and waits for those under way.
-func (i *inside) close() {
+func (i *localClient) close() {
 	i.mu.Lock()
 	i.closed = true
 	i.mu.Unlock()

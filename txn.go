@@ -11,11 +11,11 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Together carries out puts, adds, deletes and touches of keys with one {tag}, like "{cart:7}items" and "{cart:7}sum":
+// Txn carries out puts, adds, deletes and touches of keys with one {tag}, like "{cart:7}items" and "{cart:7}sum":
 // all of them or, if a condition does not hold, none; that is an ErrConflict then. Nobody sees some keys changed and
 // others not. A Get with IfVersion is a condition alone. All values together have twice as many
 // bytes as one may have.
-func (c *Client) Together(ctx context.Context, ops ...Op) error {
+func (c *Client) Txn(ctx context.Context, ops ...Op) error {
 	parts := make([]node.Op, len(ops))
 	for i, o := range ops {
 		parts[i] = o.op
@@ -28,6 +28,9 @@ func (c *Client) Together(ctx context.Context, ops ...Op) error {
 	_, err = c.ring.Do(ctx, op)
 	return err
 }
+
+// Together is the former name of [Client.Txn].
+func (c *Client) Together(ctx context.Context, ops ...Op) error { return c.Txn(ctx, ops...) }
 
 // Tx is what Update changes.
 type Tx struct {
@@ -80,7 +83,7 @@ func (t *Tx) key(key string) (*txKey, error) {
 }
 
 // Update reads keys, has f change them, and writes what f leaves: all or nothing, and only if no key has changed
-// meanwhile, else it asks f again. Several keys need one {tag}: see Together. If f returns an error, nothing is
+// meanwhile, else it asks f again. Several keys need one {tag}: see Txn. If f returns an error, nothing is
 // written, and Update returns that error.
 func (c *Client) Update(ctx context.Context, f func(t *Tx) error, keys ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTime)
@@ -140,7 +143,7 @@ func (c *Client) update(ctx context.Context, f func(t *Tx) error, keys []string)
 	var err error
 	switch {
 	case len(ops) != 1:
-		err = c.Together(ctx, ops...)
+		err = c.Txn(ctx, ops...)
 	case ops[0].op.Kind != node.OpGet:
 		err = c.do(ctx, ops[0]).Err
 	}

@@ -23,13 +23,13 @@ func StartRing(ctx context.Context, cfgs []Config, o Options) (r Ring, err error
 			}
 		}
 	}()
-	if o.room == nil {
-		o.room = cfgs[0].room()
+	if o.capacity == nil {
+		o.capacity = cfgs[0].capacity()
 	}
 	o.processes = len(cfgs)
 	var members []ring.Ref
 	for _, cfg := range cfgs {
-		p, err := startTogether(ctx, cfg, o)
+		p, err := startInProcess(ctx, cfg, o)
 		if err != nil {
 			return r, err
 		}
@@ -37,7 +37,7 @@ func StartRing(ctx context.Context, cfgs []Config, o Options) (r Ring, err error
 		members = append(members, p.core.Nodes()...)
 	}
 	if len(r) == 1 {
-		err = r[0].member.way().Enter(ctx) // as one that waits for no others: it serves alone
+		err = r[0].member.joiner().Enter(ctx) // as one that waits for no others: it serves alone
 	} else {
 		err = r.assemble(members)
 	}
@@ -49,10 +49,10 @@ func StartRing(ctx context.Context, cfgs []Config, o Options) (r Ring, err error
 	return r, err
 }
 
-// startTogether starts one of several processes in this program, all of which are going to stop when ctx ends.
-func startTogether(ctx context.Context, cfg Config, o Options) (*process, error) {
+// startInProcess starts one of several processes in this program, all of which are going to stop when ctx ends.
+func startInProcess(ctx context.Context, cfg Config, o Options) (*process, error) {
 	o.Log = o.Log.With().Str("process", cfg.Listen).Logger()
-	o.together = ctx
+	o.ringStop = ctx
 	return startProcess(ctx, cfg, o, false)
 }
 
@@ -61,8 +61,8 @@ func (r Ring) assemble(members []ring.Ref) error {
 	var cluster rpc.ClusterID
 	_, _ = rand.Read(cluster[:]) // never fails
 	for _, p := range r {
-		p.core.SetPlacement(p.member.way().Placement)
-		if err := p.member.way().Around.SetCluster(cluster, nil); err != nil {
+		p.core.SetPlacement(p.member.joiner().Placement)
+		if err := p.member.joiner().Around.SetCluster(cluster, nil); err != nil {
 			return err
 		}
 	}
@@ -82,10 +82,10 @@ func (r Ring) assemble(members []ring.Ref) error {
 func (r Ring) Run(stop, now context.Context) error { return (&Lab{Ring: r}).Run(stop, now) }
 
 // Run is the function Run of a process that has been started.
-func (p *process) Run(stop, now context.Context) error { return p.run(stop, now, p.chat) }
+func (p *process) Run(stop, now context.Context) error { return p.run(stop, now, p.runGossip) }
 
-// chat is the life of a process that knows all others from the start.
-func (p *process) chat(life context.Context) error {
-	p.chatter.run(life)
+// runGossip is the life of a process that knows all others from the start.
+func (p *process) runGossip(life context.Context) error {
+	p.gossiper.run(life)
 	return nil
 }

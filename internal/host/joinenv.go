@@ -17,7 +17,7 @@ var _ node.Surroundings = (*member)(nil)
 func (m *member) Hello(ctx context.Context, addr string) (rpc.Hello, error) {
 	h, err := m.peers.Hello(ctx, addr)
 	if err != nil {
-		err = m.encryption.deaf(ctx, addr, err)
+		err = m.encryption.explainHello(ctx, addr, err)
 	}
 	return h, err
 }
@@ -51,7 +51,7 @@ func (m *member) SetCluster(id rpc.ClusterID, others []string) error {
 	}
 	if m.data.dir != nil {
 		if len(m.data.peers()) == 0 {
-			if err := m.writePeers(others[:min(len(others), maxCompany)]); err != nil {
+			if err := m.writePeers(others[:min(len(others), maxInitialPeers)]); err != nil {
 				return fmt.Errorf("write down who else is in the ring: %w", err)
 			}
 		}
@@ -77,8 +77,8 @@ func (m *member) mayBegin() error {
 	return m.options.MayBegin()
 }
 
-// maxCompany is how many of the others are noted before the process is one of them.
-const maxCompany = 16
+// maxInitialPeers is how many of the others are noted before the process is one of them.
+const maxInitialPeers = 16
 
 // writePeers writes nothing if the data directory has the same addresses.
 func (m *member) writePeers(addrs []string) error {
@@ -91,7 +91,7 @@ func (m *member) SetPeers(addrs []string) {
 		return
 	}
 	if err := m.writePeers(addrs); err != nil {
-		m.complaints.Do("peers", func() { m.log.Warn().Err(err).Msg("cannot write the addresses of the peers down") })
+		m.logThrottle.Do("peers", func() { m.log.Warn().Err(err).Msg("cannot write the addresses of the peers down") })
 	}
 }
 
@@ -101,7 +101,7 @@ func (m *member) SetAlive() {
 		return
 	}
 	if err := m.data.dir.Touch(time.Now(), node.Contact{}); err != nil {
-		m.complaints.Do("touch", func() { m.log.Warn().Err(err).Msg("cannot write down that the process is alive") })
+		m.logThrottle.Do("touch", func() { m.log.Warn().Err(err).Msg("cannot write down that the process is alive") })
 	}
 }
 

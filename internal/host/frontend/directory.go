@@ -1,4 +1,4 @@
-package entrance
+package frontend
 
 import (
 	"context"
@@ -28,9 +28,9 @@ type Directory struct {
 	changes atomic.Uint64 // of what follows
 
 	mu   sync.Mutex
-	door gossip.Door      // of this process
-	port int              // of its door for clients of clusters, if it has one
-	lost map[string]trace // processes that may be gone, by address
+	door gossip.Door         // of this process
+	port int                 // of its door for clients of clusters, if it has one
+	lost map[string]liveness // processes that may be gone, by address
 }
 
 var _ resp.Ring = (*Directory)(nil)
@@ -74,7 +74,7 @@ func (d *Directory) Processes() []resp.Process {
 	}
 	list := []resp.Process{self}
 	for _, m := range others {
-		if p := processOf(m); p.Port != 0 && m.Identity.Process != d.Identity.Process && d.lost[m.Addr] != missed {
+		if p := processOf(m); p.Port != 0 && m.Identity.Process != d.Identity.Process && d.lost[m.Addr] != unreachable {
 			list = append(list, p)
 		}
 	}
@@ -112,50 +112,50 @@ func (d *Directory) Placement() ring.Placement { return d.Core.Placement() }
 // takes seconds to say so, but clients have lost it too, and ask at once where to go. So it is left out until it
 // answers, or has gone for gossip as well. life is that of this process.
 func (d *Directory) Lost(life context.Context, addr string) {
-	if d == nil || !d.note(addr, looked) {
+	if d == nil || !d.setLiveness(addr, probing) {
 		return
 	}
 	d.Live.Go(func() {
-		defer d.note(addr, found)
+		defer d.setLiveness(addr, reachable)
 		for d.shown(addr) && !d.Ask(life, addr) {
-			d.note(addr, missed)
-			if d.Live.Sleep(life, askAgain) != nil {
+			d.setLiveness(addr, unreachable)
+			if d.Live.Sleep(life, probeInterval) != nil {
 				return
 			}
 		}
 	})
 }
 
-// askAgain is between two questions to a process that does not answer.
-const askAgain = time.Second
+// probeInterval is between two questions to a process that does not answer.
+const probeInterval = time.Second
 
 // What is known of a process that may be gone.
-type trace byte
+type liveness byte
 
 const (
-	found  trace = iota // nothing, or that it is there
-	looked              // it is asked
-	missed              // it does not answer
+	reachable   liveness = iota // nothing, or that it is there
+	probing                     // it is asked
+	unreachable                 // it does not answer
 )
 
-// note changes what is known of a process. It reports whether nothing was known before.
-func (d *Directory) note(addr string, is trace) (first bool) {
+// setLiveness changes what is known of a process. It reports whether nothing was known before.
+func (d *Directory) setLiveness(addr string, is liveness) (first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	was := d.lost[addr]
 	switch {
-	case is == looked && was != found:
+	case is == probing && was != reachable:
 		return false
-	case is == found:
+	case is == reachable:
 		delete(d.lost, addr)
 	default:
 		if d.lost == nil {
-			d.lost = map[string]trace{}
+			d.lost = map[string]liveness{}
 		}
 		d.lost[addr] = is
 	}
 	d.changes.Add(1)
-	return was == found
+	return was == reachable
 }
 
 // shown reports whether gossip shows the process at an address.

@@ -1,3 +1,0 @@
-// Package entrance has what stands behind the doors of a process for clients of Redis and memcached: what they speak
-// there, their way into the ring, and what clients of Redis Cluster are told of its processes.
-package entrance
