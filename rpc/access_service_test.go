@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -83,7 +82,7 @@ func tokenFor(t *testing.T, g access.Grant, ttl time.Duration) access.Token {
 
 // TestLogin: a pasted token is exchanged for one that lasts, with the same rights and the same time; others come back.
 func TestLogin(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		r := newSecureRing(t, 1)
 		pasted := tokenFor(t, access.Grant{Role: access.Client, Name: "web", Write: []string{"app/"}, Login: true}, time.Hour)
 		time.Sleep(time.Minute)
@@ -110,7 +109,7 @@ func TestLogin(t *testing.T) {
 // TestRevoke: it ends what is under way, at all processes within 10 s, also after they were restarted, and no token
 // that is made afterwards.
 func TestRevoke(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		r := newSecureRing(t, 2)
 		var saved []access.Revocation
 		r.guards[1].Recall(nil, func(list []access.Revocation) { saved = list })
@@ -180,7 +179,7 @@ func TestRevoke(t *testing.T) {
 
 // TestRevokedWhileAway: a process that has come back refuses who was revoked meanwhile as soon as it can know.
 func TestRevokedWhileAway(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		r := newSecureRing(t, 2)
 		r.proc.notReady.Store(true)
 		time.Sleep(time.Hour)
@@ -203,7 +202,7 @@ func TestRevokedWhileAway(t *testing.T) {
 
 // TestTokenEnds: its time also ends what is under way.
 func TestTokenEnds(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		r := newSecureRing(t, 1)
 		token := tokenFor(t, everything, time.Minute)
 		kv := chordv1.NewKVServiceClient(r.connect(0, token.Pass()))
@@ -223,7 +222,7 @@ func TestTokenEnds(t *testing.T) {
 
 // TestSilentGuest: who has connected and makes no call that is accepted is sent away.
 func TestSilentGuest(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		r := newSecureRing(t, 1)
 		limited := tokenFor(t, access.Grant{Role: access.Client, Name: "web", Read: []string{"app/"}}, 0)
 		conn := r.connect(0, limited.Pass())
@@ -241,159 +240,163 @@ func TestSilentGuest(t *testing.T) {
 // TestKeysOfOthers: whoever may use some keys only cannot read, write, list or count others, and reads the same whether
 // they are there or not: nothing is looked up.
 func TestKeysOfOthers(t *testing.T) {
-	var looked []string
-	var mu sync.Mutex
-	note := func(key []byte) {
-		mu.Lock()
-		defer mu.Unlock()
-		looked = append(looked, string(key))
-	}
-	do := func(_ context.Context, op node.Op) (node.Result, error) {
-		if !strings.HasPrefix(string(op.Key), access.Reserved) { // which the process reads itself
-			note(op.Key)
+	bubble(t, func(t *testing.T) {
+		var looked []string
+		var mu sync.Mutex
+		note := func(key []byte) {
+			mu.Lock()
+			defer mu.Unlock()
+			looked = append(looked, string(key))
 		}
-		return node.Result{Found: true, Value: []byte("v")}, nil
-	}
-	s := serveSecure(t, &stub{
-		do: do, serve: do,
-		list:     func(ring.Arc, node.Cursor, int) ([]node.Entry, error) { note([]byte("list")); return nil, nil },
-		prefixes: func(_ context.Context, prefix []byte, _ func(node.Stored) error) error { note(prefix); return nil },
-		watch: func(_ context.Context, key []byte, _ node.Version, _ func(node.Result) error) error {
-			note(key)
-			return nil
-		},
-	})
-	conn, err := rpc.NewConn(s.addr, rpc.WithPass(passOf(t, ringKeys, access.Grant{Role: access.Client, Name: "web", Read: []string{"news/"}, Write: []string{"app/"}}))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	kv := chordv1.NewKVServiceClient(conn)
-	batch := func(call *chordv1.OpCall) error {
-		stream, err := kv.Batch(t.Context())
-		if err != nil {
-			return err
-		}
-		_ = stream.Send(&chordv1.OpBatch{Calls: []*chordv1.OpCall{call}})
-		_ = stream.CloseSend()
-		m, err := stream.Recv()
-		if err != nil || m.GetReplies()[0].GetError() == nil {
-			return err
-		}
-		item := m.GetReplies()[0].GetError()
-		return status.Error(codes.Code(item.GetCode()), item.GetMessage())
-	}
-	reads := map[string]func(key []byte) error{
-		"get": func(key []byte) error { return second(kv.Get(t.Context(), &chordv1.GetRequest{Key: key})) },
-		"direct get": func(key []byte) error {
-			return second(kv.Get(t.Context(), &chordv1.GetRequest{Key: key, Direct: true}))
-		},
-		"batched get": func(key []byte) error {
-			return batch(&chordv1.OpCall{Op: &chordv1.OpCall_Get{Get: &chordv1.GetRequest{Key: key}}})
-		},
-		"batched direct get": func(key []byte) error {
-			return batch(&chordv1.OpCall{Op: &chordv1.OpCall_Get{Get: &chordv1.GetRequest{Key: key, Direct: true}}})
-		},
-		"watch": func(key []byte) error {
-			stream, err := kv.Watch(t.Context(), &chordv1.WatchRequest{Key: key})
-			if err == nil {
-				_, err = stream.Recv()
+		do := func(_ context.Context, op node.Op) (node.Result, error) {
+			if !strings.HasPrefix(string(op.Key), access.Reserved) { // which the process reads itself
+				note(op.Key)
 			}
-			return err
-		},
-		"watch prefix": func(key []byte) error {
-			stream, err := kv.WatchPrefix(t.Context(), &chordv1.WatchPrefixRequest{Prefix: key})
-			if err == nil {
-				_, err = stream.Recv()
-			}
-			return err
-		},
-	}
-	writes := map[string]func(key []byte) error{
-		"put":    func(key []byte) error { return second(kv.Put(t.Context(), &chordv1.PutRequest{Key: key})) },
-		"delete": func(key []byte) error { return second(kv.Delete(t.Context(), &chordv1.DeleteRequest{Key: key})) },
-		"change": func(key []byte) error {
-			return second(kv.Change(t.Context(), &chordv1.ChangeRequest{Key: key, Kind: chordv1.ChangeKind_CHANGE_KIND_APPEND}))
-		},
-		"batched put": func(key []byte) error {
-			return batch(&chordv1.OpCall{Op: &chordv1.OpCall_Put{Put: &chordv1.PutRequest{Key: key}}})
-		},
-		"batched direct delete": func(key []byte) error {
-			return batch(&chordv1.OpCall{Op: &chordv1.OpCall_Delete{Delete: &chordv1.DeleteRequest{Key: key, Direct: true}}})
-		},
-	}
-	refused := func(name, key string, err error, want string) {
-		t.Helper()
-		if status.Code(err) != codes.PermissionDenied || status.Convert(err).Message() != want {
-			t.Errorf("%s %q: got %v, want %s", name, key, err, want)
+			return node.Result{Found: true, Value: []byte("v")}, nil
 		}
-	}
-	for _, key := range []string{"other", "ap", "app", "news", "\x00chord.access.revoked", "\x00chord.block\x00"} {
-		for name, read := range reads {
-			refused(name, key, read([]byte(key)), `client "web" may read app/, news/ only`)
-		}
-	}
-	for _, key := range []string{"other", "ap", "news/x", "\x00chord.block\x00"} {
-		for name, write := range writes {
-			refused(name, key, write([]byte(key)), `client "web" may write app/ only`)
-		}
-	}
-	stream, err := kv.WatchPrefix(t.Context(), &chordv1.WatchPrefixRequest{})
-	if err == nil {
-		_, err = stream.Recv()
-	}
-	refused("watch prefix", "", err, `client "web" may read app/, news/ only`)
-	_, err = chordv1.NewReplicaServiceClient(conn).List(t.Context(), &chordv1.ListRequest{Limit: 1})
-	refused("list", "", err, `client "web" may read app/, news/ only`)
-	if len(looked) > 0 {
-		t.Errorf("looked up: %q", looked)
-	}
-	for name, call := range reads {
-		if err := call([]byte("news/x")); status.Code(err) == codes.PermissionDenied {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-	for name, call := range writes {
-		if err := call([]byte("app/x")); status.Code(err) == codes.PermissionDenied {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-// TestAudit: the log says who has done what, and who was refused, and has neither token nor key.
-func TestAudit(t *testing.T) {
-	var log lockedBuffer
-	s := serve(t, &stub{}, rpc.ServerOptions{
-		Access: access.NewGuard(certificates(ringKeys, 1)), Admin: &rpc.AdminOptions{}, Logger: zerolog.New(&log),
-	})
-	alice := tokenFor(t, access.Grant{Role: access.Operator, Name: "alice"}, 0)
-	web := tokenFor(t, access.Grant{Role: access.Client, Name: "web", Read: []string{"app/"}}, 0)
-	call := func(token access.Token, method string, m, answer proto.Message) {
-		conn, err := rpc.NewConn(s.addr, rpc.WithPass(token.Pass())...)
+		s := serveSecure(t, &stub{
+			do: do, serve: do,
+			list:     func(ring.Arc, node.Cursor, int) ([]node.Entry, error) { note([]byte("list")); return nil, nil },
+			prefixes: func(_ context.Context, prefix []byte, _ func(node.Stored) error) error { note(prefix); return nil },
+			watch: func(_ context.Context, key []byte, _ node.Version, _ func(node.Result) error) error {
+				note(key)
+				return nil
+			},
+		})
+		conn, err := rpc.NewConn(s.addr, rpc.WithPass(passOf(t, ringKeys, access.Grant{Role: access.Client, Name: "web", Read: []string{"news/"}, Write: []string{"app/"}}))...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		_ = conn.Invoke(t.Context(), method, m, answer) // the log says how it ended
-	}
-	call(alice, chordv1.AdminService_Status_FullMethodName, &chordv1.StatusRequest{}, &chordv1.StatusResponse{})
-	call(alice, chordv1.AdminService_Drain_FullMethodName, &chordv1.DrainRequest{}, &chordv1.DrainResponse{})
-	for range 10 {
-		call(web, chordv1.KVService_Get_FullMethodName, &chordv1.GetRequest{Key: []byte("treasure")}, &chordv1.GetResponse{})
-	}
-	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
-	for i, want := range []string{
-		`"audit":true,"call":"/chord.v1.AdminService/Drain","from":"127.0.0.1:`, `"audit":true,"call":"/chord.v1.KVService/Get","from":"127.0.0.1:`,
-	} {
-		who := []string{`"who":"operator:alice","token_made":"`, `"who":"client:web","token_made":"`}[i]
-		result := []string{`"result":"OK"`, `"result":"PermissionDenied"`}[i]
-		if i >= len(lines) || !strings.Contains(lines[i], want) || !strings.Contains(lines[i], who) || !strings.Contains(lines[i], result) {
-			t.Errorf("line %d: want %s, %s, %s in:\n%s", i, want, who, result, log.String())
+		kv := chordv1.NewKVServiceClient(conn)
+		batch := func(call *chordv1.OpCall) error {
+			stream, err := kv.Batch(t.Context())
+			if err != nil {
+				return err
+			}
+			_ = stream.Send(&chordv1.OpBatch{Calls: []*chordv1.OpCall{call}})
+			_ = stream.CloseSend()
+			m, err := stream.Recv()
+			if err != nil || m.GetReplies()[0].GetError() == nil {
+				return err
+			}
+			item := m.GetReplies()[0].GetError()
+			return status.Error(codes.Code(item.GetCode()), item.GetMessage())
 		}
-	}
-	if len(lines) > 9 || strings.Contains(log.String(), "treasure") || strings.Contains(log.String(), alice.Text()[:20]) {
-		t.Errorf("got %s", log.String())
-	}
+		reads := map[string]func(key []byte) error{
+			"get": func(key []byte) error { return second(kv.Get(t.Context(), &chordv1.GetRequest{Key: key})) },
+			"direct get": func(key []byte) error {
+				return second(kv.Get(t.Context(), &chordv1.GetRequest{Key: key, Direct: true}))
+			},
+			"batched get": func(key []byte) error {
+				return batch(&chordv1.OpCall{Op: &chordv1.OpCall_Get{Get: &chordv1.GetRequest{Key: key}}})
+			},
+			"batched direct get": func(key []byte) error {
+				return batch(&chordv1.OpCall{Op: &chordv1.OpCall_Get{Get: &chordv1.GetRequest{Key: key, Direct: true}}})
+			},
+			"watch": func(key []byte) error {
+				stream, err := kv.Watch(t.Context(), &chordv1.WatchRequest{Key: key})
+				if err == nil {
+					_, err = stream.Recv()
+				}
+				return err
+			},
+			"watch prefix": func(key []byte) error {
+				stream, err := kv.WatchPrefix(t.Context(), &chordv1.WatchPrefixRequest{Prefix: key})
+				if err == nil {
+					_, err = stream.Recv()
+				}
+				return err
+			},
+		}
+		writes := map[string]func(key []byte) error{
+			"put":    func(key []byte) error { return second(kv.Put(t.Context(), &chordv1.PutRequest{Key: key})) },
+			"delete": func(key []byte) error { return second(kv.Delete(t.Context(), &chordv1.DeleteRequest{Key: key})) },
+			"change": func(key []byte) error {
+				return second(kv.Change(t.Context(), &chordv1.ChangeRequest{Key: key, Kind: chordv1.ChangeKind_CHANGE_KIND_APPEND}))
+			},
+			"batched put": func(key []byte) error {
+				return batch(&chordv1.OpCall{Op: &chordv1.OpCall_Put{Put: &chordv1.PutRequest{Key: key}}})
+			},
+			"batched direct delete": func(key []byte) error {
+				return batch(&chordv1.OpCall{Op: &chordv1.OpCall_Delete{Delete: &chordv1.DeleteRequest{Key: key, Direct: true}}})
+			},
+		}
+		refused := func(name, key string, err error, want string) {
+			t.Helper()
+			if status.Code(err) != codes.PermissionDenied || status.Convert(err).Message() != want {
+				t.Errorf("%s %q: got %v, want %s", name, key, err, want)
+			}
+		}
+		for _, key := range []string{"other", "ap", "app", "news", "\x00chord.access.revoked", "\x00chord.block\x00"} {
+			for name, read := range reads {
+				refused(name, key, read([]byte(key)), `client "web" may read app/, news/ only`)
+			}
+		}
+		for _, key := range []string{"other", "ap", "news/x", "\x00chord.block\x00"} {
+			for name, write := range writes {
+				refused(name, key, write([]byte(key)), `client "web" may write app/ only`)
+			}
+		}
+		stream, err := kv.WatchPrefix(t.Context(), &chordv1.WatchPrefixRequest{})
+		if err == nil {
+			_, err = stream.Recv()
+		}
+		refused("watch prefix", "", err, `client "web" may read app/, news/ only`)
+		_, err = chordv1.NewReplicaServiceClient(conn).List(t.Context(), &chordv1.ListRequest{Limit: 1})
+		refused("list", "", err, `client "web" may read app/, news/ only`)
+		if len(looked) > 0 {
+			t.Errorf("looked up: %q", looked)
+		}
+		for name, call := range reads {
+			if err := call([]byte("news/x")); status.Code(err) == codes.PermissionDenied {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+		for name, call := range writes {
+			if err := call([]byte("app/x")); status.Code(err) == codes.PermissionDenied {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
+}
+
+// TestAudit: the log says who has done what, and who was refused, and has neither token nor key.
+func TestAudit(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var log lockedBuffer
+		s := serve(t, &stub{}, rpc.ServerOptions{
+			Access: access.NewGuard(certificates(ringKeys, 1)), Admin: &rpc.AdminOptions{}, Logger: zerolog.New(&log),
+		})
+		alice := tokenFor(t, access.Grant{Role: access.Operator, Name: "alice"}, 0)
+		web := tokenFor(t, access.Grant{Role: access.Client, Name: "web", Read: []string{"app/"}}, 0)
+		call := func(token access.Token, method string, m, answer proto.Message) {
+			conn, err := rpc.NewConn(s.addr, rpc.WithPass(token.Pass())...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			_ = conn.Invoke(t.Context(), method, m, answer) // the log says how it ended
+		}
+		call(alice, chordv1.AdminService_Status_FullMethodName, &chordv1.StatusRequest{}, &chordv1.StatusResponse{})
+		call(alice, chordv1.AdminService_Drain_FullMethodName, &chordv1.DrainRequest{}, &chordv1.DrainResponse{})
+		for range 10 {
+			call(web, chordv1.KVService_Get_FullMethodName, &chordv1.GetRequest{Key: []byte("treasure")}, &chordv1.GetResponse{})
+		}
+		lines := strings.Split(strings.TrimSpace(log.String()), "\n")
+		for i, want := range []string{
+			`"audit":true,"call":"/chord.v1.AdminService/Drain","from":"127.0.0.1:`, `"audit":true,"call":"/chord.v1.KVService/Get","from":"127.0.0.1:`,
+		} {
+			who := []string{`"who":"operator:alice","token_made":"`, `"who":"client:web","token_made":"`}[i]
+			result := []string{`"result":"OK"`, `"result":"PermissionDenied"`}[i]
+			if i >= len(lines) || !strings.Contains(lines[i], want) || !strings.Contains(lines[i], who) || !strings.Contains(lines[i], result) {
+				t.Errorf("line %d: want %s, %s, %s in:\n%s", i, want, who, result, log.String())
+			}
+		}
+		if len(lines) > 9 || strings.Contains(log.String(), "treasure") || strings.Contains(log.String(), alice.Text()[:20]) {
+			t.Errorf("got %s", log.String())
+		}
+	})
 }
 
 func second[T any](_ T, err error) error { return err }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -61,157 +60,173 @@ func opError(t testing.TB, err error) *rpc.OpError {
 }
 
 func TestClientPutGetDelete(t *testing.T) {
-	c := newFakeRing(t, 3).client(nil)
-	mustPut(t, c, 1)
-	mustGet(t, c, 1)
-	if r, err := c.Delete(t.Context(), fakeKey(1), node.LevelQuorum); err != nil || !r.Found {
-		t.Errorf("delete: got found %v, error %v", r.Found, err)
-	}
-	if r, err := c.Get(t.Context(), fakeKey(1), node.LevelQuorum); err != nil || r.Found {
-		t.Errorf("get after delete: got found %v, error %v", r.Found, err)
-	}
+	bubble(t, func(t *testing.T) {
+		c := newFakeRing(t, 3).client(nil)
+		mustPut(t, c, 1)
+		mustGet(t, c, 1)
+		if r, err := c.Delete(t.Context(), fakeKey(1), node.LevelQuorum); err != nil || !r.Found {
+			t.Errorf("delete: got found %v, error %v", r.Found, err)
+		}
+		if r, err := c.Get(t.Context(), fakeKey(1), node.LevelQuorum); err != nil || r.Found {
+			t.Errorf("get after delete: got found %v, error %v", r.Found, err)
+		}
+	})
 }
 
 func TestClientLearnsOwnersAndGoesToThemDirectly(t *testing.T) {
-	r := newFakeRing(t, 3)
-	c := r.client(nil)
-	for i := range 100 {
-		mustPut(t, c, i)
-	}
-	// The first operation on an arc may be forwarded, unless the entry server owns it.
-	if got := look(r, func() int { return r.forwards }); got != 2 {
-		t.Errorf("forwarded while learning the 3 arcs: got %d, want 2", got)
-	}
-	r.set(func() { r.forwards = 0 })
-	for i := range 100 {
-		result, err := c.Get(t.Context(), fakeKey(i), node.LevelQuorum)
-		if err != nil {
-			t.Fatal(err)
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		c := r.client(nil)
+		for i := range 100 {
+			mustPut(t, c, i)
 		}
-		if owner := look(r, func() ring.Ref { return r.group(ring.Hash(fakeKey(i)))[0].self }); result.Owner != owner {
-			t.Errorf("owner in the result of a direct operation: got %v, want %v", result.Owner, owner)
+		// The first operation on an arc may be forwarded, unless the entry server owns it.
+		if got := look(r, func() int { return r.forwards }); got != 2 {
+			t.Errorf("forwarded while learning the 3 arcs: got %d, want 2", got)
 		}
-	}
-	if got := look(r, func() int { return r.forwards }); got != 0 {
-		t.Errorf("forwarded once the arcs were known: got %d, want 0", got)
-	}
+		r.set(func() { r.forwards = 0 })
+		for i := range 100 {
+			result, err := c.Get(t.Context(), fakeKey(i), node.LevelQuorum)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if owner := look(r, func() ring.Ref { return r.group(ring.Hash(fakeKey(i)))[0].self }); result.Owner != owner {
+				t.Errorf("owner in the result of a direct operation: got %v, want %v", result.Owner, owner)
+			}
+		}
+		if got := look(r, func() int { return r.forwards }); got != 0 {
+			t.Errorf("forwarded once the arcs were known: got %d, want 0", got)
+		}
+	})
 }
 
 func TestClientFollowsHints(t *testing.T) {
-	r := newFakeRing(t, 3)
-	c := r.client(nil)
-	for i := range 100 {
-		mustPut(t, c, i)
-	}
-	// A process joins in the middle of the first arc.
-	joined := r.start(ring.ID{0x20})
-	r.heal()
-	r.set(func() { r.forwards = 0 })
-	moved := joined.keyOf(0)
-	for range 2 {
-		if _, err := c.Put(t.Context(), moved, nil, node.LevelQuorum); err != nil {
-			t.Fatal(err)
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		c := r.client(nil)
+		for i := range 100 {
+			mustPut(t, c, i)
 		}
-	}
-	if got := look(r, func() int { return r.forwards }); got != 0 {
-		t.Errorf("forwarded: got %d, want 0: the hint leads to the owner itself", got)
-	}
-	received := look(r, func() []fakeOp { return joined.received })
-	if len(received) != 2 || received[0].direct || !received[1].direct {
-		t.Errorf("operations at the new owner: got %+v, want one through the hint, then one directly", received)
-	}
+		// A process joins in the middle of the first arc.
+		joined := r.start(ring.ID{0x20})
+		r.heal()
+		r.set(func() { r.forwards = 0 })
+		moved := joined.keyOf(0)
+		for range 2 {
+			if _, err := c.Put(t.Context(), moved, nil, node.LevelQuorum); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := look(r, func() int { return r.forwards }); got != 0 {
+			t.Errorf("forwarded: got %d, want 0: the hint leads to the owner itself", got)
+		}
+		received := look(r, func() []fakeOp { return joined.received })
+		if len(received) != 2 || received[0].direct || !received[1].direct {
+			t.Errorf("operations at the new owner: got %+v, want one through the hint, then one directly", received)
+		}
+	})
 }
 
 func TestClientIgnoresHintsThatLeadInCircles(t *testing.T) {
-	r := newFakeRing(t, 3)
-	members := r.all()
-	r.set(func() {
-		for i, p := range members {
-			p.disturb = func(fakeOp) misbehavior { return misbehavior{hint: &members[(i+1)%3].self} }
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		members := r.all()
+		r.set(func() {
+			for i, p := range members {
+				p.disturb = func(fakeOp) misbehavior { return misbehavior{hint: &members[(i+1)%3].self} }
+			}
+		})
+		c := r.client(func(cfg *rpc.ClientConfig) {
+			cfg.Timeout, cfg.AttemptTimeout = 300*time.Millisecond, 300*time.Millisecond
+			cfg.BackoffMin, cfg.BackoffMax = 50*time.Millisecond, 50*time.Millisecond
+		})
+		greet(t, c)
+		_, err := c.Get(t.Context(), fakeKey(1), node.LevelQuorum)
+		e := opError(t, err)
+		// Four redirects come without a wait; everything else is paced, at 25 ms on average.
+		if e.Attempts < 5 || e.Attempts > 100 {
+			t.Errorf("attempts in 300 ms: got %d, want few", e.Attempts)
 		}
 	})
-	c := r.client(func(cfg *rpc.ClientConfig) {
-		cfg.Timeout, cfg.AttemptTimeout = 300*time.Millisecond, 300*time.Millisecond
-		cfg.BackoffMin, cfg.BackoffMax = 50*time.Millisecond, 50*time.Millisecond
-	})
-	greet(t, c)
-	_, err := c.Get(t.Context(), fakeKey(1), node.LevelQuorum)
-	e := opError(t, err)
-	// Four redirects come without a wait; everything else is paced, at 25 ms on average.
-	if e.Attempts < 5 || e.Attempts > 100 {
-		t.Errorf("attempts in 300 ms: got %d, want few", e.Attempts)
-	}
 }
 
 // A process that does not own what it owned, and knows no better, is not asked again: another server finds the owner.
 func TestClientForgetsAnOwnerThatDeniesIt(t *testing.T) {
-	r := newFakeRing(t, 3)
-	c := r.client(nil)
-	for i := range 20 {
-		mustPut(t, c, i)
-	}
-	denier := r.all()[1]
-	k := denier.keyOf(1)
-	denied := 0
-	r.set(func() {
-		denier.disturb = func(op fakeOp) misbehavior {
-			if !op.direct {
-				return misbehavior{}
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		c := r.client(nil)
+		for i := range 20 {
+			mustPut(t, c, i)
+		}
+		denier := r.all()[1]
+		k := denier.keyOf(1)
+		denied := 0
+		r.set(func() {
+			denier.disturb = func(op fakeOp) misbehavior {
+				if !op.direct {
+					return misbehavior{}
+				}
+				denied++
+				return misbehavior{hint: &ring.Ref{}}
 			}
-			denied++
-			return misbehavior{hint: &ring.Ref{}}
+		})
+		if _, err := c.Put(t.Context(), k, nil, node.LevelQuorum); err != nil {
+			t.Fatal(err)
+		}
+		if denied != 1 {
+			t.Errorf("went to the former owner directly %d times, want once", denied)
 		}
 	})
-	if _, err := c.Put(t.Context(), k, nil, node.LevelQuorum); err != nil {
-		t.Fatal(err)
-	}
-	if denied != 1 {
-		t.Errorf("went to the former owner directly %d times, want once", denied)
-	}
 }
 
 func TestClientSurvivesTheDeathOfItsServer(t *testing.T) {
-	r := newFakeRing(t, 4)
-	c := r.client(nil)
-	for i := range 100 {
-		mustPut(t, c, i)
-	}
-	r.all()[0].stop()
-	r.heal()
-	for i := range 100 {
-		mustGet(t, c, i)
-	}
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 4)
+		c := r.client(nil)
+		for i := range 100 {
+			mustPut(t, c, i)
+		}
+		r.all()[0].stop()
+		r.heal()
+		for i := range 100 {
+			mustGet(t, c, i)
+		}
+	})
 }
 
 func TestClientMeetsOthersBeforeItsServerDies(t *testing.T) {
-	r := newFakeRing(t, 3)
-	c := r.client(nil)
-	if _, err := c.Hello(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	first := r.all()[0]
-	await(t, "the client asks for neighbors", func() bool { return look(r, func() int { return first.asked }) > 0 })
-	first.server.GracefulStop() // the answer is still sent
-	first.stop()
-	r.heal()
-	await(t, "operations through the others succeed", func() bool {
-		_, err := c.Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
-		return err == nil
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		c := r.client(nil)
+		if _, err := c.Hello(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		first := r.all()[0]
+		await(t, "the client asks for neighbors", func() bool { return look(r, func() int { return first.asked }) > 0 })
+		first.server.GracefulStop() // the answer is still sent
+		first.stop()
+		r.heal()
+		await(t, "operations through the others succeed", func() bool {
+			_, err := c.Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
+			return err == nil
+		})
 	})
 }
 
 func TestClientOwnerDies(t *testing.T) {
-	r := newFakeRing(t, 3)
-	c := r.client(nil)
-	for i := range 100 {
-		mustPut(t, c, i)
-	}
-	r.all()[2].stop()
-	healed := time.AfterFunc(100*time.Millisecond, r.heal) // until then the others find no route to the owner
-	defer healed.Stop()
-	for i := range 100 {
-		mustGet(t, c, i)
-	}
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		c := r.client(nil)
+		for i := range 100 {
+			mustPut(t, c, i)
+		}
+		r.all()[2].stop()
+		healed := time.AfterFunc(100*time.Millisecond, r.heal) // until then the others find no route to the owner
+		defer healed.Stop()
+		for i := range 100 {
+			mustGet(t, c, i)
+		}
+	})
 }
 
 // TestClientRetries is the table of what is repeated and what is not: the first attempt fails, a second would succeed.
@@ -246,12 +261,12 @@ func TestClientRetries(t *testing.T) {
 		{"invalid", item(codes.InvalidArgument, "INVALID"), false, true, true},
 		{"condition not met", item(codes.Aborted, "CONDITION"), false, true, true},
 	}
-	r := newFakeRing(t, 3)
 	n := 0
 	for _, tt := range tests {
 		for _, kind := range []node.Kind{node.OpGet, node.OpPut, node.OpDelete} {
 			for _, request := range []node.RequestID{{}, {15: 1}} {
-				t.Run(fmt.Sprintf("%s/%v/request=%v", tt.name, kind, request != node.RequestID{}), func(t *testing.T) {
+				runBubble(t, fmt.Sprintf("%s/%v/request=%v", tt.name, kind, request != node.RequestID{}), func(t *testing.T) {
+					r := newFakeRing(t, 3)
 					n++
 					if request != (node.RequestID{}) {
 						request[0], request[1] = byte(n>>8), byte(n)
@@ -312,241 +327,258 @@ func TestClientRetries(t *testing.T) {
 
 // TestClientAsksOnceWhatIsForgotten: a write that nobody remembers is not repeated, although it has a request id.
 func TestClientAsksOnceWhatIsForgotten(t *testing.T) {
-	r := newFakeRing(t, 3)
-	r.set(func() {
-		for _, p := range r.members {
-			p.disturb = func(fakeOp) misbehavior {
-				return misbehavior{err: itemError(codes.Unknown, "OUTCOME_UNKNOWN,FORGOTTEN").GetError()}
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		r.set(func() {
+			for _, p := range r.members {
+				p.disturb = func(fakeOp) misbehavior {
+					return misbehavior{err: itemError(codes.Unknown, "OUTCOME_UNKNOWN,FORGOTTEN").GetError()}
+				}
 			}
+		})
+		_, err := r.client(nil).Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
+		if e := opError(t, err); e.Outcome != rpc.OutcomeUnknown || e.Attempts != 1 || e.Retryable || !errors.Is(err, node.ErrForgotten) {
+			t.Errorf("got %+v, want outcome unknown for good after 1 attempt", e)
 		}
 	})
-	_, err := r.client(nil).Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
-	if e := opError(t, err); e.Outcome != rpc.OutcomeUnknown || e.Attempts != 1 || e.Retryable || !errors.Is(err, node.ErrForgotten) {
-		t.Errorf("got %+v, want outcome unknown for good after 1 attempt", e)
-	}
 }
 
 func TestClientErrorsTellTheOutcomeOfAllAttempts(t *testing.T) {
-	r := newFakeRing(t, 3)
-	n := 0
-	r.set(func() {
-		for _, p := range r.members {
-			p.disturb = func(fakeOp) misbehavior {
-				if n++; n == 1 {
-					return misbehavior{reset: true}
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		n := 0
+		r.set(func() {
+			for _, p := range r.members {
+				p.disturb = func(fakeOp) misbehavior {
+					if n++; n == 1 {
+						return misbehavior{reset: true}
+					}
+					return misbehavior{err: itemError(codes.InvalidArgument, "INVALID").GetError()}
 				}
-				return misbehavior{err: itemError(codes.InvalidArgument, "INVALID").GetError()}
 			}
+		})
+		_, err := r.client(nil).Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
+		if e := opError(t, err); e.Outcome != rpc.OutcomeUnknown || e.Attempts != 2 || !errors.Is(err, node.ErrInvalid) {
+			t.Errorf("got %+v, want outcome unknown although the second attempt was refused", e)
+		}
+		if want := `put "key-1": outcome unknown: `; !strings.HasPrefix(err.Error(), want) || !strings.Contains(err.Error(), "(2 attempts at ") {
+			t.Errorf("got %q, want it to begin with %q and to say where", err, want)
 		}
 	})
-	_, err := r.client(nil).Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
-	if e := opError(t, err); e.Outcome != rpc.OutcomeUnknown || e.Attempts != 2 || !errors.Is(err, node.ErrInvalid) {
-		t.Errorf("got %+v, want outcome unknown although the second attempt was refused", e)
-	}
-	if want := `put "key-1": outcome unknown: `; !strings.HasPrefix(err.Error(), want) || !strings.Contains(err.Error(), "(2 attempts at ") {
-		t.Errorf("got %q, want it to begin with %q and to say where", err, want)
-	}
 }
 
 func TestClientRetryBudget(t *testing.T) {
-	r := newFakeRing(t, 3)
-	r.set(func() {
-		for _, p := range r.members {
-			p.disturb = func(fakeOp) misbehavior { return misbehavior{err: itemError(codes.Unavailable, "NO_ROUTE").GetError()} }
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		r.set(func() {
+			for _, p := range r.members {
+				p.disturb = func(fakeOp) misbehavior { return misbehavior{err: itemError(codes.Unavailable, "NO_ROUTE").GetError()} }
+			}
+		})
+		const operations, burst = 100, 5
+		c := r.client(func(cfg *rpc.ClientConfig) {
+			cfg.Timeout, cfg.AttemptTimeout = time.Second, time.Second
+			cfg.BackoffMin, cfg.BackoffMax = time.Millisecond, 10*time.Millisecond
+			cfg.RetryRatio, cfg.RetryFloor, cfg.RetryBurst = 0.1, 0, burst
+		})
+		greet(t, c)
+		errs := make([]error, operations)
+		var tasks sync.WaitGroup
+		for i := range operations {
+			tasks.Go(func() { _, errs[i] = c.Get(t.Context(), fakeKey(i), node.LevelQuorum) })
+		}
+		tasks.Wait()
+		attempts := 0
+		for _, err := range errs {
+			attempts += opError(t, err).Attempts
+			if !errors.Is(err, rpc.ErrRetryBudget) || !errors.Is(err, node.ErrNoRoute) {
+				t.Errorf("got %v, want the budget and the cause", err)
+			}
+		}
+		if low, high := operations+burst, operations+burst+operations/10; attempts < low || attempts > high {
+			t.Errorf("attempts of %d operations: got %d, want %d to %d", operations, attempts, low, high)
 		}
 	})
-	const operations, burst = 100, 5
-	c := r.client(func(cfg *rpc.ClientConfig) {
-		cfg.Timeout, cfg.AttemptTimeout = time.Second, time.Second
-		cfg.BackoffMin, cfg.BackoffMax = time.Millisecond, 10*time.Millisecond
-		cfg.RetryRatio, cfg.RetryFloor, cfg.RetryBurst = 0.1, 0, burst
-	})
-	greet(t, c)
-	errs := make([]error, operations)
-	var tasks sync.WaitGroup
-	for i := range operations {
-		tasks.Go(func() { _, errs[i] = c.Get(t.Context(), fakeKey(i), node.LevelQuorum) })
-	}
-	tasks.Wait()
-	attempts := 0
-	for _, err := range errs {
-		attempts += opError(t, err).Attempts
-		if !errors.Is(err, rpc.ErrRetryBudget) || !errors.Is(err, node.ErrNoRoute) {
-			t.Errorf("got %v, want the budget and the cause", err)
-		}
-	}
-	if low, high := operations+burst, operations+burst+operations/10; attempts < low || attempts > high {
-		t.Errorf("attempts of %d operations: got %d, want %d to %d", operations, attempts, low, high)
-	}
 }
 
 func TestClientDeadline(t *testing.T) {
-	r := newFakeRing(t, 3)
-	r.set(func() {
-		for _, p := range r.members {
-			p.disturb = func(fakeOp) misbehavior { return misbehavior{silent: true} }
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		r.set(func() {
+			for _, p := range r.members {
+				p.disturb = func(fakeOp) misbehavior { return misbehavior{silent: true} }
+			}
+		})
+		c := r.client(func(cfg *rpc.ClientConfig) { cfg.AttemptTimeout = 100 * time.Millisecond })
+		greet(t, c)
+		for _, kind := range []node.Kind{node.OpGet, node.OpPut} {
+			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+			defer cancel()
+			_, err := c.Do(ctx, node.Op{Kind: kind, Key: fakeKey(1), Request: node.RequestID{1}})
+			e := opError(t, err)
+			if e.Elapsed > 300*time.Millisecond || !errors.Is(err, context.DeadlineExceeded) || !e.Retryable {
+				t.Errorf("%v: got %+v, want it to end with its deadline", kind, e)
+			}
+			if got, want := e.Outcome == rpc.OutcomeUnknown, kind == node.OpPut; got != want {
+				t.Errorf("%v: outcome: got %v", kind, e.Outcome)
+			}
 		}
 	})
-	c := r.client(func(cfg *rpc.ClientConfig) { cfg.AttemptTimeout = 100 * time.Millisecond })
-	greet(t, c)
-	for _, kind := range []node.Kind{node.OpGet, node.OpPut} {
-		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-		defer cancel()
-		_, err := c.Do(ctx, node.Op{Kind: kind, Key: fakeKey(1), Request: node.RequestID{1}})
-		e := opError(t, err)
-		if e.Elapsed > 3*time.Second || !errors.Is(err, context.DeadlineExceeded) || !e.Retryable {
-			t.Errorf("%v: got %+v, want it to end with its deadline", kind, e)
-		}
-		if got, want := e.Outcome == rpc.OutcomeUnknown, kind == node.OpPut; got != want {
-			t.Errorf("%v: outcome: got %v", kind, e.Outcome)
-		}
-	}
 }
 
 // One process that takes operations and never answers must not use up the time of those that others could serve.
 func TestClientGoesRoundAProcessThatHangs(t *testing.T) {
-	r := newFakeRing(t, 3)
-	hung := r.all()[0]
-	r.set(func() { hung.disturb = func(fakeOp) misbehavior { return misbehavior{silent: true} } })
-	c := r.client(func(cfg *rpc.ClientConfig) { cfg.AttemptTimeout = 50 * time.Millisecond }, r.all()...)
-	for i := range 30 {
-		mustPut(t, c, i)
-	}
-	for i := range 30 {
-		if got := look(r, func() int { return r.applied[string(fakeKey(i))] }); got != 1 {
-			t.Errorf("applied %s: got %d times, want once", fakeKey(i), got)
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		hung := r.all()[0]
+		r.set(func() { hung.disturb = func(fakeOp) misbehavior { return misbehavior{silent: true} } })
+		c := r.client(func(cfg *rpc.ClientConfig) { cfg.AttemptTimeout = 50 * time.Millisecond }, r.all()...)
+		for i := range 30 {
+			mustPut(t, c, i)
 		}
-	}
+		for i := range 30 {
+			if got := look(r, func() int { return r.applied[string(fakeKey(i))] }); got != 1 {
+				t.Errorf("applied %s: got %d times, want once", fakeKey(i), got)
+			}
+		}
+	})
 }
 
 func TestClientRefusesWhatBreaksTheLimits(t *testing.T) {
-	r := newFakeRing(t, 3)
-	c := r.client(nil)
-	for _, tt := range []struct {
-		key, value int
-		ok         bool
-	}{
-		{0, 0, false}, {1025, 0, false}, {1, 1<<20 + 1, false}, {1024, 0, true}, {1, 1 << 20, true},
-	} {
-		_, err := c.Put(t.Context(), bytes.Repeat([]byte{0}, tt.key), make([]byte, tt.value), node.LevelQuorum)
-		if tt.ok {
-			if err != nil {
-				t.Errorf("key of %d bytes, value of %d: %v", tt.key, tt.value, err)
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		c := r.client(nil)
+		for _, tt := range []struct {
+			key, value int
+			ok         bool
+		}{
+			{0, 0, false}, {1025, 0, false}, {1, 1<<20 + 1, false}, {1024, 0, true}, {1, 1 << 20, true},
+		} {
+			_, err := c.Put(t.Context(), bytes.Repeat([]byte{0}, tt.key), make([]byte, tt.value), node.LevelQuorum)
+			if tt.ok {
+				if err != nil {
+					t.Errorf("key of %d bytes, value of %d: %v", tt.key, tt.value, err)
+				}
+				continue
 			}
-			continue
+			if e := opError(t, err); !errors.Is(err, node.ErrInvalid) || e.Attempts != 0 || e.Retryable || e.Outcome != rpc.NotApplied {
+				t.Errorf("key of %d bytes, value of %d: got %+v, want it refused before anything is sent", tt.key, tt.value, e)
+			}
 		}
-		if e := opError(t, err); !errors.Is(err, node.ErrInvalid) || e.Attempts != 0 || e.Retryable || e.Outcome != rpc.NotApplied {
-			t.Errorf("key of %d bytes, value of %d: got %+v, want it refused before anything is sent", tt.key, tt.value, e)
+		if _, err := c.Do(t.Context(), node.Op{Key: fakeKey(1)}); !errors.Is(err, node.ErrInvalid) {
+			t.Errorf("operation of no kind: got %v, want ErrInvalid", err)
 		}
-	}
-	if _, err := c.Do(t.Context(), node.Op{Key: fakeKey(1)}); !errors.Is(err, node.ErrInvalid) {
-		t.Errorf("operation of no kind: got %v, want ErrInvalid", err)
-	}
-	if _, err := c.Get(t.Context(), fakeKey(1), node.LevelAll+1); !errors.Is(err, node.ErrInvalid) {
-		t.Errorf("level that does not exist: got %v, want ErrInvalid", err)
-	}
-	received := 0
-	for _, p := range r.all() {
-		received += look(r, func() int { return len(p.received) })
-	}
-	if received != 2 {
-		t.Errorf("operations received: got %d, want the 2 good ones", received)
-	}
+		if _, err := c.Get(t.Context(), fakeKey(1), node.LevelAll+1); !errors.Is(err, node.ErrInvalid) {
+			t.Errorf("level that does not exist: got %v, want ErrInvalid", err)
+		}
+		received := 0
+		for _, p := range r.all() {
+			received += look(r, func() int { return len(p.received) })
+		}
+		if received != 2 {
+			t.Errorf("operations received: got %d, want the 2 good ones", received)
+		}
+	})
 }
 
 func TestClientNobodyListens(t *testing.T) {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := lis.Addr().String()
-	_ = lis.Close()
-	c, err := rpc.NewClient(rpc.DefaultClientConfig(addr))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	_, err = c.Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
-	e := opError(t, err)
-	if !errors.Is(err, node.ErrUnreachable) || e.Outcome != rpc.NotApplied || !e.Retryable || len(e.Attempted) != 1 || e.Attempted[0] != addr {
-		t.Errorf("got %+v, want unreachable and not applied", e)
-	}
-	if e.Elapsed > 2*time.Second {
-		t.Errorf("took %v, want an answer soon", e.Elapsed)
-	}
-	if text := err.Error(); !strings.Contains(text, "connection refused") || !strings.Contains(text, "not applied") {
-		t.Errorf("got %q, want the reason", text)
-	}
+	bubble(t, func(t *testing.T) {
+		lis := listen(t, "127.0.0.1:0")
+		addr := lis.Addr().String()
+		_ = lis.Close()
+		c, err := rpc.NewClient(rpc.DefaultClientConfig(addr))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = c.Close() }()
+		_, err = c.Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
+		e := opError(t, err)
+		if !errors.Is(err, node.ErrUnreachable) || e.Outcome != rpc.NotApplied || !e.Retryable || len(e.Attempted) != 1 || e.Attempted[0] != addr {
+			t.Errorf("got %+v, want unreachable and not applied", e)
+		}
+		if e.Elapsed > 100*time.Millisecond {
+			t.Errorf("took %v, want an answer soon", e.Elapsed)
+		}
+		if text := err.Error(); !strings.Contains(text, "connection refused") || !strings.Contains(text, "not applied") {
+			t.Errorf("got %q, want the reason", text)
+		}
+	})
 }
 
 // Once all processes are gone, an operation ends soon as well, and knows that it was not applied.
 func TestClientEverybodyDies(t *testing.T) {
-	r := newFakeRing(t, 3)
-	c := r.client(nil)
-	for i := range 20 {
-		mustPut(t, c, i)
-	}
-	for _, p := range r.all() {
-		p.stop()
-	}
-	await(t, "operations fail without having been sent", func() bool {
-		_, err := c.Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
-		e := opError(t, err)
-		if e.Elapsed > 3*time.Second {
-			t.Errorf("took %v, want an answer soon", e.Elapsed)
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		c := r.client(nil)
+		for i := range 20 {
+			mustPut(t, c, i)
 		}
-		return e.Outcome == rpc.NotApplied && errors.Is(err, node.ErrUnreachable) && len(e.Attempted) == 3
+		for _, p := range r.all() {
+			p.stop()
+		}
+		await(t, "operations fail without having been sent", func() bool {
+			_, err := c.Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
+			e := opError(t, err)
+			if e.Elapsed > 3*time.Second {
+				t.Errorf("took %v, want an answer soon", e.Elapsed)
+			}
+			return e.Outcome == rpc.NotApplied && errors.Is(err, node.ErrUnreachable) && len(e.Attempted) == 3
+		})
 	})
 }
 
 func TestClientManyGoroutines(t *testing.T) {
-	r := newFakeRing(t, 3)
-	c := r.client(func(cfg *rpc.ClientConfig) { cfg.Timeout, cfg.AttemptTimeout = time.Minute, time.Minute })
-	var tasks sync.WaitGroup
-	for g := range 1024 {
-		tasks.Go(func() {
-			for i := g * 4; i < g*4+4; i++ {
-				if _, err := c.Put(t.Context(), fakeKey(i), fakeValue(i), node.LevelQuorum); err != nil {
-					t.Error(err)
-					return
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		c := r.client(func(cfg *rpc.ClientConfig) { cfg.Timeout, cfg.AttemptTimeout = time.Minute, time.Minute })
+		var tasks sync.WaitGroup
+		for g := range 1024 {
+			tasks.Go(func() {
+				for i := g * 4; i < g*4+4; i++ {
+					if _, err := c.Put(t.Context(), fakeKey(i), fakeValue(i), node.LevelQuorum); err != nil {
+						t.Error(err)
+						return
+					}
+					if got, err := c.Get(t.Context(), fakeKey(i), node.LevelQuorum); err != nil || !bytes.Equal(got.Value, fakeValue(i)) {
+						t.Errorf("get %s: got %q, error %v", fakeKey(i), got.Value, err)
+					}
 				}
-				if got, err := c.Get(t.Context(), fakeKey(i), node.LevelQuorum); err != nil || !bytes.Equal(got.Value, fakeValue(i)) {
-					t.Errorf("get %s: got %q, error %v", fakeKey(i), got.Value, err)
-				}
-			}
-		})
-	}
-	tasks.Wait()
+			})
+		}
+		tasks.Wait()
+	})
 }
 
 func TestClientClose(t *testing.T) {
-	r := newFakeRing(t, 3)
-	r.set(func() {
-		for _, p := range r.members {
-			p.disturb = func(fakeOp) misbehavior { return misbehavior{silent: true} }
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		r.set(func() {
+			for _, p := range r.members {
+				p.disturb = func(fakeOp) misbehavior { return misbehavior{silent: true} }
+			}
+		})
+		c := r.client(nil)
+		failed := make(chan error)
+		go func() {
+			_, err := c.Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
+			failed <- err
+		}()
+		await(t, "the operation arrives", func() bool {
+			return look(r, func() int { return len(r.members[0].received) }) > 0
+		})
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+		if err := <-failed; !errors.Is(err, rpc.ErrClosed) || opError(t, err).Outcome != rpc.OutcomeUnknown {
+			t.Errorf("operation under way: got %v, want closed, outcome unknown", err)
+		}
+		if _, err := c.Get(t.Context(), fakeKey(1), node.LevelQuorum); !errors.Is(err, rpc.ErrClosed) {
+			t.Errorf("operation afterwards: got %v, want ErrClosed", err)
+		}
+		if err := c.Close(); err != nil {
+			t.Errorf("closed again: %v", err)
 		}
 	})
-	c := r.client(nil)
-	failed := make(chan error)
-	go func() {
-		_, err := c.Put(t.Context(), fakeKey(1), nil, node.LevelQuorum)
-		failed <- err
-	}()
-	await(t, "the operation arrives", func() bool {
-		return look(r, func() int { return len(r.members[0].received) }) > 0
-	})
-	if err := c.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := <-failed; !errors.Is(err, rpc.ErrClosed) || opError(t, err).Outcome != rpc.OutcomeUnknown {
-		t.Errorf("operation under way: got %v, want closed, outcome unknown", err)
-	}
-	if _, err := c.Get(t.Context(), fakeKey(1), node.LevelQuorum); !errors.Is(err, rpc.ErrClosed) {
-		t.Errorf("operation afterwards: got %v, want ErrClosed", err)
-	}
-	if err := c.Close(); err != nil {
-		t.Errorf("closed again: %v", err)
-	}
 }
 
 func TestClientConfigValidate(t *testing.T) {

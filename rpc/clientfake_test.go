@@ -6,13 +6,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -23,8 +21,12 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// fakeRing is a ring of processes behind real sockets whose members do what a test tells them. The ring itself, and the
-// data of all members, lie in the memory of the test, under one lock.
+// fakeLatency is how long a fake server takes to respond. Without it no virtual time would pass during a workload, and
+// nothing that a test has scheduled would interleave with it.
+const fakeLatency = 100 * time.Microsecond
+
+// fakeRing is a ring of gRPC servers whose behavior the test controls. One lock protects the topology and the data of
+// all servers.
 type fakeRing struct {
 	t testing.TB
 
@@ -83,8 +85,6 @@ type misbehavior struct {
 func newFakeRing(t testing.TB, n int) *fakeRing {
 	t.Helper()
 	r := &fakeRing{t: t, replicas: 3, writes: map[node.RequestID]node.Version{}, applied: map[string]int{}}
-	ignore := goleak.IgnoreCurrent()
-	t.Cleanup(func() { goleak.VerifyNone(t, ignore) })
 	t.Cleanup(func() {
 		for _, p := range r.all() {
 			p.stop()
@@ -107,12 +107,13 @@ func evenID(i, n int) (id ring.ID) {
 // start adds a process; the ring takes notice with the next heal.
 func (r *fakeRing) start(id ring.ID) *fakeProcess {
 	r.t.Helper()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	lis := listen(r.t, "127.0.0.1:0")
+	delay := grpc.UnaryInterceptor(func(ctx context.Context, m any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		time.Sleep(fakeLatency)
+		return handle(ctx, m)
+	})
 	p := &fakeProcess{
-		ring: r, self: ring.Ref{ID: id, Addr: lis.Addr().String()}, server: grpc.NewServer(), stopped: make(chan struct{}),
+		ring: r, self: ring.Ref{ID: id, Addr: lis.Addr().String()}, server: grpc.NewServer(delay), stopped: make(chan struct{}),
 		data: map[string]node.Record{},
 	}
 	chordv1.RegisterRingServiceServer(p.server, p)
@@ -258,6 +259,7 @@ func (kv fakeKV) Batch(stream grpc.BidiStreamingServer[chordv1.OpBatch, chordv1.
 		} else if err != nil {
 			return err
 		}
+		time.Sleep(fakeLatency)
 		var replies []*chordv1.OpReply
 		for _, call := range batch.Calls {
 			reply, err := kv.p.serve(call)

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -36,7 +35,7 @@ func (c *countedPipe) Close() error {
 
 // A client that asks nothing has no connection of gRPC, but those of its watches, and makes one when it asks again.
 func TestClientLeavesGRPC(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		news := make(chan struct{})
 		lis := newPipes()
 		proc := &stub{watch: func(ctx context.Context, _ []byte, _ node.Version, tell func(node.Result) error) error {
@@ -87,31 +86,33 @@ func TestClientLeavesGRPC(t *testing.T) {
 // Who waits on a stream of frames learns that the server stands still, also if the connection on which that is asked
 // has been closed meanwhile.
 func TestStandstillWithoutGRPC(t *testing.T) {
-	ctx := within(t, 10*time.Second)
-	addr, freeze := freezing(t, serve(t, &stub{}, rpc.ServerOptions{}).addr)
-	options := append(link.DialOptions(1<<20), grpc.WithIdleTimeout(time.Millisecond))
-	how := link.FramesWith(nil, 1<<20).With(metrics.Into(nil).Traffic(""), nil)
-	l, err := link.Dial(addr, 100*time.Millisecond, nil, how, append(options, link.WithPass(nil)...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	ops := l.Ops(nil)
-	defer ops.Close()
-	get := func() error {
-		_, err := ops.Call(ctx, &wire.OpCall{Op: node.Op{Kind: node.OpGet, Key: key(1)}, Direct: true, Timeout: 10_000}, 100)
-		return err
-	}
-	if err := get(); err != nil {
-		t.Fatal(err)
-	}
-	for state := l.GetState(); state != connectivity.Idle; state = l.GetState() {
-		if !l.WaitForStateChange(ctx, state) {
-			t.Fatalf("the connection of gRPC is %v", state)
+	bubble(t, func(t *testing.T) {
+		ctx := within(t, 10*time.Second)
+		addr, freeze := freezing(t, serve(t, &stub{}, rpc.ServerOptions{}).addr)
+		options := append(link.DialOptions(1<<20), grpc.WithIdleTimeout(time.Millisecond))
+		how := link.FramesWith(nil, 1<<20).With(metrics.Into(nil).Traffic(""), nil)
+		l, err := link.Dial(addr, 100*time.Millisecond, nil, how, append(options, link.WithPass(nil)...)...)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	freeze()
-	if err := get(); !errors.Is(err, node.ErrUnreachable) || ctx.Err() != nil {
-		t.Errorf("got %v, want unreachable", err)
-	}
+		defer l.Close()
+		ops := l.Ops(nil)
+		defer ops.Close()
+		get := func() error {
+			_, err := ops.Call(ctx, &wire.OpCall{Op: node.Op{Kind: node.OpGet, Key: key(1)}, Direct: true, Timeout: 10_000}, 100)
+			return err
+		}
+		if err := get(); err != nil {
+			t.Fatal(err)
+		}
+		for state := l.GetState(); state != connectivity.Idle; state = l.GetState() {
+			if !l.WaitForStateChange(ctx, state) {
+				t.Fatalf("the connection of gRPC is %v", state)
+			}
+		}
+		freeze()
+		if err := get(); !errors.Is(err, node.ErrUnreachable) || ctx.Err() != nil {
+			t.Errorf("got %v, want unreachable", err)
+		}
+	})
 }

@@ -11,7 +11,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
@@ -47,36 +46,36 @@ func (r *fakeRing) telling(next func(begun int, after uint64) (times []uint64)) 
 // A watch goes on at whoever owns the key after a stream has broken, behind what was told, and nothing is told twice or
 // out of order.
 func TestClientWatch(t *testing.T) {
-	r := newFakeRing(t, 3)
-	c := r.client(nil)
-	var asked []uint64
-	r.telling(func(begun int, after uint64) []uint64 {
-		asked = append(asked, after)
-		return [][]uint64{{5, 7}, {}, {3, 7, 9}, {6, 9, 12, 0}}[begun]
-	})
-	enough := errors.New("enough")
-	var told []uint64
-	err := c.Watch(t.Context(), []byte("k"), node.Version{Time: 2, Origin: 1}, func(result node.Result) error {
-		if told = append(told, result.Version.Time); len(told) == 4 {
-			return enough
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		c := r.client(nil)
+		var asked []uint64
+		r.telling(func(begun int, after uint64) []uint64 {
+			asked = append(asked, after)
+			return [][]uint64{{5, 7}, {}, {3, 7, 9}, {6, 9, 12, 0}}[begun]
+		})
+		enough := errors.New("enough")
+		var told []uint64
+		err := c.Watch(t.Context(), []byte("k"), node.Version{Time: 2, Origin: 1}, func(result node.Result) error {
+			if told = append(told, result.Version.Time); len(told) == 4 {
+				return enough
+			}
+			return nil
+		})
+		if err != enough {
+			t.Errorf("got %v, want the error of who watches, as it is", err)
 		}
-		return nil
+		if want := []uint64{5, 7, 9, 12}; !slices.Equal(told, want) {
+			t.Errorf("told %d, want %d", told, want)
+		}
+		if want := []uint64{2, 7, 7, 9}; !slices.Equal(asked, want) {
+			t.Errorf("asked for what is newer than %d, want %d", asked, want)
+		}
 	})
-	if err != enough {
-		t.Errorf("got %v, want the error of who watches, as it is", err)
-	}
-	if want := []uint64{5, 7, 9, 12}; !slices.Equal(told, want) {
-		t.Errorf("told %d, want %d", told, want)
-	}
-	if want := []uint64{2, 7, 7, 9}; !slices.Equal(asked, want) {
-		t.Errorf("asked for what is newer than %d, want %d", asked, want)
-	}
 }
 
 // What ends a watch, and with which error.
 func TestClientWatchEnds(t *testing.T) {
-	r := newFakeRing(t, 3)
-	r.telling(func(int, uint64) []uint64 { return []uint64{5, 0} })
 	for name, test := range map[string]struct {
 		key  string
 		end  func(c *rpc.Client, cancel context.CancelFunc)
@@ -87,7 +86,9 @@ func TestClientWatchEnds(t *testing.T) {
 		"bad key":  {"", nil, node.ErrInvalid},
 		"long key": {fmt.Sprintf("%2000d", 1), nil, node.ErrInvalid},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runBubble(t, name, func(t *testing.T) {
+			r := newFakeRing(t, 3)
+			r.telling(func(int, uint64) []uint64 { return []uint64{5, 0} })
 			c := r.client(nil)
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
@@ -106,7 +107,7 @@ func TestClientWatchEnds(t *testing.T) {
 	}
 }
 
-// pipes is a listener without a network, so that the clock of a test can run ahead.
+// pipes is a listener whose connections have no buffer, so a write blocks until the other end has read it.
 type pipes struct {
 	conns chan net.Conn
 	ended chan struct{}
@@ -141,7 +142,7 @@ func (p *pipes) dial(ctx context.Context, _ string) (net.Conn, error) {
 // A watch gives up after half a minute in which owners answer but cannot read the key, and asks the more rarely the
 // longer that lasts.
 func TestClientWatchOfAKeyThatCannotBeRead(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		lis := &pipes{conns: make(chan net.Conn), ended: make(chan struct{})}
 		asked := 0
 		proc := &stub{watch: func(context.Context, []byte, node.Version, func(node.Result) error) error {

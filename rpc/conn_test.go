@@ -18,18 +18,18 @@ import (
 
 // Whatever host and port somebody types reaches the dialer as it is, also what means something to gRPC, or in a URL.
 func TestAddressesAreNoURLs(t *testing.T) {
-	lis := listen(t, "127.0.0.1:0")
-	serveOn(t, lis, &stub{}, rpc.ServerOptions{})
 	for _, addr := range []string{
 		"127.0.0.1:7400", "example.com:7400", "example.com.:7400", "my_host:http", "[::1]:7400", "[fe80::1%eth0]:7400", "[fe80::1%25]:7400",
 		"dns:7400", "unix:7400", "unix-abstract:7400", "passthrough:7400", "xds:7400", "http:7400", "localhost:7400", ":7400",
 		"host%2Fname:7400", "a/b:7400", "a?b=c:7400", "a#b:7400", "user@host:7400", "b\u00fccher.example:7400",
 	} {
-		t.Run(addr, func(t *testing.T) {
+		runBubble(t, addr, func(t *testing.T) {
+			lis := listen(t, "127.0.0.1:0")
+			serveOn(t, lis, &stub{}, rpc.ServerOptions{})
 			var dialed atomic.Value
 			dial := func(ctx context.Context, got string) (net.Conn, error) {
 				dialed.Store(got)
-				return new(net.Dialer).DialContext(ctx, "tcp", lis.Addr().String())
+				return dialRaw(ctx, lis.Addr().String())
 			}
 			conn, err := rpc.NewConn(addr, grpc.WithContextDialer(dial))
 			if err != nil {
@@ -48,34 +48,36 @@ func TestAddressesAreNoURLs(t *testing.T) {
 
 // A client finds a ring that has moved by the name that it was given: each attempt to connect asks anew where that is.
 func TestClientFindsARingThatMoved(t *testing.T) {
-	const name = "ring.example:7400"
-	var at atomic.Value // where the name leads
-	start := func() *served {
-		lis := listen(t, "127.0.0.1:0")
-		at.Store(lis.Addr().String())
-		proc := &stub{do: func(context.Context, node.Op) (node.Result, error) { return node.Result{}, nil }}
-		proc.neighbors = func(id ring.ID) (ring.View, error) { return ring.View{}, node.ErrNotReady }
-		return serveOn(t, lis, proc, rpc.ServerOptions{})
-	}
-	old := start()
-	cfg := rpc.DefaultClientConfig(name)
-	cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-		if addr != name {
-			return nil, errors.New("another address: " + addr)
+	bubble(t, func(t *testing.T) {
+		const name = "ring.example:7400"
+		var at atomic.Value // where the name leads
+		start := func() *served {
+			lis := listen(t, "127.0.0.1:0")
+			at.Store(lis.Addr().String())
+			proc := &stub{do: func(context.Context, node.Op) (node.Result, error) { return node.Result{}, nil }}
+			proc.neighbors = func(id ring.ID) (ring.View, error) { return ring.View{}, node.ErrNotReady }
+			return serveOn(t, lis, proc, rpc.ServerOptions{})
 		}
-		return new(net.Dialer).DialContext(ctx, "tcp", at.Load().(string))
-	})}
-	c, err := rpc.NewClient(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if _, err := c.Get(t.Context(), []byte("k"), node.LevelQuorum); err != nil {
-		t.Fatal(err)
-	}
-	old.Stop()
-	start()
-	if _, err := c.Get(t.Context(), []byte("k"), node.LevelQuorum); err != nil {
-		t.Errorf("after the ring has moved: %v", err)
-	}
+		old := start()
+		cfg := rpc.DefaultClientConfig(name)
+		cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			if addr != name {
+				return nil, errors.New("another address: " + addr)
+			}
+			return dialRaw(ctx, at.Load().(string))
+		})}
+		c, err := rpc.NewClient(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := c.Get(t.Context(), []byte("k"), node.LevelQuorum); err != nil {
+			t.Fatal(err)
+		}
+		old.Stop()
+		start()
+		if _, err := c.Get(t.Context(), []byte("k"), node.LevelQuorum); err != nil {
+			t.Errorf("after the ring has moved: %v", err)
+		}
+	})
 }

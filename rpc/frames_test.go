@@ -19,7 +19,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -114,7 +113,7 @@ func TestWithAndWithoutHTTP2(t *testing.T) {
 		opts   rpc.ServerOptions
 		framed bool
 	}{{"frames", rpc.ServerOptions{}, true}, {"gRPC", rpc.ServerOptions{Creds: insecure.NewCredentials()}, false}} {
-		t.Run(test.name, func(t *testing.T) {
+		runBubble(t, test.name, func(t *testing.T) {
 			var kept sync.Map // node.Result by key
 			do := func(_ context.Context, op node.Op) (node.Result, error) {
 				switch was, found := kept.Load(string(op.Key)); {
@@ -177,7 +176,7 @@ func TestWithAndWithoutHTTP2(t *testing.T) {
 // A client that asks and never reads stops itself, before its answers fill the memory, and nobody else.
 func TestFramesThatNobodyReads(t *testing.T) {
 	const clients, size, limit = 10, 16 << 10, 4 << 20
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		var answered atomic.Int64
 		value := make([]byte, size)
 		count, lis := rpc.NewMetrics(), newPipes()
@@ -218,7 +217,7 @@ func TestFramesThatNobodyReads(t *testing.T) {
 
 // A server that stops answers what has begun, refuses what comes, and says at the end that nothing else was applied.
 func TestFramesOfAServerThatStops(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		var begun atomic.Int64
 		release := make(chan struct{})
 		lis := newPipes()
@@ -274,7 +273,7 @@ func TestFramesOfAServerThatStops(t *testing.T) {
 // Stop ends all streams at once, whatever they wait for. No call is in the process afterwards. No goroutine is left
 // either: the bubble would not end.
 func TestFramesStop(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		var inside atomic.Int64
 		lis := newPipes()
 		s := serveOn(t, lis, &stub{serve: func(ctx context.Context, op node.Op) (node.Result, error) {
@@ -313,7 +312,7 @@ func TestFramesStop(t *testing.T) {
 
 // Without HTTP/2, too, an encrypted ring lets everybody call what they may, and nothing else.
 func TestFramesOfTheEncrypted(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		r := newSecureRing(t, 1)
 		const ops, records = chordv1.KVService_Batch_FullMethodName, chordv1.ReplicaService_Batch_FullMethodName
 		client, operator := tokenFor(t, everything, 0), tokenFor(t, access.Grant{Role: access.Operator, Name: "alice"}, 0)
@@ -351,7 +350,7 @@ func TestFramesOfTheEncrypted(t *testing.T) {
 
 // Who is revoked is cut off in the middle of a stream, and does not get another.
 func TestFramesOfTheRevoked(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		r := newSecureRing(t, 1)
 		client, other := tokenFor(t, everything, 0), tokenFor(t, access.Grant{Role: access.Client, Name: "shop", All: access.ReadAll}, 0)
 		open := func(token access.Token) *frames.Stream {
@@ -384,20 +383,22 @@ func TestFramesOfTheRevoked(t *testing.T) {
 
 // Who sends more than a message may have is told so.
 func TestFramesOfTooMuch(t *testing.T) {
-	s := serve(t, &stub{}, rpc.ServerOptions{})
-	conn, err := net.Dial("tcp", s.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	stream, err := frames.Open(t.Context(), conn, nil, chordv1.KVService_Batch_FullMethodName, nil, 1<<20, metrics.Into(nil).Traffic(""))
-	if err != nil {
-		t.Fatal(err)
-	}
-	put := &chordv1.PutRequest{Key: key(1), Value: make([]byte, 8<<20)}
-	go func() {
-		_ = stream.SendMsg(&chordv1.OpBatch{Calls: []*chordv1.OpCall{{Op: &chordv1.OpCall_Put{Put: put}}}}) // the server ends it
-	}()
-	if err := stream.RecvMsg(new(chordv1.OpBatchReply)); status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("got %v, want ResourceExhausted", err)
-	}
+	bubble(t, func(t *testing.T) {
+		s := serve(t, &stub{}, rpc.ServerOptions{})
+		conn, err := dialRaw(t.Context(), s.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stream, err := frames.Open(t.Context(), conn, nil, chordv1.KVService_Batch_FullMethodName, nil, 1<<20, metrics.Into(nil).Traffic(""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		put := &chordv1.PutRequest{Key: key(1), Value: make([]byte, 8<<20)}
+		go func() {
+			_ = stream.SendMsg(&chordv1.OpBatch{Calls: []*chordv1.OpCall{{Op: &chordv1.OpCall_Put{Put: put}}}}) // the server ends it
+		}()
+		if err := stream.RecvMsg(new(chordv1.OpBatchReply)); status.Code(err) != codes.ResourceExhausted {
+			t.Errorf("got %v, want ResourceExhausted", err)
+		}
+	})
 }

@@ -39,7 +39,7 @@ func TestVanishedClientsAreNoticed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			lis := noting{listen(t, "127.0.0.1:0"), make(chan net.Conn, 10)}
 			s := serveOn(t, lis, &stub{}, test.opts)
-			if _, err := newClient(t, s.addr, test.pass).Get(within(t, 10*time.Second), key(1), node.LevelQuorum); err != nil {
+			if _, err := newClient(t, s.addr, test.pass).Get(t.Context(), key(1), node.LevelQuorum); err != nil {
 				t.Fatal(err)
 			}
 			<-lis.conns // of gRPC

@@ -23,7 +23,7 @@ func TestMaxClientsAreServed(t *testing.T) {
 		"plaintext": {rpc.ServerOptions{MaxClients: most}, nil},
 		"encrypted": {rpc.ServerOptions{MaxClients: most, Access: access.NewGuard(certificates(ringKeys, 1))}, passOf(t, ringKeys, everything)},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runBubble(t, name, func(t *testing.T) {
 			s := serve(t, &stub{}, test.opts)
 			ctx := within(t, 10*time.Second)
 			for i := range most {

@@ -19,7 +19,6 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/status"
 
-	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -60,6 +59,9 @@ func newClient(t testing.TB, addr string, pass *access.Pass, opts ...grpc.DialOp
 	t.Helper()
 	cfg := rpc.DefaultClientConfig(addr)
 	cfg.Access, cfg.DialOptions = pass, opts
+	if memory == nil {
+		cfg.Timeout, cfg.AttemptTimeout = patience, patience
+	}
 	c, err := rpc.NewClient(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -70,40 +72,44 @@ func newClient(t testing.TB, addr string, pass *access.Pass, opts ...grpc.DialOp
 
 // TestEncrypted: processes and clients reach a process of their ring, and it itself.
 func TestEncrypted(t *testing.T) {
-	s := serveSecure(t, &stub{})
-	peers := newPeers(t, rpc.WithPeerAccess(certificates(ringKeys, 2)))
-	if _, err := peers.Hello(t.Context(), s.addr); err != nil {
-		t.Errorf("a process: %v", err)
-	}
-	c := newClient(t, s.addr, passOf(t, ringKeys, everything))
-	if _, err := c.Put(t.Context(), key(1), []byte("v"), node.LevelQuorum); err != nil {
-		t.Errorf("a client: %v", err)
-	}
-	other := access.NewKeys([]access.Secret{{2}})
-	if _, err := newPeers(t, rpc.WithPeerAccess(certificates(other, 2))).Hello(t.Context(), s.addr); !errors.Is(err, node.ErrUnreachable) {
-		t.Errorf("a process of another ring: %v", err)
-	}
-	if _, err := newClient(t, s.addr, passOf(t, other, everything)).Hello(t.Context()); err == nil || !strings.Contains(err.Error(), "belongs to ring 7fa20c11") {
-		t.Errorf("a client of another ring: %v", err)
-	}
+	bubble(t, func(t *testing.T) {
+		s := serveSecure(t, &stub{})
+		peers := newPeers(t, rpc.WithPeerAccess(certificates(ringKeys, 2)))
+		if _, err := peers.Hello(t.Context(), s.addr); err != nil {
+			t.Errorf("a process: %v", err)
+		}
+		c := newClient(t, s.addr, passOf(t, ringKeys, everything))
+		if _, err := c.Put(t.Context(), key(1), []byte("v"), node.LevelQuorum); err != nil {
+			t.Errorf("a client: %v", err)
+		}
+		other := access.NewKeys([]access.Secret{{2}})
+		if _, err := newPeers(t, rpc.WithPeerAccess(certificates(other, 2))).Hello(t.Context(), s.addr); !errors.Is(err, node.ErrUnreachable) {
+			t.Errorf("a process of another ring: %v", err)
+		}
+		if _, err := newClient(t, s.addr, passOf(t, other, everything)).Hello(t.Context()); err == nil || !strings.Contains(err.Error(), "belongs to ring 7fa20c11") {
+			t.Errorf("a client of another ring: %v", err)
+		}
+	})
 }
 
 // TestWrongClock: a process whose clock is days off reads what its certificate is refused for, and so do the others.
 func TestWrongClock(t *testing.T) {
-	ahead := access.NewCertificates(ringKeys, access.CertificateOptions{
-		Process: access.ProcessID{2}, Ring: func() string { return "" }, Now: func() time.Time { return time.Now().AddDate(0, 0, 3) },
+	bubble(t, func(t *testing.T) {
+		ahead := access.NewCertificates(ringKeys, access.CertificateOptions{
+			Process: access.ProcessID{2}, Ring: func() string { return "" }, Now: func() time.Time { return time.Now().AddDate(0, 0, 3) },
+		})
+		s := serveSecure(t, &stub{})
+		_, err := newPeers(t, rpc.WithPeerAccess(ahead)).Hello(t.Context(), s.addr)
+		want := s.addr + " refuses this process's certificate as expired: it is " + time.Now().Format(time.DateOnly) + " here. One of the two clocks is wrong."
+		if !errors.Is(err, node.ErrUnreachable) || rpc.MaybeApplied(err) || err.Error() != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+		wrong := serve(t, &stub{}, rpc.ServerOptions{Access: access.NewGuard(ahead)})
+		_, err = newPeers(t, rpc.WithPeerAccess(certificates(ringKeys, 2))).Hello(t.Context(), wrong.addr)
+		if want := wrong.addr + " has a certificate that counts here as expired: "; !errors.Is(err, node.ErrUnreachable) || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
 	})
-	s := serveSecure(t, &stub{})
-	_, err := newPeers(t, rpc.WithPeerAccess(ahead)).Hello(t.Context(), s.addr)
-	want := s.addr + " refuses this process's certificate as expired: it is " + time.Now().Format(time.DateOnly) + " here. One of the two clocks is wrong."
-	if !errors.Is(err, node.ErrUnreachable) || rpc.MaybeApplied(err) || err.Error() != want {
-		t.Errorf("got %v, want %s", err, want)
-	}
-	wrong := serve(t, &stub{}, rpc.ServerOptions{Access: access.NewGuard(ahead)})
-	_, err = newPeers(t, rpc.WithPeerAccess(certificates(ringKeys, 2))).Hello(t.Context(), wrong.addr)
-	if want := wrong.addr + " has a certificate that counts here as expired: "; !errors.Is(err, node.ErrUnreachable) || !strings.HasPrefix(err.Error(), want) {
-		t.Errorf("got %v, want %s", err, want)
-	}
 }
 
 // recorder keeps what is sent on a connection.
@@ -122,107 +128,113 @@ func (r recorder) Write(b []byte) (int, error) {
 
 // TestPlaintextClient: it reads what to do, at once, and has not sent what it wanted to write.
 func TestPlaintextClient(t *testing.T) {
-	s := serveSecure(t, &stub{})
-	var mu sync.Mutex
-	var sent bytes.Buffer
-	record := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.addr)
-		return recorder{conn, &mu, &sent}, err
+	bubble(t, func(t *testing.T) {
+		s := serveSecure(t, &stub{})
+		var mu sync.Mutex
+		var sent bytes.Buffer
+		record := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			conn, err := dialRaw(ctx, s.addr)
+			return recorder{conn, &mu, &sent}, err
+		})
+		conn, err := rpc.NewConn(s.addr, record)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		_, err = chordv1.NewKVServiceClient(conn).Put(t.Context(), &chordv1.PutRequest{Key: []byte("treasure"), Value: []byte("treasure")})
+		want := s.addr + ` speaks TLS only, and this client plaintext: run "chord login ` + s.addr + `"`
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+		if _, err := newClient(t, s.addr, nil).Hello(t.Context()); !errors.Is(err, access.ErrLogin) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if sent.Len() == 0 || bytes.Contains(sent.Bytes(), []byte("treasure")) {
+			t.Errorf("sent %q", sent.Bytes())
+		}
 	})
-	conn, err := rpc.NewConn(s.addr, record)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	_, err = chordv1.NewKVServiceClient(conn).Put(t.Context(), &chordv1.PutRequest{Key: []byte("treasure"), Value: []byte("treasure")})
-	want := s.addr + ` speaks TLS only, and this client plaintext: run "chord login ` + s.addr + `"`
-	if err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("got %v, want %s", err, want)
-	}
-	if _, err := newClient(t, s.addr, nil).Hello(t.Context()); !errors.Is(err, access.ErrLogin) || !strings.Contains(err.Error(), want) {
-		t.Errorf("got %v, want %s", err, want)
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	if sent.Len() == 0 || bytes.Contains(sent.Bytes(), []byte("treasure")) {
-		t.Errorf("sent %q", sent.Bytes())
-	}
 }
 
 // TestNobody: who shows neither a certificate of the ring nor a token reads what to do before a long message has left,
 // and a certificate that says that it is a process's does not make one.
 func TestNobody(t *testing.T) {
-	s := serveSecure(t, &stub{notify: func(ring.ID, ring.Ref) error {
-		t.Error("a notify reached the process")
-		return nil
-	}})
-	token := tokenFor(t, everything, 0)
-	connect := func(cfg *tls.Config, opts ...grpc.DialOption) *grpc.ClientConn {
-		conn, err := rpc.NewConn(s.addr, append(opts, grpc.WithTransportCredentials(credentials.NewTLS(cfg)))...)
-		if err != nil {
-			t.Fatal(err)
+	bubble(t, func(t *testing.T) {
+		s := serveSecure(t, &stub{notify: func(ring.ID, ring.Ref) error {
+			t.Error("a notify reached the process")
+			return nil
+		}})
+		token := tokenFor(t, everything, 0)
+		connect := func(cfg *tls.Config, opts ...grpc.DialOption) *grpc.ClientConn {
+			conn, err := rpc.NewConn(s.addr, append(opts, grpc.WithTransportCredentials(credentials.NewTLS(cfg)))...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = conn.Close() })
+			return conn
 		}
-		t.Cleanup(func() { _ = conn.Close() })
-		return conn
-	}
-	var mu sync.Mutex
-	var sent bytes.Buffer
-	record := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.addr)
-		return recorder{conn, &mu, &sent}, err
-	})
-	request := &chordv1.PutRequest{Key: []byte("k"), Value: make([]byte, 20<<20)}
-	_, err := chordv1.NewKVServiceClient(connect(token.TLS("h2"), record)).Put(t.Context(), request)
-	want := s.addr + ` knows its clients by tokens. Run "chord login ` + s.addr + `" with one from "chordd token" on one of its machines.`
-	if status.Code(err) != codes.Unauthenticated || status.Convert(err).Message() != want {
-		t.Errorf("got %v, want %s", err, want)
-	}
-	mu.Lock()
-	if sent.Len() > 5<<20 {
-		t.Errorf("%d bytes were taken", sent.Len())
-	}
-	mu.Unlock()
+		var mu sync.Mutex
+		var sent bytes.Buffer
+		record := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			conn, err := dialRaw(ctx, s.addr)
+			return recorder{conn, &mu, &sent}, err
+		})
+		request := &chordv1.PutRequest{Key: []byte("k"), Value: make([]byte, 20<<20)}
+		_, err := chordv1.NewKVServiceClient(connect(token.TLS("h2"), record)).Put(t.Context(), request)
+		want := s.addr + ` knows its clients by tokens. Run "chord login ` + s.addr + `" with one from "chordd token" on one of its machines.`
+		if status.Code(err) != codes.Unauthenticated || status.Convert(err).Message() != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+		mu.Lock()
+		if sent.Len() > 5<<20 {
+			t.Errorf("%d bytes were taken", sent.Len())
+		}
+		mu.Unlock()
 
-	forged := token.TLS("h2")
-	forged.GetClientCertificate = certificates(access.NewKeys([]access.Secret{{2}}), 2).Peer().GetClientCertificate
-	id := newLocal(2, "").Identity.Node(0)
-	notify := &chordv1.NotifyRequest{Node: id[:], From: &chordv1.Ref{Id: id[:], Addr: "127.0.0.1:1"}}
-	if _, err := chordv1.NewRingServiceClient(connect(forged)).Notify(t.Context(), notify); err == nil {
-		t.Error("a forged certificate is taken")
-	}
+		forged := token.TLS("h2")
+		forged.GetClientCertificate = certificates(access.NewKeys([]access.Secret{{2}}), 2).Peer().GetClientCertificate
+		id := newLocal(2, "").Identity.Node(0)
+		notify := &chordv1.NotifyRequest{Node: id[:], From: &chordv1.Ref{Id: id[:], Addr: "127.0.0.1:1"}}
+		if _, err := chordv1.NewRingServiceClient(connect(forged)).Notify(t.Context(), notify); err == nil {
+			t.Error("a forged certificate is taken")
+		}
+	})
 }
 
 // TestGarbage: what nobody should send, before and after the handshake, harms nobody else.
 func TestGarbage(t *testing.T) {
-	s := serveSecure(t, &stub{})
-	token := tokenFor(t, everything, 0)
-	const preface, settings = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
-	random := make([]byte, 64<<10)
-	rand.Read(random) // never fails
-	for i, garbage := range []string{
-		"", "\x00", "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "\x16\x03\x01\x02\x00\x01", "\x16" + string(random), string(random), preface[:10], preface + string(random),
-		preface + settings + "\x00\x00\x05\x01\x04\x00\x00\x00\x01trunc", preface + settings + "\xff\xff\xff\x00\x00\x00\x00\x00\x01",
-	} {
-		for _, secure := range []bool{false, true} {
-			conn, err := net.Dial("tcp", s.addr)
-			if err != nil {
-				t.Fatal(err)
+	bubble(t, func(t *testing.T) {
+		s := serveSecure(t, &stub{})
+		token := tokenFor(t, everything, 0)
+		const preface, settings = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+		random := make([]byte, 64<<10)
+		rand.Read(random) // never fails
+		for i, garbage := range []string{
+			"", "\x00", "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "\x16\x03\x01\x02\x00\x01", "\x16" + string(random), string(random), preface[:10], preface + string(random),
+			preface + settings + "\x00\x00\x05\x01\x04\x00\x00\x00\x01trunc", preface + settings + "\xff\xff\xff\x00\x00\x00\x00\x00\x01",
+		} {
+			for _, secure := range []bool{false, true} {
+				conn, err := dialRaw(t.Context(), s.addr)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer conn.Close() // half of the conversation stays open during the rest of the test
+				if secure {
+					conn = tls.Client(conn, token.TLS("h2"))
+				}
+				_, _ = io.WriteString(conn, garbage) // the process may hang up at once
 			}
-			defer conn.Close() // half of the conversation stays open during the rest of the test
-			if secure {
-				conn = tls.Client(conn, token.TLS("h2"))
+			if _, err := newClient(t, s.addr, token.Pass()).Put(t.Context(), key(1), []byte("v"), node.LevelQuorum); err != nil {
+				t.Errorf("after garbage %d: %v", i, err)
 			}
-			_, _ = io.WriteString(conn, garbage) // the process may hang up at once
 		}
-		if _, err := newClient(t, s.addr, token.Pass()).Put(t.Context(), key(1), []byte("v"), node.LevelQuorum); err != nil {
-			t.Errorf("after garbage %d: %v", i, err)
-		}
-	}
+	})
 }
 
 // TestStopDuringHandshakes: those who have connected and are silent do not hold up the end.
 func TestStopDuringHandshakes(t *testing.T) {
-	raced.Bubble(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		lis := &pipes{conns: make(chan net.Conn), ended: make(chan struct{})}
 		s := serveOn(t, lis, &stub{}, rpc.ServerOptions{Access: access.NewGuard(certificates(ringKeys, 1))})
 		for _, begin := range []string{"", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "\x16\x03"} {

@@ -270,15 +270,6 @@ func serveAs(t testing.TB, lis net.Listener, local *rpc.Local, proc rpc.Processo
 	return s
 }
 
-func listen(t testing.TB, addr string) net.Listener {
-	t.Helper()
-	lis, err := net.Listen("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return lis
-}
-
 // newPeers returns the peers of another process.
 func newPeers(t testing.TB, opts ...rpc.PeersOption) *rpc.Peers {
 	t.Helper()
@@ -294,10 +285,17 @@ func within(t testing.TB, d time.Duration) context.Context {
 	return ctx
 }
 
-// eventually waits until ok holds.
+// patience bounds a wait in a test that runs in real time. It only turns a hang into a failure.
+const patience = 2 * time.Minute
+
+// eventually waits until ok holds: for ten virtual seconds in a bubble, and for as long as patience allows outside.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !ok(); time.Sleep(time.Millisecond) {
+	limit := patience
+	if memory != nil {
+		limit = 10 * time.Second
+	}
+	for deadline := time.Now().Add(limit); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("not in time: %s", what)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
@@ -61,6 +60,9 @@ func metric(t *testing.T, m *rpc.Metrics, name string) float64 {
 
 // Clients that ask and never read have to wait before their answers fill the memory, whatever they ask for and however
 // many they are. Others are served meanwhile, and what was held for them is free when they are gone.
+//
+// The test runs in real time because the garbage collector releases responses that gRPC drops, and a goroutine outside
+// a bubble must not wake one inside.
 func TestClientsThatNeverRead(t *testing.T) {
 	const (
 		clients = 20
@@ -117,19 +119,21 @@ func TestClientsThatNeverRead(t *testing.T) {
 				return entries, nil
 			}
 			metrics := rpc.NewMetrics()
-			s := serve(t, proc, rpc.ServerOptions{Metrics: metrics, MaxUnread: limit})
+			s := serve(t, proc, rpc.ServerOptions{Metrics: metrics, MaxUnread: limit, DefaultTimeout: patience, MaxTimeout: patience})
 			t.Run("", func(t *testing.T) {
 				for range clients {
 					ask(t, s.addr, test.method, test.streams, test.message)
 				}
 				eventually(t, "each of them has to wait", func() bool { return metric(t, metrics, "chord_rpc_slow_readers_total") >= clients })
-				c, err := rpc.NewClient(rpc.DefaultClientConfig(s.addr))
+				cfg := rpc.DefaultClientConfig(s.addr)
+				cfg.Timeout, cfg.AttemptTimeout = patience, patience
+				c, err := rpc.NewClient(cfg)
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer c.Close()
 				for i := range 20 {
-					if r, err := c.Get(within(t, 10*time.Second), key(i), node.LevelQuorum); err != nil || len(r.Value) != size {
+					if r, err := c.Get(t.Context(), key(i), node.LevelQuorum); err != nil || len(r.Value) != size {
 						t.Fatalf("get of somebody else: %d bytes (%v)", len(r.Value), err)
 					}
 				}

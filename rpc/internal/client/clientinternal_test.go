@@ -172,6 +172,7 @@ func TestRetryBudget(t *testing.T) {
 }
 
 func TestBackoff(t *testing.T) {
+	defer Seed(1)()
 	const lo, hi = 10 * time.Millisecond, 500 * time.Millisecond
 	for _, tt := range []struct {
 		n     int

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -119,7 +118,7 @@ func backoff(lo, hi time.Duration, n int) time.Duration {
 	if n < 32 && lo<<n < hi && lo<<n > 0 {
 		bound = lo << n
 	}
-	return rand.N(bound) + 1
+	return time.Duration(random.Int64N(int64(bound))) + 1
 }
 
 // Pause waits for d, or returns why ctx ended before.

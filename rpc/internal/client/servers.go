@@ -3,7 +3,6 @@ package client
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -196,7 +195,7 @@ func (p *serverPool) insert(s *server) (useless *server) {
 // victim retires a learned server that nobody uses, one that failed if there is one, and returns its index, or -1.
 func (l *serverList) victim() int {
 	learned := l.all[l.configured:]
-	start := rand.IntN(len(learned))
+	start := random.IntN(len(learned))
 	for _, failed := range [2]bool{true, false} {
 		for k := range learned {
 			i := (start + k) % len(learned)
@@ -219,7 +218,7 @@ func (p *serverPool) pick(tried []string) *server {
 		if len(class) == 0 {
 			continue
 		}
-		start := rand.IntN(len(class))
+		start := random.IntN(len(class))
 		for k := range class {
 			s := class[(start+k)%len(class)]
 			rank := 0

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -67,7 +66,7 @@ func (t *arcTable) learn(owner ring.Ref, arc ring.Arc) {
 		}
 	}
 	if len(arcs) == t.max {
-		i := rand.IntN(len(arcs))
+		i := random.IntN(len(arcs))
 		arcs = slices.Delete(arcs, i, i+1)
 	}
 	i, _ := slices.BinarySearchFunc(arcs, arc.Through, func(a *ownedArc, id ring.ID) int { return a.arc.Through.Compare(id) })

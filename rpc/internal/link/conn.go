@@ -1,9 +1,11 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -18,7 +20,7 @@ func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	// that says to leave the address alone, with escapes for what means something there, as the % of an IPv6 zone does.
 	target := url.URL{Scheme: "passthrough", Path: "/" + addr}
 	own := []grpc.DialOption{
-		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(), grpc.WithContextDialer(networkDialer.connect),
+		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(), grpc.WithContextDialer(connect),
 	}
 	return grpc.NewClient(target.String(), append(own, opts...)...)
 }
@@ -29,7 +31,28 @@ type dialer struct {
 	dial   func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-var networkDialer = dialer{lookup: net.DefaultResolver.LookupIPAddr, dial: new(net.Dialer).DialContext}
+// systemDialer uses DNS and the operating system's TCP stack.
+var systemDialer = dialer{lookup: net.DefaultResolver.LookupIPAddr, dial: new(net.Dialer).DialContext}
+
+// replacedDialer overrides systemDialer while a test has called ReplaceNetwork.
+var replacedDialer atomic.Pointer[dialer]
+
+// connect opens every outgoing connection of this package.
+func connect(ctx context.Context, addr string) (net.Conn, error) {
+	return cmp.Or(replacedDialer.Load(), &systemDialer).connect(ctx, addr)
+}
+
+// ReplaceNetwork opens all new connections with dial until restore is called, so that tests can run on an in-memory
+// network in virtual time. Meanwhile only IP addresses can be dialed: host names are not resolved.
+func ReplaceNetwork(dial func(ctx context.Context, network, addr string) (net.Conn, error)) (restore func()) {
+	previous := replacedDialer.Swap(&dialer{dial: dial, lookup: func(_ context.Context, host string) ([]net.IPAddr, error) {
+		if ip := net.ParseIP(host); ip != nil {
+			return []net.IPAddr{{IP: ip}}, nil
+		}
+		return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
+	}})
+	return func() { replacedDialer.Store(previous) }
+}
 
 // patience is how long an address may be silent before the next one is tried as well.
 const patience = 250 * time.Millisecond

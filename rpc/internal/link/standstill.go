@@ -44,7 +44,7 @@ func (p *pulse) connect(ctx context.Context, addr string) (net.Conn, error) {
 
 // connectFor makes a connection that is counted, and breaks if what was sent on it is not taken for so long.
 func (p *pulse) connectFor(ctx context.Context, addr string, untaken time.Duration) (net.Conn, error) {
-	conn, err := networkDialer.connect(ctx, addr)
+	conn, err := connect(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
