@@ -79,6 +79,7 @@ type restless struct {
 	mu      sync.Mutex
 	changes int
 	had     []string // what the set had, before and after each change
+	random  *rand.Rand
 }
 
 // note adds what the set has.
@@ -102,7 +103,7 @@ func (r *restless) Do(ctx context.Context, op node.Op) (node.Result, error) {
 		r.changes--
 		c, _ := collection.Open(node.Set, r.set, r.get().Value, r.ask, collection.SizesFor(r.hello.MaxValueBytes))
 		for range 10 {
-			c.Put([][]byte{fmt.Appendf(nil, "other %d", rand.IntN(5000))})
+			c.Put([][]byte{fmt.Appendf(nil, "other %d", r.random.IntN(5000))})
 		}
 		value, err := c.Value()
 		if err != nil {
@@ -120,7 +121,7 @@ func TestWholeOfWhatChanges(t *testing.T) {
 	for _, changes := range []int{3, 1 << 30} {
 		f := newRing(64 << 10)
 		put(t, f, spread(t, f, "set", 5000))
-		r := &restless{fakeRing: f, set: []byte("set"), changes: changes}
+		r := &restless{fakeRing: f, set: []byte("set"), changes: changes, random: rand.New(rand.NewPCG(1, 1))}
 		r.note()
 		whole, err := chunk.Whole(t.Context(), r, r.set, r.get())
 		if err != nil {

@@ -72,10 +72,10 @@ func TestClientsOfOneKey(t *testing.T) {
 			})
 		}
 		readers.Go(func() {
-			for {
+			for writing := true; writing; { // reads at least once, however late it is scheduled
 				select {
 				case <-done:
-					return
+					writing = false
 				default:
 				}
 				err := readKey(t.Context(), f, key, values)

@@ -2,6 +2,8 @@ package gossip
 
 import (
 	"fmt"
+	globalrand "math/rand"
+	"math/rand/v2"
 	"net"
 	"os"
 	"slices"
@@ -21,7 +23,8 @@ const flight = 5 * time.Millisecond
 // air carries the messages of members that are in one bubble of testing/synctest, where sockets would let no time pass,
 // and counts them.
 type air struct {
-	sent tally
+	sent   tally
+	random *rand.Rand // for the goroutine of the test only
 
 	mu     sync.Mutex
 	number int
@@ -37,12 +40,26 @@ type port struct {
 
 var _ memberlist.NodeAwareTransport = (*port)(nil)
 
+var (
+	virtual bool                  // whether a bubble is running; bubbles never run in parallel
+	seeds   = map[string]uint64{} // latest seed of each running test
+)
+
 // inAir runs a test of members in the air of a bubble, whose pace is at most the given one. Its end waits for what
 // memberlist leaves behind: the probe of each that is under way.
 func inAir(t *testing.T, pace time.Duration, test func(t *testing.T, a *air)) {
+	virtual = true
+	defer func() { virtual = false }()
+	seeds[t.Name()]++ // a test that runs several bubbles needs independent samples
+	seed := seeds[t.Name()]
+	if seed == 1 {
+		t.Cleanup(func() { delete(seeds, t.Name()) })
+	}
+	globalrand.Seed(int64(seed)) //lint:ignore SA1019 memberlist uses the global generator
+	random := rand.New(rand.NewPCG(seed, 0))
 	raced.Bubble(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(10 * pace) })
-		test(t, &air{ports: map[string]*port{}})
+		test(t, &air{ports: map[string]*port{}, random: random})
 	})
 }
 
@@ -72,6 +89,11 @@ func (a *air) open() *port {
 	}
 	a.ports[p.addr] = p
 	return p
+}
+
+// inject sends a packet from an address that belongs to no member.
+func (a *air) inject(to, packet string) {
+	_, _ = (&port{air: a, addr: "10.2.0.1:7401"}).WriteToAddress([]byte(packet), memberlist.Address{Addr: to}) // never fails
 }
 
 func (a *air) find(addr string) *port {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -86,6 +87,7 @@ func (y *tally) modeled() (packets, exchanges float64) {
 // that it costs: at a quick pace, with each piece of news passed on as often as at the default pace and half as often,
 // and at a slow pace among more that stay for half an hour.
 func TestCost(t *testing.T) {
+	testtier.FullOnly(t)
 	for _, c := range []struct {
 		members    int
 		pace       time.Duration
@@ -97,8 +99,8 @@ func TestCost(t *testing.T) {
 		{128, 20 * time.Second, 30 * time.Minute, 1},
 	} {
 		t.Run(fmt.Sprintf("pace %v, retransmit %d", c.pace, c.retransmit), func(t *testing.T) {
-			if c.members > 100 && testing.Short() {
-				t.Skip("takes many seconds")
+			if c.members > 100 && raced.Enabled {
+				t.Skip("compares figures: the race detector sees as much with 32 members")
 			}
 			inAir(t, c.pace, func(t *testing.T, a *air) { compareCost(t, a, c.members, c.pace, c.session, c.retransmit) })
 		})
@@ -112,7 +114,7 @@ func compareCost(t *testing.T, a *air, members int, pace, session time.Duration,
 		begun++
 		p := a.begin(t, number(uint64(begun)), paced(pace), func(c *Config) { c.Retransmit = retransmit })
 		if len(peers) > 0 {
-			if err := p.Join(t.Context(), []string{peers[rand.IntN(len(peers))].at()}); err != nil {
+			if err := p.Join(t.Context(), []string{peers[a.random.IntN(len(peers))].at()}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -125,7 +127,7 @@ func compareCost(t *testing.T, a *air, members int, pace, session time.Duration,
 	churn := func(changes int) {
 		for range changes {
 			time.Sleep(session / time.Duration(members))
-			i := rand.IntN(len(peers))
+			i := a.random.IntN(len(peers))
 			peers[i].Close()
 			peers = slices.Delete(peers, i, i+1)
 			join()

@@ -1,3 +1,6 @@
+// memberlist draws from the global generator of math/rand, which can be seeded only with this setting.
+//go:debug randseednop=0
+
 package gossip
 
 import (
@@ -30,6 +33,9 @@ func TestMain(m *testing.M) {
 
 // patience is how long a condition may take before a test gives up on it.
 const patience = 20 * time.Second
+
+// realPatience replaces patience in tests on real sockets, where it only turns a hang into a failure.
+const realPatience = 2 * time.Minute
 
 // fast is the timing of the tests.
 func fast() Config {
@@ -69,14 +75,17 @@ func number(n uint64) Member {
 	return m
 }
 
-// begin starts a member on a free port; it is closed at the end of the test.
+// begin starts a member on real sockets and closes it when the test ends. The member does not suspect others within any
+// time that a test may take, because a loaded machine can delay a probe indefinitely. Tests of failure detection use
+// virtual time instead.
 func begin(t *testing.T, self Member, change ...func(*Config)) *peer {
 	t.Helper()
 	l, err := Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return beginOn(t, l, l, l.Addr(), self, zerolog.InfoLevel, change...)
+	tolerant := func(c *Config) { c.ProbeInterval, c.ProbeTimeout = time.Hour, time.Minute }
+	return beginOn(t, l, l, l.Addr(), self, zerolog.InfoLevel, append(change, tolerant)...)
 }
 
 // beginOn starts a member with an address that others reach by the transport, and a log from a level on.
@@ -136,8 +145,8 @@ func (q quiet) Log(args ...any) {
 
 func (p *peer) at() string { return p.addr }
 
-// begins starts n members that all know each other.
-func begins(t *testing.T, n int) []*peer {
+// begins uses begin to start n members that all know each other.
+func begins(t *testing.T, n int, begin func(*testing.T, Member, ...func(*Config)) *peer) []*peer {
 	t.Helper()
 	var peers []*peer
 	for i := range n {
@@ -173,12 +182,16 @@ func know(t *testing.T, peers, others []*peer) {
 
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
+	limit := realPatience
+	if virtual {
+		limit = patience
+	}
 	for began := time.Now(); ; time.Sleep(5 * time.Millisecond) {
 		err := check()
 		if err == nil {
 			return
 		}
-		if time.Since(began) > patience {
+		if time.Since(began) > limit {
 			t.Fatal(err)
 		}
 	}
@@ -186,69 +199,75 @@ func eventually(t *testing.T, check func() error) {
 
 // Members that join through one another all find all; one that dies is found by each of the others, and they are told.
 func TestMembersFindEachOther(t *testing.T) {
-	peers := begins(t, 8)
-	killed := peers[3]
-	killed.Close()
-	rest := slices.Delete(slices.Clone(peers), 3, 4)
-	know(t, rest, rest)
-	for _, p := range rest {
-		eventually(t, func() error {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			if got := p.dead[killed.self.name()]; got != 1 || len(p.dead) != 1 {
-				return fmt.Errorf("%s was told of the deaths %v, want one of %s", p.self.Addr, p.dead, killed.self.name())
-			}
-			return nil
-		})
-	}
+	inAir(t, time.Second, func(t *testing.T, a *air) {
+		peers := begins(t, 8, a.begin)
+		killed := peers[3]
+		killed.Close()
+		rest := slices.Delete(slices.Clone(peers), 3, 4)
+		know(t, rest, rest)
+		for _, p := range rest {
+			eventually(t, func() error {
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				if got := p.dead[killed.self.name()]; got != 1 || len(p.dead) != 1 {
+					return fmt.Errorf("%s was told of the deaths %v, want one of %s", p.self.Addr, p.dead, killed.self.name())
+				}
+				return nil
+			})
+		}
+	})
 }
 
 // Who leaves need not be found dead, and is not said to be.
 func TestLeave(t *testing.T) {
-	peers := begins(t, 4)
-	never := func(c *Config) { c.ProbeInterval, c.ProbeTimeout = time.Hour, time.Minute }
-	leaver := begin(t, number(9), never)
-	if err := leaver.Join(t.Context(), []string{peers[0].at()}); err != nil {
-		t.Fatal(err)
-	}
-	know(t, peers, append(peers, leaver))
-	if err := leaver.Leave(true, patience); err != nil {
-		t.Error(err)
-	}
-	know(t, peers, peers) // while it still answers probes
-	for _, p := range peers {
-		eventually(t, func() error {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			if got := p.left[leaver.self.name()]; !slices.Equal(got, []bool{true}) || len(p.left) != 1 || len(p.dead) != 0 {
-				return fmt.Errorf("%s was told that %v left and %v died, want that %s left", p.self.Addr, p.left, p.dead, leaver.self.name())
-			}
-			return nil
-		})
-	}
+	inAir(t, time.Second, func(t *testing.T, a *air) {
+		peers := begins(t, 4, a.begin)
+		never := func(c *Config) { c.ProbeInterval, c.ProbeTimeout = time.Hour, time.Minute }
+		leaver := a.begin(t, number(9), never)
+		if err := leaver.Join(t.Context(), []string{peers[0].at()}); err != nil {
+			t.Fatal(err)
+		}
+		know(t, peers, append(peers, leaver))
+		if err := leaver.Leave(true, patience); err != nil {
+			t.Error(err)
+		}
+		know(t, peers, peers) // while it still answers probes
+		for _, p := range peers {
+			eventually(t, func() error {
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				if got := p.left[leaver.self.name()]; !slices.Equal(got, []bool{true}) || len(p.left) != 1 || len(p.dead) != 0 {
+					return fmt.Errorf("%s was told that %v left and %v died, want that %s left", p.self.Addr, p.left, p.dead, leaver.self.name())
+				}
+				return nil
+			})
+		}
+	})
 }
 
 // A process that crashes and comes back under another address at once is taken back as soon as it asks again after its
 // old self is known to be dead, and with what it says now.
 func TestNewAddress(t *testing.T) {
-	peers := begins(t, 5)
-	peers[4].Close()
-	self := peers[4].self
-	self.Addr, self.Identity.Incarnation = "10.0.0.55:7400", 2
-	again := begin(t, self)
-	rest := peers[:4]
-	eventually(t, func() error {
-		if err := again.Join(t.Context(), []string{rest[0].at()}); err != nil {
-			return err
-		}
-		for _, p := range rest {
-			if !p.knows(self) {
-				return fmt.Errorf("%s knows %+v, want %+v among them", p.self.Addr, p.Members(), self)
+	inAir(t, time.Second, func(t *testing.T, a *air) {
+		peers := begins(t, 5, a.begin)
+		peers[4].Close()
+		self := peers[4].self
+		self.Addr, self.Identity.Incarnation = "10.0.0.55:7400", 2
+		again := a.begin(t, self)
+		rest := peers[:4]
+		eventually(t, func() error {
+			if err := again.Join(t.Context(), []string{rest[0].at()}); err != nil {
+				return err
 			}
-		}
-		return nil
+			for _, p := range rest {
+				if !p.knows(self) {
+					return fmt.Errorf("%s knows %+v, want %+v among them", p.self.Addr, p.Members(), self)
+				}
+			}
+			return nil
+		})
+		know(t, append(rest, again), append(rest, again))
 	})
-	know(t, append(rest, again), append(rest, again))
 }
 
 // Two clusters do not merge, and both sides are told with whom they had to do.
@@ -282,7 +301,7 @@ func TestTwoClusters(t *testing.T) {
 // Nothing that a stranger sends changes who is a member: garbage, what is cut off or too large, what has another label,
 // members that do not say who they are, and one that claims to be another.
 func TestStrangers(t *testing.T) {
-	peers := begins(t, 4)
+	peers := begins(t, 4, begin)
 	victim := peers[0]
 	sent := sendGarbage(t, victim)
 	eventually(t, func() error {
@@ -375,7 +394,7 @@ func (s stranger) intrude(t *testing.T, victim *peer) {
 	t.Helper()
 	c := memberlist.DefaultLANConfig()
 	c.Name, c.Label, c.Delegate, c.BindAddr, c.BindPort = s.name, "cluster one", s, "127.0.0.1", 0
-	c.ProbeInterval, c.ProbeTimeout = 100*time.Millisecond, 50*time.Millisecond
+	c.ProbeInterval = 0 // the intruder must not report a member as failed because the machine is slow
 	c.Logger = newLog(zerolog.Nop(), nil, strings.Clone)
 	list, err := memberlist.Create(c)
 	if err != nil {
@@ -390,26 +409,28 @@ func (s stranger) intrude(t *testing.T, victim *peer) {
 // A forged message that a live member is dead, or has left, is believed until the member objects: at once in the first
 // case, after the next exchange of everything in the second.
 func TestForgedDeath(t *testing.T) {
-	peers := begins(t, 4)
-	victim := peers[2].self.name()
-	text := func(s string) string { return "\xd9" + string(rune(len(s))) + s } // MessagePack
-	for _, f := range []struct{ from, incarnation string }{
-		{peers[1].self.name(), "\x7f"},
-		{victim, "\xcd\x10\x00"}, // higher than that with which the victim has objected
-	} {
-		counts := peers[0].Counts()
-		gone := func() uint64 { return counts.Dead.Load() + counts.Left.Load() }
-		before := gone()
-		forged := "\x05\x83" + text("Incarnation") + f.incarnation + text("Node") + text(victim) + text("From") + text(f.from)
-		sendRaw(t, "udp", peers[0].at(), "\xf4\x0bcluster one"+forged)
-		eventually(t, func() error {
-			if gone() == before {
-				return fmt.Errorf("the forged message changed nothing: the test proves nothing")
-			}
-			return nil
-		})
-		know(t, peers, peers)
-	}
+	inAir(t, time.Second, func(t *testing.T, a *air) {
+		peers := begins(t, 4, a.begin)
+		victim := peers[2].self.name()
+		text := func(s string) string { return "\xd9" + string(rune(len(s))) + s } // MessagePack
+		for _, f := range []struct{ from, incarnation string }{
+			{peers[1].self.name(), "\x7f"},
+			{victim, "\xcd\x10\x00"}, // higher than that with which the victim has objected
+		} {
+			counts := peers[0].Counts()
+			gone := func() uint64 { return counts.Dead.Load() + counts.Left.Load() }
+			before := gone()
+			forged := "\x05\x83" + text("Incarnation") + f.incarnation + text("Node") + text(victim) + text("From") + text(f.from)
+			a.inject(peers[0].at(), "\xf4\x0bcluster one"+forged)
+			eventually(t, func() error {
+				if gone() == before {
+					return fmt.Errorf("the forged message changed nothing: the test proves nothing")
+				}
+				return nil
+			})
+			know(t, peers, peers)
+		}
+	})
 }
 
 // network is a transport whose messages to some addresses vanish.
@@ -450,35 +471,37 @@ func (n *network) DialAddressTimeout(to memberlist.Address, timeout time.Duratio
 // TestInventedMembers: somebody who knows the label invents members without end. There are as many as the bound allows,
 // and those who were there before stay.
 func TestInventedMembers(t *testing.T) {
-	peers := begins(t, 3)
-	victim, before := peers[0], len(peers)
-	victim.watch.mu.Lock()
-	victim.watch.most = before + 5
-	victim.watch.mu.Unlock()
-	text := func(s string) string { return "\xd9" + string(rune(len(s))) + s } // MessagePack
-	for i := range uint64(200) {
-		m := number(1000 + i)
-		meta := string(mustMeta(t, m))
-		alive := "\x04\x86" + text("Incarnation") + "\x01" + text("Node") + text(m.name()) + text("Addr") + "\xa4\x7f\x00\x00\x01" + text("Port") + "\x01" +
-			text("Meta") + text(meta) + text("Vsn") + "\xa6\x01\x05\x05\x00\x00\x00"
-		sendRaw(t, "udp", victim.at(), "\xf4\x0bcluster one"+alive)
-	}
-	eventually(t, func() error {
-		if got := victim.Counts().Joined.Load(); got < uint64(before-1+5) {
-			return fmt.Errorf("%d members have joined: the test proves nothing", got)
+	inAir(t, time.Second, func(t *testing.T, a *air) {
+		peers := begins(t, 3, a.begin)
+		victim, before := peers[0], len(peers)
+		victim.watch.mu.Lock()
+		victim.watch.most = before + 5
+		victim.watch.mu.Unlock()
+		text := func(s string) string { return "\xd9" + string(rune(len(s))) + s } // MessagePack
+		for i := range uint64(200) {
+			m := number(1000 + i)
+			meta := string(mustMeta(t, m))
+			alive := "\x04\x86" + text("Incarnation") + "\x01" + text("Node") + text(m.name()) + text("Addr") + "\xa4\x7f\x00\x00\x01" + text("Port") + "\x01" +
+				text("Meta") + text(meta) + text("Vsn") + "\xa6\x01\x05\x05\x00\x00\x00"
+			a.inject(victim.at(), "\xf4\x0bcluster one"+alive)
 		}
-		return nil
-	})
-	if got := victim.list.NumMembers(); got > before+5 {
-		t.Errorf("memberlist has %d members, want at most %d", got, before+5)
-	}
-	eventually(t, func() error { // the invented do not answer
-		if got := len(victim.Members()); got != before {
-			return fmt.Errorf("%d members, want %d", got, before)
+		eventually(t, func() error {
+			if got := victim.Counts().Joined.Load(); got < uint64(before-1+5) {
+				return fmt.Errorf("%d members have joined: the test proves nothing", got)
+			}
+			return nil
+		})
+		if got := victim.list.NumMembers(); got > before+5 {
+			t.Errorf("memberlist has %d members, want at most %d", got, before+5)
 		}
-		return nil
+		eventually(t, func() error { // the invented do not answer
+			if got := len(victim.Members()); got != before {
+				return fmt.Errorf("%d members, want %d", got, before)
+			}
+			return nil
+		})
+		know(t, peers, peers)
 	})
-	know(t, peers, peers)
 }
 
 // placeOf is where a member of the tests says it is: anything.
@@ -492,33 +515,35 @@ func placeOf(name string) (c node.Coordinate) {
 // TestProbes: each member learns how far every other is and where it says it is, and not itself, and what others know
 // of third ones.
 func TestProbes(t *testing.T) {
-	peers := begins(t, 4)
-	for _, p := range peers {
-		eventually(t, func() error {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			if len(p.probed) < len(peers)-1 {
-				return fmt.Errorf("%s has probed %d of %d members", p.self.name(), len(p.probed), len(peers)-1)
-			}
-			for name, rtt := range p.probed {
-				if name == p.self.name() || rtt <= 0 || rtt > time.Second {
-					t.Errorf("%s has probed %s: %v", p.self.name(), name, rtt)
+	inAir(t, time.Second, func(t *testing.T, a *air) {
+		peers := begins(t, 4, a.begin)
+		for _, p := range peers {
+			eventually(t, func() error {
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				if len(p.probed) < len(peers)-1 {
+					return fmt.Errorf("%s has probed %d of %d members", p.self.name(), len(p.probed), len(peers)-1)
 				}
-				if got, want := p.places[name], placeOf(name); got != want {
-					t.Errorf("%s says to %s that it is at %#x, want %#x", name, p.self.name(), got, want)
+				for name, rtt := range p.probed {
+					if name == p.self.name() || rtt != 2*flight {
+						t.Errorf("%s has probed %s: %v", p.self.name(), name, rtt)
+					}
+					if got, want := p.places[name], placeOf(name); got != want {
+						t.Errorf("%s says to %s that it is at %#x, want %#x", name, p.self.name(), got, want)
+					}
 				}
-			}
-			if len(p.sighted) < len(peers)-1 {
-				return fmt.Errorf("%s was told %d sightings", p.self.name(), len(p.sighted))
-			}
-			for _, s := range p.sighted {
-				if !slices.ContainsFunc(peers, func(o *peer) bool { return o != p && node.Sighting(placeOf(o.self.name())) == s }) {
-					t.Errorf("%s was told the sighting %#x, of nobody", p.self.name(), s)
+				if len(p.sighted) < len(peers)-1 {
+					return fmt.Errorf("%s was told %d sightings", p.self.name(), len(p.sighted))
 				}
-			}
-			return nil
-		})
-	}
+				for _, s := range p.sighted {
+					if !slices.ContainsFunc(peers, func(o *peer) bool { return o != p && node.Sighting(placeOf(o.self.name())) == s }) {
+						t.Errorf("%s was told the sighting %#x, of nobody", p.self.name(), s)
+					}
+				}
+				return nil
+			})
+		}
+	})
 }
 
 // However many streams strangers hold open, the process can open its own.
@@ -541,7 +566,7 @@ func TestStrangersLeaveRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = other.Shutdown() }()
-	conn, err := p.listener.DialTimeout(other.Addr(), time.Second)
+	conn, err := p.listener.DialTimeout(other.Addr(), realPatience)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,12 +3,12 @@ package gossip
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -17,6 +17,7 @@ import (
 // hear of it late when it was noticed late, and two dozen deaths are few; a model that is off by the suspicion or by
 // the rounds of an epidemic is outside.
 func TestModel(t *testing.T) {
+	testtier.FullOnly(t)
 	inAir(t, DefaultPace, compareModel)
 }
 
@@ -30,7 +31,7 @@ func compareModel(t *testing.T, a *air) {
 	add := func() *peer {
 		p := a.begin(t, number(uint64(len(peers)+1)), normal)
 		if len(peers) > 0 {
-			if err := p.Join(t.Context(), []string{peers[rand.IntN(len(peers))].at()}); err != nil {
+			if err := p.Join(t.Context(), []string{peers[a.random.IntN(len(peers))].at()}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -195,6 +196,7 @@ func hears(t *testing.T, peers []*peer, of Member, alive bool, began time.Time) 
 
 // TestModelAtAnotherPace: at a slower pace, all but one of 16 members hear of deaths as the model says.
 func TestModelAtAnotherPace(t *testing.T) {
+	testtier.FullOnly(t)
 	const rings, members, deaths, pace = 6, 16, 6, 2 * DefaultPace
 	var got, want []time.Duration
 	for range rings {
@@ -235,6 +237,7 @@ func TestModelAtAnotherPace(t *testing.T) {
 // TestMinorityHears: of five members that are cut in two, the smaller part knows that the others are gone soon enough
 // to refuse writes, and does not take the failed probes for its own slowness for long.
 func TestMinorityHears(t *testing.T) {
+	testtier.FullOnly(t)
 	const rings = 40
 	var took []time.Duration
 	for range rings {
@@ -246,7 +249,7 @@ func TestMinorityHears(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			time.Sleep(10*DefaultPace + rand.N(10*DefaultPace))
+			time.Sleep(10*DefaultPace + time.Duration(a.random.Int64N(int64(10*DefaultPace))))
 			began, few, most := time.Now(), peers[:2], peers[2:]
 			part(few, most)
 			for _, p := range few {
@@ -268,6 +271,7 @@ func TestMinorityHears(t *testing.T) {
 // TestMisses compares how many members news of a newcomer misses with the model, the less often each passes it on the
 // more. There are as many rings of each kind as it takes for the share to be within half of the model's.
 func TestMisses(t *testing.T) {
+	testtier.FullOnly(t)
 	if raced.Enabled {
 		t.Skip("compares figures: the race detector sees as much in TestModel")
 	}
@@ -299,7 +303,7 @@ func missNews(t *testing.T, members, retransmit, newcomers int) (missed, told in
 		join := func() *peer {
 			p := a.begin(t, number(uint64(len(peers)+1)), paced(pace), func(cfg *Config) { cfg.Retransmit, cfg.SyncInterval = retransmit, time.Hour })
 			if len(peers) > 0 {
-				if err := p.Join(t.Context(), []string{peers[rand.IntN(len(peers))].at()}); err != nil {
+				if err := p.Join(t.Context(), []string{peers[a.random.IntN(len(peers))].at()}); err != nil {
 					t.Fatal(err)
 				}
 			}

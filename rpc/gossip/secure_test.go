@@ -3,9 +3,7 @@ package gossip
 import (
 	"bytes"
 	"crypto/tls"
-	"errors"
 	"net"
-	"os"
 	"testing"
 	"time"
 
@@ -71,10 +69,11 @@ func TestOtherProtocol(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = conn.SetDeadline(time.Now().Add(greetTimeout / 2)) // whoever is taken for a member has longer
-		_, err = tls.Client(conn, cfg.Certificates.Peer(protocols...)).Read(make([]byte, 1))
-		if errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("protocols %v: taken", protocols)
+		// A listener that accepted the stream would respond to another cluster's label with its own.
+		stream := tls.Client(conn, cfg.Certificates.Peer(protocols...))
+		_, _ = stream.Write([]byte("\xf4\x0bcluster two\x00")) // the listener may have closed the connection
+		if n, _ := stream.Read(make([]byte, 1)); n > 0 {
+			t.Errorf("protocols %v: accepted", protocols)
 		}
 		_ = conn.Close()
 	}

@@ -110,7 +110,7 @@ func TestRights(t *testing.T) {
 // firstAnswer sends an empty message, whatever kind of method it is.
 func firstAnswer(t *testing.T, conn *grpc.ClientConn, method string) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/"+method)
 	if err != nil {
