@@ -1,31 +1,32 @@
 package readme
 
 import (
-	"bytes"
-	"context"
 	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chordkv/chord/internal/testtier"
 )
 
-// inNamespace says that the test runs in a network namespace of its own.
+// inNamespace is set in the environment once the test runs in its own network namespace.
 const inNamespace = "CHORD_README_NAMESPACE"
 
-// TestCommands runs the commands of README.md as they stand, in the order in which they stand, in a copy of the
-// repository. The README's ports are fixed, so the test moves into a network namespace where it may; elsewhere they
-// have to be free.
+// patience bounds one block. It is long enough for a build with a cold cache on a busy machine, so only a block that
+// hangs reaches it.
+const patience = 8 * time.Minute
+
+// TestCommands runs the commands of the README and the tutorial verbatim and in order, in a copy of the repository.
+// Their ports are fixed, so the test moves into a new network namespace if it has the permission. Otherwise the ports
+// must be free.
 func TestCommands(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	testtier.FullOnly(t)
 	if os.Getenv(inNamespace) == "" && exec.Command("unshare", "--net", "ip", "link", "set", "lo", "up").Run() == nil {
 		cmd := exec.CommandContext(t.Context(), "unshare", "--net", "sh", "-c", `ip link set lo up && exec "$0" -test.run '^TestCommands$' -test.v`, os.Args[0])
 		cmd.Env = append(os.Environ(), inNamespace+"=yes")
@@ -37,90 +38,91 @@ func TestCommands(t *testing.T) {
 		return
 	}
 	dir := copyRepository(t)
-	blocks := parseBlocks(readText(t, filepath.Join(root, "README.md")))
-	ran := 0
-	var last string // output of the block before
+	// The tutorial runs while the README's rings are still up, which shows that a reader need not stop them.
+	for _, page := range []string{"README.md", "docs/tutorial.md"} {
+		runPage(t, dir, page)
+	}
+}
+
+func runPage(t *testing.T, dir, page string) {
+	t.Helper()
+	blocks := parseBlocks(readText(t, filepath.Join(root, page)))
+	if len(blocks) < 5 {
+		t.Errorf("%s has only %d marked blocks", page, len(blocks))
+	}
+	var printed string // by the previous block
 	for _, b := range blocks {
-		switch kind, until, _ := strings.Cut(b.mark, " until "); kind {
+		switch kind, url, _ := strings.Cut(b.mark, " until "); kind {
 		case "run":
-			last = runBlock(t, dir, b.text)
-			ran++
+			printed = startShell(t, dir, b.text).wait(t)
 		case "run: background":
-			startBlock(t, dir, b.text, until)
-			ran++
+			startShell(t, dir, b.text).waitFor(t, url)
 		case "output":
-			if !strings.HasSuffix(strings.TrimSpace(last), strings.TrimSpace(b.text)) {
-				t.Errorf("README.md says that the commands print\n%s\nbut they printed\n%s", b.text, last)
+			if !strings.HasSuffix(strings.TrimSpace(printed), strings.TrimSpace(b.text)) {
+				t.Errorf("%s says that the commands print\n%s\nbut they printed\n%s", page, b.text, printed)
 			}
-			ran++
+		case "output: sample":
+			if missing := missingLines(b.text, printed); missing != nil {
+				t.Errorf("%s shows the lines %q, but the commands printed\n%s", page, missing, printed)
+			}
 		default:
-			t.Errorf("README.md: unknown mark %q", b.mark)
+			t.Errorf("%s: unknown mark %q", page, b.mark)
 		}
 	}
-	if ran < 5 {
-		t.Errorf("only %d marked blocks in README.md", ran)
-	}
 }
 
-// block is a fenced block of a document with the comment above it, which says what it is for.
-type block struct{ mark, text string }
-
-var fenced = regexp.MustCompile("(?m)^<!-- ((?:run|output)[^\n]*) -->\n```\\w*\n((?:[^`][^\n]*\n|\n)*)```$")
-
-func parseBlocks(text string) []block {
-	var blocks []block
-	for _, m := range fenced.FindAllStringSubmatch(text, -1) {
-		blocks = append(blocks, block{m[1], m[2]})
-	}
-	return blocks
+// shell is a Bash process that runs one block.
+type shell struct {
+	script string
+	output string // a file, because processes that the block leaves running would keep a pipe open
+	ended  chan error
 }
 
-// runBlock runs the lines of a block in a shell, as a reader would paste them, and returns what they print.
-func runBlock(t *testing.T, dir, text string) string {
+// startShell runs a script in dir, in a process group that is killed when the test ends.
+func startShell(t *testing.T, dir, script string) *shell {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	out, err := os.CreateTemp(t.TempDir(), "output")
+	out, err := os.Create(filepath.Join(t.TempDir(), "output"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer out.Close()
-	cmd := shell(t, dir, text)
-	cmd.Stdout, cmd.Stderr = out, out // a file, so that processes that the block leaves running keep nobody waiting
+	cmd := exec.Command("bash", "-euo", "pipefail", "-c", script)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, out, out
+	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(e string) bool {
+		return strings.HasPrefix(e, "CHORD_") || strings.HasPrefix(e, "CHORDD_") || strings.HasPrefix(e, "CHORDSIM_")
+	})
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	t.Cleanup(func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }) // fails if the group is empty
+	s := &shell{script: script, output: out.Name(), ended: make(chan error, 1)}
+	go func() { s.ended <- cmd.Wait() }()
+	return s
+}
+
+// wait waits until the script has succeeded, and returns its output.
+func (s *shell) wait(t *testing.T) string {
+	t.Helper()
+	start := time.Now()
 	select {
-	case err = <-ended:
-	case <-ctx.Done():
-		err = ctx.Err()
+	case err := <-s.ended:
+		if err != nil {
+			s.fail(t, err.Error())
+		}
+	case <-time.After(patience):
+		s.fail(t, "timed out")
 	}
-	printed := readText(t, out.Name())
-	t.Logf("%s\n%s", text, printed)
-	if err != nil {
-		t.Fatalf("%v in README.md:\n%s", err, text)
-	}
+	printed := readText(t, s.output)
+	t.Logf("after %.1f s:\n%s\n%s", time.Since(start).Seconds(), s.script, printed)
 	return printed
 }
 
-// startBlock runs a block in the background and waits until a URL answers with 200.
-func startBlock(t *testing.T, dir, text, url string) {
+// waitFor waits until url responds with 200, while the script keeps running.
+func (s *shell) waitFor(t *testing.T, url string) {
 	t.Helper()
-	var out bytes.Buffer
-	cmd := shell(t, dir, text)
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan struct{})
-	go func() {
-		_ = cmd.Wait() // it is killed in the end
-		close(ended)
-	}()
-	client := http.Client{Timeout: time.Second}
-	for limit := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	client, timeout := http.Client{Timeout: 10 * time.Second}, time.After(patience)
+	for {
 		if resp, err := client.Get(url); err == nil {
 			resp.Body.Close()
 			if resp.StatusCode == http.StatusOK {
@@ -128,78 +130,58 @@ func startBlock(t *testing.T, dir, text, url string) {
 			}
 		}
 		select {
-		case <-ended:
-			t.Fatalf("ended: %s\n%s", text, out.String())
-		default:
-		}
-		if time.Now().After(limit) {
-			t.Fatalf("%s does not answer after: %s", url, text)
+		case <-s.ended:
+			s.fail(t, "exited")
+		case <-timeout:
+			s.fail(t, "no response from "+url)
+		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
 
-// shell returns a command that runs lines in dir, in a process group that ends with the test.
-func shell(t *testing.T, dir, text string) *exec.Cmd {
+func (s *shell) fail(t *testing.T, reason string) {
 	t.Helper()
-	cmd := exec.Command("bash", "-euo", "pipefail", "-c", text)
-	cmd.Dir = dir
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(e string) bool {
-		return strings.HasPrefix(e, "CHORD_") || strings.HasPrefix(e, "CHORDD_")
-	})
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	t.Cleanup(func() {
-		if cmd.Process != nil {
-			_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // nothing of the group may be left
-		}
-	})
-	return cmd
+	t.Fatalf("%s:\n%s\n%s", reason, s.script, readText(t, s.output))
 }
 
-// copyRepository copies what is needed to build and run the programs, so that the commands leave nothing behind.
+// copyRepository copies the sources of the programs, so that the commands leave no files in the repository. The copy is
+// always in the same directory, because the directory is part of the key of Go's build cache. A file lock keeps
+// concurrent test runs apart.
 func copyRepository(t *testing.T) string {
 	t.Helper()
-	dir := t.TempDir()
-	for _, name := range []string{"cmd", "internal", "node", "proto", "ring", "rpc", "sim"} {
-		if err := os.CopyFS(filepath.Join(dir, name), goFiles{os.DirFS(filepath.Join(root, name))}); err != nil {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
+	cache, err := os.UserCacheDir()
+	check(err)
+	dir := filepath.Join(cache, "chord-test", "readme")
+	check(os.MkdirAll(filepath.Dir(dir), 0o755))
+	lock, err := os.Create(dir + ".lock")
+	check(err)
+	t.Cleanup(func() { lock.Close() })
+	check(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
+	check(os.RemoveAll(dir))
+	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // the next run removes whatever remains
+
+	for _, name := range []string{"cmd", "internal", "node", "proto", "ring", "rpc", "sim"} {
+		check(os.CopyFS(filepath.Join(dir, name), withoutTests{os.DirFS(filepath.Join(root, name))}))
+	}
 	for _, name := range []string{"go.mod", "go.sum"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(readText(t, filepath.Join(root, name))), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		check(os.WriteFile(filepath.Join(dir, name), []byte(readText(t, filepath.Join(root, name))), 0o644))
 	}
 	return dir
 }
 
-// goFiles is a file system without what is not built into the programs.
-type goFiles struct{ fs.FS }
+// withoutTests is a file system that hides tests and test data.
+type withoutTests struct{ fs.FS }
 
 // ReadDir implements fs.ReadDirFS.
-func (g goFiles) ReadDir(name string) ([]fs.DirEntry, error) {
-	entries, err := fs.ReadDir(g.FS, name)
+func (w withoutTests) ReadDir(name string) ([]fs.DirEntry, error) {
+	entries, err := fs.ReadDir(w.FS, name)
 	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 		return e.Name() == "testdata" || !e.IsDir() && strings.HasSuffix(e.Name(), "_test.go")
 	}), err
-}
-
-var goBlock = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
-
-// TestProgramsCompile builds the Go programs of README.md.
-func TestProgramsCompile(t *testing.T) {
-	programs := goBlock.FindAllStringSubmatch(readText(t, filepath.Join(root, "README.md")), -1)
-	if len(programs) == 0 {
-		t.Fatal("no Go program in README.md")
-	}
-	for _, m := range programs {
-		file := filepath.Join(t.TempDir(), "main.go")
-		if err := os.WriteFile(file, []byte(m[1]), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		cmd := exec.Command("go", "vet", file)
-		cmd.Dir = root
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("%v\n%s%s", err, out, m[1])
-		}
-	}
 }

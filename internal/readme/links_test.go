@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// root is that of the repository, from this package.
+// root is the repository's root directory, relative to this package.
 const root = "../.."
 
-// documents returns all Markdown files of the repository, by their paths from this package.
+// documents returns all Markdown files of the repository, as paths relative to this package.
 func documents(t *testing.T) []string {
 	t.Helper()
 	var files []string
@@ -94,15 +94,106 @@ func TestLinksNameWhatIsThere(t *testing.T) {
 	}
 }
 
-var notInAnchors = regexp.MustCompile("[^a-z0-9 _-]")
+// TestReleasedAnchors checks the sections of docs/operations.md that released programs and alert rules link to. Those
+// links cannot be changed, so each anchor must still be followed by the help that it stood for, or by a link to it.
+func TestReleasedAnchors(t *testing.T) {
+	page := readText(t, filepath.Join(root, "docs", "operations.md"))
+	for anchor, help := range map[string]string{
+		"a-machine-is-lost":  "chord repair",
+		"alerts":             "chord.rules.yaml",
+		"backup-and-restore": "(backup.md)",
+		"clocks":             "NTP",
+		"closed-keys":        "chord recover",
+		"damaged-disk":       "replace the disk",
+		"full-disk":          "no space left in the store",
+		"full-memory":        "--max-memory",
+		"is-the-ring-well":   "chord drain --undo",
+		"security":           "(security.md)",
+		"settings":           "(configuration.md)",
+		"sizes-and-limits":   "(limits.md)",
+		"starting":           "(deployment.md#starting-a-ring)",
+		"troubleshooting":    "has not joined the ring",
+		"upgrading":          "(maintenance.md#upgrading)",
+		"wrong-answers":      "chordsim replay",
+	} {
+		if text := section(page, anchor); !strings.Contains(text, help) {
+			t.Errorf("docs/operations.md#%s does not lead to %q, but to:\n%s", anchor, help, text)
+		}
+	}
+}
 
-// anchors returns what links to the headings of a document are called.
+// section returns a document's text from an anchor up to the next anchor, or "" if the anchor does not exist. An
+// explicit anchor directly above a heading counts as that heading's.
+func section(document, anchor string) string {
+	var text strings.Builder
+	inside, hasBody := false, false
+	for line := range strings.Lines(document) {
+		names := anchors(line)
+		switch {
+		case slices.Contains(names, anchor):
+			inside = true
+		case inside && hasBody && names != nil:
+			return text.String()
+		}
+		if inside {
+			text.WriteString(line)
+			hasBody = hasBody || !strings.HasPrefix(line, "#") && strings.TrimSpace(explicitAnchor.ReplaceAllString(line, "")) != ""
+		}
+	}
+	return text.String()
+}
+
+var pageURL = regexp.MustCompile(`github\.com/chordkv/chord/blob/main/([\w/.-]+\.md)(?:#([\w-]+))?`)
+
+// TestProgramsLinkToPages checks the URLs of documents that appear in the Go sources and under deploy.
+func TestProgramsLinkToPages(t *testing.T) {
+	text := sources(t, ".go", ".") + sources(t, "", "deploy")
+	urls := pageURL.FindAllStringSubmatch(text, -1)
+	if len(urls) == 0 {
+		t.Fatal("found no URL of a document")
+	}
+	for _, m := range urls {
+		page, err := os.ReadFile(filepath.Join(root, m[1]))
+		if err != nil {
+			t.Errorf("link to %s: %v", m[0], err)
+		} else if m[2] != "" && !slices.Contains(anchors(string(page)), m[2]) {
+			t.Errorf("link to %s: no such anchor", m[0])
+		}
+	}
+}
+
+// TestReadmeListsAllPages checks that no page under docs is missing from the README, and no decision from its index.
+func TestReadmeListsAllPages(t *testing.T) {
+	for index, pattern := range map[string]string{"README.md": "docs/*.md", "docs/decisions/README.md": "0*.md"} {
+		index = filepath.Join(root, index)
+		text := readText(t, index)
+		pages, err := fs.Glob(os.DirFS(filepath.Dir(index)), pattern)
+		if err != nil || len(pages) == 0 {
+			t.Fatalf("no pages match %s: %v", pattern, err)
+		}
+		for _, page := range pages {
+			if !strings.Contains(text, "]("+page+")") {
+				t.Errorf("%s has no link to %s", index, page)
+			}
+		}
+	}
+}
+
+var (
+	notInAnchors   = regexp.MustCompile("[^a-z0-9 _-]")
+	explicitAnchor = regexp.MustCompile(`<a id="([^"]+)"></a>`)
+)
+
+// anchors returns the anchors of a document: those that GitHub derives from headings, and the explicit ones.
 func anchors(text string) []string {
 	var all []string
 	for line := range strings.Lines(text) {
 		if heading := strings.TrimLeft(line, "#"); heading != line {
 			name := notInAnchors.ReplaceAllString(strings.ToLower(strings.TrimSpace(heading)), "")
 			all = append(all, strings.ReplaceAll(name, " ", "-"))
+		}
+		for _, m := range explicitAnchor.FindAllStringSubmatch(line, -1) {
+			all = append(all, m[1])
 		}
 	}
 	return all

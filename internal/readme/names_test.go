@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// sources returns the text of all files with the given ending below the folders, tests left out.
+// sources returns the text of all files in the directories whose names end in ext, except for tests.
 func sources(t *testing.T, ext string, dirs ...string) string {
 	t.Helper()
 	var all strings.Builder
@@ -17,7 +17,10 @@ func sources(t *testing.T, ext string, dirs ...string) string {
 			if err != nil {
 				return err
 			}
-			if strings.HasSuffix(path, ext) && !strings.HasSuffix(path, "_test.go") {
+			if d.Name() == ".git" && d.IsDir() {
+				return filepath.SkipDir
+			}
+			if !d.IsDir() && strings.HasSuffix(path, ext) && !strings.HasSuffix(path, "_test.go") {
 				all.WriteString(readText(t, path))
 			}
 			return nil
@@ -35,10 +38,10 @@ var (
 	firstCell = regexp.MustCompile("(?m)^\\| `([^`]+)` \\|")
 )
 
-// TestFlagsExist: every flag that a document names is one of the programs or scripts, unless the line is a command of
-// curl or redis-cli.
+// TestFlagsExist checks that every flag in a document belongs to one of the programs or scripts. It skips curl and
+// redis-cli commands.
 func TestFlagsExist(t *testing.T) {
-	programs, scripts := sources(t, ".go", "cmd"), sources(t, ".sh", "scripts")
+	programs, scripts := sources(t, ".go", "cmd", "internal/cli"), sources(t, ".sh", "scripts")
 	for _, file := range documents(t) {
 		for _, m := range flagName.FindAllStringSubmatch(ofOthers.ReplaceAllString(readText(t, file), ""), -1) {
 			if name := m[1]; !strings.Contains(programs, `"`+name+`"`) && !strings.Contains(scripts, "--"+name+")") {
@@ -48,10 +51,10 @@ func TestFlagsExist(t *testing.T) {
 	}
 }
 
-// TestMessagesExist: every error message of the table for troubleshooting is one of the programs'.
+// TestMessagesExist checks that the programs contain every error message that docs/operations.md explains.
 func TestMessagesExist(t *testing.T) {
 	programs := sources(t, ".go", "cmd", "rpc", "node", "ring", "internal/host")
-	_, table, ok := strings.Cut(readText(t, filepath.Join(root, "docs", "operations.md")), "## Troubleshooting\n")
+	_, table, ok := strings.Cut(readText(t, filepath.Join(root, "docs", "operations.md")), "## Error messages\n")
 	table, _, _ = strings.Cut(table, "\n#")
 	rows := firstCell.FindAllStringSubmatch(table, -1)
 	if !ok || len(rows) < 5 {
