@@ -1,4 +1,4 @@
-# The image of chordd and chord: docker build -f deploy/Dockerfile -t chord:latest .
+# Image with chordd and chord. Build it with: docker build -f deploy/Dockerfile -t chord:latest .
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs the programs as the README says, and runs its Go program in a module of its own, from the commit that is
-# checked out in place of the one on the internet.
+# Installs the programs with the README's command, then runs the documentation's first Go example in a separate module.
+# Both use HEAD in place of the published repository.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -9,18 +9,25 @@ trap 'rm -rf "$work"' EXIT
 module=github.com/chordkv/chord
 commit=$(git rev-parse HEAD)
 
-# The clone's only branch is this commit, whatever else the repository has.
+# This commit is the clone's only branch, so @latest resolves to it.
 git init -q --bare --initial-branch=main "$work/chord.git"
 git push -q "$work/chord.git" HEAD:refs/heads/main
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$work/chord.git.insteadOf" GIT_CONFIG_VALUE_0="https://$module"
-export GOPRIVATE=$module GOBIN=$work/bin GOFLAGS=
+export GOPRIVATE=$module GOBIN=$work/bin
+
+# A user has no GOFLAGS. Keep only -trimpath, which is part of every key in Go's build cache: dropping it would recompile
+# the standard library and all dependencies.
+case " ${GOFLAGS-} " in
+  *" -trimpath "*) export GOFLAGS=-trimpath ;;
+  *) export GOFLAGS= ;;
+esac
 
 install=$(grep -m 1 "^go install $module" README.md)
 (cd "$work" && $install)
 for program in chord chordd chordsim; do
   version=$("$work/bin/$program" --version)
   echo "$version"
-  case $version in *"${commit:0:12}"*) ;; *) echo "$program does not name commit $commit" >&2; exit 1 ;; esac
+  case $version in *"${commit:0:12}"*) ;; *) echo "$program --version does not report commit $commit" >&2; exit 1 ;; esac
 done
 
 mkdir "$work/hello"

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
-# Packs the commit that is checked out in two places, and compares. Then installs the Debian package into a folder, and
-# starts what is there as the unit says, in a network of its own. Skips by name what the machine has no programs for.
+# Packages HEAD in two different directories and checks that the results are identical. Then installs the Debian package
+# into a temporary root and runs its programs there, chordd as the systemd unit would and in its own network namespace.
+# Steps that need root or a missing tool print SKIP.
+#
+# The packages are built with CGO_ENABLED=0 and -trimpath. If the caller builds with the same settings, Go's build cache
+# already holds everything and only linking remains.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -22,15 +26,25 @@ for clone in one other/place; do
 done
 diff -r "$work/one/dist" "$work/other/place/dist"
 
+tar -tzf "$work"/one/dist/*.tar.gz >"$work/contents"
+for file in bin/{chord,chordd,chordsim} share/man/{man1/chord.1,man8/chordd.8,man1/chordsim.1}.gz \
+  share/bash-completion/completions/{chord,chordd,chordsim}; do
+  grep -q "/usr/$file\$" "$work/contents" || { echo "the tarball does not contain usr/$file" >&2; exit 1; }
+done
+
 needs dpkg systemd-sysusers unshare ip || exit 0
 if [ "$(id -u)" != 0 ]; then
-  echo "SKIP: only root may install packages"
+  echo "SKIP: installing the package requires root"
   exit
 fi
 root=$work/root
 mkdir -p "$root"/var/lib/dpkg/{info,updates}
 touch "$root/var/lib/dpkg/status"
 dpkg --root="$root" --force-script-chrootless --force-depends --install "$work"/one/dist/*.deb
+
+# The scenarios are built into chordsim, so it must run one without the repository.
+chroot "$root" /usr/bin/chordsim run first --nodes 20 --no-progress --out /simulation >/dev/null
+[ -s "$root/simulation/report.html" ] || { echo "the installed chordsim wrote no report" >&2; exit 1; }
 
 unit=$root/usr/lib/systemd/system/chordd.service
 if needs systemd-analyze; then
@@ -39,7 +53,7 @@ if needs systemd-analyze; then
   systemd-analyze security --offline=true --threshold=15 "$work/chordd.service" | tail -n 1
 fi
 
-# What systemd would do: the user, his folder, the command, and waiting until the process says that it listens.
+# Do what systemd would: create the state directory, run the unit's command as its user, and wait until it serves.
 owner=$(awk -F : '$1 == "chord" { print $3 ":" $4 }' "$root/etc/passwd")
 install -d -m 700 -o "${owner%:*}" -g "${owner#*:}" "$root/var/lib/chord"
 export root owner

@@ -1,11 +1,11 @@
-# An encrypted ring of three processes, to try it out on one machine. In this folder:
+# An encrypted ring of three servers, for trying Chord on one machine. Run in this directory:
 #
 #   openssl rand -hex 32 >secret
 #   docker compose up --detach
 #   docker compose exec one chord put hello world
 name: chord
 
-x-process: &process
+x-server: &server
   image: chord:latest
   build: {context: ../.., dockerfile: deploy/Dockerfile}
   command:
@@ -16,23 +16,23 @@ x-process: &process
     - --join=dns://one,dns://two,dns://three
   secrets: [chord]
   restart: unless-stopped
-  stop_grace_period: 1m # more than --stop-timeout
+  stop_grace_period: 1m # must exceed --stop-timeout
 
 services:
   one:
-    <<: *process
+    <<: *server
     environment: {CHORDD_ADVERTISE: "one:7400", CHORD_CONTEXT: /run/secrets/chord}
     volumes: ["one:/data"]
   two:
-    <<: *process
+    <<: *server
     environment: {CHORDD_ADVERTISE: "two:7400", CHORD_CONTEXT: /run/secrets/chord}
     volumes: ["two:/data"]
   three:
-    <<: *process
+    <<: *server
     environment: {CHORDD_ADVERTISE: "three:7400", CHORD_CONTEXT: /run/secrets/chord}
     volumes: ["three:/data"]
 
 secrets:
-  chord: {file: ./secret} # readable for user 65532, whom the processes run as
+  chord: {file: ./secret} # must be readable by user 65532, which runs the servers
 
 volumes: {one: {}, two: {}, three: {}}

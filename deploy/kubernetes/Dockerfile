@@ -1,4 +1,4 @@
-# The image that the Jobs run: docker build -f deploy/kubernetes/Dockerfile -t chordsim:latest .
+# Image for the chordsim Jobs. Build it with: docker build -f deploy/kubernetes/Dockerfile -t chordsim:latest .
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./

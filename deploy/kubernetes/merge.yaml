@@ -1,4 +1,4 @@
-# Joins the shards of sweep.yaml when all of them are finished. Before that it fails, and changes nothing.
+# Merges the shards of sweep.yaml. If any shard is unfinished, the Job fails without changing anything.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -1,9 +1,9 @@
-# A sweep of chordsim over many machines: an indexed Job runs one shard in each pod, all on one shared volume. Every
-# point is kept when it is finished, so that a pod that is evicted goes on where it stopped. When the Job is complete,
-# merge.yaml joins the shards.
+# Runs a chordsim sweep on many machines. An indexed Job runs one shard per pod, and all pods write to one shared
+# volume. Each grid point is saved when it finishes, so an evicted pod resumes where it stopped. When the Job is
+# complete, apply merge.yaml to merge the shards.
 #
-# To sweep something else, change the scenario, the grid in args, and the number of shards in its three places:
-# completions, parallelism, --shard.
+# To run another sweep, change the scenario and the grid in args. The number of shards appears three times: in
+# completions, parallelism and --shard.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -11,7 +11,7 @@ metadata:
 data:
   scenario.yaml: |
     name: stabilize-under-churn
-    description: What does it cost to repair the ring more often, and what does it gain?
+    description: What are the costs and benefits of stabilizing more often?
     nodes: 1000
     duration: 2h
     warmup: 30m
@@ -27,7 +27,7 @@ kind: PersistentVolumeClaim
 metadata:
   name: chordsim-results
 spec:
-  accessModes: [ReadWriteMany] # all shards write to it, from whatever machine they run on
+  accessModes: [ReadWriteMany] # pods on different machines write to it
   resources:
     requests:
       storage: 1Gi
@@ -43,13 +43,13 @@ spec:
   backoffLimitPerIndex: 10
   podFailurePolicy:
     rules:
-      # Exit codes 2 and 4: the scenario or the directory cannot work. It will not get better by trying again.
+      # Exit codes 2 and 4 mean an invalid scenario or output directory, which a retry cannot fix.
       - action: FailJob
         onExitCodes:
           containerName: chordsim
           operator: In
           values: [2, 4]
-      # A machine that was drained is nobody's fault.
+      # An eviction does not count against the retry limit.
       - action: Ignore
         onPodConditions:
           - type: DisruptionTarget
@@ -57,7 +57,7 @@ spec:
   template:
     spec:
       restartPolicy: Never
-      terminationGracePeriodSeconds: 60 # to write what there is
+      terminationGracePeriodSeconds: 60 # time to save partial results
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -88,7 +88,7 @@ spec:
                   fieldPath: metadata.annotations['batch.kubernetes.io/job-completion-index']
           resources:
             requests: {cpu: "2", memory: 1Gi}
-            limits: {cpu: "2", memory: 2Gi} # one world for each CPU
+            limits: {cpu: "2", memory: 2Gi} # one simulation per CPU
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -1,8 +1,10 @@
-# Settings of chordd. "chordd --help" explains them all, "chordd config --config FILE" shows what results.
+# Configuration of chordd. "chordd --help" describes the settings, and "chordd config --config FILE" prints the
+# effective values.
 data: /var/lib/chord
 
-# The address of this machine for the others, for example 10.0.0.1:7400. What other machines reach is encrypted.
+# Address on which this server accepts clients and other servers, for example 10.0.0.1:7400. Traffic is encrypted if the
+# address is reachable from other machines.
 listen: 127.0.0.1:7400
 
-# Processes of the ring that this one is to join. It needs a token, too: CHORDD_TOKEN=... in /etc/chord/environment.
-# join: [10.0.0.1:7400, 10.0.0.2:7400]
+# Addresses of servers in the ring to join. Joining also requires a token: put CHORDD_TOKEN=... in
+# /etc/chord/environment.

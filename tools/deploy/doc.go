@@ -1,4 +1,4 @@
-// Package deploy has the tests that the files in the folder deploy are what Kubernetes and Compose take, by their own
-// types. It is outside the main module so that these are not among its dependencies. That the processes start as the
-// files say, internal/e2e tests.
+// Package deploy validates the files in the deploy directory against the API types of Kubernetes and Docker Compose. It
+// is a separate module so that those libraries are not dependencies of Chord. The tests in internal/e2e check that
+// servers start with the arguments in those files.
 package deploy

@@ -1,11 +1,11 @@
-# An encrypted ring of three processes. In the repository:
+# An encrypted ring of three servers. Run in the root of the repository:
 #
-#   docker build -f deploy/Dockerfile -t chord:latest .    # and push it to where the cluster finds it
+#   docker build -f deploy/Dockerfile -t chord:latest .    # then push it to your cluster's registry
 #   kubectl create secret generic chord --from-literal=secret=$(openssl rand -hex 32)
 #   kubectl apply -k deploy/kubernetes/chord
 #
-# The secret is not made here, because it has to stay the same. To change the rest, make a kustomization of your own that
-# has this folder among its resources.
+# The Secret is not part of this manifest, because applying the manifest again must not change it. To customize anything
+# else, write a kustomization that lists this directory in its resources.
 apiVersion: v1
 kind: Service
 metadata:
@@ -13,7 +13,7 @@ metadata:
   labels: {app.kubernetes.io/name: chord}
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true # the processes find each other before they are ready
+  publishNotReadyAddresses: true # servers must discover each other before they are ready
   selector: {app.kubernetes.io/name: chord}
   ports:
     - {name: chord, port: 7400}
@@ -26,7 +26,7 @@ kind: PodDisruptionBudget
 metadata:
   name: chord
 spec:
-  maxUnavailable: 1 # a quorum stays, whatever is drained
+  maxUnavailable: 1 # keeps a quorum while machines are drained
   selector:
     matchLabels: {app.kubernetes.io/name: chord}
 ---
@@ -37,15 +37,17 @@ metadata:
   labels: {app.kubernetes.io/name: chord}
 spec:
   serviceName: chord
-  replicas: 3 # before you take one away: chord leave there; if it is to come back later: chord leave --undo
-  podManagementPolicy: Parallel # a ring begins when all of --bootstrap-expect have found each other
+  # Before scaling down, run "chord leave" on the pod that will be removed. If you scale up again later, run
+  # "chord leave --undo" on that pod.
+  replicas: 3
+  podManagementPolicy: Parallel # the ring starts only when --bootstrap-expect servers have found each other
   selector:
     matchLabels: {app.kubernetes.io/name: chord}
   template:
     metadata:
       labels: {app.kubernetes.io/name: chord}
     spec:
-      terminationGracePeriodSeconds: 60 # more than --stop-timeout
+      terminationGracePeriodSeconds: 60 # must exceed --stop-timeout
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -59,7 +61,7 @@ spec:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor # or a machine that takes no pods would count as the emptiest
+          nodeTaintsPolicy: Honor # otherwise a tainted machine would count as the least loaded
           labelSelector:
             matchLabels: {app.kubernetes.io/name: chord}
       containers:
@@ -79,13 +81,13 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            - {name: CHORD_CONTEXT, value: /secret/secret} # kubectl exec chord-0 -- chord status
+            - {name: CHORD_CONTEXT, value: /secret/secret} # for: kubectl exec chord-0 -- chord status
           ports:
             - {name: chord, containerPort: 7400}
             - {name: gossip, containerPort: 7401}
             - {name: gossip-udp, containerPort: 7401, protocol: UDP}
             - {name: admin, containerPort: 7402}
-          startupProbe: # a new version may have to convert the data first
+          startupProbe: # a new version may have to convert the data before it starts
             httpGet: {path: /healthz, port: admin}
             periodSeconds: 2
             failureThreshold: 900
@@ -93,7 +95,7 @@ spec:
             httpGet: {path: /healthz, port: admin}
             timeoutSeconds: 5
             failureThreshold: 6
-          readinessProbe: # the next pod of a rolling upgrade waits until all replicas agree again
+          readinessProbe: # a rolling upgrade continues only when the replicas are in sync again
             httpGet: {path: "/readyz?settled", port: admin}
             periodSeconds: 5
             timeoutSeconds: 5
