@@ -79,8 +79,8 @@ func TestFingers(t *testing.T) {
 	r := ring(t, "--dev-nodes", "12", "--vnodes", "1", "--successors", "3")
 	page := tab(t, r.Page+"#/key/aGVsbG8", 1240, 1000)
 	must(t, page.Do(chromedp.Click(chromedp.CSS(`.tabs .tab:nth-child(3)`))))
-	must(t, page.Until(`document.querySelectorAll(".way li").length >= 2 && document.querySelectorAll(".hop").length >= 2`))
-	silent, err := browser.Eval[int](page, `[...document.querySelectorAll(".way li p")].filter(p => !p.textContent).length`)
+	must(t, page.Until(`document.querySelectorAll(".hops li").length >= 2 && document.querySelectorAll(".hop").length >= 2`))
+	silent, err := browser.Eval[int](page, `[...document.querySelectorAll(".hops li p")].filter(p => !p.textContent).length`)
 	must(t, err)
 	if silent > 0 {
 		t.Errorf("%d steps do not say why they are taken", silent)

@@ -12,27 +12,27 @@ import { Sign } from "chord/signs.js";
 import { turn } from "chord/state.js";
 import { Value } from "chord/value.js";
 
-const ways = [["", "Where it lies"], ["process", "As a process finds it"], ["fingers", "By fingers, as in the paper"]];
+const views = [["", "Where it lies"], ["process", "As a process finds it"], ["fingers", "By fingers, as in the paper"]];
 
 export function KeyPage({ state, args, now }) {
-  const key = args[1], [way, setWay] = useState(""), [again, reload] = useState(0), [selected, select] = useState(null);
-  const ask = signal => get(`keys/${key}${way && `?trace=${way}`}`, { signal });
-  const { answer: record, failure } = usePolled(ask, 0, [key, way, again]);
+  const key = args[1], [view, setView] = useState(""), [again, reload] = useState(0), [selected, select] = useState(null);
+  const ask = signal => get(`keys/${key}${view && `?trace=${view}`}`, { signal });
+  const { answer: record, failure } = usePolled(ask, 0, [key, view, again]);
   const retry = () => reload(again + 1);
   return html`
     <h1 tabindex="-1" class="keyname"><small>Key</small> <${Bytes} of=${fromBase64url(key)} /></h1>
     ${failure && html`<${Problem} of=${failure} /><button type="button" onClick=${retry}>Try again</button>`}
     <div class="columns">
       <section class="stage" aria-label="Where it lies">
-        <div class="tabs" role="group" aria-label="Show">${ways.map(([id, name]) => html`
-          <button type="button" class="tab" aria-pressed=${id === way} onClick=${() => setWay(id)}>${name}</button>`)}
+        <div class="tabs" role="group" aria-label="Show">${views.map(([id, name]) => html`
+          <button type="button" class="tab" aria-pressed=${id === view} onClick=${() => setView(id)}>${name}</button>`)}
         </div>
         <${Picture} state=${state} selected=${selected} select=${select} now=${now}
           mark=${record && markOf(state, record)} hops=${record?.trace?.hops} />
       </section>
       ${record && html`
         <div class="side">
-          ${record.trace ? html`<${Way} trace=${record.trace} />` : html`<${Place} record=${record} />`}
+          ${record.trace ? html`<${Trace} trace=${record.trace} />` : html`<${Location} record=${record} />`}
           <${Content} record=${record} edit=${state.edit} reload=${retry} />
           <${Copies} record=${record} />
         </div>`}
@@ -46,7 +46,7 @@ export function markOf(state, record) {
   return { at: turn(record.id), holders };
 }
 
-export const Place = ({ record }) => html`
+export const Location = ({ record }) => html`
   <section>
     <h2>Where it lies, and why</h2>
     <p>The hash of the key is its place on the ring, <${Id} of=${record.id} />. The first node clockwise from there owns
@@ -55,12 +55,12 @@ export const Place = ({ record }) => html`
     <cite>Chord paper, sections IV-B, Consistent Hashing, and IV-E.3, Failure and Replication</cite>
   </section>`;
 
-function Way({ trace }) {
+function Trace({ trace }) {
   const steps = trace.hops.length === 1 ? "One step" : `${trace.hops.length} steps`;
   return html`
     <section>
       <h2>${steps} in ${millis(trace.elapsed_ns / 1e6)}</h2>
-      <ol class="way">${trace.hops.map((h, i) => html`<${Step} h=${h} n=${i + 1} />`)}</ol>
+      <ol class="hops">${trace.hops.map((h, i) => html`<${Step} h=${h} n=${i + 1} />`)}</ol>
       <cite>${trace.style === "fingers" ? "Chord paper, section IV-D, Scalable Key Location"
         : "Gossip tells a process who is there, so it need not ask its way through the ring."}</cite>
     </section>`;

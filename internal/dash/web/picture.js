@@ -40,7 +40,7 @@ export function Picture({ state, selected, select, mark, hops = [], now }) {
     e.preventDefault();
   };
   // Drawn anew only when something in it has changed: a ring may have a thousand arcs.
-  const places = useMemo(() => html`<${Places} nodes=${nodes} colored=${colored} selected=${selected} select=${select}
+  const arcs = useMemo(() => html`<${Arcs} nodes=${nodes} colored=${colored} selected=${selected} select=${select}
     at=${at} hue=${hue} look=${look} names=${names} />`,
   [nodes, eased, selected, names, colored || [...looks.values()].join()]);
 
@@ -50,7 +50,7 @@ export function Picture({ state, selected, select, mark, hops = [], now }) {
       aria-activedescendant=${selected && `disc-${selected}`}>
       <svg viewBox="0 0 640 640" class=${`${dims ? "dims" : mark ? "marked" : ""} ${colored ? "" : "many"}`}>
         <circle class="track" cx=${middle} cy=${middle} r=${ring} stroke-width=${band} />
-        ${places}
+        ${arcs}
         ${nodes.map(n => n.serving && !n.settled && html`
           <path key=${`u${n.id}`} class="unsettled" d=${arc(n.at, n.size, ring + band / 2 + 7)} />`)}
         ${nodes.map(n => !n.serving && looks.get(n.process) !== "left" && html`
@@ -74,7 +74,7 @@ const steps = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 };
 const troubled = look => look !== "alive" && look !== "left";
 
 /** What the nodes own: an arc each, and in a small ring a ribbon to the process. */
-function Places({ nodes, colored, selected, select, at, hue, look, names }) {
+function Arcs({ nodes, colored, selected, select, at, hue, look, names }) {
   const serving = nodes.filter(n => n.serving), on = n => (selected === n.process ? "on" : "");
   const size = n => at(n.id) || n.size;
   return html`
@@ -106,11 +106,11 @@ function Disc({ p, at, look, hue, name, size, selected, select }) {
 
 /** A step of a lookup, with its number outside of the ring, and the way there from the last node that answered. */
 function Hop({ hops, i }) {
-  const places = hops.map(h => turn(h.node.id)), at = places[i];
+  const turns = hops.map(h => turn(h.node.id)), at = turns[i];
   const before = hops.slice(0, i).findLastIndex(h => h.kind !== "failed");
   return html`
     <g class=${`hop ${hops[i].kind}`}>
-      ${before >= 0 && html`<path d=${bow(places[before], inner, at, inner)} />`}
+      ${before >= 0 && html`<path d=${bow(turns[before], inner, at, inner)} />`}
       <${Dot} at=${at} from=${inner} size="5" />
       <${Dot} at=${at} from=${ring + 34} size="13" />
       <${Label} at=${at} text=${i + 1} />

@@ -83,10 +83,10 @@ function Processes({ state, now }) {
     { name: "Process", value: p => p.addr, show: p => html`<${Name} state=${state} p=${p} />` },
     { name: "State", value: p => standings[standing(p)].rank, show: p => html`<${Standing} p=${p} />` },
     { name: "Zone", value: p => p.zone ?? "", show: p => p.zone, wide: true },
-    { name: "Keys and copies", value: records, show: p => told(p, count(p.records)), number: true, wide: true },
-    { name: "Operations/s", value: operations, show: p => told(p, rate(operations(p))), number: true },
-    { name: "p99", value: p => p.rates.p99_ms, show: p => told(p, millis(p.rates.p99_ms)), number: true, wide: true },
-    { name: "Free", value: room, show: p => told(p, bytes(room(p))), number: true, wide: true },
+    { name: "Keys and copies", value: records, show: p => ifSeen(p, count(p.records)), number: true, wide: true },
+    { name: "Operations/s", value: operations, show: p => ifSeen(p, rate(operations(p))), number: true },
+    { name: "p99", value: p => p.rates.p99_ms, show: p => ifSeen(p, millis(p.rates.p99_ms)), number: true, wide: true },
+    { name: "Free", value: freeBytes, show: p => ifSeen(p, bytes(freeBytes(p))), number: true, wide: true },
     { name: "Told", value: p => -p.seen, show: p => ago(p, now), number: true, wide: true },
   ];
   return html`
@@ -107,6 +107,6 @@ const Standing = ({ p }) => {
 
 const records = p => Number(p.records);
 const operations = p => p.rates.reads + p.rates.writes;
-const room = p => (p.store === "memory" ? Number(p.memory_limit) - Number(p.memory_bytes) : Number(p.free_bytes));
-const told = (p, text) => (p.seen ? text : "?");
+const freeBytes = p => (p.store === "memory" ? Number(p.memory_limit) - Number(p.memory_bytes) : Number(p.free_bytes));
+const ifSeen = (p, text) => (p.seen ? text : "?");
 const ago = (p, now) => (p.seen ? `${duration(Math.max(0, now - p.seen))} ago` : "never");

@@ -14,7 +14,7 @@ export const begin = () => ({
 export function load(state, { events = [], ...ring }) {
   const same = state.cluster === ring.cluster && state.self === ring.self && state.seq <= ring.seq; // not started anew
   const { processes } = ring, slots = colored(state.slots, processes);
-  const next = { ...state, ...ring, known: true, lost: null, nodes: places(processes), slots };
+  const next = { ...state, ...ring, known: true, lost: null, nodes: layout(processes), slots };
   next.lines = events.filter(e => !same || e.seq > state.seq)
     .reduce((lines, e) => tell(lines, e, id => addressOf(next, id)), same ? state.lines : []);
   return next;
@@ -26,7 +26,7 @@ export function apply(state, e) {
     case "process": return put(state, e.value);
     case "gone": {
       const processes = state.processes.filter(p => p.id !== e.process);
-      return { ...state, processes, nodes: places(processes) };
+      return { ...state, processes, nodes: layout(processes) };
     }
     case "report": {
       const { severity, sentence, detail, findings } = e;
@@ -45,7 +45,7 @@ function put(state, process) {
   processes.sort(byAddress);
   const next = { ...state, processes };
   if (i < 0) next.slots = colored(state.slots, processes);
-  if (process.nodes || old?.state !== value.state) next.nodes = places(processes);
+  if (process.nodes || old?.state !== value.state) next.nodes = layout(processes);
   return next;
 }
 
@@ -70,7 +70,7 @@ export const colorOf = (state, id) => (state.processes.length > colors ? null : 
  * All nodes in the order of the ring: where each is, and how long its arc is, in turns of the circle. Who is gone owns
  * nothing, whatever it said last.
  */
-function places(processes) {
+function layout(processes) {
   const nodes = processes.flatMap(p => p.nodes.map(n => (
     { ...n, serving: n.serving && !gone.has(p.state), process: p.id, at: turn(n.id) })));
   nodes.sort((a, b) => a.at - b.at);

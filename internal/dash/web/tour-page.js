@@ -7,7 +7,7 @@ import { put } from "chord/edit.js";
 import { count, millis } from "chord/format.js";
 import { Happened } from "chord/happened.js";
 import { html } from "chord/html.js";
-import { Place, markOf } from "chord/key-page.js";
+import { Location, markOf } from "chord/key-page.js";
 import { Start, kill } from "chord/lab.js";
 import { Bytes, Problem } from "chord/parts.js";
 import { Picture } from "chord/picture.js";
@@ -77,7 +77,7 @@ export function TourPage({ state, now }) {
             </form>
           <//>
           <${Step} n=${2} at=${at} title="See where it lies">
-            ${record && html`<${Place} record=${record} />`}
+            ${record && html`<${Location} record=${record} />`}
             ${record && (record.owner.addr === self.addr ? html`<${Mine} again=${again} />`
               : html`<${Victim} addr=${record.owner.addr} strike=${strike} />`)}
           <//>
