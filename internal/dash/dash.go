@@ -81,7 +81,7 @@ func New(o Options) *Dashboard {
 		"POST /api/v1/dev/processes/{id}/kill": d.killProcess,
 
 		"/api/v1/": func(http.ResponseWriter, *http.Request) error {
-			return &Problem{http.StatusNotFound, "NOT_FOUND", "there is no such address", "docs/dashboard.md lists them.", false}
+			return &Problem{http.StatusNotFound, "NOT_FOUND", "no such API endpoint", "See " + doctor.Docs + "dashboard.md#api", false}
 		},
 	} {
 		d.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {

@@ -13,11 +13,11 @@ import (
 	"github.com/chordkv/chord/rpc/chunk"
 )
 
-// serveEdit changes or deletes a key, if it still is as whoever does it has seen it.
+// serveEdit changes or deletes a key, provided that it still has the version that the caller read.
 func (d *Dashboard) serveEdit(w http.ResponseWriter, r *http.Request) error {
 	if d.o.Lab == nil {
 		return &Problem{
-			Status: http.StatusForbidden, Code: "READ_ONLY", Message: "keys can be changed here only in a ring of chordd --dev", Hint: `Use "chord put" and "chord delete".`,
+			Status: http.StatusForbidden, Code: "READ_ONLY", Message: "the dashboard can change keys only in a ring started with chordd --dev", Hint: `Use "chord put" and "chord delete".`,
 		}
 	}
 	key, err := keyOf(r)
@@ -29,8 +29,8 @@ func (d *Dashboard) serveEdit(w http.ResponseWriter, r *http.Request) error {
 		op.Kind = node.OpPut
 		if op.Value, err = io.ReadAll(http.MaxBytesReader(w, r.Body, int64(d.o.MaxValueBytes))); err != nil {
 			return &Problem{
-				Status: http.StatusRequestEntityTooLarge, Code: "INVALID", Message: fmt.Sprintf("the value has more than %d bytes: %v", d.o.MaxValueBytes, err),
-				Hint: `"chord put --chunked" takes values of nearly any size.`,
+				Status: http.StatusRequestEntityTooLarge, Code: "INVALID", Message: fmt.Sprintf("read the value (limit: %d bytes): %v", d.o.MaxValueBytes, err),
+				Hint: `Store larger values with "chord put --chunked".`,
 			}
 		}
 	}
@@ -49,7 +49,7 @@ func (d *Dashboard) serveEdit(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	d.o.Log.Info().Stringer("op", op.Kind).Bytes("key", key).Stringer("version", result.Version).Msg("a key was changed by the dashboard")
+	d.o.Log.Info().Stringer("op", op.Kind).Bytes("key", key).Stringer("version", result.Version).Msg("key changed from the dashboard")
 	return writeJSON(w, struct {
 		Key     string `json:"key"`
 		Version string `json:"version"`
@@ -57,7 +57,7 @@ func (d *Dashboard) serveEdit(w http.ResponseWriter, r *http.Request) error {
 	}{base64Of(key), result.Version.String(), result.Acks})
 }
 
-// conditionOf reads what the key has to be like.
+// conditionOf sets op's precondition from the request headers.
 func conditionOf(r *http.Request, op *node.Op) error {
 	match, none := r.Header.Get("If-Match"), r.Header.Get("If-None-Match")
 	switch {
@@ -73,13 +73,13 @@ func conditionOf(r *http.Request, op *node.Op) error {
 		return nil
 	}
 	return &Problem{
-		Status: http.StatusPreconditionRequired, Code: "CONDITION", Message: "say which version this is to replace, so that nobody overwrites what he has not seen",
-		Hint: "If-Match: VERSION, as GET shows it; or If-None-Match: * for a new key.",
+		Status: http.StatusPreconditionRequired, Code: "CONDITION", Message: "the request needs a precondition, so that it cannot overwrite a concurrent change",
+		Hint: `Send "If-Match: VERSION" with the version that GET returned, or "If-None-Match: *" to create a key.`,
 	}
 }
 
-// keepKind sees to it that a new value is for those who can read the old one: what a put says beside the value stays,
-// and bytes do not take the place of a collection.
+// keepKind keeps a new value readable by the clients that wrote the old one. It preserves the flags, and refuses to
+// replace a collection with a string.
 func keepKind(ctx context.Context, client *rpc.Client, op *node.Op) error {
 	if op.Kind != node.OpPut || op.If != node.IfVersion {
 		return nil
@@ -93,7 +93,7 @@ func keepKind(ctx context.Context, client *rpc.Client, op *node.Op) error {
 	}
 	if was.Form != node.Plain {
 		return &Problem{
-			Status: http.StatusConflict, Code: "FORM", Message: fmt.Sprintf("the value is a %v of a client of Redis, and not just bytes", was.Form),
+			Status: http.StatusConflict, Code: "FORM", Message: fmt.Sprintf("the key holds a Redis %v, not a string", was.Form),
 			Hint: "Change it with redis-cli.",
 		}
 	}

@@ -53,11 +53,11 @@ func (d *Dashboard) serveEvents(w http.ResponseWriter, r *http.Request) error {
 	}
 	seq, err := strconv.ParseUint(after, 10, 64)
 	if err != nil && after != "" {
-		return &Problem{http.StatusBadRequest, "INVALID", fmt.Sprintf("after: %q, want the seq of GET ring, or of an event", after), "", false}
+		return &Problem{http.StatusBadRequest, "INVALID", fmt.Sprintf("invalid after %q: use the seq from GET ring or from an event", after), "", false}
 	}
 	c := d.ring
 	if !c.enter() {
-		return &Problem{http.StatusServiceUnavailable, "CROWDED", fmt.Sprintf("%d others look at the ring here", maxStreams), "Close other tabs, or ask another process.", true}
+		return &Problem{http.StatusServiceUnavailable, "CROWDED", fmt.Sprintf("too many open event streams (limit: %d)", maxStreams), "Close other dashboard tabs, or use another server.", true}
 	}
 	defer c.leave()
 	w.Header().Set("Content-Type", "text/event-stream")

@@ -9,16 +9,16 @@ import (
 	"strings"
 )
 
-// Guard keeps what other sites make a browser ask from next, which has all that the listener for operators serves. The
-// browser of an operator reaches addresses that nobody else does, and any site can have it send requests there:
+// Guard protects next, the admin port's handler, from requests that other websites make a browser send. An operator's
+// browser can reach private addresses, which allows two attacks:
 //
-//   - A site whose own name leads to 127.0.0.1 would be allowed to read the answers [Jackson et al., Protecting
-//     Browsers from DNS Rebinding Attacks, CCS 2007]. So the host must be an address, localhost, or one of names.
-//   - An image or a form needs to read nothing to start a profile, or to delete a key. So what another site has asked
-//     for is served only if somebody goes to the page itself by it.
+//   - A site that points its own name at 127.0.0.1 could read the responses [Jackson et al., Protecting Browsers from
+//     DNS Rebinding Attacks, CCS 2007]. The Host header must therefore be an IP address, localhost, or one of names.
+//   - An image or a form can start a profile or delete a key without reading the response. The only cross-site request
+//     allowed is therefore a navigation to the dashboard's page.
 //
-// Not for what programs ask by any name and what has no secrets: /metrics, /healthz and /readyz. gRPC is not for
-// browsers at all.
+// /metrics, /healthz and /readyz are exempt, because monitoring systems request them by any host name and they contain
+// no secrets. gRPC requests from browsers are always rejected.
 func Guard(next http.Handler, names []string) http.Handler {
 	var crossOrigin http.CrossOriginProtection
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -33,16 +33,16 @@ func Guard(next http.Handler, names []string) http.Handler {
 		switch {
 		case IsGRPC(r):
 			if from != "" || r.Header.Get("Origin") != "" {
-				http.Error(w, "gRPC is not for browsers", http.StatusForbidden)
+				http.Error(w, "gRPC requests from browsers are not allowed", http.StatusForbidden)
 				return
 			}
 		case slices.Contains([]string{"/metrics", "/healthz", "/readyz"}, r.URL.Path):
 		case !served(r.Host, names):
-			http.Error(w, fmt.Sprintf("%q is no name of this process: use its address, or start chordd with --admin-names %s", r.Host, hostOf(r.Host)),
+			http.Error(w, fmt.Sprintf("host name %q is not allowed: use the server's IP address, or start chordd with --admin-names %s", r.Host, hostOf(r.Host)),
 				http.StatusMisdirectedRequest)
 			return
 		case crossOrigin.Check(r) != nil, from != "" && from != "same-origin" && from != "none" && !visits(r):
-			http.Error(w, "another site has asked for this", http.StatusForbidden)
+			http.Error(w, "cross-site requests are not allowed", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)

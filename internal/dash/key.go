@@ -73,7 +73,7 @@ func keyOf(r *http.Request) ([]byte, error) { return unbase64("key", r.PathValue
 func unbase64(what, text string) ([]byte, error) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
-		return nil, invalid("%s: %q is no base64url without padding: %v", what, text, err)
+		return nil, invalid("%s %q is not unpadded base64url: %v", what, text, err)
 	}
 	return b, nil
 }
@@ -199,7 +199,7 @@ func (d *Dashboard) serveValue(w http.ResponseWriter, r *http.Request) error {
 	case err != nil:
 		return err
 	case !value.Found:
-		return &Problem{Status: http.StatusNotFound, Code: "NOT_FOUND", Message: "the key has no value"}
+		return &Problem{Status: http.StatusNotFound, Code: "NOT_FOUND", Message: "key not found"}
 	}
 	h := w.Header()
 	h.Set("Content-Type", "application/octet-stream")

@@ -2,7 +2,7 @@ package dash
 
 import "net/http"
 
-// Lab is a ring that one may take apart. Its errors are of type Problem.
+// Lab starts and kills the servers of a development ring. Its errors are of type *Problem.
 type Lab interface {
 	Start() (id, addr string, err error)
 	Kill(id string) error
@@ -16,7 +16,7 @@ func (d *Dashboard) startProcess(w http.ResponseWriter, _ *http.Request) error {
 	if err != nil {
 		return err
 	}
-	d.o.Log.Info().Str("started", addr).Msg("a process was started by the dashboard")
+	d.o.Log.Info().Str("started", addr).Msg("server started from the dashboard")
 	w.Header().Set("Content-Type", "application/json") // which is too late afterwards
 	w.WriteHeader(http.StatusCreated)
 	return writeJSON(w, ref{id, addr})
@@ -28,14 +28,14 @@ func (d *Dashboard) killProcess(w http.ResponseWriter, r *http.Request) error {
 	case d.o.Lab == nil:
 		return errNoLab
 	case id == d.o.Self:
-		return &Problem{http.StatusConflict, "SELF", "this page comes from that process", "Open the page of another process first, and kill this one from there.", false}
+		return &Problem{http.StatusConflict, "SELF", "that server hosts this dashboard", "Kill it from another server's dashboard.", false}
 	}
 	if err := d.o.Lab.Kill(id); err != nil {
 		return err
 	}
-	d.o.Log.Info().Str("killed", id).Msg("a process was killed by the dashboard")
+	d.o.Log.Info().Str("killed", id).Msg("server killed from the dashboard")
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-var errNoLab = &Problem{http.StatusForbidden, "READ_ONLY", "only processes of chordd --dev can be started and killed here", "", false}
+var errNoLab = &Problem{http.StatusForbidden, "READ_ONLY", "the dashboard can start and kill servers only in a ring started with chordd --dev", "", false}

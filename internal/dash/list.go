@@ -43,7 +43,7 @@ func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) error {
 	if text := query.Get("limit"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 || n > maxListed {
-			return invalid("limit: %q, want 1 to %d", text, maxListed)
+			return invalid("invalid limit %q: must be between 1 and %d", text, maxListed)
 		}
 		limit = n
 	}
@@ -60,7 +60,7 @@ func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if !d.listing.TryLock() {
-		return &Problem{Status: http.StatusServiceUnavailable, Code: "CROWDED", Message: "somebody else is listing keys here", Retryable: true}
+		return &Problem{Status: http.StatusServiceUnavailable, Code: "CROWDED", Message: "another key listing is in progress on this server", Retryable: true}
 	}
 	defer d.listing.Unlock()
 	answer, err := list(r.Context(), client, prefix, after, limit)

@@ -47,7 +47,7 @@ func (l *logins) give(p pass) (string, error) {
 		}
 	}
 	if len(l.passes) >= maxPasses {
-		return "", &Problem{Status: http.StatusServiceUnavailable, Code: "CROWDED", Message: "there are too many links and sessions", Retryable: true}
+		return "", &Problem{Status: http.StatusServiceUnavailable, Code: "CROWDED", Message: "too many login links and sessions are active", Retryable: true}
 	}
 	shown := rand.Text()
 	if l.passes == nil {
@@ -70,8 +70,8 @@ func (l *logins) find(r *http.Request, session bool) (pass, error) {
 	switch {
 	case !ok || p.session != session || time.Now().After(p.ends):
 		return pass{}, &Problem{
-			Status: http.StatusUnauthorized, Code: "LOGIN", Message: "this ring is encrypted, and shown to its operators only",
-			Hint: `Run "chord dashboard", and open the link that it prints. It works once, for a minute.`,
+			Status: http.StatusUnauthorized, Code: "LOGIN", Message: "this ring is encrypted, so its dashboard requires an operator login",
+			Hint: `Run "chord dashboard" and open the link that it prints. The link works once and expires after a minute.`,
 		}
 	default:
 		return p, p.refusal()
@@ -87,8 +87,8 @@ func (p pass) refusal() error {
 	return &Problem{Status: http.StatusUnauthorized, Code: "LOGIN", Message: err.Error(), Hint: `Run "chord dashboard" again.`}
 }
 
-// Link returns what to show, once and within a minute, to look at the ring, for somebody who has proved that he may, as
-// long as still returns nil.
+// Link returns a login token for a caller who has authenticated as an operator. The token works once, within a minute.
+// The session that it opens ends as soon as still returns an error.
 func (d *Dashboard) Link(still func() error) (string, error) {
 	return d.logins.give(pass{ends: time.Now().Add(linkFor), still: still})
 }
@@ -127,7 +127,7 @@ func local(r *http.Request) error {
 		return nil
 	}
 	return &Problem{
-		Status: http.StatusForbidden, Code: "PERMISSION", Message: "the ring is encrypted, and this page is not: it is for browsers on this machine",
-		Hint: "Come through ssh -L, as chord dashboard shows.",
+		Status: http.StatusForbidden, Code: "PERMISSION", Message: "the dashboard of an encrypted ring accepts only local connections, because it does not use TLS",
+		Hint: `Connect through an SSH tunnel. "chord dashboard" prints the ssh -L command.`,
 	}
 }

@@ -52,7 +52,7 @@ func (d *Dashboard) serveProcess(w http.ResponseWriter, r *http.Request) error {
 	s := c.seen[id]
 	if s == nil {
 		c.mu.Unlock()
-		return &Problem{http.StatusNotFound, "NOT_FOUND", "nobody knows such a process", "", false}
+		return &Problem{http.StatusNotFound, "NOT_FOUND", "no such server", "", false}
 	}
 	answer := processAnswer{Process: s.Process, Nodes: []nodeDetail{}, History: historyOf(s.samples)}
 	events := append([]journal.Event{}, s.past...)

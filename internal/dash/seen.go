@@ -203,8 +203,8 @@ func knock(ctx context.Context, addr string) presence {
 
 // Why the answer of a process does not count.
 var (
-	errOther    = errors.New("another process has come to answer there")
-	errNonsense = errors.New("it tells numbers that are none")
+	errOther    = errors.New("a different server now responds at this address")
+	errNonsense = errors.New("the server reported a metric that is NaN or infinite")
 )
 
 // finite reports whether JSON has a form for what a process has said.

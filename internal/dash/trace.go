@@ -10,14 +10,14 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// trace is the way to the owner of a key.
+// trace is the lookup path to a key's owner.
 type trace struct {
 	Style   string `json:"style"`
 	Elapsed int64  `json:"elapsed_ns"`
 	Hops    []hop  `json:"hops"`
 }
 
-// hop is a call on that way.
+// hop is one RPC of a lookup.
 type hop struct {
 	Node    ref     `json:"node"`
 	RTT     int64   `json:"rtt_ns"`
@@ -29,13 +29,13 @@ type hop struct {
 	Error   string  `json:"error"`
 }
 
-// The ways to look a key up.
+// The lookup styles that can be traced.
 const (
-	byProcess = "process" // as a process does it
-	byFingers = "fingers" // as the paper has it
+	byProcess = "process" // the server's own lookup, which uses gossip where it can
+	byFingers = "fingers" // by finger tables, as in the paper
 )
 
-// find looks for the owner of a key, and sets where that is, and the way if somebody wants to know.
+// find looks up a key's owner and records it in a, along with the lookup path if style is not empty.
 func (d *Dashboard) find(ctx context.Context, client *rpc.Client, key []byte, style string, a *keyAnswer) (ring.View, error) {
 	id, err := client.Place(ctx, key)
 	if err != nil {
@@ -64,7 +64,7 @@ func (d *Dashboard) find(ctx context.Context, client *rpc.Client, key []byte, st
 			t.add(id, owner, node.Hop{Node: h.Node, Covered: h.Covered, RTT: h.RTT, Err: h.Err}, h.Settled, style)
 		}
 	default:
-		return ring.View{}, invalid("trace: %q, want %s or %s", style, byProcess, byFingers)
+		return ring.View{}, invalid("invalid trace %q: must be %s or %s", style, byProcess, byFingers)
 	}
 	a.ID, a.Owner, a.Arc = id.String(), ref{owner.Self.ID.String(), owner.Self.Addr}, arcOf(owner.Arc())
 	if t.Elapsed = time.Since(began).Nanoseconds(); style != "" {
@@ -73,7 +73,7 @@ func (d *Dashboard) find(ctx context.Context, client *rpc.Client, key []byte, st
 	return owner, nil
 }
 
-// add appends a call, with the reason why it was made.
+// add appends a hop, with the reason why the lookup took it.
 func (t *trace) add(id ring.ID, owner ring.View, h node.Hop, settles bool, style string) {
 	out := hop{Node: ref{h.Node.ID.String(), h.Node.Addr}, RTT: h.RTT.Nanoseconds(), Covered: h.Covered}
 	if h.Node.ID != id {
@@ -85,30 +85,30 @@ func (t *trace) add(id ring.ID, owner ring.View, h node.Hop, settles bool, style
 			before = &t.Hops[i]
 		}
 	}
-	left := func(share float64) string { return fmt.Sprintf("%.3g %%", 100*share) }
+	left := func(share float64) string { return fmt.Sprintf("%.3g%%", 100*share) }
 	switch {
 	case h.Err != nil:
 		out.Kind, out.Error = "failed", h.Err.Error()
-		out.Why = "It does not answer, so the lookup goes round it."
+		out.Why = "This node did not respond, so the lookup routes around it."
 	case h.Node == owner.Self && (settles || style != byFingers):
 		out.Kind, out.Arc, out.Left = "owner", arcOf(owner.Arc()), 0
-		out.Why = "It is the first node at or behind the key, and says so itself: the key lies in its arc. So it is the owner."
+		out.Why = "This is the first node at or after the key. It confirms that the key is in its range, so it is the owner."
 		if before == nil {
-			out.Why = "Gossip has told this process of all nodes, so it asks the first one behind the key at once. That says itself that the key lies in its arc: it is the owner."
+			out.Why = "The server already knows the first node after the key, so it asks that node directly. The node confirms that it owns the key."
 		}
 	case settles:
 		out.Kind = "successor"
-		out.Why = "It was named as the first node behind the key, and says that another one has come between."
+		out.Why = "This node was expected to own the key, but it reports that another node now lies between it and the key."
 	case before == nil:
 		out.Kind = "start"
-		out.Why = fmt.Sprintf("The lookup begins at a node of the process that this page comes from, the one closest before the key: %s of the ring are left.", left(out.Left))
+		out.Why = fmt.Sprintf("The lookup starts at this server's closest virtual node before the key, %s of the ring away from it.", left(out.Left))
 	default:
 		out.Kind = "finger"
-		out.Why = fmt.Sprintf("Of all fingers and successors of the node before, it is the best on the way to the key: of the ring, %s are left, and were %s.",
-			left(out.Left), left(before.Left))
+		out.Why = fmt.Sprintf("This is the best next hop among the previous node's fingers and successors. The distance to the key drops from %s to %s of the ring.",
+			left(before.Left), left(out.Left))
 	}
 	if out.Covered && out.Kind != "owner" && out.Kind != "successor" {
-		out.Why += " Its list of successors reaches past the key, so it knows who the owner is."
+		out.Why += " This node's successor list extends past the key, so it knows the owner."
 	}
 	t.Hops = append(t.Hops, out)
 }

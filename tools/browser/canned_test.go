@@ -52,7 +52,7 @@ func canned(t *testing.T, processes int) string {
 	mux.HandleFunc("/api/v1/ring", func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(object{
 			"at": now, "self": all[0]["id"], "cluster": "1", "seq": 1, "processes": all, "flows": []object{}, "events": []object{},
-			"severity": "soon", "sentence": "One process is gone. Nothing is lost.", "detail": "", "findings": []object{},
+			"severity": "soon", "sentence": "One server is not responding. No data has been lost.", "detail": "", "findings": []object{},
 		})
 	})
 	mux.HandleFunc("/api/v1/events", func(w http.ResponseWriter, r *http.Request) {
@@ -153,12 +153,12 @@ func TestStory(t *testing.T) {
 		return lines.map(l => words(l).what).reverse().join("\n");
 	})`)
 	must(t, err)
-	want := `X does not answer
-Y does not answer
-The ring is whole again within 2 ms: 2 nodes have new neighbors
-10 records copied between processes
+	want := `X is not responding
+Y is not responding
+The ring stabilized in 2 ms: 2 virtual nodes have new neighbors
+10 records copied between servers
 X is back
-X does not answer`
+X is not responding`
 	if got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}

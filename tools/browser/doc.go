@@ -1,3 +1,3 @@
-// Package browser opens the dashboard of a real ring in a real browser: for its tests, which are here, and for the
-// picture in the README (screenshot). Without Chromium the tests are skipped.
+// Package browser opens the dashboard of a real ring in Chromium. Its tests exercise the dashboard, and the screenshot
+// command uses it to take the picture in the documentation. The tests are skipped if Chromium is not installed.
 package browser

@@ -64,7 +64,7 @@ func TestCollection(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	page := tab(t, r.Page+"#/key/dXNlcg", 1240, 1000)
-	must(t, page.Until(says(".elements", "<b>Ann</b>")+` && `+says(".side", "A hash of 2 elements:")))
+	must(t, page.Until(says(".elements", "<b>Ann</b>")+` && `+says(".side", "A hash with 2 elements:")))
 	_, err := browser.Eval[string](page, "location.hash = '#/key/cmFua3M'")
 	must(t, err)
 	must(t, page.Until(says(".elements tr:last-child td:last-child", "20")))
@@ -106,10 +106,10 @@ func TestTour(t *testing.T) {
 	must(t, press(`.tour form .primary`))
 	must(t, page.Until(`document.querySelector(".holds.owner") && `+says(".tour .primary", "Kill")))
 	must(t, press(`.tour .primary`))
-	must(t, page.Until(says(".tour .here h2", "Nothing is lost")))
+	must(t, page.Until(says(".tour .here h2", "No data was lost")))
 	if text, err := browser.Eval[string](page, `document.querySelector(".checks").innerText`); err != nil || text == "" {
 		t.Errorf("%q, %v", text, err)
 	}
 	must(t, press(`.tour .here button`)) // starts a process, which may take over the address and the key
-	must(t, page.Until(alive(5)+` && `+says(".checks", "3 of 3 copies")+` && `+says(".tour .here h2", "Nothing is lost")))
+	must(t, page.Until(alive(5)+` && `+says(".checks", "3 of 3 replicas")+` && `+says(".tour .here h2", "No data was lost")))
 }

@@ -53,8 +53,8 @@ type Ring struct {
 	output safeBuffer
 }
 
-// lines of the greeting: process 1   127.0.0.1:7400   http://127.0.0.1:7402/
-var first = regexp.MustCompile(`process 1\s+(\S+)\s+(http://\S+/)`)
+// first matches the first server's line of the startup banner: server 1   127.0.0.1:7400   http://127.0.0.1:7402/
+var first = regexp.MustCompile(`(?:process|server) 1\s+(\S+)\s+(http://\S+/)`)
 
 // Free are the arguments for ports of loopback that nobody else has.
 var Free = []string{"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--gossip", "127.0.0.1:0"}
@@ -73,7 +73,7 @@ func Start(program string, args ...string) (*Ring, error) {
 		}
 	}
 	r.Stop()
-	return nil, fmt.Errorf("chordd --dev has not said where its page is:\n%s", r.output.String())
+	return nil, fmt.Errorf("chordd --dev did not print its dashboard URL:\n%s", r.output.String())
 }
 
 // Again starts the ring anew after Stop, at the addresses that it had.

@@ -26,7 +26,7 @@ func TestKillAndStart(t *testing.T) {
 	other := fmt.Sprintf(`.disc:not([aria-label^=%q])`, r.Listen) // that one serves the page
 	must(t, page.Do(chromedp.Click(chromedp.CSS(other)), chromedp.Click(chromedp.CSS(`p.chosen .danger`))))
 	must(t, page.Until(`document.querySelector(".disc.dead")`))
-	must(t, page.Until(`document.querySelector(".happened").innerText.includes("does not answer")`))
+	must(t, page.Until(`document.querySelector(".happened").innerText.includes("is not responding")`))
 	must(t, page.Do(chromedp.Click(chromedp.CSS(`p.chosen .start`))))
 	must(t, page.Until(alive(5)))
 }

@@ -1,8 +1,8 @@
-// Calls of the API. All addresses are relative, so the page works behind a proxy below any path.
+// API requests. All URLs are relative, so the page works behind a proxy under any path.
 
 const sessionKey = "chord-session";
 
-/** What went wrong, in the words of the server: code, message and perhaps a hint. */
+/** An error as the server reported it: code, message and an optional hint. */
 export class Failure extends Error {
   constructor(status, { code = "", message = `status ${status}`, hint = "", retryable = false }) {
     super(message);
@@ -10,7 +10,7 @@ export class Failure extends Error {
   }
 }
 
-/** Sends a request and returns the answer, whatever its form; a Failure if there is none, or if it is an error. */
+/** Sends a request and returns the response. Throws a Failure if there is no response or it is an error. */
 export async function send(path, options = {}) {
   const headers = new Headers(options.headers);
   const session = sessionStorage.getItem(sessionKey);
@@ -20,7 +20,7 @@ export async function send(path, options = {}) {
     answer = await fetch(`api/v1/${path}`, { ...options, headers, cache: "no-store" });
   } catch (e) {
     if (e.name === "AbortError") throw e;
-    const message = "the process that serves this page does not answer";
+    const message = "the server that hosts this dashboard is not responding";
     throw new Failure(0, { code: "UNREACHABLE", message, retryable: true });
   }
   if (answer.ok) return answer;
@@ -32,7 +32,7 @@ export async function get(path, options) {
   return (await send(path, options)).json();
 }
 
-/** Changes the token of a link that `chord dashboard` printed for a session of this tab. */
+/** Exchanges the token in a link from `chord dashboard` for a session in this tab. */
 export async function login(token) {
   sessionStorage.removeItem(sessionKey);
   const answer = await send("login", { method: "POST", headers: { Authorization: `Bearer ${token}` } });
@@ -40,8 +40,8 @@ export async function login(token) {
 }
 
 /**
- * Reads server-sent events until the stream ends or nothing has come for so long that it must be broken: the server
- * sends a comment every 15 s. EventSource would do this, but cannot say who asks.
+ * Reads server-sent events until the stream ends or is silent for 25 s; the server sends a comment every 15 s.
+ * EventSource cannot be used because it cannot send an Authorization header.
  */
 export async function stream(path, after, signal, each) {
   const silence = new AbortController();

@@ -1,7 +1,7 @@
-// Package web is the dashboard's page: plain modules that browsers run as they stand here, without a build step.
+// Package web contains the dashboard's page: plain JavaScript modules that browsers run without a build step.
 //
-// A page is a fragment (#/key/...), and all addresses are relative, so it works below any path of a proxy. Modules
-// import each other by names that the map in index.html resolves (chord/state.js). state.js and story.js are pure: a
-// state and an event in, a state out. lib has libraries as their registry serves them; lib/list says which, with their
-// hashes.
+// Each view is a URL fragment (#/key/...), and all URLs are relative, so the page works under any path of a proxy.
+// Modules import each other by names that the import map in index.html resolves (chord/state.js). state.js and story.js
+// are pure functions from a state and an event to a new state. The directory lib holds unmodified third-party
+// libraries, and lib/list records their versions and hashes.
 package web

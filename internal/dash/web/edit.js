@@ -1,17 +1,18 @@
-// Changing a value, in rings that allow it here. Who saves has seen what he replaces: every request names the version.
+// Editing a value, in rings that allow it. Every request names the version that the user saw, so it cannot overwrite a
+// concurrent change.
 import { useState } from "preact/hooks";
 import { send } from "chord/api.js";
 import { asText, fromHex, toHex, utf8 } from "chord/bytes.js";
 import { html } from "chord/html.js";
 import { Problem } from "chord/parts.js";
 
-const most = 256 << 10; // more than this is changed by a file
+const most = 256 << 10; // larger values can only be replaced by uploading a file
 
 const focus = element => element?.focus(); // one function for all renderings, so that it is called only once
 
 const condition = record => (record.found ? { "If-Match": record.version } : { "If-None-Match": "*" });
 
-/** Stores a value in place of the record that was read. */
+/** Replaces the record that was read. */
 export const put = (record, body) => send(`keys/${record.key}`, { method: "PUT", body, headers: condition(record) });
 
 export function Edit({ record, done }) {
@@ -35,7 +36,7 @@ export function Edit({ record, done }) {
     e.preventDefault();
     const body = draft.hex ? fromHex(draft.text) : utf8(draft.text);
     if (body) store(body);
-    else fail(new Error("Hex has an even number of digits 0 to 9 and a to f."));
+    else fail(new Error("Enter an even number of hex digits (0-9, a-f)."));
   };
   const look = () => {
     fail(null);
@@ -46,10 +47,10 @@ export function Edit({ record, done }) {
   if (draft) {
     return html`
       <form class="edit" onSubmit=${submit}>
-        <label>New value${draft.hex && ", in hex"}
+        <label>New value${draft.hex && " (hex)"}
           <textarea ref=${focus} rows="6" spellcheck=${false} value=${draft.text}
             onInput=${e => setDraft({ ...draft, text: e.target.value })} /></label>
-        <button class="primary" disabled=${busy}>Store</button>
+        <button class="primary" disabled=${busy}>Save</button>
         <button type="button" onClick=${() => setDraft(null)}>Cancel</button>
         ${problem}
       </form>`;
@@ -58,13 +59,13 @@ export function Edit({ record, done }) {
     <div class="edit">
       ${Number(record.bytes) <= most && !record.elements && html`
         <button type="button" disabled=${busy} onClick=${() => run(async () => setDraft(await draftOf(record)))}>
-          ${record.found ? "Edit" : "Create it"}</button>`}
-      ${!record.elements && html`<label class="button">From a file
+          ${record.found ? "Edit" : "Create"}</button>`}
+      ${!record.elements && html`<label class="button">Upload a file
         <input type="file" onChange=${e => e.target.files[0] && store(e.target.files[0])} /></label>`}
       ${record.found && !sure && html`<button type="button" class="danger" onClick=${() => ask(true)}>Delete</button>`}
       ${record.found && sure && html`
-        <button type="button" class="danger" disabled=${busy} onClick=${remove}>Delete it now</button>
-        <button type="button" onClick=${() => ask(false)}>Keep it</button>`}
+        <button type="button" class="danger" disabled=${busy} onClick=${remove}>Confirm delete</button>
+        <button type="button" onClick=${() => ask(false)}>Cancel</button>`}
       ${problem}
     </div>`;
 }
@@ -72,7 +73,7 @@ export function Edit({ record, done }) {
 const Changed = ({ look }) => html`
   <div class="problem" role="alert">
     <b>The key has changed since you read it. Nothing was overwritten.</b>
-    <p><button type="button" onClick=${look}>Show what is there now</button> Your text stays here.</p>
+    <p><button type="button" onClick=${look}>Load the current value</button> Your edits are kept.</p>
   </div>`;
 
 /** The whole value, to be edited as text or, if a text field would change it, as hex. */

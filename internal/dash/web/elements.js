@@ -1,6 +1,6 @@
-// What clients of Redis have put into a hash, list, set or sorted set: its first elements.
+// The first elements of a Redis hash, list, set or sorted set.
 import { fromBase64url, wholeCharacters } from "chord/bytes.js";
-import { count } from "chord/format.js";
+import { count, plural } from "chord/format.js";
 import { html } from "chord/html.js";
 import { Bytes } from "chord/parts.js";
 
@@ -8,10 +8,10 @@ const heads = { hash: ["Field", "Value"], "sorted set": ["Member", "Score"] };
 
 export function Elements({ of }) {
   const { count: all, first, large } = of.elements, head = heads[of.form];
-  if (large) return html`<p>This is a large ${of.form}. Read it with a client of Redis.</p>`;
-  const some = first.length < all && `. The first ${first.length}`;
+  if (large) return html`<p>This ${of.form} is too large to show here. Read it with a Redis client.</p>`;
+  const some = first.length < all && `, of which these are the first ${first.length}`;
   return html`
-    <p>A ${of.form} of ${count(all)} element${all !== 1 && "s"}${some}:</p>
+    <p>A ${of.form} with ${plural(all, "element")}${some}:</p>
     <div class="elements" tabindex="0"><table aria-label="Elements">
       ${head && html`<thead><tr>${head.map(name => html`<th>${name}</th>`)}</tr></thead>`}
       <tbody>${first.map(parts => html`<tr>${parts.map(part => html`<td><${Part} of=${part} /></td>`)}</tr>`)}</tbody>

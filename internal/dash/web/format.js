@@ -1,6 +1,8 @@
-// Numbers and times for people. -1 and 0 times mean that nobody knows.
+// Formatting of numbers and times. A size of -1 and a time of 0 mean unknown.
 
 export const count = n => Math.round(Number(n)).toLocaleString("en");
+
+export const plural = (n, one, many = `${one}s`) => `${count(n)} ${Number(n) === 1 ? one : many}`;
 
 export function bytes(n) {
   let value = Number(n);
@@ -13,7 +15,7 @@ export function bytes(n) {
 
 export const rate = n => (n < 10 && n > 0 ? n.toFixed(1) : count(n));
 
-/** A latency; there is none without operations. */
+/** A latency, or a dash if there were no operations. */
 export const millis = ms => (ms === 0 ? "–" : ms < 10 ? `${ms.toFixed(1)} ms` : duration(ms));
 
 export function duration(ms) {
@@ -25,17 +27,17 @@ export function duration(ms) {
   return s < 172800 ? `${Math.round(s / 3600)} h` : `${Math.round(s / 86400)} d`;
 }
 
-export const percent = part => `${(100 * part).toFixed(part < 0.1 ? 1 : 0)} %`;
+export const percent = part => `${(100 * part).toFixed(part < 0.1 ? 1 : 0)}%`;
 
 const time = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const day = new Intl.DateTimeFormat("en-GB", { day: "numeric", month: "short", year: "numeric" });
 
-/** The time of day; with the day if that is another one. */
+/** The time of day, preceded by the date unless that is today. */
 export function clock(ms) {
   const there = new Date(ms);
   const today = there.toDateString() === new Date().toDateString();
   return today ? time.format(there) : `${day.format(there)}, ${time.format(there)}`;
 }
 
-/** A message as a sentence. Messages of programs begin small and end without a full stop. */
+/** Capitalizes a message from the server and ends it with a period. */
 export const sentence = text => text && text[0].toUpperCase() + text.slice(1) + (/[.!?:]$/.test(text) ? "" : ".");

@@ -1,8 +1,8 @@
-// Finding keys: one by its name, or those that begin alike.
+// Finding a key by name, or listing keys by prefix.
 import { useEffect, useState } from "preact/hooks";
 import { get } from "chord/api.js";
 import { fromBase64url, fromHex, toBase64url, utf8 } from "chord/bytes.js";
-import { bytes, clock, percent } from "chord/format.js";
+import { bytes, clock, percent, plural } from "chord/format.js";
 import { html } from "chord/html.js";
 import { Bytes, Problem } from "chord/parts.js";
 
@@ -16,14 +16,14 @@ export function KeysPage({ state, args }) {
     <h1 tabindex="-1">Keys</h1>
     <div class="finders">
       <${Finder} label="Find a key" button="Find" go=${find} />
-      <${Finder} label="List keys that begin with" button="List" hint="nothing lists all" go=${list} />
+      <${Finder} label="List keys by prefix" button="List" hint="Leave empty for all keys" go=${list} />
     </div>
     ${prefix === undefined ? html`
-      <p class="soft">Keys lie all over the ring. Finding one takes a call or a few; a list has to ask every
-        process.</p>`
+      <p class="soft">Keys are spread over the ring by hash. Finding one key takes a few RPCs at most, but listing
+        keys scans every server.</p>`
       : html`<${List} key=${prefix} prefix=${prefix} />`}
     ${state.edit && html`
-      <p class="soft">To make a new key, find it: the page of a key that does not exist can create it.</p>`}`;
+      <p class="soft">To create a key, enter its name under "Find a key", then click Create.</p>`}`;
 }
 
 /** A field for a key, as text or as bytes in hex. */
@@ -43,11 +43,11 @@ function Finder({ label, button, hint = "", go }) {
         <input type="checkbox" checked=${hex} onChange=${e => setHex(e.target.checked)} /> hex
       </label>
       <button>${button}</button>
-      ${bad && html`<p class="bad" role="alert">Hex has an even number of digits 0 to 9 and a to f.</p>`}
+      ${bad && html`<p class="bad" role="alert">Enter an even number of hex digits (0-9, a-f).</p>`}
     </form>`;
 }
 
-/** Lists in the order of the ring, a hundred keys at a time, and says how much of the ring it has seen. */
+/** Lists keys in hash order, a page at a time, and shows how much of the ring has been scanned. */
 function List({ prefix }) {
   const [list, set] = useState({ keys: [], after: "", seen: 0, done: false, failure: null });
   const [wanted, want] = useState(page);
@@ -61,10 +61,9 @@ function List({ prefix }) {
     );
     return () => stop.abort();
   }, [list, wanted]);
-  const number = keys.length === 1 ? "1 key" : `${keys.length} keys`;
   return html`
-    <p role="status">${number}${done ? "." : ` in ${percent(seen)} of the ring.`} <span class="soft">In the order of the
-      ring, not of the alphabet.</span></p>
+    <p role="status">${plural(keys.length, "key")}${done ? "." : ` in the first ${percent(seen)} of the ring.`}
+      ${" "}<span class="soft">Keys are listed in hash order, not sorted.</span></p>
     ${keys.length > 0 && html`
       <div class="scroll"><table aria-label="Keys">
         <thead><tr><th>Key</th><th class="number">Size</th><th class="wide">Expires</th></tr></thead>
@@ -73,9 +72,9 @@ function List({ prefix }) {
     ${failure && html`
       <${Problem} of=${failure} />
       <button type="button" onClick=${() => set({ ...list, failure: null })}>Try again</button>`}
-    ${!enough && html`<p class="soft">Asking …</p>`}
+    ${!enough && html`<p class="soft">Scanning…</p>`}
     ${enough && !done && !failure && html`
-      <button type="button" onClick=${() => want(keys.length + page)}>More</button>`}`;
+      <button type="button" onClick=${() => want(keys.length + page)}>Load more</button>`}`;
 }
 
 const Row = ({ k }) => html`

@@ -1,4 +1,4 @@
-// What --dev allows: to kill processes, and to start more.
+// The buttons that kill and start servers in a --dev ring.
 import { useState } from "preact/hooks";
 import { send } from "chord/api.js";
 import { html } from "chord/html.js";
@@ -7,12 +7,12 @@ import { Problem } from "chord/parts.js";
 export const kill = id => send(`dev/processes/${id}/kill`, { method: "POST" });
 
 export function Kill({ state, id }) {
-  if (id === state.self) return html`<span class="soft">It serves this page.</span>`;
-  return html`<${Action} name="Kill it" kind="danger" run=${() => kill(id)} />`;
+  if (id === state.self) return html`<span class="soft">It hosts this dashboard.</span>`;
+  return html`<${Action} name="Kill server" kind="danger" run=${() => kill(id)} />`;
 }
 
 export function Start() {
-  return html`<${Action} name="Start one more" kind="start" run=${() => send("dev/processes", { method: "POST" })} />`;
+  return html`<${Action} name="Add a server" kind="start" run=${() => send("dev/processes", { method: "POST" })} />`;
 }
 
 function Action({ name, run, kind }) {

@@ -1,5 +1,5 @@
-// Keeps the page's state up to date: loads the ring once, then follows its events, and begins anew when the server has
-// been away. A tab that nobody sees does not ask.
+// Keeps the page's state up to date: loads the ring, follows its events, and reloads after a lost connection. A hidden
+// tab sends no requests.
 import { get, stream } from "chord/api.js";
 import { apply, begin, load } from "chord/state.js";
 
@@ -40,7 +40,7 @@ export function follow(show) {
           if (event.k === "reset") connection.abort();
           else set(apply(state, event));
         });
-        throw new Error("the server has ended the connection");
+        throw new Error("the server closed the connection");
       } catch (failure) {
         if (connection.signal.aborted) continue;
         set({ ...state, lost: state.lost ?? { since: Date.now(), failure } });

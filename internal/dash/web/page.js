@@ -1,4 +1,4 @@
-// The frame around the pages: where one is, the search, the keyboard, and what to say when nobody answers.
+// The frame around the pages: navigation, search, keyboard shortcuts, and the banner for a lost connection.
 import { render } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { login } from "chord/api.js";
@@ -50,7 +50,7 @@ function App() {
     <${Head} state=${state} at=${at} />
     <main>
       ${state.lost && html`<${Lost} lost=${state.lost} known=${state.known} />`}
-      ${!state.known && !state.lost && html`<p class="soft">Asking the ring …</p>`}
+      ${!state.known && !state.lost && html`<p class="soft">Loading…</p>`}
       ${state.known && html`
         <div class=${state.lost ? "old" : ""}>
           <${at.page} key=${route} state=${state} now=${now + state.skew} args=${at.at.exec(route) ?? []} />
@@ -90,24 +90,24 @@ function Head({ state, at }) {
         <a href=${p.href} aria-current=${current(p)}>${p.name}</a>`)}
       </nav>
       <form role="search" onSubmit=${find}>
-        <input ref=${field} type="search" list="addresses" placeholder="Find a key or process"
-          aria-label="Find a key or process" autocomplete="off" spellcheck=${false} /><kbd aria-hidden="true">/</kbd>
+        <input ref=${field} type="search" list="addresses" placeholder="Find a key or server"
+          aria-label="Find a key or server" autocomplete="off" spellcheck=${false} /><kbd aria-hidden="true">/</kbd>
         <datalist id="addresses">${state.processes.map(p => html`<option value=${p.addr} />`)}</datalist>
       </form>
-      <dialog ref=${help} aria-label="Keyboard">
-        <h2>Keyboard</h2>
+      <dialog ref=${help} aria-label="Keyboard shortcuts">
+        <h2>Keyboard shortcuts</h2>
         <dl>
-          <dt>/</dt><dd>find a key or a process</dd>
-          <dt>← →</dt><dd>along the ring, when the picture has the focus</dd>
-          <dt>Enter</dt><dd>open what is chosen</dd>
-          <dt>?</dt><dd>this list</dd>
+          <dt>/</dt><dd>Find a key or server</dd>
+          <dt>← →</dt><dd>Select the previous or next server in the ring diagram</dd>
+          <dt>Enter</dt><dd>Open the selected server</dd>
+          <dt>?</dt><dd>Show this help</dd>
         </dl>
         <form method="dialog"><button>Close</button></form>
       </dialog>
     </header>`;
 }
 
-/** Nobody answers, or not to us: since when, and what would help. */
+/** The banner for a server that does not respond or denies access. */
 function Lost({ lost, known }) {
   const { status, message, hint } = lost.failure;
   if (status === 401 || status === 403) {
@@ -118,12 +118,12 @@ function Lost({ lost, known }) {
         ${status === 401 && html`<${Command} text="chord dashboard" />`}
       </section>`;
   }
-  const silent = "The process that serves this page has stopped, or the way to it is cut.";
+  const silent = "The server that hosts this dashboard is down or unreachable.";
   return html`
     <section class="lost" role="alert">
-      <h1 tabindex="-1">No answer from ${location.host} since ${clock(lost.since)}.</h1>
+      <h1 tabindex="-1">No response from ${location.host} since ${clock(lost.since)}.</h1>
       <p>${status ? sentence(message) : silent}
-        ${known && " Below is what it said before."} This page goes on by itself when it is back.</p>
+        ${known && " The last known state is shown below."} This page reconnects automatically.</p>
     </section>`;
 }
 
@@ -132,9 +132,9 @@ function Foot({ state }) {
   return html`
     <footer>
       ${own && html`
-        <span>Seen from ${own.addr}, version ${own.version}. ${own.replicas} copies of each key;
-          ${" "}${own.write_quorum} must store a write, ${own.read_quorum} answer a read.</span>`}
-      <nav aria-label="For programs">
+        <span>Served by ${own.addr}, version ${own.version}. Replication factor ${own.replicas},
+          write quorum ${own.write_quorum}, read quorum ${own.read_quorum}.</span>`}
+      <nav aria-label="Endpoints">
         <a href="api/v1/ring">API</a>
         <a href="metrics">metrics</a>
         <a href="readyz?verbose">health</a>
@@ -145,7 +145,7 @@ function Foot({ state }) {
 
 const link = token();
 if (link) {
-  history.replaceState(null, "", "#/"); // it is good for one use, and nobody should see it
-  await login(link).catch(() => {}); // the first request says what is missing
+  history.replaceState(null, "", "#/"); // keep the one-time token out of the address bar
+  await login(link).catch(() => {}); // the first API request reports the failure
 }
 render(html`<${App} />`, document.body);

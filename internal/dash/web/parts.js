@@ -61,13 +61,13 @@ export function usePolled(ask, every, inputs) {
   return result;
 }
 
-/** The last hour of operations and of how long they took. */
+/** Throughput and latency over the last hour. */
 export function Rates({ history }) {
   const sum = history.reads.map((n, i) => (n === null ? null : n + history.writes[i]));
   return html`
     <section class="charts">
       <${Chart} name="Operations/s" values=${sum} show=${rate} />
-      <${Chart} name="p99" values=${history.p99_ms} show=${millis} />
+      <${Chart} name="p99 latency" values=${history.p99_ms} show=${millis} />
     </section>`;
 }
 
@@ -85,10 +85,10 @@ function Chart({ name, values, show }) {
     <figure class="chart">
       <figcaption>${name} <b>${last}</b></figcaption>
       <svg viewBox=${`0 0 ${wide} ${high}`} preserveAspectRatio="none" role="img"
-        aria-label=${`${name} in the last ${span}: now ${last}, at most ${most}`}>
+        aria-label=${`${name} in the last ${span}: now ${last}, peak ${most}`}>
         <path class="base" d=${`M0 ${high - 1}H${wide}`} /><path class="line" d=${line(shown)} />
       </svg>
-      <small><span>${span} ago</span><span>up to ${most}</span><span>now</span></small>
+      <small><span>${span} ago</span><span>peak ${most}</span><span>now</span></small>
     </figure>`;
 }
 

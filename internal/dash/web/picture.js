@@ -1,5 +1,5 @@
-// The ring as a picture: outside the places, inside the processes that own them. Up to eight processes have a color
-// each and ribbons to their arcs; of more, only those that are selected or in trouble stand out.
+// The ring diagram: key ranges on the outside, and the servers that own them on the inside. Up to eight servers each
+// get a color and ribbons to their ranges. In a larger ring, only selected and unhealthy servers stand out.
 import { useMemo } from "preact/hooks";
 import {
   arc, band, bow, discs, edge, inner, middle, point, ribbon, ring, shortNames, useEased,
@@ -46,7 +46,7 @@ export function Picture({ state, selected, select, mark, hops = [], now }) {
 
   return html`
     <div class="picture" role="listbox" tabindex="0" onKeyDown=${keys}
-      aria-label="Processes of the ring; arrows choose one, Enter opens it"
+      aria-label="Servers in the ring. Use the arrow keys to select a server and Enter to open it."
       aria-activedescendant=${selected && `disc-${selected}`}>
       <svg viewBox="0 0 640 640" class=${`${dims ? "dims" : mark ? "marked" : ""} ${colored ? "" : "many"}`}>
         <circle class="track" cx=${middle} cy=${middle} r=${ring} stroke-width=${band} />
@@ -83,7 +83,7 @@ function Arcs({ nodes, colored, selected, select, at, hue, look, names }) {
     <g stroke-width=${band}>${serving.map((n, i) => html`
       <path key=${n.id} class=${`arc ${hue(n.process)} ${i % 2 ? "odd" : ""} ${on(n)} ${look(n.process)}`}
         d=${arc(n.at, size(n), ring)} onClick=${() => select(n.process)}>
-        <title>${names.get(n.process)} has ${(100 * n.size).toFixed(1)} % of the ring here</title>
+        <title>Key range owned by ${names.get(n.process)}: ${(100 * n.size).toFixed(1)}% of the ring</title>
       </path>`)}
     </g>
     ${colored && serving.map(n => html`<path class="edge" d=${edge(n.at)} />`)}`;
@@ -104,7 +104,7 @@ function Disc({ p, at, look, hue, name, size, selected, select }) {
     </g>`;
 }
 
-/** A step of a lookup, with its number outside of the ring, and the way there from the last node that answered. */
+/** A lookup hop: its number outside the ring, and a line from the last node that responded. */
 function Hop({ hops, i }) {
   const turns = hops.map(h => turn(h.node.id)), at = turns[i];
   const before = hops.slice(0, i).findLastIndex(h => h.kind !== "failed");

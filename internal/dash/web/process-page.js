@@ -1,6 +1,6 @@
-// One process: what it does, what it holds, whom it knows.
+// One server: its load, its storage, and the routing state of its virtual nodes.
 import { get } from "chord/api.js";
-import { bytes, clock, count, duration, millis, percent, rate } from "chord/format.js";
+import { bytes, clock, count, duration, millis, percent, plural, rate } from "chord/format.js";
 import { Happened } from "chord/happened.js";
 import { html } from "chord/html.js";
 import { Kill } from "chord/lab.js";
@@ -15,9 +15,9 @@ export function ProcessPage({ state, args, now }) {
   const { answer, failure } = usePolled(signal => get(`processes/${id}`, { signal }), 5000, [id]);
   if (!p) {
     return html`
-      <h1 tabindex="-1">Process <${Id} of=${id} /></h1>
-      <p>The ring knows of no such process. It may have left.</p>
-      <p><a href="#/">To the ring</a></p>`;
+      <h1 tabindex="-1">Server <${Id} of=${id} /></h1>
+      <p>This server is not in the ring. It may have been removed.</p>
+      <p><a href="#/">Back to the ring</a></p>`;
   }
   const { say, tone } = standings[standing(p)];
   const lines = (answer?.events ?? []).reduce((all, e) => tell(all, e, id => addressOf(state, id)), []);
@@ -42,20 +42,20 @@ export function ProcessPage({ state, args, now }) {
 }
 
 function Facts({ p, now }) {
-  if (!p.seen) return html`<section><p>It has told nothing about itself yet.</p></section>`;
+  if (!p.seen) return html`<section><p>This server has not reported its status yet.</p></section>`;
   const errors = p.rates.errors > 0 ? `, ${rate(p.rates.errors)} errors/s` : "";
   const facts = [
-    ["Told", `${duration(Math.max(0, now - p.seen))} ago`],
-    ["Serves", `${rate(p.rates.reads)} reads/s, ${rate(p.rates.writes)} writes/s${errors}`],
+    ["Last seen", `${duration(Math.max(0, now - p.seen))} ago`],
+    ["Throughput", `${rate(p.rates.reads)} reads/s, ${rate(p.rates.writes)} writes/s${errors}`],
     ["Latency", `median ${millis(p.rates.p50_ms)}, p99 ${millis(p.rates.p99_ms)}`],
-    ["Holds", `${count(p.records)} records`],
+    ["Records", count(p.records)],
     p.store === "memory" ? ["Memory", `${bytes(p.memory_bytes)} of ${bytes(p.memory_limit)}`]
-      : ["Disk", `${bytes(p.disk_bytes)}, ${bytes(p.free_bytes)} free`],
-    ["Answers", p.check && answers(p.check)],
+      : ["Disk", `${bytes(p.disk_bytes)} used, ${bytes(p.free_bytes)} free`],
+    ["Consistency check", p.check && answers(p.check)],
     ["Zone", p.zone],
     ["Version", p.version],
-    ["Runs for", p.started && duration(now - p.started)],
-    ["Refuses writes", p.store_error || p.clock_error],
+    ["Uptime", p.started && duration(now - p.started)],
+    ["Rejecting writes", p.store_error || p.clock_error],
   ];
   return html`
     <section><dl>${facts.filter(([, value]) => value).map(([name, value]) => html`
@@ -63,26 +63,26 @@ function Facts({ p, now }) {
     </dl></section>`;
 }
 
-/** What a process has checked of the ring's answers. */
+/** The results of the consistency check on this server. */
 function answers({ answers, keys, wrong, latest, off }) {
   const bad = Math.max(wrong, latest.length);
-  const checked = `${count(answers)} checked on ${count(keys)} keys, ${bad ? count(bad) : "none"} wrong`;
-  return off ? `${checked}; its own are not checked: ${off}` : checked;
+  const checked = `${plural(answers, "response")} on ${plural(keys, "key")}, ${bad ? count(bad) : "none"} wrong`;
+  return off ? `${checked}; this server's own responses are not checked: ${off}` : checked;
 }
 
-/** The nodes of a process, each with what the paper gives it: predecessor, successors, fingers. */
+/** The server's virtual nodes, each with its predecessor, successor list, fingers and replica set. */
 function Nodes({ nodes }) {
   return html`
     <section class="processes">
-      <h2>Places on the ring</h2>
-      <p class="soft">A process has several nodes, so that its share is fair. Each knows the nodes around it and some
-        far away.</p>
+      <h2>Virtual nodes</h2>
+      <p class="soft">A server takes several positions on the ring, called virtual nodes, to even out its share of the
+        keys. Each virtual node has its own predecessor, successor list and finger table.</p>
       ${nodes.map(n => html`<${Node} key=${n.id} n=${n} />`)}
     </section>`;
 }
 
 function Node({ n }) {
-  const state = !n.serving ? "does not serve" : n.settled ? "copies agree" : "compares copies";
+  const state = !n.serving ? "not serving" : n.settled ? "replicas in sync" : "syncing replicas";
   return html`
     <details class="node">
       <summary><${Id} of=${n.id} /> <b>${percent(n.share)}</b> <span class="soft">${state}</span></summary>
@@ -90,7 +90,7 @@ function Node({ n }) {
         <${Refs} title="Predecessor" refs=${n.predecessor ? [n.predecessor] : []} />
         <${Refs} title="Successors" refs=${n.successors} />
         <${Refs} title="Fingers" refs=${n.fingers} />
-        <${Refs} title="Copies at" refs=${n.group} />
+        <${Refs} title="Replica set" refs=${n.group} />
       </div>
     </details>`;
 }

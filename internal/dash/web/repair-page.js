@@ -1,5 +1,5 @@
-// What is being copied, what waits, what fails: all from the state that the page has anyway.
-import { bytes, clock, count, duration, percent } from "chord/format.js";
+// Repair progress and failures, derived from the state that the page already has.
+import { bytes, clock, count, duration, percent, plural } from "chord/format.js";
 import { html } from "chord/html.js";
 import { Picture, open } from "chord/picture.js";
 import { Sign, standings } from "chord/signs.js";
@@ -10,27 +10,27 @@ export function RepairPage({ state, now }) {
   const serving = state.nodes.filter(n => n.serving), agree = serving.filter(n => n.settled).length;
   return html`
     <h1 tabindex="-1">Repair</h1>
-    <p class="lead">${agree === serving.length ? "All copies of all keys agree."
-      : `Copies agree on ${count(agree)} of ${count(serving.length)} arcs of the ring.`}</p>
+    <p class="lead">${agree === serving.length ? "All replicas are in sync."
+      : `Replicas are in sync for ${count(agree)} of ${plural(serving.length, "key range")}.`}</p>
     <div class="columns">
       <section class="stage"><${Picture} state=${state} select=${open} now=${now} /></section>
       <div class="side">
         <ul class="numbers">
-          <li><b>${sum("comparing")}</b> being compared</li>
-          <li><b>${sum("waiting")}</b> wait their turn</li>
-          <li><b>${sum("held")}</b> wait for somebody who is away</li>
+          <li><b>${sum("comparing")}</b> key ranges being repaired</li>
+          <li><b>${sum("waiting")}</b> key ranges queued</li>
+          <li><b>${sum("held")}</b> key ranges waiting for a server to return</li>
           <li><b>${sum("left")}</b> records left to copy</li>
         </ul>
-        <${Jobs} title="By process" list=${state.processes.filter(busy)} show=${p => html`
+        <${Jobs} title="Progress by server" list=${state.processes.filter(busy)} show=${p => html`
           <a href=${`#/process/${p.id}`}>${p.addr}</a><${Progress} p=${p} />`} />
-        <${Jobs} title="On the way now" list=${flowsAt(state, now)} show=${f => html`
+        <${Jobs} title="Transfers in progress" list=${flowsAt(state, now)} show=${f => html`
           <span>${f.from} <${Sign} of="left" label="to" /> ${f.to}</span>
-          <span>${count(f.records)} records, ${bytes(f.bytes)}</span>`} />
-        <${Jobs} title="What fails" list=${state.processes.flatMap(failures)} show=${f => html`
+          <span>${plural(f.records, "record")}, ${bytes(f.bytes)}</span>`} />
+        <${Jobs} title="Failed repairs" list=${state.processes.flatMap(failures)} show=${f => html`
           <span>${f.by} with ${f.addr}</span><span class="bad">${f.text}</span>
-          <span class="soft">${count(f.count)} times, last ${clock(f.last)}</span>`} />
-        <p class="soft">The owner of an arc compares it with each copy: at once after a change, and every minute.
-          Equal ones are done after one small message each way.</p>
+          <span class="soft">${plural(f.count, "failure")}, the latest at ${clock(f.last)}</span>`} />
+        <p class="soft">The owner of a key range compares it with each replica after a membership change, and once a
+          minute by default. A replica that is in sync costs one small round trip.</p>
       </div>
     </div>`;
 }
@@ -49,10 +49,10 @@ function Progress({ p }) {
   if (Number(left) > 0) {
     return html`
       <progress value=${part} aria-label="copied">${percent(part)}</progress>
-      <span>${percent(part)}, ${count(left)} records left${left_ms > 0 && `, about ${duration(left_ms)}`}</span>`;
+      <span>${percent(part)}, ${plural(left, "record")} left${left_ms > 0 && `, about ${duration(left_ms)}`}</span>`;
   }
   if (held === 0) return html`<span class="soft">${standings[standing(p)].say}</span>`;
   return html`
-    <span class="wait"><${Sign} of="stopped" /> ${count(held)} arcs wait up to ${duration(held_ms)} for who is
-      away</span>`;
+    <span class="wait"><${Sign} of="stopped" /> Re-replication of ${plural(held, "key range")} starts
+      within ${duration(held_ms)}</span>`;
 }

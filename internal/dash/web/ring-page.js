@@ -1,7 +1,7 @@
-// The first page: how the ring is, what it looks like, what to do, what happened.
+// The overview: the ring's health, its diagram, the doctor's findings and recent events.
 import { useState } from "preact/hooks";
 import { get } from "chord/api.js";
-import { bytes, clock, count, duration, millis, percent, rate, sentence } from "chord/format.js";
+import { bytes, clock, count, duration, millis, percent, plural, rate, sentence } from "chord/format.js";
 import { Happened } from "chord/happened.js";
 import { html } from "chord/html.js";
 import { Kill, Start } from "chord/lab.js";
@@ -30,7 +30,7 @@ export function RingPage({ state, now }) {
 }
 
 function Verdict({ state }) {
-  if (state.lost) return html`<p class="lead">It said last: ${state.sentence} ${sentence(state.detail)}</p>`;
+  if (state.lost) return html`<p class="lead">Last known status: ${state.sentence} ${sentence(state.detail)}</p>`;
   const severity = state.severity === "note" ? "ok" : state.severity;
   return html`
     <section class=${`verdict ${severity}`} role="status">
@@ -42,8 +42,8 @@ function Verdict({ state }) {
 function ToDo({ findings }) {
   return html`
     <section class="todo">
-      <h2>What to do</h2>
-      ${findings.length === 0 && html`<p class="soft">Nothing.</p>`}
+      <h2>Problems</h2>
+      ${findings.length === 0 && html`<p class="soft">No problems found.</p>`}
       <ul>${findings.map(f => html`<${Finding} key=${f.id + f.process} f=${f} />`)}</ul>
     </section>`;
 }
@@ -62,17 +62,17 @@ function Finding({ f }) {
     </li>`;
 }
 
-/** What is below the picture: the process that is chosen there, and in --dev what one can do to it. */
+/** The line below the diagram: the selected server and, with --dev, the buttons to kill or add one. */
 function Chosen({ state, id }) {
   const p = state.processes.find(p => p.id === id);
-  if (!p && !state.dev) return html`<p class="chosen soft">Choose a process to see what it owns.</p>`;
-  if (!p) return html`<p class="chosen soft">Choose a process to kill it. <${Start} /></p>`;
+  if (!p && !state.dev) return html`<p class="chosen soft">Select a server to see its key ranges.</p>`;
+  if (!p) return html`<p class="chosen soft">Select a server to inspect or kill it. <${Start} /></p>`;
   const own = state.nodes.filter(n => n.process === id && n.serving);
   const share = percent(own.reduce((sum, n) => sum + n.size, 0));
-  const owns = own.length > 0 && `, owns ${share} of the ring in ${count(own.length)} places`;
+  const owns = own.length > 0 && ` and owns ${share} of the ring in ${plural(own.length, "key range")}`;
   return html`
     <p class="chosen">
-      <span><b>${p.addr}</b> ${standings[standing(p)].say}${owns}.</span>
+      <span><b>${p.addr}</b> is ${standings[standing(p)].say}${owns}.</span>
       <a class="button" href=${`#/process/${id}`}>Details</a>
       ${state.dev && (p.state === "alive" ? html`<${Kill} state=${state} id=${id} />` : html`<${Start} />`)}
     </p>`;
@@ -80,19 +80,19 @@ function Chosen({ state, id }) {
 
 function Processes({ state, now }) {
   const columns = [
-    { name: "Process", value: p => p.addr, show: p => html`<${Name} state=${state} p=${p} />` },
+    { name: "Server", value: p => p.addr, show: p => html`<${Name} state=${state} p=${p} />` },
     { name: "State", value: p => standings[standing(p)].rank, show: p => html`<${Standing} p=${p} />` },
     { name: "Zone", value: p => p.zone ?? "", show: p => p.zone, wide: true },
-    { name: "Keys and copies", value: records, show: p => ifSeen(p, count(p.records)), number: true, wide: true },
+    { name: "Records", value: records, show: p => ifSeen(p, count(p.records)), number: true, wide: true },
     { name: "Operations/s", value: operations, show: p => ifSeen(p, rate(operations(p))), number: true },
     { name: "p99", value: p => p.rates.p99_ms, show: p => ifSeen(p, millis(p.rates.p99_ms)), number: true, wide: true },
-    { name: "Free", value: freeBytes, show: p => ifSeen(p, bytes(freeBytes(p))), number: true, wide: true },
-    { name: "Told", value: p => -p.seen, show: p => ago(p, now), number: true, wide: true },
+    { name: "Free space", value: freeBytes, show: p => ifSeen(p, bytes(freeBytes(p))), number: true, wide: true },
+    { name: "Last seen", value: p => -p.seen, show: p => ago(p, now), number: true, wide: true },
   ];
   return html`
     <section class="processes">
-      <h2>Processes</h2>
-      <${Table} label="Processes" rows=${state.processes} id=${p => p.id}
+      <h2>Servers</h2>
+      <${Table} label="Servers" rows=${state.processes} id=${p => p.id}
         columns=${columns.filter(c => c.name !== "Zone" || state.processes.some(p => p.zone))} />
     </section>`;
 }

@@ -1,17 +1,17 @@
-// Signs, drawn rather than written, so that they look the same with every font; and the states of processes that they
-// stand for. A color never says anything alone.
+// Status icons, and the server states that they stand for. The icons are SVG so that they look the same in every font.
+// Color is never the only cue.
 import { html } from "chord/html.js";
 
-/** By standing(process): what to say in a table, how grave it is, and what sorts first. */
+/** For each result of standing(process): a label that can follow "is", its color, and its sort order. */
 export const standings = {
-  dead: { say: "does not answer", tone: "bad", rank: 0 },
-  refusing: { say: "refuses some keys", tone: "bad", rank: 1 },
-  unknown: { say: "not heard of lately", tone: "wait", rank: 2 },
-  stopped: { say: "stopped, may come back", tone: "wait", rank: 3 },
-  joining: { say: "joins", tone: "move", rank: 4 },
-  copying: { say: "compares copies", tone: "move", rank: 5 },
-  alive: { say: "well", tone: "good", rank: 6 },
-  left: { say: "has left", tone: "soft", rank: 7 },
+  dead: { say: "not responding", tone: "bad", rank: 0 },
+  refusing: { say: "rejecting some requests", tone: "bad", rank: 1 },
+  unknown: { say: "not reporting", tone: "wait", rank: 2 },
+  stopped: { say: "stopped", tone: "wait", rank: 3 },
+  joining: { say: "joining", tone: "move", rank: 4 },
+  copying: { say: "syncing replicas", tone: "move", rank: 5 },
+  alive: { say: "healthy", tone: "good", rank: 6 },
+  left: { say: "no longer in the ring", tone: "soft", rank: 7 },
 };
 
 const shapes = {

@@ -2,7 +2,7 @@
 // function can play what was recorded.
 import { tell } from "chord/story.js";
 
-const colors = 8; // more than that, nobody tells apart
+const colors = 8; // more colors would be hard to tell apart
 const gone = new Set(["dead", "stopped", "left"]);
 const flowing = 3000; // how long, in milliseconds, records on their way are drawn
 
@@ -49,7 +49,7 @@ function put(state, process) {
   return next;
 }
 
-/** Every process keeps its color while others come and go; who has been away longest gives its own to a new one. */
+/** A server keeps its color while others come and go. A new server gets the first unused color. */
 function colored(old, processes) {
   const slots = new Map(processes.filter(p => old.has(p.id)).map(p => [p.id, old.get(p.id)]));
   const taken = new Set(slots.values());
@@ -67,8 +67,8 @@ function colored(old, processes) {
 export const colorOf = (state, id) => (state.processes.length > colors ? null : (state.slots.get(id) ?? 0) % colors);
 
 /**
- * All nodes in the order of the ring: where each is, and how long its arc is, in turns of the circle. Who is gone owns
- * nothing, whatever it said last.
+ * All virtual nodes in ring order, each with its position and the size of its key range, in turns of the circle. A
+ * server that is down owns nothing, whatever it last reported.
  */
 function layout(processes) {
   const nodes = processes.flatMap(p => p.nodes.map(n => (
@@ -102,8 +102,8 @@ const collator = new Intl.Collator("en", { numeric: true });
 export const byAddress = (a, b) => collator.compare(a.addr, b.addr);
 
 /**
- * How a process does, in one word that has a sign, a color and a sentence (standing.js). What did not answer lately is
- * not called well.
+ * A server's state as one word, for which signs.js has an icon, a color and a label. A server that failed its last
+ * status request never counts as healthy.
  */
 export function standing(p) {
   if (p.state === "dead" || p.state === "left" || p.state === "stopped") return p.state;

@@ -1,121 +1,121 @@
-// What happened, as a person would tell it: the events of one matter, which many nodes report, are one line.
-// Sections are those of the paper: Stoica et al., "Chord: a scalable peer-to-peer lookup protocol for Internet
+// Turns events into the lines of the event list. Reports of one incident from many nodes become a single line.
+// Section numbers refer to Stoica et al., "Chord: a scalable peer-to-peer lookup protocol for Internet
 // applications", IEEE/ACM Transactions on Networking 11(1), 2003.
 
-import { count, duration } from "chord/format.js";
+import { duration, plural } from "chord/format.js";
 
 const most = 200; // lines that are kept
 
-const plural = (n, one, many = `${one}s`) => `${count(n)} ${n === 1 ? one : many}`;
+const ranges = line => plural(line.nodes.size, "key range");
 const brief = error => error.slice(error.lastIndexOf(": ") + 1).trim(); // the cause; the page shows all of it below
 const about = e => e.process;
 const reporter = e => e.p;
 
-// By kind of event: of whom it is (events of the same kind and subject within `within` ms are one line), what to say,
-// and why it is so, with the paper's section where it has one.
+// For each kind of event: its subject (`of`), its text (`say`), an explanation, and the relevant section of the paper.
+// Events of the same kind and subject that are at most `within` ms apart are merged into one line.
 const kinds = {
   dead: {
-    of: about, within: 60000, sign: "dead", say: l => `${l.addr} does not answer`,
-    why: "Its connections broke, or it let several calls time out. Every node knows the next few on the ring, so "
-      + "the first of them that lives takes its place.",
+    of: about, within: 60000, sign: "dead", say: l => `${l.addr} is not responding`,
+    why: "The server failed gossip's liveness probes. It may have crashed, or be paused or partitioned. Each virtual "
+      + "node keeps a list of its successors, so the ring routes around the server.",
     section: "IV-E.3, Failure and Replication",
   },
   alive: {
     of: about, within: 60000, sign: "alive", say: l => `${l.addr} is back`,
-    ignore: (e, lines) => !lines.some(l => l.process === e.process), // of a new one, its places are told
-    why: "It greeted one member, and all others heard of it by gossip. That only says whom to call: a node counts "
-      + "as a neighbor when it has answered itself.",
+    ignore: (e, lines) => !lines.some(l => l.process === e.process), // "joined" reports a new server
+    why: "The server contacted one member, and gossip spread the news. Gossip is only a hint: a virtual node is "
+      + "accepted as a neighbor only after it has responded to an RPC.",
   },
   stopped: {
-    of: about, within: 60000, sign: "stopped", say: l => `${l.addr} has stopped, and may come back`,
-    why: "It said so itself. Its keys have other copies. New ones are made only if it stays away, so a restart "
-      + "moves nothing twice.",
+    of: about, within: 60000, sign: "stopped", say: l => `${l.addr} has shut down`,
+    why: "The server announced its shutdown. Its keys are re-replicated only if it stays down, so a quick restart "
+      + "causes no unnecessary copying.",
   },
   left: {
-    of: about, within: 60000, sign: "left", say: l => `${l.addr} has left for good`,
-    why: "It gave its records to those who own them now, and then said good-bye to its neighbors.",
+    of: about, within: 60000, sign: "left", say: l => `${l.addr} has left the ring`,
+    why: "The server handed its records to their new owners and then notified its neighbors.",
     section: "IV-E.4, Voluntary Node Departures",
   },
   joined: {
     of: () => "", within: 10000, sign: "alive",
-    say: l => `${l.reporters.size === 1 ? l.by : plural(l.reporters.size, "process", "processes")} took `
-      + `${plural(l.nodes.size, "place")} on the ring`,
-    why: "A new node takes over the keys between the node before it and itself, and nobody else's keys change "
-      + "hands. A process has several places, so that its share is fair.",
+    say: l => `${l.reporters.size === 1 ? l.by : plural(l.reporters.size, "server")} joined with `
+      + plural(l.nodes.size, "virtual node"),
+    why: "A new virtual node takes over the keys between its predecessor and itself. No other keys change owner. A "
+      + "server has several virtual nodes to even out its share of the keys.",
     section: "IV-B, Consistent Hashing; IV-E.1, Node Joins and Stabilization",
   },
   neighbors: {
     of: () => "", within: 2000, sign: "ring",
-    say: l => `The ring is whole again${l.last > l.at ? ` within ${duration(l.last - l.at)}` : ""}: `
-      + `${plural(l.nodes.size, "node has", "nodes have")} new neighbors`,
-    why: "A node asks its successor who stands before it, and adopts whoever came in between. If the successor is "
-      + "silent, the next one on its list takes over.",
+    say: l => `The ring stabilized${l.last > l.at ? ` in ${duration(l.last - l.at)}` : ""}: `
+      + `${plural(l.nodes.size, "virtual node has", "virtual nodes have")} new neighbors`,
+    why: "Each virtual node asks its successor for that node's predecessor, and so discovers any node that has joined "
+      + "between them. If the successor does not respond, the next entry in the successor list replaces it.",
     section: "IV-E.1, Node Joins and Stabilization",
   },
   unreachable: {
-    of: e => e.addr, within: 30000, sign: "unknown", say: l => `Calls to ${l.addr} fail: ${brief(l.error)}`,
-    why: "A call is tried up to three times before a node counts as gone, so one lost message changes nothing. If "
-      + "the node lives, it gets its place back the next time its neighbors talk.",
+    of: e => e.addr, within: 30000, sign: "unknown", say: l => `RPCs to ${l.addr} failed: ${brief(l.error)}`,
+    why: "An RPC is tried up to three times before a virtual node is suspected, so one dropped message changes "
+      + "nothing. If the node is still alive, the next round of stabilization restores it.",
     section: "IV-E.3, Failure and Replication",
   },
   owned: {
     of: () => "", within: 10000, sign: "ring",
-    say: l => `${plural(l.nodes.size, "arc has", "arcs have")} a new owner, who decides on writes there`,
-    why: "Keys go to the next node on the ring when one comes or goes. Before it serves them, most of the processes "
-      + "that keep them have promised it to listen to no earlier owner, and it has the newest of what they have. So "
-      + "two owners never take different writes of a key.",
+    say: l => `${plural(l.nodes.size, "key range has", "key ranges have")} a new owner`,
+    why: "Keys change owner when a server joins or fails. Before the new owner serves them, a majority of their "
+      + "replicas promise to reject earlier owners, and the new owner fetches their latest records. Two owners "
+      + "therefore never accept conflicting writes.",
   },
   closed: {
     of: () => "closed", within: 10000, sign: "refusing",
-    say: l => `Keys of ${plural(l.nodes.size, "arc", "arcs")} are closed`
-      + (l.missed?.length ? `: there is no answer from ${l.missed.join(", ")}` : ""),
-    why: "A key is read and written only while most of the processes that keep it take part. So the two sides of a "
-      + "cut network never go different ways. It opens by itself when enough of them are back.",
+    say: l => `Quorum lost for ${ranges(l)}` + (l.missed?.length ? `: no response from ${l.missed.join(", ")}` : ""),
+    why: "Reads and writes need a majority of a key's replicas, so the two sides of a network partition cannot "
+      + "diverge. The keys become available again as soon as enough replicas return.",
   },
   opened: {
     of: () => "opened", within: 10000, sign: "alive",
-    say: l => `Keys of ${plural(l.nodes.size, "arc", "arcs")} are open again`,
-    why: "Enough of the processes that keep them take part again, or an operator has gone on without them.",
+    say: l => `${plural(l.nodes.size, "key range is", "key ranges are")} available again`,
+    why: "A majority of the replicas is reachable again, or the ring has continued without the missing replicas "
+      + "because of chord recover or --forget-dead.",
   },
   held: {
     of: () => "", within: 10000, sign: "stopped",
-    say: l => `Copies on ${plural(l.nodes.size, "arc", "arcs")} of the ring wait up to `
-      + duration(l.most.held_ms),
-    why: "Somebody who has them is away and may come back. Until then these keys have a copy less. To make new "
-      + "copies now, run: chord repair",
+    say: l => `Re-replication of ${ranges(l)} postponed by up to ${duration(l.most.held_ms)}`,
+    why: "A server that holds replicas of these keys is down and may return. The keys are under-replicated in the "
+      + "meantime. To re-replicate them now, run chord repair.",
   },
   settled: {
     of: () => "", within: 10000, sign: "alive",
-    say: l => `All copies agree again on ${plural(l.nodes.size, "arc", "arcs")} of the ring`,
-    why: "After every change the owner of an arc compares it with each copy, by hashes first, and sends only "
-      + "what differs. The paper leaves copies to the application.",
+    say: l => `Replicas are in sync for ${ranges(l)}`,
+    why: "After every membership change, the owner of a key range compares hashes with each replica and sends only "
+      + "the records that differ. The paper leaves replication to the application.",
     section: "IV-E.3, Failure and Replication",
   },
   compared: {
     of: e => e.addr, within: 30000, sign: "unknown",
-    ignore: e => !e.error, say: l => `Copies could not be compared with ${l.addr}: ${brief(l.error)}`,
-    why: "The comparison is repeated until it succeeds. Until then nobody knows whether these copies are equal, so "
-      + "reads ask more copies.",
+    ignore: e => !e.error, say: l => `Repair with ${l.addr} failed: ${brief(l.error)}`,
+    why: "The repair is retried until it succeeds. Until then, that replica may be out of sync.",
   },
   moved: {
     of: () => "", within: 5000, sign: "copying", ignore: e => !(Number(e.sent) + Number(e.received)),
-    say: l => `${plural(Math.max(l.sum.sent ?? 0, l.sum.received ?? 0), "record")} copied between processes`,
-    why: "A process lacked records that it should have. They travel in small batches that give way to clients.",
+    say: l => `${plural(Math.max(l.sum.sent ?? 0, l.sum.received ?? 0), "record")} copied between servers`,
+    why: "A replica was missing records. Repair copies them in small batches and gives priority to client requests.",
   },
   dropped: {
     of: () => "", within: 10000, sign: "copying",
-    say: l => `${plural(l.sum.records, "record")} removed where they do not belong any more`,
-    why: "All processes that keep them have confirmed that they have them.",
+    say: l => `${plural(l.sum.records, "record")} removed from former replicas`,
+    why: "A server deletes records that it is no longer responsible for, once all their current replicas have "
+      + "confirmed that they store them.",
   },
   clock: {
     of: reporter, within: 60000, sign: "refusing",
-    say: l => `Somebody's clock is ${duration(l.most.ahead_ms)} ahead, says ${l.by}`,
-    why: "The newer of two writes is the one with the later time. So a process refuses records from the future.",
+    say: l => `${l.by} rejected a write timestamped ${duration(l.most.ahead_ms)} in the future`,
+    why: "Versions are based on timestamps, so a server rejects records that are too far ahead of its own clock. "
+      + "Either the sender's or the receiver's clock is wrong.",
   },
   violation: {
     of: reporter, within: 60000, sign: "dead",
-    say: l => `${l.by} found a mistake in its own view of the ring: ${l.error}`,
-    why: "That is a bug, or a peer that lies. Please report it with the log.",
+    say: l => `${l.by} detected a violated ring invariant: ${l.error}`,
+    why: "The cause is a bug or a malicious peer. Please report it and attach the server's log.",
   },
 };
 
@@ -124,7 +124,7 @@ export function tell(lines, e, addressOf) {
   const kind = kinds[e.k];
   if (!kind || kind.ignore?.(e, lines)) return lines;
   const of = kind.of(e);
-  // Who was told to be dead and alive again since is told anew.
+  // A server that fails, returns and fails again gets a new line each time.
   const i = lines.findIndex(l => l.of === of && (l.k === e.k || (of && kind.of === about && kinds[l.k].of === about)));
   const old = lines[i]?.k === e.k && e.at - lines[i].last <= kind.within ? lines[i] : null;
   const line = {

@@ -1,10 +1,9 @@
-// Some minutes for who sees Chord for the first time, on a ring of --dev: put a key, see where it lies, kill its owner,
-// and watch the ring heal.
+// A guided tour of a --dev ring: store a key, see where it is, kill its owner, and watch the failover.
 import { useEffect, useState } from "preact/hooks";
 import { get } from "chord/api.js";
 import { fromBase64url, toBase64url, utf8 } from "chord/bytes.js";
 import { put } from "chord/edit.js";
-import { count, millis } from "chord/format.js";
+import { millis, plural } from "chord/format.js";
 import { Happened } from "chord/happened.js";
 import { html } from "chord/html.js";
 import { Location, markOf } from "chord/key-page.js";
@@ -61,7 +60,7 @@ export function TourPage({ state, now }) {
   }, [healed]);
   const at = healed ? 4 : killed ? 3 : record ? 2 : 1;
   return html`
-    <h1 tabindex="-1">How Chord keeps a key</h1>
+    <h1 tabindex="-1">How a key survives a server failure</h1>
     <div class="columns">
       <section class="stage">
         <${Picture} state=${state} selected=${selected} select=${select} now=${now}
@@ -69,30 +68,30 @@ export function TourPage({ state, now }) {
       </section>
       <div class="side">
         <ol class="tour">
-          <${Step} n=${1} at=${at} title="Put a key">
-            <p>Any process takes it, and any will find it.</p>
+          <${Step} n=${1} at=${at} title="Store a key">
+            <p>You can write a key through any server and read it through any other.</p>
             <form onSubmit=${store}>
               <input aria-label="Key" value=${name} onInput=${e => setName(e.target.value)} required />
-              <span>= world</span> <button class="primary">Put it</button>
+              <span>= world</span> <button class="primary">Store</button>
             </form>
           <//>
-          <${Step} n=${2} at=${at} title="See where it lies">
+          <${Step} n=${2} at=${at} title="Find its owner">
             ${record && html`<${Location} record=${record} />`}
             ${record && (record.owner.addr === self.addr ? html`<${Mine} again=${again} />`
               : html`<${Victim} addr=${record.owner.addr} strike=${strike} />`)}
           <//>
-          <${Step} n=${3} at=${at} open=${healed} title="Watch it heal">
+          <${Step} n=${3} at=${at} open=${healed} title="Watch the failover">
             ${killed && html`
               <ul class="checks">
-                <${Check} ok=${moved}>The next node on the ring owns the key${moved && `: ${record.owner.addr}`}<//>
+                <${Check} ok=${moved}>The next server takes over the key${moved && `: ${record.owner.addr}`}<//>
                 <${Check} ok=${tour.right > 0}><${Reads} tour=${tour} /><//>
-                <${Check} ok=${copies >= wanted}>${copies} of ${wanted} copies are there<//>
+                <${Check} ok=${copies >= wanted}>${copies} of ${wanted} replicas are up to date<//>
               </ul>`}
           <//>
-          <${Step} n=${4} at=${at} title="Nothing is lost">
-            <p>The ring closed over the gap, and copied what had a copy less. Start a process to see it take its
-              share.</p>
-            <p><${Start} /> <button type="button" onClick=${again}>Once more</button></p>
+          <${Step} n=${4} at=${at} title="No data was lost">
+            <p>The remaining servers took over the failed server's keys and rebuilt the missing replica. Add a server
+              to watch it take its share of the keys.</p>
+            <p><${Start} /> <button type="button" onClick=${again}>Start over</button></p>
           <//>
         </ol>
         ${failure && html`<${Problem} of=${failure} />`}
@@ -101,7 +100,7 @@ export function TourPage({ state, now }) {
     </div>`;
 }
 
-/** A key whose owner can be killed without this page, which one of the processes serves. */
+/** A key that the server hosting this dashboard does not own, so that its owner can be killed. */
 async function keyElsewhere(self) {
   for (const name of names) {
     if ((await read(name)).owner.addr !== self) return name;
@@ -118,19 +117,19 @@ function Step({ n, at, open, title, children }) {
 }
 
 const Mine = ({ again }) => html`
-  <p>Its owner also serves this page, which would go with it.</p>
-  <button type="button" onClick=${again}>Take another key</button>`;
+  <p>This key's owner hosts the dashboard, so it cannot be killed from here.</p>
+  <button type="button" onClick=${again}>Choose another key</button>`;
 
 const Victim = ({ addr, strike }) => html`
   <button type="button" class="primary" onClick=${strike}>Kill ${addr}</button>
-  <p class="soft">That is like a lost machine: its memory is gone, and it says good-bye to nobody.</p>`;
+  <p class="soft">This simulates losing a machine: the server stops without warning, and its data is lost.</p>`;
 
 const Check = ({ ok, children }) => html`
   <li><${Sign} of=${ok ? "ok" : "copying"} label=${ok ? "done" : "not yet"} /><span>${children}</span></li>`;
 
 function Reads({ tour }) {
   const key = html`<${Bytes} of=${fromBase64url(tour.record.key)} />`;
-  const vain = tour.wrong > 0 && `, ${count(tour.wrong)} times in vain`;
-  if (tour.right === 0) return html`${key} is being read${vain}`;
-  return html`${key} was read ${count(tour.right)} times since${vain}, last in ${millis(tour.took)}`;
+  const failed = tour.wrong > 0 && `; ${plural(tour.wrong, "read")} failed`;
+  if (tour.right === 0) return html`Reading ${key}${failed}`;
+  return html`${plural(tour.right, "read")} of ${key} succeeded, the latest in ${millis(tour.took)}${failed}`;
 }

@@ -27,11 +27,11 @@ export function Value({ of }) {
           <button type="button" class="tab" aria-pressed=${f === form} onClick=${() => choose(f)}>${f}</button>`)}
         </div>
         <span class="soft">${bytes(of.bytes)}</span>
-        <button type="button" onClick=${() => save(of.key).then(fail, fail)}>Save</button>
+        <button type="button" onClick=${() => save(of.key).then(fail, fail)}>Download</button>
       </div>
       <pre tabindex="0" class=${form}>${shown[form]()}</pre>
       ${!whole && html`
-        <p class="soft">These are the first ${count(seen.length)} of ${count(of.bytes)} bytes. Save gives all.</p>`}
+        <p class="soft">Showing the first ${count(seen.length)} of ${count(of.bytes)} bytes.</p>`}
       ${failure && html`<${Problem} of=${failure} />`}
     </div>`;
 }

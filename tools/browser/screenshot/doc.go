@@ -1,5 +1,9 @@
-// Command screenshot takes the picture of the dashboard in the README: a ring of five under load, one of whose
-// processes has just been killed.
+// Command screenshot updates docs/dashboard.png, which shows a ring of five servers under load just after one of them
+// was killed. The ring listens on the default ports, from 7400 up.
+//
+//	go -C tools run ./browser/screenshot
+//
+// The page is rendered with the machine's fonts and looks best with Inter (Debian package fonts-inter).
 //
 //	go -C tools run ./browser/screenshot
 //
