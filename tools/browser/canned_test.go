@@ -108,6 +108,21 @@ func TestManyProcesses(t *testing.T) {
 	}
 }
 
+// TestColorsAfterShrinking: when a ring shrinks to eight servers, each gets a color of its own.
+func TestColorsAfterShrinking(t *testing.T) {
+	t.Parallel()
+	page := tab(t, canned(t, 9), 800, 600)
+	got, err := browser.Eval[int](page, `import("chord/state.js").then(async ({apply, begin, colorOf, load}) => {
+		const ring = await (await fetch("api/v1/ring")).json();
+		const state = apply(load(begin(), ring), {k: "gone", process: ring.processes[3].id});
+		return new Set(state.processes.map(p => colorOf(state, p.id))).size;
+	})`)
+	must(t, err)
+	if got != 8 {
+		t.Errorf("8 servers have %d different colors", got)
+	}
+}
+
 // TestBytes: what cannot be seen is named, what is there stays.
 func TestBytes(t *testing.T) {
 	t.Parallel()

@@ -11,9 +11,9 @@ import (
 	"github.com/chordkv/chord/internal/dash/web"
 )
 
-// TestContrast computes from style.css whether everybody can read the page, in both themes, by the rules of WCAG 2.2:
-// 4.5:1 for text (1.4.3), 3:1 for what graphics and controls are told by (1.4.11).
-func TestContrast(t *testing.T) {
+// themes returns the colors of the light and the dark theme by name.
+func themes(t *testing.T) map[string]map[string][]float64 {
+	t.Helper()
 	style, err := fs.ReadFile(web.Files, "style.css")
 	if err != nil {
 		t.Fatal(err)
@@ -23,8 +23,27 @@ func TestContrast(t *testing.T) {
 	if !found {
 		t.Fatal("style.css has no dark theme")
 	}
-	for name, text := range map[string]string{"light": light, "dark": dark} {
-		colors := palette(text)
+	return map[string]map[string][]float64{"light": palette(light), "dark": palette(dark)}
+}
+
+// TestServerColorsDiffer checks that no two servers get similar colors.
+func TestServerColorsDiffer(t *testing.T) {
+	const least = 0.13 // distance in Oklab; black and white are 1 apart
+	for name, colors := range themes(t) {
+		for i := range 8 {
+			for j := range i {
+				a, b := oklab(colors[fmt.Sprint("c", i)]), oklab(colors[fmt.Sprint("c", j)])
+				if got := math.Hypot(a[0]-b[0], math.Hypot(a[1]-b[1], a[2]-b[2])); got < least {
+					t.Errorf("%s: --c%d and --c%d are %.3f apart, want at least %.2f", name, j, i, got, least)
+				}
+			}
+		}
+	}
+}
+
+// TestContrast checks both themes against WCAG 2.2: 4.5:1 for text (1.4.3), 3:1 for graphics and controls (1.4.11).
+func TestContrast(t *testing.T) {
+	for name, colors := range themes(t) {
 		for _, least := range []struct {
 			ratio  float64
 			colors string
@@ -62,15 +81,22 @@ func contrast(a, b []float64) float64 {
 }
 
 func luminance(rgb []float64) float64 {
-	sum := 0.0
-	for i, part := range []float64{0.2126, 0.7152, 0.0722} {
-		c := rgb[i]
-		if c <= 0.04045 {
-			c /= 12.92
-		} else {
-			c = math.Pow((c+0.055)/1.055, 2.4)
-		}
-		sum += part * c
+	return 0.2126*linear(rgb[0]) + 0.7152*linear(rgb[1]) + 0.0722*linear(rgb[2])
+}
+
+// linear removes the sRGB transfer function from one channel.
+func linear(c float64) float64 {
+	if c <= 0.04045 {
+		return c / 12.92
 	}
-	return sum
+	return math.Pow((c+0.055)/1.055, 2.4)
+}
+
+// oklab converts sRGB to Björn Ottosson's Oklab color space, in which distance approximates perceived difference.
+func oklab(rgb []float64) [3]float64 {
+	r, g, b := linear(rgb[0]), linear(rgb[1]), linear(rgb[2])
+	l := math.Cbrt(0.4122*r + 0.5363*g + 0.0514*b)
+	m := math.Cbrt(0.2119*r + 0.6807*g + 0.1074*b)
+	s := math.Cbrt(0.0883*r + 0.2817*g + 0.6300*b)
+	return [3]float64{0.2105*l + 0.7936*m - 0.0041*s, 1.9780*l - 2.4286*m + 0.4506*s, 0.0259*l + 0.7828*m - 0.8087*s}
 }

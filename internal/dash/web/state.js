@@ -26,7 +26,7 @@ export function apply(state, e) {
     case "process": return put(state, e.value);
     case "gone": {
       const processes = state.processes.filter(p => p.id !== e.process);
-      return { ...state, processes, nodes: layout(processes) };
+      return { ...state, processes, nodes: layout(processes), slots: colored(state.slots, processes) };
     }
     case "report": {
       const { severity, sentence, detail, findings } = e;
@@ -51,7 +51,8 @@ function put(state, process) {
 
 /** A server keeps its color while others come and go. A new server gets the first unused color. */
 function colored(old, processes) {
-  const slots = new Map(processes.filter(p => old.has(p.id)).map(p => [p.id, old.get(p.id)]));
+  // Slots beyond the palette are reassigned, so that servers have distinct colors when a large ring shrinks.
+  const slots = new Map(processes.filter(p => old.get(p.id) < colors).map(p => [p.id, old.get(p.id)]));
   const taken = new Set(slots.values());
   for (const p of [...processes].sort(byAddress)) {
     if (slots.has(p.id)) continue;
