@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,6 +74,10 @@ func canned(t *testing.T, processes int) string {
 	mux.HandleFunc("/api/v1/history", func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(object{"reads": []int{1}, "writes": []int{1}, "p99_ms": []int{1}})
 	})
+	mux.HandleFunc("/api/v1/keys/", func(w http.ResponseWriter, _ *http.Request) {
+		owner := object{"id": strings.Repeat("8", 40), "addr": all[0]["addr"]}
+		_ = json.NewEncoder(w).Encode(object{"id": strings.Repeat("7", 40), "owner": owner, "replicas": []object{}, "error": "no quorum"})
+	})
 	server := httptest.NewServer(mux)
 	t.Cleanup(func() {
 		server.CloseClientConnections()
@@ -120,6 +125,16 @@ func TestColorsAfterShrinking(t *testing.T) {
 	must(t, err)
 	if got != 8 {
 		t.Errorf("8 servers have %d different colors", got)
+	}
+}
+
+// TestUnavailableKey: the page must not claim that a key is absent when the read failed.
+func TestUnavailableKey(t *testing.T) {
+	t.Parallel()
+	page := tab(t, canned(t, 5)+"/#/key/aGVsbG8", 800, 600)
+	must(t, page.Until(says(".side", "no quorum")))
+	if absent, err := browser.Eval[bool](page, says(".side", "does not exist")); absent || err != nil {
+		t.Errorf("the page says that the key does not exist: %v, %v", absent, err)
 	}
 }
 

@@ -77,6 +77,10 @@ function Step({ h, n }) {
 
 function Content({ record, edit, reload }) {
   const Shown = record.elements ? Elements : Value;
+  if (record.error) { // the key may well exist
+    const failure = { message: "The value could not be read.", hint: record.error };
+    return html`<section><h2>Value</h2><${Problem} of=${failure} /></section>`;
+  }
   const gone = record.replicas.some(r => r.deleted) ? ": it was deleted or has expired" : "";
   return html`
     <section>
@@ -104,8 +108,9 @@ function Copies({ record }) {
 
 function Copy({ r, newest }) {
   if (r.error) return html`<span class="bad"><${Sign} of="dead" /> ${r.error}</span>`;
-  const other = r.version && r.version !== newest;
+  const other = newest && r.version && r.version !== newest;
   if (other) return html`<span class="wait"><${Sign} of="soon" /> version ${r.version}</span>`;
   if (!r.found && !r.deleted) return html`<span class="soft">no record</span>`;
+  if (!newest) return html`<span class="soft">${r.deleted ? "tombstone, " : ""}version ${r.version}</span>`;
   return html`<span class="good"><${Sign} of="ok" /> ${r.deleted ? "tombstone" : "up to date"}</span>`;
 }

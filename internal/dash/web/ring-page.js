@@ -58,6 +58,7 @@ function Finding({ f }) {
         ${f.do.map(step => html`
           <p class="step">${sentence(step.on ? `on ${step.on}: ${step.text}` : step.text)}</p>
           ${step.command && html`<${Command} text=${step.command} />`}`)}
+        <p class="step"><a href=${f.doc} target="_blank">Documentation</a></p>
       </div>
     </li>`;
 }
