@@ -122,6 +122,7 @@ func (a *keyAnswer) describe(ctx context.Context, client *rpc.Client, key []byte
 	preview := r.Value
 	a.Bytes = int64(len(r.Value))
 	if a.Elements = elementsOf(r.Form, r.Value); a.Elements != nil {
+		a.Bytes = (&measurer{Ring: client}).size(ctx, key, r)
 		return nil
 	}
 	if r.Manifest {

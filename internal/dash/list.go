@@ -19,9 +19,10 @@ type listed struct {
 	Key     string `json:"key"`
 	ID      string `json:"id"`
 	Version string `json:"version"`
-	Bytes   int64  `json:"bytes,string"` // of a chunked value: -1
+	Bytes   int64  `json:"bytes,string"` // or unknownSize
 	Expires int64  `json:"expires"`
 	Chunked bool   `json:"chunked"`
+	Form    string `json:"form"`
 }
 
 // listAnswer is GET keys.
@@ -34,7 +35,7 @@ type listAnswer struct {
 
 const (
 	maxListed = 1000
-	// listTime is how long one answer takes at most, however few keys have the prefix.
+	// listTime limits the scan for one response, however few keys have the prefix.
 	listTime = 2 * time.Second
 )
 
@@ -108,6 +109,9 @@ func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit i
 	} else if !answer.Done {
 		answer.Seen = 0
 	}
+	sizes := &measurer{Ring: client}
+	measuring, cancel := context.WithTimeout(ctx, keyTimeout)
+	defer cancel()
 	for i, a := range client.DoAll(ctx, found) {
 		if a.Err != nil {
 			return listAnswer{}, a.Err
@@ -120,11 +124,8 @@ func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit i
 		if err != nil {
 			return listAnswer{}, err
 		}
-		size := int64(r.Size)
-		if r.Manifest {
-			size = -1
-		}
-		answer.Keys = append(answer.Keys, listed{base64Of(key), position.String(), r.Version.String(), size, r.Expires, r.Manifest})
+		size := sizes.size(measuring, key, r)
+		answer.Keys = append(answer.Keys, listed{base64Of(key), position.String(), r.Version.String(), size, r.Expires, r.Manifest, r.Form.String()})
 	}
 	return answer, nil
 }

@@ -71,6 +71,9 @@ func TestCollection(t *testing.T) {
 	if edit, err := browser.Eval[bool](page, `!!document.querySelector(".edit input")`); edit || err != nil {
 		t.Errorf("it can be replaced by bytes, %v", err)
 	}
+	_, err = browser.Eval[string](page, "location.hash = '#/keys/'")
+	must(t, err)
+	must(t, page.Until(says("tbody", "sorted set")+` && `+says("tbody", "hash")+` && !`+says("tbody", "?")))
 }
 
 // TestFingers follows a lookup through a ring in which processes know few others.

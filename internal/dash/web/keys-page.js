@@ -66,7 +66,7 @@ function List({ prefix }) {
       ${" "}<span class="soft">Keys are listed in hash order, not sorted.</span></p>
     ${keys.length > 0 && html`
       <div class="scroll"><table aria-label="Keys">
-        <thead><tr><th>Key</th><th class="number">Size</th><th class="wide">Expires</th></tr></thead>
+        <thead><tr><th>Key</th><th>Type</th><th class="number">Size</th><th class="wide">Expires</th></tr></thead>
         <tbody>${keys.map(k => html`<${Row} key=${k.key} k=${k} />`)}</tbody>
       </table></div>`}
     ${failure && html`
@@ -80,6 +80,7 @@ function List({ prefix }) {
 const Row = ({ k }) => html`
   <tr>
     <td class="name"><a href=${`#/key/${k.key}`}><${Bytes} of=${fromBase64url(k.key)} /></a></td>
+    <td>${k.form === "plain" ? "string" : k.form}</td>
     <td class="number">${bytes(k.bytes)}</td>
     <td class="wide">${k.expires ? clock(k.expires) : "never"}</td>
   </tr>`;
