@@ -181,7 +181,7 @@ const (
 // greeting is how HTTP/2 begins, with empty settings. A process answers it with its own, or refuses plaintext.
 const greeting = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 
-// knock tells a process that hangs from one that does not run, and those from a network that is cut.
+// knock connects to addr to distinguish a hung server from one that is not running, and both from a network partition.
 func knock(ctx context.Context, addr string) presence {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -189,19 +189,24 @@ func knock(ctx context.Context, addr string) presence {
 	switch {
 	case err == nil:
 		defer conn.Close()
-		defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
-		_, _ = conn.Write([]byte(greeting)) // if it fails, so does the reading
-		if _, err = conn.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
-			return mute
-		}
-		return talking
+		return greet(ctx, conn)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return nobody
 	}
 	return unclear
 }
 
-// Why the answer of a process does not count.
+// greet reports whether the other end of conn reacts to the greeting before ctx ends.
+func greet(ctx context.Context, conn net.Conn) presence {
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
+	_, _ = conn.Write([]byte(greeting)) // if this fails, so does the read
+	if _, err := conn.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
+		return mute
+	}
+	return talking
+}
+
+// Reasons to reject a server's response.
 var (
 	errOther    = errors.New("a different server now responds at this address")
 	errNonsense = errors.New("the server reported a metric that is NaN or infinite")

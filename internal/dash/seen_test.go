@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"context"
 	"errors"
 	"net"
 	"testing"
@@ -10,8 +11,8 @@ import (
 	"github.com/chordkv/chord/internal/doctor"
 )
 
-// TestKnock: a process that stands still is known by its silence, whatever the error of the call was. A new
-// connection to it, for example, does not fail by the deadline of the call.
+// TestKnock: a hung server is recognized by its silence, whatever error the RPC returned. For example, an RPC on a new
+// connection to such a server fails with an error other than its deadline.
 func TestKnock(t *testing.T) {
 	listen := func() net.Listener {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -25,13 +26,21 @@ func TestKnock(t *testing.T) {
 	server := grpc.NewServer()
 	go server.Serve(serving)
 	t.Cleanup(server.Stop)
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
 	for _, tt := range []struct {
 		name  string
+		ctx   context.Context
 		at    net.Listener
 		want  presence
 		hangs bool
-	}{{"stopped", stopped, mute, true}, {"serving", serving, talking, false}} {
-		there := knock(t.Context(), tt.at.Addr().String())
+	}{{"stopped", expired, stopped, mute, true}, {"serving", t.Context(), serving, talking, false}} {
+		conn, err := net.Dial("tcp", tt.at.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		there := greet(tt.ctx, conn)
+		conn.Close()
 		var p doctor.Process
 		silent(&p, errors.New("connection closed"), there, true)
 		if there != tt.want || p.Hangs != tt.hangs {

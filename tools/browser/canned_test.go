@@ -16,8 +16,9 @@ import (
 
 type object = map[string]any
 
-// canned serves the page with the answers of a ring that no test can start: of so many processes with eight nodes each,
-// one of which does not answer. Ten times a second one of them tells something new.
+// canned serves the page with fixed responses, for rings too large to start in a test. Each server has eight virtual
+// nodes, and one server is down. The event stream sends a fixed number of updates, so that the browser's work does not
+// depend on how long a test takes.
 func canned(t *testing.T, processes int) string {
 	t.Helper()
 	root, err := browser.Root()
@@ -57,9 +58,9 @@ func canned(t *testing.T, processes int) string {
 		})
 	})
 	mux.HandleFunc("/api/v1/events", func(w http.ResponseWriter, r *http.Request) {
-		for i := 3; r.Context().Err() == nil; i = 3 + i%(processes-3) {
+		for i := range 20 {
 			value := object{}
-			for k, v := range all[i] {
+			for k, v := range all[3+i%(processes-3)] {
 				if k != "nodes" {
 					value[k] = v
 				}
@@ -70,6 +71,7 @@ func canned(t *testing.T, processes int) string {
 			_ = http.NewResponseController(w).Flush()
 			time.Sleep(100 * time.Millisecond)
 		}
+		<-r.Context().Done()
 	})
 	mux.HandleFunc("/api/v1/history", func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(object{"reads": []int{1}, "writes": []int{1}, "p99_ms": []int{1}})
@@ -86,24 +88,25 @@ func canned(t *testing.T, processes int) string {
 	return server.URL
 }
 
-// TestManyProcesses: with 125 processes and 1,000 places a click is answered within a second. What counts is how long
-// the browser computes, so other work on the machine does not.
+// TestManyProcesses: with 125 servers and 1,000 virtual nodes, a click costs the browser less than a second. The test
+// measures the CPU time of the page's thread, so other load on the machine does not affect it.
 func TestManyProcesses(t *testing.T) {
 	t.Parallel()
 	page := tab(t, canned(t, 125), 1240, 1000)
 	must(t, page.Until(`document.querySelectorAll(".disc").length === 125`))
-	places, err := browser.Eval[int](page, `document.querySelectorAll(".arc").length`)
+	arcs, err := browser.Eval[int](page, `document.querySelectorAll(".arc").length`)
 	must(t, err)
-	if places != 124*8 {
-		t.Errorf("%d places are drawn, want those of 124 processes", places)
+	if arcs != 124*8 {
+		t.Errorf("got %d key ranges, want those of 124 servers", arcs)
 	}
 	before, err := page.Computed()
 	must(t, err)
 	const clicks = 5
 	for i := range clicks {
-		_, err := browser.Eval[bool](page, fmt.Sprintf(`document.querySelectorAll(".disc")[%d].dispatchEvent(new MouseEvent("click", {bubbles: true}))`, 10+i))
+		addr := fmt.Sprintf("10.0.0.%d:7400", 10+i)
+		_, err := browser.Eval[bool](page, fmt.Sprintf(`document.querySelector('.disc[aria-label^="%s"]').dispatchEvent(new MouseEvent("click", {bubbles: true}))`, addr))
 		must(t, err)
-		must(t, page.Until(fmt.Sprintf(`document.querySelectorAll(".disc")[%d] && document.querySelector("p.chosen b")`, 10+i)))
+		must(t, page.Until(says("p.chosen b", addr)))
 	}
 	after, err := page.Computed()
 	must(t, err)

@@ -80,7 +80,16 @@ func TestCollection(t *testing.T) {
 func TestFingers(t *testing.T) {
 	t.Parallel()
 	r := ring(t, "--dev-nodes", "12", "--vnodes", "1", "--successors", "3")
-	page := tab(t, r.Page+"#/key/aGVsbG8", 1240, 1000)
+	page := tab(t, r.Page, 1240, 1000)
+	must(t, page.Until(well))
+	// Node IDs are random, so look for a key that the first server does not own.
+	_, err := browser.Eval[string](page, fmt.Sprintf(`import("chord/bytes.js").then(async ({toBase64url, utf8}) => {
+		for (let i = 0; ; i++) {
+			const key = toBase64url(utf8("key" + i)), {owner} = await (await fetch("api/v1/keys/" + key)).json();
+			if (owner && owner.addr !== %q) return location.hash = "#/key/" + key;
+		}
+	})`, r.Listen))
+	must(t, err)
 	must(t, page.Do(chromedp.Click(chromedp.CSS(`.tabs .tab:nth-child(3)`))))
 	must(t, page.Until(`document.querySelectorAll(".hops li").length >= 2 && document.querySelectorAll(".hop").length >= 2`))
 	silent, err := browser.Eval[int](page, `[...document.querySelectorAll(".hops li p")].filter(p => !p.textContent).length`)

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"sync"
 	"time"
 )
@@ -74,15 +73,6 @@ func Start(program string, args ...string) (*Ring, error) {
 	}
 	r.Stop()
 	return nil, fmt.Errorf("chordd --dev did not print its dashboard URL:\n%s", r.output.String())
-}
-
-// Again starts the ring anew after Stop, at the addresses that it had.
-func (r *Ring) Again() error {
-	next, err := Start(r.cmd.Path, "--listen", r.Listen, "--admin", strings.Trim(strings.TrimPrefix(r.Page, "http:"), "/"), "--gossip", "127.0.0.1:0")
-	if err == nil {
-		r.cmd = next.cmd
-	}
-	return err
 }
 
 // Stop ends the ring at once.

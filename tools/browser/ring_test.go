@@ -2,6 +2,11 @@ package browser_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"sync/atomic"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -56,14 +61,25 @@ func TestEverywhere(t *testing.T) {
 	}
 }
 
-// TestServerGone: the page says since when nobody answers, and goes on when somebody does.
+// TestServerGone: the page reports a lost connection, and recovers when a server responds again. A proxy holds the
+// page's address in the meantime, because another program could take a port that was released.
 func TestServerGone(t *testing.T) {
 	t.Parallel()
 	r := ring(t)
-	page := tab(t, r.Page, 1000, 800)
+	var current atomic.Pointer[browser.Ring]
+	current.Store(r)
+	proxy := httptest.NewServer(&httputil.ReverseProxy{
+		Rewrite: func(p *httputil.ProxyRequest) {
+			target, _ := url.Parse(current.Load().Page) // chordd printed it
+			p.SetURL(target)
+		},
+		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
+	})
+	t.Cleanup(proxy.Close)
+	page := tab(t, proxy.URL, 1000, 800)
 	must(t, page.Until(well))
 	r.Stop()
 	must(t, page.Until(`document.querySelector(".lost")?.innerText.includes("since")`))
-	must(t, r.Again())
+	current.Store(ring(t))
 	must(t, page.Until(`!document.querySelector(".lost") && `+well))
 }
