@@ -15,7 +15,8 @@ import { Value } from "chord/value.js";
 const views = [["", "Location"], ["process", "Server's lookup"], ["fingers", "Finger-table lookup"]];
 
 export function KeyPage({ state, args, now }) {
-  const key = args[1], [view, setView] = useState(""), [again, reload] = useState(0), [selected, select] = useState(null);
+  const key = args[1], [view, setView] = useState("");
+  const [again, reload] = useState(0), [selected, select] = useState(null);
   const ask = signal => get(`keys/${key}${view && `?trace=${view}`}`, { signal });
   const { answer: record, failure } = usePolled(ask, 0, [key, view, again]);
   const retry = () => reload(again + 1);
