@@ -31,10 +31,10 @@ for program in chord chordd chordsim; do
 done
 
 mkdir "$work/hello"
-sed -n '/^```go$/,/^```$/{/^```/d;p}' README.md >"$work/hello/main.go"
+awk '/^```/ { if (inside) exit; inside = $0 == "```go"; next } inside' docs/go.md >"$work/hello/main.go"
 cd "$work/hello"
 go mod init example.com/hello
 go get "$module@main"
 printed=$(go run .)
 echo "$printed"
-[ "$printed" = "world <nil>" ]
+[ "$printed" = world ]

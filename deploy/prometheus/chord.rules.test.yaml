@@ -81,7 +81,7 @@ tests:
           - exp_labels: {severity: soon, job: c, instance: a}
             exp_annotations:
               summary: 'Some keys on a are under-replicated (replicas: 2)'
-              description: 'Add servers. See https://github.com/chordkv/chord/blob/main/docs/operations.md#starting'
+              description: 'Add servers. See https://github.com/chordkv/chord/blob/main/docs/deployment.md#starting-a-ring'
 
   # Two of three and three of five are majorities, two of five are not.
   - interval: 1m
@@ -99,7 +99,7 @@ tests:
           - exp_labels: {severity: soon, job: c, instance: d}
             exp_annotations:
               summary: One server failure can lose a write that d acknowledged
-              description: 'Remove --write-quorum and --read-quorum, which default to a majority, and restart the servers one at a time. See https://github.com/chordkv/chord/blob/main/docs/operations.md#settings'
+              description: 'Remove --write-quorum and --read-quorum, which default to a majority, and restart the servers one at a time. See https://github.com/chordkv/chord/blob/main/docs/configuration.md'
 
   # Server a stays out of sync, while repair on b makes progress.
   - interval: 30s

@@ -89,14 +89,14 @@ groups:
         labels: {severity: soon}
         annotations:
           summary: 'Some keys on {{ $labels.instance }} are under-replicated (replicas: {{ $value }})'
-          description: 'Add servers. See https://github.com/chordkv/chord/blob/main/docs/operations.md#starting'
+          description: 'Add servers. See https://github.com/chordkv/chord/blob/main/docs/deployment.md#starting-a-ring'
       - alert: ChordSmallQuorum
         expr: '2 * chord_write_quorum <= chord_replicas'
         for: 1h
         labels: {severity: soon}
         annotations:
           summary: 'One server failure can lose a write that {{ $labels.instance }} acknowledged'
-          description: 'Remove --write-quorum and --read-quorum, which default to a majority, and restart the servers one at a time. See https://github.com/chordkv/chord/blob/main/docs/operations.md#settings'
+          description: 'Remove --write-quorum and --read-quorum, which default to a majority, and restart the servers one at a time. See https://github.com/chordkv/chord/blob/main/docs/configuration.md'
       - alert: ChordRepairStuck
         expr: 'min by (instance, job) (chord_node_settled) == 0 and on (instance, job) delta(chord_repair_records_left[10m]) >= 0'
         for: 10m
@@ -149,4 +149,4 @@ groups:
         labels: {severity: note}
         annotations:
           summary: 'The ring is running {{ $value }} different versions'
-          description: 'Restart the servers that differ, one at a time, with the same version and settings. See https://github.com/chordkv/chord/blob/main/docs/operations.md#upgrading'
+          description: 'Restart the servers that differ, one at a time, with the same version and settings. See https://github.com/chordkv/chord/blob/main/docs/maintenance.md#upgrading'

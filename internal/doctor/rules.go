@@ -140,7 +140,7 @@ func Rules() []Rule {
 			ID: "few-copies", Severity: Soon, find: fewCopies,
 			Means:   "The ring has too few servers to hold all replicas.",
 			Do:      "Add servers.",
-			Section: "operations.md#starting",
+			Section: "deployment.md#starting-a-ring",
 			Alerts: []Alert{{
 				Name: "ChordFewCopies", Expr: "min by (instance, job) (chord_node_group_size) < on (instance, job) chord_replicas", For: "15m",
 				Summary: "Some keys on {{ $labels.instance }} are under-replicated (replicas: {{ $value }})",
@@ -150,7 +150,7 @@ func Rules() []Rule {
 			ID: "small-quorums", Severity: Soon, find: smallQuorums,
 			Means:   "`--write-quorum` or `--read-quorum` is not a majority of `--replicas`, so writes can be lost or reads can be stale.",
 			Do:      "Remove `--write-quorum` and `--read-quorum`, which default to a majority, and restart the servers one at a time.",
-			Section: "operations.md#settings",
+			Section: "configuration.md",
 			Alerts: []Alert{{
 				Name: "ChordSmallQuorum", Expr: "2 * chord_write_quorum <= chord_replicas", For: "1h",
 				Summary: "One server failure can lose a write that {{ $labels.instance }} acknowledged",
@@ -225,13 +225,13 @@ func Rules() []Rule {
 			ID: "silent", Severity: Note, find: silent,
 			Means:   "A server is alive according to gossip but does not report its status.",
 			Do:      "Upgrade the server, or query it from its own machine.",
-			Section: "operations.md#upgrading",
+			Section: "maintenance.md#upgrading",
 		},
 		{
 			ID: "mixed", Severity: Note, find: mixed,
 			Means:   "Servers have different versions, replication settings or size limits.",
 			Do:      "Restart the servers that differ, one at a time, with the same version and settings.",
-			Section: "operations.md#upgrading",
+			Section: "maintenance.md#upgrading",
 			Alerts: []Alert{{
 				Name: "ChordVersionsDiffer", Expr: "count by (job) (count by (job, version) (chord_build_info)) > 1", For: "1h",
 				Summary: "The ring is running {{ $value }} different versions",
