@@ -220,8 +220,8 @@ func TestTokenEnds(t *testing.T) {
 	})
 }
 
-// TestSilentGuest: who has connected and makes no call that is accepted is sent away.
-func TestSilentGuest(t *testing.T) {
+// TestIdleSession: who has connected and makes no call that is accepted is sent away.
+func TestIdleSession(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newSecureRing(t, 1)
 		limited := tokenFor(t, access.Grant{Role: access.Client, Name: "web", Read: []string{"app/"}}, 0)

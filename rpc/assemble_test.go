@@ -231,17 +231,18 @@ func TestAssembleDisagreement(t *testing.T) {
 	})
 }
 
-// TestAssembleCrowd: three processes that wait to be two are one ring, or join the one that two of them have begun.
-func TestAssembleCrowd(t *testing.T) {
+// TestAssembleOneTooMany: three processes that wait to be two are one ring, or join the one that two of them have
+// begun.
+func TestAssembleOneTooMany(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		done := make(chan assembled)
-		var crowd []*candidate
+		var candidates []*candidate
 		for i := range 3 {
-			crowd = append(crowd, newCandidate(t, byte(i+10)))
+			candidates = append(candidates, newCandidate(t, byte(i+10)))
 		}
-		go func() { done <- crowd[0].assemble(t.Context(), 2, crowd[1].addr, crowd[2].addr) }()
-		go func() { done <- crowd[1].assemble(t.Context(), 2, crowd[0].addr, crowd[2].addr) }()
-		go func() { done <- crowd[2].assemble(t.Context(), 2, crowd[0].addr, crowd[1].addr) }()
+		go func() { done <- candidates[0].assemble(t.Context(), 2, candidates[1].addr, candidates[2].addr) }()
+		go func() { done <- candidates[1].assemble(t.Context(), 2, candidates[0].addr, candidates[2].addr) }()
+		go func() { done <- candidates[2].assemble(t.Context(), 2, candidates[0].addr, candidates[1].addr) }()
 		clusters := map[rpc.ClusterID]bool{}
 		for range 3 {
 			if got := <-done; got.err == nil {

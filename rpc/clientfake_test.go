@@ -53,17 +53,17 @@ type fakeProcess struct {
 	stopped chan struct{}
 
 	// Under the lock of the ring.
-	state    *ring.State
-	data     map[string]node.Record
-	disturb  func(op fakeOp) misbehavior // nil: none
-	received []fakeOp
-	asked    int // Neighbors calls
-	lists    int // List calls
-	onList   func(calls int)
-	unsure   bool                                                                                        // it does not know whether the change of a group is over
-	watch    func(m *chordv1.WatchRequest, stream grpc.ServerStreamingServer[chordv1.GetResponse]) error // nil: nobody may
-	streams  int                                                                                         // WatchPrefix calls under way
-	deaf     error                                                                                       // of WatchPrefix
+	state        *ring.State
+	data         map[string]node.Record
+	disturb      func(op fakeOp) misbehavior // nil: none
+	received     []fakeOp
+	asked        int // Neighbors calls
+	lists        int // List calls
+	onList       func(calls int)
+	unsure       bool                                                                                        // it does not know whether the change of a group is over
+	watch        func(m *chordv1.WatchRequest, stream grpc.ServerStreamingServer[chordv1.GetResponse]) error // nil: nobody may
+	streams      int                                                                                         // WatchPrefix calls under way
+	unresponsive error                                                                                       // of WatchPrefix
 }
 
 // fakeOp is an operation as it came over the wire.
@@ -404,20 +404,20 @@ func (p *fakeProcess) List(_ context.Context, m *chordv1.ListRequest) (*chordv1.
 	p.ring.mu.Lock()
 	defer p.ring.mu.Unlock()
 	arc := ring.Arc{After: ring.ID(m.Arc.After), Through: ring.ID(m.Arc.Through)}
-	place := func(key []byte) ring.ID { return ring.Distance(arc.After.Next(), ring.Hash(key)) }
+	offset := func(key []byte) ring.ID { return ring.Distance(arc.After.Next(), ring.Hash(key)) }
 	var entries []*chordv1.Entry
 	for key, record := range p.data {
-		if k := []byte(key); arc.Contains(ring.Hash(k)) && (m.FromKey == nil || place(m.FromKey).Less(place(k))) {
+		if k := []byte(key); arc.Contains(ring.Hash(k)) && (m.FromKey == nil || offset(m.FromKey).Less(offset(k))) {
 			entries = append(entries, &chordv1.Entry{Key: k, Version: versionMessage(record.Version)})
 		}
 	}
-	slices.SortFunc(entries, func(a, b *chordv1.Entry) int { return place(a.Key).Compare(place(b.Key)) })
-	deed, owned := p.deed(arc)
-	return &chordv1.ListResponse{Entries: entries[:min(len(entries), int(m.Limit))], Deed: deed, Owned: owned}, nil
+	slices.SortFunc(entries, func(a, b *chordv1.Entry) int { return offset(a.Key).Compare(offset(b.Key)) })
+	promise, owned := p.promise(arc)
+	return &chordv1.ListResponse{Entries: entries[:min(len(entries), int(m.Limit))], Deed: promise, Owned: owned}, nil
 }
 
-// deed returns by which title the process keeps the beginning of an arc.
-func (p *fakeProcess) deed(arc ring.Arc) (d *chordv1.Deed, owned bool) {
+// promise returns by which title the process keeps the beginning of an arc.
+func (p *fakeProcess) promise(arc ring.Arc) (d *chordv1.Deed, owned bool) {
 	first := arc.After.Next()
 	d = &chordv1.Deed{Arc: arcMessage(arc)}
 	if end := (ring.ID{first[0]&^0x1f + 0x20}); ring.Between(arc.After, end, arc.Through) {
@@ -427,8 +427,8 @@ func (p *fakeProcess) deed(arc ring.Arc) (d *chordv1.Deed, owned bool) {
 	if !slices.Contains(keepers, p) {
 		return d, false
 	}
-	title := &chordv1.Title{Epoch: p.ring.epoch, Owner: keepers[0].self.ID[:]}
-	d.Promised, d.Settled, d.Filled = title, title, title
+	ballot := &chordv1.Title{Epoch: p.ring.epoch, Owner: keepers[0].self.ID[:]}
+	d.Promised, d.Settled, d.Filled = ballot, ballot, ballot
 	for _, k := range keepers {
 		d.Group = append(d.Group, &chordv1.Member{Process: k.self.ID[:], Birth: 1, Addr: k.self.Addr})
 	}

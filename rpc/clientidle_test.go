@@ -85,7 +85,7 @@ func TestClientLeavesGRPC(t *testing.T) {
 
 // Who waits on a stream of frames learns that the server stands still, also if the connection on which that is asked
 // has been closed meanwhile.
-func TestStandstillWithoutGRPC(t *testing.T) {
+func TestStallWithoutGRPC(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx := within(t, 10*time.Second)
 		addr, freeze := freezing(t, serve(t, &stub{}, rpc.ServerOptions{}).addr)

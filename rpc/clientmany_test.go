@@ -171,8 +171,8 @@ func TestManyWritesAreRepeatedSafely(t *testing.T) {
 func TestManyIsBounded(t *testing.T) {
 	const want = 512
 	var now, most atomic.Int64
-	together := make(chan struct{}) // closed when so many are under way as may be
-	full := sync.OnceFunc(func() { close(together) })
+	atLimit := make(chan struct{}) // closed when so many are under way as may be
+	full := sync.OnceFunc(func() { close(atLimit) })
 	do := func(context.Context, node.Op) (node.Result, error) {
 		defer now.Add(-1)
 		n := now.Add(1)
@@ -181,7 +181,7 @@ func TestManyIsBounded(t *testing.T) {
 		if n == want {
 			full()
 		}
-		<-together
+		<-atLimit
 		return node.Result{}, nil
 	}
 	ops := make([]node.Op, 2*want-1)

@@ -41,9 +41,9 @@ func (kv fakeKV) WatchPrefix(m *chordv1.WatchPrefixRequest, stream grpc.ServerSt
 	for ; stream.Context().Err() == nil && !kv.p.dead(); time.Sleep(time.Millisecond) {
 		var out chordv1.WatchPrefixResponse
 		kv.p.ring.mu.Lock()
-		if kv.p.deaf != nil {
+		if kv.p.unresponsive != nil {
 			defer kv.p.ring.mu.Unlock()
-			return kv.p.deaf
+			return kv.p.unresponsive
 		}
 		if listed && kv.p.state == state && kv.p.ring.clock == clock {
 			kv.p.ring.mu.Unlock()
@@ -244,8 +244,8 @@ func TestClientWatchPrefixWhileTheRingChanges(t *testing.T) {
 func TestClientWatchPrefixOfTheDeaf(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newFakeRing(t, 3)
-		deaf := r.all()[2]
-		r.set(func() { deaf.deaf = errors.New("the test says so") })
+		unresponsive := r.all()[2]
+		r.set(func() { unresponsive.unresponsive = errors.New("the test says so") })
 		c := r.client(nil)
 		put := func(value string) map[string]string {
 			t.Helper()
@@ -263,8 +263,8 @@ func TestClientWatchPrefixOfTheDeaf(t *testing.T) {
 		l.await(want)
 		l.awaitBegun()
 		l.await(put("second"))
-		r.set(func() { deaf.deaf = nil })
-		await(t, "it is heard", func() bool { return look(r, func() bool { return deaf.streams > 0 }) })
+		r.set(func() { unresponsive.unresponsive = nil })
+		await(t, "it is heard", func() bool { return look(r, func() bool { return unresponsive.streams > 0 }) })
 		l.await(put("third"))
 		l.cancel()
 		<-l.ended

@@ -171,8 +171,8 @@ func TestSupersededSaysByWhom(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		fail := fmt.Errorf("apply: %w", &node.SupersededError{Epoch: 1<<63 - 1, Owner: ring.ID{7}})
 		s := serve(t, &stub{
-			titled: func(node.Ballot) error { return fail },
-			notify: func(ring.ID, ring.Ref) error { return fail },
+			checkBallot: func(node.Ballot) error { return fail },
+			notify:      func(ring.ID, ring.Ref) error { return fail },
 		}, rpc.ServerOptions{})
 		peers := newPeers(t)
 		to := ring.Ref{ID: ring.ID{1}, Addr: s.addr}

@@ -184,13 +184,13 @@ func TestFramesThatNobodyReads(t *testing.T) {
 			answered.Add(size)
 			return node.Result{Found: true, Value: value}, nil
 		}}, rpc.ServerOptions{Metrics: count, MaxUnread: limit})
-		var deaf []*frames.Stream
+		var unresponsive []*frames.Stream
 		for range clients {
 			stream := openFrames(t, lis, chordv1.KVService_Batch_FullMethodName, nil, "")
 			if err := stream.SendMsg(gets(0, 300)); err != nil {
 				t.Fatal(err)
 			}
-			deaf = append(deaf, stream)
+			unresponsive = append(unresponsive, stream)
 		}
 		synctest.Wait()
 		if n := answered.Load(); n == 0 || n > limit+clients*size { // each may have one answer whatever the others have
@@ -205,7 +205,7 @@ func TestFramesThatNobodyReads(t *testing.T) {
 				t.Fatalf("somebody else got %d replies", len(got))
 			}
 		}
-		for _, stream := range deaf {
+		for _, stream := range unresponsive {
 			stream.Close()
 		}
 		synctest.Wait()
@@ -316,22 +316,22 @@ func TestFramesOfTheEncrypted(t *testing.T) {
 		r := newSecureRing(t, 1)
 		const ops, records = chordv1.KVService_Batch_FullMethodName, chordv1.ReplicaService_Batch_FullMethodName
 		client, operator := tokenFor(t, everything, 0), tokenFor(t, access.Grant{Role: access.Operator, Name: "alice"}, 0)
-		guest, process := client.TLS(frames.Protocol), certificates(ringKeys, 2).Peer(frames.Protocol)
+		byToken, process := client.TLS(frames.Protocol), certificates(ringKeys, 2).Peer(frames.Protocol)
 		for _, test := range []struct {
 			name, method string
 			cfg          *tls.Config
 			token        string
 			want         codes.Code
 		}{
-			{"a client", ops, guest, client.Text(), codes.OK},
+			{"a client", ops, byToken, client.Text(), codes.OK},
 			{"a process", ops, process, "", codes.OK},
 			{"a process", records, process, "", codes.OK},
-			{"a client", records, guest, client.Text(), codes.PermissionDenied},
-			{"an operator", records, guest, operator.Text(), codes.PermissionDenied},
-			{"nobody", ops, guest, "", codes.Unauthenticated},
-			{"a forged token", ops, guest, client.Text() + "x", codes.Unauthenticated},
-			{"a client", "/chord.v1.Unknown/Batch", guest, client.Text(), codes.PermissionDenied},
-			{"a client", chordv1.KVService_Watch_FullMethodName, guest, client.Text(), codes.InvalidArgument},
+			{"a client", records, byToken, client.Text(), codes.PermissionDenied},
+			{"an operator", records, byToken, operator.Text(), codes.PermissionDenied},
+			{"nobody", ops, byToken, "", codes.Unauthenticated},
+			{"a forged token", ops, byToken, client.Text() + "x", codes.Unauthenticated},
+			{"a client", "/chord.v1.Unknown/Batch", byToken, client.Text(), codes.PermissionDenied},
+			{"a client", chordv1.KVService_Watch_FullMethodName, byToken, client.Text(), codes.InvalidArgument},
 		} {
 			stream := openFrames(t, r.ports[0], test.method, test.cfg, test.token)
 			if test.want != codes.OK {

@@ -24,15 +24,15 @@ func TestOwnNodesOnly(t *testing.T) {
 		peers := newPeers(t, rpc.WithPeerAccess(certificates(ringKeys, 2)))
 		to := ring.Ref{ID: s.local.Identity.Node(1), Addr: s.addr}
 		calls := func(from ring.ID) map[string]error {
-			title := node.Ballot{Epoch: 1, Owner: from}
+			ballot := node.Ballot{Epoch: 1, Owner: from}
 			self := ring.Ref{ID: from, Addr: "127.0.0.1:1"}
 			return map[string]error{
 				"notify":  peers.Notify(t.Context(), to, self),
 				"changed": peers.Changed(t.Context(), to, self),
-				"apply":   second(peers.Apply(t.Context(), memberAt(to), title, []node.Record{record(1)}, nil)),
-				"fetch":   second(peers.Fetch(t.Context(), memberAt(to), title, []node.Want{{Key: key(1)}})),
-				"grant":   second(peers.Grant(t.Context(), memberAt(to), title, []ring.Arc{ring.FullArc()})),
-				"settle":  peers.Settle(t.Context(), memberAt(to), []node.Promise{{Arc: ring.FullArc(), Settled: title, Filled: title}}),
+				"apply":   second(peers.Apply(t.Context(), memberAt(to), ballot, []node.Record{record(1)}, nil)),
+				"fetch":   second(peers.Fetch(t.Context(), memberAt(to), ballot, []node.Want{{Key: key(1)}})),
+				"grant":   second(peers.Grant(t.Context(), memberAt(to), ballot, []ring.Arc{ring.FullArc()})),
+				"settle":  peers.Settle(t.Context(), memberAt(to), []node.Promise{{Arc: ring.FullArc(), Settled: ballot, Filled: ballot}}),
 			}
 		}
 		for name, err := range calls(newLocal(2, "").Identity.Node(7)) {

@@ -253,8 +253,8 @@ func freezing(t testing.TB, server string) (addr string, freeze func()) {
 	return addr, func() { frozen.Store(true) }
 }
 
-// TestStandstill: who waits for a server that freezes learns of it long before his own time is over.
-func TestStandstill(t *testing.T) {
+// TestStalledServer: who waits for a server that freezes learns of it long before his own time is over.
+func TestStalledServer(t *testing.T) {
 	const patience = 10 * time.Second // gRPC itself would need 14
 	runBubble(t, "peers", func(t *testing.T) {
 		local := newLocal(2, "127.0.0.1:1")
@@ -470,7 +470,7 @@ func TestGatherConcurrently(t *testing.T) {
 func TestExchange(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		refused := node.Ballot{Epoch: 2, Owner: ring.ID{2}}
-		proc := &stub{titled: func(by node.Ballot) error {
+		proc := &stub{checkBallot: func(by node.Ballot) error {
 			if by == refused {
 				return &node.SupersededError{Epoch: 3, Owner: ring.ID{3}}
 			}
@@ -478,11 +478,11 @@ func TestExchange(t *testing.T) {
 		}}
 		s := serve(t, proc, rpc.ServerOptions{})
 		peers, to := newPeers(t), node.Member{Addr: s.addr}
-		title := func(n uint64) node.Ballot { return node.Ballot{Epoch: n, Owner: ring.ID{byte(n)}} }
+		ballot := func(n uint64) node.Ballot { return node.Ballot{Epoch: n, Owner: ring.ID{byte(n)}} }
 		parts := []node.Part{
-			{By: title(1), Records: []node.Record{record(1), record(2)}},
+			{By: ballot(1), Records: []node.Record{record(1), record(2)}},
 			{By: refused, Records: []node.Record{record(3)}},
-			{By: title(4), Records: []node.Record{record(4)}},
+			{By: ballot(4), Records: []node.Record{record(4)}},
 		}
 		check := func(parts []node.Part) {
 			t.Helper()
@@ -506,14 +506,14 @@ func TestExchange(t *testing.T) {
 		if check(parts); proc.exchanges.Load() != 1 {
 			t.Errorf("it was stored in %d steps", proc.exchanges.Load())
 		}
-		long := node.Part{By: title(5)}
+		long := node.Part{By: ballot(5)}
 		for i := range 5 {
 			r := record(i)
 			r.Value = make([]byte, 400<<10)
 			long.Records = append(long.Records, r)
 		}
 		check([]node.Part{long, parts[0]})
-		check([]node.Part{{By: title(1), Wants: []node.Want{{Key: key(1)}}}, {By: title(4), Wants: []node.Want{{Key: key(2)}, {Key: key(3)}}}})
+		check([]node.Part{{By: ballot(1), Wants: []node.Want{{Key: key(1)}}}, {By: ballot(4), Wants: []node.Want{{Key: key(2)}, {Key: key(3)}}}})
 		s.Stop()
 		for i, a := range peers.Exchange(t.Context(), to, parts) {
 			if !errors.Is(a.Err, node.ErrUnreachable) && !errors.Is(a.Err, node.ErrNotReady) { // what it says last

@@ -53,8 +53,8 @@ func fill(t *testing.T, c *rpc.Client, n int) (keys [][]byte) {
 // keysIn returns the keys that lie in an arc, in ring order.
 func keysIn(arc ring.Arc, keys [][]byte) [][]byte {
 	keys = slices.DeleteFunc(slices.Clone(keys), func(k []byte) bool { return !arc.Contains(ring.Hash(k)) })
-	place := func(k []byte) ring.ID { return ring.Distance(arc.After.Next(), ring.Hash(k)) }
-	slices.SortFunc(keys, func(a, b []byte) int { return place(a).Compare(place(b)) })
+	offset := func(k []byte) ring.ID { return ring.Distance(arc.After.Next(), ring.Hash(k)) }
+	slices.SortFunc(keys, func(a, b []byte) int { return offset(a).Compare(offset(b)) })
 	return keys
 }
 

@@ -160,8 +160,8 @@ func TestWrongCluster(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ours, theirs := rpc.ClusterID{1}, rpc.ClusterID{2}
 		s := serve(t, &stub{}, rpc.ServerOptions{})
-		stranger := newLocal(2, "127.0.0.1:1")
-		peers := rpc.NewPeers(stranger)
+		other := newLocal(2, "127.0.0.1:1")
+		peers := rpc.NewPeers(other)
 		defer peers.Close()
 		to := ring.Ref{ID: ring.ID{1}, Addr: s.addr}
 		calls := map[string]func() error{
@@ -177,7 +177,7 @@ func TestWrongCluster(t *testing.T) {
 			},
 		}
 		s.local.SetCluster(ours)
-		stranger.SetCluster(theirs)
+		other.SetCluster(theirs)
 		for name, call := range calls {
 			err := call()
 			if !errors.Is(err, rpc.ErrWrongCluster) || errors.Is(err, node.ErrUnreachable) || rpc.MaybeApplied(err) {
@@ -191,7 +191,7 @@ func TestWrongCluster(t *testing.T) {
 		if _, err := chordv1.NewKVServiceClient(dial(t, s.addr)).Get(ctx, &chordv1.GetRequest{Key: key(1)}); status.Code(err) != codes.FailedPrecondition {
 			t.Errorf("nonsense: got %v, want FailedPrecondition", err)
 		}
-		stranger.SetCluster(ours)
+		other.SetCluster(ours)
 		for name, call := range calls {
 			if err := call(); err != nil {
 				t.Errorf("%s from the same cluster: %v", name, err)
@@ -210,9 +210,9 @@ func TestGarbageOnThePort(t *testing.T) {
 	s := serve(t, &stub{}, rpc.ServerOptions{Logger: zerolog.New(&log)})
 	preface := "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 	random := make([]byte, 1<<16)
-	chance := rand.New(rand.NewPCG(1, 2))
+	source := rand.New(rand.NewPCG(1, 2))
 	for i := range random {
-		random[i] = byte(chance.Uint32())
+		random[i] = byte(source.Uint32())
 	}
 	frame := func(kind byte, payload []byte) []byte {
 		n := len(payload)
@@ -370,7 +370,7 @@ func TestForgedMessages(t *testing.T) {
 // TestForgedBatches: a bad call in a batch fails alone; the others in its message are executed.
 func TestForgedBatches(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		s := serve(t, &stub{titled: func(by node.Ballot) error {
+		s := serve(t, &stub{checkBallot: func(by node.Ballot) error {
 			if by.Epoch == 1 {
 				return &node.SupersededError{Epoch: 2}
 			}

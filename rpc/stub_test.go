@@ -15,29 +15,29 @@ import (
 // stub is a process that does what a test tells it. What the test does not set answers as a ready process that is alone
 // would.
 type stub struct {
-	notReady  atomic.Bool
-	exchanges atomic.Int64
-	neighbors func(id ring.ID) (ring.View, error)
-	notify    func(id ring.ID, from ring.Ref) error
-	route     func(at, id ring.ID, avoid []ring.ID) (ring.Step, error)
-	forward   func(at ring.ID, q node.Query) error
-	arrived   func(a node.Arrival) error
-	apply     func(ctx context.Context, records []node.Record) ([]node.Version, error)
-	titled    func(by node.Ballot) error // before apply
-	grant     func(to node.Member, title node.Ballot, arcs []ring.Arc) (node.Granted, error)
-	settle    func(to node.Member, deeds []node.Promise) error
-	fetch     func(ctx context.Context, wants []node.Want) ([]node.Found, error)
-	digest    func(arcs []ring.Arc) ([]node.Summary, error)
-	outline   func(arcs []ring.Arc, detail node.Detail) ([]node.Outline, error)
-	name      func(unnamed []node.Unnamed) ([]node.Entry, error)
-	list      func(arc ring.Arc, from node.Cursor, limit int) ([]node.Entry, error)
-	do        func(ctx context.Context, op node.Op) (node.Result, error)
-	serve     func(ctx context.Context, op node.Op) (node.Result, error)
-	watch     func(ctx context.Context, key []byte, after node.Version, tell func(node.Result) error) error
-	prefixes  func(ctx context.Context, prefix []byte, tell func(node.Stored) error) error
-	lookup    func(style node.Style, id ring.ID) (node.Lookup, error)
-	repair    func(ctx context.Context, within ring.Arc, report func(node.Repaired)) error
-	status    node.Status
+	notReady    atomic.Bool
+	exchanges   atomic.Int64
+	neighbors   func(id ring.ID) (ring.View, error)
+	notify      func(id ring.ID, from ring.Ref) error
+	route       func(at, id ring.ID, avoid []ring.ID) (ring.Step, error)
+	forward     func(at ring.ID, q node.Query) error
+	arrived     func(a node.Arrival) error
+	apply       func(ctx context.Context, records []node.Record) ([]node.Version, error)
+	checkBallot func(by node.Ballot) error // before apply
+	grant       func(to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Granted, error)
+	settle      func(to node.Member, promises []node.Promise) error
+	fetch       func(ctx context.Context, wants []node.Want) ([]node.Found, error)
+	digest      func(arcs []ring.Arc) ([]node.Summary, error)
+	outline     func(arcs []ring.Arc, detail node.Detail) ([]node.Outline, error)
+	name        func(unnamed []node.Unnamed) ([]node.Entry, error)
+	list        func(arc ring.Arc, from node.Cursor, limit int) ([]node.Entry, error)
+	do          func(ctx context.Context, op node.Op) (node.Result, error)
+	serve       func(ctx context.Context, op node.Op) (node.Result, error)
+	watch       func(ctx context.Context, key []byte, after node.Version, tell func(node.Result) error) error
+	prefixes    func(ctx context.Context, prefix []byte, tell func(node.Stored) error) error
+	lookup      func(style node.Style, id ring.ID) (node.Lookup, error)
+	repair      func(ctx context.Context, within ring.Arc, report func(node.Repaired)) error
+	status      node.Status
 }
 
 var _ rpc.Processor = (*stub)(nil)
@@ -82,23 +82,23 @@ func (s *stub) Arrived(a node.Arrival) error {
 	return s.arrived(a)
 }
 
-func (s *stub) Grant(_ context.Context, to node.Member, title node.Ballot, arcs []ring.Arc) (node.Granted, error) {
+func (s *stub) Grant(_ context.Context, to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Granted, error) {
 	if s.grant == nil {
 		return node.Granted{Member: node.Member{Process: ring.ID{1}, Birth: 1}}, nil
 	}
-	return s.grant(to, title, arcs)
+	return s.grant(to, ballot, arcs)
 }
 
-func (s *stub) Settle(_ context.Context, to node.Member, deeds []node.Promise) error {
+func (s *stub) Settle(_ context.Context, to node.Member, promises []node.Promise) error {
 	if s.settle == nil {
 		return nil
 	}
-	return s.settle(to, deeds)
+	return s.settle(to, promises)
 }
 
 func (s *stub) Apply(ctx context.Context, _ node.Member, by node.Ballot, records []node.Record, _ []node.Version) ([]node.Version, error) {
-	if s.titled != nil {
-		if err := s.titled(by); err != nil {
+	if s.checkBallot != nil {
+		if err := s.checkBallot(by); err != nil {
 			return nil, err
 		}
 	}

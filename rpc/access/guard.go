@@ -30,10 +30,10 @@ func (r *Refusal) Unwrap() error { return r.Err }
 type Guard struct {
 	certificates *Certificates
 
-	mu      sync.Mutex
-	revoked []Revocation // one a name
-	visits  map[*Visit]struct{}
-	inside  map[string]int // visits by Grant.ID
+	mu          sync.Mutex
+	revoked     []Revocation // one a name
+	visits      map[*Visit]struct{}
+	connections map[string]int // visits by Grant.ID
 
 	saving sync.Mutex // orders changes of revoked
 	save   func([]Revocation)
@@ -41,7 +41,7 @@ type Guard struct {
 
 // NewGuard returns one that lets in whom the process's own ring has given a certificate or a token.
 func NewGuard(c *Certificates) *Guard {
-	return &Guard{certificates: c, visits: make(map[*Visit]struct{}), inside: make(map[string]int), save: func([]Revocation) {}}
+	return &Guard{certificates: c, visits: make(map[*Visit]struct{}), connections: make(map[string]int), save: func([]Revocation) {}}
 }
 
 // Certificates returns those of the process.

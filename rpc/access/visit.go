@@ -28,10 +28,10 @@ func (g *Guard) Enter(t Token, addr string, end func()) (*Visit, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	id := t.Grant.ID()
-	if g.inside[id] >= maxVisits {
+	if g.connections[id] >= maxVisits {
 		return nil, fmt.Errorf("%s: %w", t.Grant.Who(), ErrCrowded)
 	}
-	g.inside[id]++
+	g.connections[id]++
 	g.visits[v] = struct{}{}
 	return v, nil
 }
@@ -45,8 +45,8 @@ func (g *Guard) Leave(v *Visit) {
 	}
 	delete(g.visits, v)
 	id := v.Token.Grant.ID()
-	if g.inside[id]--; g.inside[id] == 0 {
-		delete(g.inside, id)
+	if g.connections[id]--; g.connections[id] == 0 {
+		delete(g.connections, id)
 	}
 }
 

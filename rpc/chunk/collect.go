@@ -151,7 +151,7 @@ func (l *Leftover) used(ctx context.Context, c *caller) (bool, error) {
 // Collect deletes leftovers, and returns how many blocks that were.
 func Collect(ctx context.Context, ringOf Scanner, left []Leftover, opts CollectOptions) (blocks int64, err error) {
 	c := caller{ringOf, Options{Level: node.LevelAll}.withDefaults()}
-	doomed := make(map[UploadID]bool)
+	unused := make(map[UploadID]bool)
 	for i := range left {
 		l := &left[i]
 		used, err := l.used(ctx, &c)
@@ -166,7 +166,7 @@ func Collect(ctx context.Context, ringOf Scanner, left []Leftover, opts CollectO
 				return 0, err
 			}
 		}
-		doomed[l.Upload] = true
+		unused[l.Upload] = true
 	}
 	c.opts.Level = node.LevelQuorum
 	var page [][]byte
@@ -183,7 +183,7 @@ func Collect(ctx context.Context, ringOf Scanner, left []Leftover, opts CollectO
 		if !ok {
 			u, ok = uploadOfPage(key)
 		}
-		if !ok || !doomed[u] {
+		if !ok || !unused[u] {
 			return nil
 		}
 		if page = append(page, slices.Clone(key)); len(page) < maxFreed {

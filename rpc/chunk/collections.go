@@ -34,7 +34,7 @@ func Whole(ctx context.Context, ring Ring, key []byte, r node.Result) (node.Resu
 // maxTries is how often a collection is read that has changed meanwhile, before it is read in pieces.
 const maxTries = 5
 
-var errRestless = errors.New("the collection changes all the time")
+var errKeepsChanging = errors.New("the collection changes all the time")
 
 func wholeOf(ask collection.Ring, key []byte, r node.Result) (node.Result, error) {
 	tries := 1
@@ -45,12 +45,12 @@ func wholeOf(ask collection.Ring, key []byte, r node.Result) (node.Result, error
 		}
 		// What is at the ends of a list is in its head as long as it changes: so a queue can be read while it is in use.
 		if r = answers[0].Result; r.Form != node.List && tries == maxTries {
-			answers[0].Err = cmp.Or(answers[0].Err, errRestless)
+			answers[0].Err = cmp.Or(answers[0].Err, errKeepsChanging)
 		}
 		tries++
 		return answers
 	}, key, r)
-	if errors.Is(err, errRestless) {
+	if errors.Is(err, errKeepsChanging) {
 		return inPieces(ask, key, r)
 	}
 	return whole, err

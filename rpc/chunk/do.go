@@ -77,7 +77,7 @@ func (c *caller) do(ctx context.Context, op node.Op) (node.Result, error) {
 		case err == nil, errors.Is(err, node.ErrCondition): // the owner knows the request: no attempt has taken effect
 			return r, err
 		case errors.Is(err, node.ErrInvalid), errors.Is(err, rpc.ErrClosed), ctx.Err() != nil, time.Now().After(until):
-			return r, doubt(err, maybe)
+			return r, withOutcome(err, maybe)
 		}
 		if maybe {
 			op.Again(node.Elapsed(first, time.Now()))
@@ -85,13 +85,13 @@ func (c *caller) do(ctx context.Context, op node.Op) (node.Result, error) {
 			rand.Read(op.Request[:]) // a request that was refused for want of room stays refused
 		}
 		if err := client.Pause(ctx, pause); err != nil {
-			return node.Result{}, doubt(err, maybe)
+			return node.Result{}, withOutcome(err, maybe)
 		}
 	}
 }
 
-// doubt makes the error of the last attempt that of the operation: one before it may have taken effect.
-func doubt(err error, maybe bool) error {
+// withOutcome makes the error of the last attempt that of the operation: one before it may have taken effect.
+func withOutcome(err error, maybe bool) error {
 	if !maybe || errors.Is(err, node.ErrUnknown) {
 		return err
 	}

@@ -41,22 +41,22 @@ func TestClientsOfOneKey(t *testing.T) {
 		done := make(chan struct{})
 		for i := range uint64(6) {
 			clients.Go(func() {
-				chance := rand.New(rand.NewPCG(seed, i))
+				random := rand.New(rand.NewPCG(seed, i))
 				for range 40 {
 					ring := &mortal{fakeRing: f}
 					ring.left.Store(1000)
-					if chance.IntN(2) == 0 {
-						ring.left.Store(chance.Int64N(60))
+					if random.IntN(2) == 0 {
+						ring.left.Store(random.Int64N(60))
 					}
 					var err error
-					switch chance.IntN(6) {
+					switch random.IntN(6) {
 					case 0:
 						_, err = chunk.Do(t.Context(), ring, node.Op{Kind: node.OpDelete, Key: key})
 					case 1:
 						_, err = chunk.Do(t.Context(), ring, node.Op{Kind: node.OpPut, Key: key, Value: []byte("small")})
 					default:
-						v := values[chance.IntN(len(values))]
-						_, err = chunk.Upload(t.Context(), ring, key, bytes.NewReader(v), int64(len(v)), chunk.Options{Parallel: 1 + chance.IntN(4)})
+						v := values[random.IntN(len(values))]
+						_, err = chunk.Upload(t.Context(), ring, key, bytes.NewReader(v), int64(len(v)), chunk.Options{Parallel: 1 + random.IntN(4)})
 						if err == nil {
 							stored.Add(1)
 						}

@@ -102,12 +102,12 @@ func TestCost(t *testing.T) {
 			if c.members > 100 && raced.Enabled {
 				t.Skip("compares figures: the race detector sees as much with 32 members")
 			}
-			inAir(t, c.pace, func(t *testing.T, a *air) { compareCost(t, a, c.members, c.pace, c.session, c.retransmit) })
+			inMemory(t, c.pace, func(t *testing.T, a *memNetwork) { compareCost(t, a, c.members, c.pace, c.session, c.retransmit) })
 		})
 	}
 }
 
-func compareCost(t *testing.T, a *air, members int, pace, session time.Duration, retransmit int) {
+func compareCost(t *testing.T, a *memNetwork, members int, pace, session time.Duration, retransmit int) {
 	var peers []*peer
 	begun := 0
 	join := func() {

@@ -48,10 +48,10 @@ type Config struct {
 // on a dead one after some 7 s.
 const DefaultPace = 1500 * time.Millisecond
 
-// maxPatience is how many times as long as usual a member that takes itself for slow waits for the answer to a probe,
-// before the next. memberlist proposes 8. But whoever is cut off with a few others takes himself for slow too, and
-// needs to know soon that he is in the minority.
-const maxPatience = 2
+// maxAwareness limits the factor by which a member that considers itself slow extends its probe timeout. memberlist
+// suggests 8, but a member on the small side of a network partition also considers itself slow, and must learn quickly
+// that it is in the minority.
+const maxAwareness = 2
 
 // DefaultConfig returns the timing at the default pace.
 func DefaultConfig() Config { return PacedConfig(DefaultPace) }
@@ -172,9 +172,9 @@ func start(ctx context.Context, l *Listener, t memberlist.NodeAwareTransport, cf
 		events.Foreign = func(string, string) {}
 	}
 	g := &Gossip{self: cfg.Self, listener: l, transport: t}
-	telling, cancel := context.WithCancel(context.Background())
+	dispatching, cancel := context.WithCancel(context.Background())
 	g.cancel = cancel
-	g.watch = newWatch(telling, cfg.Self, meta, cfg.Retransmit, events)
+	g.watch = newWatch(dispatching, cfg.Self, meta, cfg.Retransmit, events)
 	l.member.Store(&membership{label: cfg.Cluster, secure: secureBy(cfg.Certificates), advertise: advertise, foreign: events.Foreign})
 	if g.list, err = memberlist.Create(g.settings(cfg, log)); err != nil {
 		l.member.Store(nil)
@@ -198,7 +198,7 @@ func (g *Gossip) settings(cfg Config, log zerolog.Logger) *memberlist.Config {
 	c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = cfg.ProbeInterval, cfg.ProbeTimeout, cfg.Suspicion
 	c.GossipInterval, c.PushPullInterval, c.GossipToTheDeadTime = cfg.SpreadInterval, cfg.SyncInterval, cfg.Linger
 	c.RetransmitMult = cfg.Retransmit
-	c.AwarenessMaxMultiplier = maxPatience
+	c.AwarenessMaxMultiplier = maxAwareness
 	c.TCPTimeout = streamTimeout
 	// A process is its id, not its address: as soon as the old address is known to be dead, the new one is taken.
 	c.DeadNodeReclaimTime = time.Nanosecond
@@ -264,16 +264,16 @@ func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 func (g *Gossip) Leave(left bool, timeout time.Duration) error {
 	self := g.self
 	self.Stops, self.Left = true, left
-	words, err := farewellOf(self)
+	notice, err := leaveNoticeOf(self)
 	if err != nil {
 		return fmt.Errorf("gossip: leave: %w", err)
 	}
 	others := g.watch.others()
-	g.watch.say(words.text[len(self.Identity.Process):])
-	err = g.send(others, words)
+	g.watch.setMeta(notice.text[len(self.Identity.Process):])
+	err = g.send(others, notice)
 	for _, spread := range []func(time.Duration) error{g.list.UpdateNode, g.list.Leave} {
 		_ = spread(timeout / 2) // it fails when the time is over
-		err = errors.Join(err, g.send(others, words))
+		err = errors.Join(err, g.send(others, notice))
 	}
 	if err != nil {
 		return fmt.Errorf("gossip: leave: %w", err)
@@ -281,10 +281,10 @@ func (g *Gossip) Leave(left bool, timeout time.Duration) error {
 	return nil
 }
 
-// send says farewell to others.
-func (g *Gossip) send(others []memberlist.Address, words farewell) (err error) {
+// send sends a leave notice to the given members.
+func (g *Gossip) send(others []memberlist.Address, notice leaveNotice) (err error) {
 	for _, to := range others {
-		err = errors.Join(err, g.list.SendToAddress(to, words.text))
+		err = errors.Join(err, g.list.SendToAddress(to, notice.text))
 	}
 	return err
 }

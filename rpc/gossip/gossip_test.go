@@ -52,13 +52,13 @@ type peer struct {
 	addr    string
 	network *network
 
-	mu      sync.Mutex
-	dead    map[string]int    // by name
-	left    map[string][]bool // whether it has left the ring
-	foreign map[string]string
-	probed  map[string]time.Duration   // by name: the last round trip
-	places  map[string]node.Coordinate // by name: where it said it was
-	sighted []node.Sighting
+	mu          sync.Mutex
+	dead        map[string]int    // by name
+	left        map[string][]bool // whether it has left the ring
+	foreign     map[string]string
+	probed      map[string]time.Duration   // by name: the last round trip
+	coordinates map[string]node.Coordinate // by name: where it said it was
+	sighted     []node.Sighting
 }
 
 // knows says whether the peer believes that a member is alive and is as it says.
@@ -96,7 +96,7 @@ func beginOn(t *testing.T, l *Listener, by memberlist.NodeAwareTransport, addr s
 	for _, f := range change {
 		f(&cfg)
 	}
-	p := &peer{self: self, addr: addr, network: &network{NodeAwareTransport: by}, dead: map[string]int{}, left: map[string][]bool{}, foreign: map[string]string{}, probed: map[string]time.Duration{}, places: map[string]node.Coordinate{}}
+	p := &peer{self: self, addr: addr, network: &network{NodeAwareTransport: by}, dead: map[string]int{}, left: map[string][]bool{}, foreign: map[string]string{}, probed: map[string]time.Duration{}, coordinates: map[string]node.Coordinate{}}
 	var err error
 	p.Gossip, err = start(t.Context(), l, p.network, cfg, Events{
 		Dead: func(_ context.Context, m Member) {
@@ -112,10 +112,10 @@ func beginOn(t *testing.T, l *Listener, by memberlist.NodeAwareTransport, addr s
 		Probed: func(m Member, rtt time.Duration, at node.Coordinate) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			p.probed[m.name()], p.places[m.name()] = rtt, at
+			p.probed[m.name()], p.coordinates[m.name()] = rtt, at
 		},
-		Place:     func() node.Coordinate { return placeOf(self.name()) },
-		Sightings: func(bool) []node.Sighting { return []node.Sighting{node.Sighting(placeOf(self.name()))} },
+		Place:     func() node.Coordinate { return coordinateOf(self.name()) },
+		Sightings: func(bool) []node.Sighting { return []node.Sighting{node.Sighting(coordinateOf(self.name()))} },
 		Sighted: func(s []node.Sighting) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
@@ -199,7 +199,7 @@ func eventually(t *testing.T, check func() error) {
 
 // Members that join through one another all find all; one that dies is found by each of the others, and they are told.
 func TestMembersFindEachOther(t *testing.T) {
-	inAir(t, time.Second, func(t *testing.T, a *air) {
+	inMemory(t, time.Second, func(t *testing.T, a *memNetwork) {
 		peers := begins(t, 8, a.begin)
 		killed := peers[3]
 		killed.Close()
@@ -220,7 +220,7 @@ func TestMembersFindEachOther(t *testing.T) {
 
 // Who leaves need not be found dead, and is not said to be.
 func TestLeave(t *testing.T) {
-	inAir(t, time.Second, func(t *testing.T, a *air) {
+	inMemory(t, time.Second, func(t *testing.T, a *memNetwork) {
 		peers := begins(t, 4, a.begin)
 		never := func(c *Config) { c.ProbeInterval, c.ProbeTimeout = time.Hour, time.Minute }
 		leaver := a.begin(t, number(9), never)
@@ -248,7 +248,7 @@ func TestLeave(t *testing.T) {
 // A process that crashes and comes back under another address at once is taken back as soon as it asks again after its
 // old self is known to be dead, and with what it says now.
 func TestNewAddress(t *testing.T) {
-	inAir(t, time.Second, func(t *testing.T, a *air) {
+	inMemory(t, time.Second, func(t *testing.T, a *memNetwork) {
 		peers := begins(t, 5, a.begin)
 		peers[4].Close()
 		self := peers[4].self
@@ -300,7 +300,7 @@ func TestTwoClusters(t *testing.T) {
 
 // Nothing that a stranger sends changes who is a member: garbage, what is cut off or too large, what has another label,
 // members that do not say who they are, and one that claims to be another.
-func TestStrangers(t *testing.T) {
+func TestIntruders(t *testing.T) {
 	peers := begins(t, 4, begin)
 	victim := peers[0]
 	sent := sendGarbage(t, victim)
@@ -311,7 +311,7 @@ func TestStrangers(t *testing.T) {
 		return nil
 	})
 	mute := strings.Repeat("ab", 16)
-	for _, s := range []stranger{
+	for _, s := range []intruder{
 		{name: "no process id"},
 		{name: strings.Repeat("AB", 16), meta: mustMeta(t, number(7))},
 		{name: mute},
@@ -376,21 +376,21 @@ func mustMeta(t *testing.T, m Member) []byte {
 	return b
 }
 
-// stranger is a real memberlist with the right label that tells nonsense.
-type stranger struct {
+// intruder is a real memberlist with the right label that tells nonsense.
+type intruder struct {
 	memberlist.Delegate
 	name string
 	meta []byte
 }
 
-func (s stranger) NodeMeta(int) []byte               { return s.meta }
-func (s stranger) NotifyMsg([]byte)                  {}
-func (s stranger) GetBroadcasts(int, int) [][]byte   { return nil }
-func (s stranger) LocalState(bool) []byte            { return nil }
-func (s stranger) MergeRemoteState(_ []byte, _ bool) {}
+func (s intruder) NodeMeta(int) []byte               { return s.meta }
+func (s intruder) NotifyMsg([]byte)                  {}
+func (s intruder) GetBroadcasts(int, int) [][]byte   { return nil }
+func (s intruder) LocalState(bool) []byte            { return nil }
+func (s intruder) MergeRemoteState(_ []byte, _ bool) {}
 
 // intrude joins the cluster as the stranger, and goes away.
-func (s stranger) intrude(t *testing.T, victim *peer) {
+func (s intruder) intrude(t *testing.T, victim *peer) {
 	t.Helper()
 	c := memberlist.DefaultLANConfig()
 	c.Name, c.Label, c.Delegate, c.BindAddr, c.BindPort = s.name, "cluster one", s, "127.0.0.1", 0
@@ -409,7 +409,7 @@ func (s stranger) intrude(t *testing.T, victim *peer) {
 // A forged message that a live member is dead, or has left, is believed until the member objects: at once in the first
 // case, after the next exchange of everything in the second.
 func TestForgedDeath(t *testing.T) {
-	inAir(t, time.Second, func(t *testing.T, a *air) {
+	inMemory(t, time.Second, func(t *testing.T, a *memNetwork) {
 		peers := begins(t, 4, a.begin)
 		victim := peers[2].self.name()
 		text := func(s string) string { return "\xd9" + string(rune(len(s))) + s } // MessagePack
@@ -471,7 +471,7 @@ func (n *network) DialAddressTimeout(to memberlist.Address, timeout time.Duratio
 // TestInventedMembers: somebody who knows the label invents members without end. There are as many as the bound allows,
 // and those who were there before stay.
 func TestInventedMembers(t *testing.T) {
-	inAir(t, time.Second, func(t *testing.T, a *air) {
+	inMemory(t, time.Second, func(t *testing.T, a *memNetwork) {
 		peers := begins(t, 3, a.begin)
 		victim, before := peers[0], len(peers)
 		victim.watch.mu.Lock()
@@ -504,8 +504,8 @@ func TestInventedMembers(t *testing.T) {
 	})
 }
 
-// placeOf is where a member of the tests says it is: anything.
-func placeOf(name string) (c node.Coordinate) {
+// coordinateOf is where a member of the tests says it is: anything.
+func coordinateOf(name string) (c node.Coordinate) {
 	for _, octet := range []byte(name[len(name)-5:]) {
 		c = c<<8 | node.Coordinate(octet)
 	}
@@ -515,7 +515,7 @@ func placeOf(name string) (c node.Coordinate) {
 // TestProbes: each member learns how far every other is and where it says it is, and not itself, and what others know
 // of third ones.
 func TestProbes(t *testing.T) {
-	inAir(t, time.Second, func(t *testing.T, a *air) {
+	inMemory(t, time.Second, func(t *testing.T, a *memNetwork) {
 		peers := begins(t, 4, a.begin)
 		for _, p := range peers {
 			eventually(t, func() error {
@@ -525,10 +525,10 @@ func TestProbes(t *testing.T) {
 					return fmt.Errorf("%s has probed %d of %d members", p.self.name(), len(p.probed), len(peers)-1)
 				}
 				for name, rtt := range p.probed {
-					if name == p.self.name() || rtt != 2*flight {
+					if name == p.self.name() || rtt != 2*latency {
 						t.Errorf("%s has probed %s: %v", p.self.name(), name, rtt)
 					}
-					if got, want := p.places[name], placeOf(name); got != want {
+					if got, want := p.coordinates[name], coordinateOf(name); got != want {
 						t.Errorf("%s says to %s that it is at %#x, want %#x", name, p.self.name(), got, want)
 					}
 				}
@@ -536,7 +536,7 @@ func TestProbes(t *testing.T) {
 					return fmt.Errorf("%s was told %d sightings", p.self.name(), len(p.sighted))
 				}
 				for _, s := range p.sighted {
-					if !slices.ContainsFunc(peers, func(o *peer) bool { return o != p && node.Sighting(placeOf(o.self.name())) == s }) {
+					if !slices.ContainsFunc(peers, func(o *peer) bool { return o != p && node.Sighting(coordinateOf(o.self.name())) == s }) {
 						t.Errorf("%s was told the sighting %#x, of nobody", p.self.name(), s)
 					}
 				}
@@ -547,7 +547,7 @@ func TestProbes(t *testing.T) {
 }
 
 // However many streams strangers hold open, the process can open its own.
-func TestStrangersLeaveRoom(t *testing.T) {
+func TestIntrudersCannotExhaustStreams(t *testing.T) {
 	p := begin(t, number(1))
 	var last net.Conn
 	for range 2*maxStreams + 1 {

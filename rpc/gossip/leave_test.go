@@ -30,7 +30,7 @@ func TestStopsAreNoDeaths(t *testing.T) {
 		{time.Minute, 6, 4},
 	} {
 		t.Run(fmt.Sprintf("%d at a pace of %v", c.members, c.pace), func(t *testing.T) {
-			inAir(t, c.pace, func(t *testing.T, a *air) {
+			inMemory(t, c.pace, func(t *testing.T, a *memNetwork) {
 				var peers []*peer
 				for i := range c.members {
 					peers = append(peers, a.begin(t, number(uint64(i+1)), paced(c.pace)))
@@ -105,11 +105,11 @@ func TestDepartures(t *testing.T) {
 					case "!", "/":
 						says := m
 						says.Stops, says.Left = true, step == "/"
-						words, err := farewellOf(says)
+						notice, err := leaveNoticeOf(says)
 						if err != nil {
 							t.Fatal(err)
 						}
-						w.NotifyMsg(words.text)
+						w.NotifyMsg(notice.text)
 					case "?":
 						w.NotifyPingComplete(n, time.Millisecond, nil)
 					case "^":
@@ -128,15 +128,15 @@ func TestDepartures(t *testing.T) {
 }
 
 // Garbage is no farewell, nor is what a member says that goes on.
-func TestForgedFarewells(t *testing.T) {
+func TestForgedLeaveNotices(t *testing.T) {
 	w := newWatch(t.Context(), number(1), nil, 4, Events{})
 	defer w.close()
 	w.NotifyJoin(&memberlist.Node{Name: number(2).name(), Meta: mustMeta(t, number(2))})
-	words, err := farewellOf(number(2))
+	notice, err := leaveNoticeOf(number(2))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{"", "garbage", string(words.text), string(words.text[:16]), string(words.text[:len(words.text)-1]), strings.Repeat("\xff", 500)} {
+	for _, text := range []string{"", "garbage", string(notice.text), string(notice.text[:16]), string(notice.text[:len(notice.text)-1]), strings.Repeat("\xff", 500)} {
 		w.NotifyMsg([]byte(text))
 	}
 	if len(w.members()) != 1 || len(w.departures) != 0 {

@@ -68,7 +68,7 @@ func TestMetadata(t *testing.T) {
 }
 
 // Whatever a stranger says is a member within the limits, or an error.
-func TestMetadataOfStrangers(t *testing.T) {
+func TestArbitraryMetadata(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := rapid.SliceOfN(rapid.Byte(), 0, memberlist.MetaMaxSize).Draw(t, "meta")
 		if len(b) > 0 && rapid.Bool().Draw(t, "known format") {

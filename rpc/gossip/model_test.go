@@ -18,10 +18,10 @@ import (
 // the rounds of an epidemic is outside.
 func TestModel(t *testing.T) {
 	testtier.FullOnly(t)
-	inAir(t, DefaultPace, compareModel)
+	inMemory(t, DefaultPace, compareModel)
 }
 
-func compareModel(t *testing.T, a *air) {
+func compareModel(t *testing.T, a *memNetwork) {
 	const members, changes = 64, 24
 	normal := func(c *Config) {
 		paced(DefaultPace)(c)
@@ -200,7 +200,7 @@ func TestModelAtAnotherPace(t *testing.T) {
 	const rings, members, deaths, pace = 6, 16, 6, 2 * DefaultPace
 	var got, want []time.Duration
 	for range rings {
-		inAir(t, pace, func(t *testing.T, a *air) {
+		inMemory(t, pace, func(t *testing.T, a *memNetwork) {
 			var peers []*peer
 			for i := range members {
 				p := a.begin(t, number(uint64(i+1)), paced(pace), func(c *Config) { c.Retransmit = 4 }) // of 16, half as often misses one in a hundred
@@ -241,7 +241,7 @@ func TestMinorityHears(t *testing.T) {
 	const rings = 40
 	var took []time.Duration
 	for range rings {
-		inAir(t, DefaultPace, func(t *testing.T, a *air) {
+		inMemory(t, DefaultPace, func(t *testing.T, a *memNetwork) {
 			var peers []*peer
 			for i := range 5 {
 				peers = append(peers, a.begin(t, number(uint64(i+1)), paced(DefaultPace)))
@@ -298,7 +298,7 @@ func TestMisses(t *testing.T) {
 // many times that it should have.
 func missNews(t *testing.T, members, retransmit, newcomers int) (missed, told int) {
 	const pace = DefaultPace
-	inAir(t, pace, func(t *testing.T, a *air) {
+	inMemory(t, pace, func(t *testing.T, a *memNetwork) {
 		var peers []*peer
 		join := func() *peer {
 			p := a.begin(t, number(uint64(len(peers)+1)), paced(pace), func(cfg *Config) { cfg.Retransmit, cfg.SyncInterval = retransmit, time.Hour })

@@ -30,14 +30,14 @@ func TestEncryptedGossip(t *testing.T) {
 	}
 	know(t, []*peer{a, b}, []*peer{a, b})
 
-	for name, stranger := range map[string]*peer{
+	for name, intruder := range map[string]*peer{
 		"another secret": begin(t, number(3), encrypted(number(3), access.Secret{3})),
 		"no secret":      begin(t, number(4)),
 	} {
-		if err := stranger.Join(t.Context(), []string{a.at()}); err == nil {
+		if err := intruder.Join(t.Context(), []string{a.at()}); err == nil {
 			t.Errorf("%s: joined", name)
 		}
-		if err := a.Join(t.Context(), []string{stranger.at()}); err == nil {
+		if err := a.Join(t.Context(), []string{intruder.at()}); err == nil {
 			t.Errorf("%s: was joined", name)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// maxTellers bounds how many members are told about at the same time.
-	maxTellers = 32
+	// maxDispatchers limits the event callbacks that run concurrently.
+	maxDispatchers = 32
 	// maxMembers bounds how many members there can be, because whoever knows the cluster's label can invent any number.
 	// Gossip among more would be too slow to be of use.
 	maxMembers = 1 << 15
@@ -31,15 +31,15 @@ type watch struct {
 	ctx    context.Context // of the events
 	tasks  sync.WaitGroup
 
-	farewells memberlist.TransmitLimitedQueue // that are passed on
+	leaveNotices memberlist.TransmitLimitedQueue // waiting to be gossiped on
 
-	mu         sync.Mutex
-	meta       []byte               // of the own process
-	alive      map[string]presence  // by name, the own one too
-	departures map[string]departure // of members that have said that they stop
-	changes    map[string]change    // that nobody has been told of yet
-	telling    map[string]bool      // members that somebody is being told of
-	closed     bool
+	mu          sync.Mutex
+	meta        []byte               // of the own process
+	alive       map[string]presence  // by name, the own one too
+	departures  map[string]departure // of members that have said that they stop
+	changes     map[string]change    // not dispatched yet
+	dispatching map[string]bool      // members whose callback is running
+	closed      bool
 }
 
 // presence is a member that is alive, and where it gossips.
@@ -57,14 +57,15 @@ type Counts struct {
 // change is the newest that is known of a member.
 type change struct {
 	member Member
-	fate   fate
+	// state is the liveness of a member.
+	state state
 }
 
-// fate is what has become of a member.
-type fate uint8
+// state is what has become of a member.
+type state uint8
 
 const (
-	alive fate = iota
+	alive state = iota
 	dead
 	left // it has said itself that it stops
 )
@@ -77,13 +78,13 @@ var (
 	_ memberlist.PingDelegate     = (*watch)(nil)
 )
 
-// newWatch returns the watch of a process that passes farewells on as often as Config.Retransmit says.
+// newWatch returns a watch that retransmits leave notices as Config.Retransmit specifies.
 func newWatch(ctx context.Context, self Member, meta []byte, retransmit int, events Events) *watch {
 	w := &watch{
 		self: self.name(), meta: meta, events: events, most: maxMembers, ctx: ctx,
-		alive: map[string]presence{}, departures: map[string]departure{}, changes: map[string]change{}, telling: map[string]bool{},
+		alive: map[string]presence{}, departures: map[string]departure{}, changes: map[string]change{}, dispatching: map[string]bool{},
 	}
-	w.farewells = memberlist.TransmitLimitedQueue{RetransmitMult: retransmit, NumNodes: func() int { return len(w.members()) }}
+	w.leaveNotices = memberlist.TransmitLimitedQueue{RetransmitMult: retransmit, NumNodes: func() int { return len(w.members()) }}
 	return w
 }
 
@@ -178,20 +179,20 @@ func (w *watch) changed(c change, count *atomic.Uint64) {
 	}
 	count.Add(1)
 	w.changes[name] = c
-	w.tell()
+	w.dispatch()
 }
 
-// tell starts goroutines for the changes that nobody works on, as far as the bound allows; the caller holds mu.
-func (w *watch) tell() {
+// dispatch starts goroutines for pending changes, up to the limit. The caller holds mu.
+func (w *watch) dispatch() {
 	for name, c := range w.changes {
-		if len(w.telling) >= maxTellers {
+		if len(w.dispatching) >= maxDispatchers {
 			return
 		}
-		if w.telling[name] {
+		if w.dispatching[name] {
 			continue
 		}
 		delete(w.changes, name)
-		w.telling[name] = true
+		w.dispatching[name] = true
 		w.tasks.Go(func() {
 			w.report(c)
 			w.done(name)
@@ -202,15 +203,15 @@ func (w *watch) tell() {
 func (w *watch) done(name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.telling, name)
+	delete(w.dispatching, name)
 	if !w.closed {
-		w.tell()
+		w.dispatch()
 	}
 }
 
 func (w *watch) report(c change) {
-	if tell := [...]func(context.Context, Member){alive: w.events.Alive, dead: w.events.Dead, left: w.events.Left}[c.fate]; tell != nil {
-		tell(w.ctx, c.member)
+	if dispatch := [...]func(context.Context, Member){alive: w.events.Alive, dead: w.events.Dead, left: w.events.Left}[c.state]; dispatch != nil {
+		dispatch(w.ctx, c.member)
 	}
 }
 
@@ -256,8 +257,8 @@ func (w *watch) others() []memberlist.Address {
 	return addrs
 }
 
-// say changes what the process says of itself, when it is next asked.
-func (w *watch) say(meta []byte) {
+// setMeta changes the metadata that memberlist will read next.
+func (w *watch) setMeta(meta []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.meta = meta

@@ -115,7 +115,7 @@ func (c *Client) askNeighbors(ctx context.Context, to ring.Ref) (view ring.View,
 // askRoute asks a node for the way to id.
 func (c *Client) askRoute(ctx context.Context, to ring.Ref, id ring.ID, avoid []ring.ID) (step ring.Step, err error) {
 	err = c.on(ctx, to.Addr, func(ctx context.Context, s *server) error {
-		request := &chordv1.RouteRequest{Node: wire.IdToProto(to.ID), Id: wire.IdToProto(id), Avoid: wire.IdsToProto(avoid), Newest: wire.TitleProtocol}
+		request := &chordv1.RouteRequest{Node: wire.IdToProto(to.ID), Id: wire.IdToProto(id), Avoid: wire.IdsToProto(avoid), Newest: wire.BallotProtocol}
 		m, err := link.Invoke(ctx, to.Addr, chordv1.NewRingServiceClient(s.conn).Route, request)
 		if err != nil {
 			return err
@@ -142,7 +142,7 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 		}
 		if err == nil {
 			l.Owned = m.GetOwned()
-			l.Deed, err = wire.DeedFromProto("deed", m.GetDeed())
+			l.Deed, err = wire.PromiseFromProto("deed", m.GetDeed())
 		}
 		if err != nil {
 			return wire.Malformed(addr, err)

@@ -27,13 +27,13 @@ type Client struct {
 	hello   atomic.Pointer[node.Hello] // nil until a server has answered
 	watches atomic.Int64               // under way
 
-	ctx       context.Context // ends with Close
-	cancel    context.CancelFunc
-	closeOnce sync.Once
-	closeErr  error
-	tasks     sync.WaitGroup
-	mu        sync.Mutex // also orders the last start of a task before the wait for all
-	greeting  *greeting  // under way; nil if none is
+	ctx        context.Context // ends with Close
+	cancel     context.CancelFunc
+	closeOnce  sync.Once
+	closeErr   error
+	tasks      sync.WaitGroup
+	mu         sync.Mutex  // also orders the last start of a task before the wait for all
+	helloRound *helloRound // under way; nil if none is
 }
 
 // NewClient returns a client that connects when it is first used. Errors: those of cfg.Validate.
@@ -143,7 +143,7 @@ func (c *Client) check(ctx context.Context, a *attempts) error {
 		return a.failed(fmt.Errorf("%w: %s", node.ErrInvalid, fmt.Sprintf(format, args...)), false)
 	}
 	switch op := a.op; {
-	case op.Kind < node.OpGet || op.Kind > node.OpSeveral:
+	case op.Kind < node.OpGet || op.Kind > node.OpTxn:
 		return bad("operation %d", op.Kind)
 	case op.Level > node.LevelAll:
 		return bad("consistency level %d", op.Level)
@@ -151,7 +151,7 @@ func (c *Client) check(ctx context.Context, a *attempts) error {
 		return bad("the key is empty")
 	case len(op.Name()) > hello.MaxKeyBytes:
 		return bad("the key has %d bytes, the limit is %d", len(op.Key), hello.MaxKeyBytes)
-	case len(op.Value) > hello.MaxValueBytes && op.Kind != node.OpSeveral:
+	case len(op.Value) > hello.MaxValueBytes && op.Kind != node.OpTxn:
 		return bad("the value has %d bytes, the limit is %d", len(op.Value), hello.MaxValueBytes)
 	}
 	if err := a.op.CheckExpiry(a.start); err != nil {
@@ -175,8 +175,8 @@ func (c *Client) Place(ctx context.Context, key []byte) (ring.ID, error) {
 	return hello.Placement.Of(key), nil
 }
 
-// greeting is one round of asking for a Hello, which all who want one wait for.
-type greeting struct {
+// helloRound is one round of asking for a Hello, which all who want one wait for.
+type helloRound struct {
 	done  chan struct{}
 	hello node.Hello
 	err   error
@@ -189,10 +189,10 @@ func (c *Client) Hello(ctx context.Context) (node.Hello, error) {
 	}
 	start := time.Now()
 	c.mu.Lock()
-	g := c.greeting
+	g := c.helloRound
 	if g == nil && c.ctx.Err() == nil {
-		g = &greeting{done: make(chan struct{})}
-		c.greeting = g
+		g = &helloRound{done: make(chan struct{})}
+		c.helloRound = g
 		c.tasks.Go(func() { c.greet(g) })
 	}
 	c.mu.Unlock()
@@ -211,17 +211,17 @@ func (c *Client) Hello(ctx context.Context) (node.Hello, error) {
 	}
 }
 
-func (c *Client) greet(g *greeting) {
+func (c *Client) greet(g *helloRound) {
 	g.hello, g.err = c.enter(c.ctx)
 	if h := g.hello; g.err == nil && h.Placement != ring.Unplaced { // else it belongs to no ring yet
 		c.hello.Store(&h)
 	}
 	c.mu.Lock()
-	c.greeting = nil
+	c.helloRound = nil
 	c.mu.Unlock()
 	close(g.done)
 	if g.err == nil {
-		c.meet(c.ctx, g.hello)
+		c.discover(c.ctx, g.hello)
 	}
 }
 
@@ -279,9 +279,9 @@ func (c *Client) ask(ctx context.Context, e *OpError) (node.Hello, error) {
 	return node.Hello{}, errors.Join(errs...)
 }
 
-// meet learns the processes round the one that answered, so that the client finds the ring again if all configured
+// discover learns the processes round the one that answered, so that the client finds the ring again if all configured
 // servers die.
-func (c *Client) meet(ctx context.Context, h node.Hello) {
+func (c *Client) discover(ctx context.Context, h node.Hello) {
 	for _, n := range h.Nodes[:min(1, len(h.Nodes))] {
 		view, err := c.askNeighbors(ctx, n)
 		if err != nil {

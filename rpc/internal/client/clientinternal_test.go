@@ -21,14 +21,14 @@ func tableID(b byte) ring.ID { return ring.ID{b} }
 
 // The table against a list that is searched from the last entry to the first, on a circle of 16 places.
 func TestArcTableAgainstAModel(t *testing.T) {
-	chance := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(1, 2))
 	for range 40 {
 		table := newArcTable(1000)
 		var model []*ownedArc
 		for step := range 60 {
-			arc := ring.Arc{After: tableID(byte(chance.IntN(16))), Through: tableID(byte(chance.IntN(16)))}
-			owner := ring.Ref{ID: arc.Through, Addr: fmt.Sprintf("s%d", chance.IntN(3))}
-			switch chance.IntN(8) {
+			arc := ring.Arc{After: tableID(byte(random.IntN(16))), Through: tableID(byte(random.IntN(16)))}
+			owner := ring.Ref{ID: arc.Through, Addr: fmt.Sprintf("s%d", random.IntN(3))}
+			switch random.IntN(8) {
 			case 0:
 				table.forgetServer(owner.Addr)
 				model = slices.DeleteFunc(model, func(a *ownedArc) bool { return a.owner.Addr == owner.Addr })
@@ -94,9 +94,9 @@ func TestArcTableConcurrently(t *testing.T) {
 	var tasks sync.WaitGroup
 	for g := range 8 {
 		tasks.Go(func() {
-			chance := rand.New(rand.NewPCG(uint64(g), 0))
+			random := rand.New(rand.NewPCG(uint64(g), 0))
 			for range 2000 {
-				a, b := tableID(byte(chance.Uint32())), tableID(byte(chance.Uint32()))
+				a, b := tableID(byte(random.Uint32())), tableID(byte(random.Uint32()))
 				table.learn(ring.Ref{ID: b, Addr: "x"}, ring.Arc{After: a, Through: b})
 				if e := table.lookup(a); e != nil {
 					if !e.arc.Contains(a) {
@@ -302,7 +302,7 @@ func TestWaitClosed(t *testing.T) {
 				a := attempts{c: &Client{cfg: cfg}}
 				a.expire(ctx, time.Now())
 				began := time.Now()
-				for a.waitsForOpening(ctx) && time.Now().Before(a.deadline) {
+				for a.waitsForQuorum(ctx) && time.Now().Before(a.deadline) {
 					time.Sleep(100 * time.Millisecond)
 				}
 				if got := time.Since(began); got != test.want {

@@ -40,9 +40,9 @@ type attempts struct {
 // postpones is the key of a context under which an operation does not wait for a closed key: it is carried out later.
 type postpones struct{}
 
-// waitsForOpening reports whether the operation goes on though its key is closed: see ClientConfig.WaitClosed. One that
+// waitsForQuorum reports whether the operation goes on though its key is closed: see ClientConfig.WaitClosed. One that
 // may have taken effect is not postponed: it would begin anew, as another request.
-func (a *attempts) waitsForOpening(ctx context.Context) bool {
+func (a *attempts) waitsForQuorum(ctx context.Context) bool {
 	patience := a.c.cfg.WaitClosed
 	if patience >= 0 && !a.op.Retry && ctx.Value(postpones{}) != nil {
 		a.report.postponed = true
@@ -79,13 +79,13 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 		a.report.attempt(s.addr)
 		outcome, remedy := diagnose(a.op.Kind, err)
 		a.report.Outcome = max(a.report.Outcome, outcome)
-		a.heard = a.heard || !errors.Is(err, wire.ErrNotSent) || errors.Is(err, link.ErrStandstill) // who stands still may go on
+		a.heard = a.heard || !errors.Is(err, wire.ErrNotSent) || errors.Is(err, link.ErrStalled) // who stands still may go on
 		switch {
 		case ctx.Err() != nil:
 			return node.Result{}, a.failed(err, true)
 		case a.c.ctx.Err() != nil:
 			return node.Result{}, a.failed(fmt.Errorf("%w: %w", wire.ErrClosed, err), false)
-		case remedy == giveUp || remedy == tryLater || !repeatable(a.op, outcome) || remedy == tryWhenOpen && !a.waitsForOpening(ctx):
+		case remedy == giveUp || remedy == tryLater || !repeatable(a.op, outcome) || remedy == tryWithQuorum && !a.waitsForQuorum(ctx):
 			return node.Result{}, a.failed(err, remedy != giveUp)
 		}
 		if a.op.Retry || outcome == OutcomeUnknown {
@@ -94,7 +94,7 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 		if remedy == tryHint && a.follow(entry, err) {
 			continue
 		}
-		if remedy == tryElsewhere && !a.turnAway(s) {
+		if remedy == tryElsewhere && !a.skipServer(s) {
 			return node.Result{}, a.failed(err, true)
 		}
 		if stop := a.wait(ctx, err); stop != nil {
@@ -128,7 +128,7 @@ func (a *attempts) target() (s *server, entry *ownedArc) {
 }
 
 func (a *attempts) worthTrying(s *server) bool {
-	return s != nil && !s.shun(time.Now()) && !slices.Contains(a.tried, s.addr)
+	return s != nil && !s.coolingDown(time.Now()) && !slices.Contains(a.tried, s.addr)
 }
 
 // attempt sends the operation and learns from the answer.
@@ -166,9 +166,9 @@ func (a *attempts) follow(entry *ownedArc, err error) bool {
 	return a.hint != "" || entry != nil // without a hint, any server will find the owner
 }
 
-// turnAway leaves a server out of this round. It reports false if all have been tried often enough and none was even
+// skipServer leaves a server out of this round. It reports false if all have been tried often enough and none was even
 // reached.
-func (a *attempts) turnAway(s *server) bool {
+func (a *attempts) skipServer(s *server) bool {
 	a.tried = append(a.tried, s.addr)
 	if a.fresh = !slices.Contains(a.tried, a.c.servers.pick(a.tried).addr); a.fresh {
 		return true

@@ -8,9 +8,9 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// maxTogether is how many operations of a DoAll are under way at a time: enough that each owner gets them in a few
-// large messages.
-const maxTogether = 512
+// maxInFlight limits the concurrent operations of a DoAll. It is high enough that each owner receives a few large
+// messages.
+const maxInFlight = 512
 
 // Pair is a key and a value for it.
 type Pair struct {
@@ -70,7 +70,7 @@ func doChains(
 	waiting := make(chan []int)
 	var tasks sync.WaitGroup
 	var mu sync.Mutex // of postponed
-	for range min(maxTogether, len(chains)) {
+	for range min(maxInFlight, len(chains)) {
 		tasks.Go(func() {
 			for chain := range waiting {
 				for at, i := range chain {

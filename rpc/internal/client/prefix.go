@@ -62,7 +62,7 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix []byte, opts PrefixOpti
 		return w.failed(fmt.Errorf("%w: the prefix has %d bytes, the limit of keys is %d", node.ErrInvalid, n, limit), false)
 	}
 	w.ring, w.spare = hello.Cluster, hello.WriteQuorum-1
-	w.told = newToldVersions(cmp.Or(opts.Keys, 1<<20))
+	w.told = newDeliveredVersions(cmp.Or(opts.Keys, 1<<20))
 	w.members = members{c: c, prefix: w.prefix, byAddr: make(map[string]*memberStream), news: make(chan memberNews), stored: make(chan memberNews)}
 	w.found, w.entered = make(chan prefixFound, prefixReads), make(chan node.Hello, 1)
 	defer w.tasks.Wait()
@@ -91,7 +91,7 @@ type prefixWatch struct {
 	backlog   []node.Entry    // heard, not looked at yet
 	reading   map[string]*prefixRead
 	found     chan prefixFound
-	told      *toldVersions
+	told      *deliveredVersions
 	phase     prefixPhase
 	early     int // keys that are being read still of what was there at first
 	tasks     sync.WaitGroup
@@ -216,7 +216,7 @@ func (w *prefixWatch) look(ctx context.Context, e node.Entry) {
 
 // read reads a key, until that works or there is no hope.
 func (w *prefixWatch) read(ctx context.Context, key []byte, bare bool) prefixFound {
-	var tried vain
+	var tried failureTimer
 	tried.renew(time.Now())
 	for retries := 0; ; retries++ {
 		f := prefixFound{key: string(key), began: time.Since(w.start)}
@@ -242,12 +242,12 @@ func (w *prefixWatch) tell(ctx context.Context, f prefixFound) error {
 	}
 	id := ring.Hash(key)
 	before, known := w.told.get(id)
-	now := toldVersion{version: f.r.Version, lapsed: f.r.Expired()}
+	now := deliveredVersion{version: f.r.Version, expired: f.r.Expired()}
 	if f.r.Left > 0 {
-		now.lapses = f.began + f.r.Left
+		now.expiresAt = f.began + f.r.Left
 	}
-	fresh := now.version.Newer(before.version) || now.version == before.version && now.lapsed && !before.lapsed
-	if fresh || now.version == before.version && !before.lapsed && known {
+	fresh := now.version.Newer(before.version) || now.version == before.version && now.expired && !before.expired
+	if fresh || now.version == before.version && !before.expired && known {
 		w.told.put(id, now)
 	}
 	silent := read.early && (w.opts.Changes || !known && !f.r.Found)
@@ -284,7 +284,7 @@ func (w *prefixWatch) check(ctx context.Context) error {
 	switch {
 	case up > 0 && down <= min(w.spare, (up+down)/2):
 		w.uncovered = 0
-	case w.uncovered > int(watchPatience/prefixCheck):
+	case w.uncovered > int(watchTimeout/prefixCheck):
 		return w.failed(cmp.Or(why, error(node.ErrNoRoute)), true)
 	case up == 0 && !w.entering:
 		w.entering = true

@@ -14,12 +14,12 @@ import (
 
 // What a watch of a prefix has told makes a key worth reading or not; only so many keys are remembered, those told
 // last.
-func TestToldVersions(t *testing.T) {
+func TestDeliveredVersions(t *testing.T) {
 	v := func(n uint64) node.Version { return node.Version{Time: n, Origin: 1} }
 	const later = time.Minute
-	m := newToldVersions(4)
-	m.put(ring.ID{1}, toldVersion{version: v(5)})
-	m.put(ring.ID{2}, toldVersion{version: v(5), lapses: later})
+	m := newDeliveredVersions(4)
+	m.put(ring.ID{1}, deliveredVersion{version: v(5)})
+	m.put(ring.ID{2}, deliveredVersion{version: v(5), expiresAt: later})
 	for i, test := range []struct {
 		id     byte
 		stored node.Version
@@ -40,13 +40,13 @@ func TestToldVersions(t *testing.T) {
 			t.Errorf("%d: %v of %d at %v: got %v, want %v", i, test.stored, test.id, test.now, got, test.want)
 		}
 	}
-	m.put(ring.ID{2}, toldVersion{version: v(5), lapses: later, lapsed: true})
+	m.put(ring.ID{2}, deliveredVersion{version: v(5), expiresAt: later, expired: true})
 	if m.stale(ring.ID{2}, v(5), 2*later) {
 		t.Error("that it has expired was told")
 	}
 	for i := range byte(4) {
-		m.put(ring.ID{10 + i}, toldVersion{version: v(1)})
-		m.put(ring.ID{10 + i}, toldVersion{version: v(2)})
+		m.put(ring.ID{10 + i}, deliveredVersion{version: v(1)})
+		m.put(ring.ID{10 + i}, deliveredVersion{version: v(2)})
 	}
 	for id, want := range map[byte]bool{1: false, 2: false, 10: true, 11: true, 12: true, 13: true} {
 		if got, ok := m.get(ring.ID{id}); ok != want || ok && got.version != v(2) {
@@ -66,7 +66,7 @@ func TestPrefixMembers(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	down := fmt.Errorf("down: %w", node.ErrUnreachable)
-	const patience = int(watchPatience / prefixCheck)
+	const patience = int(watchTimeout / prefixCheck)
 	for i, test := range []struct {
 		up, down, checks int
 		gives            bool
@@ -152,12 +152,12 @@ func TestPrefixMembersWhileKeysWait(t *testing.T) {
 		defer cancel()
 		ended := make(chan error, 1)
 		go func() { ended <- w.run(ctx) }()
-		time.Sleep(watchPatience / 2)
+		time.Sleep(watchTimeout / 2)
 		for _, addr := range []string{"b", "c"} {
 			go w.members.tell(ctx, memberNews{addr: addr, told: node.Stored{Around: []string{"a", "b", "c"}}})
 			go w.members.tell(ctx, memberNews{addr: addr, told: node.Stored{Listed: true}}) // this waits
 		}
-		time.Sleep(2 * watchPatience)
+		time.Sleep(2 * watchTimeout)
 		cancel()
 		if err := <-ended; !errors.Is(err, context.Canceled) {
 			t.Errorf("it ends with %v", err)
@@ -170,9 +170,9 @@ func TestPrefixMembersWhileKeysWait(t *testing.T) {
 
 // What is attempted in vain is given up after half a minute, in which a stop of the program counts no more than an
 // attempt.
-func TestVain(t *testing.T) {
+func TestFailureTimer(t *testing.T) {
 	now := time.Now()
-	var v vain
+	var v failureTimer
 	v.renew(now)
 	after := func(d time.Duration) bool {
 		now = now.Add(d)
@@ -185,7 +185,7 @@ func TestVain(t *testing.T) {
 		t.Error("it does not give up")
 	}
 	v.renew(now)
-	for range int(watchPatience / watchTurn) {
+	for range int(watchTimeout / watchTurn) {
 		if after(watchTurn) {
 			t.Error("after it has worked, it does not begin anew")
 		}

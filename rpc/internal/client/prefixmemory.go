@@ -7,43 +7,43 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// toldVersion is what a watch of a prefix has told of a key last.
-type toldVersion struct {
-	version node.Version
-	lapses  time.Duration // since the watch began, when the version expires, or up to a round trip before; 0: never
-	lapsed  bool          // that it has expired was told
+// deliveredVersion is the last version of a key that a prefix watch has delivered.
+type deliveredVersion struct {
+	version   node.Version
+	expiresAt time.Duration // since the watch began, up to a round trip early; 0 if the value has no TTL
+	expired   bool          // whether the expiry was delivered
 }
 
-// toldVersions remembers what a watch of a prefix has told, in two generations of which the older one is dropped when
-// the younger is full. Keys are known by their places, so that long ones take no more room than short ones.
-type toldVersions struct {
+// deliveredVersions remembers what a prefix watch has delivered. It keeps two generations and drops the older when the
+// newer is full. Keys are stored as hashes, so that long keys take no more memory than short ones.
+type deliveredVersions struct {
 	max   int // keys in a generation
-	young map[ring.ID]toldVersion
-	old   map[ring.ID]toldVersion
+	young map[ring.ID]deliveredVersion
+	old   map[ring.ID]deliveredVersion
 }
 
-func newToldVersions(keys int) *toldVersions {
-	return &toldVersions{max: max(keys/2, 1), young: make(map[ring.ID]toldVersion)}
+func newDeliveredVersions(keys int) *deliveredVersions {
+	return &deliveredVersions{max: max(keys/2, 1), young: make(map[ring.ID]deliveredVersion)}
 }
 
 // get returns what was told of a key; ok is false if that is not known.
-func (m *toldVersions) get(id ring.ID) (t toldVersion, ok bool) {
+func (m *deliveredVersions) get(id ring.ID) (t deliveredVersion, ok bool) {
 	if t, ok = m.young[id]; !ok {
 		t, ok = m.old[id]
 	}
 	return t, ok
 }
 
-func (m *toldVersions) put(id ring.ID, t toldVersion) {
+func (m *deliveredVersions) put(id ring.ID, t deliveredVersion) {
 	if _, ok := m.young[id]; !ok && len(m.young) == m.max {
-		m.old, m.young = m.young, make(map[ring.ID]toldVersion)
+		m.old, m.young = m.young, make(map[ring.ID]deliveredVersion)
 	}
 	m.young[id] = t
 }
 
 // stale reports whether a key may have something else than what was told of it, if a process has stored a version of
 // it; the zero version, if its value is gone there because it has expired.
-func (m *toldVersions) stale(id ring.ID, stored node.Version, now time.Duration) bool {
+func (m *deliveredVersions) stale(id ring.ID, stored node.Version, now time.Duration) bool {
 	t, ok := m.get(id)
-	return !ok || stored.Newer(t.version) || t.lapses != 0 && !t.lapsed && now >= t.lapses
+	return !ok || stored.Newer(t.version) || t.expiresAt != 0 && !t.expired && now >= t.expiresAt
 }

@@ -17,12 +17,12 @@ import (
 type remedy uint8
 
 const (
-	giveUp       remedy = iota // the same will not work, ever
-	tryLater                   // the same may work, but not within the patience of a single operation
-	tryAgain                   // it may work after a back-off, at the same server or another
-	tryElsewhere               // it may work at another server
-	tryHint                    // the server knows who is the owner
-	tryWhenOpen                // it may work when one of those is back who keep the key
+	giveUp        remedy = iota // the same will not work, ever
+	tryLater                    // the same may work, but not within the patience of a single operation
+	tryAgain                    // it may work after a back-off, at the same server or another
+	tryElsewhere                // it may work at another server
+	tryHint                     // the server knows who is the owner
+	tryWithQuorum               // it may work when one of those is back who keep the key
 )
 
 // diagnose says what a failed attempt means: whether it may have been applied, and what can be done.
@@ -39,7 +39,7 @@ func diagnose(kind node.Kind, err error) (Outcome, remedy) {
 	case errors.Is(err, node.ErrUnknown):
 		return outcome, tryAgain
 	case errors.Is(err, node.ErrKeysClosed):
-		return outcome, tryWhenOpen
+		return outcome, tryWithQuorum
 	case errors.Is(err, node.ErrNotOwner):
 		return outcome, tryHint
 	case errors.Is(err, node.ErrInvalid), errors.Is(err, node.ErrCondition):

@@ -60,7 +60,7 @@ func (c *Client) Scan(
 	if s.rule = hello.Placement; s.rule == ring.Unplaced {
 		return s.failed(fmt.Errorf("%s: %w", hello.Addr, node.ErrNotReady))
 	}
-	if hello.Protocol < wire.TitleProtocol {
+	if hello.Protocol < wire.BallotProtocol {
 		return s.failed(fmt.Errorf("%w: %s is of an older version (%s), whose keys only programs of that version can list",
 			node.ErrInvalid, hello.Addr, hello.Version))
 	}
@@ -106,7 +106,7 @@ func (s *scan) run(ctx context.Context) error {
 			continue
 		case errors.As(err, &stop):
 			return stop.err
-		case ctx.Err() != nil, s.c.ctx.Err() != nil, pointless(err), time.Since(moved) > s.opts.Patience:
+		case ctx.Err() != nil, s.c.ctx.Err() != nil, permanent(err), time.Since(moved) > s.opts.Patience:
 			return s.failed(err)
 		}
 		// The ring is changing, or somebody died. Look again from here.
@@ -155,14 +155,14 @@ func (s *scan) step(ctx context.Context) error {
 func (s *scan) piece() ring.Arc {
 	through := s.owner.Self.ID
 	// The owner's end is at or behind the next place. It lies behind the end of the scan if that one comes first.
-	if s.place(s.arc.Through).Compare(s.place(through)) < 0 || s.place(through).Compare(s.place(s.pos.Next())) < 0 {
+	if s.offset(s.arc.Through).Compare(s.offset(through)) < 0 || s.offset(through).Compare(s.offset(s.pos.Next())) < 0 {
 		through = s.arc.Through
 	}
 	return ring.Arc{After: s.pos, Through: through}
 }
 
-// place is how far an identifier lies behind the start of the scan: 0 is its first place.
-func (s *scan) place(id ring.ID) ring.ID { return ring.Distance(s.arc.After.Next(), id) }
+// offset returns the distance of an ID from the start of the scan.
+func (s *scan) offset(id ring.ID) ring.ID { return ring.Distance(s.arc.After.Next(), id) }
 
 // progress is the part of the arc that is done.
 func (s *scan) progress() float64 {
@@ -218,7 +218,7 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error)
 			continue
 		}
 		heard = append(heard, a.Listing)
-		if same := sameTitle(heard); same != nil {
+		if same := sameBallot(heard); same != nil {
 			return same, nil
 		}
 		for _, m := range a.Deed.Group {
@@ -229,9 +229,9 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error)
 		node.ErrConsistency, len(heard), len(asked), piece.After.Short(), errors.Join(errs...))
 }
 
-// sameTitle returns the listings by the title of the last one, if these are of most of those who keep the place by
-// that, and somebody knows that it has come to own it; else nil.
-func sameTitle(heard []node.Listing) (same []node.Listing) {
+// sameBallot returns the listings that share the ballot of the latest one, if they come from a majority of that
+// ballot's replica set and one of them knows that the ballot won. Otherwise it returns nil.
+func sameBallot(heard []node.Listing) (same []node.Listing) {
 	last, owned := heard[len(heard)-1].Deed, false
 	for _, l := range heard {
 		if l.Deed.Filled == last.Filled {
@@ -257,7 +257,7 @@ func (s *scan) merge(pages []node.Listing) (keys []listed, through ring.ID, comp
 	var union []listed
 	var horizon *listed // the first of the places where a page that is not its member's last ends
 	for _, page := range pages {
-		if end := page.Deed.Arc.Through; s.place(end).Less(s.place(through)) {
+		if end := page.Deed.Arc.Through; s.offset(end).Less(s.offset(through)) {
 			through = end
 		}
 		for _, e := range page.Entries {
@@ -274,7 +274,7 @@ func (s *scan) merge(pages []node.Listing) (keys []listed, through ring.ID, comp
 		if horizon != nil && s.compare(e, *horizon) > 0 {
 			return keys, through, false
 		}
-		if s.place(through).Less(s.place(e.id)) {
+		if s.offset(through).Less(s.offset(e.id)) {
 			return keys, through, true
 		}
 		if i == 0 || !bytes.Equal(e.key, union[i-1].key) {
@@ -286,7 +286,7 @@ func (s *scan) merge(pages []node.Listing) (keys []listed, through ring.ID, comp
 
 // compare orders keys as a scan meets them: by place, and among those on one place as a store does.
 func (s *scan) compare(a, b listed) int {
-	return cmp.Or(s.place(a.id).Compare(s.place(b.id)), bytes.Compare(a.key, b.key))
+	return cmp.Or(s.offset(a.id).Compare(s.offset(b.id)), bytes.Compare(a.key, b.key))
 }
 
 // deliver reads the values of the keys, several at once, and hands them over in order. The cursor moves with every key.
@@ -339,8 +339,8 @@ func (s *scan) deliver(ctx context.Context, keys []listed) error {
 	return nil
 }
 
-// pointless reports whether the same would fail again.
-func pointless(err error) bool {
+// permanent reports whether a retry would fail too.
+func permanent(err error) bool {
 	_, remedy := diagnose(node.OpGet, err)
 	return remedy == giveUp
 }
@@ -349,7 +349,7 @@ func (s *scan) failed(err error) error {
 	if s.c.ctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", wire.ErrClosed, err)
 	}
-	e := &OpError{Op: "scan", Elapsed: time.Since(s.start), Retryable: !pointless(err), Err: err}
+	e := &OpError{Op: "scan", Elapsed: time.Since(s.start), Retryable: !permanent(err), Err: err}
 	if s.arc != ring.FullArc() {
 		e.Op += " " + s.arc.String()
 	}

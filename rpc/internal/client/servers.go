@@ -19,8 +19,8 @@ import (
 // A server that did not answer is left alone for a time that doubles with every failure in a row, unless nobody else is
 // left.
 const (
-	minShun = 500 * time.Millisecond
-	maxShun = 10 * time.Second
+	minCooldown = 500 * time.Millisecond
+	maxCooldown = 10 * time.Second
 )
 
 // server is a process that the client knows: the link to it, one gathered stream of operations on that, and the
@@ -30,12 +30,12 @@ type server struct {
 	configured bool
 	here       *Here // in this program; nil for all others
 	conn       *link.Link
-	ops        *link.KVGatherer
+	ops        *link.KVBatcher
 	watches    streamConns
 
-	users    atomic.Int64 // calls under way; far below 0 once the server has been forgotten
-	failures atomic.Int32 // in a row
-	shunned  atomic.Int64 // until this time, in nanoseconds since 1970
+	users       atomic.Int64 // calls under way; far below 0 once the server has been forgotten
+	failures    atomic.Int32 // in a row
+	cooldownEnd atomic.Int64 // until this time, in nanoseconds since 1970
 }
 
 // acquire keeps the connection open until release; it reports false if it has been closed.
@@ -54,18 +54,18 @@ func (s *server) retire() bool { return s.users.CompareAndSwap(0, -1<<62) }
 
 func (s *server) failed(now time.Time) {
 	n := min(s.failures.Add(1)-1, 16)
-	s.shunned.Store(now.Add(min(minShun<<n, maxShun)).UnixNano())
+	s.cooldownEnd.Store(now.Add(min(minCooldown<<n, maxCooldown)).UnixNano())
 }
 
 func (s *server) answered() {
 	if s.failures.Load() != 0 {
 		s.failures.Store(0)
-		s.shunned.Store(0)
+		s.cooldownEnd.Store(0)
 	}
 }
 
-func (s *server) shun(now time.Time) bool {
-	until := s.shunned.Load()
+func (s *server) coolingDown(now time.Time) bool {
+	until := s.cooldownEnd.Load()
 	return until != 0 && now.UnixNano() < until
 }
 
@@ -222,7 +222,7 @@ func (p *serverPool) pick(tried []string) *server {
 		for k := range class {
 			s := class[(start+k)%len(class)]
 			rank := 0
-			if s.shun(now) {
+			if s.coolingDown(now) {
 				rank++
 			}
 			if slices.Contains(tried, s.addr) {
@@ -244,7 +244,7 @@ func (p *serverPool) some(n int) []*server {
 	now := time.Now()
 	servers := slices.Clone(p.snap.Load().all)
 	slices.SortStableFunc(servers, func(a, b *server) int {
-		switch x, y := a.shun(now), b.shun(now); {
+		switch x, y := a.coolingDown(now), b.coolingDown(now); {
 		case x == y:
 			return 0
 		case y:

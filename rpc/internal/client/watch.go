@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// watchPatience is how long nobody may be found who watches a key, before the client gives up: as long as an owner's
-	// death takes to be noticed, and much more.
-	watchPatience = 30 * time.Second
+	// watchTimeout is how long a watch may fail to reach an owner before the client gives up. It is much longer than a
+	// failover takes.
+	watchTimeout = 30 * time.Second
 	// watchProof is how long a process that tells nothing has to be at it, to be taken for one that watches: one that
 	// refuses, or cannot read the key, says so sooner.
 	watchProof = 5 * time.Second
@@ -25,21 +25,21 @@ const (
 	watchTurn = 10 * time.Second
 )
 
-// vain is for how long something was attempted in vain. One who was stopped, with Ctrl-Z say, has not attempted
-// anything meanwhile: on going on he finds every deadline over and every connection broken, and has to try again.
-type vain struct {
+// failureTimer measures how long attempts have kept failing. Time during which the program was suspended, as by Ctrl-Z,
+// does not count: on resuming it finds every deadline expired and every connection broken, and must retry.
+type failureTimer struct {
 	spent time.Duration
 	last  time.Time // when it was asked last
 }
 
 // renew begins anew: it has worked.
-func (v *vain) renew(now time.Time) { *v = vain{last: now} }
+func (v *failureTimer) renew(now time.Time) { *v = failureTimer{last: now} }
 
 // over adds the time since the last call, of which no more than an attempt counts, and reports whether it is enough.
-func (v *vain) over(now time.Time) bool {
+func (v *failureTimer) over(now time.Time) bool {
 	v.spent += min(now.Sub(v.last), watchTurn)
 	v.last = now
-	return v.spent > watchPatience
+	return v.spent > watchTimeout
 }
 
 // Watch tells of a key: what a read by quorum finds, first if that is newer than the version after, then whenever it
@@ -53,7 +53,7 @@ func (c *Client) Watch(ctx context.Context, key []byte, after node.Version, fn f
 	w := watcher{c: c, key: key, after: after, fn: fn, heard: time.Now()}
 	w.report = OpError{Op: fmt.Sprintf("watch %q", key)}
 	began, retries := w.heard, 0
-	var tried vain
+	var tried failureTimer
 	tried.renew(began)
 	if err := c.check(ctx, &attempts{c: c, op: node.Op{Kind: node.OpGet, Key: key}, start: began, deadline: began.Add(c.cfg.Timeout)}); err != nil {
 		return err
@@ -96,7 +96,7 @@ type watcher struct {
 	c       *Client
 	key     []byte
 	after   node.Version // told last
-	lapsed  bool         // and that it has expired
+	expired bool         // and that it has expired
 	gone    bool         // and that there is no value
 	fn      func(node.Result) error
 	stopped error     // by fn
@@ -166,10 +166,10 @@ func (w *watcher) receive(ctx context.Context, addr string, conn *grpc.ClientCon
 			return err
 		}
 		r.Undone = r.Undone && w.after.Newer(r.Version) && !(w.gone && r.Version.IsZero())
-		if !r.Version.Newer(w.after) && (r.Version != w.after || !r.Expired() || w.lapsed) && !r.Undone {
+		if !r.Version.Newer(w.after) && (r.Version != w.after || !r.Expired() || w.expired) && !r.Undone {
 			continue // another owner knew less, or did not know what was told
 		}
-		w.after, w.lapsed, w.gone = r.Version, r.Expired(), !r.Found
+		w.after, w.expired, w.gone = r.Version, r.Expired(), !r.Found
 		if w.stopped = w.fn(r); w.stopped != nil {
 			return nil // the process has nothing to do with it
 		}

@@ -19,8 +19,8 @@ import (
 // Gate is where callers come in to a server. It knows who each of them is, and what it may do.
 type Gate struct {
 	credentials credentials.TransportCredentials
-	port        *port  // nil if the ring is not encrypted
-	crowd       *crowd // nil if it is
+	port        *port        // nil if the ring is not encrypted
+	limiter     *connLimiter // nil if it is
 }
 
 // New returns the gate of the process at addr, for so many clients. guard nil: the ring is not encrypted, and
@@ -31,8 +31,8 @@ func New(addr string, guard *access.Guard, creds credentials.TransportCredential
 		p := newPort(addr, guard, clients, log)
 		return &Gate{credentials: p, port: p}
 	case creds == nil:
-		c := newCrowd(clients)
-		return &Gate{credentials: c, crowd: c}
+		c := newConnLimiter(clients)
+		return &Gate{credentials: c, limiter: c}
 	}
 	return &Gate{credentials: creds}
 }
@@ -44,10 +44,10 @@ func (g *Gate) TakeFrames(take func(*frames.Stream), longest int, count frames.T
 	switch {
 	case g.port != nil:
 		g.port.framed = f
-	case g.crowd != nil:
-		g.crowd.framed = f
+	case g.limiter != nil:
+		g.limiter.framed = f
 	}
-	return g.port != nil || g.crowd != nil
+	return g.port != nil || g.limiter != nil
 }
 
 // framed takes the connections that do not speak HTTP/2.
@@ -60,7 +60,7 @@ type framed struct {
 // accept takes a connection, which goes over raw, away from gRPC. The system notices callers that vanish: silent ones
 // by the keepalive of TCP, which Go's listeners turn on, and those that have answers to take by the limit here.
 func (f *framed) accept(raw, conn net.Conn, who credentials.AuthInfo) (net.Conn, credentials.AuthInfo, error) {
-	err := link.LimitUnacknowledged(raw, link.MaxHeldBack)
+	err := link.LimitUnacknowledged(raw, link.MaxBackpressure)
 	var stream *frames.Stream
 	if err == nil {
 		stream, err = frames.Accept(conn, who, f.longest, f.count)
@@ -128,13 +128,13 @@ func TokenOf(ctx context.Context) *access.Token {
 
 // Begin notes a call, until end. It refuses those about keys if there are too many clients.
 func Begin(ctx context.Context, method string) (end func(), err error) {
-	return ComerOf(ctx).begin(ctx, method)
+	return ClientConnOf(ctx).begin(ctx, method)
 }
 
 // Introduces returns an access.ErrDenied if the ring is encrypted and the caller, who may do what by says, is not the
 // process that it says that it is.
 func Introduces(ctx context.Context, by *access.Grant, self *chordv1.Process) error {
-	if g := guestOf(ctx); g != nil {
+	if g := sessionOf(ctx); g != nil {
 		return g.introduces(by, self)
 	}
 	return nil

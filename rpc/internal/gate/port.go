@@ -23,12 +23,12 @@ type port struct {
 	addr                             string
 	guard                            *access.Guard
 	audit                            *auditor
-	crowd                            *crowd  // of all but processes
-	framed                           *framed // nil: there is only HTTP/2
+	limiter                          *connLimiter // of all but processes
+	framed                           *framed      // nil: there is only HTTP/2
 
-	mu       sync.Mutex
-	closed   bool
-	greeting map[string]map[net.Conn]struct{} // whose handshakes are under way, by their addresses without ports
+	mu         sync.Mutex
+	closed     bool
+	handshakes map[string]map[net.Conn]struct{} // whose handshakes are under way, by their addresses without ports
 }
 
 const (
@@ -41,23 +41,23 @@ const handshakeRecord = 0x16
 
 // Why a connection is closed without a word.
 var (
-	errStopped = errors.New("the server stops")
-	errHasty   = fmt.Errorf("more than %d handshakes with this address are under way", maxHandshakes)
+	errStopped           = errors.New("the server stops")
+	errTooManyHandshakes = fmt.Errorf("more than %d handshakes with this address are under way", maxHandshakes)
 )
 
 func newPort(addr string, guard *access.Guard, most int, log zerolog.Logger) *port {
 	return &port{
 		TransportCredentials: credentials.NewTLS(guard.Certificates().Server(frames.Protocol, "h2")),
-		addr:                 addr, guard: guard, crowd: newCrowd(most), audit: &auditor{log: log}, greeting: make(map[string]map[net.Conn]struct{}),
+		addr:                 addr, guard: guard, limiter: newConnLimiter(most), audit: &auditor{log: log}, handshakes: make(map[string]map[net.Conn]struct{}),
 	}
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	if err := p.greet(raw); err != nil {
+	if err := p.beginHandshake(raw); err != nil {
 		return nil, nil, err
 	}
-	defer p.greeted(raw)
+	defer p.endHandshake(raw)
 	conn := bufferedConn{raw, bufio.NewReaderSize(raw, 32<<10)} // which also saves system calls below TLS
 	first, err := conn.in.Peek(1)
 	if err != nil {
@@ -73,12 +73,12 @@ func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 		return nil, nil, err
 	}
 	state := info.(credentials.TLSInfo).State
-	g := &guest{port: p, conn: raw}
+	g := &session{port: p, conn: raw}
 	if process, ok := access.ProcessOf(&state); ok {
 		g.hosted = &link.Hosted{Process: process}
 	}
 	if g.hosted == nil {
-		if g.comer, err = p.crowd.enter(raw); err != nil {
+		if g.client, err = p.limiter.enter(raw); err != nil {
 			_ = secure.Close()
 			return nil, nil, err
 		}
@@ -90,33 +90,33 @@ func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 	})
 	g.mu.Unlock()
 	if p.framed != nil && state.NegotiatedProtocol == frames.Protocol {
-		return p.framed.accept(raw, guestConn{secure, g}, g)
+		return p.framed.accept(raw, sessionConn{secure, g}, g)
 	}
-	return guestConn{secure, g}, g, nil
+	return sessionConn{secure, g}, g, nil
 }
 
-func (p *port) greet(conn net.Conn) error {
+func (p *port) beginHandshake(conn net.Conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	host := hostOf(conn)
 	switch {
 	case p.closed:
 		return errStopped
-	case len(p.greeting[host]) == maxHandshakes:
-		return errHasty
-	case p.greeting[host] == nil:
-		p.greeting[host] = make(map[net.Conn]struct{})
+	case len(p.handshakes[host]) == maxHandshakes:
+		return errTooManyHandshakes
+	case p.handshakes[host] == nil:
+		p.handshakes[host] = make(map[net.Conn]struct{})
 	}
-	p.greeting[host][conn] = struct{}{}
+	p.handshakes[host][conn] = struct{}{}
 	return nil
 }
 
-func (p *port) greeted(conn net.Conn) {
+func (p *port) endHandshake(conn net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	host := hostOf(conn)
-	if delete(p.greeting[host], conn); len(p.greeting[host]) == 0 {
-		delete(p.greeting, host)
+	if delete(p.handshakes[host], conn); len(p.handshakes[host]) == 0 {
+		delete(p.handshakes, host)
 	}
 }
 
@@ -133,7 +133,7 @@ func (p *port) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	for _, conns := range p.greeting {
+	for _, conns := range p.handshakes {
 		for conn := range conns {
 			_ = conn.Close()
 		}

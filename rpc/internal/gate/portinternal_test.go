@@ -41,11 +41,11 @@ func TestFullPort(t *testing.T) {
 			return err
 		}
 		call := func() { // on a connection more
-			one, err := p.crowd.enter(nil)
+			cc, err := p.limiter.enter(nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			one.calls.Add(1)
+			cc.calls.Add(1)
 		}
 		for range 15 {
 			call()
@@ -56,7 +56,7 @@ func TestFullPort(t *testing.T) {
 			}
 		}
 		call()
-		if err := connect(token.Pass()); !errors.Is(err, errCrowd) {
+		if err := connect(token.Pass()); !errors.Is(err, errTooManyConns) {
 			t.Errorf("one more connection: %v", err)
 		}
 		if err := connect(certificates.Pass()); err != nil {
@@ -73,7 +73,7 @@ func TestFullPort(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		if len(refused) != 1 || !errors.Is(<-refused, errHasty) {
+		if len(refused) != 1 || !errors.Is(<-refused, errTooManyHandshakes) {
 			t.Errorf("%d of %d handshakes were refused", len(refused), maxHandshakes+1)
 		}
 		p.close()

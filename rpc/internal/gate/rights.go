@@ -19,9 +19,9 @@ const (
 	processes roles = 1 << iota // by their certificates; all others by tokens
 	operators
 	clients
-	newcomers // who are to become processes
-	logins    // who are to get another token
-	audited   // none of them: the call is logged, by whoever it is made
+	joiners // who are to become processes
+	logins  // who are to get another token
+	audited // none of them: the call is logged, by whoever it is made
 
 	users  = processes | operators | clients
 	nobody = roles(0)
@@ -69,7 +69,7 @@ var rights = map[string]roles{
 	chordv1.ChannelService_Relay_FullMethodName:         processes,
 	chordv1.ChannelService_Subscriptions_FullMethodName: processes,
 
-	chordv1.AccessService_Enter_FullMethodName:  newcomers | audited,
+	chordv1.AccessService_Enter_FullMethodName:  joiners | audited,
 	chordv1.AccessService_Login_FullMethodName:  logins | operators | clients | audited,
 	chordv1.AccessService_Access_FullMethodName: operators,
 	chordv1.AccessService_Revoke_FullMethodName: operators | audited,
@@ -86,7 +86,7 @@ var rights = map[string]roles{
 func holder(g *access.Grant) roles {
 	switch {
 	case g.Role == access.Process:
-		return newcomers
+		return joiners
 	case g.Login:
 		return logins
 	case g.Role == access.Operator:
@@ -105,13 +105,13 @@ func allowed(method string, who roles, by *access.Grant) error {
 	}
 	var text string
 	switch {
-	case who == newcomers:
+	case who == joiners:
 		text = "this token lets a process into the ring, and does nothing else"
 	case who == logins:
 		text = `this token is for "chord login" only; a program needs one made with --ttl`
 	case may&operators != nobody:
 		text = by.Who() + " may not do this: it takes an operator"
-	case may&(processes|newcomers) != nobody:
+	case may&(processes|joiners) != nobody:
 		text = by.Who() + " may not do this: it takes a process"
 	default:
 		text = fmt.Sprintf("%s may not call %s", by.Who(), method)
@@ -131,7 +131,7 @@ func Allow(by *access.Grant, op *node.Op) error {
 	switch {
 	case op.Kind == node.OpGet:
 		return by.AllowRead(op.Key)
-	case op.Kind == node.OpSeveral:
+	case op.Kind == node.OpTxn:
 		parts, err := op.Parts()
 		for i := range parts {
 			if err == nil {

@@ -54,8 +54,8 @@ func ReplaceNetwork(dial func(ctx context.Context, network, addr string) (net.Co
 	return func() { replacedDialer.Store(previous) }
 }
 
-// patience is how long an address may be silent before the next one is tried as well.
-const patience = 250 * time.Millisecond
+// fallbackDelay is how long an address may be silent before the next one is tried as well.
+const fallbackDelay = 250 * time.Millisecond
 
 // connect returns the first connection that any of the addresses of a host gives. It does not wait for one before it
 // tries the next: net.Dialer would spend all the time on an address that is silent.
@@ -86,7 +86,7 @@ func (d dialer) connect(ctx context.Context, addr string) (net.Conn, error) {
 			}
 		}
 	}
-	next := time.NewTicker(min(patience, connectTimeout/2/time.Duration(len(ips)+1))) // so that each has its turn
+	next := time.NewTicker(min(fallbackDelay, connectTimeout/2/time.Duration(len(ips)+1))) // so that each has its turn
 	defer next.Stop()
 	var first error
 	for tried, failed := 0, 0; failed < len(ips); {

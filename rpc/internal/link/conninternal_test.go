@@ -96,7 +96,7 @@ func (n *network) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	case 'l':
-		time.Sleep(patience + time.Millisecond) // too late to be stopped
+		time.Sleep(fallbackDelay + time.Millisecond) // too late to be stopped
 	}
 	n.open.Add(1)
 	return &netConn{n: n, host: host}, nil

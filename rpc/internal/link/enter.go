@@ -57,7 +57,7 @@ func Greeting(ctx context.Context, addr string, conn grpc.ClientConnInterface) (
 
 // greeting is what somebody says who is no process.
 func greeting() *chordv1.HelloRequest {
-	return &chordv1.HelloRequest{Protocol: wire.ProtocolVersion, Newest: wire.TitleProtocol}
+	return &chordv1.HelloRequest{Protocol: wire.ProtocolVersion, Newest: wire.BallotProtocol}
 }
 
 // Greet says hello to a process, as who has the pass, and returns why that fails: an access.ErrStranger above all.

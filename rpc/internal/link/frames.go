@@ -25,10 +25,10 @@ type Frames struct {
 	Traffic     frames.Traffic
 }
 
-// MaxHeldBack is how long a process may leave a stream unread because it has as many calls as it takes: longer than it
-// works on any of them, by default. gRPC reads all the time, and holds callers back by other means. Callers have as
+// MaxBackpressure is how long a process may leave a stream unread because it has as many calls as it takes: longer than
+// it works on any of them, by default. gRPC reads all the time, and holds callers back by other means. Callers have as
 // long to read their answers.
-const MaxHeldBack = 90 * time.Second
+const MaxBackpressure = 90 * time.Second
 
 // FramesWith returns how somebody with a pass connects, as WithPass does.
 func FramesWith(p *access.Pass, longest int) *Frames {
@@ -75,7 +75,7 @@ func (l *Link) stream(ctx context.Context, method string) (grpc.ClientStream, er
 func (l *Link) open(ctx context.Context, method string) (*frames.Stream, error) {
 	begun, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	raw, err := l.pulse.connectFor(begun, l.addr, MaxHeldBack)
+	raw, err := l.liveness.connectFor(begun, l.addr, MaxBackpressure)
 	if err != nil {
 		return nil, err
 	}

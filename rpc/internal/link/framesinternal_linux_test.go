@@ -40,10 +40,10 @@ func TestStreamMayBeHeldBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stream.Close()
-	if len(l.pulse.open) != 1 {
-		t.Fatalf("there are %d connections, want 1", len(l.pulse.open))
+	if len(l.liveness.open) != 1 {
+		t.Fatalf("there are %d connections, want 1", len(l.liveness.open))
 	}
-	for conn := range l.pulse.open {
+	for conn := range l.liveness.open {
 		raw, err := conn.(*net.TCPConn).SyscallConn()
 		if err != nil {
 			t.Fatal(err)

@@ -58,7 +58,7 @@ func (h *Hosted) Is(said node.Identity) error {
 // ProcessOptions are those of the connections that a process makes to others of an encrypted ring.
 func ProcessOptions(c *access.Certificates) []grpc.DialOption {
 	return []grpc.DialOption{
-		grpc.WithTransportCredentials(peerCreds{credentials.NewTLS(c.Peer("h2"))}), grpc.WithPerRPCCredentials(addressee{}),
+		grpc.WithTransportCredentials(peerCreds{credentials.NewTLS(c.Peer("h2"))}), grpc.WithPerRPCCredentials(destinationCheck{}),
 	}
 }
 
@@ -111,14 +111,14 @@ type destination struct {
 
 type destinationKey struct{}
 
-// addressee holds back calls that would reach another process than that of their node. gRPC asks it for credentials
-// when a call has a connection, and nothing of it was sent.
-type addressee struct{}
+// destinationCheck holds back calls that would reach another process than that of their node. gRPC asks it for
+// credentials when a call has a connection, and nothing of it was sent.
+type destinationCheck struct{}
 
 var errElsewhere = errors.New("another process is at this address")
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
-func (addressee) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
+func (destinationCheck) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
 	to, _ := ctx.Value(destinationKey{}).(*destination)
 	call, _ := credentials.RequestInfoFromContext(ctx)
 	if there, ok := call.AuthInfo.(*Hosted); ok && to != nil && !there.Has(to.node) {
@@ -129,7 +129,7 @@ func (addressee) GetRequestMetadata(ctx context.Context, _ ...string) (map[strin
 }
 
 // RequireTransportSecurity implements credentials.PerRPCCredentials.
-func (addressee) RequireTransportSecurity() bool { return true }
+func (destinationCheck) RequireTransportSecurity() bool { return true }
 
 // InvokeOn is invoke for a node, or for whoever is at its address if it has no id: if that is another process than the
 // node's, the call is not sent.

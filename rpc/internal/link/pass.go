@@ -15,7 +15,7 @@ func WithPass(p *access.Pass) []grpc.DialOption {
 	if p == nil {
 		return []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
 	}
-	options := newGreeter(p.TLS("h2")).options()
+	options := newPassCreds(p.TLS("h2")).options()
 	if p.Token() != "" {
 		options = append(options, grpc.WithPerRPCCredentials(bearer(p.Token())))
 	}

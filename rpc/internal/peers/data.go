@@ -38,10 +38,10 @@ func refused(addr string, reply *wire.ReplicaReply) error {
 }
 
 // Grant implements node.Peers.
-func (p *Peers) Grant(ctx context.Context, to node.Member, title node.Ballot, arcs []ring.Arc) (node.Granted, error) {
+func (p *Peers) Grant(ctx context.Context, to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Granted, error) {
 	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
 	defer cancel()
-	m, err := ask(ctx, p, refOf(to), chordv1.NewReplicaServiceClient, chordv1.ReplicaServiceClient.Grant, wire.GrantRequestToProto(to, title, arcs))
+	m, err := ask(ctx, p, refOf(to), chordv1.NewReplicaServiceClient, chordv1.ReplicaServiceClient.Grant, wire.GrantRequestToProto(to, ballot, arcs))
 	if err != nil {
 		return node.Granted{}, err
 	}
@@ -53,12 +53,12 @@ func (p *Peers) Grant(ctx context.Context, to node.Member, title node.Ballot, ar
 }
 
 // Settle implements node.Peers. More deeds than a message may have go in several, one after the other.
-func (p *Peers) Settle(ctx context.Context, to node.Member, deeds []node.Promise) error {
+func (p *Peers) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {
 	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
 	defer cancel()
-	for part := range slices.Chunk(deeds, wire.MaxArcs) {
+	for part := range slices.Chunk(promises, wire.MaxArcs) {
 		_, err := ask(ctx, p, refOf(to), chordv1.NewReplicaServiceClient, chordv1.ReplicaServiceClient.Settle,
-			&chordv1.SettleRequest{To: wire.MemberToProto(to), Deeds: wire.DeedsToProto(part)})
+			&chordv1.SettleRequest{To: wire.MemberToProto(to), Deeds: wire.PromisesToProto(part)})
 		if err != nil {
 			return err
 		}
@@ -242,10 +242,10 @@ func (p *Peers) DoAll(ctx context.Context, to ring.Ref, ops []node.Op, answer fu
 		return
 	}
 	defer r.release()
-	room, calls, bytes, timeout := make([]wire.OpCall, len(ops)), make([]*wire.OpCall, len(ops)), make([]int, len(ops)), timeoutMillis(ctx)
+	backing, calls, bytes, timeout := make([]wire.OpCall, len(ops)), make([]*wire.OpCall, len(ops)), make([]int, len(ops)), timeoutMillis(ctx)
 	for i := range ops {
-		room[i] = wire.OpCall{Node: to.ID, Timeout: timeout, Op: ops[i], Direct: true} // nobody passes on who has served them
-		calls[i], bytes[i] = &room[i], len(ops[i].Key)+len(ops[i].Value)+wire.ItemOverhead
+		backing[i] = wire.OpCall{Node: to.ID, Timeout: timeout, Op: ops[i], Direct: true} // nobody passes on who has served them
+		calls[i], bytes[i] = &backing[i], len(ops[i].Key)+len(ops[i].Value)+wire.ItemOverhead
 	}
 	r.ops.CallAll(ctx, calls, bytes, func(i int, reply *wire.OpReply, err error) {
 		var result node.Result

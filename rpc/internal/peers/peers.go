@@ -50,8 +50,8 @@ var _ node.Peers = (*Peers)(nil)
 type remote struct {
 	addr     string
 	conn     *link.Link
-	replica  *link.ReplicaGatherer
-	ops      *link.KVGatherer
+	replica  *link.ReplicaBatcher
+	ops      *link.KVBatcher
 	watching sync.WaitGroup
 	calls    atomic.Int64 // under way; changes from 0 only under Peers.mu
 	lastUsed atomic.Int64 // nanoseconds since 1970

@@ -91,7 +91,7 @@ func (p *Peers) Notify(ctx context.Context, to, from ring.Ref) error {
 
 // Route implements node.Peers.
 func (p *Peers) Route(ctx context.Context, to ring.Ref, id ring.ID, avoid []ring.ID) (ring.Step, error) {
-	request := &chordv1.RouteRequest{Id: wire.IdToProto(id), Avoid: wire.IdsToProto(avoid[:min(len(avoid), wire.MaxRefs)]), Newest: wire.TitleProtocol}
+	request := &chordv1.RouteRequest{Id: wire.IdToProto(id), Avoid: wire.IdsToProto(avoid[:min(len(avoid), wire.MaxRefs)]), Newest: wire.BallotProtocol}
 	if !to.ID.IsZero() {
 		request.Node = wire.IdToProto(to.ID)
 	}

@@ -14,7 +14,7 @@ func HelloRequest(l *Local) *chordv1.HelloRequest {
 	l.assembly.Load().Tell(&h)
 	id, _ := l.Cluster()
 	return &chordv1.HelloRequest{
-		Protocol: wire.ProtocolVersion, Cluster: wire.ClusterToProto(id), Self: wire.IdentityToProto(l.Identity, l.Addr), Newest: wire.TitleProtocol,
+		Protocol: wire.ProtocolVersion, Cluster: wire.ClusterToProto(id), Self: wire.IdentityToProto(l.Identity, l.Addr), Newest: wire.BallotProtocol,
 		Gathered: wire.CandidatesToProto(h.Gathered), Expect: uint32(h.Expect), Was: wire.ClusterToProto(h.Was), Wanted: h.Wanted,
 	}
 }

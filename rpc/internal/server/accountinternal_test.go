@@ -55,8 +55,8 @@ func TestWindowsOfAClient(t *testing.T) {
 // others are answered, what is too much for the line is refused, and processes do not wait.
 func TestLoad(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		const room, clients = 8, 100 // MiB
-		all := accounts{load: newLoad(room<<20, 0)}
+		const capacity, clients = 8, 100 // MiB
+		all := accounts{load: newLoad(capacity<<20, 0)}
 		var held, most, served atomic.Int64
 		for range clients {
 			b, end, err := all.open(&gate.Anybody, forCalls)
@@ -78,14 +78,14 @@ func TestLoad(t *testing.T) {
 			}()
 		}
 		time.Sleep(time.Second)
-		if got := served.Load(); most.Load() != room || got < 10*clients {
+		if got := served.Load(); most.Load() != capacity || got < 10*clients {
 			t.Errorf("%d calls were answered, %d MiB at a time", got, most.Load())
 		}
-		newWindow(newBudget(all.load)).enter(1, room<<20)
+		newWindow(newBudget(all.load)).enter(1, capacity<<20)
 		refused := 0
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		for range 2 * room {
+		for range 2 * capacity {
 			go func() {
 				if err := all.load.enter(ctx, 1<<20); errors.Is(err, access.ErrCrowded) {
 					refused++
@@ -93,10 +93,10 @@ func TestLoad(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		if refused != room {
-			t.Errorf("%d single calls were refused, want %d", refused, room)
+		if refused != capacity {
+			t.Errorf("%d single calls were refused, want %d", refused, capacity)
 		}
-		newWindow(newBudget(nil)).enter(1, room<<20)
+		newWindow(newBudget(nil)).enter(1, capacity<<20)
 		time.Sleep(2 * time.Second)
 	})
 }

@@ -52,7 +52,7 @@ type AdminOptions struct {
 // RegisterAdmin offers AdminService on another gRPC server, for a listener of operators alone. ServerOptions.Admin
 // offers it where the Server itself listens.
 func (s *Server) RegisterAdmin(reg grpc.ServiceRegistrar, opts AdminOptions) {
-	reg.RegisterService(refusing(chordv1.AdminService_ServiceDesc, s.meant), adminService{s: s, opts: opts})
+	reg.RegisterService(refusing(chordv1.AdminService_ServiceDesc, s.checkTarget), adminService{s: s, opts: opts})
 }
 
 // adminService implements AdminService. Its errors are made statuses here, because the gRPC server that it runs on need

@@ -28,7 +28,7 @@ func (h healthService) state(service string) healthv1.HealthCheckResponse_Servin
 	default:
 		return healthv1.HealthCheckResponse_SERVICE_UNKNOWN
 	}
-	if h.s.Ready() && !h.s.shut() {
+	if h.s.Ready() && !h.s.allUnavailable() {
 		return healthv1.HealthCheckResponse_SERVING
 	}
 	return healthv1.HealthCheckResponse_NOT_SERVING

@@ -25,28 +25,28 @@ func (k kvService) Batch(stream grpc.BidiStreamingServer[chordv1.OpBatch, chordv
 	var out wire.OpReplies // used again and again: one message is sent at a time, and encoded when SendMsg returns
 	ctx := stream.Context()
 	by, unread := k.s.gate.Caller(ctx), backlogOf(ctx, chordv1.KVService_Batch_FullMethodName)
-	room, end, err := k.s.accounts.open(by, forCalls)
+	budget, end, err := k.s.accounts.open(by, forCalls)
 	if err != nil {
 		return err
 	}
 	defer end()
-	open := newWindow(room)
+	open := newWindow(budget)
 	replies := newReplier(open, unread, func(list []*wire.OpReply) error {
 		out.Items = list
 		return stream.SendMsg(&out)
 	}, k.s.count.Batches("KVService", "reply"))
-	received, comer := k.s.count.Batches("KVService", "received"), gate.ComerOf(ctx)
+	received, conn := k.s.count.Batches("KVService", "received"), gate.ClientConnOf(ctx)
 	return k.s.serveStream(ctx, open, func() error {
 		var m wire.OpCalls
 		if err := stream.RecvMsg(&m); err != nil {
 			return err
 		}
-		comer.Hear()
+		conn.Touch()
 		if received != nil {
 			received(len(m.Items))
 		}
 		for calls := m.Items; len(calls) > 0; {
-			n, room, err := unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return calls[i].Op.Reads() })
+			n, reserved, err := unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return calls[i].Op.Reads() })
 			if err != nil {
 				return err
 			}
@@ -54,7 +54,7 @@ func (k kvService) Batch(stream grpc.BidiStreamingServer[chordv1.OpBatch, chordv
 			for _, call := range calls[:n] {
 				bytes += call.Bytes
 			}
-			k.start(ctx, by, calls[:n], open.enter(n, bytes), room, replies)
+			k.start(ctx, by, calls[:n], open.enter(n, bytes), reserved, replies)
 			calls = calls[n:]
 		}
 		return nil
@@ -63,22 +63,22 @@ func (k kvService) Batch(stream grpc.BidiStreamingServer[chordv1.OpBatch, chordv
 
 // start begins the operations of a message: those that this process is to execute itself together, each of the others
 // on a goroutine of its own, as it may wait for somebody else. For the reply to each get, room is held.
-func (k kvService) start(ctx context.Context, by *access.Grant, calls []*wire.OpCall, enter admission, room int, replies *opReplier) {
-	roomFor := func(call *wire.OpCall) int {
+func (k kvService) start(ctx context.Context, by *access.Grant, calls []*wire.OpCall, enter admission, reserved int, replies *opReplier) {
+	reservedFor := func(call *wire.OpCall) int {
 		if call.Op.Reads() {
-			return room
+			return reserved
 		}
 		return 0
 	}
 	if enter == ignoreCall {
 		for _, call := range calls {
-			replies.unread.hold(-roomFor(call))
+			replies.unread.hold(-reservedFor(call))
 		}
 		return
 	}
 	reply := func(call *wire.OpCall, reply wire.OpReply) opAnswer {
 		reply.Seq = call.Seq
-		return opAnswer{reply, reply.Bytes(), enter, call.Bytes, roomFor(call)}
+		return opAnswer{reply, reply.Bytes(), enter, call.Bytes, reservedFor(call)}
 	}
 	own := &ownOps{s: k.s, replies: replies, reply: reply, calls: make([]*wire.OpCall, 0, len(calls)), ops: make([]node.Op, 0, len(calls))}
 	deadlines := sharedDeadlines{s: k.s, ctx: ctx}

@@ -17,39 +17,39 @@ const maxLoad = 1 << 30
 // processes send does not count: it is bound by what their own clients may do, and those of two processes must not wait
 // for each other.
 type load struct {
-	most    int64
-	room    *semaphore.Weighted
-	waiting atomic.Int64 // bytes of single calls
+	most     int64
+	capacity *semaphore.Weighted
+	waiting  atomic.Int64 // bytes of single calls
 }
 
 // newLoad returns the load of a process that is to have so many bytes, but has room for two messages in any case.
 func newLoad(most, longestMessage int) *load {
 	n := int64(max(most, 2*longestMessage))
-	return &load{most: n, room: semaphore.NewWeighted(n)}
+	return &load{most: n, capacity: semaphore.NewWeighted(n)}
 }
 
 // take waits until there is room for a message of a stream, which has to wait with the next one as long.
 func (l *load) take(bytes int) {
 	if l != nil {
-		_ = l.room.Acquire(context.Background(), int64(bytes)) // what is under way has a deadline, and makes room
+		_ = l.capacity.Acquire(context.Background(), int64(bytes)) // what is under way has a deadline, and makes room
 	}
 }
 
 func (l *load) give(bytes int) {
 	if l != nil {
-		l.room.Release(int64(bytes))
+		l.capacity.Release(int64(bytes))
 	}
 }
 
 // enter waits until there is room for a single call. A client may send any number of them without waiting, so that they
 // are refused when too many wait.
 func (l *load) enter(ctx context.Context, bytes int) error {
-	if l.room.TryAcquire(int64(bytes)) {
+	if l.capacity.TryAcquire(int64(bytes)) {
 		return nil
 	}
 	defer l.waiting.Add(-int64(bytes))
 	if l.waiting.Add(int64(bytes)) > l.most {
 		return &access.Refusal{Text: fmt.Sprintf("this process has memory for calls of %d MiB at a time, and as many wait", l.most>>20), Err: access.ErrCrowded}
 	}
-	return l.room.Acquire(ctx, int64(bytes))
+	return l.capacity.Acquire(ctx, int64(bytes))
 }

@@ -15,16 +15,16 @@ import (
 // replicaBatch executes the calls of one message of ReplicaService.Batch together: all records are stored in one step,
 // and there is one Fetch of all wants for each title by which they come.
 type replicaBatch struct {
-	s       *Server
-	ctx     context.Context // of the stream
-	replies *replier[wire.ReplicaReply]
-	enter   admission // of all its calls
-	room    int       // held for the reply to each that reads
-	prompt  bool      // nothing waits for a disk
+	s        *Server
+	ctx      context.Context // of the stream
+	replies  *replier[wire.ReplicaReply]
+	enter    admission // of all its calls
+	reserved int       // held for the reply to each that reads
+	prompt   bool      // nothing waits for a disk
 }
 
-// together splits off the items that can be executed with the first.
-func together(items []*wire.ReplicaCall, fits func(first, item *wire.ReplicaCall) bool) (same, others []*wire.ReplicaCall) {
+// splitBatch splits off the items that can be executed together with the first.
+func splitBatch(items []*wire.ReplicaCall, fits func(first, item *wire.ReplicaCall) bool) (same, others []*wire.ReplicaCall) {
 	for i := range items {
 		if i == 0 || fits(items[0], items[i]) {
 			same = append(same, items[i])
@@ -56,7 +56,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 			received(len(m.Items))
 		}
 		for calls := m.Items; len(calls) > 0; {
-			n, room, err := unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return len(calls[i].Wants) > 0 })
+			n, reserved, err := unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return len(calls[i].Wants) > 0 })
 			if err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 			for _, call := range calls[:n] {
 				bytes += call.Bytes
 			}
-			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, enter: open.enter(n, bytes), room: room}
+			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, enter: open.enter(n, bytes), reserved: reserved}
 			b.start(calls[:n])
 			calls = calls[n:]
 		}
@@ -76,7 +76,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 	if b.enter == ignoreCall {
 		for _, call := range calls {
-			b.replies.unread.hold(-b.roomFor(call))
+			b.replies.unread.hold(-b.reservedFor(call))
 		}
 		return
 	}
@@ -107,7 +107,7 @@ func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 	}
 	for len(applies) > 0 {
 		var same []*wire.ReplicaCall
-		same, applies = together(applies, func(first, call *wire.ReplicaCall) bool {
+		same, applies = splitBatch(applies, func(first, call *wire.ReplicaCall) bool {
 			return first.Replaces == nil && call.Replaces == nil && first.Terms.To == call.Terms.To
 		})
 		run(func() { b.replies.reply(b.apply(same)...) })
@@ -154,7 +154,7 @@ func (b *replicaBatch) fetchAll(fetches []*wire.ReplicaCall) {
 	bytes := 0
 	for len(fetches) > 0 {
 		var same []*wire.ReplicaCall
-		same, fetches = together(fetches, func(first, item *wire.ReplicaCall) bool { return first.Terms == item.Terms })
+		same, fetches = splitBatch(fetches, func(first, item *wire.ReplicaCall) bool { return first.Terms == item.Terms })
 		for len(same) > 0 {
 			answers := b.fetch(same)
 			same = same[len(answers):]
@@ -172,16 +172,16 @@ func (b *replicaBatch) fetchAll(fetches []*wire.ReplicaCall) {
 	}
 }
 
-func (b *replicaBatch) roomFor(call *wire.ReplicaCall) int {
+func (b *replicaBatch) reservedFor(call *wire.ReplicaCall) int {
 	if len(call.Wants) > 0 {
-		return b.room
+		return b.reserved
 	}
 	return 0
 }
 
 func (b *replicaBatch) answer(to *wire.ReplicaCall, reply wire.ReplicaReply, bytes int) replicaAnswer {
 	reply.Seq = to.Seq
-	return replicaAnswer{reply, wire.ItemOverhead + bytes, b.enter, to.Bytes, b.roomFor(to)}
+	return replicaAnswer{reply, wire.ItemOverhead + bytes, b.enter, to.Bytes, b.reservedFor(to)}
 }
 
 func (b *replicaBatch) failed(to *wire.ReplicaCall, err error) replicaAnswer {
@@ -206,8 +206,8 @@ func (b *replicaBatch) recovered(items []*wire.ReplicaCall, answers *[]replicaAn
 	}
 }
 
-// hopeless reports whether a call that failed together with others cannot fare better alone.
-func hopeless(ctx context.Context, err error) bool {
+// failsAloneToo reports whether a call that failed as part of a batch would also fail alone.
+func failsAloneToo(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || errors.Is(err, node.ErrNotReady)
 }
 
@@ -276,7 +276,7 @@ func (b *replicaBatch) fetch(items []*wire.ReplicaCall) (answers []replicaAnswer
 	}
 	found, err := b.fetchRecords(ctx, items[0].Terms, wants)
 	switch {
-	case err != nil && len(items) > 1 && !hopeless(ctx, err):
+	case err != nil && len(items) > 1 && !failsAloneToo(ctx, err):
 		return b.fetch(items[:len(items)/2])
 	case err != nil:
 		return answerEach(items, func(item *wire.ReplicaCall) replicaAnswer { return b.failed(item, err) })

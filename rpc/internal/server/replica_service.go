@@ -20,14 +20,14 @@ func (r replicaService) Grant(ctx context.Context, m *chordv1.GrantRequest) (*ch
 	if err != nil {
 		return nil, err
 	}
-	to, title, arcs, err := wire.GrantRequestFromProto(m)
+	to, ballot, arcs, err := wire.GrantRequestFromProto(m)
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	if err := gate.SpeaksBy(ctx, title); err != nil {
+	if err := gate.SpeaksBy(ctx, ballot); err != nil {
 		return nil, err
 	}
-	granted, err := p.Grant(ctx, to, title, arcs)
+	granted, err := p.Grant(ctx, to, ballot, arcs)
 	if err != nil {
 		return nil, err
 	}
@@ -43,16 +43,16 @@ func (r replicaService) Settle(ctx context.Context, m *chordv1.SettleRequest) (*
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	deeds, err := wire.DeedsFromProto(m.GetDeeds())
+	promises, err := wire.PromisesFromProto(m.GetDeeds())
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	for i := range deeds { // others may pass on who the groups are
-		if err := gate.SpeaksBy(ctx, deeds[i].Filled); err != nil {
+	for i := range promises { // others may pass on who the groups are
+		if err := gate.SpeaksBy(ctx, promises[i].Filled); err != nil {
 			return nil, err
 		}
 	}
-	if err := p.Settle(ctx, to, deeds); err != nil {
+	if err := p.Settle(ctx, to, promises); err != nil {
 		return nil, err
 	}
 	return &chordv1.SettleResponse{}, nil
@@ -130,5 +130,5 @@ func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chor
 	if err != nil {
 		return nil, err
 	}
-	return &chordv1.ListResponse{Entries: wire.EntriesToProto(l.Entries), Deed: wire.DeedToProto(&l.Deed), Owned: l.Owned}, nil
+	return &chordv1.ListResponse{Entries: wire.EntriesToProto(l.Entries), Deed: wire.PromiseToProto(&l.Deed), Owned: l.Owned}, nil
 }

@@ -28,11 +28,11 @@ type replier[R any] struct {
 }
 
 type pendingReply[R any] struct {
-	reply R
-	bytes int // in a message, about
-	enter admission
-	held  int // bytes of the window, given back when the reply is on its way, or cannot be sent any more
-	room  int // bytes held of what is unread, in whose place the reply comes
+	reply    R
+	bytes    int // in a message, about
+	enter    admission
+	held     int // bytes of the window, given back when the reply is on its way, or cannot be sent any more
+	reserved int // bytes held of what is unread, in whose place the reply comes
 }
 
 func newReplier[R any](open *window, unread *backlog, write func([]*R) error, observe func(int)) *replier[R] {
@@ -44,11 +44,11 @@ func newReplier[R any](open *window, unread *backlog, write func([]*R) error, ob
 // reply queues replies and, if nobody else does, sends. It waits while the queue is full because the caller at the
 // other end does not read.
 func (r *replier[R]) reply(list ...pendingReply[R]) {
-	room, bytes, longest := 0, 0, 0
+	reserved, bytes, longest := 0, 0, 0
 	for i := range list {
-		room, bytes, longest = room+list[i].room, bytes+list[i].bytes, max(longest, list[i].bytes)
+		reserved, bytes, longest = reserved+list[i].reserved, bytes+list[i].bytes, max(longest, list[i].bytes)
 	}
-	r.unread.answered(room, bytes, longest)
+	r.unread.answered(reserved, bytes, longest)
 	r.mu.Lock()
 	for r.bytes > wire.MaxQueuedBytes && r.sending && !r.broken {
 		r.changed.Wait()

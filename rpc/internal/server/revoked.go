@@ -25,9 +25,9 @@ const (
 	maxRevokeTries = 10
 )
 
-// keepOut reads who was revoked, again and again until the server stops, and ends the connections of those whose tokens
-// do not count any more. While the list cannot be read the last one counts.
-func (s *Server) keepOut() {
+// syncRevocations polls the revocation list until the server stops, and closes connections whose tokens are no longer
+// valid. While the list is unavailable, the last known list applies.
+func (s *Server) syncRevocations() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	s.tasks.Go(func() {

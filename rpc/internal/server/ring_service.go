@@ -101,7 +101,7 @@ func (r ringService) Route(_ context.Context, m *chordv1.RouteRequest) (*chordv1
 	if err != nil {
 		return nil, err
 	}
-	if err := wire.CheckSeeker(m.GetNewest(), placementOf(p)); err != nil {
+	if err := wire.CheckLookup(m.GetNewest(), placementOf(p)); err != nil {
 		return nil, err
 	}
 	step, err := p.Route(at, id, avoid)

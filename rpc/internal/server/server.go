@@ -34,8 +34,8 @@ type Processor interface {
 	Route(node, id ring.ID, avoid []ring.ID) (ring.Step, error)
 	Forward(node ring.ID, q node.Query) error
 	Arrived(a node.Arrival) error
-	Grant(ctx context.Context, to node.Member, title node.Ballot, arcs []ring.Arc) (node.Granted, error)
-	Settle(ctx context.Context, to node.Member, deeds []node.Promise) error
+	Grant(ctx context.Context, to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Granted, error)
+	Settle(ctx context.Context, to node.Member, promises []node.Promise) error
 	Apply(ctx context.Context, to node.Member, by node.Ballot, records []node.Record, replaces []node.Version) ([]node.Version, error)
 	Fetch(ctx context.Context, to node.Member, by node.Ballot, wants []node.Want) ([]node.Found, error)
 	Digest(ctx context.Context, arcs []ring.Arc) ([]node.Summary, error)
@@ -162,7 +162,7 @@ func NewServer(local *self.Local, proc Processor, opts ServerOptions) *Server {
 	}
 	if opts.Access != nil {
 		chordv1.RegisterAccessServiceServer(s.grpc, accessService{s: s, guard: opts.Access})
-		s.tasks.Go(s.keepOut)
+		s.tasks.Go(s.syncRevocations)
 	}
 	healthv1.RegisterHealthServer(s.grpc, healthService{s: s})
 	reflection.Register(s.grpc)
@@ -192,8 +192,8 @@ func (s *Server) Ready() bool {
 	return err == nil && p.Ready() && !s.draining.Load()
 }
 
-// shut reports whether all keys of the process are closed.
-func (s *Server) shut() bool {
+// allUnavailable reports whether all keys of the process are closed.
+func (s *Server) allUnavailable() bool {
 	p, err := s.process()
 	if err != nil {
 		return false

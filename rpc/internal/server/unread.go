@@ -38,8 +38,8 @@ type backlog struct {
 	ended    bool // the connection is closed, and with it went whatever was not read
 }
 
-// room returns how many bytes more the caller may hold. The caller holds the lock.
-func (b *backlog) room() int { return (b.all.most-b.all.bytes)/2 - b.bytes }
+// available returns how many bytes more the caller may hold. The caller holds the lock.
+func (b *backlog) available() int { return (b.all.most-b.all.bytes)/2 - b.bytes }
 
 // enter waits until there is room for the answers to the next calls, and returns how many of them may begin, at least
 // one, and how many bytes are held for each that reads until its answer is there. Who holds nothing need not wait, and
@@ -72,7 +72,7 @@ func (b *backlog) enter(ctx context.Context, calls int, reads func(i int) bool) 
 
 // admit returns how many calls there is room for, and holds that. The caller holds the lock.
 func (b *backlog) admit(calls int, reads func(i int) bool) (admitted int) {
-	fit, held := b.room()/b.expected, 0
+	fit, held := b.available()/b.expected, 0
 	if b.bytes == 0 {
 		fit = max(fit, 1)
 	}
@@ -95,7 +95,7 @@ func (b *backlog) reserve(bytes int) bool {
 	}
 	b.all.mu.Lock()
 	defer b.all.mu.Unlock()
-	if b.bytes > 0 && b.room() < bytes {
+	if b.bytes > 0 && b.available() < bytes {
 		b.all.count.Slowed()
 		return false
 	}

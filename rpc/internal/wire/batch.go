@@ -45,12 +45,12 @@ func (m *Batch[T, P]) Decode(data []byte) error {
 	if shared {
 		data = bytes.Clone(data)
 	}
-	room := make([]T, n)
+	backing := make([]T, n)
 	m.Items = make([]P, 0, n)
 	f := fields{rest: data}
 	for f.next() {
 		if f.number == 1 {
-			item, message := P(&room[len(m.Items)]), f.bytes
+			item, message := P(&backing[len(m.Items)]), f.bytes
 			if !shared {
 				message = bytes.Clone(message)
 			}

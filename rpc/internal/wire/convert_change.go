@@ -22,7 +22,7 @@ var changeKinds = [...]node.Kind{
 	chordv1.ChangeKind_CHANGE_KIND_PREPEND:   node.OpPrepend,
 	chordv1.ChangeKind_CHANGE_KIND_MANIFEST:  node.OpManifest,
 	chordv1.ChangeKind_CHANGE_KIND_TOUCH:     node.OpTouch,
-	chordv1.ChangeKind_CHANGE_KIND_SEVERAL:   node.OpSeveral,
+	chordv1.ChangeKind_CHANGE_KIND_SEVERAL:   node.OpTxn,
 }
 
 func changeRequest(op node.Op, direct bool) *chordv1.ChangeRequest {

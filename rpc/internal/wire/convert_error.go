@@ -36,7 +36,7 @@ func ErrorToStatus(err error) error {
 		}
 		info.Metadata["hint-id"], info.Metadata["hint-addr"] = hint.ID.String(), Clip(hint.Addr)
 	}
-	if newer := newerTitle(err); !newer.IsZero() {
+	if newer := newerBallot(err); !newer.IsZero() {
 		if info.Metadata == nil {
 			info.Metadata = make(map[string]string, 2)
 		}
@@ -62,7 +62,7 @@ func ErrorToItem(err error) *chordv1.ItemError {
 		Code: int32(code), Reason: strings.Join(append([]string{reason}, also...), ","), Message: Clip(err.Error()), Hint: RefToProto(hintOf(err)),
 		Conflict: conflictToProto(conditionOf(err)), Closed: ClosureToProto(closedOf(err)),
 	}
-	if newer := newerTitle(err); !newer.IsZero() {
+	if newer := newerBallot(err); !newer.IsZero() {
 		m.Epoch, m.Owner = newer.Epoch, IdToProto(newer.Owner)
 	}
 	return m
@@ -106,7 +106,7 @@ func Answered(addr string, err error) *RemoteError {
 		return nil
 	}
 	reasons := append([]string{info.GetReason()}, strings.Split(info.GetMetadata()["also"], ",")...)
-	causes := causesOf(reasons, hintFromMetadata(info.GetMetadata()), conflictFromProto(conflict), closureFromProto(closed), titleFromMetadata(info.GetMetadata()))
+	causes := causesOf(reasons, hintFromMetadata(info.GetMetadata()), conflictFromProto(conflict), closureFromProto(closed), ballotFromMetadata(info.GetMetadata()))
 	return &RemoteError{Addr: addr, Message: st.Message(), causes: causes}
 }
 
@@ -116,9 +116,9 @@ func ErrorFromStatus(ctx context.Context, addr string, err error, sent bool) err
 	if answer := Answered(addr, err); answer != nil {
 		return answer
 	}
-	var stranger *StrangerError
-	if errors.As(err, &stranger) {
-		return fmt.Errorf("%s: %w: %w: %w", addr, node.ErrUnreachable, ErrNotSent, stranger.Err)
+	var wrongRing *WrongRingError
+	if errors.As(err, &wrongRing) {
+		return fmt.Errorf("%s: %w: %w: %w", addr, node.ErrUnreachable, ErrNotSent, wrongRing.Err)
 	}
 	st := status.Convert(err)
 	switch st.Code() {
@@ -163,8 +163,8 @@ func hintFromMetadata(md map[string]string) ring.Ref {
 	return ring.Ref{ID: id, Addr: md["hint-addr"]}
 }
 
-// titleFromMetadata reads the title that superseded another one: none, most of the time.
-func titleFromMetadata(md map[string]string) (t node.Ballot) {
+// ballotFromMetadata reads the title that superseded another one: none, most of the time.
+func ballotFromMetadata(md map[string]string) (t node.Ballot) {
 	t.Epoch, _ = strconv.ParseUint(md["epoch"], 10, 64)
 	t.Owner, _ = ring.ParseID(md["owner"])
 	return t
@@ -192,13 +192,13 @@ func OwnStatus(err error) error {
 	return ErrorToStatus(err)
 }
 
-// StrangerError is an access.ErrStranger as gRPC's calls return errors.
-type StrangerError struct{ Err error }
+// WrongRingError is an access.ErrStranger as gRPC's calls return errors.
+type WrongRingError struct{ Err error }
 
-func (e *StrangerError) Error() string { return e.Err.Error() }
+func (e *WrongRingError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the error itself.
-func (e *StrangerError) Unwrap() error { return e.Err }
+func (e *WrongRingError) Unwrap() error { return e.Err }
 
 // GRPCStatus is what the package status takes it for.
-func (e *StrangerError) GRPCStatus() *status.Status { return status.New(codes.Unavailable, e.Error()) }
+func (e *WrongRingError) GRPCStatus() *status.Status { return status.New(codes.Unavailable, e.Error()) }

@@ -11,7 +11,7 @@ import (
 
 // HelloFromProto reads the introduction of the process that was called at addr.
 func HelloFromProto(addr string, m *chordv1.HelloResponse) (node.Hello, error) {
-	if m.GetProtocol() < ProtocolVersion || m.GetProtocol() > TitleProtocol {
+	if m.GetProtocol() < ProtocolVersion || m.GetProtocol() > BallotProtocol {
 		return node.Hello{}, fmt.Errorf("%s: %w", addr, OtherProtocol(m.GetProtocol()))
 	}
 	h, err := helloFields(m)

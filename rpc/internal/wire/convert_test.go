@@ -66,7 +66,7 @@ func (g generator) hops() []node.Hop {
 
 func (g generator) arc() ring.Arc { return ring.Arc{After: g.id(), Through: g.id()} }
 
-func (g generator) title() node.Ballot {
+func (g generator) ballot() node.Ballot {
 	return node.Ballot{Epoch: 1 + g.Uint64N(maxEpoch), Owner: g.id()}
 }
 
@@ -74,10 +74,10 @@ func (g generator) member() node.Member {
 	return node.Member{Process: g.id(), Birth: 1 + g.Uint64N(100), Addr: g.ref().Addr}
 }
 
-func (g generator) deed() node.Promise {
-	d := node.Promise{Arc: g.arc(), Promised: g.title()}
+func (g generator) promise() node.Promise {
+	d := node.Promise{Arc: g.arc(), Promised: g.ballot()}
 	if g.IntN(3) > 0 {
-		d.Settled, d.Filled, d.Group = g.title(), g.title(), []node.Member{g.member(), g.member()}
+		d.Settled, d.Filled, d.Group = g.ballot(), g.ballot(), []node.Member{g.member(), g.member()}
 	}
 	if g.IntN(3) == 0 {
 		d.Before = []node.Member{g.member()}
@@ -205,14 +205,14 @@ func TestConvertRoundTrip(t *testing.T) {
 		check("ids", gotIDs, ids, err)
 
 		records := []node.Record{g.record(), g.record(), g.record()}
-		stores := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Seq: 1, Terms: Terms{node.Member{Process: g.id(), Birth: 5}, g.title()}, Records: records})
+		stores := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Seq: 1, Terms: Terms{node.Member{Process: g.id(), Birth: 5}, g.ballot()}, Records: records})
 		check("records", stores.Records, records, stores.Err)
 
 		wants := []node.Want{{Key: g.bytes(3), Have: g.version()}, {Key: g.bytes(1)}, {Key: g.bytes(2), Bare: true, Request: node.RequestID{1}, Age: time.Second, Clock: 7}}
 		reads := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Seq: 2, Wants: wants})
 		check("wants", reads.Wants, wants, reads.Err)
 
-		found := []node.Found{{}, {Version: g.version(), Title: g.title(), Members: 3, Young: true, Busy: true}, {Version: records[0].Version, Record: records[0]}}
+		found := []node.Found{{}, {Version: g.version(), Title: g.ballot(), Members: 3, Young: true, Busy: true}, {Version: records[0].Version, Record: records[0]}}
 		answers := crossed(t, new(chordv1.ReplicaBatchReply), &ReplicaReply{Seq: 1, Found: found})
 		check("found", answers.Found, found, answers.Err)
 

@@ -155,8 +155,8 @@ func hintOf(err error) ring.Ref {
 	return ring.Ref{}
 }
 
-// newerTitle returns that of the SupersededError in an error, zero if there is none.
-func newerTitle(err error) node.Ballot {
+// newerBallot returns that of the SupersededError in an error, zero if there is none.
+func newerBallot(err error) node.Ballot {
 	var superseded *node.SupersededError
 	if errors.As(err, &superseded) {
 		return node.Ballot{Epoch: superseded.Epoch, Owner: superseded.Owner}

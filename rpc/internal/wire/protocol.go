@@ -16,7 +16,7 @@ import (
 const (
 	ProtocolVersion = 1
 	slotProtocol    = 2
-	TitleProtocol   = 3
+	BallotProtocol  = 3
 )
 
 // SetPlacement fills in what the answer to a Hello says of the protocol, to a caller who knows versions up to newest.
@@ -27,8 +27,8 @@ func SetPlacement(answer *chordv1.HelloResponse, rule ring.Placement, newest uin
 			answer.Protocol = slotProtocol
 		}
 	}
-	if newest >= TitleProtocol {
-		answer.Protocol = TitleProtocol
+	if newest >= BallotProtocol {
+		answer.Protocol = BallotProtocol
 	}
 }
 
@@ -42,7 +42,7 @@ func placementFromProto(m *chordv1.HelloResponse) (ring.Placement, error) {
 
 // CheckCaller refuses a process of a version that knows no titles.
 func CheckCaller(m *chordv1.HelloRequest) error {
-	if m.GetSelf() == nil || m.GetNewest() >= TitleProtocol {
+	if m.GetSelf() == nil || m.GetNewest() >= BallotProtocol {
 		return nil
 	}
 	return fmt.Errorf("%w: the process that calls is of an older version, which cannot be in one ring with this one: %s", node.ErrInvalid, allAtOnce)
@@ -50,7 +50,7 @@ func CheckCaller(m *chordv1.HelloRequest) error {
 
 // CheckMember refuses to be in a ring with such a process.
 func CheckMember(h node.Hello) error {
-	if h.Protocol >= TitleProtocol {
+	if h.Protocol >= BallotProtocol {
 		return nil
 	}
 	return fmt.Errorf("%w: %s is of an older version (%s), which cannot be in one ring with this one: %s", node.ErrInvalid, h.Addr, h.Version, allAtOnce)
@@ -58,8 +58,8 @@ func CheckMember(h node.Hello) error {
 
 const allAtOnce = "stop all processes of the ring, then start all with the new version"
 
-// CheckSeeker refuses a caller who looks for keys where they do not lie.
-func CheckSeeker(newest uint32, rule ring.Placement) error {
+// CheckLookup refuses a caller who looks for keys where they do not lie.
+func CheckLookup(newest uint32, rule ring.Placement) error {
 	if newest >= slotProtocol || rule != ring.BySlot {
 		return nil
 	}
@@ -69,5 +69,5 @@ func CheckSeeker(newest uint32, rule ring.Placement) error {
 
 // OtherProtocol is the error of a process that speaks a version of the protocol which this one does not know.
 func OtherProtocol(theirs uint32) error {
-	return fmt.Errorf("%w: it speaks version %d of the protocol, this process up to version %d", node.ErrInvalid, theirs, TitleProtocol)
+	return fmt.Errorf("%w: it speaks version %d of the protocol, this process up to version %d", node.ErrInvalid, theirs, BallotProtocol)
 }

@@ -124,8 +124,8 @@ func appendFound(b []byte, field protowire.Number, found *node.Found) []byte {
 		b = appendRecord(b, 2, &found.Record)
 	}
 	if !found.Title.IsZero() {
-		var title [titleBytes]byte
-		b = appendBytes(b, 3, appendTitle(title[:0], found.Title))
+		var ballot [ballotBytes]byte
+		b = appendBytes(b, 3, appendBallot(ballot[:0], found.Title))
 	}
 	b = appendUint(b, 4, uint64(found.Members))
 	b = appendVersion(b, 5, found.Given)
@@ -144,7 +144,7 @@ func readFound(message []byte, found *node.Found) (err error) {
 				err = inField(err, "found")
 			}
 		case 3:
-			found.Title, err = packedTitle("found.title", f.bytes)
+			found.Title, err = packedBallot("found.title", f.bytes)
 		case 4:
 			found.Members = int(uint32(f.uint))
 		case 5:

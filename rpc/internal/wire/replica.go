@@ -182,19 +182,19 @@ func (r *ReplicaReply) read(message []byte) error {
 	return cmp.Or(f.err, err)
 }
 
-const rangeBytes = titleBytes + 2*len(ring.ID{})
+const rangeBytes = ballotBytes + 2*len(ring.ID{})
 
 func appendRange(b []byte, field protowire.Number, c *node.OwnedRange) []byte {
 	b, at := begin(b, field)
-	return end(append(append(appendTitle(b, c.By), c.Arc.After[:]...), c.Arc.Through[:]...), at)
+	return end(append(append(appendBallot(b, c.By), c.Arc.After[:]...), c.Arc.Through[:]...), at)
 }
 
 func readRange(b []byte) (c node.OwnedRange, err error) {
 	if len(b) != rangeBytes {
 		return c, BadField("ranges", "%d bytes, want %d", len(b), rangeBytes)
 	}
-	c.By, err = packedTitle("ranges", b[:titleBytes])
-	b = b[titleBytes:]
+	c.By, err = packedBallot("ranges", b[:ballotBytes])
+	b = b[ballotBytes:]
 	copy(c.Arc.Through[:], b[copy(c.Arc.After[:], b):])
 	return c, err
 }

@@ -97,7 +97,7 @@ func crossNothing() (int, error) {
 // RouteRequest carries the call of Route. Of nodes to avoid beyond what a message may list, the rest is left out, as by
 // Peers.
 func (Wire) RouteRequest(to ring.Ref, id ring.ID, avoid []ring.ID) (gotTo ring.Ref, gotID ring.ID, gotAvoid []ring.ID, size int, err error) {
-	request := &chordv1.RouteRequest{Id: IdToProto(id), Avoid: IdsToProto(avoid[:min(len(avoid), MaxRefs)]), Newest: TitleProtocol}
+	request := &chordv1.RouteRequest{Id: IdToProto(id), Avoid: IdsToProto(avoid[:min(len(avoid), MaxRefs)]), Newest: BallotProtocol}
 	if !to.ID.IsZero() {
 		request.Node = IdToProto(to.ID)
 	}
@@ -174,8 +174,8 @@ func (Wire) Failure(answer error) (got error, size int, err error) {
 	if hintOf(got) != hintOf(inBatch) {
 		return nil, 0, fmt.Errorf("hint %v in a status and %v in a batch", hintOf(got), hintOf(inBatch))
 	}
-	if newerTitle(got) != newerTitle(inBatch) {
-		return nil, 0, fmt.Errorf("superseded by %v in a status and by %v in a batch", newerTitle(got), newerTitle(inBatch))
+	if newerBallot(got) != newerBallot(inBatch) {
+		return nil, 0, fmt.Errorf("superseded by %v in a status and by %v in a batch", newerBallot(got), newerBallot(inBatch))
 	}
 	if a, b := conditionOf(got), conditionOf(inBatch); a != b && (a == nil || b == nil || *a != *b) {
 		return nil, 0, fmt.Errorf("%v in a status and %v in a batch", a, b)

@@ -38,14 +38,14 @@ func crossAlone[T any, P Item[T]](item P) (P, int, error) {
 }
 
 // GrantRequest carries the call of Grant.
-func (Wire) GrantRequest(to node.Member, title node.Ballot, arcs []ring.Arc) (node.Member, node.Ballot, []ring.Arc, int, error) {
-	m, size, err := cross(GrantRequestToProto(to, title, arcs))
+func (Wire) GrantRequest(to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Member, node.Ballot, []ring.Arc, int, error) {
+	m, size, err := cross(GrantRequestToProto(to, ballot, arcs))
 	if err != nil {
 		return node.Member{}, node.Ballot{}, nil, 0, err
 	}
-	gotTo, gotTitle, gotArcs, err := GrantRequestFromProto(m)
+	gotTo, gotBallot, gotArcs, err := GrantRequestFromProto(m)
 	gotTo.Addr = to.Addr
-	return gotTo, gotTitle, gotArcs, size, err
+	return gotTo, gotBallot, gotArcs, size, err
 }
 
 // GrantResponse carries the answer to it, from the member's address.
@@ -59,16 +59,16 @@ func (Wire) GrantResponse(from string, g node.Granted) (node.Granted, int, error
 }
 
 // SettleRequest carries the call of Settle.
-func (Wire) SettleRequest(to node.Member, deeds []node.Promise) (gotTo node.Member, got []node.Promise, size int, err error) {
-	got, size, err = parts(deeds, MaxArcs, func(part []node.Promise) ([]node.Promise, int, error) {
-		m, size, err := cross(&chordv1.SettleRequest{To: MemberToProto(to), Deeds: DeedsToProto(part)})
+func (Wire) SettleRequest(to node.Member, promises []node.Promise) (gotTo node.Member, got []node.Promise, size int, err error) {
+	got, size, err = parts(promises, MaxArcs, func(part []node.Promise) ([]node.Promise, int, error) {
+		m, size, err := cross(&chordv1.SettleRequest{To: MemberToProto(to), Deeds: PromisesToProto(part)})
 		if err != nil {
 			return nil, 0, err
 		}
 		if gotTo, err = MemberFromProto("to", m.GetTo()); err != nil {
 			return nil, size, err
 		}
-		got, err := DeedsFromProto(m.GetDeeds())
+		got, err := PromisesFromProto(m.GetDeeds())
 		return got, size, err
 	})
 	return gotTo, got, size, err

@@ -70,7 +70,7 @@ func TestWireOfRing(t *testing.T) {
 		}
 		id, avoid := g.id(), []ring.ID{g.id(), g.id()}
 		gotTo, gotID, gotAvoid, size, err := w.RouteRequest(to, id, avoid)
-		request := &chordv1.RouteRequest{Id: id[:], Avoid: IdsToProto(avoid), Newest: TitleProtocol}
+		request := &chordv1.RouteRequest{Id: id[:], Avoid: IdsToProto(avoid), Newest: BallotProtocol}
 		if !to.ID.IsZero() {
 			request.Node = to.ID[:]
 		}
@@ -122,17 +122,17 @@ func TestWireOfReplicas(t *testing.T) {
 		c.value("apply request", gotRecords, records)
 		c.value("apply request", gotReplaces, replaces)
 
-		to, by := g.member(), g.title()
+		to, by := g.member(), g.ballot()
 		gotTo, gotBy, size, err := w.Terms(to, by)
 		c.message("terms", size, err, &chordv1.ReplicaCall{Terms: make([]byte, termsBytes)})
 		c.value("terms", []any{gotTo, gotBy}, []any{to, by})
 
-		deeds := []node.Promise{g.deed(), g.deed()}
-		gotTo, gotDeeds, size, err := w.SettleRequest(to, deeds)
-		c.message("settle request", size, err, &chordv1.SettleRequest{To: MemberToProto(to), Deeds: DeedsToProto(deeds)})
-		c.value("settle request", []any{gotTo, gotDeeds}, []any{to, deeds})
+		promises := []node.Promise{g.promise(), g.promise()}
+		gotTo, gotPromises, size, err := w.SettleRequest(to, promises)
+		c.message("settle request", size, err, &chordv1.SettleRequest{To: MemberToProto(to), Deeds: PromisesToProto(promises)})
+		c.value("settle request", []any{gotTo, gotPromises}, []any{to, promises})
 
-		granted := node.Granted{Member: to, Last: g.Uint64(), Leaving: true, Holdings: []node.Holding{{Deed: g.deed(), Summary: node.Summary{Count: 5, Hash: 6}}}}
+		granted := node.Granted{Member: to, Last: g.Uint64(), Leaving: true, Holdings: []node.Holding{{Deed: g.promise(), Summary: node.Summary{Count: 5, Hash: 6}}}}
 		gotGranted, size, err := w.GrantResponse(to.Addr, granted)
 		c.message("grant response", size, err, GrantedToProto(granted))
 		c.value("grant response", gotGranted, granted)

@@ -16,7 +16,7 @@ import (
 )
 
 // run opens the stream and sends until it breaks or the gatherer is closed.
-func (g *gatherer[C, R]) run() {
+func (g *batcher[C, R]) run() {
 	defer g.tasks.Done()
 	ctx, cancel := context.WithCancel(g.ctx)
 	defer cancel()
@@ -36,13 +36,13 @@ func (g *gatherer[C, R]) run() {
 }
 
 // broken is the error of a call whose stream ended with err.
-func (g *gatherer[C, R]) broken(err error, sent bool) error {
+func (g *batcher[C, R]) broken(err error, sent bool) error {
 	switch {
 	case g.ctx.Err() != nil:
 		return wire.Interrupted(g.addr, sent)
 	case err == io.EOF:
 		return wire.Unreachable(g.addr, "the peer ended the stream", sent)
-	case err == ErrStandstill:
+	case err == ErrStalled:
 		return fmt.Errorf("%s: %w: %w: %w", g.addr, node.ErrUnreachable, wire.ErrNotSent, err)
 	case status.Code(err) == codes.ResourceExhausted && wire.Answered(g.addr, err) == nil:
 		// A message was too long for either side. Most of the calls that this ends had no part in it, and nothing is known of
@@ -56,7 +56,7 @@ func (g *gatherer[C, R]) broken(err error, sent bool) error {
 	return wire.ErrorFromStatus(g.ctx, g.addr, err, sent)
 }
 
-func (g *gatherer[C, R]) send(ctx context.Context, stream batchStream[C, R]) {
+func (g *batcher[C, R]) send(ctx context.Context, stream batchStream[C, R]) {
 	var calls []C
 	hold := time.NewTimer(maxHold)
 	defer hold.Stop()
@@ -64,7 +64,7 @@ func (g *gatherer[C, R]) send(ctx context.Context, stream batchStream[C, R]) {
 	for {
 		var held bool
 		if calls, held = g.take(calls[:0], late); len(calls) > 0 {
-			if calls = g.holdBack(stream, calls); len(calls) > 0 && stream.send(calls) != nil {
+			if calls = g.dropMisdirected(stream, calls); len(calls) > 0 && stream.send(calls) != nil {
 				return
 			}
 			clear(calls)
@@ -88,8 +88,8 @@ func (g *gatherer[C, R]) send(ctx context.Context, stream batchStream[C, R]) {
 	}
 }
 
-// holdBack fails the calls that are meant for a node which is not at the other end, and returns the others.
-func (g *gatherer[C, R]) holdBack(stream batchStream[C, R], calls []C) []C {
+// dropMisdirected fails the calls that are meant for a node which is not at the other end, and returns the others.
+func (g *batcher[C, R]) dropMisdirected(stream batchStream[C, R], calls []C) []C {
 	return slices.DeleteFunc(calls, func(c C) bool {
 		if stream.reaches(c.For()) {
 			return false
@@ -108,7 +108,7 @@ func (g *gatherer[C, R]) holdBack(stream batchStream[C, R], calls []C) []C {
 	})
 }
 
-func (g *gatherer[C, R]) receive(stream batchStream[C, R]) error {
+func (g *batcher[C, R]) receive(stream batchStream[C, R]) error {
 	var ready []*waiter[C, R]
 	for {
 		replies, err := stream.recv()
@@ -127,7 +127,7 @@ func (g *gatherer[C, R]) receive(stream batchStream[C, R]) error {
 		due := g.due()
 		g.mu.Unlock()
 		if due {
-			g.rouse()
+			g.wakeSender()
 		}
 		for _, w := range ready {
 			w.wake()
@@ -137,7 +137,7 @@ func (g *gatherer[C, R]) receive(stream batchStream[C, R]) error {
 }
 
 // fail ends every call that waits, after the stream broke.
-func (g *gatherer[C, R]) fail(sentErr, queuedErr error) {
+func (g *batcher[C, R]) fail(sentErr, queuedErr error) {
 	g.mu.Lock()
 	failed := make([]*waiter[C, R], 0, len(g.sent)+len(g.queue))
 	for _, w := range g.sent {
@@ -153,9 +153,9 @@ func (g *gatherer[C, R]) fail(sentErr, queuedErr error) {
 	clear(g.sent)
 	clear(g.queue)
 	g.queue, g.bytes, g.running = g.queue[:0], 0, false
-	if g.room != nil {
-		close(g.room)
-		g.room = nil
+	if g.dequeued != nil {
+		close(g.dequeued)
+		g.dequeued = nil
 	}
 	g.mu.Unlock()
 	for _, w := range failed {
@@ -165,14 +165,14 @@ func (g *gatherer[C, R]) fail(sentErr, queuedErr error) {
 
 // begin opens the stream. A peer that was silent gets little time for that: nobody may answer on another connection
 // either, and it would take the calls all of their time to find out. The connection is made all the same, for later.
-func (g *gatherer[C, R]) begin(ctx context.Context, cancel context.CancelFunc) (batchStream[C, R], error) {
-	if !g.pulse.silent.Load() {
+func (g *batcher[C, R]) begin(ctx context.Context, cancel context.CancelFunc) (batchStream[C, R], error) {
+	if !g.liveness.silent.Load() {
 		return g.open(ctx)
 	}
-	late := time.AfterFunc(standstill, cancel)
+	late := time.AfterFunc(stallInterval, cancel)
 	stream, err := g.open(ctx)
 	if !late.Stop() {
-		return nil, ErrStandstill
+		return nil, ErrStalled
 	}
 	return stream, err
 }

@@ -63,15 +63,15 @@ func (s *fakeStream) answer(seqs ...uint64) {
 	}
 }
 
-// gathering is a gatherer whose streams go to the test.
-type gathering struct {
-	*KVGatherer
+// batching is a gatherer whose streams go to the test.
+type batching struct {
+	*KVBatcher
 	streams chan *fakeStream
 }
 
-func newGathering() *gathering {
-	g := &gathering{streams: make(chan *fakeStream, 10)}
-	g.KVGatherer = newGatherer("peer", new(pulse), func(ctx context.Context) (batchStream[*wire.OpCall, *wire.OpReply], error) {
+func newBatching() *batching {
+	g := &batching{streams: make(chan *fakeStream, 10)}
+	g.KVBatcher = newBatcher("peer", new(liveness), func(ctx context.Context) (batchStream[*wire.OpCall, *wire.OpReply], error) {
 		s := &fakeStream{ctx: ctx, out: make(chan []uint64), in: make(chan []*wire.OpReply), end: make(chan error)}
 		g.streams <- s
 		return s, nil
@@ -80,7 +80,7 @@ func newGathering() *gathering {
 }
 
 // start makes n calls of so many bytes each; their errors go to the channel.
-func (g *gathering) start(ctx context.Context, n, bytes int) chan error {
+func (g *batching) start(ctx context.Context, n, bytes int) chan error {
 	results := make(chan error, n)
 	for range n {
 		go func() {
@@ -105,7 +105,7 @@ func TestGatherFillsMessages(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			raced.Bubble(t, func(t *testing.T) {
-				g := newGathering()
+				g := newBatching()
 				defer g.Close()
 				first := g.start(t.Context(), 1, 1)
 				s := <-g.streams
@@ -132,7 +132,7 @@ func TestGatherFillsMessages(t *testing.T) {
 // earlier.
 func TestGatherTellsAtOnce(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		g := newGathering()
+		g := newBatching()
 		defer g.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -178,7 +178,7 @@ func drain(results chan error, n int) error {
 // many, or some have been answered, or they have waited long enough.
 func TestGatherHoldsCallsOfABusyStream(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		g := newGathering()
+		g := newBatching()
 		defer g.Close()
 		calls := func(n int) { g.start(t.Context(), n, 10) }
 		calls(1)
@@ -227,7 +227,7 @@ func TestGatherHoldsCallsOfABusyStream(t *testing.T) {
 
 func TestGatherForgetsLateCalls(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		g := newGathering()
+		g := newBatching()
 		defer g.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -258,7 +258,7 @@ func TestGatherForgetsLateCalls(t *testing.T) {
 // the error. Nobody looks for them when there are none.
 func TestGatherEndsCallsInTime(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		g := newGathering()
+		g := newBatching()
 		defer g.Close()
 		var s *fakeStream
 		answered := 0
@@ -326,7 +326,7 @@ func TestGatherPushesBack(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			raced.Bubble(t, func(t *testing.T) {
-				g := newGathering()
+				g := newBatching()
 				defer g.Close()
 				first := g.start(t.Context(), 1, 1)
 				s := <-g.streams // which does not read
@@ -360,7 +360,7 @@ func TestGatherPushesBack(t *testing.T) {
 // again.
 func TestGatherStreamEnds(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		g := newGathering()
+		g := newBatching()
 		defer g.Close()
 		sent := g.start(t.Context(), 1, 1)
 		s := <-g.streams
@@ -396,7 +396,7 @@ func TestGatherStreamEnds(t *testing.T) {
 // count as dead.
 func TestGatherTooLongAMessage(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		g := newGathering()
+		g := newBatching()
 		defer g.Close()
 		sent := g.start(t.Context(), 1, 1)
 		s := <-g.streams
@@ -419,9 +419,9 @@ func TestGatherTooLongAMessage(t *testing.T) {
 // its own reply or an error.
 func TestGatherUnderStress(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		g := newGathering()
+		g := newBatching()
 		var peers sync.WaitGroup
-		g.KVGatherer.open = func(ctx context.Context) (batchStream[*wire.OpCall, *wire.OpReply], error) {
+		g.KVBatcher.open = func(ctx context.Context) (batchStream[*wire.OpCall, *wire.OpReply], error) {
 			s := &fakeStream{ctx: ctx, out: make(chan []uint64), in: make(chan []*wire.OpReply), end: make(chan error)}
 			peers.Go(func() {
 				for n := range 20 {

@@ -21,8 +21,8 @@ type Terms struct {
 }
 
 const (
-	titleBytes = 8 + len(ring.ID{})
-	termsBytes = len(ring.ID{}) + 8 + titleBytes
+	ballotBytes = 8 + len(ring.ID{})
+	termsBytes  = len(ring.ID{}) + 8 + ballotBytes
 )
 
 // appendTerms packs terms; nothing stands for none.
@@ -32,7 +32,7 @@ func appendTerms(b []byte, field protowire.Number, t Terms) []byte {
 	}
 	b, at := begin(b, field)
 	b = append(b, t.To.Process[:]...)
-	return end(appendTitle(binary.BigEndian.AppendUint64(b, t.To.Birth), t.By), at)
+	return end(appendBallot(binary.BigEndian.AppendUint64(b, t.To.Birth), t.By), at)
 }
 
 // readTerms reads what appendTerms writes.
@@ -45,43 +45,43 @@ func readTerms(b []byte) (t Terms, err error) {
 	}
 	b = b[copy(t.To.Process[:], b):]
 	t.To.Birth = binary.BigEndian.Uint64(b)
-	t.By, err = packedTitle("terms", b[8:])
+	t.By, err = packedBallot("terms", b[8:])
 	return t, err
 }
 
-func appendTitle(b []byte, t node.Ballot) []byte {
+func appendBallot(b []byte, t node.Ballot) []byte {
 	return append(binary.BigEndian.AppendUint64(b, t.Epoch), t.Owner[:]...)
 }
 
-// packedTitle reads what appendTitle writes; no bytes are no title.
-func packedTitle(field string, b []byte) (t node.Ballot, err error) {
+// packedBallot reads what appendBallot writes; no bytes are no title.
+func packedBallot(field string, b []byte) (t node.Ballot, err error) {
 	if len(b) == 0 {
 		return t, nil
 	}
-	if len(b) != titleBytes {
-		return t, BadField(field, "%d bytes, want %d or none", len(b), titleBytes)
+	if len(b) != ballotBytes {
+		return t, BadField(field, "%d bytes, want %d or none", len(b), ballotBytes)
 	}
 	t.Epoch = binary.BigEndian.Uint64(b)
 	copy(t.Owner[:], b[8:])
-	return t, checkTitle(field, t)
+	return t, checkBallot(field, t)
 }
 
-func checkTitle(field string, t node.Ballot) error {
+func checkBallot(field string, t node.Ballot) error {
 	if t.Epoch > maxEpoch || t.Epoch == 0 && !t.Owner.IsZero() {
 		return BadField(field+".epoch", "%d, want 1 to %d", t.Epoch, uint64(maxEpoch))
 	}
 	return nil
 }
 
-// titleToProto returns nil for the zero Title.
-func titleToProto(t node.Ballot) *chordv1.Title {
+// ballotToProto returns nil for the zero Title.
+func ballotToProto(t node.Ballot) *chordv1.Title {
 	if t.IsZero() {
 		return nil
 	}
 	return &chordv1.Title{Epoch: t.Epoch, Owner: IdToProto(t.Owner)}
 }
 
-func titleFromProto(field string, m *chordv1.Title) (t node.Ballot, err error) {
+func ballotFromProto(field string, m *chordv1.Title) (t node.Ballot, err error) {
 	if m == nil {
 		return t, nil
 	}
@@ -89,7 +89,7 @@ func titleFromProto(field string, m *chordv1.Title) (t node.Ballot, err error) {
 		return t, err
 	}
 	t.Epoch = m.GetEpoch()
-	return t, checkTitle(field, t)
+	return t, checkBallot(field, t)
 }
 
 // MemberToProto makes the message for a member of a group.
@@ -139,26 +139,26 @@ func groupFromProto(field string, list []*chordv1.Member) ([]node.Member, error)
 	return group, nil
 }
 
-// DeedToProto makes the message for a deed.
-func DeedToProto(d *node.Promise) *chordv1.Deed {
+// PromiseToProto makes the message for a deed.
+func PromiseToProto(d *node.Promise) *chordv1.Deed {
 	return &chordv1.Deed{
-		Arc: ArcToProto(d.Arc), Promised: titleToProto(d.Promised), Settled: titleToProto(d.Settled), Filled: titleToProto(d.Filled),
+		Arc: ArcToProto(d.Arc), Promised: ballotToProto(d.Promised), Settled: ballotToProto(d.Settled), Filled: ballotToProto(d.Filled),
 		Group: groupToProto(d.Group), Before: groupToProto(d.Before),
 	}
 }
 
-// DeedFromProto reads the deed in a field.
-func DeedFromProto(field string, m *chordv1.Deed) (d node.Promise, err error) {
+// PromiseFromProto reads the deed in a field.
+func PromiseFromProto(field string, m *chordv1.Deed) (d node.Promise, err error) {
 	if d.Arc, err = ArcFromProto(field+".arc", m.GetArc()); err != nil {
 		return d, err
 	}
-	if d.Promised, err = titleFromProto(field+".promised", m.GetPromised()); err != nil {
+	if d.Promised, err = ballotFromProto(field+".promised", m.GetPromised()); err != nil {
 		return d, err
 	}
-	if d.Settled, err = titleFromProto(field+".settled", m.GetSettled()); err != nil {
+	if d.Settled, err = ballotFromProto(field+".settled", m.GetSettled()); err != nil {
 		return d, err
 	}
-	if d.Filled, err = titleFromProto(field+".filled", m.GetFilled()); err != nil {
+	if d.Filled, err = ballotFromProto(field+".filled", m.GetFilled()); err != nil {
 		return d, err
 	}
 	if d.Group, err = groupFromProto(field+".group", m.GetGroup()); err != nil {
@@ -168,46 +168,46 @@ func DeedFromProto(field string, m *chordv1.Deed) (d node.Promise, err error) {
 	return d, err
 }
 
-// DeedsToProto makes a message of each deed.
-func DeedsToProto(deeds []node.Promise) []*chordv1.Deed {
-	list := make([]*chordv1.Deed, len(deeds))
-	for i := range deeds {
-		list[i] = DeedToProto(&deeds[i])
+// PromisesToProto makes a message of each deed.
+func PromisesToProto(promises []node.Promise) []*chordv1.Deed {
+	list := make([]*chordv1.Deed, len(promises))
+	for i := range promises {
+		list[i] = PromiseToProto(&promises[i])
 	}
 	return list
 }
 
-// DeedsFromProto reads the deeds of a message.
-func DeedsFromProto(list []*chordv1.Deed) ([]node.Promise, error) {
+// PromisesFromProto reads the deeds of a message.
+func PromisesFromProto(list []*chordv1.Deed) ([]node.Promise, error) {
 	if err := checkCount("deeds", len(list), MaxArcs); err != nil {
 		return nil, err
 	}
-	deeds := make([]node.Promise, len(list))
+	promises := make([]node.Promise, len(list))
 	for i, m := range list {
 		var err error
-		if deeds[i], err = DeedFromProto("deeds", m); err != nil {
+		if promises[i], err = PromiseFromProto("deeds", m); err != nil {
 			return nil, err
 		}
 	}
-	return deeds, nil
+	return promises, nil
 }
 
 // GrantRequestToProto makes the request of Grant to a member, for arcs that the holder of a title wants.
-func GrantRequestToProto(to node.Member, title node.Ballot, arcs []ring.Arc) *chordv1.GrantRequest {
+func GrantRequestToProto(to node.Member, ballot node.Ballot, arcs []ring.Arc) *chordv1.GrantRequest {
 	to.Addr = ""
-	return &chordv1.GrantRequest{To: MemberToProto(to), Title: titleToProto(title), Arcs: ArcsToProto(arcs)}
+	return &chordv1.GrantRequest{To: MemberToProto(to), Title: ballotToProto(ballot), Arcs: ArcsToProto(arcs)}
 }
 
 // GrantRequestFromProto reads what GrantRequestToProto writes.
-func GrantRequestFromProto(m *chordv1.GrantRequest) (to node.Member, title node.Ballot, arcs []ring.Arc, err error) {
+func GrantRequestFromProto(m *chordv1.GrantRequest) (to node.Member, ballot node.Ballot, arcs []ring.Arc, err error) {
 	if to, err = MemberFromProto("to", m.GetTo()); err != nil {
-		return to, title, nil, err
+		return to, ballot, nil, err
 	}
-	if title, err = titleFromProto("title", m.GetTitle()); err != nil {
-		return to, title, nil, err
+	if ballot, err = ballotFromProto("title", m.GetTitle()); err != nil {
+		return to, ballot, nil, err
 	}
 	arcs, err = ArcsFromProto("arcs", m.GetArcs())
-	return to, title, arcs, err
+	return to, ballot, arcs, err
 }
 
 // GrantedToProto makes the answer to Grant.
@@ -216,7 +216,7 @@ func GrantedToProto(g node.Granted) *chordv1.GrantResponse {
 	m := &chordv1.GrantResponse{Member: MemberToProto(g.Member), Last: g.Last, Leaving: g.Leaving, Joining: g.Joining, Strained: g.Strained, Holdings: make([]*chordv1.Holding, len(g.Holdings))}
 	for i := range g.Holdings {
 		h := &g.Holdings[i]
-		m.Holdings[i] = &chordv1.Holding{Deed: DeedToProto(&h.Deed), Summary: &chordv1.Summary{Count: h.Summary.Count, Hash: h.Summary.Hash}}
+		m.Holdings[i] = &chordv1.Holding{Deed: PromiseToProto(&h.Deed), Summary: &chordv1.Summary{Count: h.Summary.Count, Hash: h.Summary.Hash}}
 	}
 	return m
 }
@@ -235,7 +235,7 @@ func GrantedFromProto(addr string, m *chordv1.GrantResponse) (g node.Granted, er
 	}
 	g.Holdings = make([]node.Holding, len(m.GetHoldings()))
 	for i, h := range m.GetHoldings() {
-		if g.Holdings[i].Deed, err = DeedFromProto("holdings.deed", h.GetDeed()); err != nil {
+		if g.Holdings[i].Deed, err = PromiseFromProto("holdings.deed", h.GetDeed()); err != nil {
 			return g, err
 		}
 		g.Holdings[i].Summary = node.Summary{Count: h.GetSummary().GetCount(), Hash: h.GetSummary().GetHash()}

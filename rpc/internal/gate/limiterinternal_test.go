@@ -19,11 +19,11 @@ import (
 
 // Clients that are busy keep others out, who are told so, but neither processes nor operators. Those that are silent
 // make room.
-func TestCrowd(t *testing.T) {
+func TestConnLimiter(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		const most = 16
-		c := newCrowd(most)
-		come := func() (info credentials.AuthInfo, there net.Conn) {
+		c := newConnLimiter(most)
+		accept := func() (info credentials.AuthInfo, there net.Conn) {
 			here, there := net.Pipe()
 			_, info, err := c.ServerHandshake(here)
 			if err != nil {
@@ -34,45 +34,45 @@ func TestCrowd(t *testing.T) {
 		call := func(info credentials.AuthInfo, method, agent string) error {
 			ctx := peer.NewContext(t.Context(), &peer.Peer{AuthInfo: info})
 			ctx = metadata.NewIncomingContext(ctx, metadata.Pairs("user-agent", agent))
-			_, err := ComerOf(ctx).begin(ctx, method)
+			_, err := ClientConnOf(ctx).begin(ctx, method)
 			return err
 		}
 		const get, status, hello = chordv1.KVService_Get_FullMethodName, chordv1.AdminService_Status_FullMethodName, chordv1.RingService_Hello_FullMethodName
 		for range most {
-			info, _ := come()
+			info, _ := accept()
 			if err := call(info, get, "grpc-go"); err != nil {
 				t.Fatal(err)
 			}
 		}
-		one, _ := come()
-		if err := call(one, get, "grpc-go"); !errors.Is(err, access.ErrCrowded) {
+		cc, _ := accept()
+		if err := call(cc, get, "grpc-go"); !errors.Is(err, access.ErrCrowded) {
 			t.Errorf("one more client: %v", err)
 		}
-		if err := errors.Join(call(one, status, "grpc-go"), call(one, hello, "grpc-go")); err != nil {
+		if err := errors.Join(call(cc, status, "grpc-go"), call(cc, hello, "grpc-go")); err != nil {
 			t.Errorf("an operator: %v", err)
 		}
 		for range 10 * most {
-			process, _ := come()
+			process, _ := accept()
 			if err := call(process, get, link.PeerAgent+" grpc-go"); err != nil {
 				t.Fatalf("a process: %v", err)
 			}
 		}
 
-		c = newCrowd(most)
+		c = newConnLimiter(most)
 		for range 10 * most { // who never say anything
-			come()
+			accept()
 		}
-		if info, _ := come(); call(info, get, "grpc-go") != nil {
+		if info, _ := accept(); call(info, get, "grpc-go") != nil {
 			t.Error("a client finds no room beside many that came at once, and are silent")
 		}
 
-		c = newCrowd(most)
-		_, silent := come()
-		time.Sleep(silentFor)
+		c = newConnLimiter(most)
+		_, silent := accept()
+		time.Sleep(idleAfter)
 		for range most - 1 {
-			come()
+			accept()
 		}
-		if info, _ := come(); call(info, get, "grpc-go") != nil {
+		if info, _ := accept(); call(info, get, "grpc-go") != nil {
 			t.Error("a client finds no room beside one that is silent")
 		}
 		if _, err := silent.Read(make([]byte, 1)); err == nil || errors.Is(err, context.DeadlineExceeded) {

@@ -17,12 +17,11 @@ import (
 	"github.com/chordkv/chord/internal/raced"
 )
 
-// flight is how long a message through an air takes.
-const flight = 5 * time.Millisecond
+// latency is the one-way delay of a memNetwork.
+const latency = 5 * time.Millisecond
 
-// air carries the messages of members that are in one bubble of testing/synctest, where sockets would let no time pass,
-// and counts them.
-type air struct {
+// memNetwork carries and counts the messages of members in a bubble, where real sockets would stop virtual time.
+type memNetwork struct {
 	sent   tally
 	random *rand.Rand // for the goroutine of the test only
 
@@ -31,11 +30,11 @@ type air struct {
 	ports  map[string]*port // by address
 }
 
-// port is the place of a member in an air, and its transport.
+// port is a member's transport on a memNetwork.
 type port struct {
-	*Listener // without sockets
-	air       *air
-	addr      string
+	*Listener  // without sockets
+	memNetwork *memNetwork
+	addr       string
 }
 
 var _ memberlist.NodeAwareTransport = (*port)(nil)
@@ -45,9 +44,9 @@ var (
 	seeds   = map[string]uint64{} // latest seed of each running test
 )
 
-// inAir runs a test of members in the air of a bubble, whose pace is at most the given one. Its end waits for what
-// memberlist leaves behind: the probe of each that is under way.
-func inAir(t *testing.T, pace time.Duration, test func(t *testing.T, a *air)) {
+// inMemory runs a test in virtual time on a memNetwork. pace is the slowest pace of its members: at the end it waits
+// for the probes that memberlist still has in flight.
+func inMemory(t *testing.T, pace time.Duration, test func(t *testing.T, a *memNetwork)) {
 	virtual = true
 	defer func() { virtual = false }()
 	seeds[t.Name()]++ // a test that runs several bubbles needs independent samples
@@ -59,12 +58,12 @@ func inAir(t *testing.T, pace time.Duration, test func(t *testing.T, a *air)) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	raced.Bubble(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(10 * pace) })
-		test(t, &air{ports: map[string]*port{}, random: random})
+		test(t, &memNetwork{ports: map[string]*port{}, random: random})
 	})
 }
 
-// begin starts a member in the air.
-func (a *air) begin(t *testing.T, self Member, change ...func(*Config)) *peer {
+// begin starts a member on the network.
+func (a *memNetwork) begin(t *testing.T, self Member, change ...func(*Config)) *peer {
 	t.Helper()
 	p := a.open()
 	return beginOn(t, p.Listener, p, p.addr, self, zerolog.WarnLevel, change...)
@@ -79,24 +78,24 @@ func paced(pace time.Duration) func(*Config) {
 	}
 }
 
-func (a *air) open() *port {
+func (a *memNetwork) open() *port {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.number++
 	p := &port{
-		Listener: &Listener{packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), stop: make(chan struct{})},
-		air:      a, addr: fmt.Sprintf("10.1.%d.%d:7401", a.number/250, 1+a.number%250),
+		Listener:   &Listener{packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), stop: make(chan struct{})},
+		memNetwork: a, addr: fmt.Sprintf("10.1.%d.%d:7401", a.number/250, 1+a.number%250),
 	}
 	a.ports[p.addr] = p
 	return p
 }
 
 // inject sends a packet from an address that belongs to no member.
-func (a *air) inject(to, packet string) {
-	_, _ = (&port{air: a, addr: "10.2.0.1:7401"}).WriteToAddress([]byte(packet), memberlist.Address{Addr: to}) // never fails
+func (a *memNetwork) inject(to, packet string) {
+	_, _ = (&port{memNetwork: a, addr: "10.2.0.1:7401"}).WriteToAddress([]byte(packet), memberlist.Address{Addr: to}) // never fails
 }
 
-func (a *air) find(addr string) *port {
+func (a *memNetwork) find(addr string) *port {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.ports[addr]
@@ -104,10 +103,10 @@ func (a *air) find(addr string) *port {
 
 // Shutdown implements memberlist.Transport.
 func (p *port) Shutdown() error {
-	p.air.mu.Lock()
-	defer p.air.mu.Unlock()
-	if p.air.ports[p.addr] == p {
-		delete(p.air.ports, p.addr)
+	p.memNetwork.mu.Lock()
+	defer p.memNetwork.mu.Unlock()
+	if p.memNetwork.ports[p.addr] == p {
+		delete(p.memNetwork.ports, p.addr)
 		close(p.stop)
 	}
 	return nil
@@ -115,10 +114,10 @@ func (p *port) Shutdown() error {
 
 // WriteToAddress implements memberlist.NodeAwareTransport. What is sent to nobody vanishes.
 func (p *port) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
-	p.air.sent.packet(b)
+	p.memNetwork.sent.packet(b)
 	b = slices.Clone(b)
-	time.AfterFunc(flight, func() {
-		to := p.air.find(a.Addr)
+	time.AfterFunc(latency, func() {
+		to := p.memNetwork.find(a.Addr)
 		if to == nil {
 			return
 		}
@@ -140,13 +139,13 @@ func (p *port) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error)
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
 func (p *port) DialAddressTimeout(a memberlist.Address, _ time.Duration) (net.Conn, error) {
-	time.Sleep(flight)
-	to := p.air.find(a.Addr)
+	time.Sleep(latency)
+	to := p.memNetwork.find(a.Addr)
 	if to == nil {
 		return nil, fmt.Errorf("dial %s: %w", a.Addr, os.ErrNotExist)
 	}
 	here, far := net.Pipe()
-	there := counted{far, &p.air.sent}
+	there := counted{far, &p.memNetwork.sent}
 	go func() {
 		stream, _, err := memberlist.RemoveLabelHeaderFromStream(there)
 		if err != nil {
@@ -159,7 +158,7 @@ func (p *port) DialAddressTimeout(a memberlist.Address, _ time.Duration) (net.Co
 			_ = there.Close()
 		}
 	}()
-	return counted{here, &p.air.sent}, nil
+	return counted{here, &p.memNetwork.sent}, nil
 }
 
 // counted is a stream that counts what is sent on it.

@@ -11,7 +11,7 @@ import (
 const lateAfter = 50 * time.Millisecond
 
 // endLate ends the calls whose time is over, and comes again as long as there are others that have one.
-func (g *gatherer[C, R]) endLate() {
+func (g *batcher[C, R]) endLate() {
 	now := time.Now()
 	var late []*waiter[C, R]
 	g.mu.Lock()
@@ -51,9 +51,9 @@ func (g *gatherer[C, R]) endLate() {
 var pastContext, _ = context.WithDeadline(context.Background(), time.Time{})
 
 // watch looks now and then, as long as there are calls, whether the peer says anything.
-func (g *gatherer[C, R]) watch() {
-	beats := g.pulse.beats.Load()
-	time.AfterFunc(standstill, func() {
+func (g *batcher[C, R]) watch() {
+	reads := g.liveness.reads.Load()
+	time.AfterFunc(stallInterval, func() {
 		g.mu.Lock()
 		watched := !g.closed && len(g.sent)+len(g.queue) > 0
 		if g.watched = watched; watched {
@@ -64,8 +64,8 @@ func (g *gatherer[C, R]) watch() {
 			return
 		}
 		defer g.tasks.Done()
-		if beats == g.pulse.beats.Load() {
-			g.pulse.check(g.ctx)
+		if reads == g.liveness.reads.Load() {
+			g.liveness.check(g.ctx)
 		}
 		g.watch()
 	})

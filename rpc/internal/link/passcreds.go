@@ -17,40 +17,40 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// greeter connects somebody with a pass, and has calls fail with an access.ErrStranger if that is why there is no
-// connection: gRPC itself passes on only the text of what TLS finds wrong.
-type greeter struct {
+// passCreds are the TLS credentials of a Pass. They make RPCs fail with an access.ErrStranger when the handshake failed
+// for that reason, because gRPC preserves only the text of a TLS error.
+type passCreds struct {
 	credentials.TransportCredentials
-	stranger *atomic.Pointer[wire.StrangerError] // at the other end when it was last greeted; nil if that was none
+	wrongRing *atomic.Pointer[wire.WrongRingError] // result of the latest handshake; nil if the server belonged to the ring
 }
 
-func newGreeter(cfg *tls.Config) greeter {
-	return greeter{credentials.NewTLS(cfg), new(atomic.Pointer[wire.StrangerError])}
+func newPassCreds(cfg *tls.Config) passCreds {
+	return passCreds{credentials.NewTLS(cfg), new(atomic.Pointer[wire.WrongRingError])}
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (g greeter) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (g passCreds) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := g.TransportCredentials.ClientHandshake(ctx, authority, raw)
-	var found *wire.StrangerError
+	var found *wire.WrongRingError
 	var forged *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &forged) && errors.As(err, new(x509.UnknownAuthorityError)):
-		found = &wire.StrangerError{Err: &access.OtherRingError{Ring: access.RingOf(forged.UnverifiedCertificates[0])}}
+		found = &wire.WrongRingError{Err: &access.OtherRingError{Ring: access.RingOf(forged.UnverifiedCertificates[0])}}
 	case errors.As(err, new(tls.RecordHeaderError)):
-		found = &wire.StrangerError{Err: access.ErrPlaintext}
+		found = &wire.WrongRingError{Err: access.ErrPlaintext}
 	case errors.Is(err, access.ErrStranger):
-		found = &wire.StrangerError{Err: err}
+		found = &wire.WrongRingError{Err: err}
 	}
-	g.stranger.Store(found)
+	g.wrongRing.Store(found)
 	return conn, info, err
 }
 
 // Clone implements credentials.TransportCredentials.
-func (g greeter) Clone() credentials.TransportCredentials {
-	return greeter{g.TransportCredentials.Clone(), g.stranger}
+func (g passCreds) Clone() credentials.TransportCredentials {
+	return passCreds{g.TransportCredentials.Clone(), g.wrongRing}
 }
 
-func (g greeter) options() []grpc.DialOption {
+func (g passCreds) options() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(g),
 		grpc.WithChainUnaryInterceptor(func(
@@ -67,9 +67,9 @@ func (g greeter) options() []grpc.DialOption {
 	}
 }
 
-// why returns the reason for which a call has found no connection, else its own error.
-func (g greeter) why(err error) error {
-	if found := g.stranger.Load(); found != nil && status.Code(err) == codes.Unavailable {
+// why replaces gRPC's Unavailable error with the cause of the failed handshake, if that is known.
+func (g passCreds) why(err error) error {
+	if found := g.wrongRing.Load(); found != nil && status.Code(err) == codes.Unavailable {
 		return found
 	}
 	return err

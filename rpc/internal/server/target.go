@@ -23,8 +23,8 @@ func ForProcess(ctx context.Context, process []byte) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, processKey, hex.EncodeToString(process))
 }
 
-// meant refuses a call that names another process.
-func (s *Server) meant(ctx context.Context) error {
+// checkTarget refuses a call that names another process.
+func (s *Server) checkTarget(ctx context.Context) error {
 	l := s.local
 	for _, process := range metadata.ValueFromIncomingContext(ctx, processKey) {
 		if own := l.Identity.String(); process != own {

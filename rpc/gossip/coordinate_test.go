@@ -9,7 +9,7 @@ import (
 
 // What is said of places comes back as it was; what has another length than that is nothing, and what is too much is
 // cut.
-func TestPlacesOnTheWire(t *testing.T) {
+func TestCoordinatesOnTheWire(t *testing.T) {
 	const c = node.Coordinate(0x123456789a)
 	if got := readCoordinate(appendCoordinate(nil, c)); got != c {
 		t.Errorf("coordinate %#x comes back as %#x", c, got)

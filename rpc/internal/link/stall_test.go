@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// TestPulse: the connection to a peer is closed if nothing comes from it while a call waits, and only then.
-func TestPulse(t *testing.T) {
+// TestLiveness: the connection to a peer is closed if nothing comes from it while a call waits, and only then.
+func TestLiveness(t *testing.T) {
 	const within = time.Second
 	for _, c := range []struct {
 		name    string
@@ -24,9 +24,9 @@ func TestPulse(t *testing.T) {
 		stands  time.Duration // this process, while it asks
 		want    time.Duration // until the connection is closed; 0: it stays open
 	}{
-		{name: "says nothing", want: standstill + within},
-		{name: "takes nothing", blocked: true, want: standstill + within},
-		{name: "is sent much", sent: 1 << 20, want: standstill + 2*within},
+		{name: "says nothing", want: stallInterval + within},
+		{name: "takes nothing", blocked: true, want: stallInterval + within},
+		{name: "is sent much", sent: 1 << 20, want: stallInterval + 2*within},
 		{name: "answers", answers: true},
 		{name: "sends a large reply", every: within},
 		{name: "we stood still", stands: 5 * time.Second},
@@ -35,8 +35,8 @@ func TestPulse(t *testing.T) {
 			raced.Bubble(t, func(t *testing.T) {
 				here, there := net.Pipe()
 				defer there.Close()
-				g := newGathering()
-				p := g.pulse
+				g := newBatching()
+				p := g.liveness
 				counted := p.count(here)
 				p.sent.Store(c.sent)
 				p.within = within
@@ -57,7 +57,7 @@ func TestPulse(t *testing.T) {
 					}
 				}()
 				if c.blocked {
-					ctx, cancel := context.WithTimeout(t.Context(), standstill/2)
+					ctx, cancel := context.WithTimeout(t.Context(), stallInterval/2)
 					defer cancel()
 					<-g.start(ctx, 1, 1)
 					time.Sleep(time.Minute)
@@ -98,19 +98,19 @@ func TestPulse(t *testing.T) {
 // TestSilentPeer: calls do not wait for long for another connection to a peer that has said nothing.
 func TestSilentPeer(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
-		g := newGathering()
+		g := newBatching()
 		defer g.Close()
 		g.open = func(ctx context.Context) (batchStream[*wire.OpCall, *wire.OpReply], error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
-		g.pulse.silent.Store(true)
+		g.liveness.silent.Store(true)
 		began := time.Now()
-		if err := <-g.start(t.Context(), 1, 1); !errors.Is(err, ErrStandstill) || !errors.Is(err, wire.ErrNotSent) || !errors.Is(err, node.ErrUnreachable) {
+		if err := <-g.start(t.Context(), 1, 1); !errors.Is(err, ErrStalled) || !errors.Is(err, wire.ErrNotSent) || !errors.Is(err, node.ErrUnreachable) {
 			t.Errorf("got %v", err)
 		}
-		if took := time.Since(began); took != standstill {
-			t.Errorf("it took %v, want %v", took, standstill)
+		if took := time.Since(began); took != stallInterval {
+			t.Errorf("it took %v, want %v", took, stallInterval)
 		}
 	})
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Bounds of a gatherer.
+// Limits of a batcher.
 const (
-	maxQueuedCalls = 4096 // calls that wait to be sent; more wait for room
+	maxQueuedCalls = 4096 // calls waiting to be sent; further callers block
 
-	promptCalls = 4                // on their way to the peer: with fewer, a call is sent at once
-	maxHold     = time.Millisecond // that a call waits for company otherwise
+	promptCalls = 4                // with fewer calls in flight, a call is sent immediately
+	maxHold     = time.Millisecond // the longest that a call otherwise waits for a batch to fill
 )
 
 // batchStream is the caller's side of a Batch method: calls go out and replies come back in messages of many. One
@@ -35,32 +35,32 @@ type batchCall interface {
 // batchReply is a reply in a batch.
 type batchReply interface{ GetSeq() uint64 }
 
-// gatherer makes one stream of messages of the concurrent calls to one peer. A message costs much more than a call in
-// it, so a busy stream carries few large ones: a call is sent at once while fewer than promptCalls are on their way;
-// then calls wait until they are as many as those that are on their way, but never longer than maxHold. The stream is
-// opened by the first call, and again by the first call after it broke; without a stream there is no goroutine.
+// batcher combines concurrent calls to one peer into the messages of one stream. A message costs much more than a call
+// in it, so a busy stream carries few, large messages. A call is sent immediately while fewer than promptCalls are in
+// flight. Otherwise calls wait until as many are queued as are in flight, but never longer than maxHold. The first call
+// opens the stream, and reopens it after it broke. Without a stream there is no goroutine.
 //
-// A call that fails has an error that wraps ErrNotSent, or the peer may have seen it.
-type gatherer[C batchCall, R batchReply] struct {
-	addr    string
-	open    func(ctx context.Context) (batchStream[C, R], error)
-	ctx     context.Context // of every stream
-	cancel  context.CancelFunc
-	tasks   sync.WaitGroup
-	waiters sync.Pool
-	wake    chan struct{} // buffered: there may be something to send now
-	pulse   *pulse        // of the peer
+// Unless the error of a failed call wraps ErrNotSent, the peer may have received the call.
+type batcher[C batchCall, R batchReply] struct {
+	addr     string
+	open     func(ctx context.Context) (batchStream[C, R], error)
+	ctx      context.Context // of every stream
+	cancel   context.CancelFunc
+	tasks    sync.WaitGroup
+	waiters  sync.Pool
+	wake     chan struct{} // buffered: there may be something to send now
+	liveness *liveness     // of the peer
 
-	mu      sync.Mutex // held for a few instructions, never while anything is called
-	closed  bool
-	running bool // there is a goroutine that sends, or opens the stream
-	watched bool // whether the peer says anything
-	timed   bool // somebody is about to look for calls whose time is over
-	lastSeq uint64
-	queue   []*waiter[C, R] // not sent yet, some of them abandoned
-	bytes   int             // of the queue
-	room    chan struct{}   // closed when the queue has room again; nil if nobody waits for that
-	sent    map[uint64]*waiter[C, R]
+	mu       sync.Mutex // held for a few instructions, never while anything is called
+	closed   bool
+	running  bool // there is a goroutine that sends, or opens the stream
+	watched  bool // a liveness check is scheduled
+	timed    bool // a check for expired calls is scheduled
+	lastSeq  uint64
+	queue    []*waiter[C, R] // not sent yet, some of them abandoned
+	bytes    int             // of the queue
+	dequeued chan struct{}   // closed when the queue has space again; nil if no caller is blocked
+	sent     map[uint64]*waiter[C, R]
 }
 
 // waiter is one call. Its state changes under the gatherer's lock; whoever makes it answered must fill in the result
@@ -74,11 +74,11 @@ type waiter[C batchCall, R batchReply] struct {
 	reply R
 	err   error
 	done  chan struct{} // buffered
-	all   company       // that waits with it; nil: it waits alone
+	all   callGroup     // nil if the call was made alone
 }
 
-// company is calls for whose answers one task waits.
-type company chan struct{} // buffered: some may be answered now
+// callGroup signals the one goroutine that waits for a group of calls.
+type callGroup chan struct{} // buffered: some may be answered now
 
 // wake has the task go on that waits for the answer.
 func (w *waiter[C, R]) wake() {
@@ -101,12 +101,12 @@ const (
 	abandoned
 )
 
-func newGatherer[C batchCall, R batchReply](
-	addr string, peerPulse *pulse, open func(ctx context.Context) (batchStream[C, R], error),
-) *gatherer[C, R] {
+func newBatcher[C batchCall, R batchReply](
+	addr string, peer *liveness, open func(ctx context.Context) (batchStream[C, R], error),
+) *batcher[C, R] {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &gatherer[C, R]{
-		addr: addr, pulse: peerPulse, open: open, ctx: ctx, cancel: cancel,
+	return &batcher[C, R]{
+		addr: addr, liveness: peer, open: open, ctx: ctx, cancel: cancel,
 		wake: make(chan struct{}, 1), sent: make(map[uint64]*waiter[C, R]),
 		waiters: sync.Pool{New: func() any { return &waiter[C, R]{done: make(chan struct{}, 1)} }},
 	}
@@ -114,12 +114,12 @@ func newGatherer[C batchCall, R batchReply](
 
 // Call sends c, which stands for about so many bytes, and waits for its reply. If ctx ends first, c may still be read
 // afterwards: its slices must never be written to again.
-func (g *gatherer[C, R]) Call(ctx context.Context, c C, bytes int) (reply R, err error) {
+func (g *batcher[C, R]) Call(ctx context.Context, c C, bytes int) (reply R, err error) {
 	return g.CallUntil(ctx, time.Time{}, c, bytes)
 }
 
-// callUntil is call for somebody who waits no longer than that.
-func (g *gatherer[C, R]) CallUntil(ctx context.Context, until time.Time, c C, bytes int) (reply R, err error) {
+// CallUntil is Call with a deadline that needs no timer of its own.
+func (g *batcher[C, R]) CallUntil(ctx context.Context, until time.Time, c C, bytes int) (reply R, err error) {
 	if ctx.Err() != nil {
 		return reply, wire.Late(ctx, g.addr, false)
 	}
@@ -132,7 +132,7 @@ func (g *gatherer[C, R]) CallUntil(ctx context.Context, until time.Time, c C, by
 }
 
 // await returns the reply to a call in the queue.
-func (g *gatherer[C, R]) await(ctx context.Context, w *waiter[C, R]) (reply R, err error) {
+func (g *batcher[C, R]) await(ctx context.Context, w *waiter[C, R]) (reply R, err error) {
 	select {
 	case <-w.done:
 	case <-ctx.Done():
@@ -149,11 +149,11 @@ func (g *gatherer[C, R]) await(ctx context.Context, w *waiter[C, R]) (reply R, e
 
 // CallAll is Call for several at once, which go in one message if that has room. It tells answer of each as soon as
 // that has come, or ctx has ended.
-func (g *gatherer[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, answer func(i int, reply R, err error)) {
-	together, room, all, sum := make(company, 1), make([]waiter[C, R], len(calls)), make([]*waiter[C, R], len(calls)), 0
+func (g *batcher[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, answer func(i int, reply R, err error)) {
+	group, backing, all, sum := make(callGroup, 1), make([]waiter[C, R], len(calls)), make([]*waiter[C, R], len(calls)), 0
 	for i := range calls {
-		room[i] = waiter[C, R]{call: calls[i], bytes: bytes[i], all: together}
-		all[i] = &room[i]
+		backing[i] = waiter[C, R]{call: calls[i], bytes: bytes[i], all: group}
+		all[i] = &backing[i]
 		sum += bytes[i]
 	}
 	if len(calls) == 0 {
@@ -161,13 +161,13 @@ func (g *gatherer[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, an
 	}
 	if err := g.enqueue(ctx, sum, all...); err != nil {
 		for i := range calls {
-			answer(i, room[i].reply, err)
+			answer(i, backing[i].reply, err)
 		}
 		return
 	}
 	for left := len(calls); left > 0; {
 		select {
-		case <-together:
+		case <-group:
 		case <-ctx.Done():
 		}
 		late := ctx.Err() != nil
@@ -182,7 +182,7 @@ func (g *gatherer[C, R]) CallAll(ctx context.Context, calls []C, bytes []int, an
 }
 
 // ended reports whether a call is answered. If it is late, it ends here.
-func (g *gatherer[C, R]) ended(ctx context.Context, w *waiter[C, R], late bool) bool {
+func (g *batcher[C, R]) ended(ctx context.Context, w *waiter[C, R], late bool) bool {
 	if late {
 		if was, ok := g.abandon(w); ok {
 			w.err = wire.Late(ctx, g.addr, was == sent)
@@ -195,7 +195,7 @@ func (g *gatherer[C, R]) ended(ctx context.Context, w *waiter[C, R], late bool) 
 }
 
 // enqueue waits for room in the queue and puts calls of so many bytes there.
-func (g *gatherer[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waiter[C, R]) error {
+func (g *batcher[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waiter[C, R]) error {
 	for {
 		g.mu.Lock()
 		if g.closed {
@@ -205,10 +205,10 @@ func (g *gatherer[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waite
 		if len(g.queue) < maxQueuedCalls && (g.bytes == 0 || g.bytes+bytes <= wire.MaxQueuedBytes) {
 			break
 		}
-		if g.room == nil {
-			g.room = make(chan struct{})
+		if g.dequeued == nil {
+			g.dequeued = make(chan struct{})
 		}
-		room := g.room
+		dequeued := g.dequeued
 		g.mu.Unlock()
 		if until := calls[0].until; !until.IsZero() {
 			var cancel context.CancelFunc
@@ -216,7 +216,7 @@ func (g *gatherer[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waite
 			defer cancel()
 		}
 		select {
-		case <-room:
+		case <-dequeued:
 		case <-ctx.Done():
 			return wire.Late(ctx, g.addr, false)
 		}
@@ -242,18 +242,18 @@ func (g *gatherer[C, R]) enqueue(ctx context.Context, bytes int, calls ...*waite
 		go g.run()
 	}
 	if look {
-		g.rouse()
+		g.wakeSender()
 	}
 	return nil
 }
 
 // due reports whether what is in the queue should be sent now. The caller holds mu.
-func (g *gatherer[C, R]) due() bool {
+func (g *batcher[C, R]) due() bool {
 	return len(g.queue) > 0 && (len(g.sent) < promptCalls || len(g.queue) >= len(g.sent))
 }
 
-// rouse has the sender look at the queue.
-func (g *gatherer[C, R]) rouse() {
+// wakeSender makes the sender check the queue.
+func (g *batcher[C, R]) wakeSender() {
 	select {
 	case g.wake <- struct{}{}:
 	default:
@@ -261,7 +261,7 @@ func (g *gatherer[C, R]) rouse() {
 }
 
 // abandon forgets a call whose caller does not wait any more. It reports false if the result is there already.
-func (g *gatherer[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
+func (g *batcher[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	was = w.state
@@ -279,7 +279,7 @@ func (g *gatherer[C, R]) abandon(w *waiter[C, R]) (was waiterState, ok bool) {
 
 // take moves the first calls of the queue, as many as fit into a message, to those that were sent. held means that it
 // left them there to wait for more, which it does not if they have waited long enough.
-func (g *gatherer[C, R]) take(calls []C, late bool) (_ []C, held bool) {
+func (g *batcher[C, R]) take(calls []C, late bool) (_ []C, held bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !late && !g.due() {
@@ -304,15 +304,15 @@ func (g *gatherer[C, R]) take(calls []C, late bool) (_ []C, held bool) {
 	rest := copy(g.queue, g.queue[n:])
 	clear(g.queue[rest:])
 	g.queue = g.queue[:rest]
-	if g.room != nil && n > 0 {
-		close(g.room)
-		g.room = nil
+	if g.dequeued != nil && n > 0 {
+		close(g.dequeued)
+		g.dequeued = nil
 	}
 	return calls, false
 }
 
 // Close ends the stream and every call that waits, and returns when no goroutine is left.
-func (g *gatherer[C, R]) Close() {
+func (g *batcher[C, R]) Close() {
 	g.mu.Lock()
 	g.closed = true
 	g.mu.Unlock()

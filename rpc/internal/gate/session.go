@@ -19,12 +19,12 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// guest is who is at the other end of a connection to an encrypted ring: the AuthInfo of its calls.
-type guest struct {
+// session is an authenticated connection in an encrypted ring, and the AuthInfo of its RPCs.
+type session struct {
 	port   *port
 	conn   net.Conn
-	hosted *link.Hosted // if it is a process, by its certificate
-	comer  *comer       // if it is none
+	hosted *link.Hosted // set if the certificate identifies a server
+	client *clientConn  // set otherwise
 	idle   *time.Timer  // closes the connection unless a call is accepted
 
 	mu      sync.Mutex
@@ -43,30 +43,30 @@ const (
 )
 
 // AuthType implements credentials.AuthInfo.
-func (*guest) AuthType() string { return "tls" }
+func (*session) AuthType() string { return "tls" }
 
-// guestOf returns who makes a call; nil if the ring is not encrypted.
-func guestOf(ctx context.Context) *guest {
+// sessionOf returns the session of an RPC, or nil in a plaintext ring.
+func sessionOf(ctx context.Context) *session {
 	if p, ok := peer.FromContext(ctx); ok {
-		g, _ := p.AuthInfo.(*guest)
+		g, _ := p.AuthInfo.(*session)
 		return g
 	}
 	return nil
 }
 
-// guestConn is the connection of a guest, who has left when it is closed.
-type guestConn struct {
+// sessionConn ends its session when it is closed.
+type sessionConn struct {
 	net.Conn // TLS
-	guest    *guest
+	session  *session
 }
 
 // Close implements net.Conn.
-func (c guestConn) Close() error {
-	c.guest.leave()
+func (c sessionConn) Close() error {
+	c.session.leave()
 	return c.Conn.Close()
 }
 
-func (g *guest) leave() {
+func (g *session) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.idle.Stop()
@@ -77,8 +77,8 @@ func (g *guest) leave() {
 		g.port.guard.Leave(v)
 	}
 	g.visits, g.left = nil, true
-	if g.comer != nil {
-		g.port.crowd.leave(g.comer)
+	if g.client != nil {
+		g.port.limiter.leave(g.client)
 	}
 }
 
@@ -91,7 +91,7 @@ var byCertificate = access.Token{Grant: access.Grant{Role: access.Process}}
 // tap accepts or refuses a call when no more than its headers have come: an interceptor would run after the whole
 // message was read. It must not block.
 func (p *port) tap(ctx context.Context, call *tap.Info) (context.Context, error) {
-	g := guestOf(ctx)
+	g := sessionOf(ctx)
 	by, who, err := g.identify(call.Header[link.TokenKey])
 	if err == nil {
 		err = allowed(call.FullMethodName, who, &by.Grant)
@@ -109,7 +109,7 @@ func (p *port) tap(ctx context.Context, call *tap.Info) (context.Context, error)
 
 // identify returns who makes a call, by the metadata that it has brought. With an error, it may still say whose token
 // was shown.
-func (g *guest) identify(shown []string) (*access.Token, roles, error) {
+func (g *session) identify(shown []string) (*access.Token, roles, error) {
 	if g.hosted != nil {
 		return &byCertificate, processes, nil
 	}
@@ -127,8 +127,8 @@ func (g *guest) identify(shown []string) (*access.Token, roles, error) {
 	return t, holder(&t.Grant), err
 }
 
-// introduces returns an access.ErrDenied unless the guest is the process that it says that it is.
-func (g *guest) introduces(by *access.Grant, self *chordv1.Process) error {
+// introduces returns an access.ErrDenied unless the caller is the server that it claims to be.
+func (g *session) introduces(by *access.Grant, self *chordv1.Process) error {
 	if g.hosted == nil {
 		return &access.Refusal{Text: by.Who() + " is no process of the ring", Err: access.ErrDenied}
 	}
@@ -140,7 +140,7 @@ func (g *guest) introduces(by *access.Grant, self *chordv1.Process) error {
 }
 
 // show returns what a token says, also if it does not count. A token is read once a connection, and noted as a visit.
-func (g *guest) show(token string) (*access.Token, error) {
+func (g *session) show(token string) (*access.Token, error) {
 	guard := g.port.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -165,14 +165,14 @@ func (g *guest) show(token string) (*access.Token, error) {
 
 // SpeaksFor returns an access.ErrDenied unless the caller hosts the node.
 func SpeaksFor(ctx context.Context, id ring.ID) error {
-	g := guestOf(ctx)
+	g := sessionOf(ctx)
 	if g == nil || g.hosted != nil && g.hosted.Has(id) {
 		return nil
 	}
 	return &access.Refusal{Text: fmt.Sprintf("node %v is not one of the caller's", id), Err: access.ErrDenied}
 }
 
-// SpeaksBy is SpeaksFor of the node that has a title, if that is one.
+// SpeaksBy is SpeaksFor for the owner of a ballot. The zero ballot is always allowed.
 func SpeaksBy(ctx context.Context, t node.Ballot) error {
 	if t.IsZero() {
 		return nil

@@ -1,0 +1,137 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A server that hangs, or whose machine has lost power or its network, closes no connection, so callers would wait
+// until their deadlines. A peer that sends nothing while calls wait is therefore probed with an RPC that it can answer
+// immediately. If it still sends nothing, its connections are closed, which fails the calls.
+
+const (
+	// stallInterval is how long a peer may be silent before it is probed.
+	stallInterval = 250 * time.Millisecond
+	// AnswerTime is the probe's timeout. Together with stallInterval, it exceeds the time that TCP needs to retransmit
+	// after an outage of one second.
+	AnswerTime = 1250 * time.Millisecond
+	// muchSent is the number of unanswered bytes above which the timeout doubles, because the probe may be queued behind
+	// them.
+	muchSent = 64 << 10
+)
+
+// ErrStalled is the error of a connection that was closed because the peer had stopped responding.
+var ErrStalled = errors.New("the server is not responding")
+
+// liveness tracks whether a peer sends anything, on any of its connections.
+type liveness struct {
+	ask    func(ctx context.Context) error
+	within time.Duration // timeout of a probe
+	reads  atomic.Int64  // number of successful reads from the peer
+	sent   atomic.Int64  // bytes written since the last read
+	silent atomic.Bool   // the connections were closed as stalled, and nothing has been read since
+
+	mu   sync.Mutex
+	open map[net.Conn]struct{} // empty if another dialer opens the connections
+}
+
+// connect opens a tracked connection for gRPC.
+func (p *liveness) connect(ctx context.Context, addr string) (net.Conn, error) {
+	return p.connectFor(ctx, addr, keepaliveTimeout)
+}
+
+// connectFor opens a tracked connection that breaks when written data stays unacknowledged for the given time.
+func (p *liveness) connectFor(ctx context.Context, addr string, unacknowledged time.Duration) (net.Conn, error) {
+	conn, err := connect(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	if err := LimitUnacknowledged(conn, unacknowledged); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return p.count(conn), nil
+}
+
+func (p *liveness) count(conn net.Conn) net.Conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.open == nil {
+		p.open = make(map[net.Conn]struct{})
+	}
+	p.open[conn] = struct{}{}
+	return countedConn{conn, p}
+}
+
+// closeAll closes the connections. Their readers report the reason.
+func (p *liveness) closeAll() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for conn := range p.open {
+		_ = conn.Close()
+	}
+}
+
+// connected reports whether there is a connection.
+func (p *liveness) connected() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.open) > 0
+}
+
+// countedConn reports its traffic to the peer's liveness.
+type countedConn struct {
+	net.Conn
+	liveness *liveness
+}
+
+// Read implements net.Conn.
+func (c countedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.liveness.reads.Add(1)
+		c.liveness.sent.Store(0)
+		c.liveness.silent.Store(false)
+	}
+	if errors.Is(err, net.ErrClosed) && c.liveness.silent.Load() {
+		err = ErrStalled
+	}
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c countedConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.liveness.sent.Add(int64(n))
+	return n, err
+}
+
+// Close implements net.Conn.
+func (c countedConn) Close() error {
+	c.liveness.mu.Lock()
+	delete(c.liveness.open, c.Conn)
+	c.liveness.mu.Unlock()
+	return c.Conn.Close()
+}
+
+// check probes the peer and closes its connections if nothing arrives. If the timeout fires much too late, this process
+// was paused itself, and the silence proves nothing.
+func (p *liveness) check(ctx context.Context) {
+	reads, within, began := p.reads.Load(), p.within, time.Now()
+	if !p.connected() {
+		return
+	}
+	if p.sent.Load() > muchSent {
+		within *= 2
+	}
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	late := errors.Is(p.ask(ctx), context.DeadlineExceeded) && time.Since(began) < within+stallInterval
+	if late && reads == p.reads.Load() {
+		p.silent.Store(true)
+		p.closeAll()
+	}
+}
