@@ -20,7 +20,7 @@ func (c *Client) Txn(ctx context.Context, ops ...Op) error {
 	for i, o := range ops {
 		parts[i] = o.op
 	}
-	op, err := node.Several(parts)
+	op, err := node.Txn(parts)
 	if err != nil {
 		return err
 	}

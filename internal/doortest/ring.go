@@ -128,7 +128,7 @@ func (p *Process) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 
 // DoBatch is that of the process itself.
 func (p *Process) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
-	return p.Core.DoTogether(ctx, ops)
+	return p.Core.DoBatch(ctx, ops)
 }
 
 // Stop ends the process as a crash does: the others find out.

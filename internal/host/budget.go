@@ -125,14 +125,14 @@ func (c Config) beyondBudget() (problems []string) {
 
 // defaultCapacity is shared by all processes of this program that keep records in memory and are not told how many. It is
 // two fifths of what there is: the garbage collector wants as much again, and copies may take more than their share.
-var defaultCapacity = sync.OnceValue(func() *store.Room {
-	return store.NewRoom(cmp.Or(Memory(), math.MaxInt64) / 5 * 2)
+var defaultCapacity = sync.OnceValue(func() *store.Capacity {
+	return store.NewCapacity(cmp.Or(Memory(), math.MaxInt64) / 5 * 2)
 })
 
 // capacity returns where the records of the process go, or of several that share it.
-func (c Config) capacity() *store.Room {
+func (c Config) capacity() *store.Capacity {
 	if c.MaxMemory > 0 {
-		return store.NewRoom(int64(c.MaxMemory))
+		return store.NewCapacity(int64(c.MaxMemory))
 	}
 	return defaultCapacity()
 }

@@ -59,9 +59,9 @@ func (m *member) enter(ctx context.Context) error {
 }
 
 // joiner is how the process finds its ring.
-func (m *member) joiner() *node.Way {
+func (m *member) joiner() *node.Joiner {
 	placement, _ := ring.ParsePlacement(m.cfg.Placement) // which Config.Validate has done
-	return &node.Way{Process: m.core, Around: m, Seeds: m.cfg.Join, Sources: m.cfg.hasSources(), Expect: m.cfg.Bootstrap, Placement: placement}
+	return &node.Joiner{Process: m.core, Around: m, Seeds: m.cfg.Join, Sources: m.cfg.hasSources(), Expect: m.cfg.Bootstrap, Placement: placement}
 }
 
 // outside notes why the process is not a member, and tells the program.

@@ -60,7 +60,7 @@ func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (
 				parts[i].If, parts[i].Version = node.IfVersion, old[i].Version
 			}
 		}
-		op, err := node.Several(parts)
+		op, err := node.Txn(parts)
 		if err != nil {
 			return node.Result{}, err
 		}
@@ -129,7 +129,7 @@ func (k *Keys) SupportsTxn(ctx context.Context, key []byte) bool {
 	if now-k.txn.at.Load() < txnRecheck.Milliseconds() {
 		return k.txn.can.Load()
 	}
-	op, err := node.Several([]node.Op{{Kind: node.OpGet, Key: key}})
+	op, err := node.Txn([]node.Op{{Kind: node.OpGet, Key: key}})
 	if err != nil {
 		return false
 	}

@@ -16,7 +16,7 @@ func TestTxnUnanswered(t *testing.T) {
 	} {
 		inRing(t, func(t *testing.T, ctx context.Context, d *disturbed, k *door.Keys) {
 			d.disturb = func(op node.Op, next func() (node.Result, error)) (node.Result, error) {
-				if op.Kind == node.OpSeveral {
+				if op.Kind == node.OpTxn {
 					return node.Result{}, node.ErrUnknown
 				}
 				return next()
