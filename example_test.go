@@ -13,7 +13,7 @@ import (
 // A program that is a member of a ring, here of one that is only itself.
 func Example() {
 	ctx := context.Background()
-	ring, err := chord.Start(ctx, chord.Config{})
+	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func Example() {
 // A program that stores nothing itself.
 func ExampleDial() {
 	ctx := context.Background()
-	ring, err := chord.Start(ctx, chord.Config{})
+	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func ExampleDial() {
 // A lock that only one program has, and that is free again if that program dies.
 func ExampleClient_Add_lock() {
 	ctx := context.Background()
-	ring, err := chord.Start(ctx, chord.Config{})
+	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func ExampleClient_Add_lock() {
 // A counter that counts each call once, however often the network makes it repeat itself.
 func ExampleClient_Increment() {
 	ctx := context.Background()
-	ring, err := chord.Start(ctx, chord.Config{})
+	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func ExampleClient_Increment() {
 
 func ExampleClient_Watch() {
 	ctx := context.Background()
-	ring, err := chord.Start(ctx, chord.Config{})
+	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
 	if err != nil {
 		log.Fatal(err)
 	}

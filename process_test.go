@@ -79,9 +79,6 @@ func startMember(t *testing.T, data, listen string, join []string) (kill func())
 // Of three programs that embed a process each, one is killed and started again while a client writes: nothing that was
 // acknowledged is lost.
 func TestProgramIsKilled(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	const n, killed = 3, 1
 	addrs, dirs, kills := make([]string, n), make([]string, n), make([]func(), n)
 	for i := range n {

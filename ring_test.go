@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 
@@ -150,10 +151,21 @@ func TestCloseAndStartAgain(t *testing.T) {
 	goleak.VerifyNone(t, leaks)
 }
 
+// cancelOnRetry is a log that calls the function once the server reports why it is still waiting for its ring.
+type cancelOnRetry func()
+
+func (cancel cancelOnRetry) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte(`"tried":`)) || bytes.Contains(line, []byte(`"expect":`)) {
+		cancel()
+	}
+	return len(line), nil
+}
+
 // What does not start says why in the words of a Config, and leaves nothing.
 func TestFailedStart(t *testing.T) {
 	taken := listen(t)
 	defer taken.Close()
+	nobody := freeport.Take(t)
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -172,16 +184,17 @@ func TestFailedStart(t *testing.T) {
 		{"quorum", chord.Config{Listener: listen(t), Replicas: 3, WriteQuorum: 4}, "Config.WriteQuorum: 4"},
 		{"admin in use", chord.Config{Listener: listen(t), Admin: taken.Addr().String()}, "Config.Admin: "},
 		{"data is a file", chord.Config{Listener: listen(t), Data: file}, file},
-		{"nobody there", chord.Config{Listener: listen(t), Join: []string{"127.0.0.1:1"}}, "127.0.0.1:1: unreachable"},
-		{"too few there", chord.Config{Listener: listen(t), Join: []string{"127.0.0.1:1"}, Expect: 2}, "1 of the 2 processes"},
+		{"nobody there", chord.Config{Listener: listen(t), Join: []string{nobody}}, nobody + ": unreachable"},
+		{"too few there", chord.Config{Listener: listen(t), Join: []string{nobody}, Expect: 2}, "1 of the 2 processes"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			data := filepath.Join(t.TempDir(), "data")
 			if test.cfg.Data == "" && test.cfg.Join == nil {
 				test.cfg.Data = data
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()
+			test.cfg.Log = zerolog.New(cancelOnRetry(cancel))
 			ring, err := chord.Start(ctx, test.cfg)
 			if err := ring.Close(); err != nil { // deferred before err was looked at
 				t.Errorf("close: %v", err)

@@ -12,7 +12,7 @@ import (
 )
 
 func ExampleClient_Update() {
-	ring, err := chord.Start(context.Background(), chord.Config{})
+	ring, err := chord.Start(context.Background(), chord.Config{Listen: "127.0.0.1:0"})
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -30,6 +30,7 @@ func hostPort(url string) string { return strings.Trim(strings.TrimPrefix(url, "
 
 // One port has pages over HTTP and AdminService over gRPC.
 func TestAdmin(t *testing.T) {
+	t.Parallel()
 	d := startHere(t, alone(t)...)
 	url := d.ready(t)["admin"]
 	put(t, d.ready(t)["advertise"], "hello", "world")
@@ -80,6 +81,7 @@ func TestAdmin(t *testing.T) {
 
 // Draining takes the process out of the hands of load balancers, and back.
 func TestDrain(t *testing.T) {
+	t.Parallel()
 	d := startHere(t, alone(t)...)
 	url := d.ready(t)["admin"]
 	admin := chordv1.NewAdminServiceClient(dial(t, hostPort(url)))
@@ -96,6 +98,7 @@ func TestDrain(t *testing.T) {
 
 // AdminService.Leave, here at the port of peers and clients, hands everything over and ends the process.
 func TestAdminLeave(t *testing.T) {
+	t.Parallel()
 	first, second := pair(t)
 	admin := chordv1.NewAdminServiceClient(dial(t, first.ready(t)["advertise"]))
 	if _, err := admin.Leave(t.Context(), &chordv1.LeaveRequest{}); err != nil {
@@ -109,6 +112,7 @@ func TestAdminLeave(t *testing.T) {
 
 // A process that has nobody to hand over to says so to the operator, and serves on.
 func TestAdminLeaveAlone(t *testing.T) {
+	t.Parallel()
 	d := startHere(t, alone(t)...)
 	ready := d.ready(t)
 	put(t, ready["advertise"], "hello", "world")

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -37,6 +38,10 @@ func TestMain(m *testing.M) {
 	}
 	if signal.Ignored(syscall.SIGHUP) { // by nohup: the processes of the tests are to start without that
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
+	// The parallel tests mostly wait for timers, so more of them can run than there are cores. -parallel overrides this.
+	if err := flag.Set("test.parallel", "6"); err != nil {
+		panic(err)
 	}
 	os.Exit(m.Run())
 }
@@ -84,7 +89,8 @@ func childCommand(t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// startChild runs chordd as an operating system process.
+// startChild runs chordd as an operating system process. Do not call it from a parallel test: until it has called exec,
+// the child holds copies of the listeners and directory locks that other tests are about to close and reopen.
 func startChild(t *testing.T, args ...string) *daemon {
 	t.Helper()
 	d := &daemon{log: newLogLines(), stdout: newLogLines(), done: make(chan struct{})}

@@ -47,7 +47,7 @@ func TestFirstProcess(t *testing.T) {
 	crash(t, first, second)
 
 	start(0).await(t, "not a member of the ring yet; still trying")
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	_, err := chordv1.NewKVServiceClient(dial(t, listen[0])).Put(ctx, &chordv1.PutRequest{Key: []byte("third"), Request: make([]byte, 16)})
 	if status.Code(err) != codes.Unavailable {

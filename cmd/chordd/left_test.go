@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/freeport"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
@@ -20,10 +21,12 @@ func operator(t *testing.T, addr string) chordv1.AdminServiceClient {
 // Who has left, and is started again, stays out of the ring, through more restarts, until it is let in: alive, and
 // saying why it is not ready. When it ends, the others miss nothing.
 func TestLeftStaysOut(t *testing.T) {
-	first, second := pair(t, "--store", "pebble", "--data", t.TempDir())
+	t.Parallel()
+	first, second := pair(t, "--store", "pebble", "--data", t.TempDir(), "--listen", freeport.Take(t))
 	ready := first.ready(t)
+	admin := freeport.Take(t)
 	again := []string{
-		"--listen", ready["advertise"], "--gossip", "127.0.0.1:0", "--admin", hostPort(ready["admin"]), "--data", ready["data"], "--vnodes", "2",
+		"--listen", ready["advertise"], "--gossip", "127.0.0.1:0", "--admin", admin, "--data", ready["data"], "--vnodes", "2",
 		"--replicas", "2", "--write-quorum", "1", "--read-quorum", "1",
 	}
 	if _, err := operator(t, ready["advertise"]).Leave(t.Context(), &chordv1.LeaveRequest{}); err != nil {
@@ -36,10 +39,10 @@ func TestLeftStaysOut(t *testing.T) {
 	for range 2 {
 		out := startHere(t, again...)
 		out.await(t, "it has left the ring, and stays out until "+advice)
-		if status, body := get(t, ready["admin"]+"healthz"); status != http.StatusOK {
+		if status, body := get(t, "http://"+admin+"/healthz"); status != http.StatusOK {
 			t.Errorf("/healthz: %d: %s", status, body)
 		}
-		if status, body := get(t, ready["admin"]+"readyz"); status != http.StatusServiceUnavailable || !strings.Contains(body, advice) {
+		if status, body := get(t, "http://"+admin+"/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(body, advice) {
 			t.Errorf("/readyz: %d: %s", status, body)
 		}
 		out.signal(syscall.SIGTERM)

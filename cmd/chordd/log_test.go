@@ -24,12 +24,19 @@ func fullPipe(t *testing.T) (r, w *os.File) {
 		r.Close() // lets go of who writes still
 		w.Close()
 	})
-	for _, size := range []int{1 << 20, 1} { // what fits, to the last byte
-		if err := w.SetWriteDeadline(time.Now().Add(10 * time.Millisecond)); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Write(make([]byte, size)); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatalf("the pipe is not full: %v", err)
+	raw, err := w.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, size := range []int{1 << 20, 1} { // fill it to the last byte
+		var full error
+		if err := raw.Write(func(fd uintptr) bool {
+			for full == nil || full == syscall.EINTR {
+				_, full = syscall.Write(int(fd), make([]byte, size))
+			}
+			return true
+		}); err != nil || !errors.Is(full, syscall.EAGAIN) {
+			t.Fatalf("the pipe is not full: %v, %v", err, full)
 		}
 	}
 	return r, w
@@ -37,6 +44,7 @@ func fullPipe(t *testing.T) (r, w *os.File) {
 
 // TestLogThatNobodyReads: a process whose log stands still serves, lets others join, and stops.
 func TestLogThatNobodyReads(t *testing.T) {
+	t.Parallel()
 	_, full := fullPipe(t)
 	stderr := &spool{cli.NewSpool(full), full}
 	addr, signals, done := freeport.Take(t), make(chan os.Signal, 2), make(chan int, 1)

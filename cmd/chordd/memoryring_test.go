@@ -8,11 +8,13 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // TestRingInMemoryGrows: the command that the log of an encrypted ring in memory names makes a token that lets another
 // process in. With the first process, the secret leaves the disk.
 func TestRingInMemoryGrows(t *testing.T) {
+	testtier.FullOnly(t)
 	settings := func(more ...string) []string {
 		return append([]string{"--store", "memory", "--tls", "on", "--gossip", "127.0.0.1:0", "--admin", "off", "--vnodes", "2", "--listen"}, more...)
 	}

@@ -65,6 +65,7 @@ func TestForeignAddress(t *testing.T) {
 }
 
 func TestDataDirectoryRefused(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name    string
 		prepare func(t *testing.T, dir string) (data string)

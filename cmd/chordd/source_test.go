@@ -31,6 +31,7 @@ const (
 
 // A process whose source names nobody founds no ring: it waits until the source names a member.
 func TestJoinByFile(t *testing.T) {
+	t.Parallel()
 	members := filepath.Join(t.TempDir(), "members")
 	write(t, members, "# nobody yet\n")
 	d := startHere(t, inMemory("--join", "file://"+members)...)
@@ -47,6 +48,7 @@ func TestJoinByFile(t *testing.T) {
 
 // Processes that wait for one another to found a ring find each other by a source, late as it may name them.
 func TestBootstrapByFile(t *testing.T) {
+	t.Parallel()
 	members := filepath.Join(t.TempDir(), "members")
 	var addrs []string
 	var all []*daemon
@@ -66,6 +68,7 @@ func TestBootstrapByFile(t *testing.T) {
 // With --bootstrap-expect 1 a process begins alone, at first and after a restart, once its source names it and nobody
 // else.
 func TestBeginAloneByFile(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	members, addr := filepath.Join(dir, "members"), freeport.Take(t)
 	args := alone(t, "--listen", addr, "--data", filepath.Join(dir, "data"), "--join", "file://"+members, "--bootstrap-expect", "1")
@@ -81,6 +84,7 @@ func TestBeginAloneByFile(t *testing.T) {
 
 // A process that is all that its source names says what to do about it, and waits.
 func TestNamedAlone(t *testing.T) {
+	t.Parallel()
 	members, addr := filepath.Join(t.TempDir(), "members"), freeport.Take(t)
 	write(t, members, addr+"\n")
 	d := startHere(t, inMemory("--listen", addr, "--join", "file://"+members)...)

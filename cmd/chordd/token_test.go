@@ -71,6 +71,7 @@ func TestTokenCommand(t *testing.T) {
 // TestRefusedAccess: a process that cannot be part of a ring as it was started ends with the code after which systemd
 // does not try again.
 func TestRefusedAccess(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(file, []byte("changeme\n"), 0o600); err != nil {
 		t.Fatal(err)

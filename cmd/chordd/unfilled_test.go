@@ -8,6 +8,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/clitest"
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 func TestUnfilledFlags(t *testing.T) {
@@ -21,8 +22,9 @@ func TestUnfilledFlags(t *testing.T) {
 // empty text in a file is what "chordd config -o yaml" writes for no value.
 func TestUnfilledSettings(t *testing.T) {
 	t.Chdir(t.TempDir())
+	values := []string{"${VAR}", "{{ .Values.x }}", "<no value>", "undefined"}
 	for _, name := range newSettings().names() {
-		for _, value := range []string{"${VAR}", "{{ .Values.x }}", "<no value>", "undefined"} {
+		for _, value := range testtier.Pick(values[:1], values) {
 			code, _, stderr := runForTest(t, []string{envVariable(name) + "=" + value}, "config")
 			if code != cli.ExitUsage || !strings.Contains(stderr, "has no value") {
 				t.Errorf("%s=%s: exit code %d, %s", envVariable(name), value, code, stderr)

@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -33,11 +34,11 @@ func start(t *testing.T, cfg Config) (running, error) {
 	t.Helper()
 	var r running
 	ready, done := make(chan *rpc.Here, 1), make(chan error, 1)
-	founded := make(chan struct{})
 	stop, cancel := context.WithCancel(context.Background())
 	go func() {
 		done <- Run(stop, context.Background(), cfg, Options{
-			Ready: func(here *rpc.Here) { ready <- here }, Founded: func(_ []access.Secret, joins access.Token, _ string) { r.joins = joins; close(founded) },
+			Founded: func(_ []access.Secret, joins access.Token, _ string) { r.joins = joins }, // called before Ready
+			Ready:   func(here *rpc.Here) { ready <- here },
 		})
 	}()
 	r.end = func() error {
@@ -55,12 +56,6 @@ func start(t *testing.T, cfg Config) (running, error) {
 		return r, err
 	case <-time.After(time.Minute):
 		t.Fatal("not a member after a minute")
-	}
-	if data, err := access.ReadFile(cfg.Data); err == nil && cfg.TLS == TLSOn && len(cfg.Join) == 0 && len(data.Secrets) > 0 {
-		select {
-		case <-founded:
-		case <-time.After(time.Second): // it was there before
-		}
 	}
 	return r, nil
 }
@@ -84,6 +79,7 @@ func mustStart(t *testing.T, cfg Config) running {
 // TestEncryptedRing is the story of a ring that others can reach: the first process, the second by its token, a client
 // by another, and all of them once more after a stop, without any token.
 func TestEncryptedRing(t *testing.T) {
+	t.Parallel()
 	one, two := onDisk(t), onDisk(t)
 	one.TLS = TLSOn
 	a := mustStart(t, one)
@@ -140,6 +136,7 @@ func TestEncryptedRing(t *testing.T) {
 
 // TestRefusedAccess: a process that is started with the wrong secrets ends, and says what to do.
 func TestRefusedAccess(t *testing.T) {
+	t.Parallel()
 	encrypted := onDisk(t)
 	encrypted.TLS = TLSOn
 	a := mustStart(t, encrypted)
@@ -288,6 +285,7 @@ func TestRefusedByTheRing(t *testing.T) {
 // TestReplacedMeanwhile: a process that was away while the secret was replaced does not take up the ring by itself. It
 // comes back with a new token.
 func TestReplacedMeanwhile(t *testing.T) {
+	testtier.FullOnly(t)
 	t.Parallel() // most of the time is waiting
 	stays, away := onDisk(t), onDisk(t)
 	stays.TLS = TLSOn

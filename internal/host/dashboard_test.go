@@ -29,6 +29,7 @@ func watched(t *testing.T, gossip string) (l *Lab, api string) {
 	l, err := StartLab(stop, 5, func(index int) Config {
 		cfg := inMemory()
 		cfg.Grace, cfg.Gossip, cfg.Admin = 0, gossip, Off
+		cfg.StopTimeout = time.Hour
 		if index == 0 {
 			cfg.Admin = "127.0.0.1:0"
 		}
@@ -40,10 +41,14 @@ func watched(t *testing.T, gossip string) (l *Lab, api string) {
 	done := make(chan error)
 	go func() { done <- l.Run(stop, context.Background()) }()
 	t.Cleanup(func() {
-		began := time.Now()
 		end()
-		if err := <-done; err != nil || time.Since(began) > 10*time.Second {
-			t.Errorf("stopped after %v: %v", time.Since(began), err)
+		select {
+		case err := <-done:
+			if err != nil {
+				t.Errorf("stop: %v", err)
+			}
+		case <-time.After(testTimeout):
+			t.Error("the servers wait for the dashboard's clients instead of stopping")
 		}
 	})
 	return l, "http://" + l.Ring[0].AdminAddr() + "/api/v1/"
@@ -84,6 +89,7 @@ type ringSeen struct {
 
 // One process shows the whole ring, sees one die at once, and a new one.
 func TestDashboard(t *testing.T) {
+	t.Parallel()
 	for _, gossip := range []string{"127.0.0.1:0", Off} {
 		t.Run(gossip, func(t *testing.T) {
 			t.Parallel()

@@ -63,6 +63,7 @@ func TestDoors(t *testing.T) {
 // A process that leaves the ring answers what it has read before it gives anything up: what its clients were told is
 // what the others have.
 func TestDoorsCloseFirst(t *testing.T) {
+	t.Parallel()
 	r := startDoors(t, 3)
 	c := visit(t, r[0].Doors()[0])
 	replies, last := bufio.NewScanner(c), ""

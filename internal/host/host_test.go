@@ -1,6 +1,7 @@
 package host
 
 import (
+	"flag"
 	"os"
 	"testing"
 	"time"
@@ -11,6 +12,14 @@ import (
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )
+
+func TestMain(m *testing.M) {
+	// The parallel tests mostly wait for timers, so more of them can run than there are cores. -parallel overrides this.
+	if err := flag.Set("test.parallel", "6"); err != nil {
+		panic(err)
+	}
+	os.Exit(m.Run())
+}
 
 // testTimeout is how long a condition may take before a test gives up on it.
 const testTimeout = time.Minute

@@ -24,6 +24,7 @@ func startRing(t *testing.T, n int, pace time.Duration) Ring {
 func runRing(t *testing.T, cfgs []Config, o Options) Ring {
 	t.Helper()
 	stop, end := context.WithCancel(context.Background())
+	o.doorTimeout = testTimeout
 	r, err := StartRing(stop, cfgs, o)
 	if err != nil {
 		t.Fatal(err)
@@ -42,6 +43,7 @@ func runRing(t *testing.T, cfgs []Config, o Options) Ring {
 // When processes have left, at whatever pace there is gossip, the others know that, and wait neither for them nor for
 // their copies: a key that never was is not found, and no arc is held.
 func TestLeavesAreHeard(t *testing.T) {
+	t.Parallel()
 	for _, pace := range []time.Duration{1500 * time.Millisecond, time.Minute} {
 		t.Run(pace.String(), func(t *testing.T) {
 			t.Parallel()

@@ -49,6 +49,7 @@ func twoRings(t *testing.T) (one, other *process) {
 // Two rings become one by gossip alone: it is enough that one introduces itself to the other's gossip, as it does with
 // seeds and remembered peers that gossip does not show, because it never knew them or has forgotten them.
 func TestGossipReunites(t *testing.T) {
+	t.Parallel()
 	one, other := twoRings(t)
 	for _, p := range []*process{one, other} {
 		if err := p.gossiper.join(t.Context()); err != nil { // there is nobody to introduce it to yet

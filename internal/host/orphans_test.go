@@ -74,7 +74,7 @@ func TestExpiredPages(t *testing.T) {
 	say(":1", "PEXPIRE", "{a}ends", "100")
 	say(":1", "PEXPIRE", "b", "100")
 	for began := time.Now(); pages() != stay; time.Sleep(200 * time.Millisecond) {
-		if time.Since(began) > 30*time.Second {
+		if time.Since(began) > testTimeout {
 			t.Fatalf("%d pages are left, want %d", pages(), stay)
 		}
 	}

@@ -15,22 +15,24 @@ import (
 
 	"github.com/chordkv/chord/internal/freeport"
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// TestReplaceSecret replaces the secret of a ring of three as docs/operations.md says, in three rounds of restarts,
+// TestReplaceSecret replaces the secret of a ring of three as docs/security.md says, in three rounds of restarts,
 // while certificates last for seconds, and clients of the ring and of Redis read and write: nothing of that fails. In
 // full (CHORD_LONG=1), certificates last for a minute, and each round for another.
 func TestReplaceSecret(t *testing.T) {
+	testtier.FullOnly(t)
 	if raced.Enabled {
 		t.Skip("what races here are processes, which the race detector does not see")
 	}
 	t.Parallel() // it waits most of the time
 	load := &secureLoad{t: t, think: 2 * time.Millisecond}
 	renew, pause := 500*time.Millisecond, time.Duration(0)
-	if os.Getenv("CHORD_LONG") != "" {
+	if testtier.Long() {
 		load.think, renew, pause = 0, time.Minute/8, time.Minute
 	}
 	past, next := access.NewSecret(), access.NewSecret()
