@@ -10,7 +10,7 @@ import (
 )
 
 // command is a row of the table from which everything comes that depends on what commands there are: who carries them
-// out, the check of their arguments, what COMMAND says, and the page docs/clients.md.
+// out, the check of their arguments, what COMMAND says, and the page docs/redis.md.
 //
 // A command on keys says in key what it does to one of them, as a change of its value: MULTI and scripts put several
 // into one write, and that is all a new one needs. The others have serve.
@@ -22,7 +22,7 @@ type command struct {
 	keys    keys      // where its keys stand
 	group   string    // of Redis's documentation
 	since   string    // the version of Redis that has it
-	differs string    // from Redis, in a sentence for docs/clients.md
+	differs string    // from Redis, in a sentence for docs/redis.md
 	sub     []command // instead of all below: what its first argument may say
 
 	// key reads the arguments from a key on, up to the next one, and returns what the command does to that key. Errors are

@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/internal/doortest"
 )
 
-var rewrite = flag.Bool("rewrite", false, "make the list of commands in docs/clients.md anew")
+var rewrite = flag.Bool("rewrite", false, "make the list of commands in docs/redis.md anew")
 
 // The page says of each command what the table of commands says.
 func TestPage(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// The recipes in docs/clients.md work, one after the other.
+// The recipes in docs/redis.md work, one after the other.
 func TestRecipes(t *testing.T) {
-	page, err := os.ReadFile("../../docs/clients.md")
+	page, err := os.ReadFile("../../docs/redis.md")
 	if err != nil {
 		t.Fatal(err)
 	}
