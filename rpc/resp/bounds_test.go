@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/chordkv/chord/rpc/door"
+	"github.com/chordkv/chord/internal/redis"
 )
 
 // There may be thousands of idle connections: one keeps neither what it has sent nor room for commands.
@@ -37,8 +37,8 @@ func TestExecRepliesAreBounded(t *testing.T) {
 		exec += fmt.Sprintf("getset k%02d new\r\n", i)
 	}
 	out := c.send(exec + "exec\r\n")
-	refused := strings.Count(out, "-"+string(failures[door.TooMuch]))
-	if len(out) > maxSaid+1<<20 || refused < keys-maxSaid>>20 || refused == keys {
+	refused := strings.Count(out, "-"+string(redis.ErrReplyTooLarge))
+	if len(out) > maxReplyBytes+1<<20 || refused < keys-maxReplyBytes>>20 || refused == keys {
 		t.Errorf("%d bytes of replies, %d of %d refused", len(out), refused, keys)
 	}
 	kept := 0
@@ -50,7 +50,7 @@ func TestExecRepliesAreBounded(t *testing.T) {
 	if kept != refused {
 		t.Errorf("%d changes were refused, and %d values are as they were", refused, kept)
 	}
-	if out := c.send("multi\r\n" + strings.Repeat("get k00\r\n", 100) + "set k00 " + strings.Repeat("v", 60000) + "\r\n" + "exec\r\n"); len(out) > maxSaid {
+	if out := c.send("multi\r\n" + strings.Repeat("get k00\r\n", 100) + "set k00 " + strings.Repeat("v", 60000) + "\r\n" + "exec\r\n"); len(out) > maxReplyBytes {
 		t.Errorf("%d bytes of replies about one key", len(out))
 	}
 }

@@ -7,22 +7,26 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chordkv/chord/rpc/channels"
+	"github.com/chordkv/chord/internal/redis"
 )
 
 // COMMAND tells clients what there is: from its answers they know, for example, which arguments are keys.
 
 var commandCommand = command{
-	name: "command", arity: -1, group: "server", since: "2.8.13", serve: listCommands,
+	spec:  spec{Name: "command", Arity: -1, Group: "server", Since: "2.8.13"},
+	serve: listCommands,
 	sub: []command{
-		{name: "command|count", arity: 2, group: "server", since: "2.8.13", serve: countCommands},
-		{name: "command|info", syntax: "[name ...]", arity: -2, group: "server", since: "2.8.13", serve: listCommands},
+		{spec: spec{Name: "command|count", Arity: 2, Group: "server", Since: "2.8.13"}, serve: countCommands},
+		{spec: spec{Name: "command|info", Syntax: "[name ...]", Arity: -2, Group: "server", Since: "2.8.13"}, serve: listCommands},
+		{spec: spec{Name: "command|docs", Syntax: "[name ...]", Arity: -2, Group: "server", Since: "7.0.0"}, serve: documentCommands},
 		{
-			name: "command|docs", syntax: "[name ...]", arity: -2, group: "server", since: "7.0.0",
-			serve: documentCommands,
+			spec:  spec{Name: "command|list", Syntax: "[FILTERBY MODULE module | ACLCAT category | PATTERN pattern]", Arity: -2, Group: "server", Since: "7.0.0"},
+			serve: nameCommands,
 		},
-		{name: "command|list", syntax: "[FILTERBY MODULE module | ACLCAT category | PATTERN pattern]", arity: -2, group: "server", since: "7.0.0", serve: nameCommands},
-		{name: "command|getkeys", syntax: "command [argument ...]", arity: -3, group: "server", since: "2.8.13", serve: keysOf},
+		{
+			spec:  spec{Name: "command|getkeys", Syntax: "command [argument ...]", Arity: -3, Group: "server", Since: "2.8.13"},
+			serve: keysOf,
+		},
 	},
 }
 
@@ -32,7 +36,7 @@ func (c commands) sorted() []*command {
 	for _, cmd := range c {
 		list = append(list, cmd)
 	}
-	slices.SortFunc(list, func(a, b *command) int { return cmp.Compare(a.name, b.name) })
+	slices.SortFunc(list, func(a, b *command) int { return cmp.Compare(a.Name, b.Name) })
 	return list
 }
 
@@ -53,59 +57,62 @@ func (c commands) named(args [][]byte) []*command {
 	return list
 }
 
-func countCommands(_ context.Context, s *session, _ [][]byte) { s.integer(int64(len(s.door.commands))) }
+func countCommands(_ context.Context, s *session, _ [][]byte) { s.Integer(int64(len(s.door.commands))) }
 
 func listCommands(_ context.Context, s *session, args [][]byte) {
 	list := s.door.commands.named(args)
-	s.array(len(list))
+	s.Array(len(list))
 	for _, cmd := range list {
-		s.describe(cmd)
+		writeInfo(&s.Reply, cmd)
 	}
 }
 
 // help makes the subcommand HELP of a command.
 func help(of command) command {
-	name := strings.ToUpper(of.name)
+	name := strings.ToUpper(of.Name)
 	lines := []string{name + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}
 	for _, cmd := range of.sub {
-		lines = append(lines, strings.TrimSpace(strings.ToUpper(cmd.name[len(name)+1:])+" "+cmd.syntax))
+		lines = append(lines, strings.TrimSpace(strings.ToUpper(cmd.Name[len(name)+1:])+" "+cmd.Syntax))
 	}
 	lines = append(lines, "HELP")
-	return command{name: of.name + "|help", arity: 2, flags: noscript, group: of.group, since: of.since, serve: func(_ context.Context, s *session, _ [][]byte) {
-		s.array(len(lines))
-		for _, line := range lines {
-			s.status(line)
-		}
-	}}
+	return command{
+		spec: spec{Name: of.Name + "|help", Arity: 2, Flags: redis.NoScript, Group: of.Group, Since: of.Since},
+		serve: func(_ context.Context, s *session, _ [][]byte) {
+			s.Array(len(lines))
+			for _, line := range lines {
+				s.Status(line)
+			}
+		},
+	}
 }
 
-// describe writes the ten things that COMMAND says of a command.
-func (w *reply) describe(c *command) {
+// writeInfo writes the ten things that COMMAND says of a command.
+func writeInfo(w *redis.Reply, c *command) {
 	if c == nil {
-		w.nullArray()
+		w.NullArray()
 		return
 	}
-	w.array(10)
-	w.text(c.name)
-	w.integer(int64(c.arity))
-	w.names(c.flags.names())
-	w.integer(int64(c.keys.first))
-	w.integer(int64(c.keys.last))
-	w.integer(int64(c.keys.step))
-	w.names(c.categories())
-	w.array(0) // tips
-	w.array(0) // key specifications: the three numbers say it all
-	w.array(len(c.sub))
+	w.Array(10)
+	w.Text(c.Name)
+	w.Integer(int64(c.Arity))
+	writeNames(w, c.Flags.Names())
+	w.Integer(int64(c.Keys.First))
+	w.Integer(int64(c.Keys.Last))
+	w.Integer(int64(c.Keys.Step))
+	writeNames(w, c.categories())
+	w.Array(0) // tips
+	w.Array(0) // key specifications: the three numbers say it all
+	w.Array(len(c.sub))
 	for i := range c.sub {
-		w.describe(&c.sub[i])
+		writeInfo(w, &c.sub[i])
 	}
 }
 
-// names is a set of words that the server chose.
-func (w *reply) names(list []string) {
-	w.set(len(list))
+// writeNames is a set of words that the server chose.
+func writeNames(w *redis.Reply, list []string) {
+	w.Set(len(list))
 	for _, name := range list {
-		w.status(name)
+		w.Status(name)
 	}
 }
 
@@ -113,17 +120,17 @@ func (w *reply) names(list []string) {
 func (c *command) categories() []string {
 	var list []string
 	for _, of := range []struct {
-		flag flags
+		flag redis.Flags
 		name string
-	}{{write, "@write"}, {readonly, "@read"}, {admin, "@admin"}, {admin, "@dangerous"}, {fast, "@fast"}} {
-		if c.flags&of.flag != 0 {
+	}{{redis.Write, "@write"}, {redis.ReadOnly, "@read"}, {redis.Admin, "@admin"}, {redis.Admin, "@dangerous"}, {redis.Fast, "@fast"}} {
+		if c.Flags&of.flag != 0 {
 			list = append(list, of.name)
 		}
 	}
-	if c.flags&fast == 0 {
+	if c.Flags&redis.Fast == 0 {
 		list = append(list, "@slow")
 	}
-	switch c.group {
+	switch c.Group {
 	case "generic":
 		return append(list, "@keyspace")
 	case "server", "cluster":
@@ -131,82 +138,82 @@ func (c *command) categories() []string {
 	case "sorted-set":
 		return append(list, "@sortedset")
 	}
-	return append(list, "@"+c.group)
+	return append(list, "@"+c.Group)
 }
 
 func documentCommands(_ context.Context, s *session, args [][]byte) {
 	list := slices.DeleteFunc(s.door.commands.named(args), func(c *command) bool { return c == nil })
-	s.pairs(len(list))
+	s.Map(len(list))
 	for _, cmd := range list {
-		s.text(cmd.name)
-		s.document(cmd)
+		s.Text(cmd.Name)
+		writeDocs(&s.Reply, cmd)
 	}
 }
 
-func (w *reply) document(c *command) {
-	facts := [][2]string{{"summary", c.summary()}, {"since", c.since}, {"group", c.group}}
-	arguments := argumentsOf(c.syntax)
-	w.pairs(len(facts) + min(len(arguments), 1) + min(len(c.sub), 1))
+func writeDocs(w *redis.Reply, c *command) {
+	facts := [][2]string{{"summary", c.summary()}, {"since", c.Since}, {"group", c.Group}}
+	arguments := argumentsOf(c.Syntax)
+	w.Map(len(facts) + min(len(arguments), 1) + min(len(c.sub), 1))
 	for _, f := range facts {
-		w.text(f[0])
-		w.text(f[1])
+		w.Text(f[0])
+		w.Text(f[1])
 	}
 	if len(arguments) > 0 {
-		w.text("arguments")
-		w.arguments(arguments)
+		w.Text("arguments")
+		writeArguments(w, arguments)
 	}
 	if len(c.sub) > 0 {
-		w.text("subcommands")
-		w.pairs(len(c.sub))
+		w.Text("subcommands")
+		w.Map(len(c.sub))
 		for i := range c.sub {
-			w.text(c.sub[i].name)
-			w.document(&c.sub[i])
+			w.Text(c.sub[i].Name)
+			writeDocs(w, &c.sub[i])
 		}
 	}
 }
 
 // summary says how the command is different from that of Redis.
 func (c *command) summary() string {
-	if c.differs == "" {
+	if c.Differs == "" {
 		return "As in Redis"
 	}
-	return "As in Redis, but: " + c.differs
+	return "As in Redis, but: " + c.Differs
 }
 
 func nameCommands(_ context.Context, s *session, args [][]byte) {
 	wanted := func(*command) bool { return true }
 	if len(args) > 2 {
 		if len(args) != 5 || !bytes.EqualFold(args[2], []byte("filterby")) {
-			s.fail(errSyntax)
+			s.Fail(redis.ErrSyntax)
 			return
 		}
 		what := bytes.ToLower(args[4])
 		switch string(bytes.ToLower(args[3])) {
 		case "pattern":
-			wanted = func(c *command) bool { return channels.Match(what, []byte(c.name)) }
+			wanted = func(c *command) bool { return redis.Match(what, []byte(c.Name)) }
 		case "aclcat":
 			wanted = func(c *command) bool { return slices.Contains(c.categories(), "@"+string(what)) }
 		case "module": // there are none
 			wanted = func(*command) bool { return false }
 		default:
-			s.fail(errSyntax)
+			s.Fail(redis.ErrSyntax)
 			return
 		}
 	}
 	var names []string
 	for _, cmd := range s.door.commands.sorted() {
 		if wanted(cmd) {
-			names = append(names, cmd.name)
+			names = append(names, cmd.Name)
 		}
 		for i := range cmd.sub {
 			if wanted(&cmd.sub[i]) {
-				names = append(names, cmd.sub[i].name)
+				names = append(names, cmd.sub[i].Name)
 			}
 		}
 	}
-	s.array(len(names))
+	s.Array(len(names))
 	for _, name := range names {
-		s.text(name)
+		s.Text(name)
 	}
 }
 
@@ -215,16 +222,16 @@ func keysOf(_ context.Context, s *session, args [][]byte) {
 	cmd, err := s.door.commands.resolve(args)
 	switch {
 	case s.door.commands.find(args[0]) == nil:
-		s.fail(failure("ERR Invalid command specified"))
+		s.Fail(redis.Error("ERR Invalid command specified"))
 		return
 	case err != nil:
-		s.fail(failure("ERR Invalid number of arguments specified for command"))
+		s.Fail(redis.Error("ERR Invalid number of arguments specified for command"))
 		return
 	}
-	list := cmd.allKeysIn(args)
+	list := cmd.keysIn(args)
 	if list == nil {
-		s.fail(failure("ERR The command has no key arguments"))
+		s.Fail(redis.Error("ERR The command has no key arguments"))
 		return
 	}
-	s.bulks(list)
+	s.Bulks(list)
 }

@@ -5,68 +5,93 @@ import (
 	"context"
 	"slices"
 	"strings"
+
+	"github.com/chordkv/chord/internal/redis"
 )
 
 var clientCommand = command{
-	name: "client", arity: -2, group: "connection", since: "2.4.0",
+	spec: spec{Name: "client", Arity: -2, Group: "connection", Since: "2.4.0"},
 	sub: []command{
-		{name: "client|id", arity: 2, flags: noscript, group: "connection", since: "5.0.0", serve: clientID},
-		{name: "client|getname", arity: 2, flags: noscript, group: "connection", since: "2.6.9", serve: clientGetName},
-		{name: "client|setname", syntax: "name", arity: 3, flags: noscript, group: "connection", since: "2.6.9", serve: clientSetName},
-		{name: "client|setinfo", syntax: "LIB-NAME name | LIB-VER version", arity: 4, flags: noscript, group: "connection", since: "7.2.0", serve: clientSetInfo},
-		{name: "client|info", arity: 2, flags: noscript, group: "connection", since: "6.2.0", serve: clientInfo},
+		{spec: spec{Name: "client|id", Arity: 2, Flags: redis.NoScript, Group: "connection", Since: "5.0.0"}, serve: clientID},
+		{spec: spec{Name: "client|getname", Arity: 2, Flags: redis.NoScript, Group: "connection", Since: "2.6.9"}, serve: clientGetName},
 		{
-			name: "client|list", syntax: "[TYPE NORMAL] [ID id ...]", arity: -2, flags: admin | noscript, group: "connection", since: "2.4.0",
-			serve: clientList, differs: "only connections to the process that is asked; in an encrypted ring, only operators see those of others",
+			spec:  spec{Name: "client|setname", Syntax: "name", Arity: 3, Flags: redis.NoScript, Group: "connection", Since: "2.6.9"},
+			serve: clientSetName,
 		},
 		{
-			name: "client|kill", syntax: "ip:port | [ID id] [ADDR ip:port] [LADDR ip:port] [USER name] [TYPE NORMAL] [SKIPME yes | no]", arity: -3,
-			flags: admin | noscript, group: "connection", since: "2.4.0",
-			serve: clientKill, differs: "only connections to the process that is asked; in an encrypted ring, only operators see those of others",
+			spec:  spec{Name: "client|setinfo", Syntax: "LIB-NAME name | LIB-VER version", Arity: 4, Flags: redis.NoScript, Group: "connection", Since: "7.2.0"},
+			serve: clientSetInfo,
 		},
-		{name: "client|reply", syntax: "ON | OFF | SKIP", arity: 3, flags: noscript, group: "connection", since: "3.2.0", serve: clientReply},
+		{spec: spec{Name: "client|info", Arity: 2, Flags: redis.NoScript, Group: "connection", Since: "6.2.0"}, serve: clientInfo},
 		{
-			name: "client|no-evict", syntax: "ON | OFF", arity: 3, flags: admin | noscript, group: "connection", since: "7.0.0",
-			serve: clientSwitch, differs: "no client is closed for its memory alone",
-		},
-		{
-			name: "client|no-touch", syntax: "ON | OFF", arity: 3, flags: noscript, group: "connection", since: "7.2.0",
-			serve: clientSwitch, differs: "when a key was last used is not kept",
+			spec: spec{
+				Name: "client|list", Syntax: "[TYPE NORMAL] [ID id ...]", Arity: -2, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "2.4.0",
+				Differs: "only connections to the process that is asked; in an encrypted ring, only operators see those of others",
+			},
+			serve: clientList,
 		},
 		{
-			name: "client|tracking", syntax: "OFF", arity: -3, flags: noscript, group: "connection", since: "6.0.0",
-			serve: clientTracking, differs: "`ON` is an error",
+			spec: spec{
+				Name: "client|kill", Syntax: "ip:port | [ID id] [ADDR ip:port] [LADDR ip:port] [USER name] [TYPE NORMAL] [SKIPME yes | no]", Arity: -3, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "2.4.0",
+				Differs: "only connections to the process that is asked; in an encrypted ring, only operators see those of others",
+			},
+			serve: clientKill,
+		},
+		{
+			spec:  spec{Name: "client|reply", Syntax: "ON | OFF | SKIP", Arity: 3, Flags: redis.NoScript, Group: "connection", Since: "3.2.0"},
+			serve: clientReply,
+		},
+		{
+			spec: spec{
+				Name: "client|no-evict", Syntax: "ON | OFF", Arity: 3, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "7.0.0",
+				Differs: "no client is closed for its memory alone",
+			},
+			serve: clientSwitch,
+		},
+		{
+			spec: spec{
+				Name: "client|no-touch", Syntax: "ON | OFF", Arity: 3, Flags: redis.NoScript, Group: "connection", Since: "7.2.0",
+				Differs: "when a key was last used is not kept",
+			},
+			serve: clientSwitch,
+		},
+		{
+			spec: spec{
+				Name: "client|tracking", Syntax: "OFF", Arity: -3, Flags: redis.NoScript, Group: "connection", Since: "6.0.0",
+				Differs: "`ON` is an error",
+			},
+			serve: clientTracking,
 		},
 	},
 }
 
-func clientID(_ context.Context, s *session, _ [][]byte) { s.integer(s.client.id) }
+func clientID(_ context.Context, s *session, _ [][]byte) { s.Integer(s.client.id) }
 
 func clientGetName(_ context.Context, s *session, _ [][]byte) {
 	if name := s.client.get().name; name != "" {
-		s.text(name)
+		s.Text(name)
 		return
 	}
-	s.null()
+	s.Null()
 }
 
 func clientSetName(_ context.Context, s *session, args [][]byte) {
 	if err := checkName("Client names", args[2]); err != nil {
-		s.fail(err)
+		s.Fail(err)
 		return
 	}
 	s.client.set(func(d *details) { d.name = string(args[2]) })
-	s.ok()
+	s.OK()
 }
 
 func clientSetInfo(_ context.Context, s *session, args [][]byte) {
 	what := strings.ToLower(string(args[2]))
 	if what != "lib-name" && what != "lib-ver" {
-		s.fail(failure("ERR Unrecognized option '" + short(args[2], 128) + "'"))
+		s.Fail(redis.Error("ERR Unrecognized option '" + redis.Excerpt(args[2], 128) + "'"))
 		return
 	}
 	if err := checkName(what, args[3]); err != nil {
-		s.fail(err)
+		s.Fail(err)
 		return
 	}
 	s.client.set(func(d *details) {
@@ -76,10 +101,10 @@ func clientSetInfo(_ context.Context, s *session, args [][]byte) {
 			d.version = string(args[3])
 		}
 	})
-	s.ok()
+	s.OK()
 }
 
-func clientInfo(_ context.Context, s *session, _ [][]byte) { s.verbatim(s.client.line()) }
+func clientInfo(_ context.Context, s *session, _ [][]byte) { s.Verbatim(s.client.line()) }
 
 func clientList(_ context.Context, s *session, args [][]byte) {
 	var ids []int64
@@ -87,20 +112,20 @@ func clientList(_ context.Context, s *session, args [][]byte) {
 	case len(rest) == 0:
 	case len(rest) == 2 && bytes.EqualFold(rest[0], []byte("type")):
 		if !bytes.EqualFold(rest[1], []byte("normal")) {
-			s.fail(failure("ERR Unknown client type '" + short(rest[1], 128) + "'"))
+			s.Fail(redis.Error("ERR Unknown client type '" + redis.Excerpt(rest[1], 128) + "'"))
 			return
 		}
 	case len(rest) > 1 && bytes.EqualFold(rest[0], []byte("id")):
 		for _, arg := range rest[1:] {
-			id, ok := parseInt(arg)
+			id, ok := redis.ParseInt(arg)
 			if !ok {
-				s.fail(failure("ERR Invalid client ID"))
+				s.Fail(redis.Error("ERR Invalid client ID"))
 				return
 			}
 			ids = append(ids, id)
 		}
 	default:
-		s.fail(errSyntax)
+		s.Fail(redis.ErrSyntax)
 		return
 	}
 	var lines strings.Builder
@@ -109,14 +134,14 @@ func clientList(_ context.Context, s *session, args [][]byte) {
 			lines.WriteString(c.line())
 		}
 	}
-	s.verbatim(lines.String())
+	s.Verbatim(lines.String())
 }
 
 func clientReply(_ context.Context, s *session, args [][]byte) {
 	switch string(bytes.ToUpper(args[2])) {
 	case "ON":
 		s.silent = replies
-		s.ok()
+		s.OK()
 	case "OFF":
 		s.silent = never
 	case "SKIP":
@@ -124,27 +149,27 @@ func clientReply(_ context.Context, s *session, args [][]byte) {
 			s.silent = skipNext
 		}
 	default:
-		s.fail(errSyntax)
+		s.Fail(redis.ErrSyntax)
 	}
 }
 
 // clientSwitch takes a setting that changes nothing here.
 func clientSwitch(_ context.Context, s *session, args [][]byte) {
 	if word := string(bytes.ToUpper(args[2])); word != "ON" && word != "OFF" {
-		s.fail(errSyntax)
+		s.Fail(redis.ErrSyntax)
 		return
 	}
-	s.ok()
+	s.OK()
 }
 
 func clientTracking(_ context.Context, s *session, args [][]byte) {
 	switch string(bytes.ToUpper(args[2])) {
 	case "OFF":
-		s.ok()
+		s.OK()
 	case "ON": // not OK, or the client would wait for messages
-		s.fail(failure("ERR unknown subcommand or wrong number of arguments for 'tracking'. Try CLIENT HELP."))
+		s.Fail(redis.Error("ERR unknown subcommand or wrong number of arguments for 'tracking'. Try CLIENT HELP."))
 	default:
-		s.fail(errSyntax)
+		s.Fail(redis.ErrSyntax)
 	}
 }
 
@@ -152,18 +177,18 @@ func clientTracking(_ context.Context, s *session, args [][]byte) {
 func clientKill(_ context.Context, s *session, args [][]byte) {
 	if len(args) == 3 {
 		if s.kill(func(c *client) bool { return c.conn.RemoteAddr().String() == string(args[2]) }) == 0 {
-			s.fail(failure("ERR No such client"))
+			s.Fail(redis.Error("ERR No such client"))
 			return
 		}
-		s.ok()
+		s.OK()
 		return
 	}
 	wanted, err := killFilter(s, args[2:])
 	if err != nil {
-		s.fail(err)
+		s.Fail(err)
 		return
 	}
-	s.integer(int64(s.kill(wanted)))
+	s.Integer(int64(s.kill(wanted)))
 }
 
 // kill closes the connections that are wanted, this one after the reply.
@@ -186,14 +211,14 @@ func killFilter(s *session, args [][]byte) (func(*client) bool, error) {
 	wanted, skipMe := make([]func(*client) bool, 0, len(args)/2), true
 	for ; len(args) > 0; args = args[2:] {
 		if len(args) == 1 {
-			return nil, errSyntax
+			return nil, redis.ErrSyntax
 		}
 		word, value := string(bytes.ToUpper(args[0])), string(args[1])
 		switch word {
 		case "ID":
-			id, ok := parseInt(args[1])
+			id, ok := redis.ParseInt(args[1])
 			if !ok || id < 1 {
-				return nil, failure("ERR client-id should be greater than 0")
+				return nil, redis.Error("ERR client-id should be greater than 0")
 			}
 			wanted = append(wanted, func(c *client) bool { return c.id == id })
 		case "ADDR":
@@ -203,19 +228,19 @@ func killFilter(s *session, args [][]byte) (func(*client) bool, error) {
 		case "USER":
 			wanted = append(wanted, func(c *client) bool { return c.get().user() == value })
 			if value != defaultUser && !s.visitor.Asked() {
-				return nil, failure("ERR No such user '" + short(args[1], 128) + "'")
+				return nil, redis.Error("ERR No such user '" + redis.Excerpt(args[1], 128) + "'")
 			}
 		case "TYPE":
 			if !strings.EqualFold(value, "normal") {
-				return nil, failure("ERR Unknown client type '" + short(args[1], 128) + "'")
+				return nil, redis.Error("ERR Unknown client type '" + redis.Excerpt(args[1], 128) + "'")
 			}
 		case "SKIPME":
 			if !strings.EqualFold(value, "yes") && !strings.EqualFold(value, "no") {
-				return nil, errSyntax
+				return nil, redis.ErrSyntax
 			}
 			skipMe = strings.EqualFold(value, "yes")
 		default:
-			return nil, errSyntax
+			return nil, redis.ErrSyntax
 		}
 	}
 	return func(c *client) bool {

@@ -109,7 +109,7 @@ func (c *client) get() details {
 func (c *client) line() string {
 	d, now, name := c.get(), time.Now(), "NULL"
 	if cmd := c.cmd.Load(); cmd != nil {
-		name = cmd.name
+		name = cmd.Name
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "id=%d addr=%v laddr=%v name=%s", c.id, c.conn.RemoteAddr(), c.conn.LocalAddr(), d.name)

@@ -8,27 +8,31 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
 
 var clusterCommand = command{
-	name: "cluster", arity: -2, group: "cluster", since: "3.0.0",
+	spec: spec{Name: "cluster", Arity: -2, Group: "cluster", Since: "3.0.0"},
 	sub: []command{
-		{name: "cluster|slots", arity: 2, group: "cluster", since: "3.0.0", serve: inCluster(clusterSlots)},
-		{name: "cluster|shards", arity: 2, group: "cluster", since: "7.0.0", serve: inCluster(clusterShards)},
-		{name: "cluster|nodes", arity: 2, group: "cluster", since: "3.0.0", serve: inCluster(clusterNodes)},
-		{name: "cluster|info", arity: 2, group: "cluster", since: "3.0.0", serve: inCluster(clusterInfo)},
-		{name: "cluster|myid", arity: 2, group: "cluster", since: "3.0.0", serve: inCluster(clusterID)},
-		{name: "cluster|keyslot", syntax: "key", arity: 3, group: "cluster", since: "3.0.0", serve: clusterKeySlot},
-		{name: "cluster|countkeysinslot", syntax: "slot", arity: 3, group: "cluster", since: "3.0.0", serve: clusterKeysIn},
-		{name: "cluster|getkeysinslot", syntax: "slot count", arity: 4, group: "cluster", since: "3.0.0", serve: clusterKeysIn},
+		{spec: spec{Name: "cluster|slots", Arity: 2, Group: "cluster", Since: "3.0.0"}, serve: inCluster(clusterSlots)},
+		{spec: spec{Name: "cluster|shards", Arity: 2, Group: "cluster", Since: "7.0.0"}, serve: inCluster(clusterShards)},
+		{spec: spec{Name: "cluster|nodes", Arity: 2, Group: "cluster", Since: "3.0.0"}, serve: inCluster(clusterNodes)},
+		{spec: spec{Name: "cluster|info", Arity: 2, Group: "cluster", Since: "3.0.0"}, serve: inCluster(clusterInfo)},
+		{spec: spec{Name: "cluster|myid", Arity: 2, Group: "cluster", Since: "3.0.0"}, serve: inCluster(clusterID)},
+		{spec: spec{Name: "cluster|keyslot", Syntax: "key", Arity: 3, Group: "cluster", Since: "3.0.0"}, serve: clusterKeySlot},
+		{spec: spec{Name: "cluster|countkeysinslot", Syntax: "slot", Arity: 3, Group: "cluster", Since: "3.0.0"}, serve: clusterKeysIn},
+		{
+			spec:  spec{Name: "cluster|getkeysinslot", Syntax: "slot count", Arity: 4, Group: "cluster", Since: "3.0.0"},
+			serve: clusterKeysIn,
+		},
 	},
 }
 
-// askers are libraries that ask for a cluster though they were given one server, and do less if there is one: rueidis,
+// clusterProbers are libraries that ask for a cluster though they were given one server, and do less if there is one: rueidis,
 // valkey-go and StackExchange.Redis, which older versions of it say in the name of the client only.
-var askers = []string{"rueidis", "valkey", "SE.Redis"}
+var clusterProbers = []string{"rueidis", "valkey", "SE.Redis"}
 
 // inCluster is a command that tells a client of the cluster. Where clients of clusters have a door of their own, askers
 // are told at the other that there is none.
@@ -36,8 +40,8 @@ func inCluster(serve func(context.Context, *session, [][]byte)) func(context.Con
 	return func(ctx context.Context, s *session, args [][]byte) {
 		if self := &s.door.slots().processes[0]; self.Cluster && !s.cluster {
 			client := s.client.get()
-			if slices.Contains(askers, client.driver) || strings.Contains(client.name, "(SE.Redis-") {
-				s.fail(failure("ERR This instance has cluster support disabled"))
+			if slices.Contains(clusterProbers, client.driver) || strings.Contains(client.name, "(SE.Redis-") {
+				s.Fail(redis.Error("ERR This instance has cluster support disabled"))
 				return
 			}
 		}
@@ -56,19 +60,19 @@ func (s *session) at(p *Process) (host string, port int) {
 func clusterSlots(_ context.Context, s *session, _ [][]byte) {
 	t := s.door.slots()
 	ranges := t.ranges()
-	s.array(len(ranges))
+	s.Array(len(ranges))
 	for _, r := range ranges {
 		who := t.shard(r.owner)
-		s.array(2 + len(who))
-		s.integer(int64(r.first))
-		s.integer(int64(r.last))
+		s.Array(2 + len(who))
+		s.Integer(int64(r.first))
+		s.Integer(int64(r.last))
 		for i := range who {
 			host, port := s.at(&who[i])
-			s.array(4)
-			s.text(host)
-			s.integer(int64(port))
-			s.text(who[i].id())
-			s.array(0)
+			s.Array(4)
+			s.Text(host)
+			s.Integer(int64(port))
+			s.Text(who[i].id())
+			s.Array(0)
 		}
 	}
 }
@@ -76,18 +80,18 @@ func clusterSlots(_ context.Context, s *session, _ [][]byte) {
 func clusterShards(_ context.Context, s *session, _ [][]byte) {
 	t := s.door.slots()
 	shards := t.byOwner()
-	s.array(len(shards))
+	s.Array(len(shards))
 	for _, ranges := range shards {
-		s.pairs(2)
-		s.text("slots")
-		s.array(2 * len(ranges))
+		s.Map(2)
+		s.Text("slots")
+		s.Array(2 * len(ranges))
 		for _, r := range ranges {
-			s.integer(int64(r.first))
-			s.integer(int64(r.last))
+			s.Integer(int64(r.first))
+			s.Integer(int64(r.last))
 		}
 		who := t.shard(ranges[0].owner)
-		s.text("nodes")
-		s.array(len(who))
+		s.Text("nodes")
+		s.Array(len(who))
 		for i := range who {
 			s.node(&who[i], roleOf(i))
 		}
@@ -97,17 +101,17 @@ func clusterShards(_ context.Context, s *session, _ [][]byte) {
 // node says of a process what CLUSTER SHARDS does.
 func (s *session) node(p *Process, role string) {
 	host, port := s.at(p)
-	s.pairs(8)
+	s.Map(8)
 	for _, p := range [...][2]string{{"id", p.id()}, {"ip", host}, {"endpoint", host}, {"role", role}, {"health", "online"}} {
-		s.text(p[0])
-		s.text(p[1])
+		s.Text(p[0])
+		s.Text(p[1])
 	}
 	for _, name := range []string{"port", "tls-port"} { // it is the one or the other, as the client knows
-		s.text(name)
-		s.integer(int64(port))
+		s.Text(name)
+		s.Integer(int64(port))
 	}
-	s.text("replication-offset")
-	s.integer(0)
+	s.Text("replication-offset")
+	s.Integer(0)
 }
 
 // roleOf is what Redis calls a process by its place in a shard.
@@ -144,42 +148,42 @@ func clusterNodes(_ context.Context, s *session, _ [][]byte) {
 			text.WriteString("\n")
 		}
 	}
-	s.verbatim(text.String())
+	s.Verbatim(text.String())
 }
 
 func clusterInfo(_ context.Context, s *session, _ [][]byte) {
 	t := s.door.slots()
-	s.verbatim(fmt.Sprintf("cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%[1]d\r\n"+
+	s.Verbatim(fmt.Sprintf("cluster_enabled:1\r\ncluster_state:ok\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%[1]d\r\n"+
 		"cluster_slots_pfail:0\r\ncluster_slots_fail:0\r\ncluster_known_nodes:%d\r\ncluster_size:%d\r\ncluster_current_epoch:1\r\ncluster_my_epoch:1\r\n",
 		ring.Slots, len(t.processes), len(t.byOwner())))
 }
 
-func clusterID(_ context.Context, s *session, _ [][]byte) { s.text(s.door.slots().processes[0].id()) }
+func clusterID(_ context.Context, s *session, _ [][]byte) { s.Text(s.door.slots().processes[0].id()) }
 
 func clusterKeySlot(_ context.Context, s *session, args [][]byte) {
-	s.integer(int64(ring.Slot(args[2])))
+	s.Integer(int64(ring.Slot(args[2])))
 }
 
 // clusterKeysIn counts the keys of a slot or, if it is told how many to name at most, names them.
 func clusterKeysIn(ctx context.Context, s *session, args [][]byte) {
-	slot, ok := parseInt(args[2])
-	most, ok2 := parseInt(args[len(args)-1])
+	slot, ok := redis.ParseInt(args[2])
+	most, ok2 := redis.ParseInt(args[len(args)-1])
 	if !ok || !ok2 {
-		s.fail(errInteger)
+		s.Fail(redis.ErrInteger)
 		return
 	}
 	if slot < 0 || slot >= ring.Slots || most < 0 {
-		s.fail(failure("ERR Invalid slot or number of keys"))
+		s.Fail(redis.Error("ERR Invalid slot or number of keys"))
 		return
 	}
 	names, err := s.inSlot(ctx, int(slot))
 	switch {
 	case err != nil:
-		s.fail(failureOf(err))
+		s.Fail(failureOf(err))
 	case len(args) == 3:
-		s.integer(int64(len(names)))
+		s.Integer(int64(len(names)))
 	default:
-		s.bulks(names[:min(int64(len(names)), most)])
+		s.Bulks(names[:min(int64(len(names)), most)])
 	}
 }
 
@@ -190,7 +194,7 @@ func (s *session) inSlot(ctx context.Context, slot int) (names [][]byte, err err
 	if s.db != 0 || !s.door.slots().ordered {
 		return s.names(ctx, wanted)
 	}
-	ctx, cancel := patient(ctx)
+	ctx, cancel := withScanTimeout(ctx)
 	defer cancel()
 	arc := ring.Arc{After: beginOf(slot).Prev(), Through: beginOf(slot + 1).Prev()}
 	err = s.door.walk(ctx, arc, 0, func(key []byte) bool { return s.mine(key) && wanted(key) }, func(r node.Record) error {

@@ -6,21 +6,27 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chordkv/chord/rpc/channels"
+	"github.com/chordkv/chord/internal/redis"
 )
 
 var configCommand = command{
-	name: "config", arity: -2, group: "server", since: "2.0.0",
+	spec: spec{Name: "config", Arity: -2, Group: "server", Since: "2.0.0"},
 	sub: []command{
 		{
-			name: "config|get", syntax: "parameter [parameter ...]", arity: -3, flags: admin | noscript, group: "server", since: "2.0.0",
-			serve: configGet, differs: "the few parameters that clients ask for",
+			spec: spec{
+				Name: "config|get", Syntax: "parameter [parameter ...]", Arity: -3, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0",
+				Differs: "the few parameters that clients ask for",
+			},
+			serve: configGet,
 		},
 		{
-			name: "config|set", syntax: "parameter value [parameter value ...]", arity: -4, flags: admin | noscript, group: "server", since: "2.0.0",
-			serve: configSet, differs: "OK only for what is so already; of `notify-keyspace-events`, `KEgx`",
+			spec: spec{
+				Name: "config|set", Syntax: "parameter value [parameter value ...]", Arity: -4, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0",
+				Differs: "OK only for what is so already; of `notify-keyspace-events`, `KEgx`",
+			},
+			serve: configSet,
 		},
-		{name: "config|resetstat", arity: 2, flags: admin | noscript, group: "server", since: "2.0.0", serve: configReset},
+		{spec: spec{Name: "config|resetstat", Arity: 2, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0"}, serve: configReset},
 	},
 }
 
@@ -54,31 +60,31 @@ func configGet(_ context.Context, s *session, args [][]byte) {
 	var found [][2]string
 	for _, p := range s.door.parameters() {
 		for _, pattern := range args[2:] {
-			if channels.Match(bytes.ToLower(pattern), []byte(p[0])) {
+			if redis.Match(bytes.ToLower(pattern), []byte(p[0])) {
 				found = append(found, p)
 				break
 			}
 		}
 	}
-	s.pairs(len(found))
+	s.Map(len(found))
 	for _, p := range found {
-		s.text(p[0])
-		s.text(p[1])
+		s.Text(p[0])
+		s.Text(p[1])
 	}
 }
 
-const errEvents failure = "ERR CONFIG SET failed (possibly related to argument '" + notifyEvents + "') - only del and expired are told: set KEgx"
+const errEvents redis.Error = "ERR CONFIG SET failed (possibly related to argument '" + notifyEvents + "') - only del and expired are told: set KEgx"
 
 func configSet(_ context.Context, s *session, args [][]byte) {
 	args = args[2:]
 	if len(args)%2 != 0 {
-		s.fail(wrongNumber("config|set"))
+		s.Fail(redis.WrongArity("config|set"))
 		return
 	}
 	for ; len(args) > 0; args = args[2:] {
 		name, value := strings.ToLower(string(args[0])), string(args[1])
 		if name == notifyEvents && strings.Trim(value, toldEvents) != "" {
-			s.fail(errEvents)
+			s.Fail(errEvents)
 			return
 		}
 		if name == notifyEvents {
@@ -86,14 +92,14 @@ func configSet(_ context.Context, s *session, args [][]byte) {
 		}
 		switch now, known := s.door.parameter(name); {
 		case !known:
-			s.fail(failure("ERR Unknown option or number of arguments for CONFIG SET - '" + short(args[0], 128) + "'"))
+			s.Fail(redis.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + redis.Excerpt(args[0], 128) + "'"))
 			return
 		case now != value:
-			s.fail(failure("ERR CONFIG SET failed (possibly related to argument '" + name + "') - can't set immutable config"))
+			s.Fail(redis.Error("ERR CONFIG SET failed (possibly related to argument '" + name + "') - can't set immutable config"))
 			return
 		}
 	}
-	s.ok()
+	s.OK()
 }
 
 // parameter returns the value of a parameter, and whether there is such a parameter.
@@ -108,5 +114,5 @@ func (d *Door) parameter(name string) (value string, known bool) {
 
 func configReset(_ context.Context, s *session, _ [][]byte) {
 	s.door.stats.reset()
-	s.ok()
+	s.OK()
 }

@@ -5,38 +5,63 @@ import (
 	"context"
 	"strings"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
 
 var connectionCommands = []command{
-	{name: "ping", syntax: "[message]", arity: -1, flags: fast | aside | listening, group: "connection", since: "1.0.0", serve: ping},
-	{name: "echo", syntax: "message", arity: 2, flags: fast | aside, group: "connection", since: "1.0.0", serve: echo},
-	{name: "hello", syntax: "[protover [AUTH username password] [SETNAME clientname]]", arity: -1, flags: noscript | fast | early, group: "connection", since: "6.0.0", serve: hello},
-	{name: "auth", syntax: "[username] password", arity: -2, flags: noscript | fast | early, group: "connection", since: "1.0.0", serve: auth},
 	{
-		name: "select", syntax: "index", arity: 2, flags: fast, group: "connection", since: "1.0.0", serve: selectDB,
-		differs: "16 databases; other clients of the ring see the keys of database 0 only",
+		spec: spec{Name: "ping", Syntax: "[message]", Arity: -1, Flags: redis.Fast, Group: "connection", Since: "1.0.0"},
+		mode: stateless | whileSubscribed, serve: ping,
 	},
-	{name: "quit", arity: -1, flags: noscript | fast | direct | early | listening, group: "connection", since: "1.0.0", serve: quit},
-	{name: "reset", arity: 1, flags: noscript | fast | direct | early | listening, group: "connection", since: "6.2.0", serve: reset},
 	{
-		name: "readonly", arity: 1, flags: fast, group: "cluster", since: "3.0.0", serve: readAt(node.LevelOne),
-		differs: "later reads of the connection ask for one copy only, and may miss the latest writes",
+		spec: spec{Name: "echo", Syntax: "message", Arity: 2, Flags: redis.Fast, Group: "connection", Since: "1.0.0"},
+		mode: stateless, serve: echo,
 	},
-	{name: "asking", arity: 1, flags: fast, group: "cluster", since: "3.0.0", serve: done},
-	{name: "readwrite", arity: 1, flags: fast, group: "cluster", since: "3.0.0", serve: readAt(node.LevelQuorum)},
+	{
+		spec: spec{Name: "hello", Syntax: "[protover [AUTH username password] [SETNAME clientname]]", Arity: -1, Flags: redis.NoScript | redis.Fast, Group: "connection", Since: "6.0.0"},
+		mode: beforeAuth, serve: hello,
+	},
+	{
+		spec: spec{Name: "auth", Syntax: "[username] password", Arity: -2, Flags: redis.NoScript | redis.Fast, Group: "connection", Since: "1.0.0"},
+		mode: beforeAuth, serve: auth,
+	},
+	{
+		spec: spec{
+			Name: "select", Syntax: "index", Arity: 2, Flags: redis.Fast, Group: "connection", Since: "1.0.0",
+			Differs: "16 databases; other clients of the ring see the keys of database 0 only",
+		},
+		serve: selectDB,
+	},
+	{
+		spec: spec{Name: "quit", Arity: -1, Flags: redis.NoScript | redis.Fast, Group: "connection", Since: "1.0.0"},
+		mode: immediate | beforeAuth | whileSubscribed, serve: quit,
+	},
+	{
+		spec: spec{Name: "reset", Arity: 1, Flags: redis.NoScript | redis.Fast, Group: "connection", Since: "6.2.0"},
+		mode: immediate | beforeAuth | whileSubscribed, serve: reset,
+	},
+	{
+		spec: spec{
+			Name: "readonly", Arity: 1, Flags: redis.Fast, Group: "cluster", Since: "3.0.0",
+			Differs: "later reads of the connection ask for one copy only, and may miss the latest writes",
+		},
+		serve: readAt(node.LevelOne),
+	},
+	{spec: spec{Name: "asking", Arity: 1, Flags: redis.Fast, Group: "cluster", Since: "3.0.0"}, serve: done},
+	{spec: spec{Name: "readwrite", Arity: 1, Flags: redis.Fast, Group: "cluster", Since: "3.0.0"}, serve: readAt(node.LevelQuorum)},
 }
 
 const (
-	defaultUser          = door.AnyName
-	errWrongPass failure = "WRONGPASS invalid username-password pair or user is disabled."
-	errNoAuth    failure = "NOAUTH Authentication required."
-	errHelloAuth failure = "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
+	defaultUser              = door.AnyName
+	errWrongPass redis.Error = "WRONGPASS invalid username-password pair or user is disabled."
+	errNoAuth    redis.Error = "NOAUTH Authentication required."
+	errHelloAuth redis.Error = "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
 )
 
-// mode is what clients are told of the server.
-func (s *session) mode() string {
+// serverMode is what clients are told of the server.
+func (s *session) serverMode() string {
 	if s.cluster {
 		return "cluster"
 	}
@@ -44,57 +69,57 @@ func (s *session) mode() string {
 }
 
 func ping(_ context.Context, s *session, args [][]byte) {
-	switch among := !s.v3 && s.hears.busy(); { // messages, to which the reply has to be like
+	switch among := !s.RESP3 && s.subscriber.busy(); { // messages, to which the reply has to be like
 	case len(args) == 1 && among:
-		s.bulks([][]byte{[]byte("pong"), nil})
+		s.Bulks([][]byte{[]byte("pong"), nil})
 	case len(args) == 2 && among:
-		s.bulks([][]byte{[]byte("pong"), args[1]})
+		s.Bulks([][]byte{[]byte("pong"), args[1]})
 	case len(args) == 1:
-		s.status("PONG")
+		s.Status("PONG")
 	case len(args) == 2:
-		s.bulk(args[1])
+		s.Bulk(args[1])
 	default:
-		s.fail(wrongNumber("ping"))
+		s.Fail(redis.WrongArity("ping"))
 	}
 }
 
-func echo(_ context.Context, s *session, args [][]byte) { s.bulk(args[1]) }
+func echo(_ context.Context, s *session, args [][]byte) { s.Bulk(args[1]) }
 
 func quit(_ context.Context, s *session, _ [][]byte) {
-	s.ok()
+	s.OK()
 	s.closes = true
 }
 
 // reset makes a connection like a new one, whose client has to log in.
 func reset(_ context.Context, s *session, _ [][]byte) {
-	s.deafenAll()
+	s.dropSubscriptions()
 	s.visitor.Leave()
-	s.v3, s.db, s.level, s.silent = false, 0, node.LevelQuorum, replies
+	s.RESP3, s.db, s.level, s.silent = false, 0, node.LevelQuorum, replies
 	s.tx.end(s.door)
 	s.client.set(func(c *details) { c.db, c.name, c.who, c.protocol = 0, "", "", 2 })
-	s.status("RESET")
+	s.Status("RESET")
 }
 
 func readAt(l node.Level) func(context.Context, *session, [][]byte) {
 	return func(_ context.Context, s *session, _ [][]byte) {
 		s.level = l
-		s.ok()
+		s.OK()
 	}
 }
 
 func selectDB(_ context.Context, s *session, args [][]byte) {
-	n, ok := parseInt(args[1])
+	n, ok := redis.ParseInt(args[1])
 	switch {
 	case !ok:
-		s.fail(errInteger)
+		s.Fail(redis.ErrInteger)
 	case s.cluster && n != 0:
-		s.fail(failure("ERR SELECT is not allowed in cluster mode"))
+		s.Fail(redis.Error("ERR SELECT is not allowed in cluster mode"))
 	case n < 0 || n >= databases:
-		s.fail(failure("ERR DB index is out of range"))
+		s.Fail(redis.Error("ERR DB index is out of range"))
 	default:
 		s.db = int(n)
 		s.client.set(func(c *details) { c.db = s.db })
-		s.ok()
+		s.OK()
 	}
 }
 
@@ -107,10 +132,10 @@ func (s *session) login(user, password []byte) error {
 		return nil
 	}
 	if err := s.visitor.Login(string(user), string(password)); err != nil {
-		return failure("WRONGPASS " + err.Error())
+		return redis.Error("WRONGPASS " + err.Error())
 	}
 	s.client.set(func(c *details) { c.who = s.visitor.Who() })
-	return s.mayHearOn()
+	return s.recheckSubscriptions()
 }
 
 func auth(_ context.Context, s *session, args [][]byte) {
@@ -120,32 +145,32 @@ func auth(_ context.Context, s *session, args [][]byte) {
 	}
 	switch {
 	case len(args) > 3:
-		s.fail(errSyntax)
+		s.Fail(redis.ErrSyntax)
 	case s.visitor.Asked() || len(args) == 3:
 		if err := s.login(user, password); err != nil {
-			s.fail(err)
+			s.Fail(err)
 			return
 		}
-		s.ok()
+		s.OK()
 	default:
-		s.fail(failure("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"))
+		s.Fail(redis.Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"))
 	}
 }
 
 func hello(_ context.Context, s *session, args [][]byte) {
 	protocol := int64(2)
-	if s.v3 {
+	if s.RESP3 {
 		protocol = 3
 	}
 	var user, password, name []byte
 	if len(args) > 1 {
 		var ok bool
-		if protocol, ok = parseInt(args[1]); !ok {
-			s.fail(failure("ERR Protocol version is not an integer or out of range"))
+		if protocol, ok = redis.ParseInt(args[1]); !ok {
+			s.Fail(redis.Error("ERR Protocol version is not an integer or out of range"))
 			return
 		}
 		if protocol < 2 || protocol > 3 {
-			s.fail(failure("NOPROTO unsupported protocol version"))
+			s.Fail(redis.Error("NOPROTO unsupported protocol version"))
 			return
 		}
 		for rest := args[2:]; len(rest) > 0; {
@@ -155,54 +180,54 @@ func hello(_ context.Context, s *session, args [][]byte) {
 			case word == "SETNAME" && len(rest) > 1:
 				name, rest = rest[1], rest[2:]
 				if err := checkName("Client names", name); err != nil {
-					s.fail(err)
+					s.Fail(err)
 					return
 				}
 			default:
-				s.fail(failure("ERR Syntax error in HELLO option '" + short(rest[0], 128) + "'"))
+				s.Fail(redis.Error("ERR Syntax error in HELLO option '" + redis.Excerpt(rest[0], 128) + "'"))
 				return
 			}
 		}
 	}
 	if user != nil {
 		if err := s.login(user, password); err != nil {
-			s.fail(err)
+			s.Fail(err)
 			return
 		}
 	}
 	if !s.visitor.Known() {
-		s.fail(errHelloAuth)
+		s.Fail(errHelloAuth)
 		return
 	}
-	s.v3 = protocol == 3
-	s.hears.v3.Store(s.v3)
+	s.RESP3 = protocol == 3
+	s.subscriber.v3.Store(s.RESP3)
 	s.client.set(func(c *details) {
 		c.protocol = int(protocol)
 		if name != nil {
 			c.name = string(name)
 		}
 	})
-	s.pairs(7)
+	s.Map(7)
 	for _, p := range [...][2]string{{"server", "redis"}, {"version", redisVersion}} {
-		s.text(p[0])
-		s.text(p[1])
+		s.Text(p[0])
+		s.Text(p[1])
 	}
-	s.text("proto")
-	s.integer(protocol)
-	s.text("id")
-	s.integer(s.client.id)
-	for _, p := range [...][2]string{{"mode", s.mode()}, {"role", "master"}} {
-		s.text(p[0])
-		s.text(p[1])
+	s.Text("proto")
+	s.Integer(protocol)
+	s.Text("id")
+	s.Integer(s.client.id)
+	for _, p := range [...][2]string{{"mode", s.serverMode()}, {"role", "master"}} {
+		s.Text(p[0])
+		s.Text(p[1])
 	}
-	s.text("modules")
-	s.array(0)
+	s.Text("modules")
+	s.Array(0)
 }
 
 // checkName refuses names that would break a line of CLIENT LIST.
 func checkName(what string, name []byte) error {
 	if strings.IndexFunc(string(name), func(r rune) bool { return r < '!' || r > '~' }) >= 0 {
-		return failure("ERR " + what + " cannot contain spaces, newlines or special characters.")
+		return redis.Error("ERR " + what + " cannot contain spaces, newlines or special characters.")
 	}
 	return nil
 }

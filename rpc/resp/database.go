@@ -73,7 +73,7 @@ func (z *sizes) recent(d *Door) [databases]size {
 }
 
 func (z *sizes) count(d *Door) {
-	ctx, cancel := patient(door.Own(context.Background()))
+	ctx, cancel := withScanTimeout(door.Own(context.Background()))
 	defer cancel()
 	all, err := d.count(ctx, maxSampled, func(key []byte) bool { return door.DatabaseOf(key) >= 0 })
 	z.mu.Lock()
@@ -117,12 +117,12 @@ func (d *Door) count(ctx context.Context, most int, wanted func([]byte) bool) (a
 }
 
 func dbSize(ctx context.Context, s *session, _ [][]byte) {
-	ctx, cancel := patient(ctx)
+	ctx, cancel := withScanTimeout(ctx)
 	defer cancel()
 	all, err := s.door.count(ctx, maxCounted, s.mine)
 	if err != nil {
-		s.fail(failureOf(err))
+		s.Fail(failureOf(err))
 		return
 	}
-	s.integer(all[s.db].keys)
+	s.Integer(all[s.db].keys)
 }

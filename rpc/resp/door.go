@@ -37,14 +37,14 @@ type Door struct {
 
 	collections collection.Sizes
 
-	lines   lines
-	crowds  crowds
-	scripts *lua.Scripts
-	queued  atomic.Int64 // bytes of commands that wait for EXEC
-	table   atomic.Pointer[slots]
-	tabling sync.Mutex // one makes a new one
-	ways    [len(wayNames)]atomic.Int64
-	started time.Time
+	waitQueues waitQueues
+	batches    batchQueues
+	scripts    *lua.Scripts
+	queued     atomic.Int64 // bytes of commands that wait for EXEC
+	table      atomic.Pointer[slots]
+	tabling    sync.Mutex // one makes a new one
+	routes     [len(routeNames)]atomic.Int64
+	started    time.Time
 }
 
 // New returns a Door without connections.
@@ -56,7 +56,7 @@ func New(cfg Config) *Door {
 		cfg.Ring = alone{}
 	}
 	return &Door{
-		cfg: cfg, keys: cfg.Keys, collections: collection.SizesFor(cfg.MaxValue), commands: newCommands(tables, cfg.Metrics), lines: lines{keys: cfg.Keys}, crowds: crowds{lines: make(map[place][]*joint)}, scripts: lua.New(), started: time.Now(),
+		cfg: cfg, keys: cfg.Keys, collections: collection.SizesFor(cfg.MaxValue), commands: newCommands(tables, cfg.Metrics), waitQueues: waitQueues{keys: cfg.Keys}, batches: batchQueues{queues: make(map[queueKey][]*keySteps)}, scripts: lua.New(), started: time.Now(),
 	}
 }
 
@@ -73,6 +73,6 @@ func (d *Door) Session(c net.Conn) door.Session { return d.session(c) }
 func (d *Door) session(c net.Conn) *session {
 	s := &session{door: d, client: d.clients.add(c), visitor: d.keys.Visitor(c)}
 	s.parser.maxBulk = d.cfg.MaxValue
-	s.hears.Teller, _ = c.(door.Teller) // as all connections of a door.Server are
+	s.subscriber.Teller, _ = c.(door.Teller) // as all connections of a door.Server are
 	return s
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -13,7 +14,7 @@ func TestClosedKeyNamesWhoIsMissed(t *testing.T) {
 	b, c := node.Member{Addr: "10.0.0.2:7400"}, node.Member{Addr: "10.0.0.3:7400"}
 	closed := &node.ClosedError{Arc: ring.Arc{Through: ring.ID{0x80}}, Keep: []node.Member{{Addr: "10.0.0.1:7400"}, b, c}, Missed: []node.Member{b, c}}
 	got := failureOf(fmt.Errorf("get: %w", closed))
-	want := failure("UNAVAILABLE closed until 10.0.0.2:7400 or 10.0.0.3:7400 is back: too few of the 3 processes that keep these keys take part; nothing was applied")
+	want := redis.Error("UNAVAILABLE closed until 10.0.0.2:7400 or 10.0.0.3:7400 is back: too few of the 3 processes that keep these keys take part; nothing was applied")
 	if got != want {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
@@ -22,7 +23,7 @@ func TestClosedKeyNamesWhoIsMissed(t *testing.T) {
 // Who is refused at once because the owner is silent reads that, unless the write may have taken effect before.
 func TestSilentOwnerIsNamed(t *testing.T) {
 	silent := fmt.Errorf("increment: %w: 10.0.0.2:7400", node.ErrSilent)
-	for err, want := range map[error]failure{silent: errSilent, fmt.Errorf("%w: %w", node.ErrUnknown, silent): errUnknown} {
+	for err, want := range map[error]redis.Error{silent: errSilent, fmt.Errorf("%w: %w", node.ErrUnknown, silent): redis.ErrUnknown} {
 		if got := failureOf(err); got != want {
 			t.Errorf("%v: got %q, want %q", err, got, want)
 		}

@@ -14,8 +14,11 @@ import (
 )
 
 var infoCommand = command{
-	name: "info", syntax: "[section ...]", arity: -1, group: "server", since: "1.0.0",
-	serve: info, differs: "what monitors and clients read; the number of keys is an estimate above 1,000",
+	spec: spec{
+		Name: "info", Syntax: "[section ...]", Arity: -1, Group: "server", Since: "1.0.0",
+		Differs: "what monitors and clients read; the number of keys is an estimate above 1,000",
+	},
+	serve: info,
 }
 
 // section is a part of INFO.
@@ -28,7 +31,7 @@ var sections = []section{
 	{"Server", infoServer},
 	{"Clients", func(_ context.Context, s *session) [][2]any {
 		now, _ := s.door.clients.count()
-		return [][2]any{{"connected_clients", now}, {"blocked_clients", s.door.lines.waiting()}}
+		return [][2]any{{"connected_clients", now}, {"blocked_clients", s.door.waitQueues.waiting()}}
 	}},
 	{"Memory", func(_ context.Context, s *session) [][2]any {
 		used, limit := s.door.memory()
@@ -85,7 +88,7 @@ func info(ctx context.Context, s *session, args [][]byte) {
 			fmt.Fprintf(&text, "%v:%v\r\n", line[0], line[1])
 		}
 	}
-	s.verbatim(text.String())
+	s.Verbatim(text.String())
 }
 
 func infoServer(_ context.Context, s *session) [][2]any {
@@ -96,7 +99,7 @@ func infoServer(_ context.Context, s *session) [][2]any {
 	up := time.Since(s.door.started)
 	return [][2]any{
 		{"redis_version", redisVersion},
-		{"redis_mode", s.mode()},
+		{"redis_mode", s.serverMode()},
 		{"chord_version", s.door.cfg.Version},
 		{"os", runtime.GOOS + " " + runtime.GOARCH},
 		{"process_id", os.Getpid()},

@@ -4,9 +4,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/chordkv/chord/internal/redis"
 )
 
-const crossed = "-" + string(errCrossSlot)
+const crossed = "-" + string(redis.ErrCrossSlot)
 
 // Commands on several keys with one {tag} change them together. Replies are those of a Redis 7.0.15, but for CROSSSLOT.
 func TestSeveralKeys(t *testing.T) {

@@ -25,11 +25,11 @@ func TestPage(t *testing.T) {
 	}
 	groups := []string{"string", "hash", "list", "set", "sorted-set", "bitmap", "generic", "pubsub", "transactions", "scripting", "connection", "server", "cluster"}
 	slices.SortFunc(all, func(a, b *command) int {
-		return cmp.Or(cmp.Compare(slices.Index(groups, a.group), slices.Index(groups, b.group)), cmp.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(slices.Index(groups, a.Group), slices.Index(groups, b.Group)), cmp.Compare(a.Name, b.Name))
 	})
 	var commands []doortest.Command
 	for _, cmd := range all {
-		commands = append(commands, doortest.Command{Name: strings.ToUpper(strings.ReplaceAll(cmd.name, "|", " ")), Differs: cmd.differs})
+		commands = append(commands, doortest.Command{Name: strings.ToUpper(strings.ReplaceAll(cmd.Name, "|", " ")), Differs: cmd.Differs})
 	}
 	doortest.CheckPage(t, "./rpc/resp", "Redis", commands, *rewrite)
 }

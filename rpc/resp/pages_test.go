@@ -175,8 +175,8 @@ func TestPagesTooLate(t *testing.T) {
 	defer cancel()
 	d.keys.Ring = stuck{d.keys.Ring, "list"}
 	elements := slices.Repeat([][]byte{[]byte("element")}, 1000)
-	do, _ := push(tail, false)(append([][]byte{[]byte("list")}, elements...))
-	j := joint{key: []byte("list"), steps: []*step{{do: do}}}
+	do, _ := d.commands["rpush"].ParseKey(append([][]byte{[]byte("list")}, elements...))
+	j := keySteps{key: []byte("list"), steps: []*step{{do: do}}}
 	if j.run(ctx, d, new(atomic.Int64)); j.err == nil {
 		t.Fatal("the list was written")
 	}

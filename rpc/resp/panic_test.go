@@ -30,13 +30,13 @@ func TestPanic(t *testing.T) {
 		"append a x\r\nappend bug x\r\nget bug\r\nget b\r\n",
 		"multi\r\nset bug 1\r\nincr bug\r\nexec\r\n",
 	} {
-		said := func() (said any) {
-			defer func() { said = recover() }()
+		replyBytes := func() (replyBytes any) {
+			defer func() { replyBytes = recover() }()
 			d.talk(t).send(send)
 			return nil
 		}()
-		if text, _ := said.(string); !strings.Contains(text, "a bug") {
-			t.Errorf("%q: got %v, want the panic", send, said)
+		if text, _ := replyBytes.(string); !strings.Contains(text, "a bug") {
+			t.Errorf("%q: got %v, want the panic", send, replyBytes)
 		}
 	}
 	if got := d.talk(t).say("append a x\r\nget b\r\n"); !strings.HasPrefix(got, ":") {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+
+	"github.com/chordkv/chord/internal/redis"
 )
 
 // Limits of what clients send, those of Redis where it has them.
@@ -119,7 +121,7 @@ func number(in []byte, from int, tooLong, invalid protocolError) (n int64, end i
 		}
 		return 0, 0, nil
 	}
-	n, ok := parseInt(in[from : from+length])
+	n, ok := redis.ParseInt(in[from : from+length])
 	if !ok {
 		return 0, 0, invalid
 	}
@@ -136,7 +138,7 @@ func (p *parser) inline(in []byte) (taken int, err error) {
 		return 0, nil
 	}
 	var ok bool
-	if p.args, ok = words(p.args, in[:end]); !ok {
+	if p.args, ok = splitInline(p.args, in[:end]); !ok {
 		return 0, protocolError("unbalanced quotes in request")
 	}
 	return end + 1, nil
@@ -149,26 +151,4 @@ func (p *parser) release() {
 	if p.at == 0 && cap(p.spans) > 1024 {
 		p.spans, p.args = nil, nil
 	}
-}
-
-// parseInt reads an integer as Redis prints it: without plus, spaces or zeros before it.
-func parseInt(s []byte) (n int64, ok bool) {
-	digits := s
-	if len(s) > 0 && s[0] == '-' {
-		digits = s[1:]
-	}
-	if len(digits) == 0 || len(digits) > 19 || digits[0] == '0' && len(s) > 1 {
-		return 0, false
-	}
-	var sum uint64
-	for _, c := range digits {
-		if c < '0' || c > '9' {
-			return 0, false
-		}
-		sum = sum*10 + uint64(c-'0') // 19 digits fit
-	}
-	if len(digits) < len(s) {
-		return -int64(sum), sum <= 1<<63
-	}
-	return int64(sum), sum < 1<<63
 }

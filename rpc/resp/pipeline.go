@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -25,14 +26,14 @@ type pipeline struct {
 
 	// Of EXEC and commands on several keys: all that is done to a key is one change, and to all keys if they have one
 	// {tag}. There is none if a watched key is not as it was.
-	whole   bool
+	atomic  bool
 	watch   []*watched
 	changed bool
 
 	hits, misses int64        // of reads
 	failed       door.Failure // why the command at hand was not carried out, for metrics
 
-	v value // of the reply at hand
+	v redis.Value // of the reply at hand
 }
 
 // pipelines are empty, and lent to sessions.
@@ -43,20 +44,20 @@ type call struct {
 	cmd   *command
 	steps int       // how many of the pipeline's steps are its
 	err   error     // it is not carried out
-	said  []byte    // its reply, if it was carried out already
+	reply []byte    // its reply, if it was carried out already
 	out   *outgoing // what it publishes
 }
 
 // step is what a command does to one of its keys.
 type step struct {
 	cmd    *command
-	args   [][]byte // from the key on
-	do     change   // unless it is a single operation
-	answer answer   // if it is one
-	all    several  // instead, of a command on several keys
-	others [][]byte // its other keys, in the ring
-	joint  *joint   // with the other steps on its key
-	end    int      // of its reply there
+	args   [][]byte     // from the key on
+	do     redis.Change // unless it is a single operation
+	answer redis.Answer // if it is one
+	txn    redis.Txn    // instead, of a command on several keys
+	others [][]byte     // its other keys, in the ring
+	group  *keySteps    // with the other steps on its key
+	end    int          // of its reply there
 }
 
 // add puts a command behind the others. Its arguments must stay as they are until flush.
@@ -65,8 +66,8 @@ func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
 	p.args = append(p.args, args...) // the parser uses args again
 	args = p.args[from:]
 	c := call{cmd: cmd}
-	again := cmd.repeated(args)
-	if whole := cmd.each(args, func(args [][]byte) {
+	again := cmd.Repeats(args)
+	if whole := cmd.EachKey(args, func(args [][]byte) {
 		if again[string(args[0])] > 1 {
 			again[string(args[0])]--
 		} else if c.err == nil {
@@ -74,7 +75,7 @@ func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
 			c.steps++
 		}
 	}); !whole {
-		c.err = wrongNumber(cmd.name)
+		c.err = redis.WrongArity(cmd.Name)
 	}
 	if c.err != nil {
 		p.steps, p.ops = p.steps[:len(p.steps)-c.steps], p.ops[:len(p.ops)-c.steps]
@@ -88,13 +89,13 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	st := step{cmd: cmd, args: args}
 	var op node.Op
 	var err error
-	if cmd.flags&readonly != 0 {
-		op = node.Op{Kind: node.OpGet, Bare: cmd.flags&bare != 0, Level: s.level}
-	} else if cmd.quick != nil {
-		op, st.answer = cmd.quick(args)
+	if cmd.Flags&redis.ReadOnly != 0 {
+		op = node.Op{Kind: node.OpGet, Bare: cmd.Flags&redis.MetadataOnly != 0, Level: s.level}
+	} else if cmd.ParseOp != nil {
+		op, st.answer = cmd.ParseOp(args)
 	}
 	if st.answer == nil {
-		st.do, err = cmd.key(args)
+		st.do, err = cmd.ParseKey(args)
 	}
 	if err == nil {
 		err = s.checkKey(args[0])
@@ -103,43 +104,43 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	return err
 }
 
-// change puts a command behind the others that is a change of a key, and comes with it. out is what it publishes.
-func (p *pipeline) change(s *session, cmd *command, key []byte, do change, out *outgoing) {
+// addChange puts a command behind the others that is a change of a key, and comes with it. out is what it publishes.
+func (p *pipeline) addChange(s *session, cmd *command, key []byte, do redis.Change, out *outgoing) {
 	if err := s.checkKey(key); err != nil {
-		p.refuse(err)
+		p.addError(err)
 		return
 	}
 	p.put(s, step{cmd: cmd, args: [][]byte{key}, do: do}, node.Op{Kind: node.OpGet, Level: s.level})
 	p.calls = append(p.calls, call{cmd: cmd, steps: 1, out: out})
 }
 
-// changeSeveral is change for a command on several keys. Outside of EXEC it is carried out by itself, between what came
+// addTxnChange is change for a command on several keys. Outside of EXEC it is carried out by itself, between what came
 // before and what comes behind.
-func (p *pipeline) changeSeveral(ctx context.Context, s *session, cmd *command, keys [][]byte, do several, out *outgoing) {
-	st := step{cmd: cmd, args: keys, all: do}
+func (p *pipeline) addTxnChange(ctx context.Context, s *session, cmd *command, keys [][]byte, do redis.Txn, out *outgoing) {
+	st := step{cmd: cmd, args: keys, txn: do}
 	for i, key := range keys {
 		err := s.checkKey(key)
-		if err == nil && !oneTag(keys) {
-			err = errCrossSlot
+		if err == nil && !redis.OneTag(keys) {
+			err = redis.ErrCrossSlot
 		}
 		if err != nil {
-			p.refuse(err)
+			p.addError(err)
 			return
 		}
 		if i > 0 {
 			st.others = append(st.others, append([]byte(s.prefix()), key...))
 		}
 	}
-	inExec := p.whole
+	inExec := p.atomic
 	if !inExec {
 		p.flush(ctx, s)
 	}
 	p.put(s, st, node.Op{Kind: node.OpGet, Level: s.level})
 	p.calls = append(p.calls, call{cmd: cmd, steps: 1, out: out})
 	if !inExec {
-		p.whole = true
+		p.atomic = true
 		p.flush(ctx, s)
-		p.whole = false
+		p.atomic = false
 	}
 }
 
@@ -164,31 +165,31 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	if len(p.calls) == 0 && p.watch == nil {
 		return
 	}
-	var together [][]byte
-	if p.whole {
-		if together = p.keysTogether(); len(together) > 1 && !s.door.keys.Together(ctx, together[0]) {
-			together = nil
+	var txnKeys [][]byte
+	if p.atomic {
+		if txnKeys = p.txnKeys(); len(txnKeys) > 1 && !s.door.keys.SupportsTxn(ctx, txnKeys[0]) {
+			txnKeys = nil
 		}
 	}
-	began, ops, joints := time.Now(), p.ops, p.join(s, together != nil)
-	if joints != nil {
+	began, ops, groups := time.Now(), p.ops, p.groupByKey(s, txnKeys != nil)
+	if groups != nil {
 		ops = nil
 		for i := range p.steps {
-			if p.steps[i].joint == nil {
+			if p.steps[i].group == nil {
 				ops = append(ops, p.ops[i])
 			}
 		}
 	}
 	var updates door.Tasks
 	defer updates.Wait() // after a panic here too: they look at what the client has sent
-	if together == nil || !p.runTogether(ctx, s.door, together, joints) {
-		var said atomic.Int64
-		turns := make(chan struct{}, min(maxUpdates, len(joints)))
-		for _, j := range joints {
+	if txnKeys == nil || !p.runTxn(ctx, s.door, txnKeys, groups) {
+		var replyBytes atomic.Int64
+		turns := make(chan struct{}, min(maxUpdates, len(groups)))
+		for _, g := range groups {
 			turns <- struct{}{}
 			updates.Go(func() {
 				defer func() { <-turns }()
-				j.run(ctx, s.door, &said)
+				g.run(ctx, s.door, &replyBytes)
 			})
 		}
 	}
@@ -197,11 +198,11 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 		answers = s.door.keys.DoAll(ctx, ops)
 	}
 	updates.Wait()
-	for _, j := range joints {
-		if j.err == nil {
-			s.copies = j.result.Acks - 1
+	for _, g := range groups {
+		if g.err == nil {
+			s.copies = g.result.Acks - 1
 		}
-		p.changed = p.changed || errors.Is(j.err, errChanged)
+		p.changed = p.changed || errors.Is(g.err, errChanged)
 	}
 	p.publish(s.door.cfg.Channels)
 	p.reply(ctx, s, answers, began)
@@ -209,25 +210,25 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	p.reset()
 }
 
-// join puts together the steps on each key that one of them has to read first, that have to be one change, or that read
+// groupByKey puts together the steps on each key that one of them has to read first, that have to be one change, or that read
 // the same collection. all puts all of them together.
-func (p *pipeline) join(s *session, all bool) map[string]*joint {
-	var joints map[string]*joint
+func (p *pipeline) groupByKey(s *session, all bool) map[string]*keySteps {
+	var groups map[string]*keySteps
 	join := func(key []byte) {
-		if joints == nil {
-			joints = make(map[string]*joint)
+		if groups == nil {
+			groups = make(map[string]*keySteps)
 		}
-		if joints[string(key)] == nil {
-			joints[string(key)] = &joint{key: key, reply: reply{v3: s.v3}}
+		if groups[string(key)] == nil {
+			groups[string(key)] = &keySteps{key: key, reply: redis.Reply{RESP3: s.RESP3}}
 		}
 	}
 	var seen map[string]bool
 	for i := range p.steps {
 		st, key := &p.steps[i], p.ops[i].Key
-		if all || st.answer == nil && st.cmd.flags&readonly == 0 {
+		if all || st.answer == nil && st.cmd.Flags&redis.ReadOnly == 0 {
 			join(key)
 		}
-		if !p.whole && st.answer != nil {
+		if !p.atomic && st.answer != nil {
 			continue
 		}
 		if seen[string(key)] {
@@ -240,25 +241,25 @@ func (p *pipeline) join(s *session, all bool) map[string]*joint {
 	}
 	for _, w := range p.watch {
 		join(w.key)
-		joints[string(w.key)].watch = w
+		groups[string(w.key)].watch = w
 	}
-	if joints == nil {
+	if groups == nil {
 		return nil
 	}
 	for i := range p.steps {
 		st := &p.steps[i]
-		if st.joint = joints[string(p.ops[i].Key)]; st.joint == nil {
+		if st.group = groups[string(p.ops[i].Key)]; st.group == nil {
 			continue
 		}
-		if st.all != nil && !all {
-			st.do = st.alone(st.joint.key)
+		if st.txn != nil && !all {
+			st.do = st.asSingleKey(st.group.key)
 		}
-		if st.do == nil && st.all == nil {
-			st.do, _ = st.cmd.key(st.args) // the arguments are good: they made an operation
+		if st.do == nil && st.txn == nil {
+			st.do, _ = st.cmd.ParseKey(st.args) // the arguments are good: they made an operation
 		}
-		st.joint.steps = append(st.joint.steps, st)
+		st.group.steps = append(st.group.steps, st)
 	}
-	return joints
+	return groups
 }
 
 // maxUpdates is how many keys an EXEC changes at a time: each needs its value, and may reply with it.
@@ -266,69 +267,69 @@ const maxUpdates = 32
 
 // reply writes the replies to all commands, in their order.
 func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer, began time.Time) {
-	w, now, steps, ops := &s.reply, time.Now(), p.steps, p.ops
+	w, now, steps, ops := &s.Reply, time.Now(), p.steps, p.ops
 	for _, c := range p.calls {
-		from := len(w.out)
+		from := len(w.Out)
 		switch {
 		case c.err != nil:
-			w.fail(c.err)
-		case c.said != nil:
-			w.out = append(w.out, c.said...)
+			w.Fail(c.err)
+		case c.reply != nil:
+			w.Out = append(w.Out, c.reply...)
 		default:
-			whole := joined{how: c.cmd.join, keys: c.steps, from: from}
-			whole.begin(w)
+			merger := c.cmd.Merger(w, c.steps)
 			for i := range steps[:c.steps] {
-				at := len(w.out)
-				if st := &steps[i]; st.joint != nil {
+				at := len(w.Out)
+				if st := &steps[i]; st.group != nil {
 					p.next(w, st)
 				} else {
 					p.answer(ctx, s, st, ops[i].Key, &answers[0], now.UnixMilli())
 					answers = answers[1:]
 				}
-				whole.add(w, at)
+				merger.Add(w, at)
 			}
-			whole.end(w)
+			merger.End(w)
 			steps, ops = steps[c.steps:], ops[c.steps:]
 		}
 		if c.cmd != nil {
-			c.cmd.count(now.Sub(began), p.failed, w.out[from:])
+			c.cmd.count(now.Sub(began), p.failed, w.Out[from:])
 		}
 		p.failed = 0
-		s.hush(from)
+		s.suppress(from)
 	}
 }
 
 // next writes the reply to a step that was a change, all those before it on its key having theirs.
-func (p *pipeline) next(w *reply, st *step) {
-	j := st.joint
-	if j.err != nil {
-		p.fail(w, j.err)
+func (p *pipeline) next(w *redis.Reply, st *step) {
+	g := st.group
+	if g.err != nil {
+		p.fail(w, g.err)
 		return
 	}
-	w.out = append(w.out, j.reply.out[j.sent:st.end]...)
-	j.sent = st.end
+	w.Out = append(w.Out, g.reply.Out[g.sent:st.end]...)
+	g.sent = st.end
 }
 
 // fail writes the reply to what the ring has not carried out.
-func (p *pipeline) fail(w *reply, err error) {
+func (p *pipeline) fail(w *redis.Reply, err error) {
 	if p.failed != door.Unknown {
 		p.failed = door.FailureOf(err)
 	}
-	w.fail(failureOf(err))
+	w.Fail(failureOf(err))
 }
 
 // answer writes the reply to a step that was a single operation.
 func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte, a *node.Answer, now int64) {
-	w := &s.reply
+	w := &s.Reply
 	switch {
 	case a.Err == nil && st.answer == nil:
-		if a.Result.Form != node.Plain {
-			p.v.home = s.door.home(ctx, key)
+		var backing redis.Backing
+		if a.Result.Form != node.Plain { // it allocates, and a string does not need it
+			backing = s.door.backing(ctx, key)
 		}
-		from := len(w.out)
-		p.v.read(&a.Result, now)
-		if st.do(&p.v, w); p.v.err != nil {
-			w.out = w.out[:from]
+		from := len(w.Out)
+		p.v.Load(backing, &a.Result, now)
+		if st.do(&p.v, w); p.v.Err() != nil {
+			w.Out = w.Out[:from]
 			p.readAgain(ctx, s, st, key)
 			return
 		}
@@ -349,13 +350,13 @@ func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte,
 
 // readAgain carries out a step that only reads, on a collection of which it could not read all.
 func (p *pipeline) readAgain(ctx context.Context, s *session, st *step, key []byte) {
-	p.v = value{}
-	j := joint{key: key, steps: []*step{st}, reply: reply{v3: s.v3}}
-	if j.run(ctx, s.door, new(atomic.Int64)); j.err != nil {
-		p.fail(&s.reply, j.err)
+	p.v = redis.Value{}
+	g := keySteps{key: key, steps: []*step{st}, reply: redis.Reply{RESP3: s.RESP3}}
+	if g.run(ctx, s.door, new(atomic.Int64)); g.err != nil {
+		p.fail(&s.Reply, g.err)
 		return
 	}
-	s.out = append(s.out, j.reply.out...)
+	s.Out = append(s.Out, g.reply.Out...)
 }
 
 // maxKept is for how many commands a connection keeps room: of very many, most are idle.
@@ -370,12 +371,12 @@ func (p *pipeline) reset() {
 	clear(p.steps)
 	clear(p.ops)
 	clear(p.args)
-	p.calls, p.steps, p.ops, p.args, p.size, p.v = p.calls[:0], p.steps[:0], p.ops[:0], p.args[:0], 0, value{}
+	p.calls, p.steps, p.ops, p.args, p.size, p.v = p.calls[:0], p.steps[:0], p.ops[:0], p.args[:0], 0, redis.Value{}
 	p.reads, p.hits, p.misses = 0, 0, 0
 }
 
-// refuse puts an error behind the replies to the commands so far.
-func (p *pipeline) refuse(err error) { p.calls = append(p.calls, call{err: err}) }
+// addError puts an error behind the replies to the commands so far.
+func (p *pipeline) addError(err error) { p.calls = append(p.calls, call{err: err}) }
 
-// say puts a reply behind those to the commands so far.
-func (p *pipeline) say(reply []byte) { p.calls = append(p.calls, call{said: reply}) }
+// addReply puts a reply behind those to the commands so far.
+func (p *pipeline) addReply(reply []byte) { p.calls = append(p.calls, call{reply: reply}) }

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/redis"
 )
 
 // Elements come from the first key that has some.
@@ -29,7 +30,7 @@ func TestPopsOfSeveralKeys(t *testing.T) {
 			{"multi", "+OK"},
 			{"lmpop 1 b left", "+QUEUED"},
 			{"lmpop 2 a b left", "+QUEUED"},
-			{"exec", "*2 *2 $1 b *1 $1 1 -" + string(errCrossSlot)},
+			{"exec", "*2 *2 $1 b *1 $1 1 -" + string(redis.ErrCrossSlot)},
 			{`eval "return redis.call('lmpop', 1, KEYS[1], 'left')" 1 b`, "*2 $1 b *1 $1 2"},
 		}...)
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -13,19 +14,43 @@ import (
 const publishDiffers = "goes out after the commands that came with it; scripts count the clients of one process"
 
 var publishCommands = []command{
-	{name: "publish", syntax: "channel message", arity: 3, flags: pubsub | fast | aside, group: "pubsub", since: "2.0.0", plan: publish, differs: publishDiffers},
 	{
-		name: "spublish", syntax: "shardchannel message", arity: 3, flags: pubsub | fast | aside, keys: oneKey, group: "pubsub", since: "7.0.0", plan: publish,
-		differs: publishDiffers,
+		spec: spec{
+			Name: "publish", Syntax: "channel message", Arity: 3, Flags: redis.PubSub | redis.Fast, Group: "pubsub", Since: "2.0.0",
+			Differs: publishDiffers,
+		},
+		mode: stateless, plan: publish,
 	},
 	{
-		name: "pubsub", arity: -2, group: "pubsub", since: "2.8.0",
+		spec: spec{
+			Name: "spublish", Syntax: "shardchannel message", Arity: 3, Flags: redis.PubSub | redis.Fast, Keys: oneKey, Group: "pubsub", Since: "7.0.0",
+			Differs: publishDiffers,
+		},
+		mode: stateless, plan: publish,
+	},
+	{
+		spec: spec{Name: "pubsub", Arity: -2, Group: "pubsub", Since: "2.8.0"},
 		sub: []command{
-			{name: "pubsub|channels", syntax: "[pattern]", arity: -2, flags: pubsub | aside, group: "pubsub", since: "2.8.0", serve: topicNames(channels.Channel)},
-			{name: "pubsub|numsub", syntax: "[channel ...]", arity: -2, flags: pubsub | aside, group: "pubsub", since: "2.8.0", serve: countClients(channels.Channel)},
-			{name: "pubsub|numpat", arity: 2, flags: pubsub | aside, group: "pubsub", since: "2.8.0", serve: countPatterns},
-			{name: "pubsub|shardchannels", syntax: "[pattern]", arity: -2, flags: pubsub | aside, group: "pubsub", since: "7.0.0", serve: topicNames(channels.Shard)},
-			{name: "pubsub|shardnumsub", syntax: "[shardchannel ...]", arity: -2, flags: pubsub | aside, group: "pubsub", since: "7.0.0", serve: countClients(channels.Shard)},
+			{
+				spec: spec{Name: "pubsub|channels", Syntax: "[pattern]", Arity: -2, Flags: redis.PubSub, Group: "pubsub", Since: "2.8.0"},
+				mode: stateless, serve: topicNames(channels.Channel),
+			},
+			{
+				spec: spec{Name: "pubsub|numsub", Syntax: "[channel ...]", Arity: -2, Flags: redis.PubSub, Group: "pubsub", Since: "2.8.0"},
+				mode: stateless, serve: countClients(channels.Channel),
+			},
+			{
+				spec: spec{Name: "pubsub|numpat", Arity: 2, Flags: redis.PubSub, Group: "pubsub", Since: "2.8.0"},
+				mode: stateless, serve: countPatterns,
+			},
+			{
+				spec: spec{Name: "pubsub|shardchannels", Syntax: "[pattern]", Arity: -2, Flags: redis.PubSub, Group: "pubsub", Since: "7.0.0"},
+				mode: stateless, serve: topicNames(channels.Shard),
+			},
+			{
+				spec: spec{Name: "pubsub|shardnumsub", Syntax: "[shardchannel ...]", Arity: -2, Flags: redis.PubSub, Group: "pubsub", Since: "7.0.0"},
+				mode: stateless, serve: countClients(channels.Shard),
+			},
 		},
 	},
 }
@@ -47,7 +72,7 @@ func (d *Door) message(v *door.Visitor, args [][]byte) (*channels.Message, error
 	case len(args[1]) > maxChannel:
 		return nil, errChannel
 	case len(args[2]) > d.cfg.MaxValue:
-		return nil, fmt.Errorf("ERR %w", errTooLarge)
+		return nil, redis.ErrStringTooLong
 	}
 	return &channels.Message{Channel: bytes.Clone(args[1]), Text: bytes.Clone(args[2]), Shard: args[0][0]|0x20 == 's'}, nil
 }
@@ -56,12 +81,12 @@ func (d *Door) message(v *door.Visitor, args [][]byte) (*channels.Message, error
 func publish(_ context.Context, s *session, args [][]byte) {
 	m, err := s.door.message(s.visitor, args)
 	if err != nil {
-		s.pipeline.refuse(err)
+		s.pipeline.addError(err)
 		return
 	}
 	s.pipeline.size += len(m.Channel) + len(m.Text)
 	s.pipeline.calls = append(s.pipeline.calls, call{
-		cmd: s.door.commands.find(args[0]), said: []byte{}, out: &outgoing{messages: []*channels.Message{m}, counts: true},
+		cmd: s.door.commands.find(args[0]), reply: []byte{}, out: &outgoing{messages: []*channels.Message{m}, counts: true},
 	})
 }
 
@@ -70,7 +95,7 @@ func (p *pipeline) publish(b *channels.Bus) {
 	var all []*channels.Message
 	steps := p.steps
 	for _, c := range p.calls {
-		if c.out != nil && (c.steps == 0 || steps[0].joint == nil || steps[0].joint.err == nil) {
+		if c.out != nil && (c.steps == 0 || steps[0].group == nil || steps[0].group.err == nil) {
 			c.out.first = len(all)
 			all = append(all, c.out.messages...)
 		}
@@ -82,23 +107,23 @@ func (p *pipeline) publish(b *channels.Bus) {
 	receivers := b.Publish(all)
 	for i := range p.calls {
 		if c := &p.calls[i]; c.out != nil && c.out.counts {
-			c.said = fmt.Appendf(nil, ":%d\r\n", receivers[c.out.first])
+			c.reply = fmt.Appendf(nil, ":%d\r\n", receivers[c.out.first])
 		}
 	}
 }
 
 // publish puts a message off until the script's change is made, and replies how many would get it now at this process:
 // to ask the others would take time, during which the script has its keys.
-func (r *scriptRun) publish(w *reply, args [][]byte) error {
+func (r *scriptRun) publish(w *redis.Reply, args [][]byte) error {
 	m, err := r.door.message(r.visitor, args)
 	if err != nil {
 		return err
 	}
 	if r.published += len(args[1]) + len(args[2]) + 100; r.published > maxQueued {
-		return failure("ERR the script publishes too much")
+		return redis.Error("ERR the script publishes too much")
 	}
 	r.out.messages = append(r.out.messages, m)
-	w.integer(int64(r.door.cfg.Channels.Receivers(m)))
+	w.Integer(int64(r.door.cfg.Channels.Receivers(m)))
 	return nil
 }
 
@@ -106,7 +131,7 @@ func (r *scriptRun) publish(w *reply, args [][]byte) error {
 func topicNames(kind channels.Kind) func(context.Context, *session, [][]byte) {
 	return func(_ context.Context, s *session, args [][]byte) {
 		if len(args) > 3 {
-			s.fail(failure("ERR unknown subcommand or wrong number of arguments for '" + string(args[1]) + "'. Try PUBSUB HELP."))
+			s.Fail(redis.Error("ERR unknown subcommand or wrong number of arguments for '" + string(args[1]) + "'. Try PUBSUB HELP."))
 			return
 		}
 		var like []byte
@@ -115,13 +140,13 @@ func topicNames(kind channels.Kind) func(context.Context, *session, [][]byte) {
 		}
 		names, err := s.door.cfg.Channels.Names(kind, like)
 		if err != nil {
-			s.fail(failureOf(err))
+			s.Fail(failureOf(err))
 			return
 		}
 		names = slices.DeleteFunc(names, func(name string) bool { return s.visitor.MayHear([]byte(name)) != nil })
-		s.array(len(names))
+		s.Array(len(names))
 		for _, name := range names {
-			s.text(name)
+			s.Text(name)
 		}
 	}
 }
@@ -131,14 +156,14 @@ func countClients(kind channels.Kind) func(context.Context, *session, [][]byte) 
 		names := args[2:]
 		for _, name := range names {
 			if err := s.visitor.MayHear(name); err != nil {
-				s.fail(failureOf(err))
+				s.Fail(failureOf(err))
 				return
 			}
 		}
-		s.array(2 * len(names))
+		s.Array(2 * len(names))
 		for i, n := range s.door.cfg.Channels.Clients(kind, names) {
-			s.bulk(names[i])
-			s.integer(int64(n))
+			s.Bulk(names[i])
+			s.Integer(int64(n))
 		}
 	}
 }
@@ -150,8 +175,8 @@ func countPatterns(_ context.Context, s *session, _ [][]byte) {
 		names, err = s.door.cfg.Channels.Names(channels.Pattern, nil)
 	}
 	if err != nil {
-		s.fail(failureOf(err))
+		s.Fail(failureOf(err))
 		return
 	}
-	s.integer(int64(len(names)))
+	s.Integer(int64(len(names)))
 }

@@ -12,39 +12,54 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
-	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
 )
 
 var scanCommands = []command{
 	{
-		name: "scan", syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]", arity: -2, flags: readonly, group: "generic", since: "2.8.0",
-		serve: scan, differs: "no key comes twice unless the ring changes",
+		spec: spec{
+			Name: "scan", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]", Arity: -2, Flags: redis.ReadOnly, Group: "generic", Since: "2.8.0",
+			Differs: "no key comes twice unless the ring changes",
+		},
+		serve: scan,
 	},
 	{
-		name: "keys", syntax: "pattern", arity: 2, flags: readonly, group: "generic", since: "1.0.0",
-		serve: allNames, differs: "an error if the names take more than 32 MiB: use SCAN",
+		spec: spec{
+			Name: "keys", Syntax: "pattern", Arity: 2, Flags: redis.ReadOnly, Group: "generic", Since: "1.0.0",
+			Differs: "an error if the names take more than 32 MiB: use SCAN",
+		},
+		serve: allNames,
 	},
-	{name: "randomkey", arity: 1, flags: readonly, group: "generic", since: "1.0.0", serve: randomKey},
+	{spec: spec{Name: "randomkey", Arity: 1, Flags: redis.ReadOnly, Group: "generic", Since: "1.0.0"}, serve: randomKey},
 	{
-		name: "dbsize", arity: 1, flags: readonly, group: "server", since: "1.0.0",
-		serve: dbSize, differs: "an estimate above 20,000 keys, some 1 % off",
+		spec: spec{
+			Name: "dbsize", Arity: 1, Flags: redis.ReadOnly, Group: "server", Since: "1.0.0",
+			Differs: "an estimate above 20,000 keys, some 1 % off",
+		},
+		serve: dbSize,
 	},
 	{
-		name: "flushdb", syntax: "[ASYNC | SYNC]", arity: -1, flags: write, group: "server", since: "1.0.0",
-		serve: flush, differs: "needs `chordd --allow-flush`; what is written meanwhile may stay",
+		spec: spec{
+			Name: "flushdb", Syntax: "[ASYNC | SYNC]", Arity: -1, Flags: redis.Write, Group: "server", Since: "1.0.0",
+			Differs: "needs `chordd --allow-flush`; what is written meanwhile may stay",
+		},
+		serve: flush,
 	},
 	{
-		name: "flushall", syntax: "[ASYNC | SYNC]", arity: -1, flags: write, group: "server", since: "1.0.0",
-		serve: flush, differs: "needs `chordd --allow-flush`; what is written meanwhile may stay",
+		spec: spec{
+			Name: "flushall", Syntax: "[ASYNC | SYNC]", Arity: -1, Flags: redis.Write, Group: "server", Since: "1.0.0",
+			Differs: "needs `chordd --allow-flush`; what is written meanwhile may stay",
+		},
+		serve: flush,
 	},
 }
 
 const (
-	walkTimeout = 30 * time.Second // for commands that go through all keys
+	scanTimeout = 30 * time.Second // for commands that go through all keys
 	maxNames    = 32 << 20         // bytes of the keys in a reply
 	minSeen     = 1000             // keys that a page of SCAN looks at, if few are wanted
 )
@@ -96,9 +111,9 @@ func partOf(part int) (id ring.ID) {
 // from is the arc from a place to the end of the ring: all of it from the first.
 func from(id ring.ID) ring.Arc { return ring.Arc{After: id.Prev(), Through: ring.ID{}.Prev()} }
 
-// patient gives a command that goes through all keys its own time.
-func patient(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.WithoutCancel(ctx), walkTimeout)
+// withScanTimeout gives a command that goes through all keys its own time.
+func withScanTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), scanTimeout)
 }
 
 // mine reports whether a key is of the selected database and, at the door for clients of Redis Cluster, of this
@@ -124,62 +139,35 @@ func placeOf(cursor uint64) (id ring.ID) {
 func scan(ctx context.Context, s *session, args [][]byte) {
 	cursor, err := strconv.ParseUint(string(args[1]), 10, 64)
 	if err != nil {
-		s.fail(failure("ERR invalid cursor"))
+		s.Fail(redis.Error("ERR invalid cursor"))
 		return
 	}
-	pattern, form, count, err := parseScan(args[2:])
+	pattern, form, count, err := redis.ParseScan(args[2:])
 	if err != nil {
-		s.fail(err)
+		s.Fail(err)
 		return
 	}
 	var names [][]byte
 	next := uint64(0)
 	if cursor < 1<<cursorBits {
 		names, next, err = s.page(ctx, cursor, count, func(key []byte) bool {
-			return pattern == nil || channels.Match(pattern, key[len(s.prefix()):])
+			return pattern == nil || redis.Match(pattern, key[len(s.prefix()):])
 		}, form)
 	}
 	if err != nil {
-		s.fail(failureOf(err))
+		s.Fail(failureOf(err))
 		return
 	}
-	s.array(2)
-	s.text(strconv.FormatUint(next, 10))
-	s.bulks(names)
-}
-
-func parseScan(args [][]byte) (pattern []byte, form string, count int, err error) {
-	count = 10
-	for ; len(args) > 0; args = args[2:] {
-		if len(args) == 1 {
-			return nil, "", 0, errSyntax
-		}
-		switch string(bytes.ToUpper(args[0])) {
-		case "COUNT":
-			n, ok := parseInt(args[1])
-			if !ok {
-				return nil, "", 0, errInteger
-			}
-			if n < 1 {
-				return nil, "", 0, errSyntax
-			}
-			count = int(min(n, maxNames/1024)) // names are no longer than that, unless the ring is set up so
-		case "MATCH":
-			pattern = args[1]
-		case "TYPE":
-			form = string(bytes.ToLower(args[1]))
-		default:
-			return nil, "", 0, errSyntax
-		}
-	}
-	return pattern, form, count, nil
+	s.Array(2)
+	s.Text(strconv.FormatUint(next, 10))
+	s.Bulks(names)
 }
 
 // page reads count keys from a cursor on that are like what is looked for, and returns the names of those of a type,
 // and where to go on, 0 at the end. To see that a key is not wanted costs little, but a page also ends after many of
 // these.
 func (s *session) page(ctx context.Context, cursor uint64, count int, like func([]byte) bool, form string) (names [][]byte, next uint64, err error) {
-	ctx, cancel := patient(ctx)
+	ctx, cancel := withScanTimeout(ctx)
 	defer cancel()
 	seen, read, last := 0, 0, cursor
 	wanted := func(key []byte) bool { return s.mine(key) && like(key) }
@@ -193,7 +181,7 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 			return errEnough
 		}
 		read++
-		if last = at; ok && (form == "" || form == typeName(r.Form)) {
+		if last = at; ok && (form == "" || form == redis.TypeName(r.Form)) {
 			names = append(names, r.Key[len(s.prefix()):])
 		}
 		return nil
@@ -202,17 +190,17 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 }
 
 func allNames(ctx context.Context, s *session, args [][]byte) {
-	names, err := s.names(ctx, func(name []byte) bool { return channels.Match(args[1], name) })
+	names, err := s.names(ctx, func(name []byte) bool { return redis.Match(args[1], name) })
 	if err != nil {
-		s.fail(failureOf(err))
+		s.Fail(failureOf(err))
 		return
 	}
-	s.bulks(names)
+	s.Bulks(names)
 }
 
 // names returns all names of keys in the selected database that are like what is looked for.
 func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, error) {
-	ctx, cancel := patient(ctx)
+	ctx, cancel := withScanTimeout(ctx)
 	defer cancel()
 	var names [parts][][]byte
 	var size atomic.Int64
@@ -222,7 +210,7 @@ func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, 
 	}, func(part int, r node.Record) error {
 		names[part] = append(names[part], r.Key[prefix:])
 		if size.Add(int64(len(r.Key))) > maxNames {
-			return failure("ERR too many keys for one reply: use SCAN")
+			return redis.Error("ERR too many keys for one reply: use SCAN")
 		}
 		return nil
 	})
@@ -232,7 +220,7 @@ func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, 
 // randomKey takes the next key behind a random place if there is one near by. Else there are few, and it takes one of
 // them.
 func randomKey(ctx context.Context, s *session, _ [][]byte) {
-	ctx, cancel := patient(ctx)
+	ctx, cancel := withScanTimeout(ctx)
 	defer cancel()
 	var found [][]byte
 	place := placeOf(rand.Uint64() >> (64 - cursorBits))
@@ -257,32 +245,32 @@ func randomKey(ctx context.Context, s *session, _ [][]byte) {
 	}
 	switch {
 	case err != nil:
-		s.fail(failureOf(err))
+		s.Fail(failureOf(err))
 	case found == nil:
-		s.null()
+		s.Null()
 	default:
-		s.bulk(found[rand.IntN(len(found))][len(s.prefix()):])
+		s.Bulk(found[rand.IntN(len(found))][len(s.prefix()):])
 	}
 }
 
 func flush(ctx context.Context, s *session, args [][]byte) {
 	name := string(bytes.ToUpper(args[0]))
 	if len(args) > 2 || len(args) == 2 && !bytes.EqualFold(args[1], []byte("async")) && !bytes.EqualFold(args[1], []byte("sync")) {
-		s.fail(errSyntax)
+		s.Fail(redis.ErrSyntax)
 		return
 	}
 	if !s.door.cfg.AllowFlush {
-		s.fail(failure("ERR " + name + " is not allowed here: start with --allow-flush"))
+		s.Fail(redis.Error("ERR " + name + " is not allowed here: start with --allow-flush"))
 		return
 	}
 	wanted := func(key []byte) bool {
 		return door.DatabaseOf(key) == s.db || name == "FLUSHALL" && door.DatabaseOf(key) >= 0
 	}
-	ctx, cancel := patient(ctx)
+	ctx, cancel := withScanTimeout(ctx)
 	defer cancel()
 	if err := s.door.keys.Clear(ctx, wanted); err != nil {
-		s.fail(failureOf(err))
+		s.Fail(failureOf(err))
 		return
 	}
-	s.ok()
+	s.OK()
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/chordkv/chord/internal/redis"
 )
 
 // bulks is a command as client libraries send it.
@@ -35,7 +37,7 @@ func TestScripts(t *testing.T) {
 	c.want("-ERR value is not an integer or out of range", "eval", "return 1", "x")
 	c.want("-ERR Number of keys can't be negative", "eval", "return 1", "-1")
 	c.want("-ERR Number of keys can't be greater than number of args", "eval", "return 1", "2", "a")
-	c.want("-"+string(errCrossSlot), "eval", "return 1", "2", "a", "b")
+	c.want("-"+string(redis.ErrCrossSlot), "eval", "return 1", "2", "a", "b")
 	c.want("-ERR Error compiling script (new function): user_script:1: syntax error near '<eof>'", "eval", "return (", "0")
 	c.want("*4 $1 k $1 a $1 b $4 PONG", "eval", "return {KEYS[1], ARGV[1], ARGV[2], redis.call('ping').ok}", "1", "k", "a", "b")
 
@@ -53,7 +55,7 @@ func TestScripts(t *testing.T) {
 
 	// Keys with other tags are other processes'.
 	for _, s := range []string{"redis.call('set', 'other', 1)", "redis.call('del', KEYS[1], 'other')"} {
-		if got := c.say(bulks("eval", s, "1", "n")); !strings.HasPrefix(got, string("-"+errCrossSlot)) {
+		if got := c.say(bulks("eval", s, "1", "n")); !strings.HasPrefix(got, string("-"+redis.ErrCrossSlot)) {
 			t.Errorf("%s: got %s", s, got)
 		}
 	}

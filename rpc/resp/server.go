@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/lua"
 )
 
@@ -15,49 +16,91 @@ var serverCommands = []command{
 	commandCommand,
 	configCommand,
 	infoCommand,
-	{name: "time", arity: 1, flags: fast | aside, group: "server", since: "2.6.0", serve: now},
-	{name: "role", arity: 1, flags: admin | noscript | fast, group: "server", since: "2.8.12", serve: role, differs: "always a master without replicas"},
-	{name: "lastsave", arity: 1, flags: admin | fast, group: "server", since: "1.0.0", serve: lastSave, differs: "what is acknowledged is saved already"},
-	{name: "save", arity: 1, flags: admin | noscript, group: "server", since: "1.0.0", serve: save, differs: "what is acknowledged is saved already"},
-	{name: "bgsave", syntax: "[SCHEDULE]", arity: -1, flags: admin | noscript, group: "server", since: "1.0.0", serve: backgroundSave, differs: "what is acknowledged is saved already"},
+	{spec: spec{Name: "time", Arity: 1, Flags: redis.Fast, Group: "server", Since: "2.6.0"}, mode: stateless, serve: now},
 	{
-		name: "wait", syntax: "numreplicas timeout", arity: 3, flags: noscript, group: "generic", since: "3.0.0", serve: wait,
-		differs: "says at once how many more copies have the last write",
+		spec: spec{
+			Name: "role", Arity: 1, Flags: redis.Admin | redis.NoScript | redis.Fast, Group: "server", Since: "2.8.12",
+			Differs: "always a master without replicas",
+		},
+		serve: role,
 	},
 	{
-		name: "acl", arity: -2, group: "server", since: "6.0.0",
-		sub: []command{{name: "acl|whoami", arity: 2, flags: noscript, group: "server", since: "6.0.0", serve: whoAmI}},
+		spec: spec{
+			Name: "lastsave", Arity: 1, Flags: redis.Admin | redis.Fast, Group: "server", Since: "1.0.0",
+			Differs: "what is acknowledged is saved already",
+		},
+		serve: lastSave,
 	},
 	{
-		name: "memory", arity: -2, group: "server", since: "4.0.0",
-		sub: []command{{
-			name: "memory|usage", syntax: "key [SAMPLES count]", arity: -3, flags: readonly | bare, keys: keys{2, 2, 1}, group: "server", since: "4.0.0",
-			key: memoryUsage, differs: "about what each copy takes",
-		}},
+		spec: spec{
+			Name: "save", Arity: 1, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "1.0.0",
+			Differs: "what is acknowledged is saved already",
+		},
+		serve: save,
 	},
 	{
-		name: "module", arity: -2, group: "server", since: "4.0.0",
-		sub: []command{{name: "module|list", arity: 2, flags: admin | noscript, group: "server", since: "4.0.0", serve: nothing}},
+		spec: spec{
+			Name: "bgsave", Syntax: "[SCHEDULE]", Arity: -1, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "1.0.0",
+			Differs: "what is acknowledged is saved already",
+		},
+		serve: backgroundSave,
 	},
 	{
-		name: "function", arity: -2, group: "scripting", since: "7.0.0",
+		spec: spec{
+			Name: "wait", Syntax: "numreplicas timeout", Arity: 3, Flags: redis.NoScript, Group: "generic", Since: "3.0.0",
+			Differs: "says at once how many more copies have the last write",
+		},
+		serve: wait,
+	},
+	{
+		spec: spec{Name: "acl", Arity: -2, Group: "server", Since: "6.0.0"},
+		sub:  []command{{spec: spec{Name: "acl|whoami", Arity: 2, Flags: redis.NoScript, Group: "server", Since: "6.0.0"}, serve: whoAmI}},
+	},
+	{
+		spec: spec{Name: "memory", Arity: -2, Group: "server", Since: "4.0.0"},
+		sub:  []command{{spec: redis.MemoryUsage}},
+	},
+	{
+		spec: spec{Name: "module", Arity: -2, Group: "server", Since: "4.0.0"},
+		sub:  []command{{spec: spec{Name: "module|list", Arity: 2, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "4.0.0"}, serve: nothing}},
+	},
+	{
+		spec: spec{Name: "function", Arity: -2, Group: "scripting", Since: "7.0.0"},
 		sub: []command{
-			{name: "function|flush", syntax: "[ASYNC | SYNC]", arity: -2, flags: write | noscript, group: "scripting", since: "7.0.0", serve: done, differs: "there are no functions"},
+			{
+				spec: spec{
+					Name: "function|flush", Syntax: "[ASYNC | SYNC]", Arity: -2, Flags: redis.Write | redis.NoScript, Group: "scripting", Since: "7.0.0",
+					Differs: "there are no functions",
+				},
+				serve: done,
+			},
 		},
 	},
 	{
-		name: "slowlog", arity: -2, group: "server", since: "2.2.12",
+		spec: spec{Name: "slowlog", Arity: -2, Group: "server", Since: "2.2.12"},
 		sub: []command{
-			{name: "slowlog|get", syntax: "[count]", arity: -2, flags: admin, group: "server", since: "2.2.12", serve: nothing, differs: "always empty"},
-			{name: "slowlog|len", arity: 2, flags: admin, group: "server", since: "2.2.12", serve: zero},
-			{name: "slowlog|reset", arity: 2, flags: admin, group: "server", since: "2.2.12", serve: done},
+			{
+				spec: spec{
+					Name: "slowlog|get", Syntax: "[count]", Arity: -2, Flags: redis.Admin, Group: "server", Since: "2.2.12",
+					Differs: "always empty",
+				},
+				serve: nothing,
+			},
+			{spec: spec{Name: "slowlog|len", Arity: 2, Flags: redis.Admin, Group: "server", Since: "2.2.12"}, serve: zero},
+			{spec: spec{Name: "slowlog|reset", Arity: 2, Flags: redis.Admin, Group: "server", Since: "2.2.12"}, serve: done},
 		},
 	},
 	{
-		name: "latency", arity: -2, group: "server", since: "2.8.13",
+		spec: spec{Name: "latency", Arity: -2, Group: "server", Since: "2.8.13"},
 		sub: []command{
-			{name: "latency|latest", arity: 2, flags: admin | noscript, group: "server", since: "2.8.13", serve: nothing, differs: "always empty"},
-			{name: "latency|reset", syntax: "[event ...]", arity: -2, flags: admin | noscript, group: "server", since: "2.8.13", serve: zero},
+			{
+				spec:  spec{Name: "latency|latest", Arity: 2, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.8.13", Differs: "always empty"},
+				serve: nothing,
+			},
+			{
+				spec:  spec{Name: "latency|reset", Syntax: "[event ...]", Arity: -2, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.8.13"},
+				serve: zero,
+			},
 		},
 	},
 }
@@ -65,67 +108,50 @@ var serverCommands = []command{
 // redisVersion is what clients are told: they look at it to know which commands there are.
 const redisVersion = lua.Version
 
-func done(_ context.Context, s *session, _ [][]byte)    { s.ok() }
-func zero(_ context.Context, s *session, _ [][]byte)    { s.integer(0) }
-func nothing(_ context.Context, s *session, _ [][]byte) { s.array(0) }
+func done(_ context.Context, s *session, _ [][]byte)    { s.OK() }
+func zero(_ context.Context, s *session, _ [][]byte)    { s.Integer(0) }
+func nothing(_ context.Context, s *session, _ [][]byte) { s.Array(0) }
 
-func whoAmI(_ context.Context, s *session, _ [][]byte) { s.text(s.client.get().user()) }
+func whoAmI(_ context.Context, s *session, _ [][]byte) { s.Text(s.client.get().user()) }
 
-func now(_ context.Context, s *session, _ [][]byte) { s.time(time.Now()) }
+func now(_ context.Context, s *session, _ [][]byte) { writeTime(&s.Reply, time.Now()) }
 
-func (w *reply) time(t time.Time) {
-	w.array(2)
-	w.text(strconv.FormatInt(t.Unix(), 10))
-	w.text(strconv.Itoa(t.Nanosecond() / 1000))
+func writeTime(w *redis.Reply, t time.Time) {
+	w.Array(2)
+	w.Text(strconv.FormatInt(t.Unix(), 10))
+	w.Text(strconv.Itoa(t.Nanosecond() / 1000))
 }
 
 func role(_ context.Context, s *session, _ [][]byte) {
-	s.array(3)
-	s.text("master")
-	s.integer(0)
-	s.array(0)
+	s.Array(3)
+	s.Text("master")
+	s.Integer(0)
+	s.Array(0)
 }
 
-func lastSave(_ context.Context, s *session, _ [][]byte) { s.integer(time.Now().Unix()) }
+func lastSave(_ context.Context, s *session, _ [][]byte) { s.Integer(time.Now().Unix()) }
 
-func save(_ context.Context, s *session, _ [][]byte) { s.ok() }
+func save(_ context.Context, s *session, _ [][]byte) { s.OK() }
 
 func backgroundSave(_ context.Context, s *session, args [][]byte) {
 	if len(args) > 2 || len(args) == 2 && !bytes.EqualFold(args[1], []byte("schedule")) {
-		s.fail(errSyntax)
+		s.Fail(redis.ErrSyntax)
 		return
 	}
-	s.status("Background saving started")
-}
-
-func memoryUsage(args [][]byte) (change, error) {
-	const record = 100 // bytes of a record besides its key and value
-	name := int64(len(args[0]))
-	if len(args) > 1 {
-		if n, ok := parseInt(args[len(args)-1]); len(args) != 3 || !bytes.EqualFold(args[1], []byte("samples")) || !ok || n < 0 {
-			return nil, errSyntax
-		}
-	}
-	return func(v *value, w *reply) {
-		if !v.found {
-			w.null()
-			return
-		}
-		w.integer(int64(v.size) + name + record)
-	}, nil
+	s.Status("Background saving started")
 }
 
 func wait(_ context.Context, s *session, args [][]byte) {
-	_, ok := parseInt(args[1])
-	timeout, ok2 := parseInt(args[2])
+	_, ok := redis.ParseInt(args[1])
+	timeout, ok2 := redis.ParseInt(args[2])
 	switch {
 	case !ok:
-		s.fail(errInteger)
+		s.Fail(redis.ErrInteger)
 	case !ok2:
-		s.fail(failure("ERR timeout is not an integer or out of range"))
+		s.Fail(redis.Error("ERR timeout is not an integer or out of range"))
 	case timeout < 0:
-		s.fail(failure("ERR timeout is negative"))
+		s.Fail(redis.Error("ERR timeout is negative"))
 	default:
-		s.integer(int64(s.copies))
+		s.Integer(int64(s.copies))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -22,11 +23,11 @@ type session struct {
 	client  *client // what others may know of it
 	visitor *door.Visitor
 	parser  parser
-	reply
-	pipeline *pipeline // only while commands are carried out: of very many sessions, most are idle
-	copies   int       // of the last write, besides that of the owner: for WAIT
-	tx       transaction
-	hears    subscriber
+	redis.Reply
+	pipeline   *pipeline // only while commands are carried out: of very many sessions, most are idle
+	copies     int       // of the last write, besides that of the owner: for WAIT
+	tx         transaction
+	subscriber subscriber
 
 	slots   *slots // of a client that knows clusters: by which it is sent to the owners of keys, in the run at hand
 	cluster bool   // it is such a client
@@ -50,23 +51,23 @@ const (
 
 // Serve implements door.Session.
 func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int) {
-	s.out, s.pipeline = r.Out, pipelines.Get().(*pipeline)
+	s.Out, s.pipeline = r.Out, pipelines.Get().(*pipeline)
 	s.client.active.Store(time.Now().UnixMilli())
 	if s.cluster {
 		s.slots = s.door.slots()
 	}
-	for !s.closes && s.waits == nil && r.Skip == 0 && len(s.pipeline.calls) < maxRun && s.pipeline.size < maxRunBytes && !r.Enough(s.pipeline.reads, len(s.out)) {
+	for !s.closes && s.waits == nil && r.Skip == 0 && len(s.pipeline.calls) < maxRun && s.pipeline.size < maxRunBytes && !r.Enough(s.pipeline.reads, len(s.Out)) {
 		n, err := s.parser.next(in[taken:])
 		taken, r.Skip = taken+n, s.parser.skip
 		if err != nil {
-			s.pipeline.refuse(failure("ERR " + err.Error()))
+			s.pipeline.addError(redis.Error("ERR " + err.Error()))
 			s.closes = !errors.Is(err, errTooLarge)
 			continue
 		}
 		if n == 0 {
 			r.Need = s.parser.need
-			if !s.visitor.Known() && max(r.Need, len(in)-taken) > door.MaxStrange {
-				s.pipeline.refuse(failure("ERR Protocol error: unauthenticated bulk length"))
+			if !s.visitor.Known() && max(r.Need, len(in)-taken) > door.MaxUnauthenticated {
+				s.pipeline.addError(redis.Error("ERR Protocol error: unauthenticated bulk length"))
 				s.closes = true
 			}
 			break
@@ -79,13 +80,13 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	pipelines.Put(s.pipeline) // but not after a panic
 	s.pipeline = nil
 	s.parser.release()
-	r.Out, r.Close, r.Wait, s.out, s.waits = s.out, s.closes, s.waits, nil, nil
+	r.Out, r.Close, r.Wait, s.Out, s.waits = s.Out, s.closes, s.waits, nil, nil
 	return taken
 }
 
 // Close implements door.Session.
 func (s *session) Close() {
-	s.deafenAll()
+	s.dropSubscriptions()
 	s.tx.end(s.door)
 	s.visitor.Leave()
 	s.door.clients.remove(s.client)
@@ -98,55 +99,55 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 		return
 	}
 	cmd, err := s.door.commands.resolve(args)
-	if err == nil && cmd.flags&early == 0 && !s.visitor.Known() {
+	if err == nil && cmd.mode&beforeAuth == 0 && !s.visitor.Known() {
 		err = errNoAuth
 	}
 	if err == nil {
 		err = s.confine(cmd)
 	}
 	if err == nil && s.cluster {
-		err = s.elsewhere(cmd, args)
+		err = s.redirect(cmd, args)
 	}
-	put := err == nil && s.tx.open && cmd.flags&direct == 0
+	put := err == nil && s.tx.open && cmd.mode&immediate == 0
 	if put {
 		err = s.tx.add(s.door, args)
 	}
 	switch {
 	case err != nil:
 		s.tx.broken = s.tx.open
-		s.pipeline.refuse(err)
+		s.pipeline.addError(err)
 	case put:
-		s.pipeline.say([]byte("+QUEUED\r\n"))
-	case cmd.waits != nil && !s.pipeline.whole:
+		s.pipeline.addReply([]byte("+QUEUED\r\n"))
+	case cmd.ParseBlocking != nil && !s.pipeline.atomic:
 		s.client.cmd.Store(cmd)
 		s.wait(cmd, args)
-	case cmd.key != nil:
+	case cmd.ParseKey != nil:
 		s.client.cmd.Store(cmd)
 		s.pipeline.add(s, cmd, args)
-	case cmd.several != nil && s.severalKeys(ctx, cmd, args):
+	case cmd.ParseTxn != nil && s.addTxn(ctx, cmd, args):
 		s.client.cmd.Store(cmd)
 	case cmd.plan != nil:
 		s.client.cmd.Store(cmd)
 		cmd.plan(ctx, s, args)
-	case cmd.flags&aside != 0:
+	case cmd.mode&stateless != 0:
 		s.client.cmd.Store(cmd)
 		from := s.serve(ctx, cmd, args)
-		s.pipeline.say(bytes.Clone(s.out[from:]))
-		s.out = s.out[:from]
+		s.pipeline.addReply(bytes.Clone(s.Out[from:]))
+		s.Out = s.Out[:from]
 	default:
 		s.client.cmd.Store(cmd)
 		// It may depend on what came before, or change what comes behind.
 		s.pipeline.flush(ctx, s)
 		s.door.stats.commands.Add(1)
-		s.hush(s.serve(ctx, cmd, args))
+		s.suppress(s.serve(ctx, cmd, args))
 	}
 }
 
 // serve carries out a command that is not on keys, and returns where its reply begins.
 func (s *session) serve(ctx context.Context, cmd *command, args [][]byte) (from int) {
-	from, began := len(s.out), time.Now()
+	from, began := len(s.Out), time.Now()
 	cmd.serve(ctx, s, args)
-	cmd.count(time.Since(began), 0, s.out[from:])
+	cmd.count(time.Since(began), 0, s.Out[from:])
 	return from
 }
 
@@ -156,10 +157,10 @@ func fromBrowser(args [][]byte) bool {
 	return bytes.EqualFold(args[0], []byte("post")) || bytes.EqualFold(args[0], []byte("host:"))
 }
 
-// hush takes back the reply that begins at a place, if the client wants none.
-func (s *session) hush(from int) {
+// suppress takes back the reply that begins at a place, if the client wants none.
+func (s *session) suppress(from int) {
 	if s.silent != replies {
-		s.out = s.out[:from]
+		s.Out = s.Out[:from]
 	}
 	switch s.silent {
 	case skipThis:

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -27,32 +28,38 @@ const subscribeDiffers = "not in MULTI"
 
 func subscribing(name, what string, kind channels.Kind, since string) command {
 	return command{
-		name: name, syntax: what + " [" + what + " ...]", arity: -2, flags: pubsub | noscript | direct | listening, keys: shards(kind), group: "pubsub", since: since,
-		plan: func(_ context.Context, s *session, args [][]byte) { s.subscribe(name, kind, args[1:]) }, differs: subscribeDiffers,
+		spec: spec{
+			Name: name, Syntax: what + " [" + what + " ...]", Arity: -2, Flags: redis.PubSub | redis.NoScript, Keys: shards(kind), Group: "pubsub", Since: since,
+			Differs: subscribeDiffers,
+		},
+		mode: immediate | whileSubscribed, plan: func(_ context.Context, s *session, args [][]byte) { s.subscribe(name, kind, args[1:]) },
 	}
 }
 
 func unsubscribing(name, what string, kind channels.Kind, since string) command {
 	return command{
-		name: name, syntax: "[" + what + " [" + what + " ...]]", arity: -1, flags: pubsub | noscript | direct | listening, keys: shards(kind), group: "pubsub", since: since,
-		plan: func(_ context.Context, s *session, args [][]byte) { s.unsubscribe(name, kind, args[1:]) }, differs: subscribeDiffers,
+		spec: spec{
+			Name: name, Syntax: "[" + what + " [" + what + " ...]]", Arity: -1, Flags: redis.PubSub | redis.NoScript, Keys: shards(kind), Group: "pubsub", Since: since,
+			Differs: subscribeDiffers,
+		},
+		mode: immediate | whileSubscribed, plan: func(_ context.Context, s *session, args [][]byte) { s.unsubscribe(name, kind, args[1:]) },
 	}
 }
 
 // shards are the channels that clients of clusters take for keys, to know which process to ask.
-func shards(kind channels.Kind) keys {
+func shards(kind channels.Kind) redis.KeySpec {
 	if kind == channels.Shard {
 		return allKeys
 	}
-	return keys{}
+	return redis.KeySpec{}
 }
 
 // maxChannel is how long the name of a channel may be: as long as that of a key.
 const maxChannel = 1024
 
 const (
-	errChannel failure = "ERR the name of a channel has at most 1,024 bytes"
-	errInMulti failure = "ERR Command not allowed inside a transaction"
+	errChannel redis.Error = "ERR the name of a channel has at most 1,024 bytes"
+	errInMulti redis.Error = "ERR Command not allowed inside a transaction"
 )
 
 // subscriber is a client as those see it who publish.
@@ -78,7 +85,7 @@ func (c *subscriber) Hear(n *channels.News) {
 		notice = &n.Notices[1]
 	}
 	if *notice == nil {
-		*notice = door.NewNotice(told(n, c.v3.Load()))
+		*notice = door.NewNotice(encodeMessage(n, c.v3.Load()))
 	}
 	c.Tell(*notice)
 }
@@ -94,49 +101,40 @@ func mayHear(r *door.Rights, m *channels.Message) bool {
 	return r.MayRead(m.Channel)
 }
 
-// told writes a message as a client gets it.
-func told(n *channels.News, v3 bool) []byte {
-	w := reply{v3: v3}
+// encodeMessage writes a message as a client gets it.
+func encodeMessage(n *channels.News, v3 bool) []byte {
+	w := redis.Reply{RESP3: v3}
 	switch n.Topic.Kind {
 	case channels.Pattern:
-		w.push(4)
-		w.text("pmessage")
-		w.text(n.Topic.Name)
+		w.Push(4)
+		w.Text("pmessage")
+		w.Text(n.Topic.Name)
 	case channels.Shard:
-		w.push(3)
-		w.text("smessage")
+		w.Push(3)
+		w.Text("smessage")
 	default:
-		w.push(3)
-		w.text("message")
+		w.Push(3)
+		w.Text("message")
 	}
-	w.bulk(n.Channel)
-	w.bulk(n.Text)
-	return w.out
-}
-
-// push begins n things that a client has not asked for now.
-func (w *reply) push(n int) {
-	if w.v3 {
-		w.header('>', int64(n))
-	} else {
-		w.array(n)
-	}
+	w.Bulk(n.Channel)
+	w.Bulk(n.Text)
+	return w.Out
 }
 
 // confine returns why a client of RESP2 that has subscribed to something may not use a command.
 func (s *session) confine(cmd *command) error {
-	if s.v3 || !s.hears.busy() || cmd.flags&listening != 0 {
+	if s.RESP3 || !s.subscriber.busy() || cmd.mode&whileSubscribed != 0 {
 		return nil
 	}
-	return failure("ERR Can't execute '" + cmd.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	return redis.Error("ERR Can't execute '" + cmd.Name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 }
 
-// later has what a command does done when the replies so far have gone out: it may take some time, and tells the client
+// afterReplies has what a command does done when the replies so far have gone out: it may take some time, and tells the client
 // itself what has become of it, whatever CLIENT REPLY says.
-func (s *session) later(name string, do func()) {
+func (s *session) afterReplies(name string, do func()) {
 	if s.tx.open {
 		s.tx.broken = true
-		s.pipeline.refuse(errInMulti)
+		s.pipeline.addError(errInMulti)
 		return
 	}
 	cmd, began := s.door.commands[name], time.Now()
@@ -157,22 +155,22 @@ func (s *session) subscribe(name string, kind channels.Kind, names [][]byte) {
 			err = errChannel
 		}
 		if err != nil {
-			s.pipeline.refuse(failureOf(err))
+			s.pipeline.addError(failureOf(err))
 			return
 		}
 	}
-	s.later(name, func() {
-		s.hears.v3.Store(s.v3)
-		s.hears.rights.Store(s.visitor.Rights())
-		if s.hears.topics[kind] == nil {
-			s.hears.topics[kind] = make(map[string]struct{})
+	s.afterReplies(name, func() {
+		s.subscriber.v3.Store(s.RESP3)
+		s.subscriber.rights.Store(s.visitor.Rights())
+		if s.subscriber.topics[kind] == nil {
+			s.subscriber.topics[kind] = make(map[string]struct{})
 		}
-		err := s.door.cfg.Channels.Subscribe(&s.hears, topics, func(t channels.Topic) {
-			s.hears.topics[kind][t.Name] = struct{}{}
+		err := s.door.cfg.Channels.Subscribe(&s.subscriber, topics, func(t channels.Topic) {
+			s.subscriber.topics[kind][t.Name] = struct{}{}
 			s.confirm(name, kind, &t.Name)
 		})
 		if err != nil {
-			s.tell(func(w *reply) { w.fail(failure("UNAVAILABLE " + err.Error())) })
+			s.tell(func(w *redis.Reply) { w.Fail(redis.Error("UNAVAILABLE " + err.Error())) })
 		}
 	})
 }
@@ -183,12 +181,12 @@ func (s *session) unsubscribe(name string, kind channels.Kind, args [][]byte) {
 	for i, arg := range args {
 		names[i] = string(arg)
 	}
-	s.later(name, func() {
+	s.afterReplies(name, func() {
 		if len(names) == 0 {
-			names = slices.Collect(maps.Keys(s.hears.topics[kind]))
+			names = slices.Collect(maps.Keys(s.subscriber.topics[kind]))
 		}
 		for _, n := range names {
-			s.deafen(kind, n)
+			s.dropSubscription(kind, n)
 			s.confirm(name, kind, &n)
 		}
 		if len(names) == 0 {
@@ -206,10 +204,10 @@ func (s *session) maySubscribe(t channels.Topic) error {
 	return s.visitor.MayHear([]byte(t.Beginning()))
 }
 
-// mayHearOn ends the connection of a client that has logged in anew, and may not hear all that it has subscribed to.
-func (s *session) mayHearOn() error {
-	s.hears.rights.Store(s.visitor.Rights())
-	for kind, names := range s.hears.topics {
+// recheckSubscriptions ends the connection of a client that has logged in anew, and may not hear all that it has subscribed to.
+func (s *session) recheckSubscriptions() error {
+	s.subscriber.rights.Store(s.visitor.Rights())
+	for kind, names := range s.subscriber.topics {
 		for name := range names {
 			topic := channels.Topic{Kind: channels.Kind(kind), Name: name}
 			if err := s.maySubscribe(topic); err != nil {
@@ -221,44 +219,44 @@ func (s *session) mayHearOn() error {
 	return nil
 }
 
-// deafen ends a subscription, if there is one.
-func (s *session) deafen(kind channels.Kind, name string) {
-	if _, has := s.hears.topics[kind][name]; has {
-		s.door.cfg.Channels.Unsubscribe(&s.hears, channels.Topic{Kind: kind, Name: name})
-		delete(s.hears.topics[kind], name)
+// dropSubscription ends a subscription, if there is one.
+func (s *session) dropSubscription(kind channels.Kind, name string) {
+	if _, has := s.subscriber.topics[kind][name]; has {
+		s.door.cfg.Channels.Unsubscribe(&s.subscriber, channels.Topic{Kind: kind, Name: name})
+		delete(s.subscriber.topics[kind], name)
 	}
 }
 
-// deafenAll ends all subscriptions without a word.
-func (s *session) deafenAll() {
-	for kind, names := range s.hears.topics {
+// dropSubscriptions ends all subscriptions without a word.
+func (s *session) dropSubscriptions() {
+	for kind, names := range s.subscriber.topics {
 		for name := range names {
-			s.deafen(channels.Kind(kind), name)
+			s.dropSubscription(channels.Kind(kind), name)
 		}
 	}
 }
 
 // confirm tells what has become of a subscription, and how many there are: of shard channels, or of all else.
 func (s *session) confirm(command string, kind channels.Kind, name *string) {
-	s.tell(func(w *reply) {
-		w.push(3)
-		w.text(command)
+	s.tell(func(w *redis.Reply) {
+		w.Push(3)
+		w.Text(command)
 		if name != nil {
-			w.text(*name)
+			w.Text(*name)
 		} else {
-			w.null()
+			w.Null()
 		}
 		if kind == channels.Shard {
-			w.integer(int64(len(s.hears.topics[kind])))
+			w.Integer(int64(len(s.subscriber.topics[kind])))
 		} else {
-			w.integer(int64(len(s.hears.topics[channels.Channel]) + len(s.hears.topics[channels.Pattern])))
+			w.Integer(int64(len(s.subscriber.topics[channels.Channel]) + len(s.subscriber.topics[channels.Pattern])))
 		}
 	})
 }
 
 // tell has the client told something behind what it has been told.
-func (s *session) tell(write func(w *reply)) {
-	w := reply{v3: s.v3}
+func (s *session) tell(write func(w *redis.Reply)) {
+	w := redis.Reply{RESP3: s.RESP3}
 	write(&w)
-	s.hears.Tell(door.NewNotice(w.out))
+	s.subscriber.Tell(door.NewNotice(w.Out))
 }

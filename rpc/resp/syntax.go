@@ -3,6 +3,8 @@ package resp
 import (
 	"slices"
 	"strings"
+
+	"github.com/chordkv/chord/internal/redis"
 )
 
 // argument is what COMMAND DOCS says of an argument, or of several that belong together. redis-cli shows it while one
@@ -34,14 +36,14 @@ func (r *syntaxReader) choice() []argument {
 	}
 	one := argument{kind: "oneof"}
 	for _, row := range rows {
-		one.of = append(one.of, together(row))
+		one.of = append(one.of, block(row))
 	}
 	one.name = one.of[0].name
 	return []argument{one}
 }
 
-// together makes one argument of a row.
-func together(row []argument) argument {
+// block makes one argument of a row.
+func block(row []argument) argument {
 	if len(row) == 1 {
 		return row[0]
 	}
@@ -54,7 +56,7 @@ func (r *syntaxReader) row() (row []argument) {
 		r.words = r.words[1:]
 		switch {
 		case word == "[":
-			inner := together(r.choice())
+			inner := block(r.choice())
 			r.words = r.words[1:] // the bracket
 			if last := len(row) - 1; inner.multiple && last >= 0 && row[last].name == inner.name && inner.kind != "block" {
 				row[last].multiple = true // key [key ...]
@@ -66,7 +68,7 @@ func (r *syntaxReader) row() (row []argument) {
 				row = append(row, inner)
 			}
 		case word == "...":
-			all := together(row)
+			all := block(row)
 			all.multiple = true
 			row = []argument{all}
 		case word != strings.ToUpper(word):
@@ -94,9 +96,9 @@ func kindOf(name string) string {
 	return "string"
 }
 
-// arguments writes them as Redis does.
-func (w *reply) arguments(list []argument) {
-	w.array(len(list))
+// writeArguments writes them as Redis does.
+func writeArguments(w *redis.Reply, list []argument) {
+	w.Array(len(list))
 	for _, a := range list {
 		facts := [][2]string{{"name", a.name}, {"type", a.kind}}
 		if a.token != "" {
@@ -110,18 +112,18 @@ func (w *reply) arguments(list []argument) {
 			flags = append(flags, "multiple")
 		}
 		pairs := len(facts) + min(len(flags), 1) + min(len(a.of), 1)
-		w.pairs(pairs)
+		w.Map(pairs)
 		for _, f := range facts {
-			w.text(f[0])
-			w.text(f[1])
+			w.Text(f[0])
+			w.Text(f[1])
 		}
 		if len(flags) > 0 {
-			w.text("flags")
-			w.names(flags)
+			w.Text("flags")
+			writeNames(w, flags)
 		}
 		if len(a.of) > 0 {
-			w.text("arguments")
-			w.arguments(a.of)
+			w.Text("arguments")
+			writeArguments(w, a.of)
 		}
 	}
 }

@@ -1,0 +1,93 @@
+package redis
+
+import (
+	"math"
+	"time"
+
+	"github.com/chordkv/chord/node"
+)
+
+// expiry is the time at which a value expires. The zero value means never.
+type expiry struct {
+	in time.Duration // relative to now, by the clock of the key's owner
+	at int64         // absolute, in Unix milliseconds
+}
+
+func (e expiry) never() bool { return e == expiry{} }
+
+// past reports whether the time has come.
+func (e expiry) past(now int64) bool { return e.in < 0 || e.at != 0 && e.in == 0 && e.at <= now }
+
+// millis is the time left.
+func (e expiry) millis(now int64) int64 {
+	if e.in != 0 {
+		return e.in.Milliseconds()
+	}
+	return e.at - now
+}
+
+// when is the time itself.
+func (e expiry) when(now int64) int64 {
+	if e.at != 0 {
+		return e.at
+	}
+	return now + e.in.Milliseconds()
+}
+
+// op is the expiry as an operation says it.
+func (e expiry) op() (ttl time.Duration, expires int64) {
+	switch {
+	case e.never():
+		return node.Forever, 0
+	case e.in != 0:
+		return e.in, 0
+	}
+	return 0, e.at
+}
+
+// scale is how a number says a time.
+type scale struct {
+	unit  time.Duration
+	since bool // since 1970, not from now on
+}
+
+var (
+	inSeconds = scale{unit: time.Second}
+	inMillis  = scale{unit: time.Millisecond}
+	atSeconds = scale{unit: time.Second, since: true}
+	atMillis  = scale{unit: time.Millisecond, since: true}
+)
+
+// parseExpiry reads when a value is to expire: never at once.
+func parseExpiry(name string, arg []byte, s scale) (expiry, error) {
+	n, ok := ParseInt(arg)
+	switch {
+	case !ok:
+		return expiry{}, ErrInteger
+	case n <= 0:
+		return expiry{}, badExpiry(name)
+	}
+	return s.expiry(name, n)
+}
+
+// expiry returns the time that a number says, at most the longest that the ring knows.
+func (s scale) expiry(name string, n int64) (expiry, error) {
+	per, now := s.unit.Milliseconds(), time.Now().UnixMilli()
+	if n > math.MaxInt64/per || n < math.MinInt64/per || !s.since && n*per > math.MaxInt64-now {
+		return expiry{}, badExpiry(name)
+	}
+	n *= per
+	switch most := node.MaxTTL.Milliseconds(); {
+	case s.since && n <= now+most:
+		return expiry{at: max(n, 1)}, nil // 0 would be never
+	case s.since, n > most:
+		return expiry{in: node.MaxTTL}, nil
+	case n <= 0:
+		return expiry{in: -1}, nil
+	}
+	return expiry{in: time.Duration(n) * time.Millisecond}, nil
+}
+
+func badExpiry(name string) Error {
+	return Error("ERR invalid expire time in '" + name + "' command")
+}

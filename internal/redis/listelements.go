@@ -1,0 +1,246 @@
+package redis
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+// Commands on elements of a list by their places, which count from the end if they are negative, or by their values.
+
+const (
+	errNoIndex     Error = "ERR index out of range"
+	errRank        Error = "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"
+	errRankZero    Error = "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"
+	errMatchCount  Error = "ERR COUNT can't be negative"
+	errMatchMaxLen Error = "ERR MAXLEN can't be negative"
+)
+
+// indexIn returns the place that an index means. It reports false if the list has no such place.
+func indexIn(list *collection.Collection, index int64) (int, bool) {
+	if index < 0 {
+		index += int64(list.Len())
+	}
+	return int(index), index >= 0 && index < int64(list.Len())
+}
+
+// indexRange returns where the elements from one index through another begin and end.
+func indexRange(c *collection.Collection, first, last int64) (from, to int) {
+	n := int64(c.Len())
+	if first < 0 {
+		first = max(first+n, 0)
+	}
+	if last < 0 {
+		last += n
+	}
+	if last = min(last, n-1); first > last {
+		return 0, 0
+	}
+	return int(first), int(last) + 1
+}
+
+func listRange(args [][]byte) (Change, error) {
+	first, ok := ParseInt(args[1])
+	last, ok2 := ParseInt(args[2])
+	if !ok || !ok2 {
+		return nil, ErrInteger
+	}
+	return readCollection(node.List, func(list *collection.Collection, w *Reply) { w.Bulks(list.Slice(indexRange(list, first, last))) }), nil
+}
+
+func listTrim(args [][]byte) (Change, error) {
+	first, ok := ParseInt(args[1])
+	last, ok2 := ParseInt(args[2])
+	if !ok || !ok2 {
+		return nil, ErrInteger
+	}
+	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+		before := list.Len()
+		from, to := indexRange(list, first, last)
+		list.Cut(to, before)
+		list.Cut(0, from)
+		w.OK()
+		return list.Len() < before
+	}), nil
+}
+
+func listIndex(args [][]byte) (Change, error) {
+	return readCollection(node.List, func(list *collection.Collection, w *Reply) {
+		index, ok := ParseInt(args[1])
+		switch at, found := indexIn(list, index); {
+		case list.Len() > 0 && !ok: // what is wrong with it is said only if there is a list
+			w.Fail(ErrInteger)
+		case !found:
+			w.Null()
+		default:
+			w.popped(list.Slice(at, at+1))
+		}
+	}), nil
+}
+
+func listSet(args [][]byte) (Change, error) {
+	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+		index, ok := ParseInt(args[1])
+		switch at, found := indexIn(list, index); {
+		case list.Len() == 0:
+			w.Fail(ErrNoKey)
+		case !ok:
+			w.Fail(ErrInteger)
+		case !found:
+			w.Fail(errNoIndex)
+		default:
+			list.Replace(at, args[2])
+			w.OK()
+			return true
+		}
+		return false
+	}), nil
+}
+
+func listInsert(args [][]byte) (Change, error) {
+	behind := 0
+	switch string(bytes.ToUpper(args[1])) {
+	case "BEFORE":
+	case "AFTER":
+		behind = 1
+	default:
+		return nil, ErrSyntax
+	}
+	pivot, element := search{element: args[2], rank: 1, count: 1}, args[3]
+	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+		if list.Len() == 0 {
+			w.Integer(0)
+			return false
+		}
+		at := pivot.in(list)
+		if len(at) == 0 {
+			w.Integer(-1)
+			return false
+		}
+		list.Insert(at[0]+behind, items{element})
+		replyLen(list, w)
+		return true
+	}), nil
+}
+
+// listRemove removes the first elements that are equal to one, as many as it says: with a minus the last, with 0 all.
+func listRemove(args [][]byte) (Change, error) {
+	n, ok := ParseInt(args[1])
+	if !ok {
+		return nil, ErrInteger
+	}
+	n = max(n, -math.MaxInt64) // the lowest has no opposite
+	s := search{element: args[2], rank: 1, count: max(n, -n)}
+	if n < 0 {
+		s.rank = -1
+	}
+	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+		found := s.in(list)
+		slices.Sort(found)
+		for i := len(found); i > 0; { // from the end, so that the places before stay
+			to := i
+			for i--; i > 0 && found[i-1] == found[i]-1; {
+				i--
+			}
+			list.Cut(found[i], found[to-1]+1)
+		}
+		w.Integer(int64(len(found)))
+		return len(found) > 0
+	}), nil
+}
+
+// search is what LPOS looks for.
+type search struct {
+	element []byte
+	rank    int64 // the first match that counts; negative: from the end
+	count   int64 // of matches; 0: all; -1: one, and the reply is no array
+	most    int64 // elements to look at; 0: all
+}
+
+func parseSearch(args [][]byte) (s search, err error) {
+	s = search{element: args[1], rank: 1, count: -1}
+	for rest := args[2:]; len(rest) > 0; rest = rest[2:] {
+		if len(rest) == 1 {
+			return s, ErrSyntax
+		}
+		n, ok := ParseInt(rest[1])
+		switch string(bytes.ToUpper(rest[0])) {
+		case "RANK":
+			switch s.rank = n; {
+			case !ok:
+				err = ErrInteger
+			case n == 0:
+				err = errRankZero
+			case n == math.MinInt64:
+				err = errRank
+			}
+		case "COUNT":
+			if s.count = n; !ok || n < 0 {
+				err = errMatchCount
+			}
+		case "MAXLEN":
+			if s.most = n; !ok || n < 0 {
+				err = errMatchMaxLen
+			}
+		default:
+			err = ErrSyntax
+		}
+		if err != nil {
+			return s, err
+		}
+	}
+	return s, nil
+}
+
+// in returns the places of the matches.
+func (s search) in(list *collection.Collection) (found []int) {
+	skip, most := max(s.rank, -s.rank)-1, list.Len()
+	if s.most > 0 {
+		most = int(min(s.most, int64(most)))
+	}
+	const portion = 512
+	for seen := 0; seen < most && list.Err() == nil; seen += portion {
+		from, to := seen, min(seen+portion, most)
+		if s.rank < 0 {
+			from, to = list.Len()-to, list.Len()-from
+		}
+		some := list.Slice(from, to)
+		for i := range some {
+			if s.rank < 0 {
+				i = len(some) - 1 - i
+			}
+			switch {
+			case !bytes.Equal(some[i], s.element):
+			case skip > 0:
+				skip--
+			default:
+				if found = append(found, from+i); s.count != 0 && int64(len(found)) >= max(s.count, 1) {
+					return found
+				}
+			}
+		}
+	}
+	return found
+}
+
+func listPositions(args [][]byte) (Change, error) {
+	s, err := parseSearch(args)
+	if err != nil {
+		return nil, err
+	}
+	return readCollection(node.List, func(list *collection.Collection, w *Reply) {
+		found := s.in(list)
+		switch {
+		case s.count >= 0:
+			w.Array(len(found))
+		case len(found) == 0:
+			w.Null()
+		}
+		for _, at := range found {
+			w.Integer(int64(at))
+		}
+	}), nil
+}

@@ -1,0 +1,244 @@
+package redis
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+const (
+	NeedsOneTag         = "the keys need one {tag}"
+	NotAtomicAcrossTags = "keys without one {tag} change one after the other"
+	oneByOne            = "the keys are done one by one"
+
+	errSameKeys Error = "ERR source and destination objects are the same"
+	errOtherDB  Error = "ERR COPY stays in its database"
+)
+
+// moveCommands are the commands that change several keys together.
+var moveCommands = []Command{
+	{
+		Name: "lmove", Syntax: "source destination LEFT|RIGHT LEFT|RIGHT", Arity: 5, Flags: Write | DenyOOM, Keys: twoKeys, Group: "list", Since: "6.2.0",
+		ParseTxn: orNull(moveBetween), Differs: NeedsOneTag,
+	},
+	{
+		Name: "rpoplpush", Syntax: "source destination", Arity: 3, Flags: Write | DenyOOM, Keys: twoKeys, Group: "list", Since: "1.2.0",
+		ParseTxn: orNull(moveRound), Differs: NeedsOneTag,
+	},
+	{
+		Name: "blmove", Syntax: "source destination LEFT|RIGHT LEFT|RIGHT timeout", Arity: 6, Flags: Write | DenyOOM | Blocks, Keys: twoKeys,
+		Group: "list", Since: "6.2.0",
+		ParseBlocking: waitToMove(moveBetween), ParseTxn: orNull(withTimeout(moveBetween)), Differs: NeedsOneTag,
+	},
+	{
+		Name: "brpoplpush", Syntax: "source destination timeout", Arity: 4, Flags: Write | DenyOOM | Blocks, Keys: twoKeys, Group: "list", Since: "2.2.0",
+		ParseBlocking: waitToMove(moveRound), ParseTxn: orNull(withTimeout(moveRound)), Differs: NeedsOneTag,
+	},
+	{
+		Name: "smove", Syntax: "source destination member", Arity: 4, Flags: Write | Fast, Keys: twoKeys, Group: "set", Since: "1.0.0",
+		ParseTxn: moveMember, Differs: NeedsOneTag,
+	},
+	{
+		Name: "msetnx", Syntax: "key value [key value ...]", Arity: -3, Flags: Write | DenyOOM, Keys: pairs, Group: "string", Since: "1.0.1",
+		ParseTxn: setNone, Differs: NeedsOneTag,
+	},
+	{Name: "rename", Syntax: "key newkey", Arity: 3, Flags: Write, Keys: twoKeys, Group: "generic", Since: "1.0.0", ParseTxn: rename(false), Differs: NotAtomicAcrossTags},
+	{Name: "renamenx", Syntax: "key newkey", Arity: 3, Flags: Write | Fast, Keys: twoKeys, Group: "generic", Since: "1.0.0", ParseTxn: rename(true), Differs: NotAtomicAcrossTags},
+	{
+		Name: "copy", Syntax: "source destination [DB destination-db] [REPLACE]", Arity: -3, Flags: Write | DenyOOM, Keys: twoKeys, Group: "generic", Since: "6.2.0",
+		ParseTxn: copyKey, Differs: NotAtomicAcrossTags + "; no `DB`",
+	},
+}
+
+// twoKeys are a source and a destination.
+var twoKeys = KeySpec{1, 2, 1}
+
+// moveBetween is LMOVE and, without its timeout, BLMOVE.
+func moveBetween(args [][]byte) ([][]byte, Txn, error) {
+	from, to, err := parseEnds(args[3:5])
+	return args[1:3], move(from, to), err
+}
+
+// moveRound is RPOPLPUSH and BRPOPLPUSH.
+func moveRound(args [][]byte) ([][]byte, Txn, error) {
+	return args[1:3], move(tail, head), nil
+}
+
+// waitToMove returns the waits of a command that moves an element as soon as there is one.
+func waitToMove(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) (*Blocking, error) {
+	return func(args [][]byte) (*Blocking, error) {
+		args = append([][]byte{nil}, args...)
+		keys, do, err := parse(args)
+		if err == nil && !OneTag(keys) {
+			err = ErrCrossSlot
+		}
+		if err != nil {
+			return nil, err
+		}
+		timeout, err := parseTimeout(args[len(args)-1])
+		return &Blocking{Keys: keys[:1], Destination: keys[1], Move: do, Form: node.List, Timeout: timeout}, err
+	}
+}
+
+// withTimeout is a command whose last argument is a timeout.
+func withTimeout(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) ([][]byte, Txn, error) {
+	return func(args [][]byte) ([][]byte, Txn, error) {
+		keys, do, err := parse(args)
+		if err == nil {
+			_, err = parseTimeout(args[len(args)-1])
+		}
+		return keys, do, err
+	}
+}
+
+// orNull is a command that replies with null instead of waiting.
+func orNull(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) ([][]byte, Txn, error) {
+	return func(args [][]byte) ([][]byte, Txn, error) {
+		keys, do, err := parse(args)
+		return keys, func(v []*Value, w *Reply) {
+			from := len(w.Out)
+			if do(v, w); len(w.Out) == from {
+				w.Null()
+			}
+		}, err
+	}
+}
+
+// move takes an element from an end of the first list and puts it at one of the second, which may be the same. Without
+// any, it has no reply.
+func move(from, to listEnd) Txn {
+	return func(v []*Value, w *Reply) {
+		var taken items
+		give := editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+			putAt(list, to, taken)
+			return w.popped(taken)
+		})
+		take := editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+			if list.Len() == 0 {
+				return false
+			}
+			if v[1] != v[0] {
+				if _, err := v[1].collection(node.List); err != nil {
+					w.Fail(err)
+					return false
+				}
+			}
+			taken = takeFrom(list, from, 1)
+			if v[1] == v[0] {
+				putAt(list, to, taken)
+				w.popped(taken)
+			}
+			return true
+		})
+		if take(v[0], w); len(taken) > 0 && v[1] != v[0] {
+			give(v[1], w)
+		}
+	}
+}
+
+// moveMember is SMOVE.
+func moveMember(args [][]byte) ([][]byte, Txn, error) {
+	member := args[3]
+	return args[1:3], func(v []*Value, w *Reply) {
+		from, err := v[0].collection(node.Set)
+		to, err2 := v[1].collection(node.Set)
+		if err := errors.Join(err, err2); err != nil {
+			w.Fail(ErrWrongType)
+			return
+		}
+		found, there := from.Find(member)[0] != nil, to.Find(member)[0] != nil
+		if found && v[0] != v[1] {
+			from.Remove(member)
+			to.Put(items{member})
+		}
+		w.Bool(found)
+		if !v[0].check(from) || !v[1].check(to) || !found || v[0] == v[1] {
+			return
+		}
+		v[0].commit(node.Set, from)
+		if !there { // else the key stays as it is, also for those who watch it
+			v[1].commit(node.Set, to)
+		}
+	}, nil
+}
+
+// setNone is MSETNX.
+func setNone(args [][]byte) (keys [][]byte, do Txn, err error) {
+	if len(args)%2 == 0 {
+		return nil, nil, WrongArity("msetnx")
+	}
+	for i := 1; i < len(args); i += 2 {
+		keys = append(keys, args[i])
+	}
+	return keys, func(v []*Value, w *Reply) {
+		none := !slices.ContainsFunc(v, func(v *Value) bool { return v.found })
+		for i := range v {
+			if none {
+				v[i].set(args[2+2*i])
+			}
+		}
+		w.Bool(none)
+	}, nil
+}
+
+// rename is RENAME and, if there must be no such key, RENAMENX.
+func rename(none bool) func([][]byte) ([][]byte, Txn, error) {
+	return func(args [][]byte) ([][]byte, Txn, error) {
+		return args[1:3], func(v []*Value, w *Reply) {
+			switch {
+			case !v[0].found:
+				w.Fail(ErrNoKey)
+			case v[0].chunked:
+				w.Fail(ErrChunked)
+			case none && v[1].found:
+				w.Bool(false)
+			default:
+				if v[0] != v[1] {
+					v[1].CopyFrom(v[0])
+					v[0].remove()
+				}
+				if none {
+					w.Bool(true)
+				} else {
+					w.OK()
+				}
+			}
+		}, nil
+	}
+}
+
+// copyKey is COPY.
+func copyKey(args [][]byte) ([][]byte, Txn, error) {
+	replace, err := ParseCopy(args)
+	return args[1:3], func(v []*Value, w *Reply) {
+		switch {
+		case v[0].found && v[0].chunked:
+			w.Fail(ErrChunked)
+		case !v[0].found, v[1].found && !replace:
+			w.Bool(false)
+		default:
+			v[1].CopyFrom(v[0])
+			w.Bool(true)
+		}
+	}, err
+}
+
+func ParseCopy(args [][]byte) (replace bool, err error) {
+	if bytes.Equal(args[1], args[2]) {
+		return false, errSameKeys
+	}
+	for rest := args[3:]; len(rest) > 0; rest = rest[1:] {
+		switch {
+		case bytes.EqualFold(rest[0], []byte("replace")):
+			replace = true
+		case bytes.EqualFold(rest[0], []byte("db")) && len(rest) > 1:
+			return false, errOtherDB
+		default:
+			return false, ErrSyntax
+		}
+	}
+	return replace, nil
+}

@@ -1,0 +1,123 @@
+package redis
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+// Commands that take elements from an end of the first of several lists or sorted sets that has some.
+
+// popDiffers is what is different about those that wait.
+const popDiffers = "the clients of a process come in their order, and wait for 5,000 keys at most; in MULTI and scripts, one key"
+
+// oneAtOnce is what is different about the others.
+const oneAtOnce = "in MULTI and scripts, one key"
+
+// popping returns a command that says how many keys and elements: LMPOP, ZMPOP and, with a timeout before that, BLMPOP
+// and BZMPOP.
+func popping(name, group string, ends [2]string, take func(key []byte, last bool, count int64) Change) Command {
+	c := Command{
+		Name: name, Syntax: "numkeys key [key ...] " + ends[0] + "|" + ends[1] + " [COUNT count]", Arity: -4, Flags: Write | MovableKeys,
+		Group: group, Since: "7.0.0", numKeysAt: 1, Differs: oneAtOnce,
+	}
+	form := node.List
+	if group == "sorted-set" {
+		form = node.SortedSet
+	}
+	if name[0] == 'b' {
+		c.Syntax, c.Arity, c.Flags, c.numKeysAt, c.Differs = "timeout "+c.Syntax, -5, Write|MovableKeys|Blocks, 2, popDiffers
+	}
+	c.ParseBlocking = func(args [][]byte) (*Blocking, error) {
+		keys, last, count, err := parsePopping(args[c.numKeysAt:], ends)
+		w := &Blocking{Keys: keys, Form: form, NoWait: c.numKeysAt == 1, Take: func(key []byte) Change { return take(key, last, count) }}
+		if err == nil && !w.NoWait {
+			w.Timeout, err = parseTimeout(args[1])
+		}
+		return w, err
+	}
+	c.ParseKey = func(args [][]byte) (Change, error) {
+		return withoutBlocking(c.ParseBlocking, (*Reply).NullArray)(args[1:])
+	}
+	return c
+}
+
+// parsePopping reads how many keys there are, these, an end, and how many elements to take.
+func parsePopping(args [][]byte, ends [2]string) (keys [][]byte, last bool, count int64, err error) {
+	n, ok := ParseInt(args[0])
+	if !ok || n < 1 {
+		return nil, false, 0, Error("ERR numkeys should be greater than 0")
+	}
+	if n >= int64(len(args)-1) {
+		return nil, false, 0, ErrSyntax
+	}
+	keys, args = args[1:n+1], args[n+1:]
+	last = bytes.EqualFold(args[0], []byte(ends[1]))
+	switch {
+	case !last && !bytes.EqualFold(args[0], []byte(ends[0])):
+		return nil, false, 0, ErrSyntax
+	case len(args) == 1:
+		return keys, last, 1, nil
+	case len(args) == 2 || !bytes.EqualFold(args[1], []byte("count")):
+		return nil, false, 0, ErrSyntax
+	}
+	count, ok = ParseInt(args[2])
+	switch {
+	case !ok || count < 1:
+		return nil, false, 0, Error("ERR count should be greater than 0")
+	case len(args) > 3:
+		return nil, false, 0, ErrSyntax
+	}
+	return keys, last, min(count, math.MaxInt32), nil
+}
+
+// popElements takes elements from an end of a list, and replies with the key and them.
+func popElements(key []byte, last bool, count int64) Change {
+	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
+		taken := takeFrom(list, listEnd(last), count)
+		if len(taken) == 0 {
+			return false
+		}
+		w.Array(2)
+		w.Bulk(key)
+		w.Array(len(taken))
+		return w.popped(taken)
+	})
+}
+
+// popRanked takes members from an end of a sorted set, and replies with the key and each with its score.
+func popRanked(key []byte, greatest bool, count int64) Change {
+	return popScores(greatest, count, func(taken sorted, w *Reply) {
+		if len(taken) == 0 {
+			return
+		}
+		w.Array(2)
+		w.Bulk(key)
+		w.Array(len(taken))
+		for _, m := range taken {
+			w.Array(2)
+			w.Bulk(m.member)
+			w.score(m.score)
+		}
+	})
+}
+
+// popRankedWaiting is BZPOPMIN and BZPOPMAX.
+func popRankedWaiting(greatest bool) func([][]byte) (*Blocking, error) {
+	return func(args [][]byte) (*Blocking, error) {
+		last := len(args) - 1
+		timeout, err := parseTimeout(args[last])
+		return &Blocking{Keys: args[:last], Form: node.SortedSet, Timeout: timeout, Take: func(key []byte) Change {
+			return popScores(greatest, 1, func(taken sorted, w *Reply) {
+				if len(taken) > 0 {
+					w.Array(3)
+					w.Bulk(key)
+					w.Bulk(taken[0].member)
+					w.score(taken[0].score)
+				}
+			})
+		}}, err
+	}
+}

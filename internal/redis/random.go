@@ -1,0 +1,162 @@
+package redis
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+// maxSample is for how many bytes a command may name the same items again and again. Without that, all short items of a
+// large collection take about as much.
+const maxSample = 4 << 20
+
+// sample returns so many elements of a collection at random: none twice, or, if count is negative, each as if it were
+// the first.
+func sample(c *collection.Collection, count int64) (items, error) {
+	n := c.Len()
+	switch {
+	case n == 0 || count == 0:
+		return nil, nil
+	case count >= int64(n):
+		return c.All(), nil
+	case count > 0:
+		return c.Pick(draw(int(count), n)), nil
+	}
+	again := make([]int, 0, min(-count, maxSample/24))
+	for ; count < 0; count++ {
+		if len(again) == cap(again) {
+			return nil, ErrReplyTooLarge
+		}
+		again = append(again, rand.IntN(n))
+	}
+	some, size := c.Pick(again), 0
+	for _, item := range some {
+		size += len(item) + 24 // with the slice that names it
+	}
+	if size > maxSample {
+		return nil, ErrReplyTooLarge
+	}
+	return some, nil
+}
+
+// draw returns count numbers below n at random, no two the same (R. Floyd).
+func draw(count, n int) []int {
+	drawn, is := make([]int, 0, count), make(map[int]bool, count)
+	for i := n - count; i < n; i++ {
+		at := rand.IntN(i + 1)
+		if is[at] {
+			at = i
+		}
+		is[at] = true
+		drawn = append(drawn, at)
+	}
+	rand.Shuffle(count, func(i, j int) { drawn[i], drawn[j] = drawn[j], drawn[i] })
+	return drawn
+}
+
+// parseSample reads how many items a command wants at random.
+func parseSample(arg []byte) (int64, error) {
+	count, ok := ParseInt(arg)
+	switch {
+	case !ok:
+		return 0, ErrInteger
+	case count == math.MinInt64:
+		return 0, fmt.Errorf("ERR value is out of range, value must between %d and %d", -math.MaxInt64, math.MaxInt64)
+	}
+	return count, nil
+}
+
+// any returns the key of a command that names one element.
+func anyName(form node.Form) Change {
+	return readCollection(form, func(c *collection.Collection, w *Reply) {
+		some, _ := sample(c, 1)
+		w.any(some)
+	})
+}
+
+// randomFields is HRANDFIELD.
+func randomFields(args [][]byte) (Change, error) {
+	if len(args) == 1 {
+		return anyName(node.Hash), nil
+	}
+	count, err := parseSample(args[1])
+	values := len(args) == 3 && bytes.EqualFold(args[2], []byte("withvalues"))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(args) > 2 && !values:
+		return nil, ErrSyntax
+	case values && (count > math.MaxInt64/2 || count < -math.MaxInt64/2):
+		return nil, Error("ERR value is out of range")
+	}
+	return readCollection(node.Hash, func(hash *collection.Collection, w *Reply) {
+		some, err := sample(hash, count)
+		switch {
+		case err != nil:
+			w.Fail(err)
+		case !values:
+			w.Bulks(column(some, 0, 2))
+		case w.RESP3:
+			w.Array(len(some) / 2)
+			for pair := range slices.Chunk(some, 2) {
+				w.Bulks(pair)
+			}
+		default:
+			w.Bulks(some)
+		}
+	}), nil
+}
+
+// randomMembers is SRANDMEMBER.
+func randomMembers(args [][]byte) (Change, error) {
+	switch len(args) {
+	case 1:
+		return anyName(node.Set), nil
+	case 2:
+		count, err := parseSample(args[1])
+		return readCollection(node.Set, func(set *collection.Collection, w *Reply) {
+			some, err := sample(set, count)
+			if err != nil {
+				w.Fail(err)
+				return
+			}
+			w.Bulks(some)
+		}), err
+	}
+	return nil, ErrSyntax
+}
+
+// popMembers is SPOP.
+func popMembers(args [][]byte) (Change, error) {
+	count, say := int64(1), (*Reply).any
+	switch len(args) {
+	case 1:
+	case 2:
+		var ok bool
+		if count, ok = ParseInt(args[1]); !ok || count < 0 {
+			return nil, Error("ERR value is out of range, must be positive")
+		}
+		say = (*Reply).members
+	default:
+		return nil, ErrSyntax
+	}
+	return editCollection(node.Set, func(set *collection.Collection, w *Reply) bool {
+		popped, _ := sample(set, count)
+		say(w, popped)
+		return len(popped) > 0 && set.Remove(popped...) > 0
+	}), nil
+}
+
+// any is the first name in a list, if there is one.
+func (w *Reply) any(list items) {
+	if len(list) == 0 {
+		w.Null()
+		return
+	}
+	w.Bulk(list[0])
+}

@@ -1,0 +1,153 @@
+package redis
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+// Replay holds one key in memory while commands are applied to it, without a ring. Importers use it to compute the
+// result of an append-only file.
+type Replay struct{ v Value }
+
+// commandsByName indexes [Commands].
+var commandsByName = sync.OnceValue(func() map[string]*Command {
+	index := make(map[string]*Command)
+	for _, cmd := range Commands() {
+		index[cmd.Name] = &cmd
+	}
+	return index
+})
+
+// resolve returns the command that args name, and checks the number of arguments.
+func resolve(args [][]byte) (*Command, error) {
+	cmd := commandsByName()[strings.ToLower(string(args[0]))]
+	switch {
+	case cmd == nil:
+		return nil, UnknownCommand(args)
+	case !cmd.Accepts(len(args)):
+		return nil, WrongArity(cmd.Name)
+	}
+	return cmd, nil
+}
+
+// ErrTooLarge says that a collection is larger than it may be. The key is of no use any more.
+var ErrTooLarge = errors.New("the collection is too large")
+
+// ReplayOf returns a key that has a value, or none if that is nil.
+func ReplayOf(form node.Form, b []byte) *Replay {
+	r := &Replay{}
+	r.v.Load(Backing{}, &node.Result{Found: b != nil, Form: form, Value: b, Size: len(b)}, 0)
+	return r
+}
+
+// Do applies a command to the key, which must be the command's first argument, and returns the reply in RESP2. The key
+// may keep references to args. Do returns [ErrTooLarge] if a collection grows beyond most bytes. Other errors are the
+// ones that a Redis client would get.
+func (r *Replay) Do(args [][]byte, most int) ([]byte, error) {
+	return r.do(args, most, time.Now().UnixMilli())
+}
+
+// Apply is Do for a command that was logged at an unknown time in the past. An absolute expiry never deletes the key,
+// because a later command may have cleared it in time. Apply also returns [ErrTooLarge] if a string would grow beyond
+// most bytes.
+func (r *Replay) Apply(args [][]byte, most int) ([]byte, error) {
+	reply, err := r.do(args, most, 0)
+	if errors.Is(err, errBitAt) {
+		if at, ok := ParseInt(args[2]); ok && at/8 >= int64(most) {
+			return nil, ErrTooLarge
+		}
+	}
+	if errors.Is(err, ErrStringTooLong) || r.v.form == node.Plain && r.v.size > most {
+		return nil, ErrTooLarge
+	}
+	return reply, err
+}
+
+func (r *Replay) do(args [][]byte, most int, now int64) ([]byte, error) {
+	cmd, err := resolve(args)
+	if err != nil {
+		return nil, err
+	}
+	if cmd.ParseKey == nil {
+		return nil, fmt.Errorf("%s is not a command on a single key", cmd.Name)
+	}
+	do, err := cmd.ParseKey(args[cmd.Keys.First:])
+	if err != nil {
+		return nil, err
+	}
+	r.v.now, r.v.backing.Sizes = now, collection.SizesFor(most)
+	var w Reply
+	if do(&r.v, &w); r.tooLarge(most) {
+		return nil, ErrTooLarge
+	}
+	if text, failed := bytes.CutPrefix(w.Out, []byte("-")); failed {
+		return nil, Error(strings.TrimSpace(string(text)))
+	}
+	return w.Out, nil
+}
+
+// Expiry returns when the key expires, in Unix milliseconds, or 0 if it does not.
+func (r *Replay) Expiry() int64 {
+	if r.v.expiry.never() {
+		return 0
+	}
+	return r.v.expiry.when(time.Now().UnixMilli())
+}
+
+// SetExpiry sets when the key expires, in Unix milliseconds; 0 means never. It does not delete the key.
+func (r *Replay) SetExpiry(at int64) { r.v.expiry = expiry{at: at} }
+
+// Found reports whether the key has a value.
+func (r *Replay) Found() bool { return r.v.found }
+
+// Size is about how many bytes of memory the key takes.
+func (r *Replay) Size() int {
+	if c := r.v.elements; c != nil {
+		return c.Size() + 48*c.Len()
+	}
+	return r.v.size
+}
+
+func (r *Replay) tooLarge(most int) bool { return r.v.elements != nil && r.v.elements.Size() > most }
+
+// Value returns the encoded value, or nil if the key does not exist. A later APPEND, SETRANGE or SETBIT on r may modify
+// the returned bytes.
+func (r *Replay) Value() []byte {
+	if r.v.elements != nil {
+		if op, err := r.v.Write(); err == nil && op != nil && op.Kind == node.OpPut {
+			return op.Value
+		}
+	}
+	return r.v.bytes
+}
+
+// Store applies SUNIONSTORE or one of its relatives to the key, which is the destination. It calls of for each source.
+func (r *Replay) Store(args [][]byte, of func(key []byte) *Replay, most int) error {
+	cmd, err := resolve(args)
+	if err != nil {
+		return err
+	}
+	if !cmd.stores {
+		return fmt.Errorf("%s does not store a set", cmd.Name)
+	}
+	keys, err := sourcesOf(args)
+	if err != nil {
+		return err
+	}
+	sources := make([]*Value, len(keys))
+	for i, key := range keys {
+		sources[i] = &of(key).v
+	}
+	r.v.backing.Sizes = collection.SizesFor(most)
+	if _, err = r.v.store(args, sources); err == nil && r.tooLarge(most) {
+		err = ErrTooLarge
+	}
+	return err
+}

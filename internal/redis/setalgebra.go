@@ -1,0 +1,103 @@
+package redis
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+// setsCommand is one that makes one set of several. Each key replies with its members, and the join reads these.
+func setsCommand(name string, how mergeKind) Command {
+	return Command{
+		Name: name, Syntax: "key [key ...]", Arity: -2, Flags: ReadOnly, Keys: allKeys, Group: "set", Since: "1.0.0",
+		Differs:  oneByOne,
+		ParseKey: always(readCollection(node.Set, func(set *collection.Collection, w *Reply) { w.Bulks(set.All()) })), merge: how,
+	}
+}
+
+// setOperation makes one set of several, which come one by one.
+type setOperation struct {
+	how     mergeKind
+	sets    int            // in all
+	taken   int            // so far
+	members map[string]int // as many as there are sets: it is in the result
+}
+
+// read adds the next set, given as a reply that lists its members. It reports false if the reply is too large.
+func (c *setOperation) read(reply []byte) bool {
+	members, ok := decodeBulks(reply)
+	c.take(members)
+	return ok
+}
+
+// take adds the next set.
+func (c *setOperation) take(set items) {
+	if c.members == nil {
+		c.members = make(map[string]int)
+	}
+	for _, m := range set {
+		switch {
+		case c.how == union, c.how == difference && c.taken == 0:
+			c.members[string(m)] = c.sets
+		case c.how == difference:
+			delete(c.members, string(m))
+		case c.members[string(m)] == c.taken: // all sets before had it
+			c.members[string(m)]++
+		}
+	}
+	c.taken++
+}
+
+// result returns the members of the set that came out.
+func (c *setOperation) result() items {
+	var set items
+	for m, in := range c.members {
+		if in == c.sets {
+			set = append(set, []byte(m))
+		}
+	}
+	return set
+}
+
+// countCommon parses SINTERCARD.
+func countCommon(args [][]byte) ([][]byte, Query, error) {
+	keys, limit, err := parseCountCommon(args)
+	return keys, func(values []*Value, w *Reply) error {
+		common := setOperation{how: intersection, sets: len(values)}
+		for _, v := range values {
+			set, err := v.allItems(node.Set)
+			if err != nil {
+				return err
+			}
+			common.take(set)
+		}
+		w.Integer(min(limit, int64(len(common.result()))))
+		return nil
+	}, err
+}
+
+func parseCountCommon(args [][]byte) (keys [][]byte, limit int64, err error) {
+	n, ok := ParseInt(args[1])
+	rest := args[2:]
+	switch {
+	case !ok || n < 1:
+		return nil, 0, Error("ERR numkeys should be greater than 0")
+	case n > int64(len(rest)):
+		return nil, 0, Error("ERR Number of keys can't be greater than number of args")
+	}
+	keys, rest = rest[:n], rest[n:]
+	for ; len(rest) > 0; rest = rest[2:] {
+		if len(rest) == 1 || !bytes.EqualFold(rest[0], []byte("limit")) {
+			return nil, 0, ErrSyntax
+		}
+		if limit, ok = ParseInt(rest[1]); !ok || limit < 0 {
+			return nil, 0, Error("ERR LIMIT can't be negative")
+		}
+	}
+	if limit == 0 {
+		limit = math.MaxInt64
+	}
+	return keys, limit, nil
+}

@@ -1,0 +1,283 @@
+package redis
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redisfloat"
+	"github.com/chordkv/chord/node"
+)
+
+// rankRange finds the members that a command is about: those from one place up to another. In reverse it looks for them
+// from the end, which is the same unless names are asked for and scores differ.
+type rankRange func(set *collection.Collection, reverse bool) (from, to int)
+
+// order is by what a range goes.
+type order uint8
+
+const (
+	anyOrder order = iota
+	byRank
+	byScore
+	byName
+)
+
+// parseRange reads the two arguments that say where a range begins and ends.
+func (o order) parseRange(low, high []byte) (rankRange, error) {
+	switch o {
+	case byScore:
+		return scores(low, high)
+	case byName:
+		return names(low, high)
+	}
+	return ranks(low, high)
+}
+
+func ranks(low, high []byte) (rankRange, error) {
+	first, ok := ParseInt(low)
+	last, ok2 := ParseInt(high)
+	if !ok || !ok2 {
+		return nil, ErrInteger
+	}
+	return func(set *collection.Collection, reverse bool) (int, int) {
+		from, to := indexRange(set, first, last)
+		if reverse {
+			return set.Len() - to, set.Len() - from
+		}
+		return from, to
+	}, nil
+}
+
+// parseScoreEdge reads the least or the greatest score of a range; open: it does not belong to the range itself.
+func parseScoreEdge(arg []byte) (score float64, open, ok bool) {
+	arg, open = bytes.CutPrefix(arg, []byte("("))
+	score, ok = redisfloat.ParseScore(arg)
+	return score, open, ok || len(arg) == 0 // nothing is 0 here
+}
+
+func scores(low, high []byte) (rankRange, error) {
+	least, above, ok := parseScoreEdge(low)
+	most, below, ok2 := parseScoreEdge(high)
+	if !ok || !ok2 {
+		return nil, Error("ERR min or max is not a float")
+	}
+	return func(set *collection.Collection, _ bool) (int, int) {
+		from, to := rankOfScore(set, least, above), rankOfScore(set, most, !below)
+		return from, max(from, to)
+	}, nil
+}
+
+// rankOfScore returns how many members have a lesser score; with also, the same is less.
+func rankOfScore(set *collection.Collection, score float64, also bool) int {
+	if also && math.IsInf(score, 1) {
+		return set.Len()
+	}
+	if also {
+		score = math.Nextafter(score, math.Inf(1))
+	}
+	return set.Rank(score, nil)
+}
+
+// nameEdge is the least or the greatest name that a range has.
+type nameEdge struct {
+	end  int    // -1: before all names, 1: behind them
+	name []byte // else
+	open bool   // the name itself does not belong to the range
+}
+
+func parseNameEdge(arg []byte) (e nameEdge, ok bool) {
+	switch {
+	case string(arg) == "-":
+		e.end = -1
+	case string(arg) == "+":
+		e.end = 1
+	case len(arg) > 0 && (arg[0] == '[' || arg[0] == '('):
+		e.open, e.name = arg[0] == '(', arg[1:]
+	default:
+		return e, false
+	}
+	return e, true
+}
+
+// compare says where a member is.
+func (e *nameEdge) compare(m scored) int {
+	if e.end != 0 {
+		return -e.end
+	}
+	return bytes.Compare(m.member, e.name)
+}
+
+// rank returns how many members are before the edge, all of which have one score; with also, the edge itself is.
+func (e *nameEdge) rank(set *collection.Collection, score float64, also bool) int {
+	switch {
+	case e.end < 0:
+		return 0
+	case e.end > 0:
+		return set.Len()
+	case also:
+		return set.Rank(score, append(bytes.Clone(e.name), 0)) // the next name that is possible
+	}
+	return set.Rank(score, e.name)
+}
+
+func names(low, high []byte) (rankRange, error) {
+	least, ok := parseNameEdge(low)
+	most, ok2 := parseNameEdge(high)
+	if !ok || !ok2 {
+		return nil, Error("ERR min or max not valid string range item")
+	}
+	return func(set *collection.Collection, reverse bool) (from, to int) {
+		if !set.Large() {
+			return namesIn(scoredOf(set.All()), &least, &most, reverse)
+		}
+		score := scoredOf(set.Slice(0, 1)) // that of all members, or there is no order of names
+		if len(score) == 0 {
+			return 0, 0
+		}
+		from, to = least.rank(set, score[0].score, least.open), most.rank(set, score[0].score, !most.open)
+		return from, max(from, to)
+	}, nil
+}
+
+// namesIn finds names as Redis does in a small set, also if scores differ, and so the names are not in order.
+func namesIn(set sorted, least, most *nameEdge, reverse bool) (from, to int) {
+	above := func(m scored) bool { c := least.compare(m); return c > 0 || c == 0 && !least.open }
+	below := func(m scored) bool { c := most.compare(m); return c < 0 || c == 0 && !most.open }
+	n := len(set)
+	if n == 0 || !above(set[n-1]) || !below(set[0]) {
+		return 0, 0
+	}
+	if reverse {
+		for to = n; to > 0 && !below(set[to-1]); {
+			to--
+		}
+		for from = to; from > 0 && above(set[from-1]); {
+			from--
+		}
+		return from, to
+	}
+	for from < n && !above(set[from]) {
+		from++
+	}
+	for to = from; to < n && below(set[to]); {
+		to++
+	}
+	return from, to
+}
+
+// query is a ZRANGE, or one of the older commands that do a part of what it does.
+type query struct {
+	by            order
+	reverse       bool
+	scores        bool
+	offset, count int64 // of LIMIT; a negative count is no limit
+}
+
+// rangeBy is the key of these commands. ZRANGE itself has anyOrder: its options say in which order, and if in reverse.
+func rangeBy(by order, reverse bool) func([][]byte) (Change, error) {
+	return func(args [][]byte) (Change, error) {
+		q := query{by: by, reverse: reverse, count: -1}
+		if err := q.parse(args[3:]); err != nil {
+			return nil, err
+		}
+		low, high := args[1], args[2]
+		if q.reverse && q.by != byRank {
+			low, high = high, low
+		}
+		find, err := q.by.parseRange(low, high)
+		if err != nil {
+			return nil, err
+		}
+		return readCollection(node.SortedSet, func(set *collection.Collection, w *Reply) {
+			from, to := find(set, q.reverse)
+			from, to = q.limit(from, to)
+			found := scoredOf(set.Slice(from, to))
+			if q.reverse {
+				found = found.reversed()
+			}
+			w.scored(found, q.scores)
+		}), nil
+	}
+}
+
+func (q *query) parse(args [][]byte) error {
+	free := q.by == anyOrder
+	for ; len(args) > 0; args = args[1:] {
+		switch word := string(bytes.ToUpper(args[0])); {
+		case word == "WITHSCORES":
+			q.scores = true
+		case word == "LIMIT" && len(args) > 2:
+			var ok, ok2 bool
+			q.offset, ok = ParseInt(args[1])
+			q.count, ok2 = ParseInt(args[2])
+			if !ok || !ok2 {
+				return ErrInteger
+			}
+			args = args[2:]
+		case word == "REV" && free && !q.reverse:
+			q.reverse = true
+		case word == "BYSCORE" && q.by == anyOrder:
+			q.by = byScore
+		case word == "BYLEX" && q.by == anyOrder:
+			q.by = byName
+		default:
+			return ErrSyntax
+		}
+	}
+	if q.by == anyOrder {
+		q.by = byRank
+	}
+	if q.by == byRank && q.count == -1 {
+		q.offset = 0 // LIMIT with this count is allowed, and means nothing
+	}
+	switch {
+	case q.by == byRank && q.count != -1:
+		return Error("ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX")
+	case q.by == byName && q.scores:
+		return Error("ERR syntax error, WITHSCORES not supported in combination with BYLEX")
+	}
+	return nil
+}
+
+// limit returns what LIMIT leaves of the members from one place up to another.
+func (q *query) limit(from, to int) (int, int) {
+	n := int64(to - from)
+	if q.offset < 0 || q.offset >= n {
+		return 0, 0
+	}
+	if n -= q.offset; q.count >= 0 {
+		n = min(n, q.count)
+	}
+	if q.reverse {
+		to -= int(q.offset)
+		return to - int(n), to
+	}
+	from += int(q.offset)
+	return from, from + int(n)
+}
+
+// countBy is the key of ZCOUNT and ZLEXCOUNT.
+func countBy(by order) func([][]byte) (Change, error) {
+	return func(args [][]byte) (Change, error) {
+		find, err := by.parseRange(args[1], args[2])
+		if err != nil {
+			return nil, err
+		}
+		return readCollection(node.SortedSet, func(set *collection.Collection, w *Reply) {
+			from, to := find(set, false)
+			w.Integer(int64(to - from))
+		}), nil
+	}
+}
+
+// removeBy is the key of the commands that remove a range.
+func removeBy(by order) func([][]byte) (Change, error) {
+	return func(args [][]byte) (Change, error) {
+		find, err := by.parseRange(args[1], args[2])
+		if err != nil {
+			return nil, err
+		}
+		return cutScored(find, false, func(taken sorted, w *Reply) { w.Integer(int64(len(taken))) }), nil
+	}
+}

@@ -1,0 +1,146 @@
+package redis
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+// storeCommands are the commands that put into one key what others have together.
+var storeCommands = []Command{
+	storing("sinterstore", "destination key [key ...]", "set", "1.0.0"),
+	storing("sunionstore", "destination key [key ...]", "set", "1.0.0"),
+	storing("sdiffstore", "destination key [key ...]", "set", "1.0.0"),
+	storing("zinterstore", "destination numkeys key [key ...]"+joinSyntax, "sorted-set", "2.0.0"),
+	storing("zunionstore", "destination numkeys key [key ...]"+joinSyntax, "sorted-set", "2.0.0"),
+	storing("zdiffstore", "destination numkeys key [key ...]", "sorted-set", "6.2.0"),
+	storing("zrangestore", "destination source min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]", "sorted-set", "6.2.0"),
+}
+
+const joinSyntax = " [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX]"
+
+// Stores reports whether the command is SUNIONSTORE or one of its relatives. Its ParseTxn returns the destination and
+// then the sources, which it only reads.
+func (c *Command) Stores() bool { return c.stores }
+
+func storing(name, syntax, group, since string) Command {
+	c := Command{
+		Name: name, Syntax: syntax, Arity: -3, Flags: Write | DenyOOM, Keys: KeySpec{1, -1, 1}, Group: group, Since: since, ParseTxn: parseStore, stores: true,
+		Differs: NotAtomicAcrossTags,
+	}
+	switch {
+	case name == "zrangestore":
+		c.Arity, c.Keys = -5, twoKeys
+	case group == "sorted-set":
+		c.Arity, c.Flags, c.Keys = -4, c.Flags|MovableKeys, oneKey
+	}
+	return c
+}
+
+// parseStore reads the destination and all sources.
+func parseStore(args [][]byte) ([][]byte, Txn, error) {
+	sources, err := sourcesOf(args)
+	keys := append([][]byte{args[1]}, sources...)
+	return keys, func(values []*Value, w *Reply) {
+		count, err := values[0].store(args, values[1:])
+		values[0].replyCount(w, count, err)
+	}, err
+}
+
+// replyCount replies with a number, or with what is wrong with the command.
+func (v *Value) replyCount(w *Reply, n int, err error) {
+	switch {
+	case err == nil:
+		w.Integer(int64(n))
+	case errors.As(err, new(Error)):
+		w.Fail(err)
+	default:
+		v.err = err
+	}
+}
+
+// sourcesOf returns the keys that a command of forStores reads.
+func sourcesOf(args [][]byte) ([][]byte, error) {
+	switch name := strings.ToLower(string(args[0])); {
+	case name[0] == 's':
+		return args[2:], nil
+	case name == "zrangestore":
+		return args[2:3], nil
+	default:
+		sources, _, err := countedKeys(name, args[2:])
+		return sources, err
+	}
+}
+
+// store gives the key what a command of forStores finds in its sources, whatever it had, and returns how much that is.
+func (v *Value) store(args [][]byte, sources []*Value) (count int, err error) {
+	sets := make([]*Value, len(sources))
+	for i, source := range sources {
+		sets[i] = new(*source)
+	}
+	var set sorted
+	switch name := strings.ToLower(string(args[0])); name {
+	case "sinterstore", "sunionstore", "sdiffstore":
+		joined := setOperation{how: map[byte]mergeKind{'i': intersection, 'u': union, 'd': difference}[name[1]], sets: len(sets)}
+		for i := range sets {
+			members, err := sets[i].allItems(node.Set)
+			if err != nil {
+				return 0, err
+			}
+			joined.take(members)
+		}
+		members := joined.result()
+		slices.SortFunc(members, bytes.Compare)
+		v.replace(node.Set, members)
+		return len(members), nil
+	case "zrangestore":
+		set, err = sets[0].within(args[2:])
+	default:
+		how := map[byte]sortedJoin{'i': interSorted, 'u': unionSorted, 'd': diffSorted}[name[1]]
+		how.store = true
+		set, _, err = how.of(sets, args[3+len(sources):])
+	}
+	if err != nil {
+		return 0, err
+	}
+	slices.SortFunc(set, scored.compare)
+	v.replace(node.SortedSet, set.items())
+	return len(set), nil
+}
+
+// replace gives the key a collection of these elements, whatever it had. It does not expire.
+func (v *Value) replace(form node.Form, elements items) {
+	v.remove()
+	v.commit(form, collection.Of(form, v.backing.Key, elements, v.backing.Ring, v.backing.Sizes))
+}
+
+// within returns the members that ZRANGE finds.
+func (v *Value) within(args [][]byte) (sorted, error) {
+	if i := slices.IndexFunc(args[3:], func(word []byte) bool { return bytes.EqualFold(word, []byte("withscores")) }); i >= 0 {
+		if err := (&query{by: anyOrder, count: -1}).parse(args[3 : 3+i]); err == error(ErrInteger) { // that came first
+			return nil, err
+		}
+		return nil, ErrSyntax
+	}
+	do, err := rangeBy(anyOrder, false)(args)
+	if err != nil {
+		return nil, err
+	}
+	var w Reply
+	if do(v, &w); w.Out[0] == '-' {
+		return nil, Error(bytes.TrimSpace(w.Out[1:]))
+	}
+	members, ok := decodeBulks(w.Out)
+	if !ok {
+		return nil, ErrReplyTooLarge
+	}
+	c, err := v.collection(node.SortedSet)
+	if err != nil {
+		return nil, err
+	}
+	return scoredOf(slices.Concat(c.Find(members...)...)), nil
+}

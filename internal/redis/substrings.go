@@ -1,0 +1,115 @@
+package redis
+
+const (
+	errOffset Error = "ERR offset is out of range"
+	errBitAt  Error = "ERR bit offset is not an integer or out of range"
+	errBit    Error = "ERR bit is not an integer or out of range"
+	maxString       = 32 << 20 // bytes of the largest value that a ring may allow
+)
+
+func getRange(args [][]byte) (Change, error) {
+	from, ok := ParseInt(args[1])
+	to, ok2 := ParseInt(args[2])
+	if !ok || !ok2 {
+		return nil, ErrInteger
+	}
+	return func(v *Value, w *Reply) {
+		if err := v.plain(); err != nil {
+			w.Fail(err)
+			return
+		}
+		w.Bulk(part(v.bytes, from, to))
+	}, nil
+}
+
+// part returns the bytes from one place through another, which count from the end if they are negative.
+func part(b []byte, from, to int64) []byte {
+	n := int64(len(b))
+	if from < 0 && to < 0 && from > to {
+		return nil
+	}
+	if from < 0 {
+		from = max(from+n, 0)
+	}
+	if to < 0 {
+		to = max(to+n, 0)
+	}
+	if to = min(to, n-1); from > to {
+		return nil
+	}
+	return b[from : to+1]
+}
+
+func setRange(args [][]byte) (Change, error) {
+	at, ok := ParseInt(args[1])
+	switch {
+	case !ok:
+		return nil, ErrInteger
+	case at < 0:
+		return nil, errOffset
+	}
+	b := args[2]
+	return func(v *Value, w *Reply) {
+		switch err := v.plain(); {
+		case err != nil:
+			w.Fail(err)
+			return
+		case len(b) == 0: // not even a key begins to be there
+		case at > int64(v.backing.Sizes.Most-len(b)): // before there is room for it
+			w.Fail(ErrStringTooLong)
+			return
+		default:
+			copy(v.extend(int(at) + len(b))[at:], b)
+		}
+		w.Integer(int64(v.size))
+	}, nil
+}
+
+func parseBitAt(arg []byte) (int64, error) {
+	at, ok := ParseInt(arg)
+	if !ok || at < 0 || at >= 8*maxString {
+		return 0, errBitAt
+	}
+	return at, nil
+}
+
+func setBit(args [][]byte) (Change, error) {
+	at, err := parseBitAt(args[1])
+	if err != nil {
+		return nil, err
+	}
+	if len(args[2]) != 1 || args[2][0] != '0' && args[2][0] != '1' {
+		return nil, errBit
+	}
+	bit := args[2][0] - '0'
+	return func(v *Value, w *Reply) {
+		err := v.plain()
+		if err == nil && at/8 >= int64(v.backing.Sizes.Most) {
+			err = errBitAt
+		}
+		if err != nil {
+			w.Fail(err)
+			return
+		}
+		grown, shift := v.extend(int(at/8+1)), 7-at%8
+		w.Integer(int64(grown[at/8] >> shift & 1))
+		grown[at/8] = grown[at/8]&^(1<<shift) | bit<<shift
+	}, nil
+}
+
+func getBit(args [][]byte) (Change, error) {
+	at, err := parseBitAt(args[1])
+	if err != nil {
+		return nil, err
+	}
+	return func(v *Value, w *Reply) {
+		switch err := v.plain(); {
+		case err != nil:
+			w.Fail(err)
+		case at/8 >= int64(len(v.bytes)):
+			w.Integer(0)
+		default:
+			w.Integer(int64(v.bytes[at/8] >> (7 - at%8) & 1))
+		}
+	}, nil
+}

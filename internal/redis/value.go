@@ -1,0 +1,186 @@
+package redis
+
+import (
+	"bytes"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+// Backing tells a [Value] where the pages of a large collection are stored, and which size limits apply. A value that
+// is only read, and is not a collection, needs none.
+type Backing struct {
+	Key   []byte          // the key in the ring, including its database prefix
+	Ring  collection.Ring // reads and writes pages; nil keeps the whole collection in memory
+	Sizes collection.Sizes
+}
+
+// Value is the state of one key while commands run on it. The caller loads it from the result of a get, applies any
+// number of commands, and stores the operation that [Value.Write] returns. A Value is not safe for concurrent use.
+type Value struct {
+	contents
+
+	backing Backing
+	stored  *node.Result // the result that the value was loaded from
+	now     int64        // Unix milliseconds
+	err     error        // see Err
+}
+
+// contents is the part of a Value that commands modify.
+type contents struct {
+	found   bool
+	form    node.Form
+	flags   uint64 // memcached's client flags
+	bytes   []byte
+	private bool // nothing else refers to bytes, so they may be modified in place
+	size    int  // the length of bytes, even if only metadata was read
+	chunked bool // bytes is the manifest of a value that is too large for one record
+	expiry  expiry
+
+	// elements is the open collection, once a command has asked for it. If a command has modified it, bytes is nil.
+	elements *collection.Collection
+
+	written bool // bytes, form or flags have changed
+	timed   bool // the expiry has changed
+}
+
+// NewValue returns a value that is loaded as by [Value.Load].
+func NewValue(b Backing, r *node.Result, now int64) *Value {
+	v := new(Value)
+	v.Load(b, r, now)
+	return v
+}
+
+// Load resets v to the result of a get, which it keeps and does not modify. Commands compare expiry times with now, in
+// Unix milliseconds.
+func (v *Value) Load(b Backing, r *node.Result, now int64) {
+	*v = Value{backing: b, stored: r, now: now}
+	if r.Found {
+		v.found, v.form, v.flags, v.bytes, v.size, v.chunked = true, r.Form, r.Flags, r.Value, r.Size, r.Manifest
+		v.expiry = expiry{in: r.Left, at: r.Expires}
+	}
+}
+
+// Key returns the key of the value's [Backing].
+func (v *Value) Key() []byte { return v.backing.Key }
+
+// Stored returns the result that v was loaded from.
+func (v *Value) Stored() *node.Result { return v.stored }
+
+// Modified reports whether a command has written, deleted or set the expiry of the key since it was loaded.
+func (v *Value) Modified() bool { return v.written || v.timed }
+
+// Err returns the error that invalidated v, typically a failed page read. If it is not nil, the caller must drop the
+// replies of all commands that ran on v. After [collection.ErrStale] it can read the key again and retry them.
+func (v *Value) Err() error { return v.err }
+
+// SetErr sets the error that Err returns.
+func (v *Value) SetErr(err error) { v.err = err }
+
+// Snapshot is the state of a [Value] at one moment.
+type Snapshot struct {
+	contents
+	err error
+}
+
+// Snapshot returns the current state of v, which later commands do not affect.
+func (v *Value) Snapshot() Snapshot {
+	v.private = false
+	s := Snapshot{v.contents, v.err}
+	if v.elements != nil {
+		s.elements = v.elements.Clone()
+	}
+	return s
+}
+
+// Restore undoes the commands that ran on v since it returned s. A snapshot can be restored only once.
+func (v *Value) Restore(s Snapshot) { v.contents, v.err = s.contents, s.err }
+
+// set replaces the value, whatever its type, with a string that does not expire.
+func (v *Value) set(b []byte) {
+	v.contents = contents{found: true, bytes: b, size: len(b), written: true, timed: true}
+}
+
+// edit replaces the bytes of the value, or creates it. Its type, flags and expiry stay.
+func (v *Value) edit(b []byte) {
+	v.found, v.bytes, v.private, v.size, v.elements, v.written = true, b, false, len(b), nil, true
+}
+
+// extend pads the string with zeros to at least size bytes, and returns it for the caller to modify. Only the first
+// call copies the string, so that a long series of APPEND or SETBIT commands takes linear time.
+func (v *Value) extend(size int) []byte {
+	b := v.bytes
+	if !v.private {
+		b = append(make([]byte, 0, max(len(b), size)), b...)
+	}
+	v.edit(append(b, make([]byte, max(size-len(b), 0))...))
+	v.private = true
+	return v.bytes
+}
+
+// remove deletes the value. A value that is created afterwards does not inherit its expiry.
+func (v *Value) remove() { v.contents = contents{timed: true} }
+
+// expire sets the expiry, and deletes the value if that time has passed.
+func (v *Value) expire(e expiry) {
+	if e.past(v.now) {
+		v.remove()
+		return
+	}
+	v.expiry, v.timed = e, true
+}
+
+// CopyFrom replaces v with a copy of another value, including its expiry. The caller must check from.Err afterwards.
+func (v *Value) CopyFrom(from *Value) {
+	c, err := (*collection.Collection)(nil), error(nil)
+	if from.form != node.Plain {
+		c, err = from.collection(from.form)
+	}
+	if c != nil && err == nil {
+		v.replace(from.form, c.All())
+		from.check(c)
+	} else { // a string, or a collection in an encoding that a Go program chose
+		v.set(from.bytes)
+		v.form, from.private = from.form, false
+	}
+	v.flags, v.expiry, v.timed = from.flags, from.expiry, true
+}
+
+// Write returns the put, delete or touch that stores v, without a key or a condition, or nil if nothing has changed.
+// For a large collection it first writes the pages that the new head refers to. They are invisible until the operation
+// is applied; if it never will be, call [Value.Discard].
+func (v *Value) Write() (*node.Op, error) {
+	switch {
+	case v.Err() != nil:
+		return nil, v.Err()
+	case !v.found && v.stored.Found:
+		return &node.Op{Kind: node.OpDelete}, nil
+	case !v.found || !v.Modified():
+		return nil, nil
+	}
+	op := &node.Op{Kind: node.OpTouch}
+	if v.written {
+		value := bytes.Clone(v.bytes)
+		if v.elements != nil {
+			var err error
+			if value, err = v.elements.Value(); err != nil {
+				return nil, err
+			}
+		}
+		op = &node.Op{Kind: node.OpPut, Value: value, Flags: v.flags, Form: v.form}
+	}
+	if v.timed {
+		op.TTL, op.Expires = v.expiry.op()
+	}
+	return op, nil
+}
+
+// HasCollection reports whether v holds an open collection. If it does not, Discard has nothing to do.
+func (v *Value) HasCollection() bool { return v.elements != nil }
+
+// Discard deletes the pages that Write has written. Call it only if the operation certainly did not take effect.
+func (v *Value) Discard(ring collection.Ring) {
+	if v.elements != nil {
+		v.elements.GiveUp(ring)
+	}
+}

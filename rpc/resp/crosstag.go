@@ -1,0 +1,160 @@
+package resp
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/node"
+)
+
+// acrossTags returns the fallback for a multi-key command whose keys have no common hash tag, or nil if such a command
+// is refused. A fallback is not atomic.
+func acrossTags(cmd *redis.Command) serveFunc {
+	switch {
+	case cmd.Name == "rename", cmd.Name == "renamenx":
+		return renameAcrossTags
+	case cmd.Name == "copy":
+		return copyAcrossTags
+	case cmd.Stores():
+		return storeAcrossTags
+	}
+	return nil
+}
+
+// renameAcrossTags renames a key if the other one has another tag. The new one is there before the old one is gone, and if
+// the old one changes meanwhile, the new one gets that, too: so nothing is lost.
+func renameAcrossTags(ctx context.Context, s *session, args [][]byte) {
+	none := bytes.EqualFold(args[0], []byte("renamenx"))
+	var made node.Version
+	for {
+		found, r, err := s.copyValue(ctx, args, func(put *node.Op) {
+			if none {
+				if put.If, put.Version = node.IfVersion, made; made.IsZero() {
+					put.If = node.IfAbsent
+				}
+			}
+		})
+		switch {
+		case err != nil && none && made.IsZero() && errors.Is(err, node.ErrCondition) && !errors.Is(err, node.ErrUnknown):
+			s.Bool(false)
+			return
+		case err != nil:
+			s.Fail(failureOf(err))
+			return
+		case !found.Found:
+			s.Fail(redis.ErrNoKey)
+			return
+		}
+		made = r.Version
+		_, err = s.door.keys.Do(ctx, node.Op{Kind: node.OpDelete, Key: append([]byte(s.prefix()), args[1]...), If: node.IfVersion, Version: found.Version})
+		if errors.Is(err, node.ErrCondition) && !errors.Is(err, node.ErrUnknown) && ctx.Err() == nil {
+			continue
+		}
+		switch {
+		case err != nil:
+			s.Fail(failureOf(err))
+		case none:
+			s.Bool(true)
+		default:
+			s.OK()
+		}
+		return
+	}
+}
+
+// copyAcrossTags copies a key to one with another tag.
+func copyAcrossTags(ctx context.Context, s *session, args [][]byte) {
+	replace, err := redis.ParseCopy(args)
+	if err != nil {
+		s.Fail(err)
+		return
+	}
+	found, _, err := s.copyValue(ctx, args, func(put *node.Op) {
+		if !replace {
+			put.If = node.IfAbsent
+		}
+	})
+	if err != nil && (!errors.Is(err, node.ErrCondition) || errors.Is(err, node.ErrUnknown)) {
+		s.Fail(failureOf(err))
+		return
+	}
+	s.Bool(found.Found && err == nil)
+}
+
+// copyValue reads the first key, and puts what it has under the second. how may say more about that.
+func (s *session) copyValue(ctx context.Context, args [][]byte, how func(put *node.Op)) (found, r node.Result, err error) {
+	for _, key := range args[1:3] {
+		if err := s.checkKey(key); err != nil {
+			return found, r, err
+		}
+	}
+	from, key := append([]byte(s.prefix()), args[1]...), append([]byte(s.prefix()), args[2]...)
+	err = s.door.readAll(ctx, []node.Op{{Kind: node.OpGet, Key: from}}, func(values []*redis.Value) error {
+		v := values[0]
+		switch found = *v.Stored(); {
+		case !found.Found:
+			return nil
+		case found.Manifest:
+			return redis.ErrChunked
+		}
+		to := redis.NewValue(s.door.backing(ctx, key), new(node.Result), 0)
+		if to.CopyFrom(v); v.Err() != nil {
+			return v.Err()
+		}
+		put, err := to.Write()
+		if err == nil {
+			put.Key = key
+			how(put)
+			r, err = s.door.keys.Do(ctx, *put)
+		}
+		if err != nil && !errors.Is(err, node.ErrUnknown) {
+			s.door.discard(ctx, to)
+		}
+		return err
+	})
+	return found, r, err
+}
+
+// storeAcrossTags runs SUNIONSTORE and its relatives. It reads the sources first and then updates the destination. If
+// the destination is also a source, it is read as part of that update, so concurrent writes to it are not lost.
+func storeAcrossTags(ctx context.Context, s *session, args [][]byte) {
+	keys, do, err := s.door.commands.find(args[0]).ParseTxn(args)
+	if err != nil {
+		s.Fail(err)
+		return
+	}
+	isDestination := func(key []byte) bool { return bytes.Equal(key, keys[0]) }
+	gets, err := s.gets(slices.DeleteFunc(slices.Clone(keys), isDestination))
+	if err = cmp.Or(err, s.checkKey(keys[0])); err != nil {
+		s.Fail(err)
+		return
+	}
+	err = s.door.readAll(ctx, gets, func(sources []*redis.Value) error {
+		for _, v := range sources {
+			if err := v.Preload(); err != nil { // now, because the update of the destination may be retried
+				return err
+			}
+		}
+		store := func(destination *redis.Value, w *redis.Reply) {
+			values, rest := make([]*redis.Value, len(keys)), sources
+			for i, key := range keys {
+				if values[i] = destination; !isDestination(key) {
+					values[i], rest = rest[0], rest[1:]
+				}
+			}
+			do(values, w)
+		}
+		g := keySteps{key: append([]byte(s.prefix()), keys[0]...), steps: []*step{{do: store}}, reply: redis.Reply{RESP3: s.RESP3}}
+		g.run(ctx, s.door, new(atomic.Int64))
+		s.Out = append(s.Out, g.reply.Out...)
+		return g.err
+	})
+	if err != nil {
+		s.Fail(failureOf(err))
+	}
+}

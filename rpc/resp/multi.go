@@ -1,0 +1,206 @@
+package resp
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/node"
+)
+
+var transactionCommands = []command{
+	{
+		spec: spec{
+			Name: "multi", Arity: 1, Flags: redis.NoScript | redis.Fast, Group: "transactions", Since: "1.2.0",
+			Differs: redis.NotAtomicAcrossTags,
+		},
+		mode: immediate, serve: multi,
+	},
+	{spec: spec{Name: "exec", Arity: 1, Flags: redis.NoScript, Group: "transactions", Since: "1.2.0"}, mode: immediate, serve: exec},
+	{
+		spec: spec{Name: "discard", Arity: 1, Flags: redis.NoScript | redis.Fast, Group: "transactions", Since: "2.0.0"},
+		mode: immediate, serve: discard,
+	},
+	{
+		spec: spec{
+			Name: "watch", Syntax: "key", Arity: -2, Flags: redis.NoScript | redis.Fast, Keys: allKeys, Group: "transactions", Since: "2.2.0",
+			Differs: redis.NeedsOneTag,
+		},
+		mode: immediate, serve: watch,
+	},
+	{
+		spec: spec{Name: "unwatch", Arity: 1, Flags: redis.NoScript | redis.Fast, Group: "transactions", Since: "2.2.0"},
+		mode: stateless, serve: unwatch,
+	},
+}
+
+// Bytes of commands that may wait for EXEC.
+const (
+	maxQueued    = 32 << 20
+	maxAllQueued = 256 << 20 // of all clients
+)
+
+const (
+	errChanged redis.Error = "the watched key has changed" // not a reply: EXEC answers null
+)
+
+// transaction is what a connection has between MULTI and EXEC, and what it watches for it.
+type transaction struct {
+	open   bool
+	broken bool // a command was refused, so EXEC will be too
+	queue  [][][]byte
+	size   int
+	watch  []*watched
+}
+
+// watched is a key as it was when WATCH came.
+type watched struct {
+	key     []byte // in the ring
+	found   bool
+	version node.Version
+}
+
+func (w *watched) same(r *node.Result) bool { return w.found == r.Found && w.version == r.Version }
+
+// add puts a command off until EXEC.
+func (t *transaction) add(d *Door, args [][]byte) error {
+	size := 0
+	for _, a := range args {
+		size += len(a) + 32 // with the slice that holds it
+	}
+	if t.size+size > maxQueued || d.queued.Load()+int64(size) > maxAllQueued {
+		return redis.Error("ERR the commands since MULTI are too large together")
+	}
+	d.queued.Add(int64(size))
+	t.size += size
+	own, all := make([][]byte, len(args)), make([]byte, 0, size)
+	for i, a := range args {
+		all = append(all, a...)
+		own[i] = all[len(all)-len(a) : len(all) : len(all)]
+	}
+	t.queue = append(t.queue, own)
+	return nil
+}
+
+// end forgets the commands and the watched keys.
+func (t *transaction) end(d *Door) {
+	d.queued.Add(-int64(t.size))
+	*t = transaction{}
+}
+
+func multi(_ context.Context, s *session, _ [][]byte) {
+	if s.tx.open {
+		s.Fail(redis.Error("ERR MULTI calls can not be nested"))
+		return
+	}
+	s.tx.open = true
+	s.OK()
+}
+
+func discard(_ context.Context, s *session, _ [][]byte) {
+	if !s.tx.open {
+		s.Fail(redis.Error("ERR DISCARD without MULTI"))
+		return
+	}
+	s.tx.end(s.door)
+	s.OK()
+}
+
+func watch(ctx context.Context, s *session, args [][]byte) {
+	if s.tx.open {
+		s.Fail(redis.Error("ERR WATCH inside MULTI is not allowed"))
+		return
+	}
+	var all [][]byte
+	for _, w := range s.tx.watch {
+		all = append(all, w.key)
+	}
+	before := len(all)
+	for _, arg := range args[1:] {
+		if len(arg) == 0 {
+			s.Fail(errEmptyKey)
+			return
+		}
+		all = append(all, append([]byte(s.prefix()), arg...))
+	}
+	if !redis.OneTag(all) {
+		s.Fail(redis.ErrCrossSlot)
+		return
+	}
+	for i, key := range all[before:] {
+		if slices.ContainsFunc(all[:before+i], func(k []byte) bool { return bytes.Equal(k, key) }) { // what it was at the first WATCH counts
+			continue
+		}
+		r, err := s.door.keys.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: true})
+		if err != nil {
+			s.Fail(failureOf(err))
+			return
+		}
+		s.tx.watch = append(s.tx.watch, &watched{key, r.Found, r.Version})
+	}
+	s.OK()
+}
+
+func unwatch(_ context.Context, s *session, _ [][]byte) {
+	s.tx.watch = nil
+	s.OK()
+}
+
+// exec carries out what was put off, as a pipeline in which all that is done to one key is one change.
+func exec(ctx context.Context, s *session, _ [][]byte) {
+	tx := s.tx
+	s.tx = transaction{}
+	defer tx.end(s.door)
+	defer s.client.cmd.Store(s.client.cmd.Load()) // not what is in the queue
+	switch {
+	case !tx.open:
+		s.tx.watch = tx.watch
+		s.Fail(redis.Error("ERR EXEC without MULTI"))
+		return
+	case tx.broken:
+		s.Fail(redis.Error("EXECABORT Transaction discarded because of previous errors."))
+		return
+	case tx.watch != nil && !s.sharesWatchedTag(tx.watch, tx.queue):
+		s.Fail(redis.ErrCrossSlot)
+		return
+	}
+	from, silent := len(s.Out), s.silent
+	s.silent = replies // or not all of the array
+	s.Array(len(tx.queue))
+	s.pipeline.atomic, s.pipeline.watch = true, tx.watch
+	for _, args := range tx.queue {
+		s.do(ctx, args)
+	}
+	s.pipeline.flush(ctx, s)
+	if s.silent == replies {
+		s.silent = silent
+	}
+	if changed := s.pipeline.changed; changed {
+		s.Out = s.Out[:from]
+		s.NullArray()
+	}
+	s.pipeline.atomic, s.pipeline.watch, s.pipeline.changed = false, nil, false
+}
+
+// sharesWatchedTag reports whether commands are about keys that can change together with the watched ones, and nothing else.
+func (s *session) sharesWatchedTag(watch []*watched, queue [][][]byte) bool {
+	var all [][]byte
+	for _, w := range watch {
+		all = append(all, w.key)
+	}
+	for _, args := range queue {
+		cmd, err := s.door.commands.resolve(args)
+		if err != nil || cmd.mode&stateless != 0 {
+			continue
+		}
+		keys := cmd.keysIn(args)
+		if len(keys) == 0 || cmd.serve != nil && cmd.ParseTxn == nil { // which is no part of the change
+			return false
+		}
+		for _, k := range keys {
+			all = append(all, append([]byte(s.prefix()), k...))
+		}
+	}
+	return redis.OneTag(all)
+}

@@ -1,0 +1,74 @@
+package resp
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// backing returns what a value needs to read and write the pages of the collection at key.
+func (d *Door) backing(ctx context.Context, key []byte) redis.Backing {
+	ring := func(ops []node.Op) []node.Answer { return d.keys.DoAll(door.Own(ctx), ops) }
+	return redis.Backing{Key: key, Ring: ring, Sizes: d.collections}
+}
+
+// discard deletes the pages that were written for a change that will not take effect. It has one second of its own,
+// because the command's deadline may be the reason for the failure.
+func (d *Door) discard(ctx context.Context, v *redis.Value) {
+	if v.HasCollection() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		v.Discard(d.backing(ctx, v.Key()).Ring)
+	}
+}
+
+// gets returns the operations that read keys of the selected database.
+func (s *session) gets(keys [][]byte) ([]node.Op, error) {
+	ops := make([]node.Op, len(keys))
+	for i, key := range keys {
+		if err := s.checkKey(key); err != nil {
+			return nil, err
+		}
+		ops[i] = node.Op{Kind: node.OpGet, Key: append([]byte(s.prefix()), key...), Level: s.level}
+	}
+	return ops, nil
+}
+
+// readAll reads several keys and passes their values to do. It starts again if a collection changes before do has read
+// all the pages that it needs.
+func (d *Door) readAll(ctx context.Context, gets []node.Op, do func(values []*redis.Value) error) error {
+	var stale door.Staleness
+	for {
+		values, old, now := make([]*redis.Value, len(gets)), make([]node.Result, len(gets)), time.Now().UnixMilli()
+		for i, a := range d.keys.DoAll(ctx, gets) {
+			if a.Err != nil {
+				return a.Err
+			}
+			old[i], gets[i].Level = a.Result, node.LevelQuorum // a stale replica could be stale again
+			values[i] = redis.NewValue(d.backing(ctx, gets[i].Key), &old[i], now)
+		}
+		if err := stale.Check(do(values), old...); !errors.Is(err, collection.ErrStale) || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// serveQuery runs a read-only command that combines several keys, such as ZUNION.
+func serveQuery(ctx context.Context, s *session, args [][]byte) {
+	keys, query, err := s.door.commands.find(args[0]).ParseQuery(args)
+	var gets []node.Op
+	if err == nil {
+		gets, err = s.gets(keys)
+	}
+	if err == nil {
+		err = s.door.readAll(ctx, gets, func(values []*redis.Value) error { return query(values, &s.Reply) })
+	}
+	if err != nil {
+		s.Fail(failureOf(err))
+	}
+}
