@@ -51,9 +51,9 @@ type dataRequest struct {
 	op      node.Op
 
 	member   node.Member // who is meant
-	title    node.Ballot // by which an owner calls, or which he claims
+	ballot   node.Ballot // by which an owner calls, or which he claims
 	replaces []node.Version
-	deeds    []node.Promise
+	promises []node.Promise
 	ranges   []node.OwnedRange // that are to be confirmed
 
 	said *node.Hello // of who says hello while it waits to start a ring, or has started one

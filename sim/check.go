@@ -100,17 +100,17 @@ type Checker struct {
 
 // watched is what the checker knows of a host.
 type watched struct {
-	running bool
-	id      node.Identity
-	heeded  heeded
-	deeds   []node.Promise // on its disk
-	nodes   []ring.Ref     // of the process
-	gone    bool           // its process runs, but has left the ring
-	aside   bool           // it has, but for the records that it keeps, and may be back
-	stable  bool           // which was stable until then
-	left    bool           // its process has left and handed over: what its disk has does not count any more
-	ended   time.Duration  // when its process ended last; never if it has not
-	views   []ring.View    // of its nodes that are members
+	running       bool
+	id            node.Identity
+	servedBallots servedBallots
+	promises      []node.Promise // on its disk
+	nodes         []ring.Ref     // of the process
+	gone          bool           // its process runs, but has left the ring
+	aside         bool           // it has, but for the records that it keeps, and may be back
+	stable        bool           // which was stable until then
+	left          bool           // its process has left and handed over: what its disk has does not count any more
+	ended         time.Duration  // when its process ended last; never if it has not
+	views         []ring.View    // of its nodes that are members
 }
 
 const never = -time.Hour
@@ -136,7 +136,7 @@ func (c *Checker) Prepare(o *Options) {
 		e = c.listen(h, e)
 		return &e
 	}
-	o.Heeded, o.Deeded = c.heed, c.deeded
+	o.Heeded, o.Deeded = c.checkBallotOrder, c.promisesChanged
 	o.AfterStep = func(s Step) {
 		if after != nil {
 			after(s)

@@ -8,27 +8,27 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// heeded is what a member has done for the owners of places.
-type heeded struct {
-	by     node.Member
-	titles map[ring.ID]node.Ballot // by place: the newest by which it has stored or read something there
+// servedBallots is what a member has done for the owners of places.
+type servedBallots struct {
+	by      node.Member
+	ballots map[ring.ID]node.Ballot // by place: the newest by which it has stored or read something there
 }
 
-// heed checks that a process does nothing for an owner after it has done something for a newer one at the same place.
-func (c *Checker) heed(h *Host, by node.Ballot, records []node.Record, wants []node.Want, err error) {
+// checkBallotOrder checks that a process does nothing for an owner after it has done something for a newer one at the same place.
+func (c *Checker) checkBallotOrder(h *Host, by node.Ballot, records []node.Record, wants []node.Want, err error) {
 	if !c.checks.Data || err != nil || h.Number() >= len(c.hosts) {
 		return
 	}
-	k := &c.hosts[h.Number()].heeded
+	k := &c.hosts[h.Number()].servedBallots
 	if m := memberOf(h); k.by != m {
-		*k = heeded{m, make(map[ring.ID]node.Ballot)}
+		*k = servedBallots{m, make(map[ring.ID]node.Ballot)}
 	}
 	check := func(at ring.ID, key []byte) {
-		switch last := k.titles[at]; {
+		switch last := k.ballots[at]; {
 		case last.Newer(by):
 			c.report(CheckTitle, fmt.Sprintf("%s has heeded %v at %v (%q), after %v", addrOf(h.Number()), by, at.Short(), key, last), h.Number())
 		case by.Newer(last):
-			k.titles[at] = by
+			k.ballots[at] = by
 		}
 	}
 	for i := range records {
@@ -39,17 +39,17 @@ func (c *Checker) heed(h *Host, by node.Ballot, records []node.Record, wants []n
 	}
 }
 
-// deeded checks that no place is owned by two titles, where the deeds of a host have changed. With Config.ForgetDead,
+// promisesChanged checks that no place is owned by two titles, where the deeds of a host have changed. With Config.ForgetDead,
 // each part of a cut ring may take the others for dead.
-func (c *Checker) deeded(h *Host) {
+func (c *Checker) promisesChanged(h *Host) {
 	if !c.checks.Data || c.cfg.ForgetDead > 0 || c.w == nil || h.Number() >= len(c.hosts) { // a new host is looked at when it is scanned
 		return
 	}
 	k := &c.hosts[h.Number()]
-	was := k.deeds
-	k.deeds, _ = h.Store().Deeds() // a store in memory never fails
-	for _, d := range k.deeds {
-		if i, same := findDeed(was, d.Arc.Through); same && was[i].Arc == d.Arc && was[i].Promised == d.Promised && was[i].Settled == d.Settled && was[i].Filled == d.Filled {
+	was := k.promises
+	k.promises, _ = h.Store().Deeds() // a store in memory never fails
+	for _, d := range k.promises {
+		if i, same := findPromise(was, d.Arc.Through); same && was[i].Arc == d.Arc && was[i].Promised == d.Promised && was[i].Settled == d.Settled && was[i].Filled == d.Filled {
 			continue
 		}
 		if a, b := c.majorities(d.Arc.Through); !b.IsZero() {
@@ -59,14 +59,14 @@ func (c *Checker) deeded(h *Host) {
 	}
 }
 
-func findDeed(deeds []node.Promise, through ring.ID) (i int, found bool) {
-	return slices.BinarySearchFunc(deeds, through, func(d node.Promise, id ring.ID) int { return d.Arc.Through.Compare(id) })
+func findPromise(promises []node.Promise, through ring.ID) (i int, found bool) {
+	return slices.BinarySearchFunc(promises, through, func(d node.Promise, id ring.ID) int { return d.Arc.Through.Compare(id) })
 }
 
 // keeps reports whether the process of a host keeps a place for its owner, with all records. Who has them by a title
 // that has not come to own the place may have to drop them.
 func (c *Checker) keeps(host int, at ring.ID) bool {
-	d := c.deedAt(host, at)
+	d := c.promiseAt(host, at)
 	if d == nil || d.Filled.IsZero() || d.Filled != d.Promised || !slices.ContainsFunc(d.Group, memberOf(c.w.Host(host)).Is) {
 		return false
 	}
@@ -74,14 +74,14 @@ func (c *Checker) keeps(host int, at ring.ID) bool {
 	return d.Filled == owner
 }
 
-// deedAt returns what is on the disk of a host about a place, nil if there is nothing.
-func (c *Checker) deedAt(host int, at ring.ID) *node.Promise {
-	deeds := c.hosts[host].deeds
-	if len(deeds) == 0 {
+// promiseAt returns what is on the disk of a host about a place, nil if there is nothing.
+func (c *Checker) promiseAt(host int, at ring.ID) *node.Promise {
+	promises := c.hosts[host].promises
+	if len(promises) == 0 {
 		return nil
 	}
-	i, _ := findDeed(deeds, at)
-	if d := &deeds[i%len(deeds)]; d.Arc.Contains(at) {
+	i, _ := findPromise(promises, at)
+	if d := &promises[i%len(promises)]; d.Arc.Contains(at) {
 		return d
 	}
 	return nil
@@ -89,7 +89,7 @@ func (c *Checker) deedAt(host int, at ring.ID) *node.Promise {
 
 // support is who heeds a title at a place.
 type support struct {
-	title         node.Ballot
+	ballot        node.Ballot
 	group, before []node.Member // by its deeds; none before if somebody knows that this is over
 	filled, told  []node.Member // those with its records, and those who know of it
 	over          bool
@@ -97,10 +97,10 @@ type support struct {
 
 // owns reports whether operations by the title can succeed.
 func (s *support) owns() bool {
-	return most(s.group, s.filled) && (s.over || most(s.before, s.told))
+	return isMajority(s.group, s.filled) && (s.over || isMajority(s.before, s.told))
 }
 
-func most(group, of []node.Member) bool {
+func isMajority(group, of []node.Member) bool {
 	n := 0
 	for _, m := range group {
 		if slices.ContainsFunc(of, m.Is) {
@@ -114,13 +114,13 @@ func most(group, of []node.Member) bool {
 func (c *Checker) majorities(at ring.ID) (a, b node.Ballot) {
 	var all []support
 	for i := range c.hosts {
-		d := c.deedAt(i, at)
+		d := c.promiseAt(i, at)
 		if d == nil || d.Settled.IsZero() || d.Promised != d.Settled {
 			continue
 		}
-		j := slices.IndexFunc(all, func(s support) bool { return s.title == d.Settled })
+		j := slices.IndexFunc(all, func(s support) bool { return s.ballot == d.Settled })
 		if j < 0 {
-			j, all = len(all), append(all, support{title: d.Settled})
+			j, all = len(all), append(all, support{ballot: d.Settled})
 		}
 		s, m := &all[j], memberOf(c.w.Host(i))
 		s.told = append(s.told, m)
@@ -137,9 +137,9 @@ func (c *Checker) majorities(at ring.ID) (a, b node.Ballot) {
 		switch {
 		case !all[i].owns():
 		case a.IsZero():
-			a = all[i].title
+			a = all[i].ballot
 		default:
-			return a, all[i].title
+			return a, all[i].ballot
 		}
 	}
 	return a, b

@@ -321,7 +321,7 @@ func (c *Checker) spread(k *keyHistory, v node.Version) (n int) {
 		return c.cfg.Replicas
 	}
 	for i := range c.hosts {
-		if d := c.deedAt(i, k.id); d == nil || d.Filled != owner {
+		if d := c.promiseAt(i, k.id); d == nil || d.Filled != owner {
 			continue
 		}
 		if have, err := c.w.Host(i).Store().VersionAt(k.id, k.key); err == nil && !v.Newer(have) {

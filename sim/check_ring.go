@@ -30,12 +30,12 @@ func (c *Checker) disturbed() bool { return c.w.net.loss > 0 || c.w.net.cut }
 // scan looks at all hosts: who started, who ended.
 func (c *Checker) scan() {
 	all := c.w.Hosts()
-	ended, changed, stranger := false, false, false
+	ended, changed, newServer := false, false, false
 	emptied := 0 // disks
 	for i, h := range all {
 		if i == len(c.hosts) {
 			c.hosts = append(c.hosts, watched{ended: never})
-			c.deeded(h)
+			c.promisesChanged(h)
 		}
 		k := &c.hosts[i]
 		running, id := h.Running(), h.Identity()
@@ -49,7 +49,7 @@ func (c *Checker) scan() {
 		if running && !k.running {
 			k.nodes = h.Process().Nodes()
 			c.changes++
-			stranger = stranger || k.ended == never || k.id.Process != id.Process
+			newServer = newServer || k.ended == never || k.id.Process != id.Process
 			if k.ended != never {
 				c.disturb() // some may still take it for dead, however long it was away: they have called it in vain until now
 			}
@@ -68,7 +68,7 @@ func (c *Checker) scan() {
 	c.running = c.w.running
 	if c.running == 0 {
 		c.gathering = true
-	} else if ended || stranger || c.running >= c.cfg.Replicas {
+	} else if ended || newServer || c.running >= c.cfg.Replicas {
 		c.gathering = false
 	}
 	if changed {

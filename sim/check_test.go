@@ -236,7 +236,7 @@ func (k *watch) accept(err error) {
 }
 
 // Places that stay closed are found soon after the faults, at whichever process.
-func TestClosedPlacesAreFoundSoon(t *testing.T) {
+func TestUnavailableRangesAreFoundSoon(t *testing.T) {
 	k := newWatchOf(t, 60)
 	order := slices.Clone(k.w.Hosts())
 	slices.SortFunc(order, func(a, b *sim.Host) int { return a.Identity().Nodes()[0].Compare(b.Identity().Nodes()[0]) })

@@ -71,8 +71,8 @@ func drawer(d Distribution) func(r *Rand) time.Duration {
 	return func(r *Rand) time.Duration { return s.quantile(r.Float64()) }
 }
 
-// seat is a place in the network that one process after the other takes, or the same again and again.
-type seat struct {
+// slot is a place in the network that one process after the other takes, or the same again and again.
+type slot struct {
 	d       *driver
 	host    *Host
 	rand    *Rand // its own, so that its sessions are the same whatever else happens
@@ -90,7 +90,7 @@ func (d *driver) startSessions() {
 		return 0
 	}
 	for i := range d.r.s.Nodes {
-		s := &seat{d: d, host: d.r.w.Host(i), rand: NewRand(d.r.s.Seed, "sessions "+strconv.Itoa(d.number), i), on: on, off: off}
+		s := &slot{d: d, host: d.r.w.Host(i), rand: NewRand(d.r.s.Seed, "sessions "+strconv.Itoa(d.number), i), on: on, off: off}
 		if i < present {
 			s.endAfter(max(d.c.From, joinTime(i)))
 		} else {
@@ -101,7 +101,7 @@ func (d *driver) startSessions() {
 }
 
 // endAfter ends the present session, which began at a time.
-func (s *seat) endAfter(began time.Duration) {
+func (s *slot) endAfter(began time.Duration) {
 	t := began + s.on(s.rand)
 	graceful := s.rand.chance(s.d.c.Leave)
 	s.d.at(t, func() {
@@ -117,7 +117,7 @@ func (s *seat) endAfter(began time.Duration) {
 }
 
 // beginAfter begins the next session after an absence that began at a time, of the same process or of another.
-func (s *seat) beginAfter(ended time.Duration, who string) {
+func (s *slot) beginAfter(ended time.Duration, who string) {
 	t := ended
 	if s.off != nil {
 		t += s.off(s.rand)

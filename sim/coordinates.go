@@ -15,11 +15,11 @@ import (
 // percentiles 31, 140, 290 and 410 ms, what PlanetLab's 490 hosts measured to within 6 percent.
 type Internet struct {
 	seed  uint64
-	hosts []spot // of those asked for so far; each follows from seed and number alone
+	hosts []coordinates // of those asked for so far; each follows from seed and number alone
 }
 
-// spot is where a host is, in milliseconds of round trip.
-type spot struct{ x, y, height float32 }
+// coordinates is where a host is, in milliseconds of round trip.
+type coordinates struct{ x, y, height float32 }
 
 // center is where hosts gather: a share of all, normally distributed.
 type center struct{ share, x, y, sigma float64 }
@@ -42,15 +42,15 @@ func (n *Internet) OneWay(from, to int, _ *Rand) time.Duration { return n.RTT(fr
 // RTT returns the round trip between two hosts, given by number.
 func (n *Internet) RTT(i, j int) time.Duration {
 	for len(n.hosts) <= max(i, j) {
-		n.hosts = append(n.hosts, place(NewRand(n.seed, "coordinates", len(n.hosts))))
+		n.hosts = append(n.hosts, drawCoordinates(NewRand(n.seed, "coordinates", len(n.hosts))))
 	}
 	a, b := n.hosts[i], n.hosts[j]
 	x, y := float64(a.x-b.x), float64(a.y-b.y)
 	return time.Duration((math.Sqrt(x*x+y*y) + float64(a.height+b.height)) * float64(time.Millisecond))
 }
 
-// place draws where a host is.
-func place(r *Rand) spot {
+// drawCoordinates draws where a host is.
+func drawCoordinates(r *Rand) coordinates {
 	normal := rand.New(r)
 	c, u := centers[len(centers)-1], r.Float64()
 	for _, candidate := range centers {
@@ -60,7 +60,7 @@ func place(r *Rand) spot {
 		}
 		u -= candidate.share
 	}
-	return spot{
+	return coordinates{
 		x:      float32(c.x + c.sigma*normal.NormFloat64()),
 		y:      float32(c.y + c.sigma*normal.NormFloat64()),
 		height: float32(meanHeight * normal.ExpFloat64()),

@@ -18,16 +18,16 @@ var _ node.Store = disk{}
 
 // undo is a write that is not synced yet, and what takes it back.
 type undo struct {
-	synced time.Duration // virtual time at which it is
-	now    node.Entry    // what the write left; the version is zero if it removed the record
-	before node.Record   // what it replaced; the version is zero if there was nothing
-	deeds  *ownRows      // that it replaced, if it was of these
+	synced   time.Duration // virtual time at which it is
+	now      node.Entry    // what the write left; the version is zero if it removed the record
+	before   node.Record   // what it replaced; the version is zero if there was nothing
+	promises *metadata     // that it replaced, if it was of these
 }
 
-// ownRows are what a disk keeps of the process itself.
-type ownRows struct {
-	birth uint64
-	deeds []node.Promise
+// metadata are what a disk keeps of the process itself.
+type metadata struct {
+	birth    uint64
+	promises []node.Promise
 }
 
 // Get implements node.Store.
@@ -56,7 +56,7 @@ func (d disk) VersionAt(at ring.ID, key []byte) (node.Version, error) {
 
 // Apply implements node.Store. With Options.SyncLatency it waits, and must be called on a task of the host.
 func (d disk) Apply(records []node.Record) (versions []node.Version, err error) {
-	if err = d.Writable(); err != nil && slices.ContainsFunc(records, d.takesRoom) {
+	if err = d.Writable(); err != nil && slices.ContainsFunc(records, d.needsCapacity) {
 		return nil, err
 	}
 	err = d.write("Store.Apply", records, func(m *store.Memory, from, to int) error {
@@ -182,10 +182,10 @@ func (h *Host) loseTail() {
 	}
 	h.trimTail()
 	for _, u := range slices.Backward(h.traits.tail) {
-		if u.deeds != nil {
-			_ = h.mem.SetBirth(u.deeds.birth)
-			_ = h.mem.SetDeeds(nil, u.deeds.deeds)
-			h.deeded()
+		if u.promises != nil {
+			_ = h.mem.SetBirth(u.promises.birth)
+			_ = h.mem.SetDeeds(nil, u.promises.promises)
+			h.promisesChanged()
 			continue
 		}
 		if !u.now.Version.IsZero() {
@@ -221,8 +221,8 @@ func (d disk) SetBirth(birth uint64) error {
 
 // SetDeeds implements node.Store. It is synced whatever the options say of records, and all that came before is with
 // it. With Options.SyncLatency it waits, on a task of the host.
-func (d disk) SetDeeds(gone []ring.ID, deeds []node.Promise) error {
-	return d.h.own("Store.SetDeeds", func(m *store.Memory) error { return m.SetDeeds(gone, deeds) })
+func (d disk) SetDeeds(gone []ring.ID, promises []node.Promise) error {
+	return d.h.own("Store.SetDeeds", func(m *store.Memory) error { return m.SetDeeds(gone, promises) })
 }
 
 // own changes what the disk keeps of the process itself.
@@ -234,15 +234,15 @@ func (h *Host) own(what string, change func(m *store.Memory) error) error {
 	if t := h.w.current; latency == 0 || t == nil || t.host != h {
 		h.syncAll()
 		err := change(h.mem)
-		h.deeded()
+		h.promisesChanged()
 		return err
 	}
-	was := &ownRows{birth: h.mem.Birth()}
-	was.deeds, _ = h.mem.Deeds() // a store in memory never fails
+	was := &metadata{birth: h.mem.Birth()}
+	was.promises, _ = h.mem.Deeds() // a store in memory never fails
 	if err := change(h.mem); err != nil {
 		return err
 	}
-	h.deeded()
+	h.promisesChanged()
 	h.trimTail()
 	t := h.trait()
 	synced := h.w.now + latency
@@ -252,14 +252,14 @@ func (h *Host) own(what string, change func(m *store.Memory) error) error {
 	for i := range t.tail { // the log is one sequence
 		t.tail[i].synced = min(t.tail[i].synced, synced)
 	}
-	t.tail = append(t.tail, undo{synced: synced, deeds: was})
+	t.tail = append(t.tail, undo{synced: synced, promises: was})
 	h.w.wakeAt(synced, h.w.current)
 	h.w.park(what)
 	return nil
 }
 
-// deeded tells who wants to know that the disk has other deeds now.
-func (h *Host) deeded() {
+// promisesChanged tells who wants to know that the disk has other deeds now.
+func (h *Host) promisesChanged() {
 	if h.w.options.Deeded != nil {
 		h.w.options.Deeded(h)
 	}
@@ -349,8 +349,8 @@ func (d disk) Writable() error {
 	return nil
 }
 
-// takesRoom reports whether a record is neither a delete nor there already.
-func (d disk) takesRoom(r node.Record) bool {
+// needsCapacity reports whether a record is neither a delete nor there already.
+func (d disk) needsCapacity(r node.Record) bool {
 	have, _ := d.VersionAt(r.Place, r.Key) // a store in memory never fails
 	return !r.Tombstone && r.Version.Newer(have)
 }

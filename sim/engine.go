@@ -126,30 +126,30 @@ func (w *World) choose(until time.Duration) int {
 		}
 	}
 	c := &w.choice
-	c.places, c.pending = c.places[:0], c.pending[:0]
+	c.indexes, c.pending = c.indexes[:0], c.pending[:0]
 	for i := range w.queue.heap {
 		if e := &w.queue.heap[i]; e.at <= until && !w.void(e) { // a void one may have moved behind the loop above
-			c.places = append(c.places, i)
+			c.indexes = append(c.indexes, i)
 		}
 	}
-	if len(c.places) == 0 {
+	if len(c.indexes) == 0 {
 		return -1
 	}
-	slices.SortFunc(c.places, func(i, j int) int {
+	slices.SortFunc(c.indexes, func(i, j int) int {
 		if w.queue.heap[i].before(&w.queue.heap[j]) {
 			return -1
 		}
 		return +1
 	})
-	for _, place := range c.places {
-		c.pending = append(c.pending, w.describe(&w.queue.heap[place]))
+	for _, index := range c.indexes {
+		c.pending = append(c.pending, w.describe(&w.queue.heap[index]))
 	}
-	return c.places[w.options.Choose(c.pending)]
+	return c.indexes[w.options.Choose(c.pending)]
 }
 
 // choice is what choose works with, kept from one step to the next.
 type choice struct {
-	places  []int // in the queue's heap
+	indexes []int // in the queue's heap
 	pending []Step
 }
 

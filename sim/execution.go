@@ -76,7 +76,7 @@ func reads(s Step) bool {
 type reached struct {
 	state state
 	step  int   // number of the choice that comes next
-	place int   // in order, of the step that came next
+	index int   // in order, of the step that came next
 	holds []int // for how many steps that one may be held back
 }
 
@@ -155,7 +155,7 @@ func (e *execution) choose(pending []Step) int {
 
 // executed writes a step down.
 func (e *execution) executed(s Step) {
-	t := taken{seq: s.Seq, made: e.made, host: e.place(s), at: s.At, reads: reads(s), action: s.To == Harness}
+	t := taken{seq: s.Seq, made: e.made, host: e.hostOf(s), at: s.At, reads: reads(s), action: s.To == Harness}
 	e.made = e.x.w.queue.next
 	e.step++
 	if e.trail != nil {
@@ -202,7 +202,7 @@ func (e *execution) count(s Step, pending []Step) {
 		return
 	}
 	for _, p := range pending {
-		if w := e.held[p.Seq]; w != nil && e.place(p) == e.place(s) {
+		if w := e.held[p.Seq]; w != nil && e.hostOf(p) == e.hostOf(s) {
 			if w.left--; w.left == 0 {
 				delete(e.held, p.Seq)
 			}
@@ -212,7 +212,7 @@ func (e *execution) count(s Step, pending []Step) {
 
 // arrive notes the state before a step, until one is known.
 func (e *execution) arrive(pending []Step) {
-	at := reached{state: e.trail.state(pending, e.held), step: e.step, place: len(e.order)}
+	at := reached{state: e.trail.state(pending, e.held), step: e.step, index: len(e.order)}
 	if _, ok := e.seen[at.state]; ok {
 		e.end = e.x.w.now + maxDelay // what comes until then may come before what was executed lately
 		return
@@ -223,10 +223,10 @@ func (e *execution) arrive(pending []Step) {
 // bound finds out for how many steps the one that came next in a state can be held back: behind those that its host
 // executed soon after it, that do not follow from it, and whose order makes a difference.
 func (e *execution) bound(r *reached, known []bits) {
-	if r.place >= len(e.order) {
+	if r.index >= len(e.order) {
 		return
 	}
-	first := &e.order[r.place]
+	first := &e.order[r.index]
 	if at := first.at - e.x.began; at < e.drill.From || at > e.drill.Until {
 		return
 	}
@@ -234,12 +234,12 @@ func (e *execution) bound(r *reached, known []bits) {
 	if first.action {
 		most = maxActionHold
 	}
-	for i := r.place + 1; i < len(e.order) && len(r.holds) < most; i++ {
+	for i := r.index + 1; i < len(e.order) && len(r.holds) < most; i++ {
 		t := &e.order[i]
 		if t.at > first.at+maxDelay {
 			return
 		}
-		if t.host != first.host || t.maker >= 0 && known[t.maker].has(r.place) {
+		if t.host != first.host || t.maker >= 0 && known[t.maker].has(r.index) {
 			continue
 		}
 		others++
@@ -313,8 +313,8 @@ func (b bits) join(other bits) {
 	}
 }
 
-// place returns the host that a step happens at, or that something happens to in it.
-func (e *execution) place(s Step) int {
+// hostOf returns the host that a step happens at, or that something happens to in it.
+func (e *execution) hostOf(s Step) int {
 	if s.To == Harness {
 		for _, p := range e.x.hosts {
 			if p.seq == s.Seq {

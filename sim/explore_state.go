@@ -27,8 +27,8 @@ type trail struct {
 }
 
 // newTrail begins to follow a world. The room for idents may be that of a trail that has ended.
-func newTrail(w *World, room []uint64) *trail {
-	t := &trail{w: w, idents: room}
+func newTrail(w *World, buffer []uint64) *trail {
+	t := &trail{w: w, idents: buffer}
 	for i := range w.hosts {
 		t.look(i)
 	}

@@ -47,7 +47,7 @@ func (r *runner) startFaults() {
 				if r.calm {
 					return
 				}
-				r.strike(f, rng)
+				r.inject(f, rng)
 				if f.Every > 0 {
 					occur(t + gap(rng, f.Every))
 				}
@@ -62,11 +62,11 @@ func (r *runner) startFaults() {
 }
 
 // strike lets a fault begin, and end after its time.
-func (r *runner) strike(f Fault, rng *Rand) {
+func (r *runner) inject(f Fault, rng *Rand) {
 	hosts := r.victims(f, rng)
 	begins := map[string]func(f Fault, hosts []*Host, rng *Rand) (end func()){
 		FaultPartition: r.partition, FaultOneWay: r.mute, FaultLoss: r.lose, FaultDuplicate: r.duplicate,
-		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultCrash: r.strikeDown, FaultClock: r.setClocks,
+		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultCrash: r.crashHosts, FaultClock: r.setClocks,
 	}
 	end := begins[f.Kind](f, hosts, rng)
 	number, note := -1, strconv.Itoa(len(hosts))+" processes"
@@ -321,7 +321,7 @@ func (r *runner) pause(_ Fault, hosts []*Host, _ *Rand) func() {
 }
 
 // strikeDown crashes processes, which are back at the end.
-func (r *runner) strikeDown(f Fault, hosts []*Host, _ *Rand) func() {
+func (r *runner) crashHosts(f Fault, hosts []*Host, _ *Rand) func() {
 	var down []*Host
 	for _, h := range hosts {
 		if r.crash(h, f.Return != ReturnNew) {

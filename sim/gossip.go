@@ -66,8 +66,8 @@ func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	const edge = 1e-3 // the very first and last are drawn from a curve that has no end
 	u := min(max(r.Float64(), edge), 1-edge)
 	rounds := math.Log(float64(max(n, 1))*u/(1-u)) / float64(g.Fanout)
-	crowd := max(1, float64(changes)/float64(g.Fanout*g.News))
-	return time.Duration(max(rounds, 0) * crowd * float64(g.Spread))
+	backlog := max(1, float64(changes)/float64(g.Fanout*g.News))
+	return time.Duration(max(rounds, 0) * backlog * float64(g.Spread))
 }
 
 // Reunion draws how long after the end of a partition the first of n processes looks for those it has lost.
@@ -128,13 +128,13 @@ func (g Gossip) problems() []Problem {
 // gossiping is the gossip of a world.
 type gossiping struct {
 	Gossip
-	w      *World
-	rand   Rand
-	ways   Rand              // of the latency of probes
-	talks  Rand              // who exchanges everything with whom, and when
-	misses Rand              // whom news misses
-	alive  []*member         // by what has been noticed, by identifier of the first node
-	latest map[int32]*member // by number of the host
+	w            *World
+	rand         Rand
+	probeRand    Rand              // of the latency of probes
+	exchangeRand Rand              // who exchanges everything with whom, and when
+	misses       Rand              // whom news misses
+	alive        []*member         // by what has been noticed, by identifier of the first node
+	latest       map[int32]*member // by number of the host
 
 	groups []int32 // by host, as in Net, when members last heard of partitions
 	parted bool    // the network's have changed since
@@ -151,14 +151,14 @@ type member struct {
 
 func (g *gossiping) init(w *World) {
 	g.Gossip, g.w, g.rand = w.options.Gossip, w, stream(w.options.Seed, "gossip", 0)
-	g.ways = stream(w.options.Seed, "probes", 0)
-	g.talks = stream(w.options.Seed, "exchanges", 0)
+	g.probeRand = stream(w.options.Seed, "probes", 0)
+	g.exchangeRand = stream(w.options.Seed, "exchanges", 0)
 	g.misses = stream(w.options.Seed, "misses", 0)
 	g.latest = make(map[int32]*member)
 }
 
-// place returns where a member, or the one that the same process was before, is among those alive, or would be.
-func (g *gossiping) place(m *member) (at int, found bool) {
+// indexOf returns where a member, or the one that the same process was before, is among those alive, or would be.
+func (g *gossiping) indexOf(m *member) (at int, found bool) {
 	return slices.BinarySearchFunc(g.alive, m.nodes[0].ID, func(m *member, id ring.ID) int { return m.nodes[0].ID.Compare(id) })
 }
 
@@ -169,19 +169,19 @@ func (g *gossiping) joined(h *Host) {
 	}
 	m := &member{host: h, nodes: h.process.Nodes(), up: true}
 	g.latest[h.number] = m
-	if at, found := g.place(m); found {
+	if at, found := g.indexOf(m); found {
 		g.alive[at] = m
 	} else {
 		g.alive = slices.Insert(g.alive, at, m)
 	}
 	g.introduce(m, slices.Clone(g.alive))
-	g.probe(m, g.ways.IntN(len(g.alive)))
+	g.probe(m, g.probeRand.IntN(len(g.alive)))
 	g.exchange(m)
-	if o := g.alive[g.talks.IntN(len(g.alive))]; o.up {
+	if o := g.alive[g.exchangeRand.IntN(len(g.alive))]; o.up {
 		h.process.HearSightings(o.host.process.Sightings(true))
 	}
 	g.tell(m, 0, (*node.Process).HearAlive, m.isUp)
-	g.alarm(m)
+	g.falseAlarm(m)
 }
 
 func (m *member) isUp() bool { return m.up }
@@ -198,7 +198,7 @@ func (g *gossiping) begin(hosts []*Host) {
 	slices.SortFunc(g.alive, func(a, b *member) int { return a.nodes[0].ID.Compare(b.nodes[0].ID) })
 	for _, m := range g.alive {
 		g.introduce(m, g.alive)
-		g.probe(m, g.ways.IntN(len(g.alive)))
+		g.probe(m, g.probeRand.IntN(len(g.alive)))
 		g.exchange(m)
 	}
 }
@@ -215,7 +215,7 @@ func (g *gossiping) probe(m *member, from int) {
 			o := g.alive[from]
 			if o.up && o != m && g.w.net.Reaches(m.host, o.host) && g.w.net.Reaches(o.host, m.host) {
 				// If the answer takes longer, memberlist asks others to probe, who tell nothing.
-				if rtt := g.w.net.distance(m.host, o.host, &g.ways) + g.w.net.distance(o.host, m.host, &g.ways); rtt <= g.Probe/2 {
+				if rtt := g.w.net.distance(m.host, o.host, &g.probeRand) + g.w.net.distance(o.host, m.host, &g.probeRand); rtt <= g.Probe/2 {
 					m.host.process.HearRoundTrip(o.nodes[0].Addr, rtt, o.host.process.Coordinate())
 				}
 			}
@@ -227,9 +227,9 @@ func (g *gossiping) probe(m *member, from int) {
 // exchange has a member and some other tell each other where the processes are of which they know that, now and then.
 func (g *gossiping) exchange(m *member) {
 	wait := g.syncInterval(len(g.alive))
-	wait = wait/2 + time.Duration(g.talks.Float64()*float64(wait))
+	wait = wait/2 + time.Duration(g.exchangeRand.Float64()*float64(wait))
 	hostRuntime{m.host}.AfterFunc(wait, func() {
-		if o := g.alive[g.talks.IntN(len(g.alive))]; o.up && o != m && g.w.net.Reaches(m.host, o.host) && g.w.net.Reaches(o.host, m.host) {
+		if o := g.alive[g.exchangeRand.IntN(len(g.alive))]; o.up && o != m && g.w.net.Reaches(m.host, o.host) && g.w.net.Reaches(o.host, m.host) {
 			a, b := m.host.process, o.host.process
 			theirs := b.Sightings(false)
 			b.HearSightings(a.Sightings(false))
@@ -260,7 +260,7 @@ func (g Gossip) syncInterval(n int) time.Duration {
 func (g *gossiping) introduce(m *member, others []*member) {
 	m.host.Go(func() {
 		for _, o := range others {
-			if o != m && g.together(m, o) {
+			if o != m && g.connected(m, o) {
 				m.host.process.HearAlive(context.Background(), o.nodes)
 			}
 		}
@@ -271,8 +271,8 @@ func (g *gossiping) introduce(m *member, others []*member) {
 func (g *gossiping) leaves(h *Host) {
 	g.lost(h, 0, func(m *member, holds func() bool) {
 		for _, o := range g.alive {
-			if o != m && o.up && g.together(m, o) {
-				g.tellOne(o, m, g.w.net.distance(m.host, o.host, &g.ways), (*node.Process).HearLeft, holds)
+			if o != m && o.up && g.connected(m, o) {
+				g.tellOne(o, m, g.w.net.distance(m.host, o.host, &g.probeRand), (*node.Process).HearLeft, holds)
 			}
 		}
 	})
@@ -292,7 +292,7 @@ func (g *gossiping) lost(h *Host, noticed time.Duration, tell func(m *member, ho
 	}
 	m.up = false
 	g.w.At(g.w.now+noticed, func() {
-		if at, found := g.place(m); found && g.alive[at] == m {
+		if at, found := g.indexOf(m); found && g.alive[at] == m {
 			g.alive = slices.Delete(g.alive, at, at+1)
 		}
 	})
@@ -300,11 +300,11 @@ func (g *gossiping) lost(h *Host, noticed time.Duration, tell func(m *member, ho
 		now := g.latest[h.number]
 		return !now.up || now.nodes[0] != m.nodes[0]
 	})
-	g.alarm(m)
+	g.falseAlarm(m)
 }
 
-// alarm has somebody else who is well be said to be dead, if chance wants it.
-func (g *gossiping) alarm(but *member) {
+// falseAlarm has somebody else who is well be said to be dead, if chance wants it.
+func (g *gossiping) falseAlarm(but *member) {
 	if !g.rand.chance(g.Wrong) {
 		return
 	}
@@ -324,7 +324,7 @@ type hearing func(p *node.Process, ctx context.Context, nodes []ring.Ref)
 func (g *gossiping) tell(m *member, noticed time.Duration, hear hearing, holds func() bool) {
 	n, missed, now := len(g.alive), g.Misses(len(g.alive)), g.w.now
 	for _, o := range g.alive {
-		if o != m && o.up && g.together(m, o) {
+		if o != m && o.up && g.connected(m, o) {
 			after := noticed + g.Reach(n, 1, &g.rand)
 			if g.misses.chance(missed) {
 				o.missed = append(o.missed, func() { g.tellOne(o, m, max(0, now+after-g.w.now), hear, holds) })
@@ -346,8 +346,8 @@ func (g *gossiping) tellOne(o, m *member, after time.Duration, hear hearing, hol
 	})
 }
 
-// together reports whether two members were on the same side when it was last looked at.
-func (g *gossiping) together(a, b *member) bool { return sameSide(g.groups, a, b) }
+// connected reports whether two members were on the same side when it was last looked at.
+func (g *gossiping) connected(a, b *member) bool { return sameSide(g.groups, a, b) }
 
 // sameSide reports whether two members are in the same of the groups, which are those of Net.
 func sameSide(groups []int32, a, b *member) bool {
@@ -374,18 +374,18 @@ func (g *gossiping) part() {
 	for _, m := range g.alive {
 		noticed := map[int32]time.Duration{} // by each of the other sides
 		for _, o := range g.alive {
-			if o == m || !m.up || !o.up || sameSide(before, m, o) == g.together(m, o) {
+			if o == m || !m.up || !o.up || sameSide(before, m, o) == g.connected(m, o) {
 				continue
 			}
-			if g.together(m, o) {
-				g.tellOne(o, m, reunion+g.Return(n, n/2, &g.rand), (*node.Process).HearAlive, func() bool { return m.up && g.together(m, o) })
+			if g.connected(m, o) {
+				g.tellOne(o, m, reunion+g.Return(n, n/2, &g.rand), (*node.Process).HearAlive, func() bool { return m.up && g.connected(m, o) })
 				continue
 			}
 			side := at(g.groups, o.host.number)
 			if _, ok := noticed[side]; !ok {
 				noticed[side] = g.Detection(n, sizes[side], &g.rand)
 			}
-			g.tellOne(o, m, noticed[side]+g.Reach(sizes[side], n-sizes[side], &g.rand), (*node.Process).HearDead, func() bool { return !g.together(m, o) })
+			g.tellOne(o, m, noticed[side]+g.Reach(sizes[side], n-sizes[side], &g.rand), (*node.Process).HearDead, func() bool { return !g.connected(m, o) })
 		}
 	}
 }

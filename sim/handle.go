@@ -42,18 +42,18 @@ func (h *Host) handleData(method Method, q *dataRequest, a *answer) {
 	a.data = d
 	switch method {
 	case MethodGrant:
-		d.granted, a.err = p.Grant(ctx, q.member, q.title, q.arcs)
+		d.granted, a.err = p.Grant(ctx, q.member, q.ballot, q.arcs)
 		d.granted.Member.Addr = h.addr
 	case MethodSettle:
-		a.err = p.Settle(ctx, q.member, q.deeds)
+		a.err = p.Settle(ctx, q.member, q.promises)
 	case MethodApply:
-		d.versions, a.err = p.Apply(ctx, q.member, q.title, q.records, q.replaces)
+		d.versions, a.err = p.Apply(ctx, q.member, q.ballot, q.records, q.replaces)
 	case MethodFetch:
 		if q.ranges != nil {
 			d.refused, a.err = p.Confirm(ctx, q.member, q.ranges)
 			return
 		}
-		d.found, a.err = p.Fetch(ctx, q.member, q.title, q.wants)
+		d.found, a.err = p.Fetch(ctx, q.member, q.ballot, q.wants)
 	case MethodDigest:
 		d.sums, a.err = p.Digest(ctx, q.arcs)
 	case MethodOutline:
@@ -65,7 +65,7 @@ func (h *Host) handleData(method Method, q *dataRequest, a *answer) {
 	case MethodDo:
 		d.result, a.err = p.Serve(ctx, q.op)
 	}
-	if heeded := h.w.options.Heeded; heeded != nil && !q.title.IsZero() && (method == MethodApply || method == MethodFetch) {
-		heeded(h, q.title, q.records, q.wants, a.err)
+	if heeded := h.w.options.Heeded; heeded != nil && !q.ballot.IsZero() && (method == MethodApply || method == MethodFetch) {
+		heeded(h, q.ballot, q.records, q.wants, a.err)
 	}
 }

@@ -178,9 +178,9 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// TestLeaveTogether: all who keep some keys leave at once, while messages are lost, and who owns these keys by the ring
+// TestConcurrentLeaves: all who keep some keys leave at once, while messages are lost, and who owns these keys by the ring
 // then may never have heard of them.
-func TestLeaveTogether(t *testing.T) {
+func TestConcurrentLeaves(t *testing.T) {
 	for seed := range uint64(40) {
 		o := sim.DefaultOptions()
 		o.Seed, o.Config.Successors = seed, 4

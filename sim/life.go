@@ -81,7 +81,7 @@ func (h *Host) end(state machineState) {
 func (h *Host) remember() {
 	if t := h.traits; h.process.Ready() && (t == nil || !t.remembers) {
 		h.trait().wasPart = true
-		h.way().Note()
+		h.joiner().Note()
 	}
 }
 

@@ -9,18 +9,18 @@ import (
 
 // This file is what a simulated machine has around a process that finds its ring, which node.Way does.
 
-// around is the node.Surroundings of the processes of a host.
-type around struct{ h *Host }
+// surroundings is the node.Surroundings of the processes of a host.
+type surroundings struct{ h *Host }
 
-var _ node.Surroundings = around{}
+var _ node.Surroundings = surroundings{}
 
 // Hello implements node.Surroundings.
-func (a around) Hello(ctx context.Context, addr string) (node.Hello, error) {
+func (a surroundings) Hello(ctx context.Context, addr string) (node.Hello, error) {
 	return hostPeers(a).hello(ctx, addr)
 }
 
 // Look implements node.Surroundings: by the seeds, and the peers that the disk remembers.
-func (a around) Look(context.Context) node.Lookout {
+func (a surroundings) Look(context.Context) node.Lookout {
 	t := a.h.trait()
 	if t.named == nil {
 		t.named = slices.Concat(t.seeds, t.known)
@@ -31,13 +31,13 @@ func (a around) Look(context.Context) node.Lookout {
 }
 
 // Announce implements node.Surroundings.
-func (a around) Announce(all *node.Assembly) { a.h.trait().assembly = all }
+func (a surroundings) Announce(all *node.Assembly) { a.h.trait().assembly = all }
 
 // SetFounders implements node.Surroundings: what it announces stays.
-func (around) SetFounders([]node.Candidate) error { return nil }
+func (surroundings) SetFounders([]node.Candidate) error { return nil }
 
 // Cluster implements node.Surroundings.
-func (a around) Cluster() (node.ClusterID, bool) {
+func (a surroundings) Cluster() (node.ClusterID, bool) {
 	if a.h.trait().wasPart {
 		return a.h.w.cluster, true
 	}
@@ -46,7 +46,7 @@ func (a around) Cluster() (node.ClusterID, bool) {
 
 // SetCluster implements node.Surroundings. All processes of a world belong to one cluster, that of its first ring:
 // there is no operator who would keep two apart.
-func (a around) SetCluster(id node.ClusterID, others []string) error {
+func (a surroundings) SetCluster(id node.ClusterID, others []string) error {
 	if a.h.w.cluster.IsZero() {
 		a.h.w.cluster = id
 	}
@@ -58,21 +58,21 @@ func (a around) SetCluster(id node.ClusterID, others []string) error {
 }
 
 // SetPeers implements node.Surroundings.
-func (a around) SetPeers(addrs []string) {
+func (a surroundings) SetPeers(addrs []string) {
 	if t := a.h.trait(); len(addrs) != len(t.known) || len(addrs) > 0 && &addrs[0] != &t.known[0] { // nobody changes a list
 		t.known, t.named = addrs, nil
 	}
 }
 
-// way is how the host's process finds its ring.
-func (h *Host) way() *node.Way {
+// joiner is how the host's process finds its ring.
+func (h *Host) joiner() *node.Way {
 	t := h.trait()
-	return &node.Way{Process: h.process, Around: around{h}, Seeds: t.seeds, Expect: t.expect, Interval: h.w.options.Reunite}
+	return &node.Way{Process: h.process, Around: surroundings{h}, Seeds: t.seeds, Expect: t.expect, Interval: h.w.options.Reunite}
 }
 
 // enter makes the process a member of a ring.
 func (h *Host) enter() error {
-	w := h.way()
+	w := h.joiner()
 	if err := w.Enter(context.Background()); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (h *Host) enter() error {
 }
 
 // SetAlive implements node.Surroundings.
-func (around) SetAlive() {}
+func (surroundings) SetAlive() {}
 
 // hello is what the process says about itself.
 func (h *Host) hello() *node.Hello {

@@ -99,11 +99,11 @@ func TestYoungRing(t *testing.T) {
 		}
 		run(t, w, 100*time.Millisecond)
 		for _, h := range w.Hosts() {
-			deeds, err := h.Store().Deeds()
+			promises, err := h.Store().Deeds()
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, d := range deeds {
+			for _, d := range promises {
 				if !d.Filled.IsZero() && d.Filled == d.Settled && len(d.Group) < o.Config.Replicas {
 					t.Fatalf("seed %d: %s keeps %v with %d others only", seed, h.Addr(), d.Arc, len(d.Group)-1)
 				}

@@ -86,14 +86,14 @@ func (p hostPeers) Arrived(ctx context.Context, to ring.Ref, a node.Arrival) err
 }
 
 // Grant implements node.Peers.
-func (p hostPeers) Grant(ctx context.Context, to node.Member, title node.Ballot, arcs []ring.Arc) (node.Granted, error) {
-	a, err := p.data(ctx, MethodGrant, refOf(to), dataRequest{member: to, title: title, arcs: slices.Clone(arcs)})
+func (p hostPeers) Grant(ctx context.Context, to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Granted, error) {
+	a, err := p.data(ctx, MethodGrant, refOf(to), dataRequest{member: to, ballot: ballot, arcs: slices.Clone(arcs)})
 	return a.granted, err
 }
 
 // Settle implements node.Peers.
-func (p hostPeers) Settle(ctx context.Context, to node.Member, deeds []node.Promise) error {
-	_, err := p.data(ctx, MethodSettle, refOf(to), dataRequest{member: to, deeds: slices.Clone(deeds)})
+func (p hostPeers) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {
+	_, err := p.data(ctx, MethodSettle, refOf(to), dataRequest{member: to, promises: slices.Clone(promises)})
 	return err
 }
 
@@ -102,13 +102,13 @@ func refOf(m node.Member) ring.Ref { return ring.Ref{ID: m.Process, Addr: m.Addr
 
 // Apply implements node.Peers.
 func (p hostPeers) Apply(ctx context.Context, to node.Member, by node.Ballot, records []node.Record, replaces []node.Version) ([]node.Version, error) {
-	a, err := p.data(ctx, MethodApply, refOf(to), dataRequest{member: to, title: by, records: slices.Clone(records), replaces: slices.Clone(replaces)})
+	a, err := p.data(ctx, MethodApply, refOf(to), dataRequest{member: to, ballot: by, records: slices.Clone(records), replaces: slices.Clone(replaces)})
 	return a.versions, err
 }
 
 // Fetch implements node.Peers.
 func (p hostPeers) Fetch(ctx context.Context, to node.Member, by node.Ballot, wants []node.Want) ([]node.Found, error) {
-	a, err := p.data(ctx, MethodFetch, refOf(to), dataRequest{member: to, title: by, wants: slices.Clone(wants)})
+	a, err := p.data(ctx, MethodFetch, refOf(to), dataRequest{member: to, ballot: by, wants: slices.Clone(wants)})
 	return a.found, err
 }
 

@@ -124,7 +124,7 @@ type Operation struct {
 	Hops     int         // of a lookup: calls answered, in all attempts
 	Timeouts int         // of a lookup: calls that ended by node.ErrUnreachable, in all attempts
 	Result   node.Result // of all but a lookup
-	owed     promise     // of a get, when it began
+	owed     ackedWrite  // of a get, when it began
 }
 
 // puts reports whether the operation stores Value.

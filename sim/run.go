@@ -52,8 +52,8 @@ type runner struct {
 	open int  // operations under way
 	ops  int  // begun so far
 
-	checked  []Coverage // by the end of Duration
-	promises promises
+	checked     []Coverage // by the end of Duration
+	ackedWrites ackedWrites
 
 	meter meter
 	slice time.Duration // of virtual time, after which the end of the context is looked for
@@ -67,7 +67,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	}
 	r := &runner{
 		s: s, observer: observer, oracle: NewOracle(time.Minute+s.longestTimeout(), s.Node.Successors), seeds: NewRand(s.Seed, "seeds", 0),
-		slice: time.Millisecond, promises: promises{make(map[string]promise), s.Node.MaxClockAhead},
+		slice: time.Millisecond, ackedWrites: ackedWrites{make(map[string]ackedWrite), s.Node.MaxClockAhead},
 	}
 	if s.Checks != (Checks{Answers: s.Checks.Answers}) || s.Heal > 0 {
 		r.checker = NewChecker(&r.s)

@@ -268,10 +268,10 @@ func (r *runner) missed(h *Host) bool {
 		return m.Is(self) || st.phase == phaseAway && !st.returns || !m.Is(memberOf(r.w.Host(int(number))))
 	}
 	closes := func(group []node.Member) bool {
-		return slices.ContainsFunc(group, self.Is) && !most(group, slices.DeleteFunc(slices.Clone(group), gone))
+		return slices.ContainsFunc(group, self.Is) && !isMajority(group, slices.DeleteFunc(slices.Clone(group), gone))
 	}
-	deeds, _ := h.Store().Deeds() // a store in memory never fails
-	return slices.ContainsFunc(deeds, func(d node.Promise) bool { return closes(d.Group) || closes(d.Before) })
+	promises, _ := h.Store().Deeds() // a store in memory never fails
+	return slices.ContainsFunc(promises, func(d node.Promise) bool { return closes(d.Group) || closes(d.Before) })
 }
 
 // comeBack brings back a process that was taken down for a time: the same, or a newcomer in its place. It returns the

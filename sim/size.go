@@ -11,7 +11,7 @@ const (
 	nodeBytes    = 4
 	versionBytes = 16
 	hashBytes    = 8
-	titleBytes   = 8 + nodeBytes
+	ballotBytes  = 8 + nodeBytes
 )
 
 func (c *Count) add(size, wired int) {
@@ -61,18 +61,18 @@ func (d *dataRequest) size() (size int) {
 	if d.limit > 0 {
 		size += 2*nodeBytes + len(d.cursor.Key)
 	}
-	if !d.title.IsZero() {
-		size += titleBytes
+	if !d.ballot.IsZero() {
+		size += ballotBytes
 	}
-	for i := range d.deeds {
-		size += deedSize(&d.deeds[i])
+	for i := range d.promises {
+		size += promiseSize(&d.promises[i])
 	}
 	return size + 2*nodeBytes*len(d.arcs) + versionBytes*len(d.replaces) + len(d.op.Key) + len(d.op.Value)
 }
 
-// deedSize counts its arc, up to three titles, and who is in its groups.
-func deedSize(d *node.Promise) int {
-	return 2*nodeBytes + 3*titleBytes + nodeBytes*(len(d.Group)+len(d.Before))
+// promiseSize counts its arc, up to three titles, and who is in its groups.
+func promiseSize(d *node.Promise) int {
+	return 2*nodeBytes + 3*ballotBytes + nodeBytes*(len(d.Group)+len(d.Before))
 }
 
 func recordSize(r *node.Record) int { return len(r.Key) + len(r.Value) + versionBytes }
@@ -102,7 +102,7 @@ func (d *dataAnswer) size() int {
 		size += recordSize(&d.found[i].Record)
 	}
 	for i := range d.granted.Holdings {
-		size += deedSize(&d.granted.Holdings[i].Deed) + 2*hashBytes
+		size += promiseSize(&d.granted.Holdings[i].Deed) + 2*hashBytes
 	}
 	for i := range d.outlines {
 		size += hashBytes * len(d.outlines[i].Hashes)

@@ -161,13 +161,13 @@ func (t *task) do() {
 	defer func() {
 		t.job = nil
 		if v := recover(); v != nil && v != (unwound{}) {
-			t.w.Fail(&PanicError{Value: v, At: t.w.now, Where: "task of " + hostName(t.place()), Stack: debug.Stack()})
+			t.w.Fail(&PanicError{Value: v, At: t.w.now, Where: "task of " + hostName(t.hostNumber()), Stack: debug.Stack()})
 		}
 	}()
 	t.job()
 }
 
-func (t *task) place() int {
+func (t *task) hostNumber() int {
 	if t.host == nil {
 		return Harness
 	}
@@ -224,7 +224,7 @@ func (w *World) endTasks() error {
 	for _, t := range slices.Clone(w.tasks) { // those that end may be dropped
 		var stuck *StuckError
 		if t.stuck() {
-			stuck = &StuckError{Where: fmt.Sprintf("task of %s, which called %v at %s,", hostName(t.place()), t.waits.method, hostName(int(t.waits.to)))}
+			stuck = &StuckError{Where: fmt.Sprintf("task of %s, which called %v at %s,", hostName(t.hostNumber()), t.waits.method, hostName(int(t.waits.to)))}
 			t.inform = true
 		}
 		if t.job != nil {

@@ -23,9 +23,9 @@ type Wire interface {
 	ForwardResponse() (int, error)
 	ArrivedRequest(to ring.Ref, a node.Arrival) (gotTo ring.Ref, got node.Arrival, size int, err error)
 	ArrivedResponse() (int, error)
-	GrantRequest(to node.Member, title node.Ballot, arcs []ring.Arc) (node.Member, node.Ballot, []ring.Arc, int, error)
+	GrantRequest(to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Member, node.Ballot, []ring.Arc, int, error)
 	GrantResponse(from string, g node.Granted) (node.Granted, int, error)
-	SettleRequest(to node.Member, deeds []node.Promise) (gotTo node.Member, got []node.Promise, size int, err error)
+	SettleRequest(to node.Member, promises []node.Promise) (gotTo node.Member, got []node.Promise, size int, err error)
 	SettleResponse() (int, error)
 	// Terms goes with ApplyRequest and FetchRequest.
 	Terms(to node.Member, by node.Ballot) (node.Member, node.Ballot, int, error)
@@ -68,9 +68,9 @@ func (w *World) wireRequest(c *call) (size int) {
 	case MethodArrived:
 		q.to, *q.arrival, size, err = x.ArrivedRequest(q.to, *q.arrival)
 	case MethodGrant:
-		q.data.member, q.data.title, q.data.arcs, size, err = x.GrantRequest(q.data.member, q.data.title, q.data.arcs)
+		q.data.member, q.data.ballot, q.data.arcs, size, err = x.GrantRequest(q.data.member, q.data.ballot, q.data.arcs)
 	case MethodSettle:
-		q.data.member, q.data.deeds, size, err = x.SettleRequest(q.data.member, q.data.deeds)
+		q.data.member, q.data.promises, size, err = x.SettleRequest(q.data.member, q.data.promises)
 	case MethodApply:
 		terms := w.wireTerms(q.data)
 		q.data.records, q.data.replaces, size, err = x.ApplyRequest(q.data.records, q.data.replaces)
@@ -101,7 +101,7 @@ func (w *World) wireRequest(c *call) (size int) {
 // wireTerms replaces what an owner says with a call about records, and returns its encoded size.
 func (w *World) wireTerms(q *dataRequest) (size int) {
 	var err error
-	if q.member, q.title, size, err = w.options.Wire.Terms(q.member, q.title); err != nil {
+	if q.member, q.ballot, size, err = w.options.Wire.Terms(q.member, q.ballot); err != nil {
 		w.Fail(fmt.Errorf("convert the terms of a call: %w", err))
 	}
 	return size

@@ -41,18 +41,18 @@ func (c *counter) ApplyRequest(r []node.Record, replaces []node.Version) ([]node
 	return r, replaces, size, err
 }
 
-func (c *counter) GrantRequest(to node.Member, title node.Ballot, arcs []ring.Arc) (node.Member, node.Ballot, []ring.Arc, int, error) {
+func (c *counter) GrantRequest(to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Member, node.Ballot, []ring.Arc, int, error) {
 	size, err := c.count()
-	return to, title, arcs, size, err
+	return to, ballot, arcs, size, err
 }
 
 func (c *counter) GrantResponse(_ string, g node.Granted) (node.Granted, int, error) {
 	return through(c, g)
 }
 
-func (c *counter) SettleRequest(to node.Member, deeds []node.Promise) (node.Member, []node.Promise, int, error) {
+func (c *counter) SettleRequest(to node.Member, promises []node.Promise) (node.Member, []node.Promise, int, error) {
 	size, err := c.count()
-	return to, deeds, size, err
+	return to, promises, size, err
 }
 
 func (c *counter) SettleResponse() (int, error) { return c.count() }

@@ -158,7 +158,7 @@ func (c *client) issue(host, key, retries int) {
 	if r.observer.Begin != nil {
 		r.observer.Begin(op)
 	}
-	r.promises.begin(op)
+	r.ackedWrites.begin(op)
 	if r.checker != nil {
 		r.checker.Begin(op)
 	}
@@ -323,7 +323,7 @@ func (r *runner) finish(op *Operation) {
 	}
 	op.End = r.w.Now()
 	r.open--
-	r.promises.end(op)
+	r.ackedWrites.end(op)
 	if r.checker != nil {
 		r.checker.End(op)
 	}

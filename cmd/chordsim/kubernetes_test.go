@@ -104,8 +104,8 @@ func manifests(t *testing.T) map[string]manifest {
 	return all
 }
 
-// TestKubernetesFilesFitTogether: every volume that is mounted is declared, and what it names is in the files.
-func TestKubernetesFilesFitTogether(t *testing.T) {
+// TestKubernetesFilesAreConsistent: every volume that is mounted is declared, and what it names is in the files.
+func TestKubernetesFilesAreConsistent(t *testing.T) {
 	all := manifests(t)
 	for _, name := range []string{"Job/chordsim-sweep", "Job/chordsim-merge"} {
 		job, ok := all[name]

@@ -59,7 +59,7 @@ func draw(h *proof.History, wrong *proof.Wrong, style cli.Style) string {
 		widest = max(widest, utf8.RuneCountInString(l.who))
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\n%s\n\n", style.Bold("Broken promise: "+promises[wrong.Rule]+"."), wrap(about, drawingWidth))
+	fmt.Fprintf(&b, "%s\n\n%s\n\n", style.Bold("Broken promise: "+guarantees[wrong.Rule]+"."), wrap(about, drawingWidth))
 	for _, l := range lines {
 		fmt.Fprintf(&b, "%s\n", d.show(l, min(widest, widestAddr)))
 	}
@@ -105,9 +105,9 @@ func (d *drawing) show(l line, addrs int) string {
 	}
 	head := fmt.Sprintf(" %8.3f s  %-*s  ", (l.at - d.notes[0].At).Seconds(), 2*len(d.versions), letter)
 	indent := len("(1)") + len(head)
-	room := max(drawingWidth-indent, 20) // damaged times can be very long
-	who := fmt.Sprintf("%-*s", addrs, cut(l.who, room))
-	text := wrap(strings.Repeat("_", utf8.RuneCountInString(who))+" "+l.what, room) // for who, whose blanks have to stay
+	width := max(drawingWidth-indent, 20) // damaged times can be very long
+	who := fmt.Sprintf("%-*s", addrs, cut(l.who, width))
+	text := wrap(strings.Repeat("_", utf8.RuneCountInString(who))+" "+l.what, width) // for who, whose blanks have to stay
 	text = strings.ReplaceAll(who+strings.TrimLeft(text, "_"), "\n", "\n"+strings.Repeat(" ", indent))
 	return d.style.Red(l.mark) + strings.Repeat(" ", len("(1)")-len(l.mark)) + head + text
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // promises say what a broken rule means to those who use the store.
-var promises = map[proof.Rule]string{
+var guarantees = map[proof.Rule]string{
 	proof.Back:    "once somebody has got a value, nobody gets an older one",
 	proof.Between: "no write is lost because another one did not know of it",
 	proof.Nowhere: "nobody gets a value that was never written",

@@ -11,8 +11,8 @@ import (
 
 // clients are who reads and writes in an experiment that follows a script, which is a task of the harness.
 type clients struct {
-	w      *sim.World
-	chance *sim.Rand
+	w   *sim.World
+	rng *sim.Rand
 }
 
 // How many operations are under way at a time when all keys are read or written, and how long one may take.
@@ -43,7 +43,7 @@ func inRing(ctx context.Context, at *Point, o sim.Options, nodes int, script fun
 }
 
 // any returns one of the hosts at random.
-func (c clients) any(hosts []*sim.Host) *sim.Host { return hosts[c.chance.IntN(len(hosts))] }
+func (c clients) any(hosts []*sim.Host) *sim.Host { return hosts[c.rng.IntN(len(hosts))] }
 
 // each calls f for 0 to n-1, several at a time.
 func (c clients) each(n int, f func(i int)) {

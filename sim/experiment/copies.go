@@ -31,24 +31,24 @@ type replayed struct {
 func (p policy) replay(present []bool, changes []change, keys int, seed uint64) replayed {
 	c := &copying{
 		policy: p, r: sim.NewRand(seed, "replay", 0), up: slices.Clone(present), counts: slices.Clone(present), absence: make([]int, len(present)),
-		place: make([]uint64, len(present)), keys: make([]uint64, keys), holders: make([][]int32, keys), held: make([][]int32, len(present)),
+		token: make([]uint64, len(present)), keys: make([]uint64, keys), holders: make([][]int32, keys), held: make([][]int32, len(present)),
 	}
-	for seat := range c.place {
-		c.settle(seat)
+	for slot := range c.token {
+		c.settle(slot)
 	}
 	for k := range c.keys {
 		c.keys[k] = c.r.Uint64()
 	}
 	slices.Sort(c.keys)
 	for k := range c.keys {
-		for _, seat := range c.next(c.keys[k], p.N, c.counts) {
-			c.store(k, seat)
+		for _, slot := range c.next(c.keys[k], p.N, c.counts) {
+			c.store(k, slot)
 		}
 	}
 	for _, ch := range changes {
 		c.checkUntil(ch.At)
 		if ch.Up {
-			c.comes(ch.Seat)
+			c.comes(ch.Slot)
 		} else {
 			c.goes(ch)
 		}
@@ -70,7 +70,7 @@ type copying struct {
 	up      []bool   // by seat
 	counts  []bool   // by seat: its copies are relied on
 	absence []int    // by seat: how often it was left
-	place   []uint64 // by seat: where on the ring it is
+	token   []uint64 // by seat: where on the ring it is
 	order   []int32  // seats, clockwise
 
 	keys    []uint64  // places, clockwise
@@ -81,18 +81,18 @@ type copying struct {
 }
 
 // settle gives a seat a new place on the ring.
-func (c *copying) settle(seat int) {
-	if i := slices.Index(c.order, int32(seat)); i >= 0 {
+func (c *copying) settle(slot int) {
+	if i := slices.Index(c.order, int32(slot)); i >= 0 {
 		c.order = slices.Delete(c.order, i, i+1)
 	}
-	c.place[seat] = c.r.Uint64()
-	c.order = slices.Insert(c.order, c.from(c.place[seat]), int32(seat))
+	c.token[slot] = c.r.Uint64()
+	c.order = slices.Insert(c.order, c.from(c.token[slot]), int32(slot))
 }
 
 // from returns the index in order of the first seat from a place on.
-func (c *copying) from(place uint64) int {
-	i, _ := slices.BinarySearchFunc(c.order, place, func(s int32, at uint64) int {
-		if c.place[s] < at {
+func (c *copying) from(token uint64) int {
+	i, _ := slices.BinarySearchFunc(c.order, token, func(s int32, at uint64) int {
+		if c.token[s] < at {
 			return -1
 		}
 		return +1
@@ -101,32 +101,32 @@ func (c *copying) from(place uint64) int {
 }
 
 // next returns the first n of the seats clockwise from a place of which among holds, fewer if there are not so many.
-func (c *copying) next(place uint64, n int, among []bool) (seats []int) {
-	first := c.from(place)
+func (c *copying) next(token uint64, n int, among []bool) (slots []int) {
+	first := c.from(token)
 	for i := range c.order {
 		if s := int(c.order[(first+i)%len(c.order)]); among[s] {
-			if seats = append(seats, s); len(seats) == n {
+			if slots = append(slots, s); len(slots) == n {
 				break
 			}
 		}
 	}
-	return seats
+	return slots
 }
 
-func (c *copying) store(k, seat int) {
-	c.holders[k] = append(c.holders[k], int32(seat))
-	c.held[seat] = append(c.held[seat], int32(k))
+func (c *copying) store(k, slot int) {
+	c.holders[k] = append(c.holders[k], int32(slot))
+	c.held[slot] = append(c.held[slot], int32(k))
 }
 
 func (c *copying) goes(ch change) {
-	c.up[ch.Seat] = false
-	c.absence[ch.Seat]++
-	gone := check{at: ch.At + c.Delay, seat: ch.Seat, absence: c.absence[ch.Seat], keys: c.disk(ch.Seat), lost: ch.Lost}
+	c.up[ch.Slot] = false
+	c.absence[ch.Slot]++
+	gone := check{at: ch.At + c.Delay, slot: ch.Slot, absence: c.absence[ch.Slot], keys: c.disk(ch.Slot), lost: ch.Lost}
 	if ch.Lost {
 		for _, k := range gone.keys {
-			c.holders[k] = slices.DeleteFunc(c.holders[k], func(s int32) bool { return int(s) == ch.Seat })
+			c.holders[k] = slices.DeleteFunc(c.holders[k], func(s int32) bool { return int(s) == ch.Slot })
 		}
-		c.held[ch.Seat] = nil
+		c.held[ch.Slot] = nil
 	}
 	if ch.Lost || !c.Foreknowing {
 		c.checks = append(c.checks, gone)
@@ -134,21 +134,21 @@ func (c *copying) goes(ch change) {
 }
 
 // disk returns the keys of which a seat has a copy.
-func (c *copying) disk(seat int) []int32 {
-	slices.Sort(c.held[seat])
-	c.held[seat] = slices.DeleteFunc(slices.Compact(c.held[seat]), func(k int32) bool { return !slices.Contains(c.holders[k], int32(seat)) })
-	return slices.Clone(c.held[seat])
+func (c *copying) disk(slot int) []int32 {
+	slices.Sort(c.held[slot])
+	c.held[slot] = slices.DeleteFunc(slices.Compact(c.held[slot]), func(k int32) bool { return !slices.Contains(c.holders[k], int32(slot)) })
+	return slices.Clone(c.held[slot])
 }
 
 func (c *copying) checkUntil(t time.Duration) {
 	for len(c.checks) > 0 && c.checks[0].at <= t {
 		g := c.checks[0]
 		c.checks = c.checks[1:]
-		if !g.lost && (c.up[g.seat] || c.absence[g.seat] != g.absence) {
+		if !g.lost && (c.up[g.slot] || c.absence[g.slot] != g.absence) {
 			continue
 		}
-		if c.absence[g.seat] == g.absence && !c.up[g.seat] {
-			c.counts[g.seat] = false
+		if c.absence[g.slot] == g.absence && !c.up[g.slot] {
+			c.counts[g.slot] = false
 		}
 		for _, k := range g.keys {
 			c.repair(int(k))
@@ -156,14 +156,14 @@ func (c *copying) checkUntil(t time.Duration) {
 	}
 }
 
-func (c *copying) comes(seat int) {
-	if c.held[seat] == nil {
-		c.settle(seat)
+func (c *copying) comes(slot int) {
+	if c.held[slot] == nil {
+		c.settle(slot)
 	}
-	c.up[seat], c.counts[seat] = true, true
-	keys := c.disk(seat)
+	c.up[slot], c.counts[slot] = true, true
+	keys := c.disk(slot)
 	if c.Placed {
-		keys = append(keys, c.arcs(seat)...)
+		keys = append(keys, c.arcs(slot)...)
 	}
 	for _, k := range keys {
 		c.repair(int(k))
@@ -171,19 +171,19 @@ func (c *copying) comes(seat int) {
 }
 
 // arcs returns the keys of which a seat should have a copy: those behind the N-th that counts before it.
-func (c *copying) arcs(seat int) (keys []int32) {
-	at, left := c.from(c.place[seat]), c.N
-	before := c.place[seat]
+func (c *copying) arcs(slot int) (keys []int32) {
+	at, left := c.from(c.token[slot]), c.N
+	before := c.token[slot]
 	for i := 1; i < len(c.order) && left > 0; i++ {
 		if s := c.order[(at-i+len(c.order))%len(c.order)]; c.counts[s] {
-			before = c.place[s]
+			before = c.token[s]
 			left--
 		}
 	}
 	first, _ := slices.BinarySearch(c.keys, before+1)
 	for i := range c.keys {
 		k := (first + i) % len(c.keys)
-		if c.place[seat]-c.keys[k] >= c.place[seat]-before {
+		if c.token[slot]-c.keys[k] >= c.token[slot]-before {
 			break
 		}
 		keys = append(keys, int32(k))
@@ -237,7 +237,7 @@ func (c *copying) repairAnywhere(k int) {
 // check is due some time after a departure.
 type check struct {
 	at      time.Duration
-	seat    int
+	slot    int
 	absence int
 	keys    []int32
 	lost    bool

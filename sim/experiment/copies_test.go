@@ -7,8 +7,8 @@ import (
 )
 
 // hourly is a trace of exponential times, of which those who are there take up three quarters.
-func hourly(seats int, permanent float64, duration time.Duration) departures {
-	return departures{Seats: seats, Up: 3 * time.Hour, Down: time.Hour, Shape: 1, Permanent: permanent, Duration: duration}
+func hourly(slots int, permanent float64, duration time.Duration) departures {
+	return departures{Slots: slots, Up: 3 * time.Hour, Down: time.Hour, Shape: 1, Permanent: permanent, Duration: duration}
 }
 
 // TestTrace: a trace has the rates that it is to have, each seat goes and comes in turn, and a seed gives it again.
@@ -25,10 +25,10 @@ func TestTrace(t *testing.T) {
 		}
 		now := append([]bool(nil), present...)
 		for _, c := range changes {
-			if c.At < last || c.At >= d.Duration || now[c.Seat] == c.Up || c.Up && c.Lost {
-				t.Fatalf("%s: %+v after %v, and the seat is taken: %v", name, c, last, now[c.Seat])
+			if c.At < last || c.At >= d.Duration || now[c.Slot] == c.Up || c.Up && c.Lost {
+				t.Fatalf("%s: %+v after %v, and the seat is taken: %v", name, c, last, now[c.Slot])
 			}
-			now[c.Seat], last = c.Up, c.At
+			now[c.Slot], last = c.Up, c.At
 			if !c.Up {
 				gone++
 			}

@@ -13,7 +13,7 @@ import (
 // departures is how the processes of a storage system come and go: each is there for a time, goes without a word, and
 // after a time comes back, with its disk or, if that is lost for good, as a new one without.
 type departures struct {
-	Seats     int           // places, each taken by one process or by nobody
+	Slots     int           // places, each taken by one process or by nobody
 	Up, Down  time.Duration // means of the time that a seat is taken, and is not
 	Shape     float64       // of both, as Weibull distributions; 1 is exponential
 	Permanent float64       // share of the departures that take the disk along
@@ -23,7 +23,7 @@ type departures struct {
 // change is one event: somebody goes, or comes.
 type change struct {
 	At   time.Duration
-	Seat int
+	Slot int
 	Up   bool
 	Lost bool // of a departure: the disk with it
 }
@@ -47,15 +47,15 @@ func (d departures) draw(mean time.Duration, r *sim.Rand) time.Duration {
 // trace returns which seats are taken at first, and all changes in the order of time. Each seat has its own chance. The
 // process began long before, so that it has no beginning that the rest of it is not like.
 func (d departures) trace(seed uint64) (present []bool, changes []change) {
-	present = make([]bool, d.Seats)
-	for seat := range present {
-		r := sim.NewRand(seed, "departures", seat)
+	present = make([]bool, d.Slots)
+	for slot := range present {
+		r := sim.NewRand(seed, "departures", slot)
 		up := true
 		for t := -20 * (d.Up + d.Down); t < d.Duration; up = !up {
 			if t >= 0 {
-				changes = append(changes, change{At: t, Seat: seat, Up: up, Lost: !up && r.Float64() < d.Permanent})
+				changes = append(changes, change{At: t, Slot: slot, Up: up, Lost: !up && r.Float64() < d.Permanent})
 			} else {
-				present[seat] = up
+				present[slot] = up
 			}
 			if up {
 				t += d.draw(d.Up, r)
@@ -64,6 +64,6 @@ func (d departures) trace(seed uint64) (present []bool, changes []change) {
 			}
 		}
 	}
-	slices.SortFunc(changes, func(a, b change) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Seat, b.Seat)) })
+	slices.SortFunc(changes, func(a, b change) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Slot, b.Slot)) })
 	return present, changes
 }

@@ -106,7 +106,7 @@ func runDurability(ctx context.Context, p Params, progress *Progress) (*Report, 
 func storageOf(p Params, departing string, down time.Duration, replicas int) (storage, error) {
 	shape, err := shapeOf(departing)
 	return storage{
-		departures: departures{Seats: p.Int("nodes"), Up: p.Duration("up"), Shape: shape, Down: down, Duration: p.Duration("duration")},
+		departures: departures{Slots: p.Int("nodes"), Up: p.Duration("up"), Shape: shape, Down: down, Duration: p.Duration("duration")},
 		Replicas:   replicas, Keys: p.Int("keys"), Value: p.Int("value"), Refill: p.Duration("refill"), Look: p.Duration("look"),
 	}, err
 }
@@ -160,7 +160,7 @@ func addDurabilityRow(t *Table, name string, s storage, runs []durabilityPoint) 
 		hidden, lost = hidden+100*f.Hidden/float64(len(runs)), lost+f.Lost*float64(pt.Acked)
 	}
 	t.Add(name, s.Replicas, sum.Departures, sum.Permanent, sum.Acked, s.restored(sum).Minutes(),
-		100*float64(sum.Hidden)/float64(max(1, sum.Seen)), hidden, sum.Lost, lost, float64(s.Keys)/float64(s.Seats),
+		100*float64(sum.Hidden)/float64(max(1, sum.Seen)), hidden, sum.Lost, lost, float64(s.Keys)/float64(s.Slots),
 		Demand(sum.Unexplained == 0 && sum.Acked == s.Keys*len(runs), "%d of %d keys written, %d lost without cause", sum.Acked, s.Keys*len(runs), sum.Unexplained))
 }
 
@@ -195,7 +195,7 @@ func addCostRow(t *Table, f *Figure, name string, s storage, patience []time.Dur
 	atOnce := mean(func(pt durabilityPoint) float64 { return pt.AtOnce })
 	carbonite := mean(func(pt durabilityPoint) float64 { return pt.Carbonite })
 	perProcess := func(bytes float64) float64 {
-		return bytes / (float64(s.Seats) * float64(s.Up) / float64(s.Up+s.Down) * s.Duration.Seconds())
+		return bytes / (float64(s.Slots) * float64(s.Up) / float64(s.Up+s.Down) * s.Duration.Seconds())
 	}
 	cells := []any{
 		name, s.Replicas, moved, perProcess(mean(func(pt durabilityPoint) float64 { return float64(pt.Bytes) })),

@@ -12,17 +12,17 @@ func oneAbsence(ctx context.Context, p Params, progress *Progress, replicas []in
 	return Points(ctx, p, progress, "absence", len(replicas), func(ctx context.Context, i int, at *Point) (storagePoint, error) {
 		const processes, going = 24, 12
 		s := storage{
-			departures: departures{Seats: processes, Up: never, Down: time.Hour, Shape: 1, Duration: (2*going + 1) * time.Hour},
+			departures: departures{Slots: processes, Up: never, Down: time.Hour, Shape: 1, Duration: (2*going + 1) * time.Hour},
 			Replicas:   replicas[i], Keys: 100 * processes, Value: p.Int("value"), Look: 12 * time.Hour,
 		}
 		present := make([]bool, processes)
-		for seat := range present {
-			present[seat] = true
+		for slot := range present {
+			present[slot] = true
 		}
 		var changes []change
-		for seat := range going {
-			at := time.Duration(2*seat) * time.Hour
-			changes = append(changes, change{At: at + time.Hour/2, Seat: seat}, change{At: at + 3*time.Hour/2, Seat: seat, Up: true})
+		for slot := range going {
+			at := time.Duration(2*slot) * time.Hour
+			changes = append(changes, change{At: at + time.Hour/2, Slot: slot}, change{At: at + 3*time.Hour/2, Slot: slot, Up: true})
 		}
 		pt, err := s.run(ctx, at, p.Seed, present, changes)
 		if err != nil {

@@ -131,11 +131,11 @@ func measureLoad(ctx context.Context, p Params, seed uint64) (loadPoint, error) 
 		if ctx.Err() != nil {
 			return out, ctx.Err()
 		}
-		pl := placesOf(processes, v)
+		pl := tokensOf(processes, v)
 		pl.count(keys[:p.Int("vnode-keys")])
 		out.VNodes = append(out.VNodes, pl.load())
 	}
-	single, counted := placesOf(processes, 1), 0
+	single, counted := tokensOf(processes, 1), 0
 	for _, n := range p.Ints("keys") {
 		if ctx.Err() != nil {
 			return out, ctx.Err()
@@ -161,28 +161,28 @@ func randomIdentities(n int, rng *rand.Rand) []node.Identity {
 	return ids
 }
 
-// places are the nodes of a ring, clockwise, each with the number of its process.
-type places struct {
+// tokens are the nodes of a ring, clockwise, each with the number of its process.
+type tokens struct {
 	ids     []ring.ID
 	process []int
 	keys    []float64 // by process: how many it has
 }
 
-// placesOf returns the ring in which each process has v nodes.
-func placesOf(processes []node.Identity, v int) places {
-	type place struct {
+// tokensOf returns the ring in which each process has v nodes.
+func tokensOf(processes []node.Identity, v int) tokens {
+	type token struct {
 		id      ring.ID
 		process int
 	}
-	var all []place
+	var all []token
 	for i, identity := range processes {
 		identity.VNodes = v
 		for _, id := range identity.Nodes() {
-			all = append(all, place{id, i})
+			all = append(all, token{id, i})
 		}
 	}
-	slices.SortFunc(all, func(a, b place) int { return a.id.Compare(b.id) })
-	pl := places{keys: make([]float64, len(processes))}
+	slices.SortFunc(all, func(a, b token) int { return a.id.Compare(b.id) })
+	pl := tokens{keys: make([]float64, len(processes))}
 	for _, a := range all {
 		pl.ids = append(pl.ids, a.id)
 		pl.process = append(pl.process, a.process)
@@ -191,7 +191,7 @@ func placesOf(processes []node.Identity, v int) places {
 }
 
 // count gives each key to its process.
-func (pl places) count(keys []ring.ID) {
+func (pl tokens) count(keys []ring.ID) {
 	for _, key := range keys {
 		i, _ := slices.BinarySearchFunc(pl.ids, key, ring.ID.Compare)
 		pl.keys[pl.process[i%len(pl.ids)]]++
@@ -199,7 +199,7 @@ func (pl places) count(keys []ring.ID) {
 }
 
 // load describes what has been counted.
-func (pl places) load() load {
+func (pl tokens) load() load {
 	shares := make([]float64, len(pl.keys))
 	for i, id := range pl.ids {
 		before := pl.ids[(i+len(pl.ids)-1)%len(pl.ids)]

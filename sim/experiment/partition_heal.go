@@ -144,7 +144,7 @@ func (h *healing) run() (healPoint, error) {
 // divide decides who will be on which side.
 func (h *healing) divide() {
 	hosts := append([]*sim.Host(nil), h.w.Hosts()...)
-	rand.New(h.chance).Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
+	rand.New(h.rng).Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
 	h.part = make([]int, len(hosts))
 	h.sides = make([][]*sim.Host, len(h.shares))
 	h.out.Sides = make([]healSide, len(h.shares))
@@ -195,10 +195,10 @@ func (h *healing) whileCut() {
 	for i := range writes {
 		at := begin + time.Duration(i)*time.Second/time.Duration(h.p.Int("writes"))
 		h.w.Sleep(at - h.w.Now())
-		side := h.chance.IntN(len(h.sides))
+		side := h.rng.IntN(len(h.sides))
 		key := fmt.Sprint("new-", i)
 		if i%2 == 0 {
-			key = fmt.Sprint("old-", h.chance.IntN(h.p.Int("keys")))
+			key = fmt.Sprint("old-", h.rng.IntN(h.p.Int("keys")))
 		}
 		h.w.Go(func() { h.write(h.sides[side], key, side) })
 	}

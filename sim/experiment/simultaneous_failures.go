@@ -94,16 +94,16 @@ func (pt *failurePoint) measure(ctx context.Context, p Params, seed uint64) erro
 		if err := w.Bootstrap(p.Int("nodes")); err != nil {
 			return err
 		}
-		chance := w.Rand("failures")
+		rng := w.Rand("failures")
 		var live []*sim.Host
 		for _, h := range w.Hosts() {
-			if chance.Float64() < pt.Failed {
+			if rng.Float64() < pt.Failed {
 				h.Crash()
 			} else {
 				live = append(live, h)
 			}
 		}
-		rand.New(chance).Shuffle(len(live), func(i, j int) { live[i], live[j] = live[j], live[i] })
+		rand.New(rng).Shuffle(len(live), func(i, j int) { live[i], live[j] = live[j], live[i] })
 		oracle, keys := membersOf(w), w.Rand("lookups")
 		err := w.Exec(func() {
 			w.Gather(min(p.Int("lookups")/p.Int("rings"), len(live)), func(i int) {

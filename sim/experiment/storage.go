@@ -65,7 +65,7 @@ func (s storage) config() node.Config {
 
 // load returns how many copies a process holds in the mean.
 func (s storage) load() float64 {
-	up := float64(s.Up) / float64(s.Up+s.Down) * float64(s.Seats)
+	up := float64(s.Up) / float64(s.Up+s.Down) * float64(s.Slots)
 	return float64(s.Keys) * float64(s.Replicas) / up
 }
 
@@ -90,7 +90,7 @@ type storing struct {
 
 // run lets the changes happen, to those who are present at first.
 func (s storage) run(ctx context.Context, at *Point, seed uint64, present []bool, changes []change) (storagePoint, error) {
-	r := &storing{storage: s, hosts: make([]*sim.Host, s.Seats), changes: changes}
+	r := &storing{storage: s, hosts: make([]*sim.Host, s.Slots), changes: changes}
 	o := sim.DefaultOptions()
 	o.Seed, o.Latency, o.Config = seed, sim.NewInternet(seed), s.config()
 	o.Reunite = time.Hour
@@ -107,9 +107,9 @@ func (s storage) run(ctx context.Context, at *Point, seed uint64, present []bool
 	}}
 	o.Events = func(*sim.Host) *node.Events { return events }
 	var first []int
-	for seat, up := range present {
+	for slot, up := range present {
 		if up {
-			first = append(first, seat)
+			first = append(first, slot)
 		} else {
 			r.away++
 		}
@@ -117,8 +117,8 @@ func (s storage) run(ctx context.Context, at *Point, seed uint64, present []bool
 	at.Span(s.Duration)
 	err := inRing(ctx, at, o, len(first), func(c clients) func() {
 		r.clients = c
-		for i, seat := range first {
-			r.hosts[seat] = c.w.Host(i)
+		for i, slot := range first {
+			r.hosts[slot] = c.w.Host(i)
 		}
 		return r.script
 	})
@@ -144,7 +144,7 @@ func (r *storing) script() {
 	for _, c := range r.changes {
 		r.w.Sleep(r.began + c.At - r.w.Now())
 		if c.Up {
-			r.comes(c.Seat)
+			r.comes(c.Slot)
 		} else {
 			r.goes(c)
 		}
@@ -167,7 +167,7 @@ func (r *storing) present() (hosts []*sim.Host) {
 func (r *storing) goes(c change) {
 	r.out.Departures++
 	r.away++
-	h := r.hosts[c.Seat]
+	h := r.hosts[c.Slot]
 	r.eachKey(h, func(int) { r.out.Held++ })
 	h.Crash()
 	if !c.Lost {
@@ -176,17 +176,17 @@ func (r *storing) goes(c change) {
 	r.out.Permanent++
 	r.eachKey(h, func(key int) { r.hit[key] = r.w.Now() })
 	h.Replace() // nobody comes back to this machine
-	r.hosts[c.Seat] = nil
+	r.hosts[c.Slot] = nil
 }
 
 // comes starts the process of a seat again, or the first that takes it, and lets it look for the ring among a few of
 // the members.
-func (r *storing) comes(seat int) {
-	if r.hosts[seat] == nil {
-		r.hosts[seat] = r.w.AddHost()
+func (r *storing) comes(slot int) {
+	if r.hosts[slot] == nil {
+		r.hosts[slot] = r.w.AddHost()
 	}
 	r.away--
-	h, members := r.hosts[seat], r.present()
+	h, members := r.hosts[slot], r.present()
 	var seeds []*sim.Host
 	for range 5 {
 		seeds = append(seeds, r.any(members))
@@ -245,7 +245,7 @@ func (r *storing) look() {
 		}
 	}
 	r.out.Looks++
-	r.out.Absent += 1 - float64(len(r.present()))/float64(r.Seats)
+	r.out.Absent += 1 - float64(len(r.present()))/float64(r.Slots)
 }
 
 func (r *storing) readNowAndThen() {
@@ -253,7 +253,7 @@ func (r *storing) readNowAndThen() {
 		return
 	}
 	for i := 0; r.on; i++ {
-		key, from, level := r.chance.IntN(r.Keys), r.any(r.present()), i%2
+		key, from, level := r.rng.IntN(r.Keys), r.any(r.present()), i%2
 		r.w.Go(func() {
 			op := node.Op{Kind: node.OpGet, Key: lossKey(key), Level: [...]node.Level{node.LevelOne, node.LevelQuorum}[level]}
 			got, err := r.do(from, op)

@@ -12,7 +12,7 @@ import (
 // figureAxis returns the axis of the grid that figures are drawn against, with a number for each of its values: the
 // first with several numbers or durations, these in seconds, else the first with several values, these in their order.
 // It returns -1 if there is none.
-func (s Sweep) figureAxis() (axis int, places []float64, numeric bool) {
+func (s Sweep) figureAxis() (axis int, positions []float64, numeric bool) {
 	axis = -1
 	for i, a := range s.Axes {
 		if len(a.Values) < 2 {
@@ -27,10 +27,10 @@ func (s Sweep) figureAxis() (axis int, places []float64, numeric bool) {
 	}
 	if axis >= 0 {
 		for i := range s.Axes[axis].Values {
-			places = append(places, float64(i+1))
+			positions = append(positions, float64(i+1))
 		}
 	}
-	return axis, places, false
+	return axis, positions, false
 }
 
 // numbersOf returns values as numbers, nil if one is none.
@@ -51,10 +51,10 @@ func numbersOf(values []string) []float64 {
 
 // axisOf labels an axis, marks the values that were swept, and makes it logarithmic if they spread over more than a
 // factor of 30.
-func (s Sweep) axisOf(axis int, places []float64, numeric bool) Axis {
+func (s Sweep) axisOf(axis int, positions []float64, numeric bool) Axis {
 	swept := s.Axes[axis]
 	a := Axis{Label: swept.Path, Words: !numeric}
-	for i, x := range places {
+	for i, x := range positions {
 		label := tickLabel(x, strconv.FormatFloat(x, 'g', 4, 64))
 		if !numeric {
 			label = swept.Values[i]
@@ -62,7 +62,7 @@ func (s Sweep) axisOf(axis int, places []float64, numeric bool) Axis {
 		a.Ticks = append(a.Ticks, Tick{x, label})
 	}
 	slices.SortFunc(a.Ticks, func(a, b Tick) int { return cmp.Compare(a.At, b.At) })
-	if least, most := a.Ticks[0].At, a.Ticks[len(places)-1].At; numeric {
+	if least, most := a.Ticks[0].At, a.Ticks[len(positions)-1].At; numeric {
 		a.Log = least > 0 && most > 30*least
 	}
 	if unit := unitOf(swept); unit != "" {

@@ -158,12 +158,12 @@ func dropEmpty(t *Table) {
 
 // addFigure draws a metric against one axis, with a line for each combination of the others.
 func (s Sweep) addFigure(r *Report, v Value, estimates []Estimate) {
-	axis, places, numeric := s.figureAxis()
+	axis, positions, numeric := s.figureAxis()
 	if axis < 0 {
 		return
 	}
 	title := Column{Name: v.Name}.Title()
-	f := &Figure{Name: "by-" + strings.ReplaceAll(v.Name, "_", "-"), Title: title, Caption: v.Doc, X: s.axisOf(axis, places, numeric)}
+	f := &Figure{Name: "by-" + strings.ReplaceAll(v.Name, "_", "-"), Title: title, Caption: v.Doc, X: s.axisOf(axis, positions, numeric)}
 	f.Y = Axis{Label: title + " [" + cmp.Or(v.Unit, "share") + "]", FromZero: true}
 	drawn, mark := false, Curve
 	if !numeric {
@@ -175,7 +175,7 @@ func (s Sweep) addFigure(r *Report, v Value, estimates []Estimate) {
 		}
 		drawn = drawn || e.Mean != 0
 		values := s.values(setting)
-		x := places[slices.Index(s.Axes[axis].Values, values[axis])]
+		x := positions[slices.Index(s.Axes[axis].Values, values[axis])]
 		name := lineName(s.Axes, values, axis)
 		i := slices.IndexFunc(f.Lines, func(l *Line) bool { return l.Name == name })
 		if i < 0 {

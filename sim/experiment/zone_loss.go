@@ -173,11 +173,11 @@ func (l *zoneLosing) count(left []*sim.Host) {
 
 // allIn returns the probability that n replicas, on processes drawn without regard to zones, are all in a given one.
 func allIn(processes, zones, n int) float64 {
-	chance, members := 1.0, (processes+zones-1)/zones
+	probability, members := 1.0, (processes+zones-1)/zones
 	for i := range n {
-		chance *= float64(members-i) / float64(processes-i)
+		probability *= float64(members-i) / float64(processes-i)
 	}
-	return chance
+	return probability
 }
 
 func addZoneTable(r *Report) *Table {

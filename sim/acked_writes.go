@@ -6,27 +6,27 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// promise is what a get of a key owes to clients: the newest write that one of them was told has taken effect.
-type promise struct {
+// ackedWrite is what a get of a key owes to clients: the newest write that one of them was told has taken effect.
+type ackedWrite struct {
 	version node.Version
 	gone    bool  // it was a delete; or one may have taken effect since, of which nobody was told
 	expires int64 // in milliseconds since 1970; 0 for never
 }
 
-// promises judges the gets of a run by what was acknowledged before they began, whatever has become of it. Keys that
+// ackedWrites judges the gets of a run by what was acknowledged before they began, whatever has become of it. Keys that
 // were lost with all their replicas count as much as those that one replica is behind with.
-type promises struct {
-	keys  map[string]promise
+type ackedWrites struct {
+	keys  map[string]ackedWrite
 	ahead time.Duration // that a clock may be
 }
 
-func (p *promises) begin(op *Operation) {
+func (p *ackedWrites) begin(op *Operation) {
 	if op.Kind == OpGet {
 		op.owed = p.keys[string(op.Key)]
 	}
 }
 
-func (p *promises) end(op *Operation) {
+func (p *ackedWrites) end(op *Operation) {
 	switch {
 	case op.Kind == OpLookup:
 	case op.Kind == OpGet && op.Outcome == Done:
@@ -44,8 +44,8 @@ func (p *promises) end(op *Operation) {
 	}
 }
 
-func (p *promises) acknowledged(op *Operation) {
-	before, now := p.keys[string(op.Key)], promise{op.Result.Version, op.Kind == OpDelete, op.Result.Expires}
+func (p *ackedWrites) acknowledged(op *Operation) {
+	before, now := p.keys[string(op.Key)], ackedWrite{op.Result.Version, op.Kind == OpDelete, op.Result.Expires}
 	if op.Kind == OpCas || op.Kind == OpIncr {
 		now.expires = before.expires // it stays
 	}
