@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )
@@ -91,6 +92,7 @@ func TestAnswersThatAreJudged(t *testing.T) {
 // did not know its request, because ages were measured by clocks that were set, or because two messages of one request
 // met the first conditional operation on a key.
 func TestOldWritesStayOverwritten(t *testing.T) {
+	testtier.FullOnly(t)
 	text, err := os.ReadFile("testdata/mutants/rough.yaml")
 	if err != nil {
 		t.Fatal(err)

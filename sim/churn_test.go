@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -26,7 +27,8 @@ const quiet = "duration: 10m\nnode: {successors: 8, stabilize-interval: 5s, fix-
 // Each purpose has its own streams of chance: another workload, other faults, another latency or another second driver
 // of churn leave the churn as it is, to the nanosecond.
 func TestChurnHasItsOwnChance(t *testing.T) {
-	skipIfSlow(t)
+	testtier.FullOnly(t)
+	skipUnderRace(t)
 	const churn = quiet + "nodes: 60\nchurn:\n  - {kind: sessions, on: {mean: 5m}, off: {kind: weibull, shape: 0.5, mean: 2m}, absent: 0.25}\n"
 	want, _ := eventsOf(t, parse(t, churn), "crash")
 	if len(want) < 60 {
@@ -52,7 +54,7 @@ func TestChurnHasItsOwnChance(t *testing.T) {
 
 // The rates of Poisson churn are what they say, and each kind of event has its own stream.
 func TestPoissonChurn(t *testing.T) {
-	skipIfSlow(t)
+	skipUnderRace(t)
 	s := parse(t, quiet+"nodes: 80\nchurn: [{kind: poisson, joins: 0.2, leaves: 0.1, crashes: 0.1}]\n")
 	events, res := eventsOf(t, s)
 	for _, test := range []struct {
@@ -94,7 +96,7 @@ func TestChurnFloor(t *testing.T) {
 // Sessions keep the fraction of members that their means say. Whoever is replaced is so by a newcomer on another
 // machine.
 func TestSessionChurn(t *testing.T) {
-	skipIfSlow(t)
+	skipUnderRace(t)
 	s := parse(t, quiet+"nodes: 120\nwarmup: 2m\nchurn: [{kind: sessions, on: {mean: 2m}, off: {mean: 1m}, absent: 0.3333, leave: 0.5}]\n")
 	_, res := eventsOf(t, s)
 	if got := res.Totals.NodeSeconds / res.Totals.Measured.Seconds(); math.Abs(got/80-1) > 0.1 {
@@ -147,7 +149,7 @@ churn: [{kind: flash-crowd, from: 1m, count: 60, within: 5s, stay: {kind: consta
 
 // Groups fail as a whole.
 func TestGroupChurn(t *testing.T) {
-	skipIfSlow(t)
+	skipUnderRace(t)
 	s := parse(t, quiet+"nodes: 60\ngroups: 6\nchurn: [{kind: groups, interval: 1m, until: 9m, off: {kind: constant, mean: 20s}, floor: 20}]\n")
 	events, res := eventsOf(t, s)
 	down := map[time.Duration][]int{}
@@ -177,6 +179,7 @@ func TestGroupChurn(t *testing.T) {
 
 // Who is gone for good stays away, but for those without whom keys would be closed for ever: the ring can heal.
 func TestChurnLeavesEnough(t *testing.T) {
+	skipUnderQuickRace(t)
 	s := parse(t, `
 nodes: 24
 groups: 3

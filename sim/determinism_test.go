@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -67,20 +68,21 @@ func same(t *testing.T, name string, sum, want uint64, steps, wantSteps []sim.St
 
 // TestDeterminism: one seed, one run, whatever suspends the tasks and however many processors there are.
 func TestDeterminism(t *testing.T) {
-	for seed := range uint64(2) {
-		want, wantSteps := disturbed(t, seed, time.Minute, nil)
-		if len(wantSteps) < 5_000 {
+	length := testtier.Pick(15*time.Second, time.Minute)
+	for seed := range testtier.Pick[uint64](1, 2) {
+		want, wantSteps := disturbed(t, seed, length, nil)
+		if len(wantSteps) < testtier.Pick(1_000, 5_000) {
 			t.Errorf("seed %d: %d steps, want a run that is worth the name", seed, len(wantSteps))
 		}
 		for _, kind := range []sim.TaskKind{sim.Coroutines, sim.Goroutines} {
 			for _, procs := range []int{1, 2} {
 				before := runtime.GOMAXPROCS(procs)
-				got, steps := disturbed(t, seed, time.Minute, func(o *sim.Options) { o.Tasks = kind })
+				got, steps := disturbed(t, seed, length, func(o *sim.Options) { o.Tasks = kind })
 				runtime.GOMAXPROCS(before)
 				same(t, fmt.Sprintf("seed %d, task kind %d, %d processors", seed, kind, procs), got, want, steps, wantSteps)
 			}
 		}
-		if other, _ := disturbed(t, seed+100, time.Minute, nil); other == want {
+		if other, _ := disturbed(t, seed+100, length, nil); other == want {
 			t.Errorf("seeds %d and %d have the same checksum", seed, seed+100)
 		}
 	}

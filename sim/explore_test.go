@@ -3,14 +3,13 @@ package sim_test
 import (
 	"context"
 	"errors"
-	"os"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -25,8 +24,6 @@ func drill(t testing.TB, text string) *sim.Drill {
 
 func explore(t testing.TB, d *sim.Drill, o sim.ExploreOptions) *sim.Explored {
 	t.Helper()
-	// A world is small and does not live long: most of the time would go to the collector.
-	defer debug.SetGCPercent(debug.SetGCPercent(800))
 	out, err := sim.Explore(t.Context(), d, o)
 	if err != nil {
 		t.Fatal(err)
@@ -49,16 +46,17 @@ func grains(t testing.TB, name string) []*sim.Drill {
 	return list
 }
 
-// No schedule of the shipped drills with up to two departures, or with CHORD_EXHAUSTIVE=1 four, breaks anything.
+// No schedule of the shipped drills fails a check: with one departure in the quick tier, two in the full tier, and
+// four with CHORD_EXHAUSTIVE=1.
 func TestExploreShippedDrills(t *testing.T) {
-	departures := 2
-	if os.Getenv("CHORD_EXHAUSTIVE") != "" {
+	departures := testtier.Pick(1, 2)
+	if testtier.Exhaustive() {
 		departures = 4
 	}
-	if testing.Short() || raced.Enabled {
+	if raced.Enabled {
 		departures = 1
 	}
-	for _, name := range sim.Drills() {
+	for _, name := range testtier.Pick([]string{"join-before-crash", "join-behind-crash", "join-among-six"}, sim.Drills()) {
 		for _, d := range grains(t, name) {
 			out := explore(t, d, sim.ExploreOptions{Departures: departures})
 			t.Logf("%s, sections %v: %d schedules, %d states, %d steps in %v", name, d.Sections, out.Schedules, out.States, out.Steps, out.Took)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -174,7 +175,7 @@ faults:
 
 // Who is hit at random is drawn anew each time, from a stream of the fault's own.
 func TestRepeatedFaults(t *testing.T) {
-	skipIfSlow(t)
+	skipUnderRace(t)
 	s := parse(t, "nodes: 40\nduration: 10m\nnode: {successors: 8, stabilize-interval: 5s}\nfaults: [{kind: crash, every: 20s, for: 5s, count: 1}]\n")
 	events, _ := eventsOf(t, s, "crash")
 	if len(events) < 15 || len(events) > 50 {
@@ -215,6 +216,7 @@ faults:
 // wrong. By seed 33, an owner said of a put that it was not applied, which its replicas had taken when another owner
 // was elected.
 func TestFullDisksLoseNothing(t *testing.T) {
+	testtier.FullOnly(t)
 	for _, seed := range []uint64{1, 33} {
 		s := parse(t, `
 nodes: 12

@@ -42,6 +42,7 @@ func getThere(t *testing.T, w *sim.World, gets int, but *sim.Host) (took []time.
 // in one case of twenty, and where another process has become slow, a read waits for it hardly longer than for the
 // others; where that is the owner's heir, two others are asked one after the other, once a second.
 func TestHedgedReads(t *testing.T) {
+	skipUnderQuickRace(t)
 	const mean = 20 * time.Millisecond // one way
 	o := sim.DefaultOptions()
 	o.Latency = sim.Exponential(mean)

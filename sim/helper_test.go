@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
@@ -146,11 +147,19 @@ func client(w *sim.World, h *sim.Host, r *sim.Rand) {
 	}
 }
 
-// singleThreaded skips a test under the race detector: simulated processes take turns, so it would see no more than in
-// the others, in minutes.
-func singleThreaded(t *testing.T) {
+// skipUnderRace skips a long test under the race detector. A world runs on one goroutine at a time, so a long run
+// shows the detector nothing that the short tests do not.
+func skipUnderRace(t *testing.T) {
 	t.Helper()
 	if raced.Enabled {
-		t.Skip("simulated processes take turns: the race detector sees the same code in others")
+		t.Skip("a world is single-threaded: shorter tests show the race detector the same code")
+	}
+}
+
+// skipUnderQuickRace is skipUnderRace for tests of medium length, which the race detector runs only in the full tier.
+func skipUnderQuickRace(t *testing.T) {
+	t.Helper()
+	if raced.Enabled {
+		testtier.FullOnly(t)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/anishathalye/porcupine"
 
@@ -89,8 +88,8 @@ var key = porcupine.Model{
 	DescribeOperation: func(input, _ any) string { return fmt.Sprintf("%+v", input) },
 }
 
-// check reports whether a history is linearizable; porcupine.Unknown: that takes too long to find out. If the order of
-// the versions shows that it is, no other has to be looked for.
+// check reports whether a history is linearizable. It tries the order of the versions first, and searches for another
+// order only if that one fails.
 func check(history []porcupine.Operation) porcupine.CheckResult {
 	if inOrder(history) {
 		return porcupine.Ok
@@ -100,7 +99,7 @@ func check(history []porcupine.Operation) porcupine.CheckResult {
 
 func checkAsItIs(history []porcupine.Operation) porcupine.CheckResult {
 	history = append(history, porcupine.Operation{Input: step{kind: end}, Call: math.MaxInt64 - 1, Return: math.MaxInt64 - 1})
-	return porcupine.CheckOperationsTimeout(key, history, time.Minute)
+	return porcupine.CheckOperationsTimeout(key, history, 0) // no timeout, so that load cannot change the result
 }
 
 // simpler returns a history that is linearizable if and only if the given one is, and has few ways to be looked at

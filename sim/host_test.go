@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
@@ -181,7 +182,8 @@ func TestLeave(t *testing.T) {
 // TestConcurrentLeaves: all who keep some keys leave at once, while messages are lost, and who owns these keys by the ring
 // then may never have heard of them.
 func TestConcurrentLeaves(t *testing.T) {
-	for seed := range uint64(40) {
+	skipUnderQuickRace(t)
+	for seed := range testtier.Pick[uint64](8, 40) {
 		o := sim.DefaultOptions()
 		o.Seed, o.Config.Successors = seed, 4
 		w := newRing(t, 12, o)
@@ -319,8 +321,9 @@ func TestVNodes(t *testing.T) {
 // behind it, and needs it to find out. Half take less than 12 s, eight places at some fourteen round trips each, one in
 // a thousand more than 15.
 func TestManyJoinAtOnce(t *testing.T) {
-	singleThreaded(t)
-	for seed := range uint64(100) {
+	testtier.FullOnly(t)
+	skipUnderRace(t)
+	for seed := range testtier.Pick[uint64](10, 100) {
 		o := sim.DefaultOptions()
 		o.Seed, o.VNodes = seed, 8
 		o.Latency = sim.Exponential(50 * time.Millisecond)

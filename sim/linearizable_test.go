@@ -10,6 +10,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
@@ -79,7 +80,7 @@ func (r *recorder) ended(op *sim.Operation) {
 // over; the network is cut, also in one direction only; a twentieth of all messages is lost, others come late or twice;
 // clocks are half a second apart and set back; and sometimes the power of all fails.
 func TestLinearizable(t *testing.T) {
-	singleThreaded(t)
+	skipUnderRace(t)
 	const scenario = `
 name: linearizable
 nodes: %d
@@ -122,7 +123,12 @@ workload:
 		{"everything", 8, 0.05, "", everything},
 		{"everything at five replicas", 8, 0.05, ", replicas: 5, write-quorum: 3, read-quorum: 3", everything},
 	} {
-		t.Run(c.name, func(t *testing.T) { linearizable(t, fmt.Sprintf(scenario, c.nodes, c.node, c.loss, c.faults)) })
+		t.Run(c.name, func(t *testing.T) {
+			if c.name != "everything" {
+				testtier.FullOnly(t)
+			}
+			linearizable(t, fmt.Sprintf(scenario, c.nodes, c.node, c.loss, c.faults))
+		})
 	}
 }
 
@@ -140,10 +146,7 @@ churn:
 // linearizable runs a scenario with some seeds, or those that CHORD_HISTORY_SEEDS names (101-200), and checks the
 // histories.
 func linearizable(t *testing.T, scenario string) {
-	first, last := uint64(1), uint64(10)
-	if testing.Short() {
-		last = 3
-	}
+	first, last := uint64(1), testtier.Pick[uint64](3, 10)
 	if text := os.Getenv("CHORD_HISTORY_SEEDS"); text != "" {
 		if _, err := fmt.Sscanf(text, "%d-%d", &first, &last); err != nil {
 			t.Fatal(err)

@@ -57,6 +57,7 @@ func TestRecursiveLookups(t *testing.T) {
 // TestRecursiveLookupsAmongFaults: where messages get lost and come twice, every lookup ends, and no query multiplies:
 // there are a few more on the way than the nodes that they name.
 func TestRecursiveLookupsAmongFaults(t *testing.T) {
+	skipUnderQuickRace(t)
 	o := sim.DefaultOptions()
 	o.Seed, o.Loss, o.Duplicate = 2, 0.02, 0.3 // in which no live node is taken for dead at the moment of a lookup
 	w := newRing(t, 200, o)

@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
 // TestFound: processes that know of one another only the first start one ring together, though messages are lost or
 // arrive twice, and one of them crashes meanwhile and is back, with its disk or without.
 func TestFound(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range testtier.Pick[uint64](30, 300) {
 		o := sim.DefaultOptions()
 		o.Seed, o.Loss, o.Duplicate = seed, 0.05, 0.05
 		w := newWorld(t, o)
@@ -81,7 +82,8 @@ func TestSlowRefill(t *testing.T) {
 
 // TestYoungRing: as soon as those who join a ring together are ready, three processes keep each key: any one may die.
 func TestYoungRing(t *testing.T) {
-	for seed := range uint64(50) {
+	skipUnderQuickRace(t)
+	for seed := range testtier.Pick[uint64](10, 50) {
 		o := sim.DefaultOptions()
 		o.Seed, o.VNodes, o.Latency = seed, 8, sim.Constant(time.Millisecond)
 		w := newRing(t, 1, o)
@@ -115,8 +117,9 @@ func TestYoungRing(t *testing.T) {
 // TestDeathInAYoungRing: when one of five processes dies while the ring still finds out who keeps what, the copies that
 // it had are made again soon after its grace.
 func TestDeathInAYoungRing(t *testing.T) {
+	testtier.FullOnly(t)
 	const keys = 50
-	for seed := range uint64(200) {
+	for seed := range testtier.Pick[uint64](20, 200) {
 		o := sim.DefaultOptions()
 		o.Seed, o.VNodes, o.Latency, o.Config.Grace = seed, 4, sim.Constant(20*time.Millisecond), 2*time.Second
 		o.Gossip = sim.DefaultGossip()
@@ -146,8 +149,9 @@ func TestDeathInAYoungRing(t *testing.T) {
 // TestDiskLostTwice: a process that has lost its disk is back at once as another one at the same address, and dies
 // again. No key had two of its three copies there, so none is closed.
 func TestDiskLostTwice(t *testing.T) {
+	skipUnderQuickRace(t)
 	const keys = 100
-	for seed := range uint64(20) {
+	for seed := range testtier.Pick[uint64](5, 20) {
 		o := sim.DefaultOptions()
 		o.Seed, o.VNodes, o.Latency, o.Config.Grace = seed, 8, sim.Constant(time.Millisecond), 2*time.Minute
 		w := newRing(t, 5, o)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // The estimate is near what a run takes, whatever the shape of the processes.
@@ -15,7 +16,8 @@ func TestEstimateMemory(t *testing.T) {
 	if raced.Enabled {
 		t.Skip("the race detector takes memory too")
 	}
-	for _, shape := range []struct{ nodes, vnodes, successors, candidates int }{{2000, 1, 16, 1}, {2000, 1, 40, 1}, {400, 8, 16, 1}, {2000, 1, 16, 16}} {
+	shapes := []struct{ nodes, vnodes, successors, candidates int }{{2000, 1, 16, 1}, {2000, 1, 40, 1}, {400, 8, 16, 1}, {2000, 1, 16, 16}}
+	for _, shape := range testtier.Pick(shapes[:1], shapes) {
 		s := DefaultScenario()
 		s.Nodes, s.VNodes, s.Node.Successors = shape.nodes, shape.vnodes, shape.successors
 		s.Node.FingerCandidates = shape.candidates

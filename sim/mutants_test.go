@@ -85,12 +85,15 @@ func (m mutant) take(t *testing.T) {
 }
 
 func TestMutants(t *testing.T) {
+	passed := make(map[mutant]bool) // control runs, which many rows share
 	for _, m := range mutants {
 		t.Run(m.name(), func(t *testing.T) {
-			if m.drill == "" { // nothing is found in the drills, that is a test of its own
+			// TestExploreShippedDrills is the control for the drills.
+			if control := (mutant{scenario: m.scenario, seed: m.seed}); m.drill == "" && !passed[control] {
 				if err := m.run(t); err != nil {
 					t.Fatalf("with the safeguard: %v", err)
 				}
+				passed[control] = true
 			}
 			m.take(t)
 			err := m.run(t)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
@@ -84,7 +85,8 @@ func wantNearFingers(t *testing.T, w *sim.World, o sim.Options, factor float64) 
 // [ToN, section V-F]: each finger is the nearest of s candidates: at once where an experiment says what the distances
 // are, and after some passes of fix_fingers, which measure them, to within what a finger in use may be farther.
 func TestFingersAreNear(t *testing.T) {
-	skipIfSlow(t)
+	testtier.FullOnly(t)
+	skipUnderRace(t)
 	o := spaceOptions(1, 8)
 	o.Config.Successors = 7 // a list has the first candidate and so many others
 	w := newRing(t, 150, o)
@@ -100,7 +102,8 @@ func TestFingersAreNear(t *testing.T) {
 // The same lookups in the same ring are much faster with near fingers, in both styles, and take few calls more; what
 // fix_fingers finds is as good as what it is to find.
 func TestNearFingersAreFaster(t *testing.T) {
-	skipIfSlow(t)
+	testtier.FullOnly(t)
+	skipUnderRace(t)
 	first, near, told := newRing(t, 300, spaceOptions(3, 1)), newRing(t, 300, spaceOptions(3, 16)), newRing(t, 300, spaceOptions(3, 16))
 	run(t, near, 5*time.Minute)
 	if err := told.Acquaint(); err != nil {
@@ -133,7 +136,8 @@ func TestNearFingersAreFaster(t *testing.T) {
 
 // Wherever fingers are, and whichever way a lookup takes, it ends at the owner, while processes come and go.
 func TestLookupsByNearFingers(t *testing.T) {
-	singleThreaded(t)
+	testtier.FullOnly(t)
+	skipUnderRace(t)
 	for _, style := range []string{"iterative", "recursive"} {
 		s := parse(t, `
 nodes: 60

@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"math"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
 )
@@ -31,15 +32,6 @@ func runScenario(t *testing.T, s sim.Scenario, o sim.Observer) *sim.Result {
 		t.Fatal(err)
 	}
 	return res
-}
-
-// skipIfSlow skips a test of what comes out of long runs under the race detector: a world is used by one goroutine at a
-// time, and what there is to see of it the shorter tests show.
-func skipIfSlow(t *testing.T) {
-	t.Helper()
-	if raced.Enabled {
-		t.Skip("too slow under the race detector")
-	}
 }
 
 // shortForms say how much of each scenario that comes with the program a test runs. An entry may cut and shrink, but
@@ -79,9 +71,10 @@ func cutFaults(s *sim.Scenario, duration time.Duration) {
 	s.Faults = slices.DeleteFunc(s.Faults, func(f sim.Fault) bool { return f.At >= duration })
 }
 
-// Every scenario that comes with the program runs to its end, without a violation, and twice the same, whichever way
-// tasks are suspended.
+// Every shipped scenario runs to its end without a violation. The full tier runs each one a second time on goroutines
+// and requires the same checksum. The quick tier parses all scenarios and runs four.
 func TestShippedScenarios(t *testing.T) {
+	quick := []string{"first", "standard-faults", "gossip", "trace"}
 	for _, name := range sim.Shipped() {
 		t.Run(name, func(t *testing.T) {
 			s, err := sim.ReadScenario("shipped:" + name + ".yaml")
@@ -92,8 +85,11 @@ func TestShippedScenarios(t *testing.T) {
 			if !ok {
 				t.Fatal("no short form of this scenario in this test")
 			}
-			if raced.Enabled && name != "first" && name != "standard-faults" {
-				t.Skip("the race detector sees the same code in the others")
+			if !slices.Contains(quick, name) {
+				testtier.FullOnly(t)
+			}
+			if name != "first" && name != "standard-faults" {
+				skipUnderRace(t)
 			}
 			shorten(&s)
 			var rows []sim.Row
@@ -111,6 +107,11 @@ func TestShippedScenarios(t *testing.T) {
 			if total.Lookups.Right+total.Puts.Done == 0 || total.Sent.Messages == 0 || total.NodeSeconds == 0 {
 				t.Errorf("nothing was done: %+v", total)
 			}
+			if !testtier.Full() {
+				return
+			}
+			// Goroutines hand over much faster on one processor. TestDeterminism covers two.
+			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 			again := runScenario(t, s, sim.Observer{Prepare: func(o *sim.Options) { o.Tasks = sim.Goroutines }})
 			if again.Checksum != res.Checksum || again.Stats.Steps != res.Stats.Steps {
 				t.Errorf("on goroutines: checksum %x after %d steps, want %x after %d", again.Checksum, again.Stats.Steps, res.Checksum, res.Stats.Steps)
@@ -122,6 +123,7 @@ func TestShippedScenarios(t *testing.T) {
 // TestStaleReadsAreCounted: where processes soon go on without those that they miss, each part of a ring that is cut
 // does, and does not read what the other acknowledges. In a ring that is whole, nothing is missed.
 func TestStaleReadsAreCounted(t *testing.T) {
+	skipUnderQuickRace(t)
 	for cut, faults := range map[bool]string{false: "[]", true: "[{kind: partition, at: 30s, for: 2m, shares: [0.5, 0.5]}]"} {
 		s := parse(t, `
 nodes: 10
@@ -143,7 +145,8 @@ workload:
 // TestPowerCut: all processes crash at once and come back one after the other. Nobody reads what was replaced while
 // those that have the new value are about to join.
 func TestPowerCut(t *testing.T) {
-	skipIfSlow(t)
+	testtier.FullOnly(t)
+	skipUnderRace(t)
 	s, err := sim.ReadScenario("shipped:power-cut.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -419,14 +422,14 @@ func TestColumns(t *testing.T) {
 
 // TestSmallRings runs many of them, with gossip and without: every lookup ends, and every ring heals.
 func TestSmallRings(t *testing.T) {
-	singleThreaded(t)
+	skipUnderRace(t)
 	s, err := sim.ReadScenario("shipped:small-rings.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, gossip := range []bool{false, true} {
 		s.Gossip.On = gossip
-		for seed := range uint64(50) {
+		for seed := range testtier.Pick[uint64](5, 50) {
 			s.Seed = seed + 1
 			runScenario(t, s, sim.Observer{})
 		}
@@ -436,6 +439,7 @@ func TestSmallRings(t *testing.T) {
 // TestLostKeysAreNotDenied: a get of a key whose replicas are all gone for good fails; one that finds nothing after a
 // delete does not.
 func TestLostKeysAreNotDenied(t *testing.T) {
+	skipUnderQuickRace(t)
 	for _, tt := range []struct {
 		name, scenario string
 		lost           bool

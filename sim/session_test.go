@@ -5,10 +5,13 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // Mean and median of what is drawn are those that the parameters stand for, whichever of them is given.
 func TestSessionMeansAndMedians(t *testing.T) {
+	testtier.FullOnly(t)
 	const hour = float64(time.Hour)
 	for _, test := range []struct {
 		name         string

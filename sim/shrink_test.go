@@ -28,7 +28,7 @@ checks: {every: 10s, data: true}
 
 // A shrunken scenario is failed by the same check and is smaller in every way that does not matter to that.
 func TestShrink(t *testing.T) {
-	skipIfSlow(t)
+	skipUnderRace(t)
 	s := parse(t, impossible)
 	_, found := sim.Run(t.Context(), s, sim.Observer{})
 	var v *sim.Violation

@@ -4,13 +4,14 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/sim"
 )
 
-// The situations that a mutant breaks break nothing in the shipped code, with these seeds neither; the last of each
-// list found a bug when there was one.
+// The scenarios that expose mutants find nothing in the unmodified code. The quick tier runs one seed of each: the
+// regression seed if the scenario has one.
 func TestSituations(t *testing.T) {
-	singleThreaded(t)
+	skipUnderRace(t)
 	found := map[string]uint64{"clocks-ahead": 61, "joins-abreast": 2, "leaving": 4, "sweeps": 3}
 	files, err := filepath.Glob("testdata/mutants/*.yaml")
 	if err != nil || len(files) == 0 {
@@ -25,7 +26,7 @@ func TestSituations(t *testing.T) {
 		if seed, ok := found[s.Name]; ok {
 			seeds = append(seeds, seed)
 		}
-		for _, s.Seed = range seeds {
+		for _, s.Seed = range testtier.Pick(seeds[len(seeds)-1:], seeds) {
 			if _, err := sim.Run(t.Context(), s, sim.Observer{}); err != nil {
 				t.Errorf("%s, seed %d: %v", s.Name, s.Seed, err)
 			}

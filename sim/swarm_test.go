@@ -18,6 +18,7 @@ func standard(t testing.TB) sim.Scenario {
 
 // Every seed draws a valid scenario, whose text is the same scenario, and always the same one; what is drawn differs.
 func TestSwarm(t *testing.T) {
+	skipUnderQuickRace(t)
 	base := standard(t)
 	text := string(base.YAML())
 	headers := make(map[string]bool)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/serf/coordinate"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )
@@ -19,6 +20,7 @@ import (
 // percentile. The round trips are those of the Internet-like model with an error of their own for each pair, and those
 // of PlanetLab where CHORDSIM_DATA names the directory with the published matrix.
 func TestVivaldi(t *testing.T) {
+	testtier.FullOnly(t)
 	const processes, probes = 200, 600
 	internet := sim.NewInternet(1)
 	noise := rand.New(rand.NewPCG(1, 1))

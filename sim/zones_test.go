@@ -3,6 +3,7 @@ package sim_test
 import (
 	"testing"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
@@ -11,7 +12,8 @@ import (
 // TestZones: while zones fail as a whole and come back, nothing that was acknowledged is lost, and in the end every
 // record is on three processes, in three zones.
 func TestZones(t *testing.T) {
-	singleThreaded(t)
+	testtier.FullOnly(t)
+	skipUnderRace(t)
 	s := parse(t, `
 name: zones
 nodes: 40

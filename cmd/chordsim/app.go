@@ -12,6 +12,9 @@ type app struct {
 	build    cli.Build
 	globals  globals
 	profiles profiles
+
+	// randomSeed draws the first seed of a search that names none. Tests make it a constant.
+	randomSeed func() uint32
 }
 
 // globals are the flags that every command has.

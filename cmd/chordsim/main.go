@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"os"
 	"runtime"
 
@@ -33,7 +34,7 @@ func simulate() int {
 
 // newApp returns the app of the real process.
 func newApp() *app {
-	return &app{Console: cli.NewConsole(), build: buildVersion()}
+	return &app{Console: cli.NewConsole(), build: buildVersion(), randomSeed: rand.Uint32}
 }
 
 // run executes one command line and returns the exit code.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"os"
@@ -86,18 +87,19 @@ func interrupt(t *testing.T, sig os.Signal, dir, file string, args ...string) st
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for start := time.Now(); ; time.Sleep(time.Millisecond) {
-		if _, err := os.Stat(file); err == nil {
-			break
-		}
-		if time.Since(start) > time.Minute {
-			t.Fatalf("no %s: %s", file, stderr.String())
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	for _, err := os.Stat(file); err != nil; _, err = os.Stat(file) {
+		select {
+		case err := <-exited:
+			t.Fatalf("exited with %v before it wrote %s: %s", err, file, stderr.String())
+		case <-time.After(time.Millisecond):
 		}
 	}
 	if err := cmd.Process.Signal(sig); err != nil {
 		t.Fatal(err)
 	}
-	err := cmd.Wait()
+	err := <-exited
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != cli.ExitInterrupted {
 		t.Fatalf("got %v, want exit code %d: %s", err, cli.ExitInterrupted, stderr.String())
@@ -106,9 +108,15 @@ func interrupt(t *testing.T, sig os.Signal, dir, file string, args ...string) st
 }
 
 func TestInterruptedRunLeavesWhatThereIs(t *testing.T) {
+	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		t.Run(sig.String(), func(t *testing.T) { interruptRun(t, sig) })
+	}
+}
+
+func interruptRun(t *testing.T, sig os.Signal) {
 	dir := t.TempDir()
 	out := filepath.Join(dir, "out")
-	said := interrupt(t, syscall.SIGHUP, dir, filepath.Join(out, "params.json"), "run", "--nodes", "500", "--duration", "2000h", "--out", "out")
+	said := interrupt(t, sig, dir, filepath.Join(out, "params.json"), "run", "--nodes", "500", "--duration", "2000h", "--out", "out")
 	if !strings.Contains(said, "interrupted: what there is so far is in out") {
 		t.Errorf("stderr: %s", said)
 	}
@@ -123,19 +131,39 @@ func TestInterruptedRunLeavesWhatThereIs(t *testing.T) {
 	}
 }
 
-// TestInterruptedSweepGoesOn: what is left of an interrupted sweep becomes what an undisturbed one would have made.
+// An interrupted sweep, once resumed, produces the same files as an uninterrupted one.
 func TestInterruptedSweepGoesOn(t *testing.T) {
-	dir := t.TempDir()
-	t.Chdir(dir)
+	t.Chdir(t.TempDir())
 	write(t, "small.yaml", small)
-	grid := []string{"sweep", "small.yaml", "--nodes", "60", "--duration", "1m", "--seeds", "1..20", "-q", "--out"}
-	out := filepath.Join(dir, "out")
-	interrupt(t, syscall.SIGINT, dir, filepath.Join(out, "points", "point-000000.json"), append(grid, "out", "--workers", "1")...)
-	for _, args := range [][]string{append(grid, "out"), append(grid, "undisturbed")} {
-		if out, err := process(t, dir, args...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+	grid := []string{"sweep", "small.yaml", "--seeds", "1..6", "--workers", "1", "-q", "--out"}
+	w := newWorld()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	w.chordsim(ctx, append(grid, "out")...) // creates the directory
+
+	// The sweep looks for a saved result before it runs a point. A named pipe in place of the third result blocks it
+	// there, so the interruption always comes after exactly two points.
+	third := filepath.Join("out", "points", "point-000002.json")
+	if err := syscall.Mkfifo(third, 0o600); err != nil {
+		t.Fatal(err)
 	}
+	ctx, cancel = context.WithCancel(t.Context())
+	go func() {
+		pipe, err := os.OpenFile(third, os.O_WRONLY, 0)
+		cancel()
+		if err == nil {
+			os.Remove(third)
+			pipe.Close()
+		}
+	}()
+	if got := w.chordsim(ctx, append(grid, "out")...); got != cli.ExitInterrupted {
+		t.Fatalf("exit code %d, want %d: %s", got, cli.ExitInterrupted, w.err.String())
+	}
+	if got := len(files(t, filepath.Dir(third))); got != 2 {
+		t.Errorf("got %d saved points, want 2", got)
+	}
+	w.must(t, cli.ExitOK, append(grid, "out")...)
+	w.must(t, cli.ExitOK, append(grid, "undisturbed")...)
 	sameFiles(t, "out", "undisturbed")
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -20,7 +19,7 @@ func (a *app) searchLike(ctx context.Context, h *proof.History, wire float64) er
 	if err != nil {
 		return err
 	}
-	f := seedsFlags{count: searchSeeds, first: uint64(rand.Uint32()), most: 1, verify: wire, shrink: 200, out: defaultOut}
+	f := seedsFlags{count: searchSeeds, first: uint64(a.randomSeed()), most: 1, verify: wire, shrink: 200, out: defaultOut}
 	if err := a.seeds(ctx, s, f); err != nil || a.JSON() {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -63,6 +62,9 @@ func newSeeds(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if !cmd.Flags().Changed("first") {
+				f.first = uint64(a.randomSeed())
+			}
 			a.noteCut(s)
 			return a.seeds(cmd.Context(), s, f)
 		},
@@ -80,7 +82,7 @@ func newSeeds(a *app) *cobra.Command {
 	return cmd
 }
 
-// plan returns the scenario and completes the flags.
+// plan validates the flags and returns the scenario.
 func (f *seedsFlags) plan(cmd *cobra.Command, args []string) (sim.Scenario, error) {
 	switch {
 	case f.count < 1:
@@ -91,9 +93,6 @@ func (f *seedsFlags) plan(cmd *cobra.Command, args []string) (sim.Scenario, erro
 		return sim.Scenario{}, cli.Usagef("--most %d: want at least 1", f.most)
 	case !(f.verify >= 0 && f.verify <= 1):
 		return sim.Scenario{}, cli.Usagef("--verify-wire %v: want 0 to 1", f.verify)
-	}
-	if !cmd.Flags().Changed("first") {
-		f.first = uint64(rand.Uint32())
 	}
 	name := standardScenario
 	if len(args) > 0 {

@@ -42,7 +42,8 @@ func newWorld() *world {
 			Stdout: &w.out, Stderr: &w.err, Width: func() int { return 80 },
 			LookupEnv: func(name string) (string, bool) { v, ok := w.env[name]; return v, ok },
 		},
-		build: cli.Build{Version: "v0.0.0", Commit: "abc", Go: "go1"},
+		build:      cli.Build{Version: "v0.0.0", Commit: "abc", Go: "go1"},
+		randomSeed: func() uint32 { return 1 },
 	}
 	return w
 }

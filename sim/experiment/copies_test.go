@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // hourly is a trace of exponential times, of which those who are there take up three quarters.
@@ -50,6 +52,7 @@ func TestTrace(t *testing.T) {
 
 // TestReplay: what the rules cost can be told without them where departures are all alike.
 func TestReplay(t *testing.T) {
+	testtier.FullOnly(t)
 	const n, keys = 3, 2000
 	d := hourly(60, 0, 200*time.Hour)
 	present, changes := d.trace(1)

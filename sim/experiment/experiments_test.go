@@ -10,16 +10,20 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-// TestQuick runs every experiment in its quick form: all comparisons with the papers must come out, at the tolerances
-// of the full form. Simulated processes all run on one thread, and what does not, the points of an experiment, the race
-// detector sees in the short ones as well.
+// TestQuick runs the experiments at their --quick size, where every comparison with the papers must pass at the
+// tolerance of the full size. The quick tier runs one experiment. Under the race detector the full tier runs only the
+// short ones, because each world is single-threaded and the worker pool is the same for all experiments.
 func TestQuick(t *testing.T) {
-	short := []string{"one-hop", "scale", "simultaneous-failures", "stretch"}
+	short := []string{"one-hop", "scale", "simultaneous-failures", "stretch", "zone-loss"}
 	for _, e := range experiment.All() {
 		t.Run(e.Name, func(t *testing.T) {
+			if e.Name != "zone-loss" {
+				testtier.FullOnly(t)
+			}
 			if raced.Enabled && !slices.Contains(short, e.Name) {
 				t.Skip("takes too long with the race detector")
 			}
@@ -96,6 +100,9 @@ func TestReproducible(t *testing.T) {
 		"partition-heal":        {"nodes": "30", "cut": "20s", "keys": "50", "splits": "70/30"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name != "churn-ton" {
+				testtier.FullOnly(t)
+			}
 			e := experiment.Find(name)
 			p := e.Defaults(true)
 			for key, value := range settings {

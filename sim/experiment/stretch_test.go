@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/sim/experiment"
 )
 
@@ -11,6 +12,7 @@ import (
 // than iterative ones, which spend one round trip more on asking the owner. A network whose file is missing is left
 // out, and the report says so.
 func TestStretch(t *testing.T) {
+	testtier.FullOnly(t)
 	e := experiment.Find("stretch")
 	r, err := e.Run(t.Context(), e.Defaults(true), nil)
 	if err != nil {
