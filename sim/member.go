@@ -7,7 +7,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// This file is what a simulated machine has around a process that finds its ring, which node.Way does.
+// This file is what a simulated machine has around a process that finds its ring, which node.Joiner does.
 
 // surroundings is the node.Surroundings of the processes of a host.
 type surroundings struct{ h *Host }
@@ -65,9 +65,9 @@ func (a surroundings) SetPeers(addrs []string) {
 }
 
 // joiner is how the host's process finds its ring.
-func (h *Host) joiner() *node.Way {
+func (h *Host) joiner() *node.Joiner {
 	t := h.trait()
-	return &node.Way{Process: h.process, Around: surroundings{h}, Seeds: t.seeds, Expect: t.expect, Interval: h.w.options.Reunite}
+	return &node.Joiner{Process: h.process, Around: surroundings{h}, Seeds: t.seeds, Expect: t.expect, Interval: h.w.options.Reunite}
 }
 
 // enter makes the process a member of a ring.
