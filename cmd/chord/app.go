@@ -50,6 +50,8 @@ type app struct {
 	dialAdmin func(addr string, pass *access.Pass) (operatorClient, io.Closer, error)
 	diagnose  func(ctx context.Context, addr string, pass *access.Pass) error // why a chordd may not have answered at an address; nil if unclear
 
+	refreshTimeout time.Duration // for updating a context's server list after a command
+
 	command  string // the name of what is run
 	globals  globals
 	contexts access.Contexts // of the user

@@ -173,6 +173,19 @@ func (helloServer) Hello(context.Context, *chordv1.HelloRequest) (*chordv1.Hello
 	return &chordv1.HelloResponse{}, nil
 }
 
+// testProber returns a prober whose result does not depend on the machine's speed. Only a probe of a listener that
+// never responds has a short timeout, and connecting ignores it.
+func testProber(unresponsive bool) prober {
+	p := prober{
+		dial:    func(_ context.Context, network, addr string) (net.Conn, error) { return net.Dial(network, addr) },
+		timeout: generousTimeout,
+	}
+	if unresponsive {
+		p.timeout = 10 * time.Millisecond
+	}
+	return p
+}
+
 func TestDiagnose(t *testing.T) {
 	http1 := listenWith(t, func(c net.Conn) {
 		line, _ := bufio.NewReader(c).ReadString('\n')
@@ -188,9 +201,9 @@ func TestDiagnose(t *testing.T) {
 		{"silent", silent, "does not answer"},
 		{"another gRPC server", other, "answers, but not as a chordd"},
 		{"a chordd", chord, ""},
-		{"nobody", "127.0.0.1:1", "connection refused"},
+		{"closed port", "127.0.0.1:1", "connection refused"},
 	} {
-		err := diagnose(t.Context(), tc.addr, nil)
+		err := testProber(tc.addr == silent).diagnose(t.Context(), tc.addr, nil)
 		if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: got %v, want %q", tc.name, err, tc.want)
 		}

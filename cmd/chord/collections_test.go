@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -18,7 +19,9 @@ import (
 // internalKeys returns how many keys of a ring are not the user's.
 func internalKeys(t *testing.T, p *liveProcess) (n int) {
 	t.Helper()
-	c, err := rpc.NewClient(rpc.DefaultClientConfig(p.addr))
+	cfg := rpc.DefaultClientConfig(p.addr)
+	cfg.Timeout = generousTimeout
+	c, err := rpc.NewClient(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,10 +92,10 @@ func TestRealLargeCollections(t *testing.T) {
 // Plain values may not.
 func TestLongCollections(t *testing.T) {
 	var log, elements, words strings.Builder
-	for i := range 50_000 {
+	for i := range testtier.Pick(5_000, 50_000) {
 		fmt.Fprintf(&log, "RPUSH k e%d\nHSET h f%d e%d\n", i, i, i)
 	}
-	for i := range 80 {
+	for i := range testtier.Pick(65, 80) { // 6.5 MB is just over the longest line that a plain value can need
 		fmt.Fprintf(&elements, `,"%0100000d"`, i)
 		fmt.Fprintf(&words, " %0100000d", i)
 	}
@@ -121,6 +124,6 @@ func TestLongCollections(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	writeText(t, path, `{"key":"k","value":"`+words.String()+`"}`+"\n")
 	if code := newWorld().chord(t, "import", path, "--dry-run"); code != cli.ExitUsage {
-		t.Errorf("a plain value of 8 MB: exit code %d", code)
+		t.Errorf("a plain value of several MB: exit code %d", code)
 	}
 }

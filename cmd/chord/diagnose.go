@@ -46,14 +46,18 @@ const (
 // errPlaintext: what is at an address speaks no TLS.
 var errPlaintext = errors.New("speaks no TLS")
 
-// diagnose finds out what is at an address from which no answer of a chordd came, in a second or two: what gRPC says of
-// such an address is neither short nor reliable. With a pass it asks as who has that, else in plaintext. It returns nil
-// where it cannot say more than the failed call.
-func diagnose(ctx context.Context, addr string, pass *access.Pass) error {
-	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
+// prober examines an address at which an RPC failed. gRPC's own errors for that case are long and often misleading.
+type prober struct {
+	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
+	timeout time.Duration // for the whole probe
+}
+
+// diagnose reports what is listening at addr. It uses TLS if pass is not nil. It returns nil if it cannot tell more
+// than the failed RPC did.
+func (p prober) diagnose(ctx context.Context, addr string, pass *access.Pass) error {
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	var d net.Dialer
-	conn, err := d.DialContext(ctx, "tcp", addr)
+	conn, err := p.dial(ctx, "tcp", addr)
 	if err != nil {
 		return dialError{dialReason(err)}
 	}
@@ -69,11 +73,10 @@ func diagnose(ctx context.Context, addr string, pass *access.Pass) error {
 		}
 		conn = secure
 	}
-	if _, err := io.WriteString(conn, http2Hello); err != nil {
-		return errNotChord
-	}
 	var header [9]byte
-	_, err = io.ReadFull(conn, header[:])
+	if _, err = io.WriteString(conn, http2Hello); err == nil {
+		_, err = io.ReadFull(conn, header[:])
+	}
 	var timeout net.Error
 	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():

@@ -37,13 +37,13 @@ func TestDoctorWrongAnswer(t *testing.T) {
 		Answers: 41_203, Wrong: 1, Latest: []*chordv1.WrongAnswer{{Addr: "127.0.0.1:7420", Rule: "back", File: "/var/lib/chord/wrong/5f3a.history"}},
 	}
 	code := w.chord(t, "doctor")
-	want := `127.0.0.1:7420 answered with old data: the key had been changed before. Its history is in /var/lib/chord/wrong/5f3a.history at 127.0.0.1:7410.
+	want := `127.0.0.1:7420 served a stale read. The key's history is saved in /var/lib/chord/wrong/5f3a.history on 127.0.0.1:7410.
 
-now   127.0.0.1:7420 answered with old data: the key had been changed before
-      its history is in /var/lib/chord/wrong/5f3a.history at 127.0.0.1:7410
-      - on 127.0.0.1: if it goes on, stop this process: all wrong answers are from it, and others serve its keys
-      - on 127.0.0.1: move the file away, which ends this finding, and report the answer with it; chordsim replay draws what happened
-      docs/operations.md#wrong-answers
+now   127.0.0.1:7420 served a stale read
+      the key's history is saved in /var/lib/chord/wrong/5f3a.history on 127.0.0.1:7410
+      - on 127.0.0.1: if it happens again, stop this server: it returned all the wrong responses, and other servers can serve its keys
+      - on 127.0.0.1: move the file to clear this finding, and attach it to a bug report; chordsim replay draws the history
+      https://github.com/chordkv/chord/blob/main/docs/operations.md#wrong-answers
 `
 	if got := w.out.String(); code != cli.ExitUnhealthy || got != want {
 		t.Errorf("exit code %d:\n%s\nwant 9:\n%s", code, got, want)
@@ -53,12 +53,12 @@ now   127.0.0.1:7420 answered with old data: the key had been changed before
 func TestDoctor(t *testing.T) {
 	w := newWorld()
 	second := w.ring.ofThree()
-	if code := w.chord(t, "doctor"); code != cli.ExitOK || w.out.String() != "All is well. 3 processes, 3 copies of each key.\n" {
+	if code := w.chord(t, "doctor"); code != cli.ExitOK || w.out.String() != "The ring is healthy. 3 servers, 3 replicas of each key.\n" {
 		t.Errorf("exit code %d: %s", code, w.out.String())
 	}
 
 	second.Check = &chordv1.CheckStatus{Answers: 41_203}
-	if code, want := w.chord(t, "doctor"), "All is well. 3 processes, 3 copies of each key. 41 thousand answers checked, none wrong.\n"; code != cli.ExitOK || w.out.String() != want {
+	if code, want := w.chord(t, "doctor"), "The ring is healthy. 3 servers, 3 replicas of each key. 41 thousand responses checked for consistency, none wrong.\n"; code != cli.ExitOK || w.out.String() != want {
 		t.Errorf("exit code %d: %s", code, w.out.String())
 	}
 
@@ -69,12 +69,12 @@ func TestDoctor(t *testing.T) {
 
 	second.Draining, second.StoreError = false, "no space left in the store"
 	code := w.chord(t, "doctor")
-	want := `127.0.0.1:7410 has no room. No space left in the store; others own its keys as long as they have room.
+	want := `127.0.0.1:7410 is out of space. No space left in the store; other servers handle its writes while they have space.
 
-now   127.0.0.1:7410 has no room
-      no space left in the store; others own its keys as long as they have room
-      - on 127.0.0.1: free space on the disk of its data, or start one more process elsewhere
-      docs/operations.md#full-disk
+now   127.0.0.1:7410 is out of space
+      no space left in the store; other servers handle its writes while they have space
+      - on 127.0.0.1: free up space on the data disk, or add a server on another machine
+      https://github.com/chordkv/chord/blob/main/docs/operations.md#full-disk
 `
 	if got := w.out.String(); code != cli.ExitUnhealthy || got != want {
 		t.Errorf("exit code %d:\n%s\nwant 9:\n%s", code, got, want)

@@ -203,6 +203,7 @@ func (f *fakeRing) Place(_ context.Context, key []byte) (ring.ID, error) {
 }
 
 func (f *fakeRing) Lookup(_ context.Context, id ring.ID, _ func(rpc.Hop)) (rpc.Trace, error) {
+	time.Sleep(f.stall)
 	t := f.trace
 	t.ID = id
 	return t, f.down

@@ -15,12 +15,14 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -169,6 +171,43 @@ func startProcess(t *testing.T, l net.Listener, id node.Identity, v variant) *li
 	return p
 }
 
+// generousTimeout replaces every deadline that a test does not expect to expire.
+const generousTimeout = time.Minute
+
+// testEnv is an environment with these variables and a generous --timeout.
+func testEnv(env map[string]string) func(string) (string, bool) {
+	return func(name string) (string, bool) {
+		if name == "CHORD_TIMEOUT" {
+			return generousTimeout.String(), true
+		}
+		value, ok := env[name]
+		return value, ok
+	}
+}
+
+// atOperation makes an app call do just before its nth operation.
+func atOperation(a *app, n int64, do func()) {
+	dial, count := a.dial, new(atomic.Int64)
+	a.dial = func(cfg rpc.ClientConfig) (client, error) {
+		c, err := dial(cfg)
+		return hookedClient{c, func() {
+			if count.Add(1) == n {
+				do()
+			}
+		}}, err
+	}
+}
+
+type hookedClient struct {
+	client
+	before func()
+}
+
+func (c hookedClient) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	c.before()
+	return c.client.Do(ctx, op)
+}
+
 // realApp is the app of the real process with its streams in memory, pointed at a ring.
 func realApp(servers ...*liveProcess) (a *app, out, errs *bytes.Buffer) {
 	a = newApp()
@@ -180,9 +219,8 @@ func realApp(servers ...*liveProcess) (a *app, out, errs *bytes.Buffer) {
 	for _, s := range servers {
 		addrs = append(addrs, s.addr)
 	}
-	a.LookupEnv = func(name string) (string, bool) {
-		return strings.Join(addrs, ","), name == "CHORD_SERVER"
-	}
+	a.LookupEnv = testEnv(map[string]string{"CHORD_SERVER": strings.Join(addrs, ",")})
+	a.diagnose, a.refreshTimeout = testProber(false).diagnose, generousTimeout
 	return a, out, errs
 }
 
@@ -237,9 +275,10 @@ func TestRealRing(t *testing.T) {
 	wantContains(t, out, "at "+processes[0].addr, "health   ok", "memory")
 	out, _ = runReal(t, cli.ExitOK, one, "bench", "mixed", "--duration", "300ms", "--warmup", "50ms", "--keys", "200", "-o", "json")
 	var bench loadJSON
-	if err := json.Unmarshal([]byte(out), &bench); err != nil || bench.Operations == 0 || bench.Failed != 0 {
+	if err := json.Unmarshal([]byte(out), &bench); err != nil || bench.Failed != 0 {
 		t.Errorf("bench: got %+v, error %v", bench, err)
 	}
+	runReal(t, cli.ExitOK, one, "get", "bench-00000199")
 	runReal(t, cli.ExitOK, one, "del", "hello")
 	runReal(t, cli.ExitNotFound, one, "del", "hello")
 
@@ -381,7 +420,9 @@ func TestRealOwnerIsNamed(t *testing.T) {
 			{Kind: node.OpPut, Value: []byte("1")}, {Kind: node.OpIncrement, Add: 1}, {Kind: node.OpPut, Value: []byte("2"), If: node.IfPresent}, {Kind: node.OpGet}, {Kind: node.OpDelete},
 		} {
 			op.Key = key
-			client, err := rpc.NewClient(rpc.DefaultClientConfig(processes[1].addr)) // it has nothing learned yet
+			cfg := rpc.DefaultClientConfig(processes[1].addr)
+			cfg.Timeout, cfg.AttemptTimeout = generousTimeout, generousTimeout
+			client, err := rpc.NewClient(cfg) // a new client has not cached any owner
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -397,21 +438,15 @@ func TestRealOwnerIsNamed(t *testing.T) {
 // TestRealImportSurvivesDeath: of four processes one dies in the middle of an import; no line is lost, and the export
 // has every key once.
 func TestRealImportSurvivesDeath(t *testing.T) {
-	const lines = 8_000
+	lines := testtier.Pick(2_000, 8_000)
 	processes := startRing(t, 4)
 	path := writeLines(t, lines)
-	killed := make(chan struct{})
-	go func() {
-		defer close(killed)
-		for processes[3].core.Status().Store.Records < lines/8 && t.Context().Err() == nil {
-			time.Sleep(5 * time.Millisecond)
-		}
-		processes[3].stop()
-	}()
-	// The dead one is among the servers, and first.
-	out, _ := runReal(t, cli.ExitOK, []*liveProcess{processes[3], processes[0]}, "import", path)
-	<-killed
-	wantContains(t, out, fmt.Sprintf("%s acknowledged, 0 failed", cli.GroupDigits(lines)))
+	a, out, errs := realApp(processes[3], processes[0]) // the first server in the list is the one that dies
+	atOperation(a, int64(lines/6), processes[3].stop)
+	if code := a.run(t.Context(), []string{"import", path}); code != cli.ExitOK {
+		t.Fatalf("import: exit code %d\n%s%s", code, out, errs)
+	}
+	wantContains(t, out.String(), fmt.Sprintf("%s acknowledged, 0 failed", cli.GroupDigits(int64(lines))))
 
 	dump := filepath.Join(t.TempDir(), "dump")
 	runReal(t, cli.ExitOK, processes[:1], "export", dump, "--format", "tsv")
@@ -448,24 +483,25 @@ func TestRealRefusals(t *testing.T) {
 	_, errs = runReal(t, cli.ExitUnavailable, ring, "status", "--admin", older[0].addr)
 	wantContains(t, errs, "answers, but not as a chordd's admin listener")
 	mute := &liveProcess{addr: listenWith(t, func(c net.Conn) { <-t.Context().Done() })}
-	_, errs = runReal(t, cli.ExitUnknown, []*liveProcess{mute}, "get", "k", "--timeout", "300ms")
-	wantContains(t, errs, "accepts connections, but does not answer")
+	a, _, stderr := realApp(mute)
+	a.diagnose = testProber(true).diagnose
+	// The timeout is meant to expire: the listener never responds.
+	if code := a.run(t.Context(), []string{"get", "k", "--timeout", "500ms"}); code != cli.ExitUnknown {
+		t.Errorf("unresponsive server: exit code %d, want %d", code, cli.ExitUnknown)
+	}
+	wantContains(t, stderr.String(), "accepts connections, but does not answer")
 }
 
 // TestRealInterrupt: an import that is interrupted ends in good order against a real ring, too, and --resume completes
 // it.
 func TestRealInterrupt(t *testing.T) {
-	const lines = 8_000
+	lines := testtier.Pick(2_000, 8_000)
 	processes := startRing(t, 3)
 	path := writeLines(t, lines)
 	ctx, interrupt := context.WithCancel(t.Context())
-	go func() {
-		for processes[0].core.Status().Store.Records < lines/10 && t.Context().Err() == nil {
-			time.Sleep(time.Millisecond)
-		}
-		interrupt()
-	}()
+	defer interrupt()
 	a, _, errs := realApp(processes...)
+	atOperation(a, int64(lines/10), interrupt)
 	if got, want := a.run(ctx, []string{"import", path}), cli.ExitInterrupted; got != want {
 		t.Fatalf("exit code: got %d, want %d\n%s", got, want, errs)
 	}
@@ -473,7 +509,7 @@ func TestRealInterrupt(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, _ := runReal(t, cli.ExitOK, processes, "import", path, "--resume")
-	if strings.HasPrefix(out, "8,000 lines") {
+	if strings.HasPrefix(out, cli.Plural(int64(lines), "line")) {
 		t.Errorf("the resumed import put all lines again: %s", out)
 	}
 	out, _ = runReal(t, cli.ExitOK, processes, "export", "-")

@@ -15,9 +15,8 @@ import (
 // A context knows several processes of its ring, so that the way there does not end with the machine to which somebody
 // has once logged in.
 const (
-	maxKnown       = 5
-	refreshEvery   = 24 * time.Hour
-	refreshTimeout = time.Second
+	maxKnown     = 5
+	refreshEvery = 24 * time.Hour
 )
 
 // refreshContext has the context that a command has used know processes that answer now: after a login, then daily, and when one
@@ -26,7 +25,7 @@ func (a *app) refreshContext(ctx context.Context) {
 	if a.identity == nil || a.identity.Name == "" || time.Since(a.identity.Learned) < refreshEvery && !slices.ContainsFunc(a.identity.Servers, a.wasUnreachable) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	ctx, cancel := context.WithTimeout(ctx, a.refreshTimeout)
 	defer cancel()
 	known := a.candidateServers(ctx)
 	answers := make([]rpc.Hello, len(known))

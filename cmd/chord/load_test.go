@@ -16,33 +16,42 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
+// benchWorld is for a bubble: every operation takes a millisecond, so that virtual time advances.
+func benchWorld() *world {
+	w := newWorld()
+	w.ring.stall = time.Millisecond
+	return w
+}
+
 func TestBench(t *testing.T) {
-	for _, work := range []string{"put", "get", "mixed", "lookup"} {
-		w := newWorld()
-		hdr := filepath.Join(t.TempDir(), "out.hgrm")
-		out := w.must(t, "bench", work, "--duration", "200ms", "--warmup", "50ms", "--keys", "500", "--clients", "8", "-o", "json", "--hdr", hdr)
-		var got loadJSON
-		if err := json.Unmarshal([]byte(out), &got); err != nil {
-			t.Fatalf("%s: %v\n%s", work, err, out)
-		}
-		if got.Operations == 0 || got.OpsPerSecond <= 0 || got.Failed != 0 {
-			t.Errorf("%s: got %d operations, %.0f/s, %d failed", work, got.Operations, got.OpsPerSecond, got.Failed)
-		}
-		kinds := map[string][]string{"put": {"put"}, "get": {"get"}, "mixed": {"get", "put"}, "lookup": {"lookup"}}[work]
-		if len(got.ByOperation) != len(kinds) {
-			t.Errorf("%s: got operations %v, want %v", work, got.ByOperation, kinds)
-		}
-		for _, kind := range kinds {
-			ns := got.ByOperation[kind].LatencyNS
-			if ns["p50"] <= 0 || ns["p50"] > ns["p99"] || ns["p99"] > ns["max"] {
-				t.Errorf("%s: %s: latencies %v are not in order", work, kind, ns)
+	raced.Bubble(t, func(t *testing.T) {
+		for _, work := range []string{"put", "get", "mixed", "lookup"} {
+			w := benchWorld()
+			hdr := filepath.Join(t.TempDir(), "out.hgrm")
+			out := w.must(t, "bench", work, "--duration", "200ms", "--warmup", "50ms", "--keys", "500", "--clients", "8", "-o", "json", "--hdr", hdr)
+			var got loadJSON
+			if err := json.Unmarshal([]byte(out), &got); err != nil {
+				t.Fatalf("%s: %v\n%s", work, err, out)
 			}
+			if got.Operations == 0 || got.OpsPerSecond <= 0 || got.Failed != 0 {
+				t.Errorf("%s: got %d operations, %.0f/s, %d failed", work, got.Operations, got.OpsPerSecond, got.Failed)
+			}
+			kinds := map[string][]string{"put": {"put"}, "get": {"get"}, "mixed": {"get", "put"}, "lookup": {"lookup"}}[work]
+			if len(got.ByOperation) != len(kinds) {
+				t.Errorf("%s: got operations %v, want %v", work, got.ByOperation, kinds)
+			}
+			for _, kind := range kinds {
+				ns := got.ByOperation[kind].LatencyNS
+				if ns["p50"] <= 0 || ns["p50"] > ns["p99"] || ns["p99"] > ns["max"] {
+					t.Errorf("%s: %s: latencies %v are not in order", work, kind, ns)
+				}
+			}
+			if text := readText(t, hdr); !strings.Contains(text, "Percentile") {
+				t.Errorf("%s: --hdr wrote %q", work, text)
+			}
+			w.must(t, "bench", work, "--duration", "50ms", "--warmup", "0s", "--keys", "50", "--dist", "zipf")
 		}
-		if text := readText(t, hdr); !strings.Contains(text, "Percentile") {
-			t.Errorf("%s: --hdr wrote %q", work, text)
-		}
-		w.must(t, "bench", work, "--duration", "50ms", "--warmup", "0s", "--keys", "50", "--dist", "zipf")
-	}
+	})
 }
 
 // A file that cannot be written is reported before anything is measured, or stored.
@@ -55,55 +64,61 @@ func TestBenchChecksFileFirst(t *testing.T) {
 }
 
 func TestBenchCountsErrorsByKind(t *testing.T) {
-	w := newWorld()
-	w.ring.fail = func(_ node.Op, n int) error {
-		if n%2 == 0 {
-			return node.ErrUnreachable
+	raced.Bubble(t, func(t *testing.T) {
+		w := benchWorld()
+		w.ring.fail = func(_ node.Op, n int) error {
+			if n%2 == 0 {
+				return node.ErrUnreachable
+			}
+			return nil
 		}
-		return nil
-	}
-	code := w.chord(t, "bench", "get", "--duration", "1s", "--warmup", "0s", "--preload=false", "--clients", "4", "-o", "json")
-	if code != cli.ExitOther {
-		t.Errorf("exit code: got %d, want %d", code, cli.ExitOther)
-	}
-	var got loadJSON
-	if err := json.Unmarshal(w.out.Bytes(), &got); err != nil {
-		t.Fatal(err)
-	}
-	if got.Errors["UNAVAILABLE"] == 0 || got.Errors["NOT_FOUND"] == 0 || got.Failed != got.Errors["UNAVAILABLE"]+got.Errors["NOT_FOUND"] {
-		t.Errorf("got errors %v, %d in all", got.Errors, got.Failed)
-	}
+		code := w.chord(t, "bench", "get", "--duration", "1s", "--warmup", "0s", "--preload=false", "--clients", "4", "--keys", "500", "-o", "json")
+		if code != cli.ExitOther {
+			t.Errorf("exit code: got %d, want %d", code, cli.ExitOther)
+		}
+		var got loadJSON
+		if err := json.Unmarshal(w.out.Bytes(), &got); err != nil {
+			t.Fatal(err)
+		}
+		if got.Errors["UNAVAILABLE"] == 0 || got.Errors["NOT_FOUND"] == 0 || got.Failed != got.Errors["UNAVAILABLE"]+got.Errors["NOT_FOUND"] {
+			t.Errorf("got errors %v, %d in all", got.Errors, got.Failed)
+		}
+	})
 }
 
 // TestBenchInterrupted: Ctrl-C prints what there is.
 func TestBenchInterrupted(t *testing.T) {
-	w := newWorld()
-	ctx, cancel := context.WithTimeoutCause(t.Context(), 100*time.Millisecond, context.Canceled)
-	defer cancel()
-	if got, want := w.run(ctx, []string{"bench", "put", "--duration", "1h", "--warmup", "0s"}), cli.ExitInterrupted; got != want {
-		t.Errorf("exit code: got %d, want %d\n%s", got, want, w.err.String())
-	}
-	if got, want := w.out.String(), " ops/s, "; !strings.Contains(got, want) {
-		t.Errorf("got %q, want %q in it", got, want)
-	}
+	raced.Bubble(t, func(t *testing.T) {
+		w := benchWorld()
+		ctx, cancel := context.WithTimeoutCause(t.Context(), 20*time.Millisecond, context.Canceled)
+		defer cancel()
+		if got, want := w.run(ctx, []string{"bench", "put", "--duration", "1h", "--warmup", "0s", "--keys", "500"}), cli.ExitInterrupted; got != want {
+			t.Errorf("exit code: got %d, want %d\n%s", got, want, w.err.String())
+		}
+		if got, want := w.out.String(), " ops/s, "; !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q in it", got, want)
+		}
+	})
 }
 
 // TestBenchPreload: get finds all of its keys.
 func TestBenchPreload(t *testing.T) {
-	w := newWorld()
-	w.must(t, "bench", "get", "--duration", "50ms", "--warmup", "0s", "--keys", "300", "--size", "17")
-	if got, want := len(w.ring.records), 300; got != want {
-		t.Errorf("keys: got %d, want %d", got, want)
-	}
-	for key, r := range w.ring.records {
-		if len(r.Value) != 17 {
-			t.Fatalf("%s: got %d bytes, want 17", key, len(r.Value))
+	raced.Bubble(t, func(t *testing.T) {
+		w := benchWorld()
+		w.must(t, "bench", "get", "--duration", "50ms", "--warmup", "0s", "--keys", "300", "--size", "17")
+		if got, want := len(w.ring.records), 300; got != want {
+			t.Errorf("keys: got %d, want %d", got, want)
 		}
-	}
-	w.ring.fail = func(_ node.Op, n int) error { return errors.New("broken") }
-	if got, want := w.chord(t, "bench", "get", "--duration", "50ms"), cli.ExitOther; got != want {
-		t.Errorf("preload that fails: exit code: got %d, want %d", got, want)
-	}
+		for key, r := range w.ring.records {
+			if len(r.Value) != 17 {
+				t.Fatalf("%s: got %d bytes, want 17", key, len(r.Value))
+			}
+		}
+		w.ring.fail = func(_ node.Op, n int) error { return errors.New("broken") }
+		if got, want := w.chord(t, "bench", "get", "--duration", "50ms"), cli.ExitOther; got != want {
+			t.Errorf("preload that fails: exit code: got %d, want %d", got, want)
+		}
+	})
 }
 
 // stallingRing answers at once, but not before a time.

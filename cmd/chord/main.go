@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/chordkv/chord/internal/cli"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -28,11 +30,12 @@ func main() {
 func newApp() *app {
 	return &app{
 		Console: cli.NewConsole(), stdin: os.Stdin, stdinTTY: cli.IsTTY(os.Stdin),
-		readHidden: func(ctx context.Context) (string, error) { return readHidden(ctx, os.Stdin) },
-		dial:       func(cfg rpc.ClientConfig) (client, error) { return rpc.NewClient(cfg) },
-		dialAdmin:  dialAdmin,
-		diagnose:   diagnose,
-		contexts:   access.UserContexts(),
+		readHidden:     func(ctx context.Context) (string, error) { return readHidden(ctx, os.Stdin) },
+		dial:           func(cfg rpc.ClientConfig) (client, error) { return rpc.NewClient(cfg) },
+		dialAdmin:      dialAdmin,
+		diagnose:       prober{new(net.Dialer).DialContext, diagnoseTimeout}.diagnose,
+		refreshTimeout: time.Second,
+		contexts:       access.UserContexts(),
 	}
 }
 

@@ -37,7 +37,7 @@ func (u *user) run(want int, stdin, line string) (stdout, stderr string) {
 	u.t.Helper()
 	a, out, errs := realApp()
 	a.stdin, a.contexts = strings.NewReader(stdin), u.contexts
-	a.LookupEnv = func(name string) (string, bool) { v, ok := u.env[name]; return v, ok }
+	a.LookupEnv = testEnv(u.env)
 	if got := a.run(u.t.Context(), strings.Fields(line)); got != want {
 		u.t.Fatalf("chord %s: exit code: got %d, want %d\n%s%s", line, got, want, out, errs)
 	}
@@ -177,22 +177,20 @@ func TestContextSurvivesServerLoss(t *testing.T) {
 	u := newUser(t)
 	u.run(cli.ExitOK, tokenOf(t, ringSecret, loginWith(aliceGrant), time.Now(), time.Hour), "login "+ring[0].addr)
 	ring[0].stop()
-	u.run(cli.ExitOK, "", "put hello world --timeout 20s")
+	u.run(cli.ExitOK, "", "put hello world")
 	out, _ := u.run(cli.ExitOK, "", "status")
 	if !strings.Contains(out, "at "+ring[1].addr) && !strings.Contains(out, "at "+ring[2].addr) {
 		t.Errorf("got %s", out)
 	}
-	for range 20 { // until the silent one was called, which is a matter of luck
-		u.run(cli.ExitOK, "", "get hello")
-		c, err := u.contexts.InUse()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !c.Knows([]string{ring[0].addr}) && len(c.Servers) == 2 {
-			return
-		}
+	// status tries the servers in order, so it has noticed the dead one even if put had not.
+	u.run(cli.ExitOK, "", "get hello")
+	c, err := u.contexts.InUse()
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Error("the context still has the process that is gone")
+	if c.Knows([]string{ring[0].addr}) || len(c.Servers) != 2 {
+		t.Errorf("the context lists %v, want the two servers other than %s", c.Servers, ring[0].addr)
+	}
 }
 
 // TestRefusals are what a user reads who is not let in, or not as far.
@@ -203,7 +201,8 @@ func TestRefusals(t *testing.T) {
 	since := time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC)
 	replaced := secureRing(t, 1, variant{since: since}, access.Secret{3})[0].addr
 	lost := secureRing(t, 1, variant{}, access.Secret{4})[0].addr
-	ahead := secureRing(t, 1, variant{clock: func() time.Time { return time.Now().AddDate(0, 0, 3) }}, ringSecret)[0].addr
+	future := time.Now().UTC().AddDate(0, 0, 3)
+	ahead := secureRing(t, 1, variant{clock: func() time.Time { return future }}, ringSecret)[0].addr
 
 	u := newUser(t)
 	u.refused(codeLogin, addr+` speaks TLS only, and this client plaintext: run "chord login `+addr+`"`, "get app/k --server "+addr)
@@ -228,9 +227,9 @@ func TestRefusals(t *testing.T) {
 
 	u.refused(codeLogin, replaced+` has another secret since 2026-12-01 at 08:00:00 UTC: log in again`, "put app/k v --context test --server "+replaced)
 	u.refused(codeLogin, lost+` has another secret than when you logged in: log in again`, "put app/k v --context test --server "+lost)
-	today := time.Now()
-	u.refused("CERTIFICATE", ahead+" has a certificate from "+day(today.AddDate(0, 0, 2))+" to "+day(today.AddDate(0, 0, 10))+", and it is "+day(today)+
-		" here. One of the two clocks is wrong.", "get app/k --context test --server "+ahead)
+	_, errs = u.run(cli.ExitPermission, "", "get app/k -o json --context test --server "+ahead)
+	wantContains(t, errs, `"code":"CERTIFICATE"`, "One of the two clocks is wrong.", // today's date may change during the test
+		ahead+" has a certificate from "+day(future.AddDate(0, 0, -1))+" to "+day(future.AddDate(0, 0, 7)))
 
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, webGrant, time.Now().Add(-time.Hour), time.Hour-3*time.Minute)
 	_, errs = u.run(cli.ExitPermission, "", "get app/k --server "+addr)
@@ -255,7 +254,7 @@ func TestRevoked(t *testing.T) {
 	go func() {
 		a, _, errs := realApp()
 		a.Stdout = seen
-		a.LookupEnv = func(name string) (string, bool) { v, ok := web.env[name]; return v, ok }
+		a.LookupEnv = testEnv(web.env)
 		a.run(t.Context(), []string{"watch", "app/k"})
 		watched <- errs.String()
 	}()

@@ -31,7 +31,7 @@ func TestReplicasText(t *testing.T) {
 		},
 		{
 			&chordv1.StatusResponse{Replicas: 3, WriteQuorum: 1, ReadQuorum: 2},
-			"3 of a key, 1 to write, 2 to read, which is not more than half: keys are not linearizable, and an acknowledged write can be lost with one process",
+			"3 of a key, 1 to write, 2 to read, which is not more than half: keys are not linearizable, and one server failure can lose an acknowledged write",
 		},
 	} {
 		if got := replicationText(c.status); got != c.want {

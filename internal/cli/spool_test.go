@@ -16,16 +16,16 @@ import (
 // stream takes what is written to it, only while it is open, and so many bytes before it refuses.
 type stream struct {
 	bytes.Buffer
-	open chan struct{}
-	room int
+	open     chan struct{}
+	capacity int
 }
 
-func newStream() *stream { return &stream{open: make(chan struct{}), room: 1 << 30} }
+func newStream() *stream { return &stream{open: make(chan struct{}), capacity: 1 << 30} }
 
 func (s *stream) Write(p []byte) (int, error) {
 	<-s.open
-	n := min(s.room, len(p))
-	s.room -= n
+	n := min(s.capacity, len(p))
+	s.capacity -= n
 	s.Buffer.Write(p[:n])
 	if n < len(p) {
 		return n, errors.New("no space left")
@@ -33,9 +33,9 @@ func (s *stream) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestStreamThatStandsStill: nobody waits for it, and when it goes on there is everything in order, with a notice in
+// TestStalledStream: nobody waits for it, and when it goes on there is everything in order, with a notice in
 // place of what was dropped.
-func TestStreamThatStandsStill(t *testing.T) {
+func TestStalledStream(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		w, dropped := newStream(), 0
 		s := NewSpool(w)
@@ -69,22 +69,24 @@ func TestStreamThatStandsStill(t *testing.T) {
 
 // TestStreamThatRefuses: what a full disk has not taken follows when it has room, from the byte on where it stopped.
 func TestStreamThatRefuses(t *testing.T) {
-	w := newStream()
-	close(w.open)
-	w.room = 8
-	s := NewSpool(w)
-	fmt.Fprint(s, "first\n")
-	fmt.Fprint(s, "second\n")
-	s.Flush()
-	if got := w.String(); got != "first\nse" || !s.Behind() {
-		t.Errorf("got %q, behind: %v", got, s.Behind())
-	}
-	w.room = 100
-	fmt.Fprint(s, "third\n")
-	s.Flush()
-	if got := w.String(); got != "first\nsecond\nthird\n" {
-		t.Errorf("got %q", got)
-	}
+	raced.Bubble(t, func(t *testing.T) {
+		w := newStream()
+		close(w.open)
+		w.capacity = 8
+		s := NewSpool(w)
+		fmt.Fprint(s, "first\n")
+		fmt.Fprint(s, "second\n")
+		s.Flush()
+		if got := w.String(); got != "first\nse" || !s.Behind() {
+			t.Errorf("got %q, behind: %v", got, s.Behind())
+		}
+		w.capacity = 100
+		fmt.Fprint(s, "third\n")
+		s.Flush()
+		if got := w.String(); got != "first\nsecond\nthird\n" {
+			t.Errorf("got %q", got)
+		}
+	})
 }
 
 // TestWaitForLine: a command's notes are written when Write returns, unless nobody takes them: that is waited for once.
@@ -110,20 +112,22 @@ func TestWaitForLine(t *testing.T) {
 }
 
 func TestReaderThatHasGone(t *testing.T) {
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.Close()
-	r.Close()
-	var gone atomic.Bool
-	s := NewSpool(w)
-	s.Gone = func() { gone.Store(true) }
-	fmt.Fprint(s, "anybody?\n")
-	s.Flush()
-	if !gone.Load() {
-		t.Error("nobody was told")
-	}
+	raced.Bubble(t, func(t *testing.T) {
+		r, w, err := os.Pipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer w.Close()
+		r.Close()
+		var gone atomic.Bool
+		s := NewSpool(w)
+		s.Gone = func() { gone.Store(true) }
+		fmt.Fprint(s, "anybody?\n")
+		s.Flush()
+		if !gone.Load() {
+			t.Error("nobody was told")
+		}
+	})
 }
 
 // TestProgressOnStoppedTerminal: it holds up nobody, and does not pile up.

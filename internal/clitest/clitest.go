@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // usage is the exit code of a command line that cannot work.
@@ -29,7 +31,9 @@ func RefusesUnfilled(t *testing.T, root *cobra.Command, run func(args ...string)
 			}
 		}
 		cmd.LocalFlags().VisitAll(flags)
-		cmd.InheritedFlags().VisitAll(flags)
+		if testtier.Full() { // the quick tier tries an inherited flag only on the command that defines it
+			cmd.InheritedFlags().VisitAll(flags)
+		}
 		for _, c := range cmd.Commands() {
 			try(c)
 		}
