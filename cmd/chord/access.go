@@ -23,8 +23,8 @@ func newAccess(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "access",
 		Short: "Show who has access to an encrypted ring",
-		Long: `Show, as an operator, who has access to an encrypted ring: the names of the secrets that each
-process has, of which it uses the first, who is connected with a token, and who was revoked.`,
+		Long: `Show the names of each server's secrets (the first is the active one), the clients that are
+connected with a token, and the revocations. Requires an operator token.`,
 		Example: `  chord access
   chord access -o json | jq '.processes[].secrets'`,
 		Args: cli.NoArgs,
@@ -138,13 +138,18 @@ func accessResult(addrs []string, answers []*chordv1.AccessResponse, silent map[
 
 func unixText(unix int64) string { return time.Unix(unix, 0).UTC().Format(time.RFC3339) }
 
+// minuteOf shortens the result of unixText to "2026-06-01 15:04", so that two times fit in a table of 80 columns.
+func minuteOf(text string) string {
+	return strings.Replace(text[:strings.LastIndexByte(text, ':')], "T", " ", 1)
+}
+
 func (a *app) printAccess(out accessJSON) {
 	tw := a.Page().Columns()
-	fmt.Fprintf(tw, "ring %s\tsecrets, the first is used\n", out.Ring)
+	fmt.Fprintf(tw, "ring %s\tsecrets (active first)\n", out.Ring)
 	for _, p := range out.Processes {
 		fmt.Fprintf(tw, "%s\t%s\n", p.Addr, cmp.Or(p.Error, strings.Join(p.Secrets, ", ")))
 	}
-	fmt.Fprintln(tw, "\nconnected with a token\tfrom\tconnections\tsince\ttoken of")
+	fmt.Fprintln(tw, "\nconnected as\tfrom\tconns\tsince (UTC)\ttoken issued")
 	type from struct{ grant, host, made string }
 	count, since := make(map[from]int), make(map[from]string)
 	for _, c := range out.Connections {
@@ -161,13 +166,13 @@ func (a *app) printAccess(out accessJSON) {
 		return cmp.Or(cmp.Compare(a.grant, b.grant), cmp.Compare(a.host, b.host), cmp.Compare(a.made, b.made))
 	}
 	for _, who := range slices.SortedFunc(maps.Keys(count), order) {
-		fmt.Fprintf(tw, "%s\t%s\t%d\t%s\t%s\n", who.grant, who.host, count[who], since[who], who.made)
+		fmt.Fprintf(tw, "%s\t%s\t%d\t%s\t%s\n", who.grant, who.host, count[who], minuteOf(since[who]), minuteOf(who.made))
 	}
 	if len(out.Revoked) > 0 {
-		fmt.Fprintln(tw, "\nrevoked\ttokens made until")
+		fmt.Fprintln(tw, "\nrevoked\ttokens issued before")
 	}
 	for _, r := range out.Revoked {
-		fmt.Fprintf(tw, "%s\t%s\n", cmp.Or(r.Name, "everybody"), r.Before)
+		fmt.Fprintf(tw, "%s\t%s\n", cmp.Or(r.Name, "everyone"), r.Before)
 	}
 	tw.Flush()
 }
@@ -176,19 +181,20 @@ func newRevoke(a *app) *cobra.Command {
 	var before string
 	cmd := &cobra.Command{
 		Use:   "revoke [client:NAME | operator:NAME]",
-		Short: "End the tokens of a client or an operator",
-		Long: `End all tokens of a client or an operator that were made until now, at all processes of an
-encrypted ring within 10 s, and with them what is under way. Tokens that are made afterwards work.
+		Short: "Revoke the tokens of a client or operator",
+		Long: `Revoke every token issued so far to a client or operator. Within 10s, all servers of the encrypted
+ring reject those tokens and cancel their requests in flight. Tokens issued later are valid.
 
---before ends only those that were made until then. Without a name it ends everybody's, so also
-those that nobody remembers. The processes of the ring need no tokens.`,
+With --before, only tokens issued before that time are revoked. With --before and no name,
+everyone's tokens are revoked, including any that you have lost track of. Servers are not affected,
+because they do not use tokens.`,
 		Example: `  chord revoke client:web
   chord revoke --before 2026-06-01`,
 		Args: cli.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r := access.Revocation{Name: strings.Join(args, "")}
 			if len(args) == 0 && before == "" {
-				return cli.Usagef("revoke: whom? Name a client or an operator, or say --before for everybody")
+				return cli.Usagef("revoke: name a client or operator, or use --before to revoke everyone's tokens")
 			}
 			if err := access.CheckID(r.Name); err != nil || len(args) > 0 && r.Name == "" {
 				return cli.Usagef("revoke: %q: want client:NAME or operator:NAME", r.Name)
@@ -202,7 +208,7 @@ those that nobody remembers. The processes of the ring need no tokens.`,
 			return a.revoke(cmd.Context(), r)
 		},
 	}
-	cmd.Flags().StringVar(&before, "before", "", "only tokens that were made until this `time`: 2026-06-01, or 2026-06-01T15:04:05Z")
+	cmd.Flags().StringVar(&before, "before", "", "revoke only tokens issued before this `time`, such as 2026-06-01 or 2026-06-01T15:04:05Z")
 	return cmd
 }
 
@@ -214,11 +220,11 @@ func parseTime(text string) (time.Time, error) {
 	}
 	switch {
 	case err != nil:
-		return t, errors.New("want a day, as 2026-06-01, or a time, as 2026-06-01T15:04:05Z")
+		return t, errors.New("want a date such as 2026-06-01, or a time such as 2026-06-01T15:04:05Z")
 	case t.After(time.Now()):
-		return t, errors.New("that is not over yet")
+		return t, errors.New("the time is in the future")
 	case t.Unix() <= 0:
-		return t, errors.New("there were no tokens then")
+		return t, errors.New("want a time after 1970-01-01")
 	}
 	return t, nil
 }
@@ -247,7 +253,7 @@ func (a *app) revoke(ctx context.Context, r access.Revocation) error {
 	if !r.Before.IsZero() {
 		until = unixText(r.Before.Unix())
 	}
-	a.Printf("Tokens of %s that were made until %s end within 10 s, and what is under way with them.\n", cmp.Or(r.Name, "everybody"), until)
+	a.Printf("Revoked the tokens issued to %s before %s. Within 10s, servers reject them and cancel their requests.\n", cmp.Or(r.Name, "everyone"), until)
 	return nil
 }
 
@@ -260,7 +266,7 @@ func (a *app) revokeAt(ctx context.Context, addr string, m *chordv1.RevokeReques
 	_, err = call(ctx, c, "revoke", a.globals.timeout, c.Revoke, m)
 	own := a.identity != nil && (m.GetRevocation().GetName() == "" || m.GetRevocation().GetName() == a.identity.Token.Grant.ID())
 	if err != nil && own && explain(err).Code == "UNAVAILABLE" {
-		// Who revokes himself is turned out before he is answered.
+		// Revoking one's own token closes the connection before the response arrives.
 		if _, now := call(ctx, c, "revoke", a.globals.timeout, c.Access, &chordv1.AccessRequest{}); errors.Is(now, access.ErrLogin) {
 			return nil
 		}

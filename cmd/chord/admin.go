@@ -30,8 +30,8 @@ type adminConn struct {
 	status *chordv1.StatusResponse // what the process said first
 }
 
-// withAdmin runs f with AdminService of one process: that at --admin, or that at --server. Should another come to
-// answer there meanwhile, it refuses the calls that f makes with its ctx.
+// withAdmin runs f with the AdminService of the server at --admin or --server. If a different server takes over that
+// address meanwhile, it rejects the RPCs that f makes with ctx.
 func (a *app) withAdmin(ctx context.Context, f func(ctx context.Context, c adminConn) error) error {
 	c, err := a.findAdmin(ctx)
 	if err != nil {
@@ -49,7 +49,7 @@ func (a *app) findAdmin(ctx context.Context) (adminConn, error) {
 		return a.openAdmin(ctx, a.globals.admin)
 	}
 	if len(a.globals.servers) > 1 && a.globals.serverNamed {
-		return adminConn{}, cli.Usagef("this command is for one process: name one --server, or its --admin listener")
+		return adminConn{}, cli.Usagef("this command acts on one server: give a single --server or --admin address")
 	}
 	var server string
 	var hello rpc.Hello
@@ -74,13 +74,13 @@ func (a *app) findAdmin(ctx context.Context) (adminConn, error) {
 	return c, err
 }
 
-// checkNamed refuses to change a process that somebody has not named: a context leaves open which one it is.
+// checkNamed refuses to change a server that the user has not named, because a context lists several.
 func (a *app) checkNamed() error {
 	if err := a.identify(); err != nil {
 		return err
 	}
 	if a.identity != nil && a.identity.Name != "" && !a.globals.serverNamed && a.globals.admin == "" {
-		return cli.Usagef("%s: which process? Name it with --server", a.command)
+		return cli.Usagef("%s: use --server to say which server to act on", a.command)
 	}
 	return nil
 }
@@ -99,17 +99,17 @@ func (a *app) openAdmin(ctx context.Context, addr string) (adminConn, error) {
 	return c, nil
 }
 
-// openLegacyAdmin connects to a process of a version that offers AdminService at its admin listener alone. The address that
-// it tells of that is one of its own machine, most of the time loopback: here it may be another process's, or nobody's.
+// openLegacyAdmin connects to an older server that offers AdminService only on its admin port. The address that it
+// reports is usually a loopback address, which may lead to a different server from here, or to none.
 func (a *app) openLegacyAdmin(ctx context.Context, server string, hello rpc.Hello) (adminConn, error) {
 	elsewhere := func(why string) *cli.Failure {
 		f := &cli.Failure{Exit: cli.ExitUnavailable, Code: codeWrongProcess, Attempted: []string{server}}
-		f.Message = fmt.Sprintf("%s is of an older version, which takes this only at its admin listener, and %s: nothing was done", server, why)
-		return f.WithHint("Run this on the machine of that process, or name its admin listener with --admin.")
+		f.Message = fmt.Sprintf("%s runs an older version that accepts this command only on its admin port, and %s; nothing was done", server, why)
+		return f.WithHint("Run the command on that server's machine, or give its admin address with --admin.")
 	}
 	host, port, err := net.SplitHostPort(hello.AdminAddr)
 	if err != nil {
-		return adminConn{}, elsewhere("does not say where that is")
+		return adminConn{}, elsewhere("it does not report its admin address")
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		host, _, _ = net.SplitHostPort(server) // it listens on all interfaces; completeAddr has made server valid
@@ -120,10 +120,10 @@ func (a *app) openLegacyAdmin(ctx context.Context, server string, hello rpc.Hell
 	case ctx.Err() != nil:
 		return adminConn{}, err
 	case err != nil:
-		return adminConn{}, elsewhere(fmt.Sprintf("that is not reached from here at %s", addr))
+		return adminConn{}, elsewhere(fmt.Sprintf("its admin address %s is unreachable from here", addr))
 	case !bytes.Equal(c.status.GetProcess(), hello.Process.Process[:]):
 		c.Close()
-		return adminConn{}, elsewhere(fmt.Sprintf("%s, where that is on its machine, is another process here", addr))
+		return adminConn{}, elsewhere(fmt.Sprintf("its admin address %s leads to a different server from here", addr))
 	}
 	return c, nil
 }
@@ -156,7 +156,7 @@ func (c adminConn) failure(ctx context.Context, op string, start time.Time, err 
 		case errors.Is(answer, access.ErrDenied):
 			f.Message = op + ": " + answer.Message
 		case errors.Is(answer, node.ErrUnreachable):
-			f.Hint = `Another process does not answer: "chord ring" shows which. Try again when the ring has closed over it.`
+			f.Hint = `Another server is not responding; "chord ring" shows which one. Retry after the ring has failed over.`
 		}
 		return f
 	}
@@ -167,20 +167,20 @@ func (c adminConn) failure(ctx context.Context, op string, start time.Time, err 
 	case codes.Unavailable:
 		f.Exit, f.Code, f.Retryable = cli.ExitUnavailable, "UNAVAILABLE", true
 		f.Message = fmt.Sprintf("%s: cannot reach %s: %s (after %s)", op, c.addr, detail, took)
-		f.Hint = "Is the process running?"
+		f.Hint = "Check that the server is running."
 	case codes.DeadlineExceeded:
 		f.Exit, f.Code, f.Retryable = cli.ExitUnknown, "TIMEOUT", true
-		f.Message = fmt.Sprintf("%s: no answer from %s within %s", op, c.addr, took)
-		f.Hint = "It may still be at work: look with \"chord status\"."
+		f.Message = fmt.Sprintf("%s: no response from %s within %s", op, c.addr, took)
+		f.Hint = `The operation may still be running. Check with "chord status".`
 	case codes.Unimplemented:
 		if op == "access" || op == "revoke" { // AccessService is missing
 			f.Exit, f.Code = cli.ExitPrecondition, "PLAINTEXT"
-			f.Message = op + ": this ring is not encrypted: everybody who reaches it has access"
+			f.Message = op + ": this ring is not encrypted, so anyone who can reach it has full access"
 			break
 		}
 		f.Exit, f.Code = cli.ExitUnavailable, "NOT_CHORD"
-		f.Message = fmt.Sprintf("%s: %s %v's admin listener", op, c.addr, errNotChord)
-		f.Hint = "--admin is the --admin address of a chordd (default port 7402)."
+		f.Message = fmt.Sprintf("%s: %s %v admin port", op, c.addr, errNotChord)
+		f.Hint = "Give --admin the address that the server's own --admin flag sets (default port 7402)."
 	case codes.Unauthenticated: // plaintext, where TLS is spoken
 		f.Exit, f.Code, f.Message = cli.ExitPermission, codeLogin, detail
 	case codes.PermissionDenied:

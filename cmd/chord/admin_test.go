@@ -49,12 +49,12 @@ func TestOperateOlder(t *testing.T) {
 	nowhere := startRingWith(t, 1, variant{ring: 2, older: true, tells: "127.0.0.1:1"})
 	for command := range operations {
 		_, errs := runReal(t, cli.ExitUnavailable, wrong[:1], strings.Fields(command)...)
-		wantContains(t, errs, wrong[0].addr, "older version", "another process here", "nothing was done", "--admin")
+		wantContains(t, errs, wrong[0].addr, "older version", "a different server from here", "nothing was done", "--admin")
 	}
 	_, errs := runReal(t, cli.ExitUnavailable, wrong[:1], "status")
-	wantContains(t, errs, "another process here")
+	wantContains(t, errs, "a different server from here")
 	_, errs = runReal(t, cli.ExitUnavailable, nowhere, "status")
-	wantContains(t, errs, "older version", "not reached from here at 127.0.0.1:1", "--admin")
+	wantContains(t, errs, "older version", "admin address 127.0.0.1:1 is unreachable", "--admin")
 	runReal(t, cli.ExitOK, here[:1], "status", "--check", "-q") // is not drained
 	runReal(t, cli.ExitOK, wrong[:1], "backup", "/mnt/monday", "--admin", right[1].admin)
 	runReal(t, cli.ExitOK, right[:1], "leave", "--yes")
@@ -88,7 +88,7 @@ func TestBackupAllButOne(t *testing.T) {
 	if code := w.chord(t, "backup", "/mnt/all", "--all"); code != cli.ExitOther {
 		t.Errorf("exit code %d, want %d", code, cli.ExitOther)
 	}
-	wantContains(t, w.err.String(), gone.Error(), "1 of 3 processes have no backup")
+	wantContains(t, w.err.String(), gone.Error(), "1 of 3 servers were not backed up")
 	if got, want := strings.Join(w.admin.asked, " "), "backup /mnt/all/127.0.0.1_7400 backup /mnt/all/127.0.0.1_7420"; got != want {
 		t.Errorf("asked for %q, want %q", got, want)
 	}

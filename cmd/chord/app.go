@@ -39,7 +39,8 @@ type client interface {
 
 var _ client = (*rpc.Client)(nil)
 
-// app is the world of a command: its streams, its environment and the way to the ring. Tests fill it with fakes.
+// app holds everything that a command may use: its streams, its environment, and its connections to the ring. Tests
+// fill it with fakes.
 type app struct {
 	cli.Console
 	stdin      io.Reader
@@ -142,7 +143,7 @@ func completeAddr(addr, port string) (string, error) {
 		p = port
 	}
 	if n, err := strconv.Atoi(p); err == nil && n > math.MaxUint16 {
-		return "", fmt.Errorf("no port is above %d", math.MaxUint16)
+		return "", fmt.Errorf("the port must be at most %d", math.MaxUint16)
 	}
 	return net.JoinHostPort(host, p), nil
 }
@@ -156,8 +157,8 @@ func (a *app) open() (client, error) {
 	return pagingClient{client: c}, nil
 }
 
-// openWithLimits connects to the ring for a command of many operations, and asks a process for its limits: that fails before
-// anything is done if nobody answers.
+// openWithLimits connects to the ring and asks a server for its limits. A bulk command calls it to fail early if no
+// server responds.
 func (a *app) openWithLimits(ctx context.Context) (client, rpc.Hello, error) {
 	c, err := a.open()
 	if err != nil {
@@ -206,8 +207,8 @@ func (a *app) withClient(ctx context.Context, f func(ctx context.Context, c clie
 	return f(limited, pagingClient{c, ctx})
 }
 
-// pagingClient is a client whose writes free the blocks and pages of what they take the place of, which may take longer than
-// the operation itself. Puts have collections whole, whatever their size.
+// pagingClient splits a large collection into pages when it is put, and frees the blocks or pages of any value that a
+// write replaces. Freeing may take longer than the operation's timeout.
 type pagingClient struct {
 	client
 	ctx context.Context // of that; nil: the operation's

@@ -196,10 +196,10 @@ func TestDiagnose(t *testing.T) {
 	other := serveGRPC(t, func(*grpc.Server) {})
 	chord := serveGRPC(t, func(s *grpc.Server) { chordv1.RegisterRingServiceServer(s, helloServer{}) })
 	for _, tc := range []struct{ name, addr, want string }{
-		{"HTTP/1", http1, "answers, but not as a chordd"},
-		{"closing", closing, "answers, but not as a chordd"},
-		{"silent", silent, "does not answer"},
-		{"another gRPC server", other, "answers, but not as a chordd"},
+		{"HTTP/1", http1, "responds, but is not a chordd"},
+		{"closing", closing, "responds, but is not a chordd"},
+		{"silent", silent, "does not respond"},
+		{"another gRPC server", other, "responds, but is not a chordd"},
 		{"a chordd", chord, ""},
 		{"closed port", "127.0.0.1:1", "connection refused"},
 	} {
@@ -232,7 +232,7 @@ func TestAdminAnswers(t *testing.T) {
 		text string
 	}{
 		"UNREACHABLE": {cli.ExitUnavailable, "chord: repair: 127.0.0.1:7402: the text"},
-		"NOT_READY":   {cli.ExitUnavailable, "Try again in a few seconds"},
+		"NOT_READY":   {cli.ExitUnavailable, "Retry in a few seconds"},
 		"INVALID":     {cli.ExitUsage, "the text"},
 		"":            {cli.ExitUnavailable, "cannot reach 127.0.0.1:7402"},
 	} {
@@ -250,7 +250,7 @@ func TestAdminAnswers(t *testing.T) {
 		}
 		w.admin.err = answer.Err()
 		code := w.chord(t, "repair", "--admin", "127.0.0.1:7402")
-		if got := w.err.String(); code != want.exit || !strings.Contains(got, want.text) || strings.Contains(got, "not as a chordd") {
+		if got := w.err.String(); code != want.exit || !strings.Contains(got, want.text) || strings.Contains(got, "is not a chordd") {
 			t.Errorf("%q: exit code %d, %q; want %d, %q", reason, code, got, want.exit, want.text)
 		}
 	}

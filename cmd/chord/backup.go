@@ -22,25 +22,29 @@ func newBackup(a *app) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
-		Short: "Make a process copy its data directory, as it is now",
-		Long: `Make the process at --server write a copy of its data directory to DIR, a new directory on its
-own machine and on the same file system, where the copy takes hardly any room. Inside of the data
-directory that always works; a service may not write in most other places. The copy has every write
-of this process that was acknowledged before, and is as the directory would be if the machine
-stopped now. Copy it to somewhere else then, and delete it here: see docs/operations.md#backup-and-restore.
+		Short: "Take a snapshot of a server's data directory",
+		Long: `Make the server at --server write a snapshot of its data directory to DIR. DIR is a new directory on
+the server's machine. It must be on the same file system as the data, where the snapshot takes
+almost no extra space. A path inside the data directory always works; a system service may not be
+allowed to write anywhere else.
 
-"chordd inspect DIR" checks it, "chordd restore DIR NEW" makes a data directory of it. With --all
-every process of the ring makes one, each in DIR/HOST_PORT of its machine: when all of them are
-restored and started, the ring is as it was.`,
+The snapshot is crash-consistent and contains every write that this server has acknowledged. Copy it
+to another machine, then delete DIR.
+
+"chordd inspect DIR" verifies a snapshot, and "chordd restore DIR NEW" turns it into a data
+directory. With --all, every server writes a snapshot to DIR/HOST_PORT on its own machine. To bring
+the ring back, restore and start all of them.
+
+See https://github.com/chordkv/chord/blob/main/docs/backup.md`,
 		Example: `  chord backup /var/lib/chord/backup/monday
   chord backup /var/lib/chord/backup/monday --all`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case !path.IsAbs(args[0]):
-				return cli.Usagef("%s: want an absolute path: it is one on the machine of the process", args[0])
+				return cli.Usagef("%s: want an absolute path on the server's machine", args[0])
 			case all && a.globals.admin != "":
-				return cli.Usagef("--admin names one process, --all means every one")
+				return cli.Usagef("--admin and --all cannot be used together")
 			case wait <= 0:
 				return cli.Usagef("--wait %v: want more than 0", wait)
 			}
@@ -50,8 +54,8 @@ restored and started, the ring is as it was.`,
 			return a.backup(cmd.Context(), args[0], wait)
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "every process of the ring")
-	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "how long a process may take")
+	cmd.Flags().BoolVar(&all, "all", false, "back up every server in the ring")
+	cmd.Flags().DurationVar(&wait, "wait", 5*time.Minute, "timeout for each server's backup")
 	return cmd
 }
 
@@ -75,7 +79,7 @@ func (a *app) backup(ctx context.Context, dir string, wait time.Duration) error 
 		if a.JSON() {
 			return a.PrintJSON(backupJSON{addr, dir, done.GetRecords()})
 		}
-		a.Printf("%s has backed up %s into %s\n", addr, cli.Plural(done.GetRecords(), "record"), dir)
+		a.Printf("%s backed up %s to %s\n", addr, cli.Plural(done.GetRecords(), "record"), dir)
 		return nil
 	})
 }
@@ -102,7 +106,7 @@ func (a *app) backupAll(ctx context.Context, dir string, wait time.Duration) err
 		miss(silent[addr])
 	}
 	if missing > 0 {
-		return fmt.Errorf("%d of %d processes have no backup", missing, len(addrs)+len(silent))
+		return fmt.Errorf("%d of %d servers were not backed up", missing, len(addrs)+len(silent))
 	}
 	return nil
 }

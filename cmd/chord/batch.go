@@ -19,22 +19,27 @@ import (
 // This file is mget, mput and mdel: operations on many keys, each with an outcome of its own.
 
 const batchLong = `
-Each key succeeds or fails for itself: what fails is reported and keeps no other from succeeding.
-The exit code is 0 if all went well, else that of the failures, or 1 if they have several.`
+The batch is not atomic: each key succeeds or fails on its own, and failures are reported. If
+keys
+fail, the exit code is that of their error, or 1 if they fail in different ways.`
 
 func newMGet(a *app) *cobra.Command {
 	var formatName string
 	cmd := &cobra.Command{
 		Use:   "mget KEY...|-",
 		Short: "Print the values of many keys",
-		Long: `Print keys and their values, in the order in which they were given, as lines KEY<TAB>VALUE with the
-escapes of "chord export --format tsv". With - the keys are read from standard input, one a line:
-as they stand, or with --format the keys of lines as "chord export" writes them.
+		Long: `Print keys and their values in the order given, as KEY<TAB>VALUE lines with the escapes of "chord
+export --format tsv". With -, keys are read from standard input, one literal key per line. Add
+--format json or tsv to read the keys from "chord export" output instead.
 ` + batchLong + `
-Keys that have no value are left out, and make the exit code 3 if nothing worse happened.
+Missing keys are omitted, and the exit code is then 3 unless another error occurred.
 
-With -o json a line for each key: {"key","found","value","version","acks"} or {"key","error"}, and
-"expires" for a key that does; key_base64 and value_base64 stand in for what is not UTF-8.`,
+With -o json,
+each key gets one line: {"key","found","value","version","acks"} or {"key","error"}.
+A key with a
+TTL also has "expires". A key or value that is not valid UTF-8 appears as key_base64
+or
+value_base64.`,
 		Example: `  chord mget hello photo
   chord mget -o json hello photo
   cut -f1 pairs.tsv | chord mget -`,
@@ -52,12 +57,13 @@ func newMDel(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mdel KEY...|-",
 		Short: "Delete many keys",
-		Long: `Delete keys. With - they are read from standard input, one a line: as they stand, or with --format the
-keys of lines as "chord export" writes them.
+		Long: `Delete keys. With -, keys are read from standard input, one literal key per line. Add --format json
+or tsv to read the keys from "chord export" output instead.
 ` + batchLong + `
-Keys that had no value make the exit code 3 if nothing worse happened.
+If a key did not exist, the exit code is 3 unless another error occurred.
 
-With -o json a line for each key: {"key","version","acks","existed"} or {"key","error"}.`,
+With -o json, each key
+gets one line: {"key","version","acks","existed"} or {"key","error"}.`,
 		Example: `  chord mdel hello photo
   chord export | grep '"key":"tmp-' | chord mdel - --format json`,
 		Args: batchArgs,
@@ -75,13 +81,14 @@ func newMPut(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mput KEY=VALUE...|-",
 		Short: "Store values under many keys",
-		Long: `Store values under keys. The key ends at the first =, and the value is what follows, as it stands.
-With - the pairs come from standard input, in a format of "chord import", which is the command for
-files: it checks them first, tries for longer, and can be resumed.
+		Long: `Store several values. Each argument is split at its first =, and the rest is the literal value. With
+-, pairs are read from standard input in a format that "chord import" accepts. For files, prefer
+"chord import", which validates first, retries for longer, and can resume.
 ` + batchLong + `
-Repeating the command does no harm. Where a key comes more than once, its last value stays.
+The command is safe to retry. If a key appears more than once, the last value wins.
 
-With -o json a line for each pair: {"key","version","acks","existed"} or {"key","error"}.`,
+With -o json,
+each pair gets one line: {"key","version","acks","existed"} or {"key","error"}.`,
 		Example: `  chord mput hello=world answer=42
   printf 'hello\tworld\n' | chord mput -
   chord mget -o json hello answer | chord mput - --server other:7400`,
@@ -94,8 +101,8 @@ With -o json a line for each pair: {"key","version","acks","existed"} or {"key",
 			return a.runBatch(cmd.Context(), op, args, formatName)
 		},
 	}
-	cmd.Flags().StringVar(&formatName, "format", string(format.Auto), `of standard input, as for "chord import"`)
-	ttl.add(cmd, " (default: what the input says, else forever)")
+	cmd.Flags().StringVar(&formatName, "format", string(format.Auto), `format of standard input, as for "chord import"`)
+	ttl.add(cmd, " (default: the input's TTL, or forever)")
 	cli.CompleteWith(cmd, "format", slices.DeleteFunc(slices.Clone(importFormats), isKeys)...)
 	return cmd
 }
@@ -103,14 +110,14 @@ With -o json a line for each pair: {"key","version","acks","existed"} or {"key",
 func isKeys(formatName string) bool { return formatName == string(format.Keys) }
 
 func addKeysFormat(cmd *cobra.Command, formatName *string) {
-	cmd.Flags().StringVar(formatName, "format", string(format.Keys), "of standard input: keys, json or tsv")
+	cmd.Flags().StringVar(formatName, "format", string(format.Keys), "format of standard input: keys, json or tsv")
 	cli.CompleteWith(cmd, "format", "keys", "json", "tsv")
 }
 
 var batchArgs = cli.Args(func(cmd *cobra.Command, args []string) error {
 	for _, arg := range args {
 		if arg == "-" && len(args) > 1 {
-			return errors.New("- stands alone")
+			return errors.New("- cannot be combined with other arguments")
 		}
 	}
 	return cobra.MinimumNArgs(1)(cmd, args)
@@ -123,7 +130,7 @@ const (
 	maxBatchBytes = 8 << 20 // of keys and values that are sent
 )
 
-// runBatch carries out an operation on many keys, page by page: what is read from standard input may be larger than memory.
+// runBatch applies an operation to many keys, a bounded number at a time, because standard input may not fit in memory.
 func (a *app) runBatch(ctx context.Context, op node.Op, args []string, formatName string) error {
 	if err := checkBatchFormat(op.Kind, formatName); err != nil {
 		return err
@@ -163,7 +170,7 @@ func (a *app) runBatch(ctx context.Context, op node.Op, args []string, formatNam
 func checkBatchFormat(kind node.Kind, formatName string) error {
 	switch {
 	case kind == node.OpPut && isKeys(formatName):
-		return cli.Usagef("--format keys: pairs are wanted").WithHint(`For keys with empty values there is "chord import --format keys".`)
+		return cli.Usagef("--format keys: mput requires values").WithHint(`To store keys with empty values, use "chord import --format keys".`)
 	case kind == node.OpPut:
 		return checkImportFormat(formatName)
 	case isKeys(formatName), formatName == string(format.JSON), formatName == string(format.TSV):
@@ -176,12 +183,12 @@ func checkBatchFormat(kind node.Kind, formatName string) error {
 func parseAssignment(arg string) (format.Pair, error) {
 	key, value, ok := strings.Cut(arg, "=")
 	if !ok {
-		return format.Pair{}, cli.Usagef("%q: want KEY=VALUE", arg).WithHint("A key with = in it is read from standard input: chord mput -")
+		return format.Pair{}, cli.Usagef("%q: want KEY=VALUE", arg).WithHint("If the key contains =, pass the pair on standard input: chord mput -")
 	}
 	return format.Pair{Key: []byte(key), Value: []byte(value)}, nil
 }
 
-// batch is one operation on many keys.
+// batch applies one operation to many keys.
 type batch struct {
 	a  *app
 	c  client
@@ -212,7 +219,7 @@ func (m *batch) addInput(ctx context.Context, formatName format.Name, l limits) 
 	}
 	return entries.Each(func(e format.Entry) error {
 		if e.Err != nil {
-			return cli.Usagef("%s: %s: %v", in.name, e.Position(), e.Err).WithHint("All before it was sent.")
+			return cli.Usagef("%s: %s: %v", in.name, e.Position(), e.Err).WithHint("All earlier entries were sent.")
 		}
 		for _, what := range e.LeftOut {
 			m.leftOut[what]++
@@ -291,7 +298,7 @@ func (m *batch) show(key []byte, r node.Result, err error) error {
 	case err != nil || m.op.Kind != node.OpGet:
 	case r.Manifest:
 		err = &cli.Failure{
-			Exit: cli.ExitPrecondition, Code: "CHUNKED", Message: fmt.Sprintf("get %s: it has a large value", format.QuoteKey(key)), Hint: `Read it with "chord get".`,
+			Exit: cli.ExitPrecondition, Code: "CHUNKED", Message: fmt.Sprintf("get %s: the value is chunked", format.QuoteKey(key)), Hint: `Read it with "chord get".`,
 		}
 	case r.Form != node.Plain && !m.a.JSON():
 		err = notPlain(key, r.Form)
@@ -357,7 +364,7 @@ func (m *batch) fail(f *cli.Failure) {
 func (m *batch) outcome() error {
 	m.a.noteUnfreed(m.left)
 	if m.expiring > 0 && !m.a.StdoutTTY { // what goes elsewhere may be meant to be put again
-		m.a.Note("The output does not say when %s will expire: -o json does.", cli.Plural(m.expiring, "key"))
+		m.a.Note("The output omits the TTL of %s. Use -o json to keep TTLs.", cli.Plural(m.expiring, "key"))
 	}
 	m.a.noteLeftOut(m.leftOut)
 	name := map[node.Kind]string{node.OpGet: "mget", node.OpPut: "mput", node.OpDelete: "mdel"}[m.op.Kind]

@@ -13,16 +13,16 @@ import (
 	"github.com/chordkv/chord/internal/outfile"
 )
 
-const benchLong = `Generate load and measure latencies. Several servers (-s) are used where given; the client goes
-to the owners of the keys directly.
+const benchLong = `Generate load and measure throughput and latency. The client connects through any --server and then
+sends each request directly to the key's owner.
 
-Without --rate every client sends its next operation when the last is answered. With --rate
-operations have fixed times, and latency counts from the time an operation was due: a ring that
-stalls is charged for everything that had to wait meanwhile, as its users would be.
+Without --rate, each client sends its next operation as soon as the previous one completes. With
+--rate, operations follow a fixed schedule and latency is measured from the scheduled time, so a
+stall counts against every operation that it delays (no coordinated omission).
 
-The keys are bench-00000000 and so on. get and mixed put all keys before they measure, unless
---preload=false. Ctrl-C ends the measurement and prints what it has. The exit code is 1 if any
-operation failed.`
+Keys are named bench-00000000, bench-00000001, and so on. The get and mixed workloads write all keys
+first, unless you pass --preload=false. Ctrl-C stops the run and prints the results so far. The exit
+code is 1 if any operation failed.`
 
 type benchFlags struct {
 	load    loadConfig
@@ -35,7 +35,7 @@ func newBench(a *app) *cobra.Command {
 	var f benchFlags
 	cmd := &cobra.Command{
 		Use:   "bench put|get|mixed|lookup",
-		Short: "Generate load and measure latencies",
+		Short: "Generate load and measure throughput and latency",
 		Long:  benchLong,
 		Example: `  chord bench put
   chord bench get --clients 256 --duration 30s
@@ -54,17 +54,17 @@ func newBench(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.SortFlags = false
-	fl.IntVar(&f.load.clients, "clients", 64, "concurrent clients")
+	fl.IntVar(&f.load.clients, "clients", 64, "number of concurrent clients")
 	fl.DurationVar(&f.load.duration, "duration", 10*time.Second, "how long to measure")
 	fl.DurationVar(&f.load.warmup, "warmup", 2*time.Second, "how long to run before measuring")
-	fl.Float64Var(&f.load.rate, "rate", 0, "operations a second over all clients (0: as fast as answers come)")
-	fl.IntVar(&f.load.size, "size", 100, "`BYTES` of a value")
+	fl.Float64Var(&f.load.rate, "rate", 0, "total operations per second; 0 means unlimited")
+	fl.IntVar(&f.load.size, "size", 100, "value size in `BYTES`")
 	fl.IntVar(&f.load.keys, "keys", 100_000, "number of keys")
-	fl.StringVar(&f.dist, "dist", string(distUniform), "how often each key is used: uniform or zipf")
-	fl.Float64Var(&f.load.zipf, "zipf-exponent", 0.99, "of --dist zipf: the key of rank i has a share proportional to 1/i^exponent")
-	fl.Float64Var(&f.load.readShare, "read-share", 0.5, "part of the operations of mixed that are gets, 0 to 1")
-	fl.BoolVar(&f.preload, "preload", true, "put all keys before get and mixed")
-	fl.Uint64Var(&f.load.seed, "seed", 1, "of the choice of keys and values")
+	fl.StringVar(&f.dist, "dist", string(distUniform), "key distribution: uniform or zipf")
+	fl.Float64Var(&f.load.zipf, "zipf-exponent", 0.99, "exponent s for --dist zipf: the key of rank i is chosen with weight 1/i^s")
+	fl.Float64Var(&f.load.readShare, "read-share", 0.5, "fraction of reads in the mixed workload, from 0 to 1")
+	fl.BoolVar(&f.preload, "preload", true, "write all keys before a get or mixed run")
+	fl.Uint64Var(&f.load.seed, "seed", 1, "random seed for keys and values")
 	fl.StringVar(&f.hdr, "hdr", "", "write all percentiles to `file` (HdrHistogram's .hgrm, in milliseconds)")
 	cli.CompleteWith(cmd, "dist", string(distUniform), string(distZipf))
 	return cmd
@@ -110,7 +110,7 @@ func (a *app) bench(ctx context.Context, f benchFlags) error {
 	}
 	defer c.Close()
 	if limit := hello.MaxValueBytes; f.load.size > limit {
-		return cli.Usagef("--size %d: the ring takes values of at most %s bytes", f.load.size, cli.GroupDigits(int64(limit)))
+		return cli.Usagef("--size %d: the ring accepts values of at most %s bytes", f.load.size, cli.GroupDigits(int64(limit)))
 	}
 	var hdr *outfile.File
 	if f.hdr != "" {

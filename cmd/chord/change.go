@@ -26,10 +26,10 @@ type conditionFlags struct {
 // add adds --if-version, and for a put the others.
 func (f *conditionFlags) add(cmd *cobra.Command, put bool) {
 	if put {
-		cmd.Flags().BoolVar(&f.create, "create", false, "only if the key has no value")
-		cmd.Flags().BoolVar(&f.replace, "replace", false, "only if the key has a value")
+		cmd.Flags().BoolVar(&f.create, "create", false, "write only if the key does not exist")
+		cmd.Flags().BoolVar(&f.replace, "replace", false, "write only if the key exists")
 	}
-	cmd.Flags().StringVar(&f.version, "if-version", "", "only if the value has this `version`, as put and get -o json show it")
+	cmd.Flags().StringVar(&f.version, "if-version", "", "proceed only if the key has this `version`, as printed by put or get -o json")
 }
 
 // apply sets the condition of an operation.
@@ -42,7 +42,7 @@ func (f *conditionFlags) apply(op *node.Op) error {
 	}
 	switch {
 	case given > 1:
-		return cli.Usagef("--create, --replace and --if-version exclude each other")
+		return cli.Usagef("use only one of --create, --replace and --if-version")
 	case f.create:
 		op.If = node.IfAbsent
 	case f.replace:
@@ -63,7 +63,7 @@ func (a *app) write(ctx context.Context, op node.Op, show func(r node.Result)) e
 		if err := checkPair(ctx, c, format.Pair{Key: op.Key, Value: op.Value}); err != nil {
 			f := explain(fmt.Errorf("%v %s: %w", op.Kind, format.QuoteKey(op.Key), err))
 			if op.Kind == node.OpPut && checkPair(ctx, c, format.Pair{Key: op.Key}) == nil {
-				f.Hint = "Larger values are stored in blocks: chord put --chunked KEY FILE"
+				f.Hint = "To store a larger value in blocks, use: chord put --chunked KEY FILE"
 			}
 			return f
 		}
@@ -85,12 +85,12 @@ func (a *app) write(ctx context.Context, op node.Op, show func(r node.Result)) e
 	})
 }
 
-// withUnknownOutcomeHint says what to do about a write that may have taken effect, where repeating the command does harm.
+// withUnknownOutcomeHint warns against rerunning a write that is not idempotent and may have been applied.
 func withUnknownOutcomeHint(op node.Op, err error) error {
 	if op.Kind <= node.OpDelete || !errors.Is(err, node.ErrUnknown) {
 		return err
 	}
-	return explain(err).WithHint("Read the key to see: repeating the command is another %v.", op.Kind)
+	return explain(err).WithHint("Read the key to find out. Running the command again could apply the %v twice.", op.Kind)
 }
 
 // showWritten is how a write is shown whose result is no more than that.
@@ -103,12 +103,12 @@ func newCas(a *app) *cobra.Command {
 	var ttl ttlFlag
 	cmd := &cobra.Command{
 		Use:   "cas KEY OLD NEW",
-		Short: "Replace a value if it is still OLD",
-		Long: `Compare and set: replace the value OLD of a key by NEW. If the key has another value, or none,
-nothing changes, and the exit code is 4.
+		Short: "Replace a value if it still equals OLD",
+		Long: `Compare and set: replace a key's value with NEW if it equals OLD. If the value differs or the key
+does not exist, nothing changes and the exit code is 4.
 
-OLD and NEW are given as the VALUE of put: itself, - for standard input, or @FILE. Who knows the
-version of the value compares that instead: "chord put --if-version".`,
+As with put, OLD and NEW can each be a literal value, - for standard input, or @FILE. To compare
+versions instead of values, use "chord put --if-version".`,
 		Example: `  chord cas leader none node-7
   chord cas settings @old.json @new.json`,
 		Args: key.count(2),
@@ -172,24 +172,24 @@ func (a *app) cas(ctx context.Context, op node.Op, old []byte) error {
 // otherValue is the failure of a cas whose key does not have the value OLD.
 func otherValue(key []byte, now node.Result) error {
 	f := &cli.Failure{Exit: cli.ExitPrecondition, Code: "CONDITION", Err: node.ErrCondition}
-	f.Message = fmt.Sprintf("cas %s: condition not met: the key has no value", format.QuoteKey(key))
+	f.Message = fmt.Sprintf("cas %s: condition not met: the key does not exist", format.QuoteKey(key))
 	f.Hint = `Create it with "chord put --create".`
 	if now.Found {
-		f.Message = fmt.Sprintf("cas %s: condition not met: the key has another value, version %v", format.QuoteKey(key), now.Version)
-		f.Hint = `Read it with "chord get", and decide again.`
+		f.Message = fmt.Sprintf("cas %s: condition not met: the key has a different value, version %v", format.QuoteKey(key), now.Version)
+		f.Hint = `Read the current value with "chord get" before you retry.`
 	}
 	return f
 }
 
 func newIncr(a *app) *cobra.Command {
-	return newCounter(a, "incr", "Add to a number", "Add N, by default 1, to the number", +1, `  chord incr visits
+	return newCounter(a, "incr", "Increment a counter", "Add N (default 1) to", +1, `  chord incr visits
   chord incr balance 250
   chord incr ticket --initial 1000
   chord incr balance -- -250`)
 }
 
 func newDecr(a *app) *cobra.Command {
-	return newCounter(a, "decr", "Subtract from a number", "Subtract N, by default 1, from the number", -1, `  chord decr stock
+	return newCounter(a, "decr", "Decrement a counter", "Subtract N (default 1) from", -1, `  chord decr stock
   chord decr stock 12`)
 }
 
@@ -200,12 +200,12 @@ func newCounter(a *app, name, short, does string, sign int64, example string) *c
 	cmd := &cobra.Command{
 		Use:   name + " KEY [N]",
 		Short: short,
-		Long: does + ` that a key has, and print what it is then.
+		Long: does + ` the integer stored at KEY and print the result.
 
-The value is a decimal integer of 64 bits; if it is something else, or the result would not fit,
-nothing changes, and the exit code is 4. A key without a value counts from --initial.
+The value must be a decimal 64-bit integer. If it is not, or if the result would overflow, nothing
+changes and the exit code is 4. A key that does not exist starts at --initial.
 
-A request that is repeated because its answer was lost counts once.`,
+If a response is lost, chord retries the request, and it is still applied only once.`,
 		Example: example,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			k, rest, err := key.take(args)
@@ -215,7 +215,7 @@ A request that is repeated because its answer was lost counts once.`,
 			n := int64(1)
 			if len(rest) > 0 {
 				if n, err = strconv.ParseInt(rest[0], 10, 64); err != nil || sign*n == n && n < 0 && sign < 0 {
-					return cli.Usagef("%s %s: %q is no integer of 64 bits", name, format.QuoteKey(k), rest[0])
+					return cli.Usagef("%s %s: %q is not a 64-bit integer", name, format.QuoteKey(k), rest[0])
 				}
 			}
 			op := node.Op{Kind: node.OpIncrement, Key: k, Add: sign * n, Initial: initial}
@@ -233,7 +233,7 @@ A request that is repeated because its answer was lost counts once.`,
 	}
 	key.add(cmd)
 	ttl.add(cmd, keepsExpiry)
-	cmd.Flags().Int64Var(&initial, "initial", 0, "what a key without a value counts from")
+	cmd.Flags().Int64Var(&initial, "initial", 0, "starting value if the key does not exist")
 	return cmd
 }
 
@@ -243,7 +243,7 @@ func newAppend(a *app) *cobra.Command {
 }
 
 func newPrepend(a *app) *cobra.Command {
-	return newExtend(a, node.OpPrepend, "Put something before a value", `  chord prepend queue 'urgent '`)
+	return newExtend(a, node.OpPrepend, "Prepend to a value", `  chord prepend queue 'urgent '`)
 }
 
 func newExtend(a *app, kind node.Kind, short, example string) *cobra.Command {
@@ -252,10 +252,10 @@ func newExtend(a *app, kind node.Kind, short, example string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   kind.String() + " KEY VALUE|-|@FILE",
 		Short: short,
-		Long: short + `. A key without a value is as if it had an empty one. The limit for values holds
-for the result. VALUE is given as that of put.
+		Long: short + `. A key that does not exist is treated as empty. The result must fit the value size limit. As with
+put, VALUE can be a literal value, - for standard input, or @FILE.
 
-A request that is repeated because its answer was lost takes effect once.`,
+If a response is lost, chord retries the request, and it is still applied only once.`,
 		Example: example,
 		Args:    key.count(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -281,14 +281,9 @@ A request that is repeated because its answer was lost takes effect once.`,
 	return cmd
 }
 
-// ackedText says how many copies there were of a write when it was acknowledged.
+// ackedText says how many replicas had stored a write when the owner responded.
 func ackedText(acks int) string {
-	return pluralReplicas(int64(acks)) + " so far"
+	return "acknowledged by " + pluralReplicas(int64(acks))
 }
 
-func pluralReplicas(n int64) string {
-	if n == 1 {
-		return "1 copy"
-	}
-	return cli.GroupDigits(n) + " copies"
-}
+func pluralReplicas(n int64) string { return cli.Plural(n, "replica") }

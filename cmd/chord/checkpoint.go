@@ -86,7 +86,7 @@ func saveCheckpoint(path string, checkpoint any) error {
 func loadCheckpoint(path string, checkpoint any) error {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return cli.Usagef("nothing to resume: there is no checkpoint %s", path).WithHint("Leave out --resume to start from the beginning.")
+		return cli.Usagef("nothing to resume: checkpoint %s does not exist", path).WithHint("Omit --resume to start from the beginning.")
 	}
 	if err != nil {
 		return fmt.Errorf("checkpoint: %w", err)
@@ -101,8 +101,8 @@ func loadCheckpoint(path string, checkpoint any) error {
 // there.
 func checkCluster(path, begun string, hello rpc.Hello) error {
 	if now := hello.Cluster.String(); begun != "" && begun != now {
-		return cli.Usagef("checkpoint %s is of another ring: cluster %s, and here is %s", path, begun, now).
-			WithHint("Name a process of that one with --server, or start from the beginning, without --resume.")
+		return cli.Usagef("checkpoint %s belongs to a different ring: it is for cluster %s, but this is cluster %s", path, begun, now).
+			WithHint("Point --server at the original ring, or omit --resume to start from the beginning.")
 	}
 	return nil
 }

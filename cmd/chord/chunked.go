@@ -30,19 +30,19 @@ type chunkedFlags struct {
 }
 
 func (f *chunkedFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.on, "chunked", false, "store a file of nearly any size, in blocks")
-	cmd.Flags().IntVar(&f.parallel, "parallel", 16, "with --chunked: blocks that are sent at a time, and held in memory")
+	cmd.Flags().BoolVar(&f.on, "chunked", false, "store a large file in blocks")
+	cmd.Flags().IntVar(&f.parallel, "parallel", 16, "with --chunked: number of blocks in flight, which are held in memory")
 	addRetryFor(cmd, &f.retryFor)
 }
 
 func addRetryFor(cmd *cobra.Command, d *time.Duration) {
-	cmd.Flags().DurationVar(d, "retry-for", time.Minute, "how long a block of a large value that fails is tried")
+	cmd.Flags().DurationVar(d, "retry-for", time.Minute, "how long to retry a failed block of a large value")
 }
 
 func (f *chunkedFlags) check(condition conditionFlags) error {
 	switch {
 	case condition != (conditionFlags{}):
-		return cli.Usagef("--chunked excludes --create, --replace and --if-version")
+		return cli.Usagef("--chunked cannot be used with --create, --replace or --if-version")
 	case f.parallel < 1 || f.parallel > 1024:
 		return cli.Usagef("--parallel %d: want 1 to 1024", f.parallel)
 	}
@@ -56,7 +56,7 @@ func checkRetryFor(d time.Duration) error {
 	return nil
 }
 
-// noteReplaced says that a write took the place of a large value, of which some blocks may be left.
+// noteReplaced warns if a write replaced a chunked value without freeing all of its blocks.
 func (a *app) noteReplaced(r node.Result) {
 	if r.Replaced != nil {
 		a.noteUnfreed(1)
@@ -66,9 +66,9 @@ func (a *app) noteReplaced(r node.Result) {
 func (a *app) noteUnfreed(values int64) {
 	switch {
 	case values == 1:
-		a.Note(`Not all blocks of the value before could be freed: "chord gc-chunks" finds them.`)
+		a.Note(`Some blocks of the previous value could not be freed. Run "chord gc-chunks" to find them.`)
 	case values > 1:
-		a.Note(`Not all blocks of %s that were there before could be freed: "chord gc-chunks" finds them.`, cli.Plural(values, "value"))
+		a.Note(`Some blocks of %s could not be freed. Run "chord gc-chunks" to find them.`, cli.Plural(values, "value"))
 	}
 }
 
@@ -90,7 +90,7 @@ func (t *transfer) gauge() cli.Gauge {
 		g.Done = float64(t.done.Load()) / float64(max(t.size, 1))
 	}
 	if known := t.known.Load(); known > 0 {
-		g.Suffix = fmt.Sprintf(", %s KiB were there", cli.GroupDigits(known>>10))
+		g.Suffix = fmt.Sprintf(", %s KiB already transferred", cli.GroupDigits(known>>10))
 	}
 	return g
 }
@@ -153,7 +153,7 @@ func resumedText(bytes int64) string {
 	if bytes == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" (%s of them were there)", cli.Plural(bytes, "byte"))
+	return fmt.Sprintf(" (%s already transferred)", cli.Plural(bytes, "byte"))
 }
 
 // chunkedError words the failure of an upload or download.
@@ -163,19 +163,19 @@ func chunkedError(op string, key []byte, err error) error {
 	}
 	switch {
 	case errors.Is(err, chunk.ErrReplaced):
-		return failure("REPLACED", "Repeat the command to get the new value.")
+		return failure("REPLACED", "Run the command again to get the new value.")
 	case errors.Is(err, chunk.ErrTakenOver):
-		return failure("TAKEN_OVER", "Repeat the command when the other one has ended.")
+		return failure("TAKEN_OVER", "Run the command again after the other upload has finished.")
 	case op == "put" && errors.Is(err, context.Canceled):
 		f := explain(err)
-		f.Message, f.Hint = fmt.Sprintf("put %s: interrupted", format.QuoteKey(key)), "The same command again sends the rest."
+		f.Message, f.Hint = fmt.Sprintf("put %s: interrupted", format.QuoteKey(key)), "Run the same command again to resume the upload."
 		return f
 	}
 	return err
 }
 
-// maxBufferedValue is how large a value may be that is printed when all of it is there: nobody who reads standard output can
-// be told to begin again.
+// maxBufferedValue is the size up to which a chunked value is buffered before it is printed. If the value is replaced
+// during the download, output that has been printed cannot be taken back.
 const maxBufferedValue = defaultMaxRead
 
 // getChunked writes a large value to standard output or a file. It is to be called again with what the key has then if
@@ -189,7 +189,7 @@ func (a *app) getChunked(ctx context.Context, c client, key []byte, r node.Resul
 	t.size = v.Size
 	if to == "" {
 		if a.JSON() {
-			return false, cli.Usagef("get %s: the value has %s: name a file for it with --to", format.QuoteKey(key), cli.Plural(v.Size, "byte"))
+			return false, cli.Usagef("get %s: the value (%s) is too large for JSON output; write it to a file with --to", format.QuoteKey(key), cli.Plural(v.Size, "byte"))
 		}
 		if v.Size > maxBufferedValue {
 			return false, chunkedError("get", key, v.Download(ctx, a.Stdout, 0))
@@ -272,13 +272,14 @@ func newGCChunks(a *app) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "gc-chunks",
-		Short: "Find and free the blocks of large values that nobody needs",
-		Long: `Find the blocks that uploads (put --chunked) which were never finished have left, and those of values
-that were overwritten or deleted by a client which could not free all of them. The blocks of large
-hashes, lists and sets are found in the same way. All keys of the ring are looked at, no values. With
---yes the blocks are deleted; the same upload then begins anew.
+		Short: "Find and free orphaned blocks of large values",
+		Long: `Find orphaned blocks. They are left behind by unfinished uploads (put --chunked), and by clients
+that overwrote or deleted a large value but could not free all of it. Orphaned pages of large
+collections are found too. The command scans every key in the ring.
 
-It asks all processes that keep an upload, and fails while one of them is missing.`,
+With --yes, the blocks are deleted, so an unfinished upload has to start over.
+
+The command checks every replica of an upload, and fails if one of them is down.`,
 		Example: `  chord gc-chunks
   chord gc-chunks --older-than 168h --yes`,
 		Args: cli.NoArgs,
@@ -289,8 +290,8 @@ It asks all processes that keep an upload, and fails while one of them is missin
 			return a.gcChunks(cmd.Context(), olderThan, yes)
 		},
 	}
-	cmd.Flags().DurationVar(&olderThan, "older-than", 24*time.Hour, "leave uploads alone that have sent anything in this time")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "delete them")
+	cmd.Flags().DurationVar(&olderThan, "older-than", 24*time.Hour, "ignore uploads that were active within this time")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "delete the orphaned blocks")
 	return cmd
 }
 
@@ -329,9 +330,9 @@ func (a *app) gcChunks(ctx context.Context, olderThan time.Duration, yes bool) e
 	case yes:
 		a.Printf("%s freed\n", cli.Plural(freed, "block"))
 	case len(left) > 0:
-		a.Note("Nothing was deleted: --yes does that.")
+		a.Note("Nothing was deleted. Add --yes to delete these blocks.")
 	default:
-		a.Printf("nothing is left over\n")
+		a.Printf("no orphaned blocks\n")
 	}
 	return nil
 }
@@ -349,7 +350,7 @@ func (a *app) showLeftover(l chunk.Leftover) error {
 		}
 		return a.PrintJSON(out)
 	}
-	key := "a key that is not known any more"
+	key := "(unknown key)"
 	if l.Key != nil {
 		key = format.QuoteKey(l.Key)
 	}

@@ -76,7 +76,7 @@ func TestLargeValuesResume(t *testing.T) {
 
 // TestManySaysWhatIsLeft: blocks of large values that mdel and mput could not free are not passed over in silence.
 func TestBatchReportsUnfreedBlocks(t *testing.T) {
-	for left, want := range map[int]string{0: "", 1: "blocks of the value before", 2: "blocks of 2 values"} {
+	for left, want := range map[int]string{0: "", 1: "blocks of the previous value", 2: "blocks of 2 values"} {
 		w := newWorld()
 		m := &batch{a: w.app, op: node.Op{Kind: node.OpDelete}}
 		for i := range 3 {

@@ -76,7 +76,7 @@ func TestRealLargeCollections(t *testing.T) {
 	out, _ = runReal(t, cli.ExitOK, one, "keys", "--long")
 	wantContains(t, out, "   108,891  -                    list\n")
 
-	if out, _ := runReal(t, cli.ExitOK, one, "gc-chunks"); out != "nothing is left over\n" || internalKeys(t, one[0]) == 0 {
+	if out, _ := runReal(t, cli.ExitOK, one, "gc-chunks"); out != "no orphaned blocks\n" || internalKeys(t, one[0]) == 0 {
 		t.Errorf("gc-chunks: %s", out)
 	}
 	runReal(t, cli.ExitOK, one, "import", dump)

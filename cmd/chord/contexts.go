@@ -14,17 +14,19 @@ import (
 func newContext(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "context",
-		Short: "List saved logins, and choose one",
-		Long: `List the contexts that "chord login" has made: what you are to which ring. chord takes the one
+		Short: "List saved logins and choose the default",
+		Long: `List the contexts that "chord login" has saved. A context holds a ring's addresses and your token
+for it. chord uses the first of these that applies:
 
-  1. that --context or CHORD_CONTEXT names. On a ring's machine that may also be the data directory
-     of its process, or its secret file: who may read those needs no login
-  2. of the token in CHORD_TOKEN, for programs
-  3. that knows an address of --server
-  4. that is in use. Without --server, its ring is called
+  1. The context named by --context or CHORD_CONTEXT. On a server's
+     machine, you can name its data directory or secret file instead.
+     Anyone who can read those needs no login.
+  2. The token in CHORD_TOKEN, which is meant for programs.
+  3. A context that lists one of the --server addresses.
+  4. The default context. Without --server, chord connects to its ring.
 
-Processes on this machine that no context knows, and all if there is no context, are spoken to in
-plaintext; with --insecure any.`,
+chord connects without encryption if you have no contexts, if the server is on this machine and no
+context lists it, or if you pass --insecure.`,
 		Example: `  chord context
   chord context use prod
   chord put hello world --context test`,
@@ -32,7 +34,7 @@ plaintext; with --insecure any.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				if slices.Contains(a.contextNames(), args[0]) {
-					return cli.Usagef("context: %q is a context, not a command", args[0]).WithHint("%q uses it.", "chord context use "+args[0])
+					return cli.Usagef("context: %q is a context, not a command", args[0]).WithHint("To make it the default, run %q.", "chord context use "+args[0])
 				}
 				return cli.UnknownCommand(cmd, args[0])
 			}
@@ -42,7 +44,7 @@ plaintext; with --insecure any.`,
 	var none bool
 	use := &cobra.Command{
 		Use:   "use NAME",
-		Short: "Choose the context that counts where none is named",
+		Short: "Set the default context",
 		Example: `  chord context use prod
   chord context use --none`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -60,11 +62,11 @@ plaintext; with --insecure any.`,
 		},
 		ValidArgsFunction: a.completeContext,
 	}
-	use.Flags().BoolVar(&none, "none", false, "none: without --server, this machine is called")
+	use.Flags().BoolVar(&none, "none", false, "clear the default, so that chord connects to this machine unless --server is given")
 	remove := &cobra.Command{
 		Use:               "remove NAME",
-		Short:             "Forget a context",
-		Long:              `Forget a context. Copies of its token go on working: "chord revoke" ends them.`,
+		Short:             "Remove a saved context",
+		Long:              `Remove a saved context. Other copies of its token stay valid until you run "chord revoke".`,
 		Example:           `  chord context remove test`,
 		Args:              cli.Args(cobra.ExactArgs(1)),
 		RunE:              func(_ *cobra.Command, args []string) error { return contextFailure(a.contexts.Remove(args[0])) },
@@ -125,11 +127,11 @@ func (a *app) listContexts() error {
 		return contextFailure(err)
 	}
 	if len(all) == 0 && err == nil {
-		a.Note(`No contexts: "chord login ADDR" makes one.`)
+		a.Note(`No contexts. Create one with "chord login ADDR".`)
 		return nil
 	}
 	tw := a.Page().Columns()
-	fmt.Fprintln(tw, "\tcontext\tring\tserver\tyou are")
+	fmt.Fprintln(tw, "\tcontext\tring\tservers\tidentity")
 	for _, c := range all {
 		mark := ""
 		if inUse(c) {

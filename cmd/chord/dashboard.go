@@ -15,12 +15,13 @@ import (
 func newDashboard(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "dashboard",
-		Short: "Print the address of the page that shows the ring",
-		Long: `Print the address at which the process at --server shows the whole ring to browsers on its machine:
-who is there, what happens, what is wrong, and where keys lie.
+		Short: "Print the dashboard's URL",
+		Long: `Print the URL of the web dashboard of the server at --server. The dashboard shows the whole ring:
+its servers, events, problems, and where keys are stored. Open it in a browser on that server's
+machine.
 
-For an encrypted ring it takes an operator. The link lets one browser in, within a minute; who came
-in by it stays for 12 hours, unless his token is revoked.`,
+On an encrypted ring, this command requires an operator token. The URL then logs in one browser and
+must be opened within a minute. The session lasts 12 hours, unless the token is revoked.`,
 		Example: `  chord dashboard
   xdg-open "$(chord dashboard -q)"`,
 		Args: cli.NoArgs,
@@ -40,7 +41,7 @@ func (a *app) dashboard(ctx context.Context) error {
 		fmt.Fprintln(a.Stdout, m.GetUrl())
 		machine, _, _ := net.SplitHostPort(c.addr)
 		if page, err := url.Parse(m.GetUrl()); err == nil && !isLoopback(c.addr) && isLoopback(page.Host) {
-			a.Note("That is on the machine of the process. From another one, leave this running:\n\n  ssh -N -L %s:%s %s", page.Port(), page.Host, machine)
+			a.Note("This URL works only on the server's machine. To open it from here, keep this tunnel running:\n\n  ssh -N -L %s:%s %s", page.Port(), page.Host, machine)
 		}
 		return nil
 	})

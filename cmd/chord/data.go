@@ -27,8 +27,8 @@ type keyFlags struct {
 }
 
 func (k *keyFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&k.hex, "key-hex", "", "the key in `hex`adecimal digits, instead of KEY")
-	cmd.Flags().StringVar(&k.file, "key-file", "", "read the key, byte for byte, from `file` instead of KEY")
+	cmd.Flags().StringVar(&k.hex, "key-hex", "", "give the key in `hex` instead of as KEY")
+	cmd.Flags().StringVar(&k.file, "key-file", "", "read the key's exact bytes from `file` instead of giving KEY")
 }
 
 func (k *keyFlags) given() bool { return k.hex != "" || k.file != "" }
@@ -37,11 +37,11 @@ func (k *keyFlags) given() bool { return k.hex != "" || k.file != "" }
 func (k *keyFlags) count(n int) cobra.PositionalArgs {
 	return cli.Args(func(cmd *cobra.Command, args []string) error {
 		if k.hex != "" && k.file != "" {
-			return errors.New("--key-hex and --key-file exclude each other")
+			return errors.New("--key-hex and --key-file cannot be used together")
 		}
 		if k.given() {
 			if len(args) == n+1 {
-				return errors.New("KEY and --key-hex or --key-file exclude each other")
+				return errors.New("KEY cannot be used with --key-hex or --key-file")
 			}
 			return cobra.ExactArgs(n)(cmd, args)
 		}
@@ -90,7 +90,7 @@ func readAll(r io.Reader, name string, max int64) ([]byte, error) {
 		return nil, err
 	}
 	if int64(len(data)) > max {
-		return nil, cli.Usagef("%s is larger than %s bytes, which no ring takes", name, cli.GroupDigits(max))
+		return nil, cli.Usagef("%s is larger than %s bytes, which exceeds any ring's size limit", name, cli.GroupDigits(max))
 	}
 	return data, nil
 }
@@ -132,21 +132,22 @@ func newPut(a *app) *cobra.Command {
 		Use:        "put KEY VALUE|-|@FILE",
 		Short:      "Store a value under a key",
 		SuggestFor: []string{"set", "write", "store"},
-		Long: `Store a value under a key. It is acknowledged when as many copies as --consistency says are on disk.
+		Long: `Store a value under a key. The write is acknowledged once as many replicas as --consistency requires
+have stored it.
 
-The value is the argument itself, what standard input holds (-), or the contents of a file
-(@FILE). A value that begins with @ is written \@..., the value "-" is \-, and -- goes before a
-value that begins with a dash. Key and value may be any bytes.
+VALUE is a literal value, - for standard input, or @FILE for the contents of a file. Write \@ for a
+literal leading @, and \- for the value "-". Put -- before a value that starts with a dash. Keys and
+values may contain any bytes.
 
-With --ttl the key is gone after that time, by itself; without, it stays until it is deleted. Each put
-says so anew; only one with --if-version keeps the expiry that the key has.
+With --ttl, the key expires after that time. A put without --ttl clears any existing TTL, except
+that a put with --if-version keeps it.
 
-With --chunked, VALUE is - or the name of a file, of nearly any size: it is stored in blocks of 256 KiB,
-and KEY has the new value when all are there. If the command is interrupted or killed, the same
-command again goes on where it was. Such values do not expire.
+With --chunked, VALUE is a file name or -, and may be of almost any size. It is stored in 256 KiB
+blocks, and readers see the new value only after all blocks are stored. If the upload is
+interrupted, run the same command again to resume it. Chunked values cannot have a TTL.
 
-With --create, --replace or --if-version nothing changes unless that holds; the exit code is then 4,
-and the message has the version that is there.`,
+--create, --replace and --if-version make the write conditional. If the condition is not met,
+nothing changes, the exit code is 4, and the error shows the current version.`,
 		Example: `  chord put hello world
   chord put photo @cat.jpg
   date | chord put now -
@@ -162,7 +163,7 @@ and the message has the version that is there.`,
 				return err
 			}
 			if chunked.on && ttl.text != "" {
-				return cli.Usagef("--chunked excludes --ttl: large values do not expire")
+				return cli.Usagef("--chunked cannot be used with --ttl, because chunked values do not expire")
 			}
 			if chunked.on {
 				return a.putChunked(cmd.Context(), k, rest[0], condition, chunked)
@@ -182,7 +183,7 @@ and the message has the version that is there.`,
 		},
 	}
 	key.add(cmd)
-	ttl.add(cmd, " (default forever; with --if-version: as before)")
+	ttl.add(cmd, " (default: forever, or unchanged with --if-version)")
 	condition.add(cmd, true)
 	chunked.add(cmd)
 	return cmd
@@ -196,22 +197,25 @@ func newGet(a *app) *cobra.Command {
 		Use:        "get KEY",
 		Short:      "Print the value of a key",
 		SuggestFor: []string{"read", "cat", "show", "exists", "has"},
-		Long: `Print the value of a key, byte for byte; on a terminal a newline follows if the value does not
-end with one. A key without a value is exit code 3.
+		Long: `Print the exact bytes of a key's value. On a terminal, a final newline is added if the value lacks
+one. If the key does not exist, the exit code is 3.
 
-A large value (put --chunked) is printed when all of it is there, and one of more than 64 MiB block by
-block, each as soon as it is verified. With --to it goes to FILE.part, and that becomes FILE when all is
-there: if the command is interrupted or killed, the same command again goes on where it was. A FILE that
-is there stays as it is until then, and keeps its mode and owner; a pipe or device is written to directly.
+A chunked value (put --chunked) of up to 64 MiB is printed after it has been downloaded completely.
+A larger one is streamed, and each block is verified first.
 
-Collections of Redis' clients are printed as JSON: a hash as an object, a list or set as an array, and a
-sorted set as an array of pairs, [member, score]. If some of it is not UTF-8, all texts in it are base64.
+With --to, a chunked value is downloaded to FILE.part, which is renamed to FILE when it is complete.
+If the download is interrupted, run the same command again to resume it. An existing FILE stays
+intact until then, and keeps its mode and owner. Pipes and devices are written directly.
 
-With --consistency one a single copy answers, which may have missed the last write.
+Redis collections are printed as JSON: a hash as an object, a list or set as an array, and a sorted
+set as an array of [member, score] pairs. If any element is not valid UTF-8, all elements are
+base64-encoded.
 
-With -o json: {"key","value","version","acks"}, "expires" and "ttl_ms" for a key that expires, "flags"
-if a client of memcached has given some, and "form" for a hash, list, set or sorted set; key_base64 and
-value_base64 stand in for what is not UTF-8.`,
+With --consistency one, a single replica responds, so the value may be stale.
+
+With -o json, the output is {"key","value","version","acks"}. It also has "expires" and "ttl_ms" if
+the key has a TTL, "flags" if a memcached client set any, and "form" for a collection. A key or
+value that is not valid UTF-8 appears as key_base64 or value_base64.`,
 		Example: `  chord get hello
   chord get photo > cat.jpg
   chord get backup --to backup.tar
@@ -267,7 +271,7 @@ func (a *app) getOnce(ctx context.Context, key []byte, to string, retryFor time.
 		if isLarge(r.Form, r.Value) {
 			return &cli.Failure{
 				Exit: cli.ExitPrecondition, Code: "WRONG_FORM", Message: fmt.Sprintf("get %s: it is a large %v", format.QuoteKey(key), r.Form),
-				Hint: "Read it with a client of Redis.",
+				Hint: "Read it with a Redis client.",
 			}
 		}
 		if r.Form != node.Plain && (to != "" || !a.JSON()) {
@@ -305,10 +309,10 @@ func newDel(a *app) *cobra.Command {
 		Use:        "del KEY",
 		Short:      "Delete a key",
 		SuggestFor: []string{"rm", "remove", "unset"},
-		Long: `Delete a key. A key that has no value is exit code 3; it has none afterwards either way.
+		Long: `Delete a key. If the key does not exist, the exit code is 3.
 
-With --if-version nothing changes unless the value has that version; the exit code is then 4, and the
-message has the version that is there.`,
+With --if-version, the key is deleted only if it has that version. Otherwise the exit code is 4, and
+the error shows the current version.`,
 		Example: `  chord del hello
   chord del --key-hex 00ff01
   chord del lock --if-version 1700000000000.0-00000000000000ab`,
@@ -377,7 +381,7 @@ func notFound(op string, key []byte) error {
 func notPlain(key []byte, form node.Form) error {
 	return &cli.Failure{
 		Exit: cli.ExitPrecondition, Code: "WRONG_FORM", Message: fmt.Sprintf("get %s: it is a %v", format.QuoteKey(key), form),
-		Hint: `"-o json" prints it.`,
+		Hint: `Use "-o json" to print it.`,
 	}
 }
 

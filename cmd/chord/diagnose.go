@@ -22,11 +22,11 @@ import (
 // What diagnose finds.
 var (
 	// errNotChord: something listens at an address, but it is not a chordd.
-	errNotChord = errors.New("answers, but not as a chordd")
+	errNotChord = errors.New("responds, but is not a chordd")
 	// errNoListener: no connection can be made. The error that wraps it is the reason.
-	errNoListener = errors.New("nobody listens")
+	errNoListener = errors.New("nothing is listening")
 	// errUnresponsive: connections are accepted, and that is all.
-	errUnresponsive = errors.New("accepts connections, but does not answer: it is stopped, stuck, or no chordd")
+	errUnresponsive = errors.New("accepts connections but does not respond: it is paused, hung, or not a chordd")
 )
 
 // dialError is an errNoListener with the reason, in the words of the operating system.
@@ -44,7 +44,7 @@ const (
 )
 
 // errPlaintext: what is at an address speaks no TLS.
-var errPlaintext = errors.New("speaks no TLS")
+var errPlaintext = errors.New("does not use TLS")
 
 // prober examines an address at which an RPC failed. gRPC's own errors for that case are long and often misleading.
 type prober struct {

@@ -16,14 +16,13 @@ import (
 func newDoctor(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:        "doctor",
-		Short:      "Say what is wrong with the ring, and what to do",
+		Short:      "Diagnose the ring and suggest fixes",
 		SuggestFor: []string{"health", "check", "diagnose"},
-		Long: `Ask every process of the ring once how it is, and say what is wrong: what it is, the evidence,
-and what to do, with a command to copy where one helps. The page at the admin port of any
-process says the same.
+		Long: `Collect the status of every server and report any problems. Each finding has the evidence and a
+remedy, with a command to copy where one helps. The dashboard shows the same findings.
 
-What is "now" harms clients, what is "soon" may, and a "note" can wait. The exit code is 9 if
-anything is "now", and 0 otherwise.`,
+A finding's severity is "now" if clients are affected, "soon" if they may be later, or "note" if it
+can wait. The exit code is 9 if any finding is "now", and 0 otherwise.`,
 		Example: `  chord doctor --server 10.0.0.1:7400,10.0.0.2:7400
   chord doctor -o json | jq -r '.findings[].do[].command'`,
 		Args: cli.NoArgs,

@@ -53,7 +53,7 @@ func (a *app) dryRun(ctx context.Context, in *input, name format.Name) error {
 	if a.JSON() {
 		err = a.PrintJSON(out)
 	} else {
-		a.Printf("%s within the limits of a ring with default settings, %s malformed; nothing was sent\n", cli.Plural(out.Pairs, "pair"), cli.GroupDigits(out.Bad))
+		a.Printf("dry run: %s valid under the default size limits, %s malformed; nothing was sent\n", cli.Plural(out.Pairs, "pair"), cli.GroupDigits(out.Bad))
 		a.noteLeftOut(out.LeftOut)
 	}
 	if err == nil && out.Bad > 0 {

@@ -24,12 +24,12 @@ type ttlFlag struct{ text string }
 
 // add adds --ttl; otherwise says what holds without it.
 func (f *ttlFlag) add(cmd *cobra.Command, otherwise string) {
-	cmd.Flags().StringVar(&f.text, "ttl", "", "how long the key is there, a `duration` like 30s, 15m or 720h, or forever"+otherwise)
+	cmd.Flags().StringVar(&f.text, "ttl", "", "time to live: a `duration` such as 30s, 15m or 720h, or forever"+otherwise)
 	cli.AlsoCalled(cmd, "ttl", "ex", "px", "expire", "expires", "expiry")
 }
 
 // keepsExpiry is what holds of operations that make the new value of the old one.
-const keepsExpiry = " (default: as before)"
+const keepsExpiry = " (default: unchanged)"
 
 // apply sets the TTL of an operation.
 func (f *ttlFlag) apply(op *node.Op) error {
@@ -42,7 +42,7 @@ func (f *ttlFlag) apply(op *node.Op) error {
 	}
 	ttl, err := typed.Duration(f.text)
 	if err != nil {
-		return cli.Usagef("--ttl %q: want a duration like 30s, 15m or 720h, at most %.0fh, or forever", f.text, node.MaxTTL.Hours())
+		return cli.Usagef("--ttl %q: want a duration such as 30s, 15m or 720h (at most %.0fh), or forever", f.text, node.MaxTTL.Hours())
 	}
 	op.TTL = ttl
 	if ttl == 0 || ttl == node.Forever { // which are other words to CheckExpiry
@@ -67,11 +67,11 @@ func newTouch(a *app) *cobra.Command {
 	var ttl ttlFlag
 	cmd := &cobra.Command{
 		Use:   "touch KEY --ttl DURATION|forever",
-		Short: "Set when a key expires",
-		Long: `Set how long a key is there from now on, whatever was said before; the value stays. With
---ttl forever it does not expire. A key without a value is exit code 4, and nothing changes.
+		Short: "Set or clear a key's TTL",
+		Long: `Set a key's TTL, counted from now, without changing its value. --ttl forever clears the TTL. If the
+key does not exist, nothing changes and the exit code is 4.
 
-A request that is repeated because its answer was lost takes effect once.`,
+If a response is lost, chord retries the request, and it is still applied only once.`,
 		Example: `  chord touch session-42 --ttl 30m
   chord touch session-42 --ttl forever`,
 		Args: key.count(0),
@@ -82,7 +82,7 @@ A request that is repeated because its answer was lost takes effect once.`,
 			}
 			op := node.Op{Kind: node.OpTouch, Key: k}
 			if ttl.text == "" {
-				return cli.Usagef("touch needs --ttl")
+				return cli.Usagef("touch requires --ttl")
 			}
 			if err := ttl.apply(&op); err != nil {
 				return err
@@ -99,12 +99,12 @@ func newTTL(a *app) *cobra.Command {
 	var key keyFlags
 	cmd := &cobra.Command{
 		Use:   "ttl KEY",
-		Short: "Print the time until a key expires",
-		Long: `Print how long a key is there from now on, or "forever" if it does not expire. A key without a
-value is exit code 3.
+		Short: "Print a key's remaining TTL",
+		Long: `Print the time until a key expires, or "forever" if it has no TTL. If the key does not exist, the
+exit code is 3.
 
-With -o json: {"key","version","acks","expires","ttl_ms","forever"}; a key that does not expire has
-neither "expires" nor "ttl_ms", and "forever" is true.`,
+With -o json, the output is {"key","version","acks","expires","ttl_ms","forever"}. For a key without
+a TTL, "forever" is true, and "expires" and "ttl_ms" are omitted.`,
 		Example: `  chord ttl session-42
   chord ttl session-42 -o json`,
 		Args: key.count(0),
@@ -150,6 +150,6 @@ func (a *app) ttl(ctx context.Context, key []byte) error {
 // noteExpiring says that a file has lost the times at which keys expire.
 func (a *app) noteExpiring(f format.Name, keys int64) {
 	if keys > 0 && f != format.JSON {
-		a.Note("The file does not say when %s will expire: use --format json to keep that.", cli.Plural(keys, "key"))
+		a.Note("The file omits the TTL of %s. Use --format json to keep TTLs.", cli.Plural(keys, "key"))
 	}
 }

@@ -37,18 +37,18 @@ func newExport(a *app) *cobra.Command {
 		Use:        "export [FILE|-]",
 		Short:      "Write every key and value to a file",
 		SuggestFor: []string{"dump"},
-		Long: `Write every key with its value, one a line, to a file or standard output, in ring order. Each
-key comes exactly once. Keys that are written or deleted meanwhile may be seen or not. A collection of
-more than 256 MiB is left out, and the exit code is 1.
+		Long: `Write every key and value to a file or standard output, one per line, in hash order. Each key
+appears once. The export is not a snapshot: it may or may not reflect writes made while it runs.
+Collections larger than 256 MiB are skipped, and the exit code is then 1.
 
-The formats are those of "chord import": tsv for a FILE that ends so, else json, unless --format is
-given. Only json keeps when a key expires, flags of memcached's clients, collections (hashes, lists and
-sets), and large values (put --chunked), as the ring keeps them, blocks and manifests apart; in tsv
-collections and large values are left out, and the exit code is 1.
+The format is tsv if FILE ends in .tsv, and json otherwise; --format overrides this. "chord import"
+reads both. Only json preserves TTLs, memcached flags, collections, and chunked values, whose blocks
+and manifests get separate lines. tsv skips collections and chunked values, and the exit code is
+then 1.
 
-The lines go to FILE.part, and that becomes FILE when all are there: until then, a FILE that --force is
-to overwrite stays as it is. A checkpoint (FILE.checkpoint) is written every second: --resume goes on
-there after an interruption. A pipe or device is written to directly.`,
+The output goes to FILE.part, which is renamed to FILE when it is complete. With --force, an
+existing FILE stays intact until then. Progress is saved to FILE.checkpoint every second, so
+--resume can continue an interrupted export. Pipes and devices are written directly.`,
 		Example: `  chord export dump.jsonl
   chord export dump.tsv
   chord export | gzip > dump.jsonl.gz
@@ -69,10 +69,10 @@ there after an interruption. A pipe or device is written to directly.`,
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&f.format, "format", string(format.Auto), "auto, json or tsv")
-	fl.BoolVar(&f.resume, "resume", false, "go on where the checkpoint says")
+	fl.StringVar(&f.format, "format", string(format.Auto), "output format: auto, json or tsv")
+	fl.BoolVar(&f.resume, "resume", false, "continue from the checkpoint")
 	fl.BoolVar(&f.force, "force", false, "overwrite FILE")
-	fl.StringVar(&f.checkpoint, "checkpoint", "", "`file` for the checkpoint (default FILE.checkpoint)")
+	fl.StringVar(&f.checkpoint, "checkpoint", "", "checkpoint `file` (default FILE.checkpoint)")
 	cli.CompleteWith(cmd, "format", "auto", "json", "tsv")
 	return cmd
 }
@@ -86,18 +86,18 @@ func (f *exportFlags) check(path string) error {
 		case ".tsv":
 			f.format = string(format.TSV)
 		case ".csv", ".xls", ".xlsx", ".ods":
-			return cli.Usagef("export: %s: the formats are json and tsv", path).WithHint("Spreadsheets open tsv: chord export %s.tsv", strings.TrimSuffix(path, filepath.Ext(path)))
+			return cli.Usagef("export: %s: only json and tsv are supported", path).WithHint("Spreadsheets can open tsv: chord export %s.tsv", strings.TrimSuffix(path, filepath.Ext(path)))
 		case ".gz", ".zst", ".xz", ".bz2", ".zip":
-			return cli.Usagef("export: %s: what is written is not compressed", path).WithHint("For example: chord export | gzip > dump.jsonl.gz")
+			return cli.Usagef("export: %s: export does not compress its output", path).WithHint("Use a pipe instead: chord export | gzip > dump.jsonl.gz")
 		}
 	default:
 		return cli.Usagef("--format %q: want auto, json or tsv", f.format)
 	}
 	if path == "-" && (f.resume || f.checkpoint != "" || f.force) {
-		return cli.Usagef("--resume, --checkpoint and --force need a FILE")
+		return cli.Usagef("--resume, --checkpoint and --force require a FILE")
 	}
 	if f.resume && f.force {
-		return cli.Usagef("--resume and --force exclude each other")
+		return cli.Usagef("--resume and --force cannot be used together")
 	}
 	if f.checkpoint == "" {
 		f.checkpoint = path + ".checkpoint"
@@ -139,7 +139,7 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 	}
 	a.noteExpiring(x.state.Format, x.expiring)
 	if x.flagged > 0 && x.state.Format != format.JSON {
-		a.Note("The file does not have the flags of %s: use --format json to keep them.", cli.Plural(x.flagged, "key"))
+		a.Note("The file omits the memcached flags of %s. Use --format json to keep them.", cli.Plural(x.flagged, "key"))
 	}
 	if err := a.reportExport(summary, x, took); err != nil {
 		return err
@@ -151,19 +151,19 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 func (x *exporter) incomplete() error {
 	var left []string
 	if x.large > 0 {
-		left = append(left, cli.Plural(x.large, "large value"))
+		left = append(left, cli.Plural(x.large, "chunked value"))
 	}
 	if x.collections > 0 {
 		left = append(left, cli.Plural(x.collections, "collection"))
 	}
-	hint := "The format json has them."
+	hint := "Use --format json to include them."
 	if x.huge > 0 {
-		left, hint = append(left, cli.Plural(x.huge, "collection")+" of more than 256 MiB"), ""
+		left, hint = append(left, cli.Plural(x.huge, "collection")+" larger than 256 MiB"), ""
 	}
 	if left == nil {
 		return nil
 	}
-	return &cli.Failure{Exit: cli.ExitOther, Code: "INCOMPLETE", Message: fmt.Sprintf("export incomplete: %s left out", strings.Join(left, " and ")), Hint: hint}
+	return &cli.Failure{Exit: cli.ExitOther, Code: "INCOMPLETE", Message: fmt.Sprintf("export incomplete: skipped %s", strings.Join(left, " and ")), Hint: hint}
 }
 
 func (a *app) reportExport(w io.Writer, x *exporter, took time.Duration) error {

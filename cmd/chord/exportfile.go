@@ -82,7 +82,7 @@ func (x *exporter) check(f exportFlags, hello rpc.Hello) error {
 	x.state.Force, x.state.Cluster = f.force, hello.Cluster.String()
 	for _, name := range []string{x.to, part} {
 		if !f.force && fileSize(name) >= 0 {
-			return cli.Usagef("export: %s exists", name).WithHint("Go on with --resume, overwrite it with --force, or name another file.")
+			return cli.Usagef("export: %s exists", name).WithHint("Continue with --resume, overwrite it with --force, or choose another file.")
 		}
 	}
 	return x.checkTarget()
@@ -96,13 +96,13 @@ func (x *exporter) checkResumed(part string) error {
 		written = x.to
 	}
 	if fileSize(written) < x.state.Offset {
-		return cli.Usagef("export: %s is shorter than checkpoint %s says, or not there", written, x.path).WithHint("Start again with --force.")
+		return cli.Usagef("export: %s is missing, or shorter than checkpoint %s expects", written, x.path).WithHint("Start over with --force.")
 	}
 	if written == part {
 		return x.checkTarget()
 	}
 	if fileSize(part) >= 0 {
-		return cli.Usagef("export: %s exists", part).WithHint("Move it away: the export goes on in a file of this name.")
+		return cli.Usagef("export: %s exists", part).WithHint("Move it out of the way, because the resumed export needs this file name.")
 	}
 	return os.Rename(written, part)
 }
@@ -113,7 +113,7 @@ func (x *exporter) checkTarget() error {
 		return nil
 	}
 	if !x.state.Force {
-		return cli.Usagef("export: %s exists, and did not when the export began", x.to).WithHint("Move it away, and go on with --resume.")
+		return cli.Usagef("export: %s exists; it was created after the export started", x.to).WithHint("Move it out of the way, then continue with --resume.")
 	}
 	file, err := os.OpenFile(x.to, os.O_WRONLY, 0)
 	if err != nil {
@@ -166,8 +166,8 @@ func (x *exporter) stopped(a *app) {
 		x.file.Discard()
 		_ = removeCheckpoint(x.path) // the failure before is what counts
 	case x.state.Force:
-		a.Note("What is done is in %s, with the checkpoint %s: the same command with --resume, without --force, goes on.", x.file.Name(), x.path)
+		a.Note("The partial export is in %s, with checkpoint %s. To continue, run the same command with --resume instead of --force.", x.file.Name(), x.path)
 	default:
-		a.Note("What is done is in %s, with the checkpoint %s: the same command with --resume goes on.", x.file.Name(), x.path)
+		a.Note("The partial export is in %s, with checkpoint %s. To continue, run the same command with --resume.", x.file.Name(), x.path)
 	}
 }

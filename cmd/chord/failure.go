@@ -31,7 +31,7 @@ type rule struct {
 	retryable bool
 }
 
-const hintUnavailable = `Is a chordd running there? Start it again as before, or name another with --server or CHORD_SERVER. To try Chord out, start "chordd --dev".`
+const hintUnavailable = `Check that chordd is running at that address, or choose another server with --server or CHORD_SERVER. To try Chord out, run "chordd --dev".`
 
 // codeWrongProcess: what answers is not the process that is meant, and nothing was done.
 const codeWrongProcess = "WRONG_PROCESS"
@@ -42,55 +42,55 @@ const codeLogin = "LOGIN"
 var rules = []rule{
 	{access.ErrLogin, cli.ExitPermission, codeLogin, "", false},
 	{access.ErrDenied, cli.ExitPermission, "PERMISSION", "", false},
-	{access.ErrCrowded, cli.ExitUnavailable, "CROWDED", "End other programs with this token, or name other processes with --server.", true},
+	{access.ErrCrowded, cli.ExitUnavailable, "CROWDED", "Stop other programs that use this token, or choose other servers with --server.", true},
 	{node.ErrCondition, cli.ExitPrecondition, "CONDITION", "", false},
 	{node.ErrApart, cli.ExitUsage, "APART", "", false},
 	{node.ErrInvalid, cli.ExitUsage, "INVALID", "", false},
 	{
 		node.ErrStoreFull, cli.ExitOther, "STORE_FULL",
-		"Disk or memory of a process is full. Reads and deletes go on, and writes come back by themselves when there is room: delete keys, or start one more process.", true,
+		"A server is out of disk space or memory. Reads and deletes still work, and writes resume automatically once there is space. Delete keys or add a server.", true,
 	},
 	{
 		node.ErrKeysClosed, cli.ExitConsistency, "CONSISTENCY",
-		`Start one of them, or wait with --wait 30s. "chord doctor" says what to do if they are lost. --consistency one reads what is left.`, true,
+		`Start one of the missing servers, or wait for one with --wait 30s. If they are permanently lost, run "chord doctor". --consistency one reads from the surviving replicas.`, true,
 	},
 	{
 		node.ErrConsistency, cli.ExitConsistency, "CONSISTENCY",
-		`Processes are down or slow: "chord doctor" says which, and what to do. --consistency one asks for less.`, true,
+		`Some servers are down or slow. Run "chord doctor" to see which. --consistency one needs only one replica.`, true,
 	},
 	{
 		node.ErrMinority, cli.ExitUnavailable, "MINORITY",
-		`Most of the cluster is cut off from this process, or dead: "chord doctor" says what to do. --consistency one does without a quorum.`, true,
+		`This server cannot reach a majority of the cluster. Run "chord doctor" for advice. --consistency one does not need a quorum.`, true,
 	},
-	{node.ErrTooManyWatches, cli.ExitUnavailable, "TOO_MANY_WATCHES", "End other watches, or try again later.", true},
-	{node.ErrClockSkew, cli.ExitOther, "CLOCK_SKEW", "The clock of a process is wrong: set it right (NTP). If it was ahead before and is right now, see Clocks in docs/operations.md.", true},
-	{node.ErrCorrupt, cli.ExitOther, "CORRUPT", "Repair takes the value from another copy; try again in a minute.", true},
+	{node.ErrTooManyWatches, cli.ExitUnavailable, "TOO_MANY_WATCHES", "Stop other watches, or retry later.", true},
+	{node.ErrClockSkew, cli.ExitOther, "CLOCK_SKEW", "A server's clock is wrong. Synchronize it with NTP. If it ran ahead and has been corrected, see https://github.com/chordkv/chord/blob/main/docs/operations.md#clocks", true},
+	{node.ErrCorrupt, cli.ExitOther, "CORRUPT", `Repair restores a corrupt record from another replica, so retry in a minute. If the error persists, run "chord doctor".`, true},
 	{node.ErrUnknown, cli.ExitUnknown, "OUTCOME_UNKNOWN", "", true},
 	{
 		node.ErrNotReady, cli.ExitUnavailable, "NOT_READY",
-		"Try again in a few seconds, or name another process with --server.", true,
+		"Retry in a few seconds, or choose another server with --server.", true,
 	},
 	{
 		context.DeadlineExceeded, cli.ExitUnknown, "TIMEOUT",
-		`The ring may be busy or in repair: raise --timeout, or look at it with "chord ring".`, true,
+		`The ring may be overloaded or recovering. Raise --timeout, or check it with "chord ring".`, true,
 	},
 	{
 		rpc.ErrWrongCluster, cli.ExitUnavailable, "WRONG_CLUSTER",
-		"The address that a process tells the others leads from here to another ring: run this where it leads to that process.", false,
+		"From this machine, a server's advertised address leads to a different ring. Run the command on a machine that can reach the advertised addresses.", false,
 	},
-	{rpc.ErrRestored, cli.ExitUnavailable, "RESTORED", "Keys may be gone that were printed, or have what they had before: forget these, and watch again.", true},
-	{rpc.ErrWrongProcess, cli.ExitUnavailable, codeWrongProcess, `Another process has come to answer there: look with "chord status", and decide again.`, false},
-	{node.ErrSuperseded, cli.ExitUnavailable, "SUPERSEDED", "Ownership of the key has just changed: try again.", true},
-	{node.ErrNoRoute, cli.ExitUnavailable, "NO_ROUTE", "The ring is repairing itself after failures: try again in a few seconds.", true},
+	{rpc.ErrRestored, cli.ExitUnavailable, "RESTORED", "Keys that were printed earlier may have been deleted or rolled back. Discard the earlier output and start a new watch.", true},
+	{rpc.ErrWrongProcess, cli.ExitUnavailable, codeWrongProcess, `A different server now listens at that address. Check it with "chord status" before you retry.`, false},
+	{node.ErrSuperseded, cli.ExitUnavailable, "SUPERSEDED", "The key's owner has just changed. Retry the command.", true},
+	{node.ErrNoRoute, cli.ExitUnavailable, "NO_ROUTE", "The ring is stabilizing after a failure. Retry in a few seconds.", true},
 	{node.ErrUnreachable, cli.ExitUnavailable, "UNAVAILABLE", hintUnavailable, true},
-	{node.ErrNoNode, cli.ExitUnavailable, "UNAVAILABLE", "The ring is changing: try again.", true},
-	{node.ErrNotOwner, cli.ExitUnavailable, "UNAVAILABLE", "The ring is changing: try again.", true},
+	{node.ErrNoNode, cli.ExitUnavailable, "UNAVAILABLE", "The ring's membership is changing. Retry the command.", true},
+	{node.ErrNotOwner, cli.ExitUnavailable, "UNAVAILABLE", "The ring's membership is changing. Retry the command.", true},
 	{
 		errNotChord, cli.ExitUnavailable, "NOT_CHORD",
-		"Check the port: --server is the --listen address of a chordd (default port 7400), --admin its --admin address (7402).", false,
+		"Check the port. --server takes a server's --listen address (default port 7400), and --admin takes its --admin address (default port 7402).", false,
 	},
 	{fs.ErrPermission, cli.ExitPermission, "PERMISSION", "", false},
-	{node.ErrStore, cli.ExitOther, "STORE", "The log of the process says more.", true},
+	{node.ErrStore, cli.ExitOther, "STORE", "See the server's log for details.", true},
 }
 
 // explain turns any error of a command into a failure. A failure passes unchanged, but for the words that were wrapped
@@ -145,8 +145,8 @@ func explainOp(f *cli.Failure, oe *rpc.OpError) {
 		if f.Exit != cli.ExitConsistency {
 			f.Exit, f.Code = cli.ExitUnknown, "OUTCOME_UNKNOWN"
 		}
-		f.Message = fmt.Sprintf("%soutcome unknown, it may or may not have taken effect: %v%s", opPrefix(oe), oe.Err, tried(oe))
-		f.Hint = "Read the key to see, or repeat the command: that does no harm unless others write the key."
+		f.Message = fmt.Sprintf("%soutcome unknown (the write may or may not have been applied): %v%s", opPrefix(oe), oe.Err, tried(oe))
+		f.Hint = "Read the key to find out, or run the command again. A retry is safe unless other clients also write this key."
 		return
 	}
 	var condition *node.ConditionError
@@ -163,7 +163,7 @@ func explainOp(f *cli.Failure, oe *rpc.OpError) {
 	case f.Code == "UNAVAILABLE":
 		f.Message = fmt.Sprintf("%scannot reach %s: %v (after %s)", opPrefix(oe), shortList(oe.Attempted), oe.Err, roundDuration(oe.Elapsed))
 	case f.Code == "TIMEOUT":
-		f.Message = fmt.Sprintf("%sno answer from %s within %s", opPrefix(oe), shortList(oe.Attempted), roundDuration(oe.Elapsed))
+		f.Message = fmt.Sprintf("%sno response from %s within %s", opPrefix(oe), shortList(oe.Attempted), roundDuration(oe.Elapsed))
 	default:
 		f.Message = fmt.Sprintf("%s%v%s", opPrefix(oe), oe.Err, tried(oe))
 	}
@@ -173,15 +173,15 @@ func explainOp(f *cli.Failure, oe *rpc.OpError) {
 func hintCondition(e *node.ConditionError) string {
 	switch e.Conflict {
 	case node.Exists:
-		return fmt.Sprintf("To replace just this value, use --if-version %v.", e.Version)
+		return fmt.Sprintf("To replace this version, use --if-version %v.", e.Version)
 	case node.Missing:
 		return `To create the key, use "chord put --create".`
 	case node.Changed, node.Earlier:
-		return `Read the key with "chord get -o json", and decide again by its version.`
+		return `Read the current value and version with "chord get -o json" before you retry.`
 	case node.Chunked:
-		return `Put the whole new value: "chord put" takes its place, whatever its size.`
+		return `A chunked value cannot be modified in place. Replace it with "chord put".`
 	case node.NotNumber:
-		return fmt.Sprintf(`To start counting over this value, use "chord put --if-version %v".`, e.Version)
+		return fmt.Sprintf(`To replace this value with a number, use "chord put --if-version %v".`, e.Version)
 	}
 	return ""
 }

@@ -292,6 +292,16 @@ func testStatus() *chordv1.StatusResponse {
 	}
 }
 
+// A recursive lookup takes no hops if the server that starts it owns the key.
+func TestTraceWithoutHops(t *testing.T) {
+	w := goldenWorld()
+	w.admin.trace.Hops = nil
+	got := w.must(t, "lookup", "hello", "--trace", "--style", "recursive")
+	if want := "no hops: 127.0.0.1:7400 owns the key itself\nkey "; !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want prefix %q", got, want)
+	}
+}
+
 // TestErrorJSON checks the schema of errors with -o json, for every kind of failure, and that stdout stays empty.
 func TestErrorJSON(t *testing.T) {
 	for name, down := range goldenFailures {

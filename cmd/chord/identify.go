@@ -44,7 +44,7 @@ func (a *app) chooseContext() (*access.Context, error) {
 	if named := g.serverNamed || g.admin != ""; named && errors.Is(err, access.ErrContextGone) {
 		err = nil
 	} else if hidden := a.contexts.Hidden(); hidden != nil && !named && !a.JSON() {
-		a.Note("Warning: nobody knows whether this user has logged in to a ring: %v. This goes to %s.", hidden, shortList(g.servers))
+		a.Note("Warning: cannot read your saved logins: %v. Connecting to %s.", hidden, shortList(g.servers))
 	}
 	if err != nil || used != nil && !g.serverNamed && g.admin == "" {
 		return used, err
@@ -66,10 +66,10 @@ func (a *app) chooseContext() (*access.Context, error) {
 	}
 	all, err := a.contexts.List()
 	if err != nil || len(all) > 0 {
-		return nil, fmt.Errorf("no context knows %s, and none is in use: choose one with --context, log in, or add --insecure if the ring is plaintext", shortList(remote))
+		return nil, fmt.Errorf("no context lists %s, and there is no default context: choose one with --context, log in, or add --insecure if the ring is not encrypted", shortList(remote))
 	}
 	if !a.JSON() {
-		a.Note("Warning: what goes to %s can be read and changed on the way: this is plaintext. --insecure says that it is meant.", shortList(remote))
+		a.Note("Warning: the connection to %s is not encrypted, so it can be read or tampered with. Add --insecure to silence this warning.", shortList(remote))
 	}
 	return nil, nil
 }

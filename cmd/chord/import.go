@@ -37,30 +37,33 @@ func newImport(a *app) *cobra.Command {
 	var f importFlags
 	cmd := &cobra.Command{
 		Use:        "import FILE|-",
-		Short:      "Put every pair of a file",
+		Short:      "Load keys and values from a file",
 		SuggestFor: []string{"load"},
-		Long: `Put every key and value of a file, many at a time: what "chord export" has written, a spreadsheet saved
-as CSV, or a dump of etcd, consul, redis or memcached. The contents show what it is, also if gzip or zstd
-has packed them. --format says it where they do not:
+		Long: `Load keys and values from a file: the output of "chord export", a CSV file, or a dump of etcd,
+Consul, Redis or memcached. The format is detected from the contents, which may be compressed with
+gzip or zstd. If detection fails, name the format with --format. The general-purpose formats are:
 
-  json   {"key":"k","value":"v"} on each line; key_base64 and value_base64 stand in for what is not UTF-8;
-         "expires", a time of RFC 3339, is when the key expires
-  tsv    KEY<TAB>VALUE, with the escapes \t \n \r \\ and \xHH for any byte
-  csv    separated by commas, semicolons or TABs; the first line names the columns "key" and "value"
-  keys   every line is a key as it stands, with an empty value
+  json   one {"key":"k","value":"v"} per line; use key_base64 and
+         value_base64 for binary data, and "expires" (RFC 3339) for a TTL
+  tsv    KEY<TAB>VALUE, with the escapes \t \n \r \\ and \xHH
+  csv    separated by commas, semicolons or tabs, with a header row that
+         names the "key" and "value" columns
+  keys   one literal key per line, stored with an empty value
 
---dry-run shows the first pairs as they are understood, and sends nothing. What a ring has no place for,
-like other columns or the streams of redis, is left out, counted and named at the end. Where a key comes
-more than once, its last value wins.
+--dry-run shows how the first pairs are parsed, and sends nothing. Data that Chord cannot store,
+such as extra columns or Redis streams, is left out and listed at the end. If a key appears more
+than once, the last value wins.
 
-A file is checked whole before anything is sent: if something is malformed, or over the ring's limits,
-nothing is stored. Standard input cannot be checked ahead: what comes before a mistake is sent. With
---skip-bad, mistakes are reported and left out.
+A file is validated before anything is sent, so a malformed or oversized entry means that nothing is
+stored. Standard input cannot be validated in advance, so the entries before a bad one are stored.
+With --skip-bad, bad entries are reported and skipped.
 
-What fails, for example because a process died, is tried again for --retry-for. What is done is written
-to a checkpoint (FILE.checkpoint) every second and at the end: after an interruption, failures or a kill,
---resume sends exactly what was not acknowledged (after a kill also what was acknowledged in its last
-second). The checkpoint is deleted when all is done.`,
+Failed writes are retried for up to --retry-for. Progress is saved to FILE.checkpoint every second
+and on exit. After an interruption or failure, --resume sends only the entries that were not
+acknowledged. If chord was killed, it also resends those from the last second. The checkpoint is
+deleted when the import completes.
+
+See https://github.com/chordkv/chord/blob/main/docs/import-export.md`,
 		Example: `  chord import sheet.csv --dry-run
   chord import dump.jsonl.gz --in-flight 256 --consistency all
   chord import dump.jsonl --resume
@@ -73,13 +76,13 @@ second). The checkpoint is deleted when all is done.`,
 	}
 	fl := cmd.Flags()
 	fl.StringVar(&f.format, "format", string(format.Auto), strings.Join(importFormats[:len(importFormats)-1], ", ")+" or "+importFormats[len(importFormats)-1])
-	fl.BoolVar(&f.dryRun, "dry-run", false, "show how the file is read, and send nothing")
-	fl.IntVar(&f.inFlight, "in-flight", 128, "puts under way at a time")
-	fl.DurationVar(&f.retryFor, "retry-for", time.Minute, "how long a pair that fails is tried")
-	fl.IntVar(&f.maxFailures, "max-failures", 1000, "failed pairs that end the import")
-	fl.BoolVar(&f.skipBad, "skip-bad", false, "report what is malformed and leave it out")
-	fl.BoolVar(&f.resume, "resume", false, "go on where the checkpoint says")
-	fl.StringVar(&f.checkpoint, "checkpoint", "", "`file` for the checkpoint (default FILE.checkpoint; none for standard input)")
+	fl.BoolVar(&f.dryRun, "dry-run", false, "show how the file is parsed, and send nothing")
+	fl.IntVar(&f.inFlight, "in-flight", 128, "maximum number of concurrent writes")
+	fl.DurationVar(&f.retryFor, "retry-for", time.Minute, "how long to retry a failed write")
+	fl.IntVar(&f.maxFailures, "max-failures", 1000, "stop after this many writes have failed")
+	fl.BoolVar(&f.skipBad, "skip-bad", false, "report and skip malformed entries")
+	fl.BoolVar(&f.resume, "resume", false, "continue from the checkpoint")
+	fl.StringVar(&f.checkpoint, "checkpoint", "", "checkpoint `file` (default FILE.checkpoint; none for standard input)")
 	cli.CompleteWith(cmd, "format", importFormats...)
 	return cmd
 }
@@ -108,7 +111,7 @@ func (f *importFlags) check(path string) error {
 		f.checkpoint = filepath.Clean(path) + ".checkpoint"
 	}
 	if f.resume && f.checkpoint == "" {
-		return cli.Usagef("--resume from standard input needs --checkpoint")
+		return cli.Usagef("--resume requires --checkpoint when reading standard input")
 	}
 	return nil
 }
@@ -131,12 +134,12 @@ func (a *app) importFile(ctx context.Context, path string, f importFlags) error 
 			return err
 		}
 		if from.Input != in.print {
-			return cli.Usagef("%s is not, or not any more, the file that checkpoint %s belongs to", path, f.checkpoint).
-				WithHint("Leave out --resume to import it from the beginning.")
+			return cli.Usagef("%s does not match checkpoint %s: it is a different file, or it has changed", path, f.checkpoint).
+				WithHint("Omit --resume to import it from the beginning.")
 		}
 		if from.Format == format.Redis && from.Numbering != numbering {
-			return cli.Usagef("checkpoint %s is of an earlier version, which has read files of Redis in another way", f.checkpoint).
-				WithHint("Leave out --resume to import it from the beginning.")
+			return cli.Usagef("checkpoint %s was written by an older version of chord, which numbered Redis entries differently", f.checkpoint).
+				WithHint("Omit --resume to import it from the beginning.")
 		}
 	}
 	from.Input, from.Numbering = in.print, numbering
@@ -226,7 +229,7 @@ func (a *app) validate(ctx context.Context, in *input, name format.Name, cfg imp
 	return entries.Each(func(e format.Entry) error {
 		count.Add(1)
 		if err := cfg.limits.checkEntry(e); err != nil && !cfg.skipBad {
-			return cli.Usagef("%s: %v", in.name, err).WithHint("Nothing was sent. Correct the file, or leave out what is malformed with --skip-bad.")
+			return cli.Usagef("%s: %v", in.name, err).WithHint("Nothing was sent. Fix the file, or skip malformed entries with --skip-bad.")
 		}
 		return context.Cause(ctx)
 	})
@@ -236,7 +239,7 @@ func (a *app) validate(ctx context.Context, in *input, name format.Name, cfg imp
 func (a *app) noteLeftOut(leftOut map[string]int64) {
 	var all []string
 	for _, what := range slices.Sorted(maps.Keys(leftOut)) {
-		all = append(all, fmt.Sprintf("%s (%s)", what, cli.GroupDigits(leftOut[what])))
+		all = append(all, fmt.Sprintf("%s (%s)", format.DescribeLeftOut(what), cli.GroupDigits(leftOut[what])))
 	}
 	if len(all) > 0 {
 		a.Note("Left out: %s", strings.Join(all, ", "))
@@ -261,7 +264,7 @@ func (a *app) reportImport(r importResult, took time.Duration, checkpoint string
 	}
 	a.noteLeftOut(r.LeftOut)
 	if !complete && checkpoint != "" {
-		a.Note("The checkpoint is %s: the same command with --resume sends the rest.", checkpoint)
+		a.Note("Progress is saved in %s. Run the same command with --resume to send the rest.", checkpoint)
 	}
 	return nil
 }
@@ -273,7 +276,7 @@ func importError(r importResult, stopped error) error {
 		return &cli.Failure{
 			Exit: cli.ExitOther, Code: "INCOMPLETE", Retryable: true,
 			Message: fmt.Sprintf("import stopped: %s failed", cli.Plural(r.Failed, "line")),
-			Hint:    `Look at the ring with "chord ring", then go on with --resume.`,
+			Hint:    `Check the ring with "chord ring", then continue with --resume.`,
 		}
 	case stopped != nil:
 		return stopped
@@ -281,7 +284,7 @@ func importError(r importResult, stopped error) error {
 		return &cli.Failure{
 			Exit: cli.ExitOther, Code: "INCOMPLETE", Retryable: true,
 			Message: fmt.Sprintf("import incomplete: %s failed", cli.Plural(r.Failed, "line")),
-			Hint:    "The same command with --resume tries them again.",
+			Hint:    "Run the same command with --resume to retry them.",
 		}
 	}
 	return nil
@@ -303,7 +306,7 @@ func (b *badLines) report(err error) {
 	if b.left--; b.left >= 0 {
 		b.a.Note("%s%s", b.a.clearLine(), explain(err).Message)
 	} else if b.left == -1 {
-		b.a.Note("%sMore such lines are only counted.", b.a.clearLine())
+		b.a.Note("%sFurther errors are counted but not shown.", b.a.clearLine())
 	}
 }
 

@@ -115,7 +115,7 @@ func (l limits) checkEntry(e format.Entry) error {
 func (im *importer) take(e format.Entry, jobs chan<- format.Entry) error {
 	if err := im.cfg.limits.checkEntry(e); err != nil {
 		if !im.cfg.skipBad {
-			return cli.Usagef("%v", err).WithHint("All before it was sent. Correct it and go on with --resume, or leave out what is malformed with --skip-bad.")
+			return cli.Usagef("%v", err).WithHint("All earlier entries were sent. Fix this one and continue with --resume, or skip malformed entries with --skip-bad.")
 		}
 		im.bad(err)
 		im.pass(e, true)
@@ -201,7 +201,7 @@ func (im *importer) put(ctx context.Context, p format.Pair) error {
 			return err
 		}
 		if try == quietRetries {
-			im.refused.Do(func() { im.bad(fmt.Errorf("%w: trying again for up to %v", err, im.cfg.keyDeadline)) })
+			im.refused.Do(func() { im.bad(fmt.Errorf("%w: retrying for up to %v", err, im.cfg.keyDeadline)) })
 		}
 		if maybe = maybe || errors.Is(err, node.ErrUnknown); maybe {
 			op.Again(node.Elapsed(first, time.Now()))
@@ -216,10 +216,10 @@ func (im *importer) put(ctx context.Context, p format.Pair) error {
 	}
 }
 
-// quietRetries is how often a put may fail in passing, before somebody who waits is told.
+// quietRetries is how often a put is retried before the user is warned.
 const quietRetries = 3
 
-// isPermanent reports whether a pair that failed so will fail again.
+// isPermanent reports whether retrying after this error is pointless.
 func isPermanent(err error) bool {
 	return errors.Is(err, node.ErrInvalid) || errors.Is(err, access.ErrLogin) || errors.Is(err, access.ErrDenied)
 }

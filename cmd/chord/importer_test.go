@@ -122,7 +122,7 @@ func TestResumeInAnotherRing(t *testing.T) {
 	w.ring.hello.Cluster = rpc.ClusterID{1}
 	for _, args := range [][]string{{"export", dump, "--resume"}, {"import", pairs, "--resume"}} {
 		calls := w.ring.calls
-		if code := w.chord(t, args...); code != cli.ExitUsage || !strings.Contains(w.err.String(), "is of another ring") || w.ring.calls != calls {
+		if code := w.chord(t, args...); code != cli.ExitUsage || !strings.Contains(w.err.String(), "belongs to a different ring") || w.ring.calls != calls {
 			t.Errorf("%v: exit code %d, %q, %d calls", args, code, w.err.String(), w.ring.calls-calls)
 		}
 	}
@@ -149,7 +149,7 @@ func TestImportResumeFailedLines(t *testing.T) {
 	if got, want := w.out.String(), "1,000 lines: 900 acknowledged, 100 failed"; !strings.HasPrefix(got, want) {
 		t.Errorf("summary: got %q, want prefix %q", got, want)
 	}
-	if got, want := w.err.String(), `More such lines are only counted.`; !strings.Contains(got, want) {
+	if got, want := w.err.String(), `Further errors are counted but not shown.`; !strings.Contains(got, want) {
 		t.Errorf("stderr: got %q, want %q in it", got, want)
 	}
 	w.ring.fail = nil
@@ -277,7 +277,7 @@ func TestImportMalformedLine(t *testing.T) {
 	if got, want := w.chord(t, "import", path), cli.ExitUsage; got != want {
 		t.Errorf("file: exit code: got %d, want %d", got, want)
 	}
-	if got, want := w.err.String(), "line 3: no TAB between key and value"; !strings.Contains(got, want) {
+	if got, want := w.err.String(), "line 3: no tab between key and value"; !strings.Contains(got, want) {
 		t.Errorf("file: got %q, want %q in it", got, want)
 	}
 	if got := len(w.ring.records); got != 0 {
@@ -296,7 +296,7 @@ func TestImportMalformedLine(t *testing.T) {
 	if got, want := out, "5 lines: 4 acknowledged, 0 failed, 1 skipped"; !strings.HasPrefix(got, want) {
 		t.Errorf("--skip-bad: got %q, want prefix %q", got, want)
 	}
-	if got, want := w.err.String(), "line 3: no TAB"; !strings.Contains(got, want) {
+	if got, want := w.err.String(), "line 3: no tab"; !strings.Contains(got, want) {
 		t.Errorf("--skip-bad: stderr: got %q, want %q in it", got, want)
 	}
 }
@@ -365,7 +365,7 @@ func TestImportRefusesAnotherFile(t *testing.T) {
 	if got, want := w.chord(t, "import", path, "--resume"), cli.ExitUsage; got != want {
 		t.Errorf("exit code: got %d, want %d", got, want)
 	}
-	if got, want := w.err.String(), "the file that checkpoint"; !strings.Contains(got, want) {
+	if got, want := w.err.String(), "does not match checkpoint"; !strings.Contains(got, want) {
 		t.Errorf("got %q, want %q in it", got, want)
 	}
 }

@@ -146,7 +146,7 @@ func TestImportNamesWhatItLeavesOut(t *testing.T) {
 	if want := "2 lines: 2 acknowledged, 0 failed, 0 skipped"; !strings.HasPrefix(out, want) {
 		t.Errorf("got %q, want prefix %q", out, want)
 	}
-	if got, want := w.err.String(), "Left out: member \"Expires\" (1), member \"Key\" (1), pair that has expired (1)\n"; got != want {
+	if got, want := w.err.String(), "Left out: field \"Expires\" (1), field \"Key\" (1), expired key (1)\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	for key, want := range map[string]string{"cert/web": "pem", "user/7": "ann", "old": "", "primary": ""} {
@@ -178,7 +178,7 @@ func TestAppendOnlyDirectory(t *testing.T) {
 		{name: "end", path: "a.aof.3.incr.aof", visits: "43"},
 		{name: "empty snapshot", base: emptyBase, visits: "2"},
 		{name: "snapshot", base: strings.Replace(emptyBase, "\xff", "\xfe\x00\xfb\x01\x00\x00\x01k\x01v\xff", 1), want: "BGREWRITEAOF"},
-		{name: "end alone", path: "a.aof.3.incr.aof", remove: "a.aof.manifest", want: "is only the end of an append-only file"},
+		{name: "end alone", path: "a.aof.3.incr.aof", remove: "a.aof.manifest", want: "is only an incremental part"},
 		{name: "base alone", path: "a.aof.2.base.aof", remove: "a.aof.manifest", visits: "41"},
 		{name: "hole", remove: "a.aof.2.incr.aof", want: "no such file"},
 	} {

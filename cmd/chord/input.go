@@ -111,7 +111,7 @@ func (in *input) explain(err error) error {
 		return err
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return cli.Usagef("%s ends in the middle: it is not all there", in.name)
+		return cli.Usagef("%s is truncated", in.name)
 	}
 	if f := cli.AsFailure(err); f != nil {
 		f.Message = in.name + ": " + f.Message

@@ -261,9 +261,9 @@ func TestRealRing(t *testing.T) {
 	runReal(t, cli.ExitUsage, one, "put", "k", "@missing")
 
 	out, _ := runReal(t, cli.ExitOK, one, "lookup", "hello", "--trace")
-	wantContains(t, out, "owns the key", "owner    ", "copy     ", "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c")
+	wantContains(t, out, "owns the key", "owner    ", "replica  ", "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c")
 	out, _ = runReal(t, cli.ExitOK, one, "lookup", "hello", "--trace", "--style", "recursive")
-	wantContains(t, out, "owner    ", "copy     ", "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c")
+	wantContains(t, out, "owner    ", "replica  ", "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c")
 	runReal(t, cli.ExitUsage, one, "lookup", "hello", "--style", "backward")
 	out, _ = runReal(t, cli.ExitOK, one, "ring", "--check")
 	wantContains(t, out, processes[0].addr, processes[3].addr, "ok")
@@ -272,7 +272,7 @@ func TestRealRing(t *testing.T) {
 		t.Errorf("ring --svg: got %d arcs, want %d", got, want)
 	}
 	out, _ = runReal(t, cli.ExitOK, one, "status", "--check")
-	wantContains(t, out, "at "+processes[0].addr, "health   ok", "memory")
+	wantContains(t, out, "at "+processes[0].addr, "health    ok", "memory")
 	out, _ = runReal(t, cli.ExitOK, one, "bench", "mixed", "--duration", "300ms", "--warmup", "50ms", "--keys", "200", "-o", "json")
 	var bench loadJSON
 	if err := json.Unmarshal([]byte(out), &bench); err != nil || bench.Failed != 0 {
@@ -475,13 +475,13 @@ func TestRealRefusals(t *testing.T) {
 	}
 	web := &liveProcess{addr: listenWith(t, func(c net.Conn) { fmt.Fprint(c, "HTTP/1.1 400 Bad Request\r\n\r\n") })}
 	_, errs := runReal(t, cli.ExitUnavailable, []*liveProcess{web}, "get", "k")
-	wantContains(t, errs, web.addr+" answers, but not as a chordd")
+	wantContains(t, errs, web.addr+" responds, but is not a chordd")
 	ring := startRing(t, 1)
 	_, errs = runReal(t, cli.ExitUnavailable, []*liveProcess{{addr: ring[0].admin}}, "get", "k")
-	wantContains(t, errs, ring[0].admin+" answers, but not as a chordd")
+	wantContains(t, errs, ring[0].admin+" responds, but is not a chordd")
 	older := startRingWith(t, 1, variant{older: true})
 	_, errs = runReal(t, cli.ExitUnavailable, ring, "status", "--admin", older[0].addr)
-	wantContains(t, errs, "answers, but not as a chordd's admin listener")
+	wantContains(t, errs, "responds, but is not a chordd admin port")
 	mute := &liveProcess{addr: listenWith(t, func(c net.Conn) { <-t.Context().Done() })}
 	a, _, stderr := realApp(mute)
 	a.diagnose = testProber(true).diagnose
@@ -489,7 +489,7 @@ func TestRealRefusals(t *testing.T) {
 	if code := a.run(t.Context(), []string{"get", "k", "--timeout", "500ms"}); code != cli.ExitUnknown {
 		t.Errorf("unresponsive server: exit code %d, want %d", code, cli.ExitUnknown)
 	}
-	wantContains(t, stderr.String(), "accepts connections, but does not answer")
+	wantContains(t, stderr.String(), "accepts connections but does not respond")
 }
 
 // TestRealInterrupt: an import that is interrupted ends in good order against a real ring, too, and --resume completes

@@ -36,10 +36,10 @@ func newKeys(a *app) *cobra.Command {
 		Use:        "keys [PREFIX]",
 		Short:      "List keys",
 		SuggestFor: []string{"list", "ls", "scan"},
-		Long: `List the keys that begin with PREFIX, or all, one a line, in the order of the ring. All keys are
-looked at, whatever the prefix is: in a large ring this takes a while.
+		Long: `List all keys, or those that start with PREFIX, one per line. Keys come in hash order, not sorted.
+The command scans every key even when given a prefix, which takes a while on a large ring.
 
-A terminal gets 1,000 keys at a time, and the command for those that follow.`,
+On a terminal, the list stops after 1,000 keys and shows how to continue.`,
 		Example: `  chord keys
   chord keys jobs/ --long
   chord keys --limit 0 -o json`,
@@ -63,13 +63,13 @@ A terminal gets 1,000 keys at a time, and the command for those that follow.`,
 			return a.keys(cmd.Context(), l)
 		},
 	}
-	cmd.Flags().BoolVarP(&l.long, "long", "l", false, "size of the value, and when the key expires, too")
-	cmd.Flags().IntVar(&l.limit, "limit", 0, "most keys to list; 0: all")
-	cmd.Flags().StringVar(&after, "after", "", "go on behind this `key`, as an earlier list shows it")
+	cmd.Flags().BoolVarP(&l.long, "long", "l", false, "also show each value's size in bytes and its expiry time (UTC)")
+	cmd.Flags().IntVar(&l.limit, "limit", 0, "maximum number of keys to list; 0 lists all")
+	cmd.Flags().StringVar(&after, "after", "", "continue after this `key`, as printed by an earlier listing")
 	return cmd
 }
 
-var errEnoughKeys = errors.New("there are more")
+var errEnoughKeys = errors.New("key limit reached")
 
 type keyJSON struct {
 	Key       *string `json:"key,omitempty"`
@@ -103,7 +103,7 @@ func (a *app) keys(ctx context.Context, l listing) error {
 		return a.printKey(&r, l.long)
 	})
 	if errors.Is(err, errEnoughKeys) {
-		a.Note("There are more keys: go on with --after %s, or list all with --limit 0.", shell.Quote(string(format.AppendEscaped(nil, last))))
+		a.Note("There are more keys. Continue with --after %s, or list all with --limit 0.", shell.Quote(string(format.AppendEscaped(nil, last))))
 		return nil
 	}
 	return err

@@ -12,15 +12,14 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// A context knows several processes of its ring, so that the way there does not end with the machine to which somebody
-// has once logged in.
+// A context lists several servers of its ring, so that it still works after the server used for the login is removed.
 const (
 	maxKnown     = 5
 	refreshEvery = 24 * time.Hour
 )
 
-// refreshContext has the context that a command has used know processes that answer now: after a login, then daily, and when one
-// that it knows was silent. What goes wrong is no matter of the command, which has done its work.
+// refreshContext updates the server list of the context that a command has used. It does so after a login, once a day,
+// and when a listed server was unreachable. Errors are ignored, because the command has already succeeded.
 func (a *app) refreshContext(ctx context.Context) {
 	if a.identity == nil || a.identity.Name == "" || time.Since(a.identity.Learned) < refreshEvery && !slices.ContainsFunc(a.identity.Servers, a.wasUnreachable) {
 		return
@@ -52,7 +51,7 @@ func (a *app) refreshContext(ctx context.Context) {
 	_ = a.contexts.Learn(a.identity, alive)
 }
 
-// candidateServers returns the addresses that the context knows, and those of nodes somewhere on the ring.
+// candidateServers returns the context's addresses, plus those around a random position on the ring.
 func (a *app) candidateServers(ctx context.Context) []string {
 	known := slices.Clone(a.identity.Servers)
 	c, err := a.dialServers(known...)
@@ -84,7 +83,7 @@ func (a *app) hello(ctx context.Context, addr string) (rpc.Hello, error) {
 	return c.Hello(ctx)
 }
 
-// wasUnreachable reports whether the command has called a server in vain.
+// wasUnreachable reports whether the command has failed to reach a server.
 func (a *app) wasUnreachable(addr string) bool {
 	return slices.ContainsFunc(a.dialed, func(c client) bool { return slices.Contains(c.Silent(), addr) })
 }

@@ -39,7 +39,7 @@ func (l limits) check(p format.Pair) error {
 	case len(p.Value) > l.valueBytes:
 		return l.checkLarge(p)
 	case !l.forms && (p.Flags != 0 || p.Form != node.Plain):
-		return fmt.Errorf("%w: the process is of an older version, which would lose the flags or form of the value: upgrade it", node.ErrInvalid)
+		return fmt.Errorf("%w: the server runs an older version that cannot store flags or collections; upgrade it", node.ErrInvalid)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func (l limits) checkLarge(p format.Pair) error {
 }
 
 func tooLong(what string, size, most int) error {
-	return fmt.Errorf("%w: %s has %s bytes, the limit is %s", node.ErrInvalid, what, cli.GroupDigits(int64(size)), cli.GroupDigits(int64(most)))
+	return fmt.Errorf("%w: %s is %s bytes, but the limit is %s", node.ErrInvalid, what, cli.GroupDigits(int64(size)), cli.GroupDigits(int64(most)))
 }
 
 // checkPair refuses a pair before anything of it is sent. What the default limits allow is left to the ring to judge;

@@ -191,11 +191,11 @@ func (r *loadReport) json(servers []string) loadJSON {
 // print writes the report for people.
 func (r *loadReport) print(w io.Writer, servers []string) {
 	c := r.cfg
-	pace := "as fast as answers come"
+	pace := "at full speed"
 	if c.rate > 0 {
 		pace = fmt.Sprintf("at %s ops/s", cli.GroupDigits(int64(c.rate)))
 	}
-	fmt.Fprintf(w, "%s: %d clients %s, %s keys %s, %d-byte values, consistency %s, seed %d\n", c.work, c.clients, pace,
+	fmt.Fprintf(w, "%s: %d clients %s, %s keys (%s), %d-byte values, consistency %s, seed %d\n", c.work, c.clients, pace,
 		cli.GroupDigits(int64(c.keys)), c.dist, c.size, c.level, c.seed)
 	fmt.Fprintf(w, "ring: %s, measured %s after %s of warm-up\n\n", shortList(servers), roundDuration(r.elapsed), roundDuration(c.warmup))
 	fmt.Fprintf(w, "%s ops/s, %s operations, %s failed\n", cli.GroupDigits(int64(r.perSecond())), cli.GroupDigits(r.all.TotalCount()), cli.GroupDigits(r.failed()))
@@ -203,7 +203,7 @@ func (r *loadReport) print(w io.Writer, servers []string) {
 		fmt.Fprintf(w, "  %-16s %s\n", code, cli.GroupDigits(r.errors[code]))
 	}
 	if r.unsent > 0 {
-		fmt.Fprintf(w, "%s operations were due but never sent: the ring cannot keep up with --rate, or --clients is too small\n", cli.GroupDigits(r.unsent))
+		fmt.Fprintf(w, "%s scheduled operations were never sent: either the ring cannot sustain --rate, or --clients is too low\n", cli.GroupDigits(r.unsent))
 	}
 	if r.all.TotalCount() == 0 {
 		return

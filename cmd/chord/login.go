@@ -23,11 +23,11 @@ func newLogin(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "login ADDR",
 		Short: "Log in to an encrypted ring",
-		Long: `Log in to the encrypted ring of the process at ADDR, with a token from "chordd token --for" on one
-of its machines. The token is asked for, or read from standard input.
+		Long: `Log in to an encrypted ring through the server at ADDR. You need a token, which "chordd token --for"
+creates on one of the ring's machines. chord prompts for the token, or reads it from standard input.
 
-What you are to the ring is then kept as a context, which has the ring's name, or that of --context.
-From then on chord uses it for this address, and wherever no other context is meant: see "chord context".`,
+The login is saved as a context, named after the ring unless you pass --context, and becomes the
+default. See "chord context --help" for how chord chooses a context.`,
 		Example: `  chord login 10.0.0.1:7400
   chord login 10.0.0.1:7400 --context prod < token`,
 		Args: cli.Args(cobra.ExactArgs(1)),
@@ -45,7 +45,7 @@ func (a *app) login(ctx context.Context, addr string) error {
 	token, err := a.readToken(ctx)
 	if errors.Is(err, errNoToken) && a.isPlaintext(ctx, addr) {
 		return &cli.Failure{
-			Exit: cli.ExitPrecondition, Code: "PLAINTEXT", Message: "login: the ring at " + addr + " is not encrypted, and needs no login",
+			Exit: cli.ExitPrecondition, Code: "PLAINTEXT", Message: "login: the ring at " + addr + " is not encrypted, so no login is needed",
 			Hint: fmt.Sprintf("chord --server %s get KEY", addr),
 		}
 	}
@@ -71,11 +71,11 @@ func (a *app) login(ctx context.Context, addr string) error {
 		name = m.GetRing()
 	}
 	if name == "" {
-		return &cli.Failure{Exit: cli.ExitUnavailable, Code: "NOT_READY", Message: addr + " is not a member of its ring yet: try again in a few seconds", Retryable: true}
+		return &cli.Failure{Exit: cli.ExitUnavailable, Code: "NOT_READY", Message: addr + " has not joined its ring yet; retry in a few seconds", Retryable: true}
 	}
 	made := &access.Context{Name: name, Ring: m.GetRing(), Servers: []string{addr}, Token: lasting}
 	if err := a.contexts.Save(made); err != nil {
-		return &cli.Failure{Exit: cli.ExitPrecondition, Code: "CONTEXT", Message: "login: " + err.Error(), Hint: "--context NAME keeps both.", Err: err}
+		return &cli.Failure{Exit: cli.ExitPrecondition, Code: "CONTEXT", Message: "login: " + err.Error(), Hint: "To keep both, save this login under another name with --context NAME.", Err: err}
 	}
 	if err := a.contexts.Use(name); err != nil {
 		return err
@@ -84,14 +84,14 @@ func (a *app) login(ctx context.Context, addr string) error {
 	if a.JSON() {
 		return a.PrintJSON(contextResult(made, true))
 	}
-	a.Printf("You are %s of ring %s. Context %q is in use, and kept in %s%c.\n",
+	a.Printf("Logged in as %s to ring %s. Context %q is now the default, and is saved in %s%c.\n",
 		lasting.Grant.Who(), made.Ring, name, underHome(a.contexts.Dir()), filepath.Separator)
 	return nil
 }
 
 var errNoToken = errors.New("no token")
 
-// isPlaintext reports whether a process answers without encryption.
+// isPlaintext reports whether a server responds without encryption.
 func (a *app) isPlaintext(ctx context.Context, addr string) bool {
 	c, err := a.dial(rpc.DefaultClientConfig(addr))
 	if err != nil {
@@ -117,7 +117,7 @@ func (a *app) readToken(ctx context.Context) (*access.Context, error) {
 			}
 			text += line
 			if _, err = access.ParseToken(text); errors.Is(err, access.ErrShort) && strings.TrimSpace(line) != "" {
-				fmt.Fprint(a.Stderr, "The rest of it: ")
+				fmt.Fprint(a.Stderr, "Rest of the token: ")
 			} else {
 				rest = false
 			}
@@ -137,12 +137,12 @@ func (a *app) readToken(ctx context.Context) (*access.Context, error) {
 	case strings.TrimSpace(text) == "":
 		f := cli.Usagef("login: %v", errNoToken)
 		f.Err = errNoToken
-		return nil, f.WithHint(`"chordd token --for client:NAME" makes one, on a machine of the ring.`)
+		return nil, f.WithHint(`Create one on a server's machine with "chordd token --for client:NAME".`)
 	case err != nil:
-		return nil, cli.Usagef("login: %v", err).WithHint(`Copy it whole from the output of "chordd token --for client:NAME".`)
+		return nil, cli.Usagef("login: %v", err).WithHint(`Copy the entire token from the output of "chordd token --for client:NAME".`)
 	case as.Token.Grant.Role == access.Process:
-		return nil, cli.Usagef("login: this token lets a process into the ring, and does nothing else").
-			WithHint(`Make one for yourself with "chordd token --for client:NAME" or "--for operator:NAME".`)
+		return nil, cli.Usagef("login: this is a join token for servers, and cannot be used to log in").
+			WithHint(`Create a login token with "chordd token --for client:NAME" or "--for operator:NAME".`)
 	}
 	return as, nil
 }
@@ -150,7 +150,7 @@ func (a *app) readToken(ctx context.Context) (*access.Context, error) {
 // maxTokenText is more than any token has.
 const maxTokenText = 64 << 10
 
-// readHidden reads a line from a terminal that does not show it. If ctx ends before, the terminal is as it was.
+// readHidden reads a line from a terminal without echo. If ctx ends first, it restores the terminal.
 func readHidden(ctx context.Context, f *os.File) (string, error) {
 	terminal := int(f.Fd())
 	before, err := term.GetState(terminal)

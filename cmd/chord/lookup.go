@@ -24,16 +24,16 @@ func newLookup(a *app) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "lookup KEY",
-		Short: "Find the nodes that hold a key",
-		Long: `Find the node that owns a key, and those with the other copies, by the ring's own protocol: from node to node,
-each closer to the key.
+		Short: "Find a key's owner and replicas",
+		Long: `Run a Chord lookup to find the virtual node that owns a key, and the key's other replicas. Each hop
+reaches a virtual node closer to the key. --trace prints every hop.
 
-The key need not exist: its place follows from its name, and keys with one {tag} lie side by side
-unless the ring is an older one. --trace shows every call on the way.
+The key does not have to exist, because its position on the ring is a hash of its name. Keys that
+share a {tag} are stored together, except on rings created by older versions.
 
-With --style recursive it is the process at --server that looks the key up: each node calls the
-next, and the owner answers the process. Of such a call only the node that made it knows how
-long it took.`,
+By default the lookup is iterative: chord contacts each hop itself. With --style recursive, the
+server at --server starts the lookup, each virtual node forwards it to the next, and the owner
+responds to that server. The trace then has no round-trip times for forwarded hops.`,
 		Example: `  chord lookup hello
   chord lookup hello --trace
   chord lookup hello --trace --style recursive
@@ -52,8 +52,8 @@ long it took.`,
 		},
 	}
 	key.add(cmd)
-	cmd.Flags().BoolVar(&trace, "trace", false, "show each hop: node, address, arc, round-trip time")
-	cmd.Flags().StringVar(&style, "style", node.Iterative.String(), "iterative or recursive: who calls the next node, the one that asks or the one before")
+	cmd.Flags().BoolVar(&trace, "trace", false, "print each hop: virtual node, server, round-trip time and result")
+	cmd.Flags().StringVar(&style, "style", node.Iterative.String(), "iterative (chord contacts each hop) or recursive (each hop forwards the lookup)")
 	cli.CompleteWith(cmd, "style", node.Iterative.String(), node.Recursive.String())
 	return cmd
 }
@@ -129,12 +129,12 @@ func (a *app) lookup(ctx context.Context, key []byte, style node.Style, trace bo
 		if trace {
 			a.printHops(t)
 		}
-		fmt.Fprintf(a.Page(), "key %s is at %s\n", format.QuoteKey(key), t.ID)
-		fmt.Fprintf(a.Page(), "owner    %s  %s  arc %s\n", t.Owner.Self.ID.Short(), t.Owner.Self.Addr, t.Owner.Arc())
+		fmt.Fprintf(a.Page(), "key %s hashes to %s\n", format.QuoteKey(key), t.ID)
+		fmt.Fprintf(a.Page(), "owner    %s  %s  key range %s\n", t.Owner.Self.ID.Short(), t.Owner.Self.Addr, t.Owner.Arc())
 		for _, r := range t.Group[min(1, len(t.Group)):] {
-			fmt.Fprintf(a.Page(), "copy     %s  %s\n", r.ID.Short(), r.Addr)
+			fmt.Fprintf(a.Page(), "replica  %s  %s\n", r.ID.Short(), r.Addr)
 		}
-		a.Printf("found in %s with %s\n", roundDuration(t.Elapsed), cli.Plural(int64(len(t.Hops)), "call"))
+		a.Printf("found in %s with %s\n", roundDuration(t.Elapsed), cli.Plural(int64(len(t.Hops)), "RPC"))
 		return nil
 	})
 }
@@ -191,27 +191,30 @@ func lookupResult(key []byte, t rpc.Trace) lookupJSON {
 	return out
 }
 
-// printHops shows the calls of a lookup in order.
+// printHops prints the RPCs of a lookup in order. Key ranges are left to -o json, so that the table fits 80 columns.
 func (a *app) printHops(t rpc.Trace) {
+	if len(t.Hops) == 0 {
+		if !t.Owner.Self.IsZero() { // otherwise the lookup failed before its first hop
+			fmt.Fprintf(a.Page(), "no hops: %s owns the key itself\n", t.Owner.Self.Addr)
+		}
+		return
+	}
 	tw := a.Page().Columns()
-	fmt.Fprintln(tw, "hop\tnode\taddress\tarc\trtt\tanswer")
+	fmt.Fprintln(tw, "hop\tvnode\tserver\trtt\tresult")
 	for i, h := range t.Hops {
-		id, arc, rtt := h.Node.ID.Short(), "-", "-"
+		id, rtt := h.Node.ID.Short(), "-"
 		if h.Node.ID.IsZero() {
 			id = "?"
-		}
-		if h.Arc != (ring.Arc{}) {
-			arc = h.Arc.String()
 		}
 		if h.RTT > 0 {
 			rtt = roundDuration(h.RTT)
 		}
-		fmt.Fprintf(tw, "%d\t%s\t%s\t%s\t%s\t%s\n", i+1, id, h.Node.Addr, arc, rtt, hopAnswer(h))
+		fmt.Fprintf(tw, "%d\t%s\t%s\t%s\t%s\n", i+1, id, h.Node.Addr, rtt, hopResult(h))
 	}
 	tw.Flush()
 }
 
-func hopAnswer(h rpc.Hop) string {
+func hopResult(h rpc.Hop) string {
 	switch {
 	case h.Err != nil:
 		return "failed: " + h.Err.Error()
@@ -222,5 +225,5 @@ func hopAnswer(h rpc.Hop) string {
 	case h.Covered:
 		return "knows the owner"
 	}
-	return "knows closer nodes"
+	return "knows closer vnodes"
 }

@@ -65,7 +65,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	}
 	f := a.enrich(ctx, explain(err))
 	if servers, _ := a.LookupEnv(cli.EnvName(program, "server")); servers != "" && f.Code == "UNAVAILABLE" && !slices.ContainsFunc(args, namesServer) {
-		f.Hint = "CHORD_SERVER names this address. " + f.Hint
+		f.Hint = "This address comes from CHORD_SERVER. " + f.Hint
 	}
 	return a.Fail(f, program, args)
 }

@@ -22,14 +22,15 @@ func newLeave(a *app) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:        "leave",
-		Short:      "Make a process hand over its data, leave the ring and stop",
+		Short:      "Hand off a server's data and remove it from the ring",
 		SuggestFor: []string{"stop", "shutdown"},
-		Long: `Make the process at --server hand over all it holds, leave the ring and stop. Every key keeps
-its copies. If nobody can take what it holds, it serves on.
+		Long: `Make the server at --server hand off its data, leave the ring, and stop. Its replicas move to other
+servers first. If no other server can take them, the command fails and the server keeps running.
 
-Started again, as by systemd or Kubernetes, it stays out of the ring until --undo lets it in.
+If the server is restarted, for example by systemd or Kubernetes, it stays out of the ring until you
+run this command with --undo.
 
-A process that is only restarted need not leave: stop it with SIGTERM and start it again.`,
+A server does not need to leave for a restart. Stop it with SIGTERM and start it again.`,
 		Example: `  chord leave --server 10.0.0.3:7400
   chord leave --server 10.0.0.3:7400 --yes --wait 1h
   chord leave --server 10.0.0.3:7400 --undo`,
@@ -44,9 +45,9 @@ A process that is only restarted need not leave: stop it with SIGTERM and start 
 			return a.leave(cmd.Context(), yes, wait)
 		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().BoolVar(&undo, "undo", false, "let a process in again that has left")
-	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "how long the hand-over may take")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&undo, "undo", false, "let a server that has left rejoin the ring")
+	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "timeout for the handoff")
 	return cmd
 }
 
@@ -56,18 +57,18 @@ func (a *app) leave(ctx context.Context, yes bool, wait time.Duration) error {
 	}
 	return a.withAdmin(ctx, func(ctx context.Context, c adminConn) error {
 		s := c.status
-		if err := a.confirm(s, yes, "It will hand over its data, leave the ring and stop."); err != nil {
+		if err := a.confirm(s, yes, "This server will hand off its data, leave the ring, and stop."); err != nil {
 			return err
 		}
 		start := time.Now()
 		if _, err := call(ctx, c, "leave", wait, c.Leave, &chordv1.LeaveRequest{}); err != nil {
 			return leaveError(s, err, time.Since(start))
 		}
-		return a.done(s, "left", fmt.Sprintf("%s has left the ring after %s", s.GetAddr(), roundDuration(time.Since(start))))
+		return a.done(s, "left", fmt.Sprintf("%s left the ring after %s", s.GetAddr(), roundDuration(time.Since(start))))
 	})
 }
 
-// rejoin has a process join the ring again that has left it.
+// rejoin makes a server that has left the ring join it again.
 func (a *app) rejoin(ctx context.Context) error {
 	if err := a.checkNamed(); err != nil {
 		return err
@@ -75,12 +76,12 @@ func (a *app) rejoin(ctx context.Context) error {
 	return a.withAdmin(ctx, func(ctx context.Context, c adminConn) error {
 		s := c.status
 		if s.GetReady() || s.GetOutside() == "" { // one of an older version would take this for a leave
-			return &cli.Failure{Exit: cli.ExitPrecondition, Code: "CONDITION", Message: s.GetAddr() + " has not left the ring: there is nothing to undo"}
+			return &cli.Failure{Exit: cli.ExitPrecondition, Code: "CONDITION", Message: s.GetAddr() + " has not left the ring, so there is nothing to undo"}
 		}
 		if _, err := call(ctx, c, "leave", a.globals.timeout, c.Leave, &chordv1.LeaveRequest{Undo: true}); err != nil {
 			return err
 		}
-		return a.done(s, "joining", s.GetAddr()+" joins the ring again")
+		return a.done(s, "joining", s.GetAddr()+" is rejoining the ring")
 	})
 }
 
@@ -90,12 +91,12 @@ func leaveError(s *chordv1.StatusResponse, err error, after time.Duration) error
 	f := explain(err)
 	if f.Code == "CONSISTENCY" {
 		f.Retryable = false
-		f.Hint = "It serves on. To stop it without leaving, use Ctrl-C or SIGTERM: it keeps its data, and its place in the ring."
+		f.Hint = "The server is still running. To stop it without leaving, use Ctrl-C or SIGTERM; it then keeps its data and its position on the ring."
 	}
 	if f.Code == "UNAVAILABLE" {
 		f.Exit, f.Code, f.Retryable, f.Attempted = cli.ExitUnknown, "OUTCOME_UNKNOWN", false, nil
-		f.Message = fmt.Sprintf("leave: the connection broke after %s: it is unknown whether %s has left", roundDuration(after), s.GetAddr())
-		f.Hint = `"chord ring" at another process shows whether it has.`
+		f.Message = fmt.Sprintf("leave: the connection broke after %s, so %s may or may not have left", roundDuration(after), s.GetAddr())
+		f.Hint = `To find out, run "chord ring" against another server.`
 	}
 	return f
 }
@@ -104,16 +105,16 @@ func newDrain(a *app) *cobra.Command {
 	var yes, undo bool
 	cmd := &cobra.Command{
 		Use:   "drain",
-		Short: "Make a process refuse clients, so that they go elsewhere",
-		Long: `Make the process at --server refuse new operations of clients, for maintenance. It stays a
-member of the ring and holds its data; --undo makes it take clients again.`,
+		Short: "Make a server reject clients, for maintenance",
+		Long: `Make the server at --server reject new client requests, so that clients move to other servers. It
+stays in the ring and keeps its data. --undo makes it accept clients again.`,
 		Example: `  chord drain --server 10.0.0.3:7400
   chord drain --server 10.0.0.3:7400 --undo`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.drain(cmd.Context(), yes, undo) },
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().BoolVar(&undo, "undo", false, "take clients again")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
+	cmd.Flags().BoolVar(&undo, "undo", false, "accept clients again")
 	return cmd
 }
 
@@ -124,16 +125,16 @@ func (a *app) drain(ctx context.Context, yes, undo bool) error {
 	return a.withAdmin(ctx, func(ctx context.Context, c adminConn) error {
 		// To take clients again harms nobody.
 		s := c.status
-		if err := a.confirm(s, yes || undo, "It will refuse clients until it is told otherwise or restarted."); err != nil {
+		if err := a.confirm(s, yes || undo, `This server will reject clients until you run "chord drain --undo" or restart it.`); err != nil {
 			return err
 		}
 		if _, err := call(ctx, c, "drain", a.globals.timeout, c.Drain, &chordv1.DrainRequest{Undo: undo}); err != nil {
 			return err
 		}
 		if undo {
-			return a.done(s, "undrained", s.GetAddr()+" takes clients again")
+			return a.done(s, "undrained", s.GetAddr()+" is accepting clients again")
 		}
-		return a.done(s, "drained", s.GetAddr()+" refuses clients")
+		return a.done(s, "drained", s.GetAddr()+" is rejecting clients")
 	})
 }
 
@@ -144,14 +145,14 @@ func (a *app) confirm(s *chordv1.StatusResponse, yes bool, consequence string) e
 		return nil
 	}
 	if !a.stdinTTY {
-		return cli.Usagef("this needs to be confirmed, and standard input is no terminal").WithHint("Say --yes.")
+		return cli.Usagef("this command requires confirmation, but standard input is not a terminal").WithHint("Add --yes to confirm.")
 	}
 	share := 0.0
 	for _, n := range s.GetNodes() {
 		share += n.GetShare()
 	}
-	fmt.Fprintf(a.ErrPage(), "%s: %s, %.2f%% of the ring, %s, %s.\n%s\nGo on? [y/N] ", s.GetAddr(), cli.Plural(int64(len(s.GetNodes())), "node"), 100*share,
-		storeText(s), pluralReplicas(int64(s.GetReplicas()))+" of a key", consequence)
+	fmt.Fprintf(a.ErrPage(), "%s: %s, %.2f%% of the ring, %s, %s.\n%s\nContinue? [y/N] ", s.GetAddr(), cli.Plural(int64(len(s.GetNodes())), "virtual node"), 100*share,
+		storeText(s), pluralReplicas(int64(s.GetReplicas()))+" per key", consequence)
 	answer, err := bufio.NewReader(a.stdin).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
@@ -160,7 +161,7 @@ func (a *app) confirm(s *chordv1.StatusResponse, yes bool, consequence string) e
 	case "y", "yes":
 		return nil
 	}
-	return &cli.Failure{Exit: cli.ExitOther, Code: "NOT_CONFIRMED", Message: "not confirmed: nothing was done"}
+	return &cli.Failure{Exit: cli.ExitOther, Code: "NOT_CONFIRMED", Message: "not confirmed; nothing was done"}
 }
 
 // done reports what a process was made to do.

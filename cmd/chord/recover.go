@@ -22,15 +22,17 @@ func newRecover(a *app) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Open keys of which most copies are lost for good",
-		Long: `Keys are closed while too few of the processes that keep them take part: "chord status" at the
-process that should serve them names who is missed. They open by themselves when enough of
-those are back, with all that was written.
+		Short: "Make keys available after a permanent loss of quorum",
+		Long: `Keys are unavailable while their replica set has no quorum. "chord status" on the server that should
+own them lists the missing replicas. When enough of those return, the keys become available
+automatically and no data is lost.
 
-If they are lost for good, this makes the process at --server go on with the newest copies that
-are left. What only the missed ones have is lost: writes that were acknowledged while those that
-are left were away, and, if the missed ones are alive and cut off, all that they acknowledge
-there. It shows what is concerned, and asks, before anything happens.`,
+If the missing servers are permanently lost, this command makes the server at --server continue with
+the newest data on the surviving replicas. THIS CAN LOSE ACKNOWLEDGED WRITES. Any write that reached
+only the missing servers is lost. If they are in fact running behind a network partition, so is
+every write that they acknowledge there.
+
+The command shows the affected keys and asks for confirmation first.`,
 		Example: `  chord recover --server 10.0.0.3:7400
   chord recover --server 10.0.0.3:7400 --arc 00..80 --yes`,
 		Args: cli.NoArgs,
@@ -48,9 +50,9 @@ there. It shows what is concerned, and asks, before anything happens.`,
 			return a.recover(cmd.Context(), within, yes, wait)
 		},
 	}
-	cmd.Flags().StringVar(&arc, "arc", "", "only what lies on the ring behind the identifier `AFTER..THROUGH` and up to the other, of which the first digits are enough")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "how long it may take to copy the records to those that are left")
+	cmd.Flags().StringVar(&arc, "arc", "", "recover only the key range `AFTER..THROUGH`: two hex IDs, padded with trailing zeros")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
+	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "timeout for copying records to the surviving servers")
 	return cmd
 }
 
@@ -60,21 +62,21 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 		closed := slices.DeleteFunc(slices.Clone(s.GetClosed()), func(c *chordv1.ClosedArc) bool { return len(arcOfWire(c.GetArc()).Overlap(within)) == 0 })
 		if len(closed) == 0 {
 			return &cli.Failure{
-				Exit: cli.ExitPrecondition, Code: "NOTHING_CLOSED", Message: fmt.Sprintf("recover: no keys of %s are closed there: nothing was done", s.GetAddr()),
-				Hint: `"chord status" of the process that should serve a key says whether it is: "chord lookup KEY" names that.`,
+				Exit: cli.ExitPrecondition, Code: "NOTHING_CLOSED", Message: fmt.Sprintf("recover: %s has no unavailable keys to recover; nothing was done", s.GetAddr()),
+				Hint: `Find the key's owner with "chord lookup KEY", then run "chord status" against that server.`,
 			}
 		}
 		if !yes {
 			a.showClosed(s.GetAddr(), closed)
 		}
-		if err := a.confirm(s, yes, "It will go on without the missing ones, also if they are alive."); err != nil {
+		if err := a.confirm(s, yes, "This server will continue without the missing servers, even if they are still running."); err != nil {
 			return err
 		}
 		request := &chordv1.RecoverRequest{Within: &chordv1.Arc{After: within.After[:], Through: within.Through[:]}}
 		if _, err := call(ctx, c, "recover", wait, c.Recover, request); err != nil {
 			return err
 		}
-		return a.done(s, "recovered", s.GetAddr()+" serves its keys again")
+		return a.done(s, "recovered", s.GetAddr()+" is serving its keys again")
 	})
 }
 
@@ -91,6 +93,6 @@ func (a *app) showClosed(addr string, closed []*chordv1.ClosedArc) {
 	if share < 0.9999 {
 		keys = fmt.Sprintf("%.1f%% of all keys", 100*share)
 	}
-	a.Note("%s are closed. Missing: %s.\n%s has %s of these keys; what only the missing ones have will be lost.",
+	a.Note("%s are unavailable. Missing servers: %s.\n%s holds %s for these keys. Data that exists only on the missing servers will be lost.",
 		keys, strings.Join(slices.Compact(missed), ", "), addr, cli.Plural(records, "record"))
 }

@@ -22,15 +22,15 @@ func newRepair(a *app) *cobra.Command {
 	var arc string
 	cmd := &cobra.Command{
 		Use:   "repair",
-		Short: "Copy missing data now",
-		Long: `Make the process at --server compare the keys that it owns with their copies elsewhere, and exchange
-what one side lacks. That happens by itself half a second after each change of the ring, and
-every minute ("chordd --repair-interval"); this does it now, shows what came of it, and fails
-if a copy does not agree in the end. Where one is just leaving, starting or dead, it tries
-again for some seconds.
+		Short: "Synchronize a server's replicas now",
+		Long: `Make the server at --server compare the key ranges that it owns with their other replicas, and
+exchange any missing records. This anti-entropy repair also runs automatically, half a second after
+each membership change and once a minute ("chordd --repair-interval").
 
-It is limited like any other repair ("chordd --repair-rate"). Ctrl-C ends it; what was repaired
-until then stays so.`,
+The command prints the results, and fails if a replica is still out of sync at the end. It retries
+for a few seconds if a replica is leaving, starting or down.
+
+"chordd --repair-rate" limits its speed. Ctrl-C stops the repair and keeps the progress made so far.`,
 		Example: `  chord repair
   chord repair --server 10.0.0.3:7400 --arc 00..80
   for s in 10.0.0.1:7400 10.0.0.2:7400; do chord repair --server $s -o json; done`,
@@ -47,7 +47,7 @@ until then stays so.`,
 			return a.repair(cmd.Context(), request)
 		},
 	}
-	cmd.Flags().StringVar(&arc, "arc", "", "only what lies on the ring behind the identifier `AFTER..THROUGH` and up to the other, of which the first digits are enough")
+	cmd.Flags().StringVar(&arc, "arc", "", "repair only the key range `AFTER..THROUGH`: two hex IDs, padded with trailing zeros")
 	return cmd
 }
 
@@ -60,7 +60,7 @@ func parseArc(s string) (ring.Arc, error) {
 	after, err1 := parse(first)
 	through, err2 := parse(last)
 	if !ok || first == "" || last == "" || err1 != nil || err2 != nil {
-		return ring.Arc{}, errors.New("want AFTER..THROUGH, two identifiers of up to 40 hexadecimal digits, for example 00..80")
+		return ring.Arc{}, errors.New("want AFTER..THROUGH, two IDs of up to 40 hex digits, such as 00..80")
 	}
 	return ring.Arc{After: after, Through: through}, nil
 }
@@ -90,8 +90,8 @@ func (a *app) repair(ctx context.Context, request *chordv1.RepairRequest) error 
 		if err != nil && len(report.Comparisons) == 0 {
 			if len(c.status.GetClosed()) > 0 {
 				return (&cli.Failure{
-					Exit: cli.ExitPrecondition, Code: "CLOSED", Message: "repair: the keys of " + c.status.GetAddr() + " are closed, so there is nothing to compare",
-				}).WithHint(`"chord doctor" says who is missing.`)
+					Exit: cli.ExitPrecondition, Code: "CLOSED", Message: "repair: the keys of " + c.status.GetAddr() + " are unavailable (no quorum), so they cannot be repaired",
+				}).WithHint(`Run "chord doctor" to see which servers are missing.`)
 			}
 			return c.failure(ctx, "repair", start, err)
 		}
@@ -109,8 +109,8 @@ func (a *app) repair(ctx context.Context, request *chordv1.RepairRequest) error 
 		if down, alive := report.unreachable(), int64(members(c.status.GetGossip())); len(down) > 0 && alive > 0 && alive < int64(c.status.GetReplicas()) {
 			return (&cli.Failure{
 				Exit: cli.ExitPrecondition, Code: "FEW_PROCESSES",
-				Message: fmt.Sprintf("repair: nobody can take the copies of %s: there are %s for %s", strings.Join(down, ", "), pluralServers(int(alive)), pluralReplicas(int64(c.status.GetReplicas()))),
-			}).WithHint("Start it again, or one more in its place.")
+				Message: fmt.Sprintf("repair: no server can take over the replicas of %s: the ring has only %s for %s", strings.Join(down, ", "), pluralServers(int(alive)), pluralReplicas(int64(c.status.GetReplicas()))),
+			}).WithHint("Restart that server, or add a replacement.")
 		}
 		return c.failure(ctx, "repair", start, err)
 	})
@@ -165,7 +165,7 @@ func (r *repairReportJSON) add(m *chordv1.RepairedArc) {
 	}
 }
 
-// unreachable returns the addresses of those who did not answer.
+// unreachable returns the addresses of the replicas that did not respond.
 func (r *repairReportJSON) unreachable() (addrs []string) {
 	for _, c := range r.Comparisons {
 		if strings.Contains(c.Error, node.ErrUnreachable.Error()) {
@@ -178,12 +178,12 @@ func (r *repairReportJSON) unreachable() (addrs []string) {
 
 func (a *app) printRepair(r repairReportJSON) {
 	tw := a.Page().Columns()
-	fmt.Fprintln(tw, "arc\tcompared with\tsent\treceived\tresult")
+	fmt.Fprintln(tw, "key range\treplica\tsent\treceived\tresult")
 	for _, c := range r.Comparisons {
 		if slices.Contains(r.unreachable(), c.Peer.Addr) {
 			continue // said below
 		}
-		result := "equal"
+		result := "in sync"
 		switch {
 		case c.Error != "":
 			result = c.Error
@@ -194,7 +194,7 @@ func (a *app) printRepair(r repairReportJSON) {
 	}
 	tw.Flush()
 	for _, addr := range r.unreachable() {
-		a.Printf("%s does not answer\n", addr)
+		a.Printf("%s is not responding\n", addr)
 	}
 	fmt.Fprintf(a.Page(), "%s, %s sent, %s received, after %s\n", cli.Plural(int64(len(r.Comparisons)), "comparison"), cli.Plural(r.Sent, "record"),
 		cli.GroupDigits(r.Received), roundDuration(time.Duration(r.Seconds*float64(time.Second))))
@@ -219,26 +219,26 @@ func repairResult(s *chordv1.RepairStatus) repairJSON {
 	}
 }
 
-// repairText says in a line where repair stands. What a process compares that is no member yet is the share that it
-// will have.
+// repairText summarizes the state of repair in one line. A server that has not joined yet is copying its future key
+// ranges.
 func repairText(status *chordv1.StatusResponse) string {
 	s := status.GetRepair()
 	if s == nil {
-		return "not yet"
+		return "not started"
 	}
-	parts := []string{"all copies agree"}
+	parts := []string{"all replicas are in sync"}
 	member := slices.ContainsFunc(status.GetNodes(), (*chordv1.NodeStatus).GetServing)
 	switch {
 	case !member:
-		parts[0] = "has no place in the ring yet"
+		parts[0] = "has not joined the ring yet"
 	case underReplicated(status.GetGossip(), status.GetReplicas()):
-		parts[0] = "the copies that are left agree: stop no other process"
+		parts[0] = "the remaining replicas are in sync; do not stop another server"
 	}
 	if s.GetBehind() > 0 {
-		parts[0] = cli.Plural(int64(s.GetBehind()), "arc") + " behind"
+		parts[0] = cli.Plural(int64(s.GetBehind()), "key range") + " out of sync"
 	}
 	if s.GetHeld() > 0 {
-		held := cli.Plural(int64(s.GetHeld()), "arc") + " with a copy away, made again in " + roundDuration(time.Duration(s.GetHeldMs())*time.Millisecond)
+		held := cli.Plural(int64(s.GetHeld()), "key range") + " missing a replica, re-replicating in " + roundDuration(time.Duration(s.GetHeldMs())*time.Millisecond)
 		if s.GetBehind() == 0 {
 			parts[0] = held
 		} else {
@@ -247,7 +247,7 @@ func repairText(status *chordv1.StatusResponse) string {
 	}
 	switch {
 	case s.GetComparing() > 0 && !member:
-		parts[0] = "copies its share before it joins"
+		parts[0] = "copying its key ranges before joining"
 	case s.GetComparing() > 0:
 		parts = append(parts, fmt.Sprintf("%d being compared", s.GetComparing()))
 	}

@@ -21,13 +21,14 @@ func newRing(a *app) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:        "ring",
-		Short:      "Show all nodes of the ring",
+		Short:      "Show all virtual nodes in the ring",
 		SuggestFor: []string{"nodes", "members", "peers", "cluster"},
-		Long: `Walk round the ring and show every node: its arc's share of the ring, its predecessor, and
-whether its successor and predecessor are the nodes that should be. Right after a change a few
-are not; the ring mends them within seconds.
+		Long: `Walk the ring and list every virtual node (vnode) with its server, its share of the key space, its
+predecessor and its successor. The last column says whether those two pointers are correct. A few
+may be wrong right after a membership change; stabilization fixes them within seconds.
 
---svg draws the ring: a dot a node and the arc it owns, in the color of its process.`,
+--svg draws the ring, with a dot for each virtual node and an arc for its key range, colored by
+server.`,
 		Example: `  chord ring
   chord ring --svg ring.svg
   chord ring -o json | jq '.nodes[] | select(.error)'
@@ -35,8 +36,8 @@ are not; the ring mends them within seconds.
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.ring(cmd.Context(), svg, check) },
 	}
-	cmd.Flags().StringVar(&svg, "svg", "", "draw the ring to `file`; - is standard output")
-	cmd.Flags().BoolVar(&check, "check", false, "exit code 9 if a node does not answer or has a wrong neighbor")
+	cmd.Flags().StringVar(&svg, "svg", "", "write an SVG image of the ring to `file` (- for standard output)")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with code 9 if a virtual node is unresponsive or has a wrong neighbor")
 	return cmd
 }
 
@@ -74,7 +75,7 @@ func pictureOf(members []rpc.Member) ringPicture {
 	for _, m := range members {
 		n := ringNode{Member: m}
 		if m.Err != nil {
-			p.problems = append(p.problems, fmt.Sprintf("%v does not answer: %v", m.Node, m.Err))
+			p.problems = append(p.problems, fmt.Sprintf("%v is not responding: %v", m.Node, m.Err))
 			p.nodes = append(p.nodes, n)
 			continue
 		}
@@ -87,10 +88,10 @@ func pictureOf(members []rpc.Member) ringPicture {
 		n.share = m.View.Arc().Share()
 		n.predOK, n.succOK = m.View.Pred.ID == before.ID, succ.ID == next.ID
 		if !n.predOK {
-			p.problems = append(p.problems, fmt.Sprintf("%v has predecessor %v, not %v", m.Node, m.View.Pred, before))
+			p.problems = append(p.problems, fmt.Sprintf("%v has predecessor %v, but should have %v", m.Node, m.View.Pred, before))
 		}
 		if !n.succOK {
-			p.problems = append(p.problems, fmt.Sprintf("%v has successor %v, not %v", m.Node, succ, next))
+			p.problems = append(p.problems, fmt.Sprintf("%v has successor %v, but should have %v", m.Node, succ, next))
 		}
 		p.nodes = append(p.nodes, n)
 		p.count(n)
@@ -151,17 +152,17 @@ func (a *app) writeSVG(path string, p ringPicture) error {
 	if a.JSON() {
 		return a.PrintJSON(p.json())
 	}
-	a.Printf("%s: %s of %s\n", path, cli.Plural(int64(len(p.nodes)), "node"), pluralServers(len(p.processes)))
+	a.Printf("%s: %s on %s\n", path, cli.Plural(int64(len(p.nodes)), "virtual node"), pluralServers(len(p.processes)))
 	return nil
 }
 
 func (a *app) printRing(p ringPicture) {
 	st := a.StyleFor(a.StdoutTTY)
 	tw := a.Page().Columns()
-	fmt.Fprintln(tw, "node\taddress\tshare\tpredecessor\tsuccessor\t")
+	fmt.Fprintln(tw, "vnode\tserver\tshare\tpredecessor\tsuccessor\tstate")
 	for _, n := range p.nodes {
 		if n.Err != nil {
-			fmt.Fprintf(tw, "%s\t%s\t-\t-\t-\t%s\n", n.Node.ID.Short(), n.Node.Addr, st.Red("does not answer"))
+			fmt.Fprintf(tw, "%s\t%s\t-\t-\t-\t%s\n", n.Node.ID.Short(), n.Node.Addr, st.Red("not responding"))
 			continue
 		}
 		succ := n.Node
@@ -171,11 +172,11 @@ func (a *app) printRing(p ringPicture) {
 		state := st.Green("ok")
 		switch {
 		case !n.predOK && !n.succOK:
-			state = st.Red("wrong neighbors")
+			state = st.Red("bad neighbors")
 		case !n.predOK:
-			state = st.Red("wrong predecessor")
+			state = st.Red("bad predecessor")
 		case !n.succOK:
-			state = st.Red("wrong successor")
+			state = st.Red("bad successor")
 		}
 		fmt.Fprintf(tw, "%s\t%s\t%.2f%%\t%s\t%s\t%s\n", n.Node.ID.Short(), n.Node.Addr, 100*n.share,
 			n.View.Pred.ID.Short(), succ.ID.Short(), state)
@@ -195,7 +196,7 @@ func (a *app) printRing(p ringPicture) {
 }
 
 func printProcesses(tw *cli.Columns, processes []ringProcess) {
-	fmt.Fprintln(tw, "process\tnodes\tshare")
+	fmt.Fprintln(tw, "server\tvnodes\tshare")
 	for _, q := range processes {
 		fmt.Fprintf(tw, "%s\t%d\t%.2f%%\n", q.addr, q.nodes, 100*q.share)
 	}

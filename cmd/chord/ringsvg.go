@@ -58,7 +58,7 @@ func writeRingSVG(w io.Writer, p ringPicture) error {
 	width := svgDiameter + svgLegendWide
 	s.line(`<?xml version="1.0" encoding="UTF-8"?>`)
 	s.line(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" role="img">`, width, height, width, height)
-	s.line(`<title>Chord ring: %s, %s</title>`, cli.Plural(int64(len(p.nodes)), "node"), pluralServers(len(p.processes)))
+	s.line(`<title>Chord ring: %s, %s</title>`, cli.Plural(int64(len(p.nodes)), "virtual node"), pluralServers(len(p.processes)))
 	s.line(`<style>%s</style>`, svgStyle)
 	s.line(`<circle class="rail" cx="%g" cy="%g" r="%g"/>`, svgCenter, svgCenter, svgRadius)
 	for _, n := range p.nodes {
@@ -112,9 +112,9 @@ func (s svgWriter) dot(n ringNode, color string) {
 
 // tooltip says what is known of a node to who points at it.
 func (s svgWriter) tooltip(n ringNode) {
-	text := fmt.Sprintf("%v does not answer: %v", n.Node, n.Err)
+	text := fmt.Sprintf("%v is not responding: %v", n.Node, n.Err)
 	if n.Err == nil {
-		text = fmt.Sprintf("node %s\nat %s\nowns %.2f%%\npredecessor %v", n.Node.ID, n.Node.Addr, 100*n.share, n.View.Pred)
+		text = fmt.Sprintf("virtual node %s\non %s\nowns %.2f%%\npredecessor %v", n.Node.ID, n.Node.Addr, 100*n.share, n.View.Pred)
 	}
 	s.line(`<title>%s</title>`, html.EscapeString(text))
 }
@@ -143,19 +143,19 @@ func (s svgWriter) middle(p ringPicture) {
 		s.line(`<text class="%s" x="%g" y="%g" font-size="%g" text-anchor="middle">%s</text>`, class, svgCenter, svgCenter+dy, size,
 			html.EscapeString(content))
 	}
-	text(-14, 30, "", cli.Plural(int64(len(p.nodes)), "node"))
-	text(14, 17, "quiet", "in "+pluralServers(len(p.processes)))
+	text(-14, 30, "", cli.Plural(int64(len(p.nodes)), "virtual node"))
+	text(14, 17, "quiet", "on "+pluralServers(len(p.processes)))
 	if len(p.problems) > 0 {
 		text(44, 15, "bad", cli.Plural(int64(len(p.problems)), "problem"))
 		return
 	}
-	text(44, 15, "quiet", "all neighbors as they should be")
+	text(44, 15, "quiet", "all neighbors are correct")
 }
 
 func (s svgWriter) legend(p ringPicture) {
 	x := svgDiameter + 10
-	s.line(`<text x="%g" y="60" font-size="17">Processes</text>`, x)
-	s.line(`<text class="quiet" x="%g" y="82" font-size="12">address, nodes, share of the ring</text>`, x)
+	s.line(`<text x="%g" y="60" font-size="17">Servers</text>`, x)
+	s.line(`<text class="quiet" x="%g" y="82" font-size="12">address, virtual nodes, share of the ring</text>`, x)
 	for i, q := range p.processes {
 		y := svgLegendHead + svgLegendLine*float64(i+1)
 		s.line(`<rect x="%g" y="%g" width="14" height="14" rx="4" fill="%s"/>`, x, y-12, p.color(q.addr))
@@ -186,9 +186,4 @@ func onCircle(degrees, radius float64) (x, y float64) {
 	return svgCenter + radius*sin, svgCenter - radius*cos
 }
 
-func pluralServers(n int) string {
-	if n == 1 {
-		return "1 process"
-	}
-	return fmt.Sprintf("%s processes", cli.GroupDigits(int64(n)))
-}
+func pluralServers(n int) string { return cli.Plural(int64(n), "server") }

@@ -133,7 +133,7 @@ func TestPictureFindsProblems(t *testing.T) {
 	if got, want := w.chord(t, "ring", "--check"), cli.ExitUnhealthy; got != want {
 		t.Errorf("ring --check: exit code: got %d, want %d", got, want)
 	}
-	if got, want := w.out.String(), "does not answer"; !strings.Contains(got, want) {
+	if got, want := w.out.String(), "not responding"; !strings.Contains(got, want) {
 		t.Errorf("ring: got %q, want %q in it", got, want)
 	}
 }

@@ -15,29 +15,40 @@ const program = "chord"
 // groupOperate is the group of the overview that has what is in no other.
 const groupOperate = "operate"
 
-const rootLong = `chord reads and writes keys on a Chord ring, shows the ring, and measures it.
+const rootLong = `chord is the command-line client for a Chord ring. It reads and writes keys, inspects and operates
+servers, and runs benchmarks.
 
-Any process of the ring will do as --server: chord learns the others from it.
+--server can be any server in the ring; chord discovers the others from it.
 
-  chordd --dev                      start a ring of five processes on this machine, in another shell
-  chord put hello world             store a value
-  chord get hello                   read it
-  chord lookup hello --trace        see the way to the nodes that hold it
-  chord ring                        see all nodes
+  chordd --dev                 start five local servers (in another shell)
+  chord put hello world        store a value
+  chord get hello              read it back
+  chord lookup hello --trace   trace the lookup to the key's owner
+  chord ring                   list all virtual nodes
 
-Every flag can be set in the environment: --timeout is CHORD_TIMEOUT, --server is CHORD_SERVER
-(several with commas between).
+Every flag has an environment variable: CHORD_TIMEOUT for --timeout, CHORD_SERVER for --server
+(separate addresses with commas), and so on.
 
-Exit codes: 0 ok, 1 other failure, 2 usage or input that cannot work, 3 not found, 4 condition not
-met (nothing was changed), 5 unavailable (nothing was changed), 6 timeout or outcome unknown,
-7 permission, 8 too few copies answered, 9 unhealthy (doctor, status --check, ring
---check), 130 interrupted. With -o json, errors are JSON on stderr too:
+Exit codes:
+  0    success
+  1    other failure
+  2    invalid usage or input
+  3    key not found
+  4    condition not met; nothing was changed
+  5    unavailable; nothing was changed
+  6    timeout, or the outcome of a write is unknown
+  7    permission denied
+  8    too few replicas responded
+  9    unhealthy (doctor, status --check, ring --check)
+  130  interrupted
+
+With -o json, errors go to standard error as
 {"error":{"code","message","hint","attempted","retryable"}}.`
 
 // newRoot returns the command tree over an app.
 func newRoot(a *app) *cobra.Command {
 	build := readVersion()
-	root := a.Root(&cobra.Command{Use: program, Short: "Read, write, look into and measure a Chord ring", Long: rootLong, Version: build.String()},
+	root := a.Root(&cobra.Command{Use: program, Short: "Read, write, inspect and benchmark a Chord ring", Long: rootLong, Version: build.String()},
 		func(cmd *cobra.Command) error {
 			a.command, a.globals.serverNamed = cmd.Name(), cmd.Flags().Changed("server")
 			return a.globals.check()
@@ -56,13 +67,13 @@ func newRoot(a *app) *cobra.Command {
 	bulk := []*cobra.Command{newMGet(a), newMPut(a), newMDel(a), newImport(a), newExport(a)}
 	cli.AddGroup(root, "data", "Data:", data...)
 	for _, c := range slices.Concat(data, bulk) {
-		c.Flags().DurationVar(&a.globals.wait, "wait", 0, "how long an operation may wait besides for closed keys, most copies of which are away")
+		c.Flags().DurationVar(&a.globals.wait, "wait", 0, "extra time to wait, beyond --timeout, for a key to regain its quorum")
 	}
 	cli.AddGroup(root, "ring", "Ring:", newLookup(a), newRing(a), newStatus(a), newDoctor(a), newDashboard(a))
 	cli.AddGroup(root, "bulk", "Bulk:", bulk...)
-	cli.AddGroup(root, "measure", "Measure:", newBench(a))
+	cli.AddGroup(root, "measure", "Benchmarks:", newBench(a))
 	cli.AddGroup(root, "access", "Access to an encrypted ring:", newLogin(a), newContext(a), newAccess(a), newRevoke(a))
-	cli.AddGroup(root, groupOperate, "Operate:",
+	cli.AddGroup(root, groupOperate, "Operations:",
 		newRepair(a), newRecover(a), newBackup(a), newGCChunks(a), newDrain(a), newLeave(a), a.NewVersion(program, build.String(), build))
 	for _, c := range root.Commands() {
 		switch c.Name() {
@@ -82,7 +93,7 @@ func newRoot(a *app) *cobra.Command {
 	return root
 }
 
-// suggestChordd refuses words that mean the other program, and leaves the rest to run.
+// suggestChordd points the user to chordd for that program's commands, and passes all others to run.
 func suggestChordd(run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		meant := ""
@@ -103,13 +114,13 @@ func suggestChordd(run func(*cobra.Command, []string) error) func(*cobra.Command
 
 func addGlobalFlags(root *cobra.Command, a *app) {
 	f, g := root.PersistentFlags(), &a.globals
-	f.VarP(cli.NewList(&g.servers, "127.0.0.1:7400"), "server", "s", "`host:port` of a process of the ring; repeat it for more")
-	f.StringVar(&g.admin, "admin", "", "`host:port` of a process's admin listener, to operate it there and not at --server")
+	f.VarP(cli.NewList(&g.servers, "127.0.0.1:7400"), "server", "s", "`host:port` of any server in the ring; may be repeated")
+	f.StringVar(&g.admin, "admin", "", "`host:port` of a server's admin port, to use for admin commands instead of --server")
 	a.AddOutputFlag(root)
-	f.DurationVar(&g.timeout, "timeout", 5*time.Second, "how long an operation may take")
-	f.StringVar(&g.consistency, "consistency", "quorum", "copies that must answer: one, quorum or all")
-	f.StringVar(&g.context, "context", "", "who you are to an encrypted ring: `NAME` of a context, or the data directory of a process")
-	f.BoolVar(&g.insecure, "insecure", false, "speak plaintext, also with other machines")
+	f.DurationVar(&g.timeout, "timeout", 5*time.Second, "timeout for each operation")
+	f.StringVar(&g.consistency, "consistency", "quorum", "replicas that must respond: one, quorum or all")
+	f.StringVar(&g.context, "context", "", "credentials for an encrypted ring: a context `NAME`, or a server's data directory")
+	f.BoolVar(&g.insecure, "insecure", false, "connect without encryption, even to other machines")
 	a.AddQuietFlags(root)
 	cli.CompleteWith(root, "consistency", "one", "quorum", "all")
 }

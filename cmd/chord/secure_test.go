@@ -90,10 +90,10 @@ func TestLogin(t *testing.T) {
 	u := newUser(t)
 	pasted := tokenOf(t, ringSecret, loginWith(webGrant), time.Now(), time.Hour)
 	out, _ := u.run(cli.ExitOK, pasted+"\r\n", "login "+addr)
-	if want := `You are client "web" of ring 01000000. Context "01000000" is in use, and kept in ` + u.contexts.Dir() + "/.\n"; out != want {
+	if want := `Logged in as client "web" to ring 01000000. Context "01000000" is now the default, and is saved in ` + u.contexts.Dir() + "/.\n"; out != want {
 		t.Errorf("got %s, want %s", out, want)
 	}
-	if _, errs := u.run(cli.ExitUsage, "", "context 01000000"); !strings.Contains(errs, `"chord context use 01000000" uses it`) {
+	if _, errs := u.run(cli.ExitUsage, "", "context 01000000"); !strings.Contains(errs, `run "chord context use 01000000"`) {
 		t.Errorf("a context in place of a command: %s", errs)
 	}
 	u.run(cli.ExitOK, "", "put app/hello world")
@@ -118,7 +118,7 @@ func TestLogin(t *testing.T) {
 	u.run(cli.ExitOK, "", "context use 01000000")
 	u.refused("PERMISSION", `leave: client "web" may not do this: it takes an operator`, "leave --yes --server "+addr)
 	_, errs = u.run(cli.ExitUsage, "", "leave --yes")
-	wantContains(t, errs, "which process? Name it with --server")
+	wantContains(t, errs, "use --server to say which server")
 	u.run(cli.ExitOK, "", "context remove 01000000")
 	_, errs = u.run(cli.ExitUsage, "", "context use 01000000")
 	wantContains(t, errs, `no context "01000000": there are boss`)
@@ -132,7 +132,7 @@ func TestBadTokens(t *testing.T) {
 		"\n":               "no token",
 		"password":         "the token is damaged: it does not begin with chordj1",
 		good[:83]:          "the token is damaged: 83 characters, want 84",
-		good:               "this token lets a process into the ring",
+		good:               "this is a join token for servers",
 		good + "\n" + good: "the token is damaged",
 	} {
 		_, errs := u.run(cli.ExitUsage, text, "login 127.0.0.1:1")
@@ -162,7 +162,7 @@ func TestPastedTokens(t *testing.T) {
 		lines = lines[1:]
 		return line, nil
 	}
-	if code := a.run(t.Context(), []string{"login", addr}); code != cli.ExitOK || errs.String() != "Token: \nThe rest of it: \nThe rest of it: \n" {
+	if code := a.run(t.Context(), []string{"login", addr}); code != cli.ExitOK || errs.String() != "Token: \nRest of the token: \nRest of the token: \n" {
 		t.Errorf("in a terminal: exit code %d, %q", code, errs)
 	}
 	lines = []string{token[:40], ""}
@@ -217,27 +217,27 @@ func TestRefusals(t *testing.T) {
 		u.refused("PERMISSION", want, line)
 	}
 	u.refused("PERMISSION", `put "x/1": client "web" may write app/ only`, "put x/1 v")
-	u.refused("WRONG_RING", other+` belongs to ring 01090000, context "test" to ring 01000000: choose another with --context, or log in.`,
+	u.refused("WRONG_RING", other+` belongs to ring 01090000, but context "test" belongs to ring 01000000; choose another context with --context, or log in`,
 		"put app/k v --context test --server "+other)
-	u.refused("NO_TLS", plain+` speaks no TLS, and context "test" demands it; nothing was sent.`, "put app/k v --context test --server "+plain)
+	u.refused("NO_TLS", plain+` does not use TLS, but context "test" requires it; nothing was sent`, "put app/k v --context test --server "+plain)
 	out, errs := u.run(cli.ExitPermission, "", "mput app/1=a x/1=b")
 	wantContains(t, out+errs, `put "x/1": client "web" may write app/ only`, "1 of 2 keys failed")
 	_, errs = u.run(cli.ExitPermission, "", "export -")
 	wantContains(t, errs, `client "web" may read app/ only`)
 
-	u.refused(codeLogin, replaced+` has another secret since 2026-12-01 at 08:00:00 UTC: log in again`, "put app/k v --context test --server "+replaced)
-	u.refused(codeLogin, lost+` has another secret than when you logged in: log in again`, "put app/k v --context test --server "+lost)
+	u.refused(codeLogin, replaced+` has changed its secret on 2026-12-01 at 08:00:00 UTC; log in again`, "put app/k v --context test --server "+replaced)
+	u.refused(codeLogin, lost+` has changed its secret since you logged in; log in again`, "put app/k v --context test --server "+lost)
 	_, errs = u.run(cli.ExitPermission, "", "get app/k -o json --context test --server "+ahead)
 	wantContains(t, errs, `"code":"CERTIFICATE"`, "One of the two clocks is wrong.", // today's date may change during the test
-		ahead+" has a certificate from "+day(future.AddDate(0, 0, -1))+" to "+day(future.AddDate(0, 0, 7)))
+		ahead+" has a certificate valid from "+day(future.AddDate(0, 0, -1))+" to "+day(future.AddDate(0, 0, 7)))
 
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, webGrant, time.Now().Add(-time.Hour), time.Hour-3*time.Minute)
 	_, errs = u.run(cli.ExitPermission, "", "get app/k --server "+addr)
 	wantContains(t, errs, "chord: the token ended 3m", `ago: "chordd token" makes a new one`)
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, loginWith(webGrant), time.Now(), time.Hour)
 	u.refused("PERMISSION", `get "app/k": this token is for "chord login" only; a program needs one made with --ttl`, "get app/k --server "+addr)
-	u.refused(codeLogin, replaced+" belongs to ring 01000000, which has another secret since 2026-12-01 at 08:00:00 UTC. "+
-		"The token is older, or of another ring: it takes a new one.", "get app/k --server "+replaced)
+	u.refused(codeLogin, replaced+" belongs to ring 01000000, whose secret was replaced on 2026-12-01 at 08:00:00 UTC. "+
+		"The token is older than that or belongs to another ring, so you need a new one.", "get app/k --server "+replaced)
 }
 
 // TestRevoked: a token that was revoked ends what is under way, and one that is made afterwards works.
@@ -262,7 +262,7 @@ func TestRevoked(t *testing.T) {
 	out, _ := alice.run(cli.ExitOK, "", "access")
 	wantContains(t, squeeze(out), "ring 01000000", addr+" "+ringSecret.Name(), "client:web write:app/ 127.0.0.1 ")
 	out, _ = alice.run(cli.ExitOK, "", "revoke client:web")
-	wantContains(t, out, "Tokens of client:web that were made until now end within 10 s")
+	wantContains(t, out, "Revoked the tokens issued to client:web before now.")
 	wantContains(t, <-watched, addr+` refuses client "web": its token was made before it was revoked on `)
 	_, errs := web.run(cli.ExitPermission, "", "get app/k")
 	wantContains(t, errs, addr+` refuses client "web": its token was made before it was revoked on `)

@@ -7,24 +7,24 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// selfCheckText says what a process has checked of the ring's answers. That some are wrong does not make it unhealthy: it
-// serves, and the wrong ones are mostly those of others.
+// selfCheckText summarizes the responses that a server has checked for consistency. Wrong responses do not make it
+// unhealthy, because they usually come from other servers.
 func selfCheckText(st cli.Style, c *chordv1.CheckStatus) string {
-	text := "none checked since it was started"
+	text := "no responses checked since startup"
 	if c.GetAnswers() > 0 {
-		text = cli.GroupDigits(int64(c.GetAnswers())) + " checked on " + cli.Plural(int64(c.GetKeys()), "key")
+		text = cli.GroupDigits(int64(c.GetAnswers())) + " responses checked on " + cli.Plural(int64(c.GetKeys()), "key")
 	}
 	files := uint64(len(c.GetLatest())) // also from before it was started
 	switch wrong := cli.GroupDigits(int64(max(c.GetWrong(), files))); {
 	case files > 0:
-		text += ", " + st.Red(wrong+` wrong: "chord doctor" says what to do`)
+		text += ", " + st.Red(wrong+` wrong: run "chord doctor"`)
 	case c.GetWrong() > 0:
-		text += ", " + wrong + " wrong until now"
+		text += ", " + wrong + " wrong since startup"
 	case c.GetAnswers() > 0:
 		text += ", none wrong"
 	}
 	if c.GetOff() != "" {
-		text += "; its own are not checked: " + c.GetOff()
+		text += "; this server's responses are not checked: " + c.GetOff()
 	}
 	return text
 }

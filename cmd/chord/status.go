@@ -21,16 +21,19 @@ func newStatus(a *app) *cobra.Command {
 	var check bool
 	cmd := &cobra.Command{
 		Use:        "status",
-		Short:      "Show one process: its nodes, its store, its health",
+		Short:      "Show one server's health, storage and virtual nodes",
 		SuggestFor: []string{"info", "stats"},
-		Long:       `Show the process at --server, or at --admin: its identity, store and nodes.`,
+		Long: `Show the identity, health, storage and virtual nodes (vnodes) of the server at --server or --admin.
+
+Each virtual node is listed with its share of the key space, the IDs of its neighbors, its number of
+fingers, and whether its replicas are in sync. "chord ring" maps the IDs to servers.`,
 		Example: `  chord status
   chord status --server 10.0.0.3:7400
   chord status --check -q || echo unhealthy`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.status(cmd.Context(), check) },
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit code 9 unless the health of the process is ok")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with code 9 if the server is unhealthy")
 	return cmd
 }
 
@@ -53,26 +56,26 @@ func (a *app) status(ctx context.Context, check bool) error {
 // unhealthy lists why a process does not do all of its work.
 func unhealthy(s *chordv1.StatusResponse) (why []string) {
 	if !s.GetReady() {
-		why = append(why, "not ready: "+cmp.Or(s.GetOutside(), "it has not joined the ring, or is leaving it"))
+		why = append(why, "not ready: "+cmp.Or(s.GetOutside(), "the server has not joined the ring, or is leaving it"))
 	}
 	if s.GetDraining() {
-		why = append(why, "draining: it refuses clients")
+		why = append(why, "draining: rejecting clients")
 	}
 	if s.GetStoreError() != "" {
-		why = append(why, "refuses writes: "+s.GetStoreError())
+		why = append(why, "rejecting writes: "+s.GetStoreError())
 	}
 	if s.GetSlowStore() != "" {
-		why = append(why, "others own its keys: "+s.GetSlowStore())
+		why = append(why, "its keys are handed off to other servers: "+s.GetSlowStore())
 	}
 	if s.GetClockError() != "" {
-		why = append(why, "refuses writes: "+s.GetClockError())
+		why = append(why, "rejecting writes: "+s.GetClockError())
 	}
 	if closed := s.GetClosed(); len(closed) > 0 {
 		why = append(why, closedText(closed))
 	}
 	for _, n := range s.GetNodes() {
 		if !n.GetServing() {
-			why = append(why, "node "+refOfWire(n.GetSelf()).ID.Short()+" has no place in the ring yet")
+			why = append(why, "virtual node "+refOfWire(n.GetSelf()).ID.Short()+" has not joined the ring yet")
 		}
 	}
 	for i := range why { // several errors in one have a line each
@@ -81,7 +84,7 @@ func unhealthy(s *chordv1.StatusResponse) (why []string) {
 	return why
 }
 
-// closedText says how many keys cannot be served by quorum, and who would have to be back for that.
+// closedText says what share of the keys has no quorum, and which servers are missing.
 func closedText(closed []*chordv1.ClosedArc) string {
 	share, missed := 0.0, []string{}
 	for _, c := range closed {
@@ -89,9 +92,9 @@ func closedText(closed []*chordv1.ClosedArc) string {
 		missed = append(missed, c.GetMissed()...)
 	}
 	slices.Sort(missed)
-	text := fmt.Sprintf("%.1f%% of all keys are closed", 100*share)
+	text := fmt.Sprintf("%.1f%% of all keys are unavailable", 100*share)
 	if missed = slices.Compact(missed); len(missed) > 0 {
-		text += ": too few of those that keep them are there without " + strings.Join(missed, ", ")
+		text += " (no quorum); missing: " + strings.Join(missed, ", ")
 	}
 	return text
 }
@@ -108,29 +111,29 @@ func (a *app) printStatus(s *chordv1.StatusResponse) {
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(tw, "%s\t%s\n", name, fmt.Sprintf(format, args...))
 	}
-	row("process", "%s at %s", hex.EncodeToString(s.GetProcess()), s.GetAddr())
+	row("server", "%s at %s", hex.EncodeToString(s.GetProcess()), s.GetAddr())
 	row("cluster", "%s", hex.EncodeToString(s.GetCluster()))
-	row("version", "%s, start number %d, up %s", s.GetVersion(), s.GetIncarnation(), uptime(s.GetStartedMs()))
+	row("version", "%s, incarnation %d, up %s", s.GetVersion(), s.GetIncarnation(), uptime(s.GetStartedMs()))
 	row("health", "%s", healthText(st, unhealthy(s)))
-	row("copies", "%s", replicationText(s))
+	row("replicas", "%s", replicationText(s))
 	row("store", "%s", storeText(s))
 	if off := time.Duration(s.GetClockOffMs()) * time.Millisecond; off != 0 {
-		row("clock", "%s", st.Red(fmt.Sprintf("wrong by %v: the process goes by those of others; set it by NTP", off)))
+		row("clock", "%s", st.Red(fmt.Sprintf("off by %v, so the server uses its peers' time; synchronize it with NTP", off)))
 	}
 	row("repair", "%s", repairText(s))
 	if s.GetCheck() != nil {
-		row("answers", "%s", selfCheckText(st, s.GetCheck()))
+		row("checks", "%s", selfCheckText(st, s.GetCheck()))
 	}
 	row("gossip", "%s", gossipText(s.GetGossip()))
 	tw.Flush()
 	fmt.Fprintln(a.Page())
-	fmt.Fprintln(tw, "node\tshare\tpredecessor\tsuccessor\tfingers\tserving\tsettled")
+	fmt.Fprintln(tw, "vnode\tshare\tpredecessor\tsuccessor\tfingers\tserving\tin sync")
 	for _, n := range s.GetNodes() {
 		pred, succ := refOfWire(n.GetPredecessor()), ring.Ref{}
 		if succs := refsOfWire(n.GetSuccessors()); len(succs) > 0 {
 			succ = succs[0]
 		}
-		fmt.Fprintf(tw, "%s\t%.2f%%\t%s\t%s\t%d\t%s\t%s\n", refOfWire(n.GetSelf()).ID.Short(), 100*n.GetShare(), shortRef(pred), shortRef(succ),
+		fmt.Fprintf(tw, "%s\t%.2f%%\t%s\t%s\t%d\t%s\t%s\n", refOfWire(n.GetSelf()).ID.Short(), 100*n.GetShare(), shortID(pred), shortID(succ),
 			len(n.GetFingers()), yesNo(n.GetServing()), yesNo(n.GetSettled()))
 	}
 	tw.Flush()
@@ -144,18 +147,18 @@ func healthText(st cli.Style, why []string) string {
 }
 
 func replicationText(s *chordv1.StatusResponse) string {
-	text := fmt.Sprintf("%d of a key, %d to write, %d to read", s.GetReplicas(), s.GetWriteQuorum(), s.GetReadQuorum())
+	text := fmt.Sprintf("%d per key, write quorum %d, read quorum %d", s.GetReplicas(), s.GetWriteQuorum(), s.GetReadQuorum())
 	if means := doctor.SmallQuorums(int(s.GetReplicas()), int(s.GetWriteQuorum()), int(s.GetReadQuorum())); means != "" {
-		text += ", which is not more than half: " + means
+		text += "; a quorum is not a majority, so " + means
 	}
 	if s.GetAlone() && s.GetReplicas() > 1 {
-		return "1 copy of each key: nobody else keeps any; with others " + text
+		return "1 per key, because this is the only server; configured: " + text
 	}
 	if g := s.GetGossip(); underReplicated(g, s.GetReplicas()) {
-		return fmt.Sprintf("%s; %d left until a process is back or has joined", text, members(g))
+		return fmt.Sprintf("%s; only %d available until a server returns or joins", text, members(g))
 	}
 	if n := members(s.GetGossip()); n > 1 && n < s.GetReplicas() {
-		return fmt.Sprintf("%d copies of each key, one at each process; with more of them %s", n, text)
+		return fmt.Sprintf("%d per key, one on each server; configured: %s", n, text)
 	}
 	return text
 }
@@ -185,9 +188,9 @@ func gossipText(g *chordv1.GossipStatus) string {
 	}
 	text := pluralServers(int(members(g))) + " alive"
 	if g.GetDead() > 0 {
-		text += fmt.Sprintf(", %d away", g.GetDead())
+		text += fmt.Sprintf(", %d down", g.GetDead())
 	}
-	text += ", at " + g.GetAddr()
+	text += ", listening on " + g.GetAddr()
 	if len(zones) > 1 || g.GetZone() != "" {
 		text += fmt.Sprintf("; zone %s (%s)", cmp.Or(g.GetZone(), "none"), strings.Join(zones, ", "))
 	}
@@ -202,7 +205,7 @@ func members(g *chordv1.GossipStatus) (alive uint32) {
 	return alive
 }
 
-// underReplicated reports whether there are fewer processes than copies of a key, because some are away.
+// underReplicated reports whether failures have left fewer servers than a key should have replicas.
 func underReplicated(g *chordv1.GossipStatus, replicas uint32) bool {
 	return g.GetDead() > 0 && members(g) < replicas
 }
@@ -214,11 +217,11 @@ func uptime(startedMS int64) string {
 	return time.Since(time.UnixMilli(startedMS)).Round(time.Second).String()
 }
 
-func shortRef(r ring.Ref) string {
+func shortID(r ring.Ref) string {
 	if r.IsZero() {
 		return "-"
 	}
-	return r.ID.Short() + "@" + r.Addr
+	return r.ID.Short()
 }
 
 func yesNo(b bool) string {

@@ -15,23 +15,23 @@ func TestReplicasText(t *testing.T) {
 		status *chordv1.StatusResponse
 		want   string
 	}{
-		{&chordv1.StatusResponse{Replicas: 3, WriteQuorum: 2, ReadQuorum: 2, Gossip: ring(5, 0)}, "3 of a key, 2 to write, 2 to read"},
-		{&chordv1.StatusResponse{Replicas: 3, WriteQuorum: 2, ReadQuorum: 2, Gossip: ring(3, 1)}, "3 of a key, 2 to write, 2 to read"},
+		{&chordv1.StatusResponse{Replicas: 3, WriteQuorum: 2, ReadQuorum: 2, Gossip: ring(5, 0)}, "3 per key, write quorum 2, read quorum 2"},
+		{&chordv1.StatusResponse{Replicas: 3, WriteQuorum: 2, ReadQuorum: 2, Gossip: ring(3, 1)}, "3 per key, write quorum 2, read quorum 2"},
 		{
 			&chordv1.StatusResponse{Replicas: 3, WriteQuorum: 2, ReadQuorum: 2, Gossip: ring(2, 1)},
-			"3 of a key, 2 to write, 2 to read; 2 left until a process is back or has joined",
+			"3 per key, write quorum 2, read quorum 2; only 2 available until a server returns or joins",
 		},
 		{
 			&chordv1.StatusResponse{Replicas: 5, WriteQuorum: 3, ReadQuorum: 3, Gossip: ring(3, 0)},
-			"3 copies of each key, one at each process; with more of them 5 of a key, 3 to write, 3 to read",
+			"3 per key, one on each server; configured: 5 per key, write quorum 3, read quorum 3",
 		},
 		{
 			&chordv1.StatusResponse{Replicas: 3, WriteQuorum: 2, ReadQuorum: 2, Alone: true, Gossip: ring(1, 0)},
-			"1 copy of each key: nobody else keeps any; with others 3 of a key, 2 to write, 2 to read",
+			"1 per key, because this is the only server; configured: 3 per key, write quorum 2, read quorum 2",
 		},
 		{
 			&chordv1.StatusResponse{Replicas: 3, WriteQuorum: 1, ReadQuorum: 2},
-			"3 of a key, 1 to write, 2 to read, which is not more than half: keys are not linearizable, and one server failure can lose an acknowledged write",
+			"3 per key, write quorum 1, read quorum 2; a quorum is not a majority, so keys are not linearizable, and one server failure can lose an acknowledged write",
 		},
 	} {
 		if got := replicationText(c.status); got != c.want {
@@ -47,10 +47,10 @@ func TestRepairText(t *testing.T) {
 		alive, dead uint32
 		want        string
 	}{
-		{3, 0, "all copies agree"},
-		{3, 1, "all copies agree"},
-		{2, 1, "the copies that are left agree: stop no other process"},
-		{2, 0, "all copies agree"},
+		{3, 0, "all replicas are in sync"},
+		{3, 1, "all replicas are in sync"},
+		{2, 1, "the remaining replicas are in sync; do not stop another server"},
+		{2, 0, "all replicas are in sync"},
 	} {
 		s.Gossip = &chordv1.GossipStatus{Zones: []*chordv1.ZoneCount{{Members: c.alive}}, Dead: c.dead}
 		if got := repairText(s); got != c.want {

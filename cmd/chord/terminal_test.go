@@ -13,6 +13,30 @@ import (
 // data are the commands whose output is that of users, and stays as it is.
 var data = []string{"get", "mget", "watch", "export", "keys"}
 
+// Every row of a table fits on one line of 80 columns, even with long addresses. A terminal would wrap wider rows.
+func TestTablesFit(t *testing.T) {
+	const long = "192.168.10.200:7400"
+	w := goldenWorld()
+	for i := range w.ring.members {
+		w.ring.members[i].Node.Addr = long
+	}
+	for i := range w.ring.trace.Hops {
+		w.ring.trace.Hops[i].Node.Addr = long
+	}
+	w.ring.trace.Owner.Self.Addr, w.admin.status.Addr, w.admin.status.Gossip = long, long, nil
+	w.admin.status.Nodes[0].Predecessor.Addr, w.admin.status.Nodes[0].Successors[0].Addr = long, long
+	for _, report := range w.admin.repaired[:4] {
+		report.Repaired.Peer.Addr = long
+	}
+	for _, args := range [][]string{{"status"}, {"ring"}, {"lookup", "hello", "--trace"}, {"repair"}} {
+		clitest.Fits(t, args, w.must(t, args...))
+	}
+	w.out.Reset()
+	when := unixText(1_800_000_000)
+	w.printAccess(accessJSON{Connections: []connectionJSON{{Grant: "client:web write:a/", From: long, Since: when, Made: when}}})
+	clitest.Fits(t, []string{"access"}, w.out.String())
+}
+
 // TestTerminal runs the command lines of TestGolden, and the help of all commands, on a terminal.
 func TestTerminal(t *testing.T) {
 	scripts, err := filepath.Abs("testdata/golden")

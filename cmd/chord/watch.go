@@ -36,27 +36,27 @@ func newWatch(a *app) *cobra.Command {
 	var flags watchFlags
 	cmd := &cobra.Command{
 		Use:   "watch KEY",
-		Short: "Print a key, or all keys with a prefix, whenever they change",
-		Long: `Print what a key has, and again whenever that changes, until it is interrupted.
+		Short: "Stream changes to a key or key prefix",
+		Long: `Print a key's current value, then print each change until interrupted. Nothing is printed at first
+if the key has never existed.
 
-Every line is VERSION, put or del, and the value, with TABs between; in the value \t \n \r \\ and \xHH
-stand for what would break a line. A value that "chord put --chunked" has stored is large, without the
-value: read it with "chord get". A key that never had a value prints nothing at first. With -o json,
-every line is {"key","value","version","deleted"}; key_base64 and value_base64 stand in for what is
-not UTF-8, and "manifest":true for a large value.
+Each line has three tab-separated fields: the version, "put" or "del", and the value, with the
+escapes \t \n \r \\ and \xHH. A chunked value is shown as "large", without its contents; read it
+with "chord get". With -o json, each line is {"key","value","version","deleted"}, plus
+"manifest":true for a chunked value. A key or value that is not valid UTF-8 appears as key_base64 or
+value_base64.
 
-Versions only grow, also when another process takes the key over. Only when the ring was restored from
-a backup, an older one follows, with "undone":true, and standard error says so. Of changes that follow
-each other closely only the last may be printed: it tells what the key has, not each thing that it has
-had. When nobody can be found for half a minute who watches the key, the exit code is 5; go on with
---after and the version that was printed last.
+Changes in quick succession may be coalesced, so that only the latest is printed. Versions always
+increase, even across a failover. The one exception is a restore from backup: the older version is
+then printed with "undone":true, and a warning goes to standard error. If no server can serve the
+watch for 30 seconds, the exit code is 5. To resume, pass the last printed version to --after.
 
-With --prefix, KEY is what the keys begin with; all keys of the ring begin with ''. Before the value
-stands the key. First come the keys that have a value, in no order; then standard error says that all
-these were printed, and changes follow, of each key in the order of its versions. That a value has
-expired is printed some seconds later. Processes may join, leave and die meanwhile. When the ring was
-restored from a backup, it ends with exit code 5: watch again. The versions of the
-million keys printed last are remembered, with some 130 MB; of more, a line may come again.`,
+With --prefix, KEY is a prefix ('' matches every key), and each line has the key before the value.
+Existing keys are printed first, in no particular order, followed by a note on standard error. After
+that, each key's changes are printed in version order. Expirations appear a few seconds late. The
+watch survives servers joining, leaving and crashing, but exits with code 5 after a restore from
+backup. To suppress duplicates, chord remembers the last million keys (about 130 MB); beyond that, a
+line may be repeated.`,
 		Example: `  chord watch hello
   chord watch jobs --changes -o json | while read -r line; do ...; done
   chord watch leader --changes --count 1
@@ -75,10 +75,10 @@ million keys printed last are remembered, with some 130 MB; of more, a line may 
 		},
 	}
 	key.add(cmd)
-	cmd.Flags().BoolVar(&flags.prefix, "prefix", false, "watch all keys that begin with KEY")
-	cmd.Flags().StringVar(&flags.after, "after", "", "print only what is newer than this `version`")
-	cmd.Flags().BoolVar(&flags.changes, "changes", false, "do not print what there is at first")
-	cmd.Flags().IntVar(&flags.count, "count", 0, "end after so many lines; 0: never")
+	cmd.Flags().BoolVar(&flags.prefix, "prefix", false, "watch all keys that start with KEY")
+	cmd.Flags().StringVar(&flags.after, "after", "", "print only changes newer than this `version`")
+	cmd.Flags().BoolVar(&flags.changes, "changes", false, "skip the current values and print only changes")
+	cmd.Flags().IntVar(&flags.count, "count", 0, "exit after this many lines; 0 means no limit")
 	return cmd
 }
 
@@ -87,7 +87,7 @@ func (a *app) watchPrefix(ctx context.Context, prefix []byte, flags watchFlags) 
 	case flags.count < 0:
 		return cli.Usagef("--count %d: want at least 0", flags.count)
 	case flags.after != "":
-		return cli.Usagef("--after and --prefix exclude each other")
+		return cli.Usagef("--after and --prefix cannot be used together")
 	}
 	c, err := a.open()
 	if err != nil {
@@ -97,7 +97,7 @@ func (a *app) watchPrefix(ctx context.Context, prefix []byte, flags watchFlags) 
 	opts := rpc.PrefixOptions{
 		Changes: flags.changes,
 		Only:    func(key []byte) bool { return !chunk.Internal(key) },
-		Begun:   func(processes int) { a.Note("Changes from here on, of %s.", pluralServers(processes)) },
+		Begun:   func(processes int) { a.Note("Now watching %s for changes.", pluralServers(processes)) },
 	}
 	count := counted(flags.count)
 	return ended(c.WatchPrefix(ctx, prefix, opts, chunk.Changes(ctx, c, func(key []byte, r node.Result) error {
@@ -132,7 +132,7 @@ func (a *app) watch(ctx context.Context, key []byte, flags watchFlags) error {
 	case flags.count < 0:
 		return cli.Usagef("--count %d: want at least 0", flags.count)
 	case flags.after != "" && flags.changes:
-		return cli.Usagef("--after and --changes exclude each other")
+		return cli.Usagef("--after and --changes cannot be used together")
 	case flags.after != "":
 		v, err := node.ParseVersion(flags.after)
 		if err != nil {
@@ -175,9 +175,9 @@ func (a *app) watch(ctx context.Context, key []byte, flags watchFlags) error {
 func (a *app) showEvent(key []byte, r node.Result, withKey bool) error {
 	switch {
 	case r.Undone && r.Version.IsZero():
-		a.Note("Nothing is known of this key any more: the ring was restored from a backup, or it was deleted long ago.")
+		a.Note("The ring has no record of this key: either the ring was restored from a backup, or the key was deleted long ago.")
 	case r.Undone:
-		a.Note("The ring was restored from a backup: the key has again what it had before.")
+		a.Note("The ring was restored from a backup, so the key has reverted to an older version.")
 	}
 	if a.JSON() {
 		out := eventJSON{Version: r.Version.String(), Deleted: !r.Found, Undone: r.Undone}

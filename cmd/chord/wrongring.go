@@ -11,8 +11,8 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// wrongRingFailure words what diagnose has found at an address that is not of the ring of the user's context, or cannot prove
-// it: nil if it has found something else. Nothing was sent there.
+// wrongRingFailure explains a diagnosis that addr does not belong to the context's ring, or cannot prove that it does.
+// No request was sent there. It returns nil for any other diagnosis.
 func (a *app) wrongRingFailure(addr string, found error) *cli.Failure {
 	f := &cli.Failure{Exit: cli.ExitPermission, Attempted: []string{addr}, Err: found}
 	var (
@@ -21,28 +21,28 @@ func (a *app) wrongRingFailure(addr string, found error) *cli.Failure {
 	)
 	switch {
 	case errors.Is(found, errPlaintext):
-		f.Code, f.Message = "NO_TLS", fmt.Sprintf("%s speaks no TLS, and %v demands it; nothing was sent.", addr, a.identity)
-		f.Hint = "If the ring is plaintext on purpose, add --insecure."
+		f.Code, f.Message = "NO_TLS", fmt.Sprintf("%s does not use TLS, but %v requires it; nothing was sent", addr, a.identity)
+		f.Hint = "If the ring is meant to be unencrypted, add --insecure."
 		if a.command == "login" {
-			f.Hint = "Name what a process of the ring listens on (--listen, default port 7400)."
+			f.Hint = "Give a server's --listen address (default port 7400)."
 		}
 		if a.globals.admin != "" {
-			f.Hint = "A process of an encrypted ring is operated at --server, not at --admin."
+			f.Hint = "On an encrypted ring, use --server instead of --admin."
 		}
 	case errors.As(found, &other) && other.Ring != "" && other.Ring == a.identity.Ring:
-		since := "than when you logged in"
+		since := "since you logged in"
 		if !other.Replaced.IsZero() {
-			since = "since " + access.Moment(other.Replaced)
+			since = "on " + access.Moment(other.Replaced)
 		}
-		f.Code, f.Message = codeLogin, fmt.Sprintf("%s has another secret %s: log in again", addr, since)
+		f.Code, f.Message = codeLogin, fmt.Sprintf("%s has changed its secret %s; log in again", addr, since)
 	case errors.As(found, &other) && a.identity.Ring == "" && !other.Replaced.IsZero():
-		f.Code, f.Message = codeLogin, fmt.Sprintf("%s belongs to %s, which has another secret since %s. %v is older, or of another ring: it takes a new one.",
+		f.Code, f.Message = codeLogin, fmt.Sprintf("%s belongs to %s, whose secret was replaced on %s. %v is older than that or belongs to another ring, so you need a new one.",
 			addr, ringText(other.Ring, "a ring"), access.Moment(other.Replaced), capitalize(a.identity.String()))
 	case errors.As(found, &other):
-		f.Code, f.Message = "WRONG_RING", fmt.Sprintf("%s belongs to %s, %v to %s: choose another with --context, or log in.",
-			addr, ringText(other.Ring, "another ring"), a.identity, ringText(a.identity.Ring, "another"))
+		f.Code, f.Message = "WRONG_RING", fmt.Sprintf("%s belongs to %s, but %v belongs to %s; choose another context with --context, or log in",
+			addr, ringText(other.Ring, "another ring"), a.identity, ringText(a.identity.Ring, "a different ring"))
 	case errors.As(found, &invalid) && invalid.Reason == x509.Expired:
-		f.Code, f.Message = "CERTIFICATE", fmt.Sprintf("%s has a certificate from %s to %s, and it is %s here. One of the two clocks is wrong.",
+		f.Code, f.Message = "CERTIFICATE", fmt.Sprintf("%s has a certificate valid from %s to %s, but today is %s on this machine. One of the two clocks is wrong.",
 			addr, day(invalid.Cert.NotBefore), day(invalid.Cert.NotAfter), day(time.Now()))
 	default:
 		return nil
@@ -50,7 +50,7 @@ func (a *app) wrongRingFailure(addr string, found error) *cli.Failure {
 	return f
 }
 
-// capitalize makes of the beginning of a sentence what it is.
+// capitalize makes a phrase that starts with "the" fit the start of a sentence.
 func capitalize(text string) string {
 	if rest, ok := strings.CutPrefix(text, "the "); ok {
 		return "The " + rest

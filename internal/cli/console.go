@@ -67,16 +67,16 @@ func (c *Console) Root(root *cobra.Command, prepare func(cmd *cobra.Command) err
 
 // AddOutputFlag adds the flag for the format of what is printed.
 func (c *Console) AddOutputFlag(root *cobra.Command) {
-	root.PersistentFlags().StringVarP(&c.Output, "output", "o", "text", "`format` of what is printed: text or json")
+	root.PersistentFlags().StringVarP(&c.Output, "output", "o", "text", "output `format`: text or json")
 	CompleteWith(root, "output", "text", "json")
 }
 
 // AddQuietFlags adds the flags that have a command say less.
 func (c *Console) AddQuietFlags(root *cobra.Command) {
 	f := root.PersistentFlags()
-	f.BoolVarP(&c.Quiet, "quiet", "q", false, "print results and errors only")
-	f.BoolVar(&c.NoColor, "no-color", false, "no colors (also: NO_COLOR)")
-	f.BoolVar(&c.NoProgress, "no-progress", false, "no progress bar")
+	f.BoolVarP(&c.Quiet, "quiet", "q", false, "print only results and errors")
+	f.BoolVar(&c.NoColor, "no-color", false, "disable colors (or set NO_COLOR)")
+	f.BoolVar(&c.NoProgress, "no-progress", false, "disable the progress bar")
 }
 
 // AddGroup adds commands to the root of a program, under a title of their own in the overview.

@@ -1,7 +1,6 @@
-// Package cli is what the three commands have in common, so that a user who has learned one knows the others: the
-// meaning of exit codes, errors as text and as JSON with a hint what to try (failure.go), the words for flags and
-// commands that cannot be, flags from the environment (flags.go, nearest.go), colors, progress, the build.
+// Package cli holds what chord, chordd and chordsim share, so that they behave alike: exit codes, errors with hints in
+// text or JSON (failure.go), suggestions for mistyped flags and commands (flags.go, nearest.go), flags set from the
+// environment, help, tables, colors, progress bars, and build information.
 //
-// It knows nothing of rings. What a command alone has, such as the table of what its errors mean, stays with the
-// command.
+// It knows nothing about rings. Anything specific to one command, such as its table of errors, stays in that command.
 package cli

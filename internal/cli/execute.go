@@ -54,7 +54,7 @@ func Execute(ctx context.Context, root *cobra.Command, out *Output, args []strin
 	out.mu.Lock()
 	defer out.mu.Unlock()
 	if out.failed != nil {
-		return fmt.Errorf("the output is not complete: %w", out.failed)
+		return fmt.Errorf("the output is incomplete: %w", out.failed)
 	}
 	return nil
 }

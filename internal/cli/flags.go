@@ -84,11 +84,11 @@ func FlagError(cmd *cobra.Command, err error) error {
 		}
 		cmd.Flags().VisitAll(add)
 	case errors.As(err, &unknown) && slices.ContainsFunc(strings.Fields(cmd.Use)[1:], dataWord.MatchString):
-		return Usagef("%s%v", commandPrefix(cmd), err).WithHint("%q shows the flags. Put -- before a key or value that begins with a dash.", cmd.CommandPath()+" --help")
+		return Usagef("%s%v", commandPrefix(cmd), err).WithHint("Run %q to list the flags. Put -- before a key or value that starts with a dash.", cmd.CommandPath()+" --help")
 	case errors.As(err, &refused):
 		err = fmt.Errorf("--%s %q: %w", refused.GetFlag().Name, refused.GetValue(), refused.Unwrap())
 	}
-	f := Usagef("%s%v", commandPrefix(cmd), err).WithHint("%q shows the flags.", cmd.CommandPath()+" --help")
+	f := Usagef("%s%v", commandPrefix(cmd), err).WithHint("Run %q to list the flags.", cmd.CommandPath()+" --help")
 	if near != "" {
 		f.Hint = fmt.Sprintf("Did you mean --%s? %s", near, f.Hint)
 	}
@@ -97,7 +97,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 
 // UnknownCommand is the error of a word that is no command of cmd, with the one that may have been meant.
 func UnknownCommand(cmd *cobra.Command, typed string) error {
-	f := Usagef("unknown command %q for %q", typed, cmd.CommandPath()).WithHint("%q shows the commands.", cmd.CommandPath()+" --help")
+	f := Usagef("unknown command %q for %q", typed, cmd.CommandPath()).WithHint("Run %q to list the commands.", cmd.CommandPath()+" --help")
 	if meant := commandMeant(cmd, strings.ToLower(typed)); meant != "" {
 		f.Hint = fmt.Sprintf("Did you mean %q? %s", cmd.CommandPath()+" "+meant, f.Hint)
 	}
@@ -198,10 +198,10 @@ func tooMany(cmd *cobra.Command, args []string) string {
 		return ""
 	}
 	if _, _, err := net.SplitHostPort(args[len(words)]); err == nil && cmd.Flag("server") != nil {
-		return fmt.Sprintf("--server %s names a process. ", args[len(words)])
+		return fmt.Sprintf("To choose a server, use --server %s. ", args[len(words)])
 	}
 	if len(words) > 0 && dataWord.MatchString(words[len(words)-1]) {
-		return "Put quotation marks around a key or value with spaces. "
+		return "Quote a key or value that contains spaces. "
 	}
 	return ""
 }

@@ -70,31 +70,31 @@ func newCommand(f *flags, lookupEnv func(string) (string, bool)) *cobra.Command 
 // TestWrongLines: what is wrong, what would be right, and what may have been meant.
 func TestWrongLines(t *testing.T) {
 	for _, tc := range []struct{ line, message, hint string }{
-		{"run w --coutn 5", "run: unknown flag: --coutn", `Did you mean --count? "prog run --help" shows the flags.`},
-		{"run w --timout 5s", "run: unknown flag: --timout", `Did you mean --timeout? "prog run --help" shows the flags.`},
-		{"report --address x", "report: unknown flag: --address", `Did you mean --server? "prog report --help" shows the flags.`},
-		{"run w --frobnicate", "run: unknown flag: --frobnicate", `"prog run --help" shows the flags.`},
-		{"run w -Z", "run: unknown shorthand flag: 'Z' in -Z", `"prog run --help" shows the flags.`},
-		{"store k -12", "store: unknown shorthand flag: '1' in -12", `"prog store --help" shows the flags. Put -- before a key or value that begins with a dash.`},
-		{"store -hello v", "store: unknown shorthand flag: 'e' in -ello", `"prog store --help" shows the flags. Put -- before a key or value that begins with a dash.`},
-		{"run w --count", "run: flag needs an argument: --count", `"prog run --help" shows the flags.`},
-		{"run w --count some", `run: --count "some": want a whole number`, `"prog run --help" shows the flags.`},
-		{"run w --seed -1", `run: --seed "-1": want a whole number, at least 0`, `"prog run --help" shows the flags.`},
-		{"run w --sizes 1,x", `run: --sizes "1,x": want whole numbers, with commas between`, `"prog run --help" shows the flags.`},
-		{"run w --rate x", `run: --rate "x": want a number`, `"prog run --help" shows the flags.`},
-		{"run w --quiet=x", `run: --quiet "x": want true or false`, `"prog run --help" shows the flags.`},
-		{"run w --timeout 5", `run: --timeout "5": want a duration with its unit, for example 30s, 5m or 1d`, `"prog run --help" shows the flags.`},
-		{"--timout 5s", "unknown flag: --timout", `Did you mean --timeout? "prog --help" shows the flags.`},
+		{"run w --coutn 5", "run: unknown flag: --coutn", `Did you mean --count? Run "prog run --help" to list the flags.`},
+		{"run w --timout 5s", "run: unknown flag: --timout", `Did you mean --timeout? Run "prog run --help" to list the flags.`},
+		{"report --address x", "report: unknown flag: --address", `Did you mean --server? Run "prog report --help" to list the flags.`},
+		{"run w --frobnicate", "run: unknown flag: --frobnicate", `Run "prog run --help" to list the flags.`},
+		{"run w -Z", "run: unknown shorthand flag: 'Z' in -Z", `Run "prog run --help" to list the flags.`},
+		{"store k -12", "store: unknown shorthand flag: '1' in -12", `Run "prog store --help" to list the flags. Put -- before a key or value that starts with a dash.`},
+		{"store -hello v", "store: unknown shorthand flag: 'e' in -ello", `Run "prog store --help" to list the flags. Put -- before a key or value that starts with a dash.`},
+		{"run w --count", "run: flag needs an argument: --count", `Run "prog run --help" to list the flags.`},
+		{"run w --count some", `run: --count "some": want an integer`, `Run "prog run --help" to list the flags.`},
+		{"run w --seed -1", `run: --seed "-1": want a non-negative integer`, `Run "prog run --help" to list the flags.`},
+		{"run w --sizes 1,x", `run: --sizes "1,x": want comma-separated integers`, `Run "prog run --help" to list the flags.`},
+		{"run w --rate x", `run: --rate "x": want a number`, `Run "prog run --help" to list the flags.`},
+		{"run w --quiet=x", `run: --quiet "x": want true or false`, `Run "prog run --help" to list the flags.`},
+		{"run w --timeout 5", `run: --timeout "5": want a duration with a unit, such as 30s, 5m or 1d`, `Run "prog run --help" to list the flags.`},
+		{"--timout 5s", "unknown flag: --timout", `Did you mean --timeout? Run "prog --help" to list the flags.`},
 		{"run", "run: accepts 1 arg(s), received 0", "Usage: prog run WORLD [flags]"},
-		{"rnu", `unknown command "rnu" for "prog"`, `Did you mean "prog run"? "prog --help" shows the commands.`},
-		{"repo", `unknown command "repo" for "prog"`, `Did you mean "prog report"? "prog --help" shows the commands.`},
-		{"RUN w", `unknown command "RUN" for "prog"`, `Did you mean "prog run"? "prog --help" shows the commands.`},
-		{"summary", `unknown command "summary" for "prog"`, `Did you mean "prog report"? "prog --help" shows the commands.`},
-		{"help rnu", `unknown command "rnu" for "prog"`, `Did you mean "prog run"? "prog --help" shows the commands.`},
+		{"rnu", `unknown command "rnu" for "prog"`, `Did you mean "prog run"? Run "prog --help" to list the commands.`},
+		{"repo", `unknown command "repo" for "prog"`, `Did you mean "prog report"? Run "prog --help" to list the commands.`},
+		{"RUN w", `unknown command "RUN" for "prog"`, `Did you mean "prog run"? Run "prog --help" to list the commands.`},
+		{"summary", `unknown command "summary" for "prog"`, `Did you mean "prog report"? Run "prog --help" to list the commands.`},
+		{"help rnu", `unknown command "rnu" for "prog"`, `Did you mean "prog run"? Run "prog --help" to list the commands.`},
 		{"report now", `report: takes no arguments, got "now"`, "Usage: prog report [flags]"},
-		{"report 127.0.0.1:7410", `report: takes no arguments, got "127.0.0.1:7410"`, "--server 127.0.0.1:7410 names a process. Usage: prog report [flags]"},
-		{"store hello big wide world", "store: accepts 2 arg(s), received 4", "Put quotation marks around a key or value with spaces. Usage: prog store KEY VALUE [flags]"},
-		{"frob", `unknown command "frob" for "prog"`, `"prog --help" shows the commands.`},
+		{"report 127.0.0.1:7410", `report: takes no arguments, got "127.0.0.1:7410"`, "To choose a server, use --server 127.0.0.1:7410. Usage: prog report [flags]"},
+		{"store hello big wide world", "store: accepts 2 arg(s), received 4", "Quote a key or value that contains spaces. Usage: prog store KEY VALUE [flags]"},
+		{"frob", `unknown command "frob" for "prog"`, `Run "prog --help" to list the commands.`},
 	} {
 		root := newCommand(new(flags), func(string) (string, bool) { return "", false })
 		f := cli.AsFailure(execute(root, strings.Fields(tc.line)...))
@@ -121,7 +121,7 @@ func TestEnvironment(t *testing.T) {
 	env["PROG_TIMEOUT"] = "never"
 	root = newCommand(&got, lookupEnv)
 	f := cli.AsFailure(execute(root, "run", "w"))
-	if want := `environment: PROG_TIMEOUT="never": want a duration with its unit, for example 30s, 5m or 1d`; f == nil || f.Message != want || f.Exit != cli.ExitUsage {
+	if want := `environment: PROG_TIMEOUT="never": want a duration with a unit, such as 30s, 5m or 1d`; f == nil || f.Message != want || f.Exit != cli.ExitUsage {
 		t.Errorf("got %+v, want %s", f, want)
 	}
 }

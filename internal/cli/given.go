@@ -94,11 +94,11 @@ func wrong(text string, refused error) error {
 func (g given) wanted(refused error) error {
 	switch g.Type() {
 	case "int", "int64":
-		return errors.New("want a whole number")
+		return errors.New("want an integer")
 	case "uint64":
-		return errors.New("want a whole number, at least 0")
+		return errors.New("want a non-negative integer")
 	case "intSlice":
-		return errors.New("want whole numbers, with commas between")
+		return errors.New("want comma-separated integers")
 	case "float64":
 		return errors.New("want a number")
 	case "bool":

@@ -58,7 +58,7 @@ func (h *helpAll) Type() string   { return "bool" }
 // addHelp gives all commands below root our help.
 func addHelp(root *cobra.Command) {
 	all := new(helpAll)
-	root.PersistentFlags().VarPF(all, "help-all", "", "help that has the flags, too, that are rarely needed").NoOptDefVal = "true"
+	root.PersistentFlags().VarPF(all, "help-all", "", "show help, including advanced flags and commands").NoOptDefVal = "true"
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { printHelp(cmd, all.asked) })
 }
 
@@ -86,10 +86,10 @@ func writeHelp(w io.Writer, cmd *cobra.Command, all bool, width int) {
 	writeCommands(&b, cmd, all)
 	writeFlags(&b, cmd.LocalFlags(), all)
 	if cmd.HasAvailableInheritedFlags() {
-		fmt.Fprintf(&b, "\nFlags of all commands, which %q explains:\n  %s\n", cmd.Root().Name()+" --help", strings.Join(namesOf(cmd.InheritedFlags()), " "))
+		fmt.Fprintf(&b, "\nGlobal flags (see %q):\n  %s\n", cmd.Root().Name()+" --help", strings.Join(namesOf(cmd.InheritedFlags()), " "))
 	}
 	if cmd.HasAvailableSubCommands() {
-		fmt.Fprintf(&b, "\n%q says more about a command.\n", cmd.CommandPath()+" COMMAND --help")
+		fmt.Fprintf(&b, "\nRun %q for details on a command.\n", cmd.CommandPath()+" COMMAND --help")
 	}
 	_, _ = io.WriteString(w, Fold(b.String(), width)) // an Output remembers the error
 }
@@ -138,7 +138,7 @@ func writeFlags(b *strings.Builder, flags *pflag.FlagSet, all bool) {
 		if f.Hidden || title == "" && !all {
 			return
 		}
-		if title = cmp.Or(title, "Rarely needed:"); byTitle[title] == nil {
+		if title = cmp.Or(title, "Advanced flags:"); byTitle[title] == nil {
 			titles = append(titles, title)
 		}
 		byTitle[title] = append(byTitle[title], f)

@@ -42,7 +42,7 @@ func (l *List) Set(text string) error {
 		}
 	}
 	if len(values) == 0 && text != "" {
-		return errors.New("want values with commas between")
+		return errors.New("want comma-separated values")
 	}
 	if l.changed {
 		values = append(*l.values, values...)

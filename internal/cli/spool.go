@@ -54,7 +54,7 @@ func NewSpool(w io.Writer) *Spool {
 		}
 	}
 	return &Spool{w: w, Notice: func(lines int) []byte {
-		return fmt.Appendf(nil, "(%d lines are missing here: nobody read them)\n", lines)
+		return fmt.Appendf(nil, "(%d lines dropped because the output was blocked)\n", lines)
 	}}
 }
 

@@ -57,7 +57,7 @@ func TestStalledStream(t *testing.T) {
 		s.Flush()
 		fmt.Fprint(s, "again\n")
 		s.Flush()
-		want := strings.Repeat(line, spoolBytes/len(line)) + "(8 lines are missing here: nobody read them)\nagain\n"
+		want := strings.Repeat(line, spoolBytes/len(line)) + "(8 lines dropped because the output was blocked)\nagain\n"
 		if got := w.String(); got != want {
 			t.Errorf("got %d bytes that end in %q, want %d", len(got), got[len(got)-80:], len(want))
 		}

@@ -15,10 +15,10 @@ import (
 // environment.
 func TestPathFlags(t *testing.T) {
 	for _, tc := range []struct{ arg, env, want string }{
-		{"--out=~/results", "", `invalid argument "~/results" for "--out" flag: ~ stands for a home directory`},
-		{"--quiet", "~/results", `environment: PROG_OUT="~/results": ~ stands for a home directory`},
-		{"--quiet", `"results"`, `environment: PROG_OUT="\"results\"": the quotes around it`},
-		{"--quiet", "results\r", `environment: PROG_OUT="results\r": it ends with a carriage return`},
+		{"--out=~/results", "", `invalid argument "~/results" for "--out" flag: ~ is expanded only by a shell`},
+		{"--quiet", "~/results", `environment: PROG_OUT="~/results": ~ is expanded only by a shell`},
+		{"--quiet", `"results"`, `environment: PROG_OUT="\"results\"": the value includes its surrounding quotes`},
+		{"--quiet", "results\r", `environment: PROG_OUT="results\r": the value ends with a carriage return`},
 		{"--quiet", "results", ""},
 		{"--name=~/x", "", ""}, // is no path
 	} {

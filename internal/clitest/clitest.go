@@ -22,7 +22,7 @@ func RefusesUnfilled(t *testing.T, root *cobra.Command, run func(args ...string)
 	try = func(cmd *cobra.Command) {
 		path := strings.Fields(cmd.CommandPath())[1:]
 		flags := func(f *pflag.Flag) {
-			for value, cause := range map[string]string{"": "it is empty", "${VAR}": "has no value", "{{ .Values.x }}": "has no value", "<no value>": "has no value", "null": "has no value"} {
+			for value, cause := range map[string]string{"": "is empty", "${VAR}": "placeholder", "{{ .Values.x }}": "placeholder", "<no value>": "placeholder", "null": "placeholder"} {
 				args := append(path[:len(path):len(path)], "--"+f.Name+"="+value)
 				if exit, stderr := run(args...); exit != usage || !strings.Contains(stderr, "--"+f.Name) || !strings.Contains(stderr, cause) {
 					t.Errorf("%q: exit code %d, %s, want %q", args, exit, stderr, cause)

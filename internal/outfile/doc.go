@@ -1,18 +1,18 @@
-// Package outfile is how the commands write files: what is good is never destroyed.
+// Package outfile writes the commands' output files without ever destroying good data.
 //
-// A file gets its new content as a whole. That is written beside it, in the same directory, made durable, and takes the
-// name when it is complete: a failure, a full disk or a kill leaves the file as it was. What a killed command leaves
-// beside it, the next one removes, or goes on with (Resume).
+// A file is replaced atomically. The new contents go to a temporary file in the same directory, which is synced and
+// then renamed, so an error, a full disk or a kill leaves the old file intact. The next command removes a temporary
+// file that a killed command left behind, or continues it (Resume).
 //
-// A path means what it means behind a shell's >:
+// A path means the same as after a shell's > redirection:
 //
-//   - Pipes, terminals, /dev/null and /dev/fd/3 are written to, and stay what they are.
-//   - A symbolic link stays one: the file that it leads to is replaced, or made.
-//   - A new file has mode 0666 less the umask. One that is replaced keeps its mode and owner. Where the group cannot be
-//     kept, group and others may do what both could before, so nobody new can read it.
-//   - Where the file may be written, but its directory may not, or where it cannot be replaced because it is a mount of
-//     its own, as containers have them, the complete content is copied into it at the end. Should that fail, the error
-//     names the file where all of it is.
+//   - Pipes, terminals, /dev/null and /dev/fd/3 are written directly and never replaced.
+//   - A symbolic link is followed, and its target is replaced or created.
+//   - A new file gets mode 0666 minus the umask. A replaced file keeps its mode and owner. If its group cannot be kept,
+//     group and others get only the permissions that both had before, so that no new user can read it.
+//   - Some writable files cannot be replaced, because their directory is read-only or they are mount points, as in
+//     containers. The complete contents are then copied into the file at the end. If the copy fails, the error names
+//     the temporary file that holds them.
 //
-// Other names of a file (hard links) keep the old content.
+// Other hard links to a replaced file keep the old contents.
 package outfile

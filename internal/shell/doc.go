@@ -1,2 +1,2 @@
-// Package shell writes words for the shell of somebody who copies a command. What is in them may come from others.
+// Package shell quotes arguments in commands that users will paste into a shell. The arguments may be untrusted.
 package shell

@@ -1,4 +1,4 @@
-// Package typed reads settings as people type them, and refuses those that cannot be meant: with quotes, line ends or
-// shell words in them, or with what a script or a template was to fill in. Programs that embed a process use it too, so
-// it knows nothing of flags.
+// Package typed parses settings as people type them, and rejects values that are almost certainly mistakes: stray
+// quotes or line endings, unexpanded shell syntax, and template placeholders. Programs that embed a server use it too,
+// so it does not depend on a flag library.
 package typed

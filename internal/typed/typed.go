@@ -18,10 +18,10 @@ func Value(value string) error {
 	last, _ := utf8.DecodeLastRuneInString(value)
 	switch {
 	case strings.HasSuffix(value, "\r"):
-		return errors.New("it ends with a carriage return (CR): the file that it is set in has the line ends of Windows; save it with those of Unix")
+		return errors.New("the value ends with a carriage return (CR); save the file that sets it with Unix line endings")
 	case size < len(value) && strings.ContainsRune(quotes, first) && strings.ContainsRune(quotes, last) &&
 		!strings.ContainsRune(value[size:len(value)-utf8.RuneLen(last)], first): // else it is a list of quoted values
-		return errors.New(`the quotes around it are taken as a part of it: leave them out ("docker run --env-file" and others do not remove them)`)
+		return errors.New(`the value includes its surrounding quotes; remove them ("docker run --env-file" and similar tools do not strip quotes)`)
 	}
 	return filled(value)
 }
@@ -35,15 +35,15 @@ func Path(path string) error {
 	start, _, _ := strings.Cut(path, "/")
 	switch {
 	case start == "~", strings.HasPrefix(start, "~") && start != path:
-		return fmt.Errorf("%s stands for a home directory only in a shell: write the whole path, or ./%s if that is its name", start, path)
+		return fmt.Errorf("%s is expanded only by a shell; give the full path, or ./%s if you mean that literal name", start, path)
 	case len(start) > 1 && start[0] == '$' && unicode.IsLetter(rune(start[1])):
-		return fmt.Errorf("%s stands for a variable only in a shell: write the whole path, or ./%s if that is its name", start, path)
+		return fmt.Errorf("%s is expanded only by a shell; give the full path, or ./%s if you mean that literal name", start, path)
 	case strings.HasPrefix(path, "file://"):
-		return errors.New("this is a URL: want a path, without file://")
+		return errors.New("want a path, not a URL; remove file://")
 	case strings.ContainsFunc(path, unicode.IsControl):
-		return errors.New("it has a control character in it")
+		return errors.New("the path contains a control character")
 	case path != strings.TrimSpace(path):
-		return errors.New("it begins or ends with a space: leave that out")
+		return errors.New("the path starts or ends with a space")
 	}
 	return nil
 }

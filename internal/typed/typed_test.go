@@ -9,8 +9,8 @@ import (
 
 func TestPath(t *testing.T) {
 	for path, cause := range map[string]string{
-		"~/chord": "home directory", "~": "home directory", "~chord/data": "home directory",
-		"$HOME/chord": "variable", "${DATA}": "no value", "file:///var/lib/chord": "a URL",
+		"~/chord": "only by a shell", "~": "only by a shell", "~chord/data": "only by a shell",
+		"$HOME/chord": "only by a shell", "${DATA}": "placeholder", "file:///var/lib/chord": "a URL",
 		`"/var/lib/chord"`: "quotes", "'/var/lib/chord'": "quotes", "“/var/lib/chord”": "quotes",
 		"/var/lib/chord\r": "carriage return", "/var/\nlib": "control character", " /var/lib": "space", "/var/lib\u00a0": "space",
 		"": "", "./~/chord": "", "notes~": "", "~notes.txt": "", "/srv/Zürich 1/it's": "", "-": "", "a$b/c": "", `C:\chord`: "",

@@ -7,7 +7,7 @@ import (
 )
 
 // errEmpty is for what a script passes on from a variable that it has never set.
-var errEmpty = errors.New("it is empty, as a variable is that was never set: give a value, or leave it out")
+var errEmpty = errors.New("the value is empty, perhaps because a variable is unset; give a value or omit the setting")
 
 // unfilled is what templates, shells and programs leave where they had no value: a part of the text that only they
 // understand, or their word for nothing as the whole text, as an element of a list or as a host.
@@ -31,5 +31,5 @@ func filled(value string) error {
 	if found[1] != "" {
 		left = found[1]
 	}
-	return fmt.Errorf("%s is what a script or a template leaves where it has no value: fill that in", left)
+	return fmt.Errorf("%s looks like a placeholder that a script or template did not fill in", left)
 }

@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	errDuration = errors.New("want a duration with its unit, for example 30s, 5m or 1d")
-	errBytes    = errors.New("want a whole number of bytes, or one with its unit, for example 64MB or 512Mi")
+	errDuration = errors.New("want a duration with a unit, such as 30s, 5m or 1d")
+	errBytes    = errors.New("want a whole number of bytes, with an optional unit, such as 64MB or 512Mi")
 )
 
 // span is a part of a duration: a number and its unit.

@@ -13,18 +13,18 @@ import (
 	"github.com/chordkv/chord/internal/cli"
 )
 
-// AppendOnlyFile is that of a Redis, which keeps it in a directory, in several parts: the base, which has everything as
-// it was at some time, and the commands since. A manifest names them in their order.
+// AppendOnlyFile reads a multi-part Redis append-only file as one input. Its directory holds a base, incremental parts
+// with the commands since then, and a manifest that lists them in order.
 type AppendOnlyFile struct {
 	parts []*os.File
 	at    int
 }
 
-// appendOnlyPart is the name of a part, or of a copy of it: that of the whole, and what kind it is.
+// appendOnlyPart matches the name of a part or of a copy of one. It captures the name of the whole file and the kind.
 var appendOnlyPart = regexp.MustCompile(`^(.+)\.\d+\.(base|incr)\.(?:aof|rdb)(?:\.\w+)?$`)
 
-// OpenAppendOnly opens all of the file of which path is the directory, the manifest or a part, and returns nil if it is
-// none of these.
+// OpenAppendOnly opens the whole append-only file, given its directory, its manifest or any part. It returns nil, nil
+// if path is none of these.
 func OpenAppendOnly(path string) (*AppendOnlyFile, error) {
 	manifest := path
 	part := appendOnlyPart.FindStringSubmatch(filepath.Base(path))
@@ -42,8 +42,8 @@ func OpenAppendOnly(path string) (*AppendOnlyFile, error) {
 	case errors.Is(err, os.ErrNotExist) && part != nil && part[2] == "base":
 		return nil, nil // which is whole in itself
 	case errors.Is(err, os.ErrNotExist):
-		return nil, cli.Usagef("import: %s is only the end of an append-only file", path).
-			WithHint("Import the directory that it is from, appendonlydir.")
+		return nil, cli.Usagef("import: %s is only an incremental part of an append-only file", path).
+			WithHint("Import the whole appendonlydir directory that it came from.")
 	case err != nil:
 		return nil, fmt.Errorf("import: %w", err)
 	}
@@ -51,7 +51,7 @@ func OpenAppendOnly(path string) (*AppendOnlyFile, error) {
 	for line := range bytes.Lines(text) {
 		words, err := splitRedisLine(bytes.TrimSpace(line))
 		if err != nil || len(words) < 6 || string(words[0]) != "file" || string(words[4]) != "type" {
-			err = cli.Usagef("import: %s is no manifest of an append-only file of Redis: %q", manifest, line)
+			err = cli.Usagef("import: %s is not a valid Redis append-only manifest: %q", manifest, line)
 		} else if string(words[5]) != "h" { // which is history
 			err = a.open(filepath.Join(filepath.Dir(manifest), filepath.Base(string(words[1]))))
 		}
@@ -76,20 +76,31 @@ func (a *AppendOnlyFile) open(name string) error {
 		return fmt.Errorf("import: %w", err)
 	}
 	switch head = head[:n]; {
-	case !bytes.HasPrefix(head, []byte("REDIS")):
+	case !isSnapshot(head):
 	case emptySnapshot(head):
 		a.parts = a.parts[:len(a.parts)-1]
 		return f.Close()
 	default:
-		return cli.Usagef("import: %s is a snapshot (RDB), which cannot be read here", name).
-			WithHint("Let Redis write commands instead: CONFIG SET aof-use-rdb-preamble no, then BGREWRITEAOF. Then import the directory.")
+		return cli.Usagef("import: %s is an RDB snapshot, which chord cannot read", name).
+			WithHint("%s", rewriteHint)
 	}
 	_, err = f.Seek(0, io.SeekStart)
 	return err
 }
 
-// emptySnapshot reports whether a snapshot of Redis has no keys, as the base of one that had none at its start: only
-// notes, each a name and a value, stand between its version and its end.
+// rewriteHint says how to get commands instead of a snapshot out of Redis.
+const rewriteHint = `In Redis, run CONFIG SET aof-use-rdb-preamble no, CONFIG SET appendonly yes, and BGREWRITEAOF. ` +
+	`Wait until INFO persistence shows aof_rewrite_in_progress:0 and aof_rewrite_scheduled:0. Then import the ` +
+	`appendonlydir directory (appendonly.aof before Redis 7). ` +
+	`See https://github.com/chordkv/chord/blob/main/docs/import-export.md#importing-from-redis`
+
+// snapshotHeader matches the start of an RDB file: a magic word and a version.
+var snapshotHeader = regexp.MustCompile(`^REDIS00\d\d`)
+
+func isSnapshot(head []byte) bool { return snapshotHeader.Match(head) }
+
+// emptySnapshot reports whether an RDB file has no keys, like the base of a Redis that started empty. Such a file has
+// only auxiliary fields, each a name and a value, between its header and its end marker.
 func emptySnapshot(file []byte) bool {
 	const version, note, end = len("REDIS0011"), 0xfa, 0xff
 	rest := file[min(version, len(file)):]
@@ -120,7 +131,7 @@ func (a *AppendOnlyFile) Read(p []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// Seek implements io.Seeker, but goes to the beginning and the end alone.
+// Seek implements io.Seeker, but supports only offset 0 from the start or the end.
 func (a *AppendOnlyFile) Seek(_ int64, whence int) (at int64, err error) {
 	a.at = 0
 	for _, f := range a.parts {

@@ -55,19 +55,19 @@ func checkEncoded(f *inputFormat, head []byte) error {
 		return nil
 	}
 	plain, _ := base64.StdEncoding.DecodeString(string(keys[0]))
-	hint := "Decode them (jq: @base64d)."
+	hint := "Decode them first (in jq: @base64d)."
 	if f.name == JSON {
-		hint = "--format etcd decodes keys and values."
+		hint = "Use --format etcd to decode keys and values."
 	}
-	return cli.Usagef("the keys are base64: %s stands for %s", keys[0], QuoteKey(plain)).
-		WithHint("%s If they are to stay as they are, say --format %s.", hint, f.name)
+	return cli.Usagef("the keys appear to be base64-encoded: %s decodes to %s", keys[0], QuoteKey(plain)).
+		WithHint("%s To import them unchanged, use --format %s.", hint, f.name)
 }
 
 // warnEncoded says that values are taken as they are where the keys of the file tell no more.
 func warnEncoded(in *bufio.Reader, o readOptions) {
 	head, _ := in.Peek(in.Buffered())
 	if o.guessed && looksEncoded(membersOf(head, "value")) && !looksExported(membersOf(head, "key")) {
-		o.warn("The values are base64, and stay so. If that is not meant, decode them (jq: .value |= @base64d).")
+		o.warn("The values appear to be base64-encoded, and are stored unchanged. To decode them first, use jq: .value |= @base64d")
 	}
 }
 

@@ -20,8 +20,8 @@ import (
 // This file is collections as JSON: a hash is an object, a list or a set an array, and a sorted set an array of pairs,
 // [member, score], in their order.
 
-// CollectionJSON writes a collection, with something between its elements. If some text of it is not UTF-8, all of it
-// is base64, and encoded is true. Of a value that is none it returns nil.
+// CollectionJSON encodes a collection as JSON, with the separator between its elements. If any element is not valid
+// UTF-8, all are base64 and encoded is true. It returns nil if value is not a collection with all its elements inline.
 func CollectionJSON(form node.Form, value []byte, between string) (text []byte, encoded bool) {
 	items, ok := collection.Parse(value)
 	paired := form == node.Hash || form == node.SortedSet
@@ -71,7 +71,8 @@ func CollectionJSON(form node.Form, value []byte, between string) (text []byte, 
 	return append(text, end), encoded
 }
 
-// IndentCollection writes a collection for people, with an element on each line; nil if it is none.
+// IndentCollection is like CollectionJSON, but puts each element on its own line, and wraps base64 elements in
+// {"value_base64":...}.
 func IndentCollection(form node.Form, value []byte) []byte {
 	text, encoded := CollectionJSON(form, value, ",\n  ")
 	if text == nil {
@@ -114,7 +115,7 @@ func parseCollection(form node.Form, v jsontext.Value, most int, text func(name 
 			number, err = score, nil
 		}
 		if _, ok := redisfloat.ParseScore(number); err != nil || !ok {
-			return fmt.Errorf("%s is no score", score)
+			return fmt.Errorf("%s is not a valid score", score)
 		}
 		args = append(args, number)
 		return add(member)
@@ -129,11 +130,11 @@ func parseCollection(form node.Form, v jsontext.Value, most int, text func(name 
 				pair = append(pair, v)
 				return nil
 			}) != nil || len(pair) != 2 {
-				return fmt.Errorf("%s is no member with its score", v)
+				return fmt.Errorf("%s is not a [member, score] pair", v)
 			}
 			return addPair(pair[0], pair[1])
 		case (form == node.Hash) != (name != nil):
-			return fmt.Errorf("this is no %v", form)
+			return fmt.Errorf("the value is not a %v", form)
 		case name != nil:
 			return errors.Join(add(name), add(v))
 		}

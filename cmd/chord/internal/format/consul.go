@@ -54,7 +54,7 @@ func readConsul(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 
 func parseConsul(v jsontext.Value) (e Entry) {
 	if v.Kind() != '{' {
-		e.Err = errors.New(`this is not what "consul kv export" prints`)
+		e.Err = errors.New(`the input is not the output of "consul kv export"`)
 		return e
 	}
 	var p consulPair
@@ -66,7 +66,7 @@ func parseConsul(v jsontext.Value) (e Entry) {
 		p.Key, p.Value, p.Flags = p.APIKey, p.APIValue, p.APIFlags
 	}
 	if p.Key == nil {
-		e.Err = errors.New(`no member "key"`)
+		e.Err = errors.New(`missing field "key"`)
 		return e
 	}
 	if e.Key, e.Err = jsonText("key", p.Key); e.Err != nil {

@@ -32,8 +32,8 @@ func isCSV(head []byte) bool {
 }
 
 var (
-	errNoColumns = errors.New("no two columns: want them separated by commas, semicolons or TABs")
-	errSeparator = errors.New(`commas or semicolons may separate the columns: say which in a first line, sep=, or sep=;`)
+	errNoColumns = errors.New("want at least two columns, separated by commas, semicolons or tabs")
+	errSeparator = errors.New(`the separator could be a comma or a semicolon: add "sep=," or "sep=;" as the first line`)
 )
 
 // findSheet finds out by its beginning how a sheet was saved.
@@ -74,9 +74,9 @@ func withoutHeader(head []byte, separator rune) (sheet, error) {
 	for i, row := range rows {
 		switch key, value := slices.ContainsFunc(row, isName("key")), slices.ContainsFunc(row, isName("value")); {
 		case key && value:
-			return s, errors.New(`columns are called "key" and "value", and above that are lines that may be pairs: delete the ones or the other`)
+			return s, errors.New(`the rows above the "key" and "value" header look like data: delete either those rows or the header`)
 		case key != value && i == 0:
-			return s, fmt.Errorf(`the first line has columns %q: one has to be called "key" and one "value"`, row)
+			return s, fmt.Errorf(`the header has columns %q: want one named "key" and one named "value"`, row)
 		}
 	}
 	if end := slices.IndexFunc(rows, func(row []string) bool { return filled(row) != 1 }); end > 0 && filled(rows[end]) == 0 {
@@ -180,7 +180,7 @@ func readCSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.Is(err, errTooLong):
-			return fmt.Errorf("line %d: %w, or a quotation mark is not closed", r.line, err)
+			return fmt.Errorf("line %d: %w, or a quote is not closed", r.line, err)
 		case errors.Is(err, errQuotes) && r.line == r.lines.line:
 			e.Err = err
 		case errors.Is(err, errQuotes), errors.Is(err, errMixedEnds):
@@ -190,10 +190,10 @@ func readCSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		default:
 			e = s.entry(fields, n)
 			if mysql && e.Err == nil && bytes.ContainsRune(slices.Concat(e.Key, e.Value), '\\') {
-				e.Err = errors.New(`a backslash stands for itself in a spreadsheet, and begins an escape in what mysql --batch prints: say --format csv for the first, or let mysql leave out the names of the columns (-N)`)
+				e.Err = errors.New("ambiguous backslash: it is literal in a spreadsheet, but an escape in mysql --batch output; use --format csv for a spreadsheet, or run mysql with -N to omit the header")
 			}
 			if n == s.above && s.header == nil && e.Err == nil && !e.Skip {
-				o.warn(fmt.Sprintf(`No column is called "key" and none "value", so the first line is stored like the others: %s = %s.`, QuoteKey(e.Key), QuoteKey(e.Value)))
+				o.warn(fmt.Sprintf(`The file has no "key" and "value" header, so its first line is imported as data: %s = %s.`, QuoteKey(e.Key), QuoteKey(e.Value)))
 			}
 		}
 		e.Number, e.Line = r.line, r.line
@@ -225,7 +225,7 @@ func (s *sheet) entry(fields []string, row int) (e Entry) {
 		switch {
 		case column == s.key || column == s.value || field == "":
 		case s.header == nil:
-			e.Err = fmt.Errorf(`%d columns: name those to take in a first line, "key" and "value"`, len(fields))
+			e.Err = fmt.Errorf(`%d columns: add a header row that names the "key" and "value" columns`, len(fields))
 			return e
 		case column < len(s.header):
 			e.LeftOut = append(e.LeftOut, fmt.Sprintf("column %q", strings.TrimSpace(s.header[column])))

@@ -25,9 +25,9 @@ func newCSVReader(in *bufio.Reader, separator rune, maxBytes int) *csvReader {
 }
 
 // errQuotes is about a row. If it has several lines, nobody can say where the next one begins.
-var errQuotes = errors.New(`quotation marks that do not match: a field that has some stands in quotation marks, and has each of them twice`)
+var errQuotes = errors.New("mismatched quotes: a field that contains quotes must be quoted, with each inner quote doubled")
 
-var errMixedEnds = errors.New("some lines of the file end with CR and others with LF: have an editor make them the same; a line end within a field stands in quotation marks")
+var errMixedEnds = errors.New("the file mixes CR and LF line endings: convert them to one kind, and quote any field that contains a line break")
 
 // read returns the fields of the next row that is not blank, io.EOF at the end.
 func (r *csvReader) read() ([]string, error) {

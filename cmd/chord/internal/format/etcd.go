@@ -43,7 +43,7 @@ func isEtcdPairs(head []byte) bool {
 func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 	head, _ := in.Peek(in.Buffered())
 	if o.guessed && bytes.Contains(head, []byte(`"key"`)) && !bytes.Contains(head, []byte(`"value"`)) {
-		return errors.New("no key has a value, as with etcdctl's --keys-only; if they are empty, say --format etcd")
+		return errors.New("no key has a value, which suggests etcdctl --keys-only; if the values really are empty, use --format etcd")
 	}
 	s := newJSONStream(in, o)
 	if names, _, _ := jsonNames(head); slices.Contains(names, "key") {
@@ -58,7 +58,7 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 			}
 			return nil
 		default:
-			return errors.New(`this is not what "etcdctl get --prefix '' -w json" prints`)
+			return errors.New(`the input is not the output of "etcdctl get --prefix '' -w json"`)
 		}
 		err := s.eachChild(func() error {
 			name, err := s.token()
@@ -78,7 +78,7 @@ func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 					return emit(e)
 				})
 			case member == "more" && s.PeekKind() == 't':
-				o.warn("etcd had more keys than it was asked for: the file has only the first ones.")
+				o.warn("The etcd response was cut off by a limit, so the file contains only some of the keys.")
 			}
 			return s.skip()
 		})
@@ -95,7 +95,7 @@ func parseEtcd(v jsontext.Value) (e Entry) {
 		return e
 	}
 	if p.Key == nil {
-		e.Err = errors.New(`no member "key"`)
+		e.Err = errors.New(`missing field "key"`)
 		return e
 	}
 	if e.Key, e.Err = jsonBase64("key", p.Key); e.Err != nil {

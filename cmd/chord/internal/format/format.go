@@ -8,17 +8,17 @@ import (
 	"github.com/chordkv/chord/internal/cli"
 )
 
-// Entry is what a file has at one place: a pair, or why there is none to store.
+// Entry is one item of an input: a pair to store, or the reason why there is none.
 type Entry struct {
-	Number int64 // grows from entry to entry, so that a checkpoint can name one; where lines are entries, that of the line
-	Line   int64 // on which it begins; 0 in files whose lines mean nothing
+	Number int64 // increases, so that a checkpoint can refer to it; the line number in line-based formats
+	Line   int64 // where the entry starts; 0 if the format has no lines
 	Pair
-	Err     error    // it cannot be read; what follows can
-	Skip    bool     // nothing of it is to be stored
-	LeftOut []string // what the ring has no place for, in words that can be counted
+	Err     error    // this entry is malformed, but reading can continue
+	Skip    bool     // there is nothing to store
+	LeftOut []string // labels of the data that a ring cannot store; see DescribeLeftOut
 }
 
-// Position says where an entry is, for people.
+// Position returns the entry's location for messages, such as "line 7" or "entry 3".
 func (e *Entry) Position() string {
 	if e.Line > 0 {
 		return fmt.Sprintf("line %d", e.Line)
@@ -26,18 +26,17 @@ func (e *Entry) Position() string {
 	return fmt.Sprintf("entry %d", e.Number)
 }
 
-// inputFormat is one of the shapes in which pairs are brought. Some formats have several.
+// inputFormat is one variant of a format. Some formats have several.
 type inputFormat struct {
 	name Name
 	raw  bool // its values may be any bytes; the others are text, in any encoding that tells what it is
-	// is recognizes a file by its beginning.
+	// is recognizes the variant from the start of the input.
 	is func(head []byte) bool
-	// read gives emit one entry after the other. It returns nil at the end of the file, why it cannot go on, or what emit
-	// has returned.
+	// read calls emit for every entry, as Reader.Each does.
 	read func(in *bufio.Reader, o readOptions, emit func(Entry) error) error
 }
 
-// readOptions are what reading depends on besides the file.
+// readOptions are the Options with their defaults and derived limits.
 type readOptions struct {
 	maxBytes    int          // that an entry may have, about: what is longer is over the limits of the ring
 	collection  int          // bytes that a collection may have
@@ -48,13 +47,13 @@ type readOptions struct {
 	warn        func(string) // told of what may have been meant otherwise
 }
 
-// maxEntryBytes is the longest that a pair of so many bytes can be written: in JSON a byte becomes six at worst.
+// maxEntryBytes returns the longest encoding of a pair of this size. In JSON, one byte can take six.
 func maxEntryBytes(pair int) int { return 6*pair + 4096 }
 
 // collectionBytes is maxBytes of an entry that has a collection.
 func (o *readOptions) collectionBytes() int { return max(o.maxBytes, maxEntryBytes(o.collection)) }
 
-// inputFormats are in the order in which they are tried: a file goes to the first one that recognizes it.
+// inputFormats are in detection order: the first variant that recognizes an input reads it.
 var inputFormats = []inputFormat{
 	{Redis, true, isRESP, readRESP},
 	{Memcached, true, isMemcached, readMemcached},
@@ -71,10 +70,10 @@ var inputFormats = []inputFormat{
 	{CSV, false, isCSV, readCSV},
 }
 
-// neverDetected is for a format that has to be named.
+// neverDetected is the detector of a format that has to be chosen explicitly.
 func neverDetected([]byte) bool { return false }
 
-// QuoteKey shows a key in a Message: quoted, and cut where it is longer than anyone reads.
+// QuoteKey quotes a key or value for a message, and truncates it after 64 bytes.
 func QuoteKey(key []byte) string {
 	const most = 64
 	if len(key) <= most {
@@ -83,6 +82,6 @@ func QuoteKey(key []byte) string {
 	return fmt.Sprintf("%q... (%s bytes)", key[:most], cli.GroupDigits(int64(len(key))))
 }
 
-// MaxCollection is how many bytes of elements a hash, list, set or sorted set may have that is read or written whole.
-// In a ring it can have more.
+// MaxCollection is the size limit, in bytes, of a collection that is imported or exported, because it is held in
+// memory. A ring can store larger ones.
 const MaxCollection = 256 << 20

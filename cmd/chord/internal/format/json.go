@@ -135,7 +135,7 @@ func (m *jsonMembers) stored(form node.Form, most int) ([]byte, error) {
 	}
 	value, err := parseCollection(form, v, most, text)
 	if value == nil && err == nil {
-		err = fmt.Errorf("a %v without elements is no key", form)
+		err = fmt.Errorf("an empty %v cannot be stored", form)
 	}
 	return value, err
 }
@@ -144,7 +144,7 @@ func (m *jsonMembers) stored(form node.Form, most int) ([]byte, error) {
 func (m *jsonMembers) bytes(name string, text, raw jsontext.Value) ([]byte, error) {
 	switch {
 	case text != nil && raw != nil:
-		return nil, fmt.Errorf("both %s and %s_base64", name, name)
+		return nil, fmt.Errorf("both %s and %s_base64 are set", name, name)
 	case text != nil:
 		return jsonText(name, text)
 	case raw != nil:
@@ -152,8 +152,8 @@ func (m *jsonMembers) bytes(name string, text, raw jsontext.Value) ([]byte, erro
 	}
 	for other := range m.Others {
 		if strings.EqualFold(other, name) {
-			return nil, fmt.Errorf("no member %q or %q; %q is another name", name, name+"_base64", other)
+			return nil, fmt.Errorf("missing field %q or %q (found %q, but field names are case-sensitive)", name, name+"_base64", other)
 		}
 	}
-	return nil, fmt.Errorf("no member %q or %q", name, name+"_base64")
+	return nil, fmt.Errorf("missing field %q or %q", name, name+"_base64")
 }

@@ -113,12 +113,12 @@ func jsonError(err error) error {
 	case errors.Is(err, errTooLong):
 		return errTooLong
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("the JSON text ends in the middle: it is not all there")
+		return errors.New("the JSON is truncated")
 	case errors.As(err, &syntax):
 		if errors.Is(err, jsontext.ErrDuplicateName) {
-			return fmt.Errorf("member %q comes twice", syntax.JSONPointer.LastToken())
+			return fmt.Errorf("duplicate field %q", syntax.JSONPointer.LastToken())
 		}
-		return fmt.Errorf("not JSON: %w at byte %d", syntax.Err, syntax.ByteOffset+1)
+		return fmt.Errorf("invalid JSON: %w at byte %d", syntax.Err, syntax.ByteOffset+1)
 	}
 	return err
 }
@@ -203,17 +203,17 @@ func jsonText(name string, v jsontext.Value) ([]byte, error) {
 	case '"':
 		return jsontext.AppendUnquote([]byte{}, v)
 	case '0':
-		return nil, fmt.Errorf(`%s is a number: write it as text, "%s"`, name, v)
+		return nil, fmt.Errorf(`%s is a number: want a string, such as "%s"`, name, v)
 	case 't', 'f':
-		return nil, fmt.Errorf(`%s is %s: write it as text, "%s"`, name, v, v)
+		return nil, fmt.Errorf(`%s is %s: want a string, such as "%s"`, name, v, v)
 	case 'n':
-		return nil, fmt.Errorf(`%s is null: write "" for an empty one, or leave it out`, name)
+		return nil, fmt.Errorf(`%s is null: use "" for an empty string, or remove the entry`, name)
 	case '{':
 		what = "an object"
 	case '[':
 		what = "an array"
 	}
-	return nil, fmt.Errorf("%s is %s: write it as text (jq: .value |= tostring)", name, what)
+	return nil, fmt.Errorf("%s is %s: want a string (in jq: .value |= tostring)", name, what)
 }
 
 // jsonBase64 returns the bytes of a member that has to be base64.
@@ -224,7 +224,7 @@ func jsonBase64(name string, v jsontext.Value) ([]byte, error) {
 	}
 	b, err := base64.StdEncoding.AppendDecode([]byte{}, text)
 	if err != nil {
-		return nil, fmt.Errorf("%s is not base64", name)
+		return nil, fmt.Errorf("%s is not valid base64", name)
 	}
 	return b, nil
 }

@@ -14,7 +14,7 @@ const byteOrderMark = "\uFEFF"
 func readKeys(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 	head, _ := in.Peek(in.Buffered())
 	if isUTF16(head) {
-		return errors.New("the text is UTF-16, and keys are taken as they stand: save it as UTF-8")
+		return errors.New("the input is UTF-16, but --format keys does not convert encodings: save it as UTF-8")
 	}
 	if bytes.HasPrefix(head, []byte(byteOrderMark)) {
 		_, _ = in.Discard(len(byteOrderMark)) // it was there a moment ago

@@ -31,7 +31,7 @@ func readMemcached(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 		}
 		m := storeCommand.FindSubmatch(line)
 		if m == nil {
-			return fmt.Errorf(`entry %d: want "add KEY FLAGS EXPIRY BYTES" and a line with the data, as memcached-tool HOST dump prints them`, n)
+			return fmt.Errorf(`entry %d: want "add KEY FLAGS EXPIRY BYTES" followed by a data line, as printed by "memcached-tool HOST dump"`, n)
 		}
 		e := Entry{Number: n, Pair: Pair{Key: bytes.Clone(m[1])}}
 		flags, err := strconv.ParseUint(string(m[2]), 10, 32)
@@ -42,7 +42,7 @@ func readMemcached(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 		e.Expires = memcachedExpiry(m[3], o.now)
 		size, err := strconv.Atoi(string(m[4]))
 		if err != nil {
-			return fmt.Errorf("entry %d: %s bytes: too many", n, m[4])
+			return fmt.Errorf("entry %d: size %s is too large", n, m[4])
 		}
 		if e.Value, e.Err, err = countedData(in, size, o.maxBytes); err != nil {
 			return fmt.Errorf("entry %d, %s: %w", n, QuoteKey(e.Key), err)
@@ -53,7 +53,7 @@ func readMemcached(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 	}
 }
 
-var errDataCut = errors.New("the file ends in the middle of the data: it is not all there")
+var errDataCut = errors.New("the file is truncated in the middle of a value")
 
 // countedData reads a value of which the size was announced, and its line end.
 func countedData(in *bufio.Reader, size, most int) (value []byte, bad, err error) {
@@ -73,7 +73,7 @@ func countedData(in *bufio.Reader, size, most int) (value []byte, bad, err error
 	end, err := in.ReadSlice('\n')
 	cut := errors.Is(err, io.EOF) && len(end) == 0 && !bytes.HasSuffix(value, []byte("\n")) // as editors may leave it
 	if text := string(end); text != "\r\n" && text != "\n" && !cut {
-		return nil, nil, fmt.Errorf("the data is not as long as announced, %d bytes: have its line ends been converted?", size)
+		return nil, nil, fmt.Errorf("the value does not have its declared length of %d bytes; the file's line endings may have been converted", size)
 	}
 	return value, bad, nil
 }

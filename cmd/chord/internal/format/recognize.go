@@ -18,9 +18,9 @@ import (
 // headBytes of a file show what it is.
 const headBytes = 64 << 10
 
-// recognize returns the format of a file, and its contents as that format wants them: unpacked, and as UTF-8 if it is
-// text. A name other than Auto leaves the choice between the shapes of that format. Of a stream, which may go on
-// for days, no more is awaited than it takes.
+// recognize returns the format of an input, and its contents decompressed and, for text formats, converted to UTF-8. A
+// name other than Auto limits the choice to that format's variants. It reads no more of a stream than it needs, because
+// the rest may take days to arrive.
 func recognize(r io.Reader, name Name, stream bool) (*inputFormat, *bufio.Reader, error) {
 	in, err := decompress(bufio.NewReaderSize(r, headBytes), stream)
 	if err != nil {
@@ -47,6 +47,9 @@ func recognize(r io.Reader, name Name, stream bool) (*inputFormat, *bufio.Reader
 			continue
 		}
 		if !f.raw && !text {
+			if isSnapshot(head) {
+				return nil, nil, cli.Usagef("this is an RDB snapshot, which chord cannot read").WithHint("%s", rewriteHint)
+			}
 			in = bufio.NewReaderSize(plaintext.NewReader(in), headBytes)
 			if head, err = peekHead(in, stream); err != nil {
 				return nil, nil, err
@@ -70,8 +73,19 @@ func recognize(r io.Reader, name Name, stream bool) (*inputFormat, *bufio.Reader
 	if len(bytes.TrimSpace(head)) == 0 {
 		return formatNamed(TSV), in, nil // there is nothing to read
 	}
-	return nil, nil, cli.Usagef(`the first line is neither {"key":...,"value":...} nor KEY<TAB>VALUE, nor is this CSV or a dump of etcd, consul, redis or memcached`).
-		WithHint(`Of etcd it takes "etcdctl get --prefix '' -w json", of Consul "consul kv export". Bare keys are for "chord import --format keys".`)
+	return nil, nil, unrecognized(firstLine(head))
+}
+
+// unrecognized is the error for an input whose first line fits no format. A line that looks like a comment is not
+// skipped, because it could also be a key whose tab is missing.
+func unrecognized(line []byte) error {
+	f := cli.Usagef("cannot detect the format from the first line, %s", QuoteKey(line))
+	if text := bytes.TrimSpace(line); bytes.HasPrefix(text, []byte("#")) || bytes.HasPrefix(text, []byte("//")) {
+		return f.WithHint("Comment lines are not supported. Remove the line.")
+	}
+	return f.WithHint(`Use {"key":...,"value":...} lines, KEY<TAB>VALUE lines, CSV, or a dump of Redis, memcached, ` +
+		`etcd ("etcdctl get --prefix '' -w json") or Consul ("consul kv export"). ` +
+		`For a plain list of keys, use "chord import --format keys".`)
 }
 
 func formatNamed(name Name) *inputFormat {

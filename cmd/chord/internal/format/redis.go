@@ -93,21 +93,21 @@ func (c *redisCommands) execute(args [][]byte) error {
 	if slices.Contains(redisReads, name) {
 		return nil
 	}
-	return fmt.Errorf("what the command %.20q leaves behind is not known here%s", name, c.remedy())
+	return fmt.Errorf("unsupported command %.20q%s", name, c.remedy())
 }
 
 // remedy is how to get a file that can be read.
 func (c *redisCommands) remedy() string {
 	if !c.log {
-		return "; if the line is part of a value, let the tool that made the file write JSON or Redis's own protocol"
+		return "; if this line is part of a multi-line value, dump the data as JSON or RESP instead"
 	}
-	return "; Redis writes plain SETs instead after CONFIG SET aof-use-rdb-preamble no and BGREWRITEAOF"
+	return "; to get a file with only basic commands, run CONFIG SET aof-use-rdb-preamble no and BGREWRITEAOF, then import appendonlydir"
 }
 
 // end is for the end of the file.
 func (c *redisCommands) end() error {
 	if c.inMulti {
-		return errors.New("the file ends between MULTI and EXEC: it is not all there")
+		return errors.New("the file is truncated between MULTI and EXEC")
 	}
 	left := c.inOrder()
 	for _, k := range left {
@@ -125,21 +125,21 @@ func (c *redisCommands) end() error {
 
 // missing is about a key that has to be there, and that nothing in the file has made.
 func (c *redisCommands) missing(name string, key []byte) error {
-	err := fmt.Errorf("%s %s: no command before makes this key", name, QuoteKey(key))
+	err := fmt.Errorf("%s %s: no earlier command creates this key", name, QuoteKey(key))
 	if c.log {
-		err = fmt.Errorf("%w, so this is only the end of an append-only file: %s", err, wholeLog)
+		err = fmt.Errorf("%w, so this is only the tail of an append-only file: %s", err, wholeLog)
 	}
 	return err
 }
 
 // wholeLog is where all of an append-only file is.
-const wholeLog = "import the directory that it is from, appendonlydir"
+const wholeLog = "import the whole appendonlydir directory"
 
 // warnMissing is about a command that also works if nothing has made the key, as at the end of an append-only file.
 func (c *redisCommands) warnMissing(name string, key []byte) {
 	if c.log && !c.o.completeLog && !c.warned {
 		c.warned = true
-		c.o.warn(fmt.Sprintf("%s %s finds no value before it. If this is only the end of an append-only file, %s.", name, QuoteKey(key), wholeLog))
+		c.o.warn(fmt.Sprintf("%s %s modifies a key that no earlier command creates. If this is only the tail of an append-only file, %s.", name, QuoteKey(key), wholeLog))
 	}
 }
 
@@ -163,7 +163,7 @@ func (c *redisCommands) transaction(name string, _ [][]byte) error {
 
 // wrongCount says that a command cannot have so many arguments.
 func wrongCount(name string, args [][]byte) error {
-	return fmt.Errorf("%s with %s", name, cli.Plural(int64(len(args)), "argument"))
+	return fmt.Errorf("%s does not take %s", name, cli.Plural(int64(len(args)), "argument"))
 }
 
 func (c *redisCommands) selectDatabase(name string, args [][]byte) (err error) {

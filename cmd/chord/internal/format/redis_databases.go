@@ -18,15 +18,15 @@ type databaseNames struct {
 func (n *databaseNames) in(db int, key []byte) ([]byte, error) {
 	switch {
 	case db >= door.Databases:
-		return key, fmt.Errorf("it is in database %d: a ring has those from 0 to %d", db, door.Databases-1)
+		return key, fmt.Errorf("the key is in database %d, but Chord supports only databases 0 to %d", db, door.Databases-1)
 	case db == 0 && bytes.HasPrefix(key, []byte(door.Reserved)):
-		return key, errors.New("keys that begin so are the ring's own")
+		return key, errors.New("this key prefix is reserved for internal use")
 	case db == 0 || len(key) == 0:
 		return key, nil
 	}
 	if !n.warned {
 		n.warned = true
-		n.warn("Keys of other databases than 0 are stored where clients of Redis find them, by SELECT.")
+		n.warn("Keys from databases other than 0 keep their database. Redis clients reach them with SELECT.")
 	}
 	return append([]byte(door.DatabasePrefix(db)), key...), nil
 }

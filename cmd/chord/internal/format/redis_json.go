@@ -55,7 +55,7 @@ func readRedisJSON(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 		jsonStream: newJSONStream(in, o), o: o, emit: emit, records: isRedisRecord(names), rdbTool: isRDBTool(head), names: databaseNames{warn: o.warn},
 	}
 	if r.rdbTool {
-		o.warn("The file says neither when keys expire nor of which database they are: rdb --command protocol does.")
+		o.warn(`The file contains no TTLs or database numbers. To keep them, use "rdb --command protocol".`)
 	}
 	for n := 0; ; n++ {
 		var err error
@@ -74,9 +74,9 @@ func readRedisJSON(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 		case kind == '[' && r.rdbTool && n == 0:
 			err = r.eachChild(r.database)
 		case kind == '{':
-			return errors.New(`several objects, of which the members are no keys: want {"key":...,"value":...} on each line`)
+			return errors.New(`the input has several objects without a "key" field: want {"key":...,"value":...} on each line`)
 		default:
-			return errors.New(`no keys: want one object that maps keys to values, like {"user:1":"Anna"}`)
+			return errors.New(`no keys found: want one object that maps keys to values, such as {"user:1":"Anna"}`)
 		}
 		if err != nil {
 			return err
@@ -87,7 +87,7 @@ func readRedisJSON(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 // database reads an object of "rdb --command json".
 func (r *redisJSON) database() error {
 	if r.databases++; r.databases > 1 {
-		return errors.New("there are several databases, of which the file does not say the numbers: take rdb --command protocol")
+		return errors.New(`the file has several databases but not their numbers: use "rdb --command protocol"`)
 	}
 	return r.eachChild(r.member)
 }
@@ -178,7 +178,7 @@ func (r *redisJSON) text(name string, v jsontext.Value) ([]byte, error) {
 
 var (
 	rdbEscape    = regexp.MustCompile(`\\x[0-9A-F]{2}`)
-	errRDBEscape = errors.New(`\x may be a part of the text, or stand for bytes that are no text: take rdb --command protocol`)
+	errRDBEscape = errors.New(`ambiguous \x, which could be literal text or an escaped byte: use "rdb --command protocol"`)
 )
 
 // collection takes a hash, list, set or sorted set; nil is one that is longer than the ring takes.
@@ -263,11 +263,11 @@ func (r *redisJSON) object(e *Entry) error {
 		e.Err = r.value(e, "hash", hash)
 		return nil
 	case kind == "":
-		e.Err = errors.New(`no member "type"`)
+		e.Err = errors.New(`missing field "type"`)
 	case twice != "":
-		e.Err = fmt.Errorf("member %q comes twice", twice)
+		e.Err = fmt.Errorf("duplicate field %q", twice)
 	case !valued:
-		e.Err = errors.New(`no member "value"`)
+		e.Err = errors.New(`missing field "value"`)
 	default:
 		e.Err = r.value(e, kind, value)
 	}
@@ -317,7 +317,7 @@ func seconds(v jsontext.Value) (float64, error) {
 	}
 	n, err := strconv.ParseFloat(strings.Trim(string(v), `"`), 64)
 	if err != nil || n > 1e11 {
-		return 0, fmt.Errorf("%s is no number of seconds", v)
+		return 0, fmt.Errorf("%s is not a valid number of seconds", v)
 	}
 	return n, nil
 }

@@ -61,7 +61,7 @@ type redisKeys struct {
 const defaultCapacity = 512 << 20
 
 var (
-	errEvicted = errors.New("this changes a key that was made so long before that it is not in memory any more: while nobody writes, let Redis write the file anew (BGREWRITEAOF)")
+	errEvicted = errors.New("the command modifies a key that was created too long ago to still be in memory: pause writes, compact the file with BGREWRITEAOF, and import it again")
 	hashSeed   = maphash.MakeSeed()
 )
 

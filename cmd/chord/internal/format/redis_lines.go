@@ -130,7 +130,7 @@ func splitRedisLine(line []byte) (args [][]byte, err error) {
 	}
 }
 
-var errOpen = errors.New(`a quotation mark is not closed on the line: a line end within a value is written \n; if a tool has made the file, let it write JSON or Redis's own protocol`)
+var errOpen = errors.New(`unclosed quote: write a line break inside a value as \n, or dump the data as JSON or RESP instead`)
 
 // unquoteRedis reads an argument between quotation marks, in which a backslash escapes some characters.
 func unquoteRedis(text []byte, escaped string) (arg, rest []byte, err error) {
@@ -139,7 +139,7 @@ func unquoteRedis(text []byte, escaped string) (arg, rest []byte, err error) {
 	for i := 1; i < len(text); i++ {
 		if text[i] == quote {
 			if rest = text[i+1:]; len(rest) > 0 && !bytes.ContainsRune([]byte(" \t\r"), rune(rest[0])) {
-				return nil, nil, fmt.Errorf(`something follows a closing %c: a quotation mark within a value is written \%c`, quote, quote)
+				return nil, nil, fmt.Errorf(`unexpected text after the closing %c: write a quote inside a value as \%c`, quote, quote)
 			}
 			return arg, rest, nil
 		}
@@ -159,7 +159,7 @@ func unquoteRedis(text []byte, escaped string) (arg, rest []byte, err error) {
 		default:
 			b, err := strconv.ParseUint(string(text[min(i+1, len(text)):min(i+3, len(text))]), 16, 8)
 			if text[i] != 'x' || err != nil || i+2 >= len(text) {
-				return nil, nil, fmt.Errorf(`unknown escape \%c: a backslash is written \\`, text[i])
+				return nil, nil, fmt.Errorf(`unknown escape \%c: write a backslash as \\`, text[i])
 			}
 			arg, i = append(arg, byte(b)), i+2
 		}
@@ -209,5 +209,5 @@ func (a *dumpGoDetector) check() error {
 	if a.other || a.ambiguous == 0 {
 		return nil
 	}
-	return fmt.Errorf("line %d has quotation marks or backslashes that redis-dump-go does not escape: let it write its own format, with -output resp; if the file is not from there, put one of the keys between quotation marks, too", a.ambiguous)
+	return fmt.Errorf("line %d is ambiguous, because redis-dump-go does not escape quotes or backslashes: dump again with -output resp; if the file is not from redis-dump-go, quote any one key to show that", a.ambiguous)
 }

@@ -22,7 +22,7 @@ var (
 	respLength = regexp.MustCompile(`^\$(\d{1,18}) *\r?\n`)
 )
 
-var errRESPCut = errors.New("the file ends in the middle of a command: it is not all there; if Redis was killed, redis-check-aof --fix leaves what is whole")
+var errRESPCut = errors.New("the file is truncated in the middle of a command; if Redis was killed, repair the file with redis-check-aof --fix")
 
 // readRESP reads commands in Redis's own protocol, as redis-dump-go, "redis-cli --pipe" and append-only files have
 // them.
@@ -42,7 +42,7 @@ func readRESP(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		case errors.Is(err, io.EOF):
 			return fmt.Errorf("command %d: %w", c.commands+1, errRESPCut)
 		default:
-			return fmt.Errorf("command %d is not in Redis's protocol: the file is damaged", c.commands+1)
+			return fmt.Errorf("command %d is not valid RESP: the file is corrupt", c.commands+1)
 		}
 		count, _ := strconv.Atoi(string(m[1]))
 		args, err := readRESPArgs(in, count, o)
@@ -69,7 +69,7 @@ func readRESPArgs(in *bufio.Reader, count int, o readOptions) (args [][]byte, er
 		case errors.Is(err, io.EOF):
 			return nil, errRESPCut
 		default:
-			return nil, errors.New("an argument is not in Redis's protocol: the file is damaged")
+			return nil, errors.New("an argument is not valid RESP: the file is corrupt")
 		}
 		size, err := strconv.Atoi(string(m[1]))
 		if err != nil {

@@ -86,7 +86,7 @@ func readTSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 	doubt := func(doubtful bool, text string) {
 		if doubtful && o.guessed && !doubts[text] {
 			doubts[text] = true
-			o.warn(text + " If a spreadsheet has made the file, use --format csv.")
+			o.warn(text + " If the file comes from a spreadsheet, use --format csv.")
 		}
 	}
 	first := true
@@ -94,10 +94,10 @@ func readTSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		e := parseTSVLine(line, o.keysOnly)
 		if !foreign || e.Err != nil || !bytes.Contains(line, []byte(`:\`)) { // which is much faster to find in a long value
 		} else if path := drivePath.Find(line); path != nil {
-			e.Err = fmt.Errorf(`%s may begin a path, or be an escape: say --format csv if backslashes stand for themselves, else --format tsv`, bytes.Trim(path, "\t \""))
+			e.Err = fmt.Errorf("%s could be a Windows path or an escape: use --format csv if backslashes are literal, or --format tsv if they are escapes", bytes.Trim(path, "\t \""))
 		}
-		doubt(first && strings.EqualFold(string(line), "key\tvalue"), `The first line is stored like the others, under "key".`)
-		doubt(len(e.Value) > 1 && e.Value[0] == '"' && e.Value[len(e.Value)-1] == '"', `Quotation marks around values are stored as part of them.`)
+		doubt(first && strings.EqualFold(string(line), "key\tvalue"), `The first line is imported as data, under the key "key".`)
+		doubt(len(e.Value) > 1 && e.Value[0] == '"' && e.Value[len(e.Value)-1] == '"', "Quotes around values are stored as part of the values.")
 		first = false
 		return e
 	}, emit)
@@ -112,7 +112,7 @@ func parseTSVLine(line []byte, keysOnly bool) (e Entry) {
 		return e
 	}
 	if !ok && !keysOnly {
-		e.Err = errors.New("no TAB between key and value")
+		e.Err = errors.New("no tab between key and value")
 		return e
 	}
 	if e.Key, e.Err = Unescape(k); e.Err != nil {
@@ -124,7 +124,7 @@ func parseTSVLine(line []byte, keysOnly bool) (e Entry) {
 	}
 	v, more, _ := bytes.Cut(v, []byte("\t"))
 	if len(bytes.Trim(more, "\t")) > 0 {
-		e.Err = fmt.Errorf(`%d columns: a TAB within a value is written \t; of a spreadsheet, name the columns to take in a first line, "key" and "value"`,
+		e.Err = fmt.Errorf(`%d columns: write a tab inside a value as \t, or add a header row that names the "key" and "value" columns`,
 			bytes.Count(line, []byte("\t"))+1)
 		return e
 	}
@@ -146,7 +146,7 @@ func appendField(dst, b []byte, like bool) []byte {
 // likeDrive is text behind which an escape would look like a path.
 var likeDrive = regexp.MustCompile(`(?:^|[\t "])[A-Za-z]:$`)
 
-// AppendEscaped writes what would break a line, what a terminal would act on and what is not UTF-8 as escapes.
+// AppendEscaped appends b to dst, with TSV escapes for backslashes, control characters and invalid UTF-8.
 func AppendEscaped(dst, b []byte) []byte {
 	for len(b) > 0 {
 		r, size := utf8.DecodeRune(b)
@@ -174,6 +174,7 @@ func AppendEscaped(dst, b []byte) []byte {
 	return dst
 }
 
+// Unescape reverses AppendEscaped. The result does not share memory with b.
 func Unescape(b []byte) ([]byte, error) {
 	i := bytes.IndexByte(b, '\\')
 	if i < 0 {
@@ -184,7 +185,7 @@ func Unescape(b []byte) ([]byte, error) {
 		out = append(out, b[:i]...)
 		b = b[i+1:]
 		if len(b) == 0 {
-			return nil, errors.New(`a single backslash at the end: write \\`)
+			return nil, errors.New(`trailing backslash: write a backslash as \\`)
 		}
 		c := b[0]
 		b = b[1:]
@@ -199,7 +200,7 @@ func Unescape(b []byte) ([]byte, error) {
 			out = append(out, '\r')
 		case 'x':
 			if len(b) < 2 {
-				return nil, errors.New(`\x wants two hexadecimal digits`)
+				return nil, errors.New(`\x: want two hexadecimal digits`)
 			}
 			var err error
 			if out, err = hex.AppendDecode(out, b[:2]); err != nil {
@@ -207,7 +208,7 @@ func Unescape(b []byte) ([]byte, error) {
 			}
 			b = b[2:]
 		default:
-			return nil, fmt.Errorf(`unknown escape \%c: a backslash is written \\`, c)
+			return nil, fmt.Errorf(`unknown escape \%c: write a backslash as \\`, c)
 		}
 	}
 	return append(out, b...), nil

@@ -10,20 +10,18 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Name is how keys and values are written in a file. "chord export" writes the first two.
+// Name identifies a format. It is the value of --format, and is stored in checkpoints.
 type Name string
 
 // The formats.
 const (
-	// Auto is the one that the contents show for an import, and what the name of the file says for an export.
+	// Auto selects the format by the contents for an import, and by the file name for an export.
 	Auto Name = "auto"
-	// JSON is {"key":"...","value":"..."} on each line; key_base64 and value_base64 stand in for what is not
-	// UTF-8. A key that expires has "expires" too, when in RFC 3339; there may be "flags", and "form" if the value is a
-	// collection, which is JSON then.
+	// JSON is one JSONPair per line.
 	JSON Name = "json"
-	// TSV is KEY<TAB>VALUE on each line, with the escapes \t \n \r \\ and \xHH for any byte.
+	// TSV is one KEY<TAB>VALUE per line, with the escapes \t \n \r \\ and \xHH.
 	TSV Name = "tsv"
-	// Keys is for import: every line is a key, as it stands, and gets an empty value.
+	// Keys is one literal key per line, with an empty value.
 	Keys Name = "keys"
 	// CSV is what spreadsheets save, separated by commas, semicolons or TABs.
 	CSV Name = "csv"
@@ -37,17 +35,17 @@ const (
 	Memcached Name = "memcached"
 )
 
-// Pair is a key with what is stored under it.
+// Pair is a key with its value and metadata.
 type Pair struct {
 	Key, Value []byte
-	Manifest   bool  // the value is that of a large one, whose blocks are pairs of their own
-	Expires    int64 // milliseconds since 1970, 0 for never
+	Manifest   bool  // Value is the manifest of a chunked value, whose blocks are separate pairs
+	Expires    int64 // Unix milliseconds; 0 means no TTL
 	Flags      uint64
 	Form       node.Form
 }
 
-// JSONPair is a line of JSON as it is written. Of each two members one is set. The value of a collection is JSON,
-// in which all texts are base64 if some are not UTF-8.
+// JSONPair is the JSON form of a Pair. A key or value that is not valid UTF-8 goes in the base64 field instead of the
+// plain one. The value of a collection is nested JSON, as CollectionJSON returns it.
 type JSONPair struct {
 	Key         *string `json:"key,omitempty"`
 	KeyBase64   *[]byte `json:"key_base64,omitempty"`
@@ -59,7 +57,7 @@ type JSONPair struct {
 	Form        string  `json:"form,omitempty"` // unless plain
 }
 
-// SetValue fills in a value, and what is beside it.
+// SetValue sets the value, flags and form.
 func (j *JSONPair) SetValue(value []byte, flags uint64, form node.Form) {
 	if j.Flags = flags; form != node.Plain {
 		j.Form = form.String()
@@ -76,7 +74,7 @@ func (j *JSONPair) SetValue(value []byte, flags uint64, form node.Form) {
 	}
 }
 
-// TextOrBase64 returns b for a JSON member: as text if it is UTF-8, else for the member with base64.
+// TextOrBase64 returns b as text if it is valid UTF-8, and as raw otherwise. The other result is nil.
 func TextOrBase64(b []byte) (text *string, raw *[]byte) {
 	if utf8.Valid(b) {
 		s := string(b)
@@ -85,7 +83,7 @@ func TextOrBase64(b []byte) (text *string, raw *[]byte) {
 	return nil, &b
 }
 
-// AppendLine appends a line with its line end.
+// AppendLine appends p to dst as one line, including the newline. It panics unless f is JSON or TSV.
 func (f Name) AppendLine(dst []byte, p Pair) []byte {
 	switch f {
 	case JSON:
@@ -110,7 +108,7 @@ func (f Name) AppendLine(dst []byte, p Pair) []byte {
 	panic("chord: cannot write lines of format " + string(f))
 }
 
-// ExpiryText writes a time to expire for JSON, nil for never.
+// ExpiryText formats an expiry time in Unix milliseconds as RFC 3339. It returns nil for 0, which means no TTL.
 func ExpiryText(millis int64) *string {
 	if millis == 0 {
 		return nil
@@ -119,13 +117,12 @@ func ExpiryText(millis int64) *string {
 	return &s
 }
 
-// parseExpiry reads what ExpiryText writes, or another time of RFC 3339, also with a blank for the T or without the
-// colon in the offset.
+// parseExpiry parses an RFC 3339 time. It also accepts a space instead of the T, or an offset without a colon.
 func parseExpiry(text string) (int64, error) {
 	for _, layout := range []string{time.RFC3339, "2006-01-02 15:04:05Z07:00", "2006-01-02T15:04:05Z0700"} {
 		if t, err := time.Parse(layout, text); err == nil && t.UnixMilli() > 0 {
 			return t.UnixMilli(), nil
 		}
 	}
-	return 0, fmt.Errorf("expires %q: want a time like 2030-01-31T12:00:00.000Z", text)
+	return 0, fmt.Errorf("expires %q: want a time such as 2030-01-31T12:00:00.000Z", text)
 }
