@@ -19,39 +19,45 @@ import (
 	"github.com/chordkv/chord/rpc/chunk"
 )
 
-// What callers can test for with errors.Is.
+// Errors that callers can test for with [errors.Is].
 var (
-	// ErrNotFound: the key has no value.
+	// ErrNotFound means that the key does not exist.
 	ErrNotFound = errors.New("not found")
-	// ErrConflict: the key is not as the write wants it to be. Nothing was changed. Read it and decide anew.
+	// ErrConflict means that the write's condition did not hold. Nothing was changed. Read the key again before
+	// retrying.
 	ErrConflict = node.ErrCondition
-	// ErrUnknown: the write may or may not take effect. All others that fail have changed nothing.
+	// ErrUnknown means that the write may or may not have taken effect. A write that fails with an error that does not
+	// match ErrUnknown has changed nothing.
 	ErrUnknown = node.ErrUnknown
-	// ErrClosed: the Client or Ring was closed.
+	// ErrClosed means that the [Client] or [Ring] has been closed.
 	ErrClosed = rpc.ErrClosed
-	// ErrLogin: an encrypted ring does not know who the program is, or not any more. It needs another token.
+	// ErrLogin means that an encrypted ring rejected the client's token because it is missing, invalid, expired or
+	// revoked.
 	ErrLogin = access.ErrLogin
-	// ErrDenied: the program may not do this, or not with this key.
+	// ErrDenied means that the client's token does not permit the operation or the key.
 	ErrDenied = access.ErrDenied
-	// ErrStranger: who answers is not of the ring that the program is meant for, or speaks plaintext, and got nothing but
-	// a greeting. It takes another address, or another token.
+	// ErrStranger means that the server belongs to a different cluster than the token, or does not use TLS. The client
+	// sent it nothing but a handshake. Check the address and the token.
 	ErrStranger = access.ErrStranger
 )
 
-// Client reads and writes the keys of a ring. Its methods are safe for concurrent use. They try again, without ever
-// writing twice, for up to 5 seconds or until ctx ends.
+// Client reads and writes the keys of a ring. It is safe for concurrent use. Its methods retry for up to 5 seconds or
+// until the context ends, and a retry never applies a write twice.
 type Client struct {
 	ring *rpc.Client
 }
 
-// Dial returns a client that enters the ring at any of the addresses, HOST or HOST:PORT, and learns the others. It
-// connects when it is first used. It speaks plaintext: for an encrypted ring there is DialAs.
+// Dial returns a client for the ring at the given addresses (HOST or HOST:PORT). One reachable server is enough,
+// because the client discovers the others. It connects on first use, without encryption. For an encrypted ring, use
+// [DialAs].
 func Dial(addrs ...string) (*Client, error) { return newClient(rpc.DefaultClientConfig(addrs...)) }
 
-// DialAs is Dial for an encrypted ring. who is the token of the program, from "chordd token --for client:NAME --ttl
-// never"; or the name of a context, which "chord login" makes and which knows an address; or, on a machine of the ring,
-// the data directory of a process or the secret file. If it is empty, the environment says who, by CHORD_CONTEXT or
-// CHORD_TOKEN, else it is whoever the command chord would be.
+// DialAs is like [Dial], but for an encrypted ring. The credential who is one of the following: a token, created with
+// "chordd token --for client:NAME --ttl never"; the name of a context saved by "chord login", which also supplies the
+// addresses; or, on one of the ring's machines, the path of a server's data directory or of the secret file.
+//
+// If who is empty, DialAs uses CHORD_CONTEXT or CHORD_TOKEN, and otherwise the credential that the chord command would
+// use.
 func DialAs(who string, addrs ...string) (*Client, error) {
 	as, err := access.Choose(who, addrs...)
 	if err != nil {
@@ -77,33 +83,35 @@ func newClient(cfg rpc.ClientConfig) (*Client, error) {
 	return &Client{ring: c}, nil
 }
 
-// Close ends what is under way and closes all connections.
+// Close cancels the operations in flight and closes all connections.
 func (c *Client) Close() error { return c.ring.Close() }
 
-// Get returns the value of a key, or ErrNotFound.
+// Get returns the value of a key, or [ErrNotFound].
 func (c *Client) Get(ctx context.Context, key string, options ...Option) ([]byte, error) {
 	a := c.do(ctx, Get(key, options...))
 	return a.Value, a.Err
 }
 
-// Put sets the value of a key. One of more than 1 MiB takes neither ExpireIn nor IfVersion, and Append, Increment and
-// Touch of it fail with ErrConflict.
+// Put sets the value of a key.
+//
+// A value above the ring's size limit (1 MiB by default) is stored in blocks. Such a Put cannot use [ExpireIn] or
+// [IfVersion], and Append, Increment and Touch on the key fail with [ErrConflict].
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...Option) error {
 	return c.do(ctx, Put(key, value, options...)).Err
 }
 
-// Delete removes a key. It is no error if there is none.
+// Delete removes a key. Deleting a missing key is not an error.
 func (c *Client) Delete(ctx context.Context, key string, options ...Option) error {
 	return c.do(ctx, Delete(key, options...)).Err
 }
 
-// Add sets the value of a key that has none; else it fails with ErrConflict.
+// Add sets the value of a key that does not exist yet. If the key exists, Add fails with [ErrConflict].
 func (c *Client) Add(ctx context.Context, key string, value []byte, options ...Option) error {
 	return c.do(ctx, Add(key, value, options...)).Err
 }
 
-// CompareAndSwap sets the value of a key if it has the old one; else it fails with ErrConflict. It reads the key first:
-// who has its version already spares that by Put with IfVersion.
+// CompareAndSwap sets a key to value if its current value equals old, and fails with [ErrConflict] otherwise. It reads
+// the key first. If you already know the key's version, Put with [IfVersion] saves that read.
 func (c *Client) CompareAndSwap(ctx context.Context, key string, old, value []byte, options ...Option) error {
 	var v Version
 	now, err := c.Get(ctx, key, ReadVersion(&v))
@@ -116,33 +124,34 @@ func (c *Client) CompareAndSwap(ctx context.Context, key string, old, value []by
 	return fmt.Errorf("compare and swap %q: %w", key, err)
 }
 
-// Increment adds to the decimal integer that a key has, or to 0, and returns the sum. It fails with ErrConflict if the
-// value is something else, or the sum does not fit into 64 bits.
+// Increment adds by to the decimal integer stored in a key and returns the result. A missing key counts as 0. Increment
+// fails with [ErrConflict] if the value is not an integer or the result overflows an int64.
 func (c *Client) Increment(ctx context.Context, key string, by int64, options ...Option) (int64, error) {
 	a := c.do(ctx, Increment(key, by, options...))
 	return a.Number, a.Err
 }
 
-// Append puts more behind the value of a key, if it has one.
+// Append appends more to the value of a key. A missing key is created.
 func (c *Client) Append(ctx context.Context, key string, more []byte, options ...Option) error {
 	return c.do(ctx, Append(key, more, options...)).Err
 }
 
-// Touch makes a key expire after so long, whatever was said before. It fails with ErrNotFound if there is none.
+// Touch replaces the TTL of a key. It fails with [ErrNotFound] if the key does not exist.
 func (c *Client) Touch(ctx context.Context, key string, expireIn time.Duration, options ...Option) error {
 	return c.do(ctx, Touch(key, expireIn, options...)).Err
 }
 
-// Answer is what became of an Op of a Batch.
+// Answer is the result of one operation in a [Client.Batch].
 type Answer struct {
-	Value   []byte  // of a Get
-	Number  int64   // of an Increment: the sum
-	Version Version // that was read or written
+	Value   []byte  // the value that a Get read
+	Number  int64   // the result of an Increment
+	Version Version // the version that was read or written
 	Err     error
 }
 
-// Batch carries out operations on any number of keys at the same time, those on one key in their order, and returns the
-// answers in the order of the operations. It is no transaction: each succeeds or fails by itself.
+// Batch executes operations concurrently, except that operations on the same key run in order. It returns one answer
+// per operation, in the same order. A batch is not atomic: each operation succeeds or fails independently. For
+// atomicity, use [Client.Txn].
 func (c *Client) Batch(ctx context.Context, ops ...Op) []Answer {
 	all := make([]node.Op, len(ops))
 	for i, o := range ops {
@@ -227,20 +236,20 @@ func (c *Client) download(ctx context.Context, key []byte, r *node.Result) error
 	return nil
 }
 
-// Entry is a key and what it has.
+// Entry is a key and its value, as returned by a scan or a watch.
 type Entry struct {
 	Key     string
 	Value   []byte
 	Version Version
-	Deleted bool // of a watch: the key has no value any more
-	Undone  bool // of a watch: older than what came before, which is gone, because the ring was restored from a backup
+	Deleted bool // watches only: the key was deleted or has expired
+	Undone  bool // watches only: the ring was restored from a backup, so this entry is older than the previous one
 }
 
 // errEnough ends a loop over entries that its body has left.
 var errEnough = errors.New("enough")
 
-// Watch returns the value of a key, if it has one, and then each change, until ctx ends or something fails: that error
-// comes last. Of changes that follow each other closely only the last may come.
+// Watch yields the current value of a key, if it exists, and then each change. If changes come in quick succession, it
+// may yield only the latest. The sequence ends with an error when ctx ends or the watch fails.
 func (c *Client) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		tell = c.unlessReplaced(ctx, tell)
@@ -248,8 +257,8 @@ func (c *Client) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] 
 	})
 }
 
-// WatchPrefix is Watch of all keys that begin with a prefix. When the ring was restored from a backup, it ends with
-// rpc.ErrRestored: what came until then may be gone.
+// WatchPrefix is like [Client.Watch] for all keys with a prefix. If the ring is restored from a backup, the sequence
+// ends with [rpc.ErrRestored], because the entries yielded so far may no longer exist.
 func (c *Client) WatchPrefix(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		return c.ring.WatchPrefix(ctx, []byte(prefix), rpc.PrefixOptions{Only: withPrefix(prefix)}, c.unlessReplaced(ctx, tell))
@@ -269,8 +278,8 @@ func (c *Client) unlessReplaced(ctx context.Context, tell func([]byte, node.Resu
 	})
 }
 
-// Scan returns all keys that begin with a prefix, each once, in the order of the ring, which is none to people. It
-// looks at every key that there is. If it cannot go on, the error comes last.
+// Scan yields every key with the given prefix once, in hash order rather than sorted. It examines every key in the
+// ring, however long the prefix. If the scan fails, the sequence ends with an error.
 func (c *Client) Scan(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		return c.ring.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Only: withPrefix(prefix)}, func(found node.Record) error {

@@ -35,7 +35,7 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 		if own, _, _ := host.SplitAddr(h.Listen); c.Insecure || !h.Insecure || host.IsLoopback(own) {
 			return nil
 		}
-		return fmt.Errorf("%w: other machines reach %s: set Config.SecretFile, or Config.Token to join an encrypted ring, whose clients use DialAs; "+
+		return fmt.Errorf("%w: %s is reachable from other machines; set Config.SecretFile to encrypt the ring, or Config.Token to join an encrypted one (clients then use DialAs); "+
 			"if the network is trusted, set Config.Insecure", errPlaintext, h.Listen)
 	}
 
@@ -63,7 +63,7 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 }
 
 // errPlaintext refuses to open a new ring to everybody by an oversight.
-var errPlaintext = errors.New("a new ring would be neither encrypted nor ask for a token")
+var errPlaintext = errors.New("refusing to create a ring without encryption or authentication")
 
 // encrypted reports whether the process is to be part of an encrypted ring, or is part of one.
 func (c Config) encrypted() bool {

@@ -1,15 +1,39 @@
-// Package chord is a key-value store of equal processes that a Go program becomes a part of:
+// Package chord is the Go API of Chord, a distributed hash table that is also a replicated, linearizable key-value
+// store. A program can connect to a ring as a client, or embed a server and become a member of the ring.
 //
-//	ring, err := chord.Start(ctx, chord.Config{Data: "data", Join: []string{"10.0.0.1:7400"}})
-//	defer ring.Close()
-//	err = ring.Put(ctx, "hello", []byte("world"))
-//	value, err := ring.Get(ctx, "hello") // chord.ErrNotFound
+// # Connecting
 //
-// Every key is on three processes, and a write that was acknowledged is on the disks of two of them. Dial returns a
-// Client with the same methods for a program that stores nothing itself. The program chordd is such a process too, and
-// both kinds can be in one ring.
+// [Dial] returns a [Client] for a running ring, such as the one that "chordd --dev" starts:
 //
-// A ring may be encrypted. Its members have a secret (Config.Token, Config.SecretFile), and its clients a token each:
+//	client, err := chord.Dial("127.0.0.1:7400")
+//	if err != nil {
+//		return err
+//	}
+//	defer client.Close()
+//	err = client.Put(ctx, "hello", []byte("world"))
+//	value, err := client.Get(ctx, "hello")
+//
+// An encrypted ring requires a token:
 //
 //	client, err := chord.DialAs(os.Getenv("CHORD_TOKEN"), "10.0.0.1:7400")
+//
+// # Embedding a server
+//
+// [Start] runs a server inside the program. The returned [Ring] has all the methods of a Client. Embedded servers and
+// chordd servers can be members of the same ring.
+//
+//	ring, err := chord.Start(ctx, chord.Config{Data: "data", Join: []string{"10.0.0.1:7400"}})
+//
+// [Test] starts an in-memory ring for unit tests.
+//
+// # Consistency
+//
+// By default each key is replicated on three servers, and a write is acknowledged once two of them have synced it to
+// disk. Operations on a single key are linearizable. [Client.Txn] and [Client.Update] change several keys atomically if
+// they share a hash tag: the part of the key in braces, as in Redis Cluster. [Client.Batch] is not atomic.
+//
+// # Collections
+//
+// This package stores byte strings, which Redis and memcached clients can read and write too. Hashes, lists, sets and
+// sorted sets need a Redis client: connect one to the address in Config.Resp or chordd's --resp flag.
 package chord

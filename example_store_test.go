@@ -8,8 +8,8 @@ import (
 	"github.com/chordkv/chord"
 )
 
-// startThree starts three processes, here in one program. On three machines, each has its own Config with Data and the
-// addresses of the others in Join.
+// startThree starts three servers in one program. In production, each would run on its own machine, with a Data
+// directory and the other servers' addresses in Join.
 func startThree(ctx context.Context) (rings []*chord.Ring, addrs []string) {
 	for range 3 {
 		ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0", Join: addrs})
@@ -21,7 +21,7 @@ func startThree(ctx context.Context) (rings []*chord.Ring, addrs []string) {
 	return rings, addrs
 }
 
-// A whole replicated store with its client, which goes on when one of the processes is gone.
+// A ring of three servers keeps serving when one of them stops.
 func Example_replicatedStore() {
 	ctx := context.Background()
 	rings, addrs := startThree(ctx)

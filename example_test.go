@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord"
 )
 
-// A program that is a member of a ring, here of one that is only itself.
+// This program embeds a server, which forms a ring by itself.
 func Example() {
 	ctx := context.Background()
 	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
@@ -26,7 +26,7 @@ func Example() {
 	// Output: world <nil>
 }
 
-// A program that stores nothing itself.
+// A client stores no data itself. Here it connects to an embedded server.
 func ExampleDial() {
 	ctx := context.Background()
 	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
@@ -45,7 +45,7 @@ func ExampleDial() {
 	// Output: true
 }
 
-// A lock that only one program has, and that is free again if that program dies.
+// Add with a TTL makes a lock that is released even if its holder crashes.
 func ExampleClient_Add_lock() {
 	ctx := context.Background()
 	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
@@ -54,12 +54,12 @@ func ExampleClient_Add_lock() {
 	}
 	defer ring.Close()
 
-	var mine chord.Version // grows with every owner: what the lock protects can refuse an older one
+	var mine chord.Version // a fencing token: each new holder gets a newer version
 	err = ring.Add(ctx, "lock", []byte("me"), chord.ExpireIn(10*time.Second), chord.ReadVersion(&mine))
 	fmt.Println("locked:", err == nil)
 	err = ring.Add(ctx, "lock", []byte("somebody else"), chord.ExpireIn(10*time.Second))
 	fmt.Println("taken:", errors.Is(err, chord.ErrConflict))
-	err = ring.Delete(ctx, "lock", chord.IfVersion(mine)) // unless it has expired and another has it
+	err = ring.Delete(ctx, "lock", chord.IfVersion(mine)) // fails if the lock has expired or changed hands
 	fmt.Println("unlocked:", err == nil)
 	// Output:
 	// locked: true
@@ -67,7 +67,7 @@ func ExampleClient_Add_lock() {
 	// unlocked: true
 }
 
-// A counter that counts each call once, however often the network makes it repeat itself.
+// Each call counts exactly once, even if the client has to retry it.
 func ExampleClient_Increment() {
 	ctx := context.Background()
 	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
@@ -113,4 +113,79 @@ func ExampleClient_Watch() {
 	// Output:
 	// low
 	// high
+}
+
+// Keys with the same hash tag, here "cart:7", change atomically.
+func ExampleClient_Txn() {
+	ctx := context.Background()
+	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer ring.Close()
+
+	err = ring.Txn(ctx, chord.Add("{cart:7}owner", []byte("ann")), chord.Put("{cart:7}total", []byte("0")))
+	fmt.Println("created:", err == nil)
+
+	// The Add fails because its key exists, so the Put is not applied either.
+	err = ring.Txn(ctx, chord.Add("{cart:7}owner", []byte("ben")), chord.Put("{cart:7}total", []byte("99")))
+	fmt.Println("conflict:", errors.Is(err, chord.ErrConflict))
+
+	total, err := ring.Get(ctx, "{cart:7}total")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("total: %s\n", total)
+	// Output:
+	// created: true
+	// conflict: true
+	// total: 0
+}
+
+// Each operation in a batch has its own result. Operations on the same key run in order.
+func ExampleClient_Batch() {
+	ctx := context.Background()
+	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer ring.Close()
+
+	answers := ring.Batch(ctx,
+		chord.Put("stock", []byte("10")),
+		chord.Increment("stock", -3),
+		chord.Get("price"),
+	)
+	fmt.Println("put:", answers[0].Err)
+	fmt.Println("stock:", answers[1].Number)
+	fmt.Println("no price:", errors.Is(answers[2].Err, chord.ErrNotFound))
+	// Output:
+	// put: <nil>
+	// stock: 7
+	// no price: true
+}
+
+// A scan yields keys in hash order, so sort them if the order matters.
+func ExampleClient_Scan() {
+	ctx := context.Background()
+	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer ring.Close()
+
+	for key, value := range map[string]string{"user/1": "Ann", "user/2": "Ben", "order/1": "tea"} {
+		if err := ring.Put(ctx, key, []byte(value)); err != nil {
+			log.Fatal(err)
+		}
+	}
+	for entry, err := range ring.Scan(ctx, "user/") {
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("%s = %s\n", entry.Key, entry.Value)
+	}
+	// Unordered output:
+	// user/1 = Ann
+	// user/2 = Ben
 }

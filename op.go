@@ -7,37 +7,37 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Version orders the values that a key has had: each write gives it a newer one.
+// Version identifies a value of a key. Each write gives the key a newer version.
 type Version = node.Version
 
-// Level is how many of a key's replicas an operation waits for.
+// Level is a consistency level: the number of replicas that an operation waits for.
 type Level = node.Level
 
-// The levels. With Quorum, which is the default, a read sees every write that was acknowledged before.
+// The consistency levels. With Quorum, the default, a read sees every write that was acknowledged before it started.
 const (
 	One    = node.LevelOne
 	Quorum = node.LevelQuorum
 	All    = node.LevelAll
 )
 
-// Op is an operation on one key, for Client.Batch. The methods of Client that have the names of the functions below do
-// what these describe.
+// Op is an operation on one key, for [Client.Batch] and [Client.Txn]. Each function that returns an Op corresponds to
+// the [Client] method of the same name.
 type Op struct {
 	op      node.Op
 	version *Version // gets that of the value
 }
 
-// Option says more about an operation.
+// Option modifies an operation.
 type Option func(*Op)
 
-// WithLevel waits for as many replicas.
+// WithLevel sets the consistency level of an operation.
 func WithLevel(l Level) Option { return func(o *Op) { o.op.Level = l } }
 
-// Forever is the time of a key that does not expire.
+// Forever is the TTL of a key that never expires.
 const Forever = node.Forever
 
-// ExpireIn removes the key after so long, a millisecond or more. Without it a Put or Add is there for good, and any
-// other write, also a Put with IfVersion, leaves the time as it was.
+// ExpireIn sets the TTL of the key, which must be at least one millisecond. Without this option, Put and Add create a
+// key that does not expire, while all other writes, including Put with [IfVersion], keep the current TTL.
 func ExpireIn(d time.Duration) Option {
 	if d == 0 {
 		d = 1 // is refused as too short, when 0 would be taken for no time at all
@@ -45,8 +45,8 @@ func ExpireIn(d time.Duration) Option {
 	return func(o *Op) { o.op.TTL = d }
 }
 
-// IfVersion writes only if the key has the value of this version, or none if that is zero; else the operation, also a
-// Touch, fails with ErrConflict.
+// IfVersion makes a write conditional: the key must have version v or, if v is zero, must not exist. Otherwise the
+// operation fails with [ErrConflict]. This also applies to Touch.
 func IfVersion(v Version) Option {
 	return func(o *Op) {
 		if o.op.If, o.op.Version = node.IfVersion, v; v.IsZero() {
@@ -55,7 +55,7 @@ func IfVersion(v Version) Option {
 	}
 }
 
-// ReadVersion sets v to the version that was read, zero if the key has no value, or that the write has given.
+// ReadVersion stores in v the version that the operation read or wrote. If the key does not exist, it stores zero.
 func ReadVersion(v *Version) Option { return func(o *Op) { o.version = v } }
 
 func newOp(op node.Op, key string, options []Option) Op {
@@ -67,35 +67,35 @@ func newOp(op node.Op, key string, options []Option) Op {
 	return o
 }
 
-// Get reads a key.
+// Get returns an operation that reads a key. See [Client.Get].
 func Get(key string, options ...Option) Op { return newOp(node.Op{Kind: node.OpGet}, key, options) }
 
-// Put sets the value of a key.
+// Put returns an operation that sets the value of a key. See [Client.Put].
 func Put(key string, value []byte, options ...Option) Op {
 	return newOp(node.Op{Kind: node.OpPut, Value: value}, key, options)
 }
 
-// Delete removes a key. It is no error if there is none.
+// Delete returns an operation that removes a key. See [Client.Delete].
 func Delete(key string, options ...Option) Op {
 	return newOp(node.Op{Kind: node.OpDelete}, key, options)
 }
 
-// Add sets the value of a key that has none; else it fails with ErrConflict.
+// Add returns an operation that sets the value of a key that does not exist yet. See [Client.Add].
 func Add(key string, value []byte, options ...Option) Op {
 	return newOp(node.Op{Kind: node.OpPut, Value: value, If: node.IfAbsent}, key, options)
 }
 
-// Increment adds to the decimal integer that a key has, or to 0.
+// Increment returns an operation that adds to the integer stored in a key. See [Client.Increment].
 func Increment(key string, by int64, options ...Option) Op {
 	return newOp(node.Op{Kind: node.OpIncrement, Add: by}, key, options)
 }
 
-// Append puts more behind the value of a key, if it has one.
+// Append returns an operation that appends to the value of a key. See [Client.Append].
 func Append(key string, more []byte, options ...Option) Op {
 	return newOp(node.Op{Kind: node.OpAppend, Value: more}, key, options)
 }
 
-// Touch makes a key expire after so long, whatever was said before. It fails with ErrNotFound if there is none.
+// Touch returns an operation that replaces the TTL of a key. See [Client.Touch].
 func Touch(key string, expireIn time.Duration, options ...Option) Op {
 	return newOp(node.Op{Kind: node.OpTouch, TTL: expireIn}, key, options)
 }

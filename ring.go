@@ -16,64 +16,65 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Config says how a program takes part in a ring. The zero Config starts a ring of one, in memory, at 127.0.0.1:7400.
+// Config configures an embedded server. The zero Config starts a single in-memory server on 127.0.0.1:7400.
 //
-// With Token or SecretFile, and from then on for the same Data, the process is part of an encrypted ring, which knows
-// its clients by tokens. Else there is no encryption or authentication: whoever reaches the address of a process can
-// read and change everything. So a new ring of that kind is for this machine alone, unless Insecure is set.
+// With Token or SecretFile, the server is part of an encrypted ring, which authenticates clients by token. The data
+// directory remembers this for later starts. Otherwise there is no encryption or authentication, and anyone who can
+// reach a server can read and modify all data. A new unencrypted ring must therefore listen on a loopback address
+// unless Insecure is set.
 type Config struct {
-	// Data is the directory of the records and of the identity of the process, created if missing. Empty: all is in
-	// memory.
+	// Data is the directory that holds the server's data and identity. It is created if missing. If Data is empty,
+	// everything is kept in memory.
 	Data string
-	// MaxMemory is how many bytes records may take without Data before writes are refused. 0: two fifths of what the
-	// machine or the control group has, for all processes of the program together.
+	// MaxMemory is the number of bytes that an in-memory server may store before it rejects writes. 0 means 40% of the
+	// machine's or cgroup's memory, shared by all servers in the program.
 	MaxMemory int
-	// Join has addresses, HOST:PORT, of other processes of the ring. One that is a member is enough, and the others may
-	// come later. dns://NAME, dnssrv://_SERVICE._PROTO.NAME and file://PATH are looked up at every attempt.
+	// Join lists the addresses (HOST:PORT) of other servers. One ring member is enough, and the others may start later.
+	// The discovery sources dns://NAME, dnssrv://_SERVICE._PROTO.NAME and file://PATH are resolved on every attempt.
 	Join []string
-	// Expect is how many processes a new ring waits for. They find each other by Join. 0: the first one does not wait.
+	// Expect is the number of servers that must find each other through Join before they create a new ring. With 0, the
+	// first server does not wait.
 	Expect int
 
-	// Token lets the process into the encrypted ring of Join, if it is not part of it yet. "chordd token" makes one. With
-	// Data it is needed once.
+	// Token lets the server join the encrypted ring at Join. Create one with "chordd token". If Data is set, the token
+	// is only needed on the first start.
 	Token string
-	// SecretFile has the secret of an encrypted ring, or of one that is to be: 64 hexadecimal digits, as "openssl rand
-	// -hex 32" prints them. Who has it needs no Token.
+	// SecretFile is the path of a file with the secret of a new or existing encrypted ring: 64 hexadecimal digits, as
+	// printed by "openssl rand -hex 32". A server that has the secret needs no Token.
 	SecretFile string
 
-	// Insecure lets the process begin a ring without encryption that other machines reach. To join one, or to go on with
-	// Data of one, it is not needed.
+	// Insecure allows the server to create an unencrypted ring that other machines can reach. It is not needed to join
+	// or restart such a ring.
 	Insecure bool
 
-	// Listen is the HOST:PORT for other processes and clients. The port after it, or a free one if that is taken, is for
-	// gossip, TCP and UDP. Empty: port 7400, or a free one, at the address by which this machine reaches the first of
-	// Join.
+	// Listen is the HOST:PORT for other servers and clients. Gossip uses the next port (TCP and UDP), or a free port if
+	// that one is taken. The default is port 7400, or a free port, on the local address from which the first Join
+	// address is reached.
 	Listen string
-	// Listener is used in place of Listen, and closed by Close, or by Start if that fails.
+	// Listener, if set, is used instead of Listen. Close closes it, and so does a Start that fails.
 	Listener net.Listener
-	// Advertise is the HOST:PORT by which others reach the process, if that is not where it listens.
+	// Advertise is the HOST:PORT at which others reach the server, if it differs from the listen address.
 	Advertise string
-	// Admin is the HOST:PORT for operators: /metrics, /readyz and "chord --admin". Empty: there is none.
+	// Admin is the HOST:PORT for the dashboard, /metrics, /readyz and "chord --admin". Empty disables it.
 	Admin string
-	// Resp and Memcached are the HOST:PORT for clients of Redis and of memcached. Empty: there is none.
+	// Resp and Memcached are the HOST:PORT addresses for Redis and memcached clients. Empty disables the protocol.
 	Resp, Memcached string
 
-	// Replicas is how many processes have each key, and WriteQuorum and ReadQuorum how many of them must answer: the same
-	// in the whole ring. 0: 3, and more than half of them.
+	// Replicas is the number of servers that store each key, 3 by default. WriteQuorum and ReadQuorum are the numbers
+	// of replicas that must respond, a majority by default. Use the same values on every server.
 	Replicas, WriteQuorum, ReadQuorum int
-	// Zone names what fails as a whole with this machine, such as a rack: the replicas of a key are in different ones.
+	// Zone is the server's failure domain, such as a rack. The replicas of a key are spread across zones.
 	Zone string
-	// Leave has Close hand all records over to the others, for a process that will not come back.
+	// Leave makes Close hand off all data and leave the ring. Set it for a server that will not come back.
 	Leave bool
 
-	// Log gets what happens. The zero Logger is silent; Slog makes one of a slog.Logger.
+	// Log receives the server's log. The zero Logger discards it. Use [Slog] to log to a slog.Logger.
 	Log zerolog.Logger
-	// Metrics gets the metrics, labeled with the address of the process. nil: only Admin has them.
+	// Metrics, if set, receives the server's metrics, labeled with its address. They are also served on Admin.
 	Metrics prometheus.Registerer
 }
 
-// Ring is a process in this program that is a member of a ring. As a Client it needs no connection to itself: what it
-// has is read and written in place.
+// Ring is a server embedded in this program. Its [Client] calls the server directly, without a network connection.
 type Ring struct {
 	*Client
 	addr string
@@ -84,8 +85,8 @@ type Ring struct {
 	err  error // once done is closed
 }
 
-// Start makes this program a member of a ring, and returns when it is one. ctx bounds that, not what comes after:
-// without an end, Start waits for the others of Join and Expect for as long as it takes.
+// Start starts an embedded server and returns once it has joined or created a ring. ctx limits only the startup.
+// Without a deadline, Start waits indefinitely for the servers in Join and Expect.
 func Start(ctx context.Context, cfg Config) (*Ring, error) {
 	own, options, err := cfg.settings(ctx)
 	if err != nil {
@@ -117,7 +118,7 @@ func Start(ctx context.Context, cfg Config) (*Ring, error) {
 	}
 }
 
-var errLeft = errors.New("an operator had the process leave before it was a member")
+var errLeft = errors.New("an operator removed the server before it had joined the ring")
 
 func newRing(ctx context.Context) *Ring {
 	r := &Ring{done: make(chan struct{})}
@@ -148,15 +149,17 @@ func (r *Ring) enter() (err error) {
 	return err
 }
 
-// Addr returns the HOST:PORT by which others reach the process, for their Join and Dial.
+// Addr returns the server's HOST:PORT, for use in Config.Join and [Dial].
 func (r *Ring) Addr() string { return r.addr }
 
-// Done is closed when the process has ended, by Close or because it could not go on: Close then says why.
+// Done returns a channel that is closed when the server has stopped, after Close or a fatal error. Close returns that
+// error.
 func (r *Ring) Done() <-chan struct{} { return r.done }
 
-// Close stops the process, which stays a member that will be back unless Config.Leave is set. It takes a second to tell
-// the others. When it returns, nothing is left of it but the data directory, and for some seconds perhaps a goroutine
-// that waits for the answer to a last probe. The nil that a failed Start returns may be closed too.
+// Close stops the server. Unless Config.Leave is set, the server remains a member of the ring and is expected back.
+// Notifying the other servers takes about a second. When Close returns, all resources are released, except that one
+// goroutine may wait a few more seconds for a gossip probe. Close may be called on the nil Ring that a failed Start
+// returns.
 func (r *Ring) Close() error {
 	if r == nil {
 		return nil

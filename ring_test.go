@@ -185,7 +185,7 @@ func TestFailedStart(t *testing.T) {
 		{"admin in use", chord.Config{Listener: listen(t), Admin: taken.Addr().String()}, "Config.Admin: "},
 		{"data is a file", chord.Config{Listener: listen(t), Data: file}, file},
 		{"nobody there", chord.Config{Listener: listen(t), Join: []string{nobody}}, nobody + ": unreachable"},
-		{"too few there", chord.Config{Listener: listen(t), Join: []string{nobody}, Expect: 2}, "1 of the 2 processes"},
+		{"too few there", chord.Config{Listener: listen(t), Join: []string{nobody}, Expect: 2}, "1 of the 2 servers"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			data := filepath.Join(t.TempDir(), "data")

@@ -6,7 +6,7 @@ import (
 	"github.com/chordkv/chord/internal/host"
 )
 
-// TB is what Test needs of a testing.TB.
+// TB is the part of testing.TB that [Test] uses.
 type TB interface {
 	Helper()
 	Fatal(args ...any)
@@ -14,8 +14,8 @@ type TB interface {
 	Cleanup(func())
 }
 
-// Test returns n processes that are a ring, in memory and on ports that are free, and stops them at the end of the
-// test. Close of one is its death.
+// Test starts a ring of n in-memory servers on free ports, and stops them when the test ends. Close one of them to test
+// how your code copes with losing a server.
 func Test(t TB, n int) []*Ring {
 	t.Helper()
 	cfgs := make([]host.Config, n)

@@ -11,10 +11,10 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Txn carries out puts, adds, deletes and touches of keys with one {tag}, like "{cart:7}items" and "{cart:7}sum":
-// all of them or, if a condition does not hold, none; that is an ErrConflict then. Nobody sees some keys changed and
-// others not. A Get with IfVersion is a condition alone. All values together have twice as many
-// bytes as one may have.
+// Txn applies puts, adds, deletes and touches atomically. All keys must have the same hash tag, such as "{cart:7}items"
+// and "{cart:7}sum". If any condition does not hold, nothing is applied and Txn returns [ErrConflict]. No reader sees a
+// partly applied transaction. A [Get] with [IfVersion] only adds a condition. The values may total at most twice the
+// ring's value size limit.
 func (c *Client) Txn(ctx context.Context, ops ...Op) error {
 	parts := make([]node.Op, len(ops))
 	for i, o := range ops {
@@ -32,7 +32,7 @@ func (c *Client) Txn(ctx context.Context, ops ...Op) error {
 // Together is the former name of [Client.Txn].
 func (c *Client) Together(ctx context.Context, ops ...Op) error { return c.Txn(ctx, ops...) }
 
-// Tx is what Update changes.
+// Tx holds the keys of a [Client.Update]. Its writes are buffered until the update function returns.
 type Tx struct {
 	keys  map[string]*txKey
 	order []string
@@ -44,7 +44,7 @@ type txKey struct {
 	write   *Op
 }
 
-// Get returns the value of a key as it was read, or as Put has set it; ErrNotFound if it has none.
+// Get returns the value of a key, including any change made in this transaction, or [ErrNotFound].
 func (t *Tx) Get(key string) ([]byte, error) {
 	switch k, err := t.key(key); {
 	case err != nil:
@@ -58,12 +58,12 @@ func (t *Tx) Get(key string) ([]byte, error) {
 	}
 }
 
-// Put sets the value of a key.
+// Put sets the value of a key when the transaction commits.
 func (t *Tx) Put(key string, value []byte, options ...Option) error {
 	return t.set(key, Put(key, bytes.Clone(value), options...))
 }
 
-// Delete removes a key. It is no error if there is none.
+// Delete removes a key when the transaction commits. Deleting a missing key is not an error.
 func (t *Tx) Delete(key string) error { return t.set(key, Delete(key)) }
 
 func (t *Tx) set(key string, write Op) error {
@@ -77,14 +77,15 @@ func (t *Tx) set(key string, write Op) error {
 func (t *Tx) key(key string) (*txKey, error) {
 	k := t.keys[key]
 	if k == nil {
-		return nil, fmt.Errorf("%w: %q is none of the keys of this update", node.ErrInvalid, key)
+		return nil, fmt.Errorf("%w: key %q was not passed to Update", node.ErrInvalid, key)
 	}
 	return k, nil
 }
 
-// Update reads keys, has f change them, and writes what f leaves: all or nothing, and only if no key has changed
-// meanwhile, else it asks f again. Several keys need one {tag}: see Txn. If f returns an error, nothing is
-// written, and Update returns that error.
+// Update runs a read-modify-write transaction. It reads the keys, calls f, and applies the writes of f atomically if no
+// key has changed in the meantime. Otherwise it calls f again with the new values, for up to 5 seconds, so f should
+// have no side effects. Multiple keys must share a hash tag; see [Client.Txn]. If f returns an error, Update writes
+// nothing and returns that error.
 func (c *Client) Update(ctx context.Context, f func(t *Tx) error, keys ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTime)
 	defer cancel()
@@ -95,7 +96,7 @@ func (c *Client) Update(ctx context.Context, f func(t *Tx) error, keys ...string
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("update %q: others keep changing them: %w", keys, ctx.Err())
+			return fmt.Errorf("update %q: too many concurrent writes: %w", keys, ctx.Err())
 		case <-time.After(pause):
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord"
 )
 
+// Update moves 30 from one account to another, and retries if either account changes in the meantime.
 func ExampleClient_Update() {
 	ring, err := chord.Start(context.Background(), chord.Config{Listen: "127.0.0.1:0"})
 	if err != nil {
@@ -28,11 +29,11 @@ func ExampleClient_Update() {
 		if err != nil {
 			return err
 		}
-		has, _ := strconv.Atoi(string(value))
-		if has < 30 {
-			return errors.New("too little")
+		balance, _ := strconv.Atoi(string(value))
+		if balance < 30 {
+			return errors.New("insufficient funds")
 		}
-		return errors.Join(t.Put("{bank}anna", []byte(strconv.Itoa(has-30))), t.Put("{bank}ben", []byte("30")))
+		return errors.Join(t.Put("{bank}anna", []byte(strconv.Itoa(balance-30))), t.Put("{bank}ben", []byte("30")))
 	}, "{bank}anna", "{bank}ben")
 	anna, _ := ring.Get(ctx, "{bank}anna")
 	ben, _ := ring.Get(ctx, "{bank}ben")

@@ -39,7 +39,7 @@ func TestAdmin(t *testing.T) {
 		t.Errorf("/readyz: %d %q", status, body)
 	}
 	if status, body := get(t, url+"readyz?verbose"); status != http.StatusOK || !strings.Contains(body, "[+] joined\n") ||
-		!strings.Contains(body, "[+] serving: 2 of 2 nodes") {
+		!strings.Contains(body, "[+] serving: 2 of 2 virtual nodes") {
 		t.Errorf("/readyz?verbose: %d %q", status, body)
 	}
 	if status, body := get(t, url+"healthz"); status != http.StatusOK || body != "ok\n" {

@@ -6,7 +6,8 @@ import (
 	"github.com/chordkv/chord/internal/host"
 )
 
-// Config is everything that can be set about a chordd, by flag, environment or file alike (flags.go has the names).
+// Config holds every setting of chordd, whether it comes from a flag, the environment or a file. flags.go has the
+// names.
 type Config struct {
 	host.Config
 
@@ -17,7 +18,7 @@ type Config struct {
 	DevNodes int
 }
 
-// DefaultConfig returns the settings of a chordd that is told nothing.
+// DefaultConfig returns the default settings.
 func DefaultConfig() Config {
 	return Config{Config: host.DefaultConfig(), LogLevel: "info", LogFormat: "auto", DevNodes: 5}
 }

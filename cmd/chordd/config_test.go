@@ -126,7 +126,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		"listen": "127.0.0.1:1", "advertise": "127.0.0.1:2", "join": "127.0.0.1:3", "bootstrap-expect": "1", "placement": "sha256", "data": "elsewhere",
 		"store": "memory", "sync": "never", "replicas": "4", "write-quorum": "3", "read-quorum": "3", "successors": "7", "vnodes": "9",
 		"max-key-bytes": "99", "max-value-bytes": "999", "admin": "off", "admin-names": "ring.example.com", "insecure": "true", "leave-on-stop": "true",
-		"gossip": "127.0.0.1:4", "gossip-advertise": "127.0.0.1:5", "gossip-pace": "5s", "routing-peers": "12", "finger-base": "4", "finger-candidates": "3", "minority": "serve", "forget-dead": "9m0s", "grace": "11m0s", "catch-up": "12", "tombstone-grace": "8h0m0s", "repair-interval": "3m0s", "repair-rate": "65536", "scrub-interval": "1h0m0s", "cache-bytes": "65536", "max-memory": "2097152", "zone": "here", "stop-timeout": "7s", "log-level": "debug", "log-format": "json", "dev": "true", "dev-nodes": "6",
+		"gossip": "127.0.0.1:4", "gossip-advertise": "127.0.0.1:5", "gossip-pace": "5s", "routing-peers": "12", "finger-base": "4", "finger-candidates": "3", "minority": "serve", "forget-dead": "9m0s", "grace": "11m0s", "catch-up": "12", "tombstone-grace": "8h0m0s", "repair-interval": "3m0s", "repair-rate": "65536", "scrub-interval": "1h0m0s", "cache-bytes": "65536", "max-memory": "2097152", "zone": "here", "stop-timeout": "7s", "log-level": "debug", "log-format": "json", "dev": "true", "dev-nodes": "6", "dev-servers": "7",
 		"resp": "127.0.0.1:6", "resp-cluster": "127.0.0.1:8", "resp-advertise": "127.0.0.1:9", "memcached": "127.0.0.1:7", "allow-flush": "true", "tls": "on", "secret-file": "secret",
 	}
 	for _, name := range newSettings().names() {
@@ -137,7 +137,7 @@ func TestEverySettingFromEverySource(t *testing.T) {
 		}
 		extra := []string{}
 		switch name {
-		case "dev-nodes", "allow-flush":
+		case "dev-nodes", "dev-servers", "allow-flush":
 			extra = []string{"--dev"}
 		case "resp-advertise":
 			extra = []string{"--resp", "127.0.0.1:6"}
@@ -153,9 +153,18 @@ func TestEverySettingFromEverySource(t *testing.T) {
 			"environment": configValues(t, []string{variable}, extra...),
 			"file":        configValues(t, nil, append(extra, "--config", "chord.yaml")...),
 		} {
-			if got := strings.Trim(fmt.Sprint(values[name]), "[]"); got != value {
+			if got := strings.Trim(fmt.Sprint(values[settingOf(name)]), "[]"); got != value {
 				t.Errorf("%s from %s: got %s, want %s", name, source, got, value)
 			}
+		}
+	}
+}
+
+// Both names are one setting, so a flag overrides the environment whichever name each of them uses.
+func TestDevServersIsDevNodes(t *testing.T) {
+	for flag, variable := range map[string]string{"--dev-servers=3": "CHORDD_DEV_NODES=4", "--dev-nodes=3": "CHORDD_DEV_SERVERS=4"} {
+		if got := fmt.Sprint(configValues(t, []string{variable}, "--dev", flag)["dev-nodes"]); got != "3" {
+			t.Errorf("%s with %s: got %s servers, want 3", flag, variable, got)
 		}
 	}
 }

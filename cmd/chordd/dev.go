@@ -20,15 +20,16 @@ import (
 )
 
 const (
-	// devPortStep lies between two processes of --dev, so that the admin port of one stays clear of the next.
+	// devPortStep separates the listen ports of two --dev servers, so that each has room for its gossip and admin
+	// ports.
 	devPortStep = 10
-	// devAdminOffset is from a process's listen port to its admin port in --dev, as in the defaults.
+	// devAdminOffset is the distance from a --dev server's listen port to its admin port, as in the defaults.
 	devAdminOffset = 2
-	// devDoorStep lies between two doors for clients of the same system.
+	// devDoorStep separates the Redis or memcached ports of two --dev servers.
 	devDoorStep = 1
 )
 
-// runDev is chordd --dev: a ring of several processes in this one, until it is told to stop.
+// runDev implements chordd --dev. It runs several servers in this process until it receives a signal.
 func runDev(ctx context.Context, s *settings, env environment) error {
 	log := s.logger(env)
 	stop, now, release := stopContexts(ctx, env.signals(), log)
@@ -57,7 +58,7 @@ func (c Config) validateDev() error {
 		bad("dev-nodes: %d, want at least 1", c.DevNodes)
 	}
 	if name, _, err := host.SplitAddr(c.Listen); err == nil && !host.IsLoopback(name) && !c.Insecure {
-		bad("listen: %s can be reached from other machines, and a ring of --dev is not encrypted: listen on 127.0.0.1, or add --insecure "+
+		bad("listen: %s is reachable from other machines, but --dev does not encrypt traffic; listen on 127.0.0.1, or add --insecure "+
 			"if the network is trusted", c.Listen)
 	}
 	for _, a := range []struct {
@@ -65,13 +66,13 @@ func (c Config) validateDev() error {
 		step int
 	}{{c.Listen, devPortStep}, {c.Gossip, devPortStep}, {c.Admin, devPortStep}, {c.Resp, devDoorStep}, {c.RespCluster, devDoorStep}, {c.Memcached, devDoorStep}} {
 		if _, port, err := host.SplitAddr(a.addr); err == nil && port+(c.DevNodes-1)*a.step > 65535 { // no address: there is none
-			bad("dev-nodes: %d processes from %s on, %d ports apart, need ports over 65535", c.DevNodes, a.addr, a.step)
+			bad("dev-nodes: %d servers starting at %s, %d ports apart, would need ports above 65535", c.DevNodes, a.addr, a.step)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// forDev returns the configuration of a process of --dev, counted from 0.
+// forDev returns the configuration of server i of --dev, counting from 0.
 func (c Config) forDev(i int) host.Config {
 	own := c.Config
 	own.Listen = host.ShiftPort(c.Listen, i*devPortStep)
@@ -85,8 +86,8 @@ func (c Config) forDev(i int) host.Config {
 	return own
 }
 
-// devDoor returns where clients of another system, which usually look at a port, come in at the first process of
-// --dev: at the address of that process, and at any port if its own is any.
+// devDoor returns the first --dev server's address for a protocol with the given standard port. If --listen has port 0,
+// so does the result.
 func (c Config) devDoor(usual int) string {
 	name, port, err := host.SplitAddr(c.Listen)
 	switch {
@@ -98,18 +99,19 @@ func (c Config) devDoor(usual int) string {
 	return net.JoinHostPort(name, strconv.Itoa(usual))
 }
 
-// printBanner says what is there and what to type next.
+// printBanner lists the addresses of the ring, and suggests commands to try.
 func printBanner(w io.Writer, d host.Ring, nodes int) {
 	var b strings.Builder
-	processes := "one process"
-	if len(d) > 1 {
-		processes = fmt.Sprintf("%d processes", len(d))
+	each := " each"
+	if len(d) == 1 {
+		each = ""
 	}
-	fmt.Fprintf(&b, "A Chord ring of %s with %d nodes each, in memory: everything is gone when it stops.\n\n", processes, nodes)
-	doors := map[string][]string{} // where clients of other systems come in, and where they do not, as a port is taken
+	fmt.Fprintf(&b, "Started a Chord ring of %s with %s%s.\n", counted(len(d), "server"), counted(nodes, "virtual node"), each)
+	b.WriteString("Data is kept in memory and is lost on exit.\n\n")
+	doors := map[string][]string{} // open addresses, by setting
 	var taken []string
 	for i, p := range d {
-		fmt.Fprintf(&b, "  process %d   %s", i+1, p.Addr())
+		fmt.Fprintf(&b, "  server %d   %s", i+1, p.Addr())
 		if admin := p.AdminAddr(); admin != "" {
 			fmt.Fprintf(&b, "   http://%s/", admin)
 		}
@@ -125,14 +127,14 @@ func printBanner(w io.Writer, d host.Ring, nodes int) {
 	b.WriteString("\n")
 	for _, door := range []struct{ setting, name string }{{flagResp, "Redis"}, {flagCluster, "Redis Cluster"}, {flagMemcached, "memcached"}} {
 		if at := doors[door.setting]; len(at) > 0 {
-			fmt.Fprintf(&b, "  clients of %-13s  %s\n", door.name, portsOf(at))
+			fmt.Fprintf(&b, "  %-13s  %s\n", door.name, portsOf(at))
 		}
 	}
 	if len(taken) > 0 {
-		fmt.Fprintf(&b, "  in use by others          %s\n", portsOf(taken))
+		fmt.Fprintf(&b, "  already in use, so skipped: %s\n", portsOf(taken))
 	}
 	if admin := d[0].AdminAddr(); admin != "" {
-		fmt.Fprintf(&b, "\nSee it live, kill processes and watch it heal: http://%s/\n", admin)
+		fmt.Fprintf(&b, "\nDashboard (kill a server and watch the ring recover): http://%s/\n", admin)
 	}
 	server := ""
 	used, err := access.UserContexts().InUse() // without --server, chord would call the ring of that
@@ -141,7 +143,7 @@ func printBanner(w io.Writer, d host.Ring, nodes int) {
 	}
 	program, _ := os.Executable() // "" finds no neighbor
 	client := clientCommand(program)
-	fmt.Fprint(&b, "\nIn another shell:\n\n")
+	fmt.Fprint(&b, "\nTry it from another shell:\n\n")
 	for _, command := range []string{"put hello world", "get hello", "lookup hello --trace", "ring"} {
 		fmt.Fprintf(&b, "  %s%s %s\n", client, server, command)
 	}
@@ -149,8 +151,16 @@ func printBanner(w io.Writer, d host.Ring, nodes int) {
 		_, port, _ := net.SplitHostPort(at[0])
 		fmt.Fprintf(&b, "  redis-cli -p %s get hello\n", port)
 	}
-	fmt.Fprint(&b, "\nCtrl-C stops it.\n")
+	fmt.Fprint(&b, "\nPress Ctrl-C to stop.\n")
 	_, _ = io.WriteString(w, b.String()) // a Spool does not fail
+}
+
+// counted returns "1 server" or "2 servers".
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // portsOf writes addresses of one host: 127.0.0.1:6379, 6380.

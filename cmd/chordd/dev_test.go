@@ -91,12 +91,20 @@ func TestDevWelcome(t *testing.T) {
 	printBanner(&b, d, DefaultConfig().VNodes)
 	server := " --server " + d[0].Addr()
 	for _, want := range []string{
-		"5 processes with 8 nodes each", "clients of memcached      " + d[0].Doors()[2].Addr, "in use by others          " + other.Addr().String(), d[4].Addr(), "http://" + d[4].AdminAddr() + "/", "Ctrl-C",
+		"5 servers with 8 virtual nodes each.", "memcached      " + d[0].Doors()[2].Addr, "already in use, so skipped: " + other.Addr().String(), d[4].Addr(), "http://" + d[4].AdminAddr() + "/", "Ctrl-C",
 		clientCommand("") + server + " put hello world\n", server + " get hello\n", server + " lookup hello --trace\n", server + " ring\n",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("no %q in:\n%s", want, b.String())
 		}
+	}
+}
+
+func TestBannerOfOneServer(t *testing.T) {
+	var b bytes.Buffer
+	printBanner(&b, startDevForTest(t, "--dev-servers", "1", "--vnodes", "1"), 1)
+	if want := "Started a Chord ring of 1 server with 1 virtual node.\n"; !strings.HasPrefix(b.String(), want) {
+		t.Errorf("got %q, want it to begin with %q", b.String(), want)
 	}
 }
 
@@ -126,11 +134,11 @@ func TestClientCommand(t *testing.T) {
 // startDevChild starts a ring of --dev in a process of its own, and returns the address of its first member.
 func startDevChild(t *testing.T) (d *daemon, addr string) {
 	t.Helper()
-	d = startChild(t, "--dev", "--listen", "127.0.0.1:0", "--dev-nodes", "3", "--log-level", "info")
+	d = startChild(t, "--dev", "--listen", "127.0.0.1:0", "--dev-servers", "3", "--log-level", "info")
 	for {
 		lines, more := d.stdout.since(0)
 		for _, line := range lines {
-			if fields := strings.Fields(line); len(fields) > 2 && fields[0] == "process" && fields[1] == "1" {
+			if fields := strings.Fields(line); len(fields) > 2 && fields[0] == "server" && fields[1] == "1" {
 				addr = fields[2]
 			}
 			if strings.Contains(line, "Ctrl-C") {

@@ -1,6 +1,7 @@
-// Command chordd is a Chord process: it hosts ring nodes, stores its share of the keys and serves clients.
+// Command chordd runs a Chord server, which hosts virtual nodes on the ring, stores its share of the keys, and serves
+// clients.
 //
-// The process itself is in internal/host. Here flags, environment and file become a Config (config.go, flags.go,
-// settings.go, file.go), the process is started (serve.go) and told to stop by signals (stop.go), and show.go prints
-// the configuration and the version. dev.go starts a whole ring in one operating system process.
+// The server itself is in internal/host. This package builds a Config from flags, the environment and a file
+// (config.go, flags.go, settings.go, file.go), starts the server (serve.go), and stops it on a signal (stop.go). dev.go
+// runs a whole ring in one process. The subcommands are in show.go, inspect.go, restore.go and token.go.
 package main

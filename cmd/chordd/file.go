@@ -35,7 +35,7 @@ func (p fileProblem) in(path string, text []byte) error {
 	fmt.Fprintf(&b, "%s:%d:%d: %s", path, p.line, p.column, p.message)
 	lines := bytes.Split(text, []byte("\n"))
 	if p.line <= len(lines) && bytes.Contains(lines[p.line-1], []byte("\u00a0")) {
-		b.WriteString("; this line has a no-break space (U+00A0), which is not a space to YAML")
+		b.WriteString("; this line contains a no-break space (U+00A0), which YAML does not treat as a space")
 	}
 	for n := max(1, p.line-2); n <= min(p.line, len(lines)); n++ {
 		fmt.Fprintf(&b, "\n%6d | %s", n, lines[n-1])
@@ -65,11 +65,11 @@ func parseFile(text []byte, known []string) (entries []fileEntry, problems []fil
 		return nil, nil // an empty file sets nothing
 	}
 	if len(bodies) > 1 {
-		return nil, []fileProblem{problemAt(bodies[1].GetToken(), "a second document, want one")}
+		return nil, []fileProblem{problemAt(bodies[1].GetToken(), "the file contains more than one YAML document")}
 	}
 	mapping, ok := bodies[0].(ast.MapNode)
 	if !ok {
-		return nil, []fileProblem{problemAt(bodies[0].GetToken(), "want settings, one a line, for example: replicas: 3")}
+		return nil, []fileProblem{problemAt(bodies[0].GetToken(), "want one setting per line, for example: replicas: 3")}
 	}
 	names := map[string]bool{}
 	for _, n := range known {

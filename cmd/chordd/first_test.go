@@ -26,7 +26,7 @@ func TestFirstProcess(t *testing.T) {
 	}
 	first := start(0)
 	first.ready(t)
-	first.await(t, "one copy of each key, here, as long as this ring has no other process: start more of them with --join "+listen[0])
+	first.await(t, "this ring has one server, so keys are not replicated; add servers with --join "+listen[0])
 	put(t, listen[0], "first", "value")
 	crash(t, first)
 
@@ -46,7 +46,7 @@ func TestFirstProcess(t *testing.T) {
 	}
 	crash(t, first, second)
 
-	start(0).await(t, "not a member of the ring yet; still trying")
+	start(0).await(t, "not a member of the ring yet; retrying")
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	_, err := chordv1.NewKVServiceClient(dial(t, listen[0])).Put(ctx, &chordv1.PutRequest{Key: []byte("third"), Request: make([]byte, 16)})

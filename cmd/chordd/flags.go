@@ -33,9 +33,20 @@ const (
 	flagCatchUp    = "catch-up"
 	flagLogLevel   = "log-level"
 	flagLogFormat  = "log-format"
+	flagDevServers = "dev-servers"
+	flagDevNodes   = "dev-nodes"
 )
 
-// obsoleteFlags are flags of earlier versions that are still taken.
+// settingOf returns the setting that a flag sets. Two flags may set the same one. "chordd config" reports it under its
+// original name, which programs read.
+func settingOf(flag string) string {
+	if flag == flagDevServers {
+		return flagDevNodes
+	}
+	return flag
+}
+
+// obsoleteFlags are still accepted, but have no effect.
 var obsoleteFlags = []string{flagMinority, flagCatchUp}
 
 // newFlags returns the flags that fill cfg, in the order of --help. Their names are also the keys of a configuration
@@ -46,64 +57,65 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f := pflag.NewFlagSet("chordd", pflag.ContinueOnError)
 	f.SortFlags = false
 
-	f.StringVar(&cfg.Listen, flagListen, d.Listen, "`HOST:PORT` for clients and other processes; port 0 takes a free one. With --join it is, by default, where the others reach this machine")
-	f.StringVar(&cfg.Advertise, "advertise", d.Advertise, "`HOST:PORT` under which others reach this process, if that is not --listen")
-	f.Var(cli.NewList(&cfg.Join), "join", "`HOST:PORT` of any process of the ring, or where to find some: dns://NAME[:PORT], dnssrv://_SERVICE._PROTO.NAME or file://PATH, which has one a line. Repeat it for several")
-	f.IntVar(&cfg.Bootstrap, "bootstrap-expect", d.Bootstrap, "start a new ring when `N` processes have found each other by --join. All have the same N; who is in a ring already ignores it")
-	f.Var(newChoice(&cfg.Placement, ring.BySlot.String(), ring.BySHA256.String()), "placement", "how the keys of a new ring get their places, for ever: slot, as Redis Cluster has it, so that keys with one {tag} are together, or sha256, as clients of the first version want it")
+	f.StringVar(&cfg.Listen, flagListen, d.Listen, "`HOST:PORT` to listen on for clients and other servers; port 0 picks a free port. A server that joins with a token defaults to the local address from which it reaches --join")
+	f.StringVar(&cfg.Advertise, "advertise", d.Advertise, "`HOST:PORT` at which others reach this server, if it differs from --listen")
+	f.Var(cli.NewList(&cfg.Join), "join", "`HOST:PORT` of any server in the ring, or a discovery source: dns://NAME[:PORT], dnssrv://_SERVICE._PROTO.NAME, or file://PATH with one address per line. Can be repeated")
+	f.IntVar(&cfg.Bootstrap, "bootstrap-expect", d.Bootstrap, "create a new ring once `N` servers have found each other through --join. Use the same N on all of them; a server that is already in a ring ignores it")
+	f.Var(newChoice(&cfg.Placement, ring.BySlot.String(), ring.BySHA256.String()), "placement", "how a new ring maps keys to positions; cannot be changed later. slot uses Redis Cluster's hash slots, so keys with the same {tag} are stored together; sha256 hashes the whole key, as clients of the first version expect")
 
-	f.StringVar(&cfg.Gossip, flagGossip, d.Gossip, "`HOST:PORT`, UDP and TCP, where processes tell each other who is alive; off: this one does not (default: the port after --listen)")
-	f.StringVar(&cfg.GossipAdvertise, "gossip-advertise", d.GossipAdvertise, "`HOST:PORT` under which others reach --gossip, if that is not the host of --advertise")
-	f.DurationVar(&cfg.GossipPace, "gossip-pace", d.GossipPace, "time between two probes of another process. A longer one costs less traffic, and dead processes are noticed as much later. The same in the whole ring")
-	f.IntVar(&cfg.RoutingPeers, "routing-peers", d.RoutingPeers, "`N` nodes of other processes that are known by gossip, so that one call finds the owner of a key; 0: lookups go by fingers")
-	f.IntVar(&cfg.FingerBase, "finger-base", d.FingerBase, "`B`, a power of two from 2 to 256: a node has B-1 fingers for each digit of a distance. With more, lookups take fewer calls")
-	f.IntVar(&cfg.FingerCandidates, "finger-candidates", d.FingerCandidates, "`N` nodes, of which each finger is the one that answers soonest")
-	f.Var(newChoice(&cfg.Minority, host.MinorityRefuse, host.MinorityServe), flagMinority, "has no effect any more")
-	f.DurationVar(&cfg.ForgetDead, "forget-dead", d.ForgetDead, "how long keys stay closed of which most copies are away, before this process goes on with those that are there: writes that only the others have are lost then. 0: never")
-	f.DurationVar(&cfg.Grace, flagGrace, d.Grace, "how long to wait for a process that has gone, at most, before its copies are made again. Until then its keys have a copy less. 0, as with --dev: not at all")
-	f.IntVar(&cfg.CatchUp, flagCatchUp, d.CatchUp, "has no effect any more")
+	f.StringVar(&cfg.Gossip, flagGossip, d.Gossip, "`HOST:PORT` (UDP and TCP) for gossip, which detects failed servers; off disables it (default: the port after --listen)")
+	f.StringVar(&cfg.GossipAdvertise, "gossip-advertise", d.GossipAdvertise, "`HOST:PORT` at which other servers reach --gossip, if it is not on the host of --advertise")
+	f.DurationVar(&cfg.GossipPace, "gossip-pace", d.GossipPace, "interval between gossip probes. A longer interval reduces traffic, but detects failures proportionally later. Use the same value on every server")
+	f.IntVar(&cfg.RoutingPeers, "routing-peers", d.RoutingPeers, "keep up to `N` remote virtual nodes, learned through gossip, in the routing table so that a lookup takes one hop; 0 routes by finger tables alone")
+	f.IntVar(&cfg.FingerBase, "finger-base", d.FingerBase, "base `B` of the finger table, a power of two from 2 to 256. A virtual node keeps B-1 fingers per base-B digit of ring distance, so a larger base means fewer hops")
+	f.IntVar(&cfg.FingerCandidates, "finger-candidates", d.FingerCandidates, "choose each finger as the lowest-latency virtual node among `N` candidates")
+	f.Var(newChoice(&cfg.Minority, host.MinorityRefuse, host.MinorityServe), flagMinority, "no longer has any effect")
+	f.DurationVar(&cfg.ForgetDead, "forget-dead", d.ForgetDead, "how long to wait after losing quorum before continuing with the surviving replicas, which loses any writes that only the missing replicas have; 0 waits forever")
+	f.DurationVar(&cfg.Grace, flagGrace, d.Grace, "how long to wait for a server that is down before re-replicating its keys, which have one replica fewer in the meantime; 0, the default with --dev, re-replicates at once")
+	f.IntVar(&cfg.CatchUp, flagCatchUp, d.CatchUp, "no longer has any effect")
 	for _, name := range obsoleteFlags {
 		f.Lookup(name).Hidden = true
 	}
-	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "how long a delete is remembered at least: longer than any message is under way. 0: for ever. The same in the whole ring")
-	f.StringVar(&cfg.Zone, "zone", d.Zone, "`NAME` of what fails as a whole with this process, such as a rack: the copies of a key are spread over zones")
+	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "minimum time to keep the tombstone of a deleted key. It must exceed the longest message delay; 0 keeps tombstones forever. Use the same value on every server")
+	f.StringVar(&cfg.Zone, "zone", d.Zone, "`NAME` of this server's failure domain, such as a rack. The replicas of a key are spread across zones")
 
-	f.StringVar(&cfg.Data, flagData, d.Data, "`DIR` of the data and the identity of this process; it is made if it is missing")
-	f.Var(newChoice(&cfg.Store, host.StorePebble, host.StoreMemory), flagStore, "where values are kept: pebble, on disk in --data, or memory, gone when the process ends")
-	f.Var(newChoice(&cfg.Sync, "always", "interval", "never"), "sync", "when a write is forced to disk: always, before it is acknowledged; interval, ten times a second; or never. A power cut, or a crash of this process, loses the rest")
-	f.IntVar(&cfg.CacheBytes, "cache-bytes", d.CacheBytes, "`BYTES` of memory for what was read from disk, beside what the operating system keeps, for example 256M")
-	f.IntVar(&cfg.MaxMemory, flagMaxMemory, d.MaxMemory, "`BYTES` that values and keys may take with --store memory, for example 2G; with --dev of all processes together. Then writes are refused. 0: two fifths of what there is")
+	f.StringVar(&cfg.Data, flagData, d.Data, "`DIR` that holds this server's data and identity; created if missing")
+	f.Var(newChoice(&cfg.Store, host.StorePebble, host.StoreMemory), flagStore, "storage engine: pebble stores data on disk in --data; memory loses it when the server exits")
+	f.Var(newChoice(&cfg.Sync, "always", "interval", "never"), "sync", "when to sync writes to disk: always (before acknowledging them), interval (every 100 ms) or never. A power failure or a server crash loses unsynced writes")
+	f.IntVar(&cfg.CacheBytes, "cache-bytes", d.CacheBytes, "size of the block cache in `BYTES`, for example 256M, in addition to the operating system's page cache")
+	f.IntVar(&cfg.MaxMemory, flagMaxMemory, d.MaxMemory, "with --store memory, reject writes once keys and values take this many `BYTES`, for example 2G. With --dev, all servers share the limit. 0 means 40% of the available memory")
 
-	f.IntVar(&cfg.Replicas, "replicas", d.Replicas, "`N` copies of each key, on as many processes; the same in the whole ring")
-	f.IntVar(&cfg.WriteQuorum, "write-quorum", d.WriteQuorum, "`W` copies that a write needs before it is acknowledged; 0: more than half of them")
-	f.IntVar(&cfg.ReadQuorum, "read-quorum", d.ReadQuorum, "`R` copies that take part in a read; 0: more than half of them")
-	f.IntVar(&cfg.Successors, "successors", d.Successors, "how many of the nodes behind it a node knows: more than may fail at once")
-	f.IntVar(&cfg.VNodes, "vnodes", d.VNodes, "how many places on the ring this process has; fixed at its first start")
-	f.DurationVar(&cfg.RepairEvery, "repair-interval", d.RepairEvery, "how often copies are compared though nothing has changed")
-	f.IntVar(&cfg.RepairRate, "repair-rate", d.RepairRate, "`BYTES` a second that repair may move, for example 20M; 0: as many as leave clients half of the time")
-	f.DurationVar(&cfg.ScrubEvery, "scrub-interval", d.ScrubEvery, "how long it may take to read everything on disk once, to find what the disk has spoilt; 0: never")
-	f.IntVar(&cfg.MaxKeyBytes, "max-key-bytes", d.MaxKeyBytes, "longest key, in `BYTES`")
-	f.IntVar(&cfg.MaxValueBytes, "max-value-bytes", d.MaxValueBytes, "largest value, in `BYTES`")
+	f.IntVar(&cfg.Replicas, "replicas", d.Replicas, "store each key on `N` servers. Use the same value on every server")
+	f.IntVar(&cfg.WriteQuorum, "write-quorum", d.WriteQuorum, "acknowledge a write once `W` replicas have stored it; 0 means a majority")
+	f.IntVar(&cfg.ReadQuorum, "read-quorum", d.ReadQuorum, "read from `R` replicas; 0 means a majority")
+	f.IntVar(&cfg.Successors, "successors", d.Successors, "length of each virtual node's successor list; must exceed the number of consecutive virtual nodes that may fail at once")
+	f.IntVar(&cfg.VNodes, "vnodes", d.VNodes, "number of virtual nodes (positions on the ring) of this server; fixed at its first start")
+	f.DurationVar(&cfg.RepairEvery, "repair-interval", d.RepairEvery, "how often to compare replicas and repair differences while the ring is stable")
+	f.IntVar(&cfg.RepairRate, "repair-rate", d.RepairRate, "limit repair traffic to this many `BYTES` per second, for example 20M; 0 sets no fixed limit, but repair still yields to clients")
+	f.DurationVar(&cfg.ScrubEvery, "scrub-interval", d.ScrubEvery, "period over which all data on disk is read once to detect corruption; 0 disables it")
+	f.IntVar(&cfg.MaxKeyBytes, "max-key-bytes", d.MaxKeyBytes, "maximum key size in `BYTES`")
+	f.IntVar(&cfg.MaxValueBytes, "max-value-bytes", d.MaxValueBytes, "maximum value size in `BYTES`")
 
-	f.StringVar(&cfg.Resp, flagResp, d.Resp, "`HOST:PORT` for clients of Redis, usually port 6379; off: there is none, which is the default without --dev")
-	f.StringVar(&cfg.RespCluster, flagCluster, d.RespCluster, "`HOST:PORT` for clients of Redis Cluster, which then go to the owner of each key themselves: --resp sends them there. off: as for --resp")
-	f.StringVar(&cfg.RespAdvertise, flagAdvertised, d.RespAdvertise, "`HOST[:PORT]` under which those find this process, if that is not the host of --advertise")
-	f.StringVar(&cfg.Memcached, flagMemcached, d.Memcached, "`HOST:PORT` for clients of memcached, usually port 11211; off: as for --resp")
-	f.BoolVar(&cfg.AllowFlush, "allow-flush", d.AllowFlush, "let clients of Redis and memcached delete all keys at once, by FLUSHALL and flush_all")
-	f.StringVar(&cfg.Admin, flagAdmin, d.Admin, "`HOST:PORT` for the page that shows the ring, metrics, health and profiles; off: there is none")
-	f.Var(cli.NewList(&cfg.AdminNames), "admin-names", "`NAMES` by which browsers may reach --admin, besides addresses and localhost")
-	f.BoolVar(&cfg.Insecure, "insecure", d.Insecure, "speak plaintext, and let everybody in, also where other machines reach this process")
-	f.Var(newChoice(&cfg.TLS, host.TLSAuto, host.TLSOn), "tls", "auto: encrypted, with tokens for clients, where other machines reach this process; on: in any case")
-	f.StringVar(&cfg.SecretFile, flagSecretFile, d.SecretFile, "`FILE` with the secret of the ring, made for example by: openssl rand -hex 32. Of several, a line each, the first is used, and all are accepted (default: the one in --data)")
-	f.BoolVar(&cfg.LeaveOnStop, "leave-on-stop", d.LeaveOnStop, "hand all data over and leave the ring on SIGTERM, instead of staying a member that will be back")
-	f.DurationVar(&cfg.StopTimeout, "stop-timeout", d.StopTimeout, "how long a graceful stop may take")
+	f.StringVar(&cfg.Resp, flagResp, d.Resp, "`HOST:PORT` for Redis clients, usually port 6379, or off (default: off, except with --dev)")
+	f.StringVar(&cfg.RespCluster, flagCluster, d.RespCluster, "`HOST:PORT` for Redis Cluster clients, which connect directly to each key's owner. Cluster clients that connect to --resp are sent here (default: off, except with --dev)")
+	f.StringVar(&cfg.RespAdvertise, flagAdvertised, d.RespAdvertise, "`HOST[:PORT]` at which Redis Cluster clients reach this server, if it is not on the host of --advertise")
+	f.StringVar(&cfg.Memcached, flagMemcached, d.Memcached, "`HOST:PORT` for memcached clients, usually port 11211, or off (default: off, except with --dev)")
+	f.BoolVar(&cfg.AllowFlush, "allow-flush", d.AllowFlush, "allow Redis and memcached clients to delete all keys with FLUSHALL, FLUSHDB or flush_all")
+	f.StringVar(&cfg.Admin, flagAdmin, d.Admin, "`HOST:PORT` for the dashboard, metrics, health checks and profiles; off disables it")
+	f.Var(cli.NewList(&cfg.AdminNames), "admin-names", "host `NAMES` that browsers may use to reach --admin, in addition to IP addresses and localhost")
+	f.BoolVar(&cfg.Insecure, "insecure", d.Insecure, "disable encryption and authentication, even if other machines can reach this server")
+	f.Var(newChoice(&cfg.TLS, host.TLSAuto, host.TLSOn), "tls", "when to require TLS and client tokens: auto if other machines can reach this server; on always")
+	f.StringVar(&cfg.SecretFile, flagSecretFile, d.SecretFile, "`FILE` that contains the ring's secret, for example the output of openssl rand -hex 32. If it lists several secrets, one per line, the first is used and all are accepted (default: the secret in --data)")
+	f.BoolVar(&cfg.LeaveOnStop, "leave-on-stop", d.LeaveOnStop, "on SIGTERM, hand off all data and leave the ring instead of remaining a member")
+	f.DurationVar(&cfg.StopTimeout, "stop-timeout", d.StopTimeout, "maximum duration of a graceful shutdown")
 
-	f.Var(newChoice(&cfg.LogLevel, "debug", "info", "warn", "error"), flagLogLevel, "least important messages to log")
-	f.Var(newChoice(&cfg.LogFormat, "auto", "json", "console"), flagLogFormat, "json, console for people, or auto: console on a terminal")
+	f.Var(newChoice(&cfg.LogLevel, "debug", "info", "warn", "error"), flagLogLevel, "minimum level of messages to log")
+	f.Var(newChoice(&cfg.LogFormat, "auto", "json", "console"), flagLogFormat, "log format; auto selects console on a terminal and json otherwise")
 
-	f.BoolVar(&cfg.Dev, "dev", d.Dev, "start a ring of several processes in this one, in memory, to try things out. They listen 10 ports apart, from --listen on")
-	f.IntVar(&cfg.DevNodes, "dev-nodes", d.DevNodes, "how many processes --dev starts")
-	f.StringVar(file, flagConfig, "", "YAML `FILE` with settings: the names of the flags as keys, for example write-quorum: 2")
+	f.BoolVar(&cfg.Dev, "dev", d.Dev, "run a local in-memory ring for experiments. Its servers listen 10 ports apart, starting at --listen")
+	f.IntVar(&cfg.DevNodes, flagDevServers, d.DevNodes, "number of servers that --dev starts")
+	f.IntVar(&cfg.DevNodes, flagDevNodes, d.DevNodes, "same as --dev-servers")
+	f.StringVar(file, flagConfig, "", "YAML configuration `FILE` whose keys are flag names, for example write-quorum: 2")
 	cli.AsGiven(f)
 	groupFlags(f)
 	return f
@@ -112,11 +124,11 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 // groupFlags sorts the flags for --help, by what one wants to set.
 func groupFlags(f *pflag.FlagSet) {
 	group := func(title, names string) { cli.GroupFlags(f, title, strings.Fields(names)...) }
-	group("Start:", "dev data join bootstrap-expect listen advertise config")
-	group("The ring:", "replicas zone grace forget-dead write-quorum read-quorum tombstone-grace gossip vnodes")
-	group("Data:", "store sync max-memory max-key-bytes max-value-bytes")
+	group("Startup:", "dev dev-servers data join bootstrap-expect listen advertise config")
+	group("Ring:", "replicas zone grace forget-dead write-quorum read-quorum tombstone-grace gossip vnodes")
+	group("Storage:", "store sync max-memory max-key-bytes max-value-bytes")
 	group("Clients:", "secret-file insecure resp resp-cluster resp-advertise memcached allow-flush")
-	group("Operators:", "admin admin-names leave-on-stop stop-timeout log-level log-format")
+	group("Operations:", "admin admin-names leave-on-stop stop-timeout log-level log-format")
 	cli.Rare(f, strings.Fields("dev-nodes placement tls gossip-advertise gossip-pace successors routing-peers finger-base finger-candidates "+
 		"cache-bytes repair-interval repair-rate scrub-interval")...)
 }

@@ -6,10 +6,9 @@ import (
 	"runtime/metrics"
 )
 
-// Most of what a small heap holds at any moment is messages: collecting them at every doubling takes a quarter of the
-// CPU under load. Most of a large one is records in memory, and twice as much room for garbage as for records would be
-// paid for by nothing. So there is room for four times what is live while that is little, and for half of it, and
-// garbageAllowance, when it is much.
+// A small heap holds mostly short-lived messages, and collecting whenever it doubles takes a quarter of the CPU under
+// load. A large heap holds mostly in-memory records, where a generous garbage allowance would waste memory. So the
+// allowance is four times the live heap while that is small, and half of it plus garbageAllowance when it is large.
 const (
 	maxPercent       = 400
 	garbageAllowance = 128 << 20

@@ -23,12 +23,11 @@ func newInspectCommand(env environment) *cobra.Command {
 	output := "table"
 	cmd := &cobra.Command{
 		Use:   "inspect DIR",
-		Short: "Check the data directory of a process that is stopped, and show what is in it",
-		Long: `Read all that a data directory holds, checksums included, and show whose it is, how many records it has and where they lie on the ring, and
-what is damaged. It changes nothing, and refuses a directory that a process uses.
+		Short: "Verify a stopped server's data directory and summarize it",
+		Long: `Read an entire data directory and verify its checksums. The report shows the server's identity, the number of records and their distribution on
+the ring, and any corruption. This command changes nothing, and refuses a directory that a running server is using.
 
-The exit code is 9 if something is damaged. What is damaged is not lost: when the process is started again, it gets those records from their other
-copies.`,
+The exit code is 9 if the directory is corrupt. When the server starts again, it recovers corrupt records from their other replicas.`,
 		Example: `  chordd inspect ./chord-data
   chordd inspect ./chord-data -o json`,
 		Args: cli.Args(cobra.ExactArgs(1)),
@@ -47,8 +46,8 @@ copies.`,
 			}
 			if r.Corrupt > 0 || r.Tree != "" {
 				return &cli.Failure{
-					Exit: cli.ExitUnhealthy, Message: args[0] + " is damaged",
-					Hint: "Start the process with it: repair takes what is damaged from other copies. If it gets worse, replace the disk.",
+					Exit: cli.ExitUnhealthy, Message: args[0] + " is corrupt",
+					Hint: "Start the server with this directory, and repair will restore the corrupt records from other replicas. If the corruption spreads, replace the disk.",
 				}
 			}
 			return nil
@@ -88,25 +87,25 @@ func printInspection(w cli.Page, r store.Inspection) error {
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(tw, "%s\t%s\n", name, fmt.Sprintf(format, args...))
 	}
-	row("process", "%x, start number %d, directory of format %d", r.Identity.Process, r.Identity.Incarnation, r.Format)
+	row("server", "%x, incarnation %d, data format %d", r.Identity.Process, r.Identity.Incarnation, r.Format)
 	if r.Cluster == ([16]byte{}) {
 		row("cluster", "none yet")
 	} else {
-		row("cluster", "%x, keys by %v", r.Cluster, r.Placement)
+		row("cluster", "%x, placement %v", r.Cluster, r.Placement)
 	}
-	row("made", "%s, last known to be alive %s", day(r.Created), day(r.LastAlive))
+	row("created", "%s, last known to be running %s", day(r.Created), day(r.LastAlive))
 	row("peers", "%d", len(r.Peers))
-	row("records", "%s, %s of them deletes, %s that expire, %s bytes of keys, %s of values, %s on disk", cli.GroupDigits(r.Records),
+	row("records", "%s (%s tombstones, %s with a TTL); bytes: %s in keys, %s in values, %s on disk", cli.GroupDigits(r.Records),
 		cli.GroupDigits(r.Tombstones), cli.GroupDigits(r.Expiring), cli.GroupDigits(r.KeyBytes), cli.GroupDigits(r.ValueBytes), cli.GroupDigits(r.DiskBytes))
 	if r.Records > 0 {
 		row("written", "%s to %s", day(time.UnixMilli(r.Oldest.Millis())), day(time.UnixMilli(r.Newest.Millis())))
 	}
-	row("damaged", "%s", cli.GroupDigits(r.Corrupt))
+	row("corrupt", "%s", cli.GroupDigits(r.Corrupt))
 	for _, key := range r.CorruptKeys {
-		row("", "at or behind %q", key)
+		row("", "at or after key %q", key)
 	}
 	if r.Tree == "" {
-		row("hash tree", "agrees with the records")
+		row("hash tree", "matches the records")
 	} else {
 		row("hash tree", "%s", r.Tree)
 	}
@@ -114,7 +113,7 @@ func printInspection(w cli.Page, r store.Inspection) error {
 		return err
 	}
 	fmt.Fprintln(w)
-	fmt.Fprintln(tw, "up to node\trecords")
+	fmt.Fprintln(tw, "range ending at virtual node\trecords")
 	for _, a := range r.Arcs {
 		fmt.Fprintf(tw, "%s\t%s\n", a.Node.Short(), cli.GroupDigits(a.Records))
 	}

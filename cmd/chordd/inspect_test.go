@@ -27,7 +27,7 @@ func TestInspectCommand(t *testing.T) {
 	d.stop(t)
 
 	code, out, err := inspectCommand(t, dir)
-	if code != cli.ExitOK || err != "" || !strings.Contains(out, "start number 1") || !strings.Contains(out, "1, 0 of them deletes") || !strings.Contains(out, "agrees with the records") {
+	if code != cli.ExitOK || err != "" || !strings.Contains(out, "incarnation 1") || !strings.Contains(out, "1 (0 tombstones") || !strings.Contains(out, "matches the records") {
 		t.Errorf("exit %d, %q, %q", code, out, err)
 	}
 	var r inspectionJSON

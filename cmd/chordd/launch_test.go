@@ -53,7 +53,7 @@ func TestNewDataDirectory(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if got := strings.Count(log.String(), "there was no data directory "+dir); got > 1 || got == 1 != named {
+		if got := strings.Count(log.String(), "the data directory "+dir+" did not exist"); got > 1 || got == 1 != named {
 			t.Errorf("%s: %s", dir, log.String())
 		}
 	}

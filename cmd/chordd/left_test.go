@@ -38,7 +38,7 @@ func TestLeftStaysOut(t *testing.T) {
 	advice := fmt.Sprintf(`"chord leave --undo --server %s"`, ready["advertise"])
 	for range 2 {
 		out := startHere(t, again...)
-		out.await(t, "it has left the ring, and stays out until "+advice)
+		out.await(t, "the server has left the ring; to rejoin, run "+advice)
 		if status, body := get(t, "http://"+admin+"/healthz"); status != http.StatusOK {
 			t.Errorf("/healthz: %d: %s", status, body)
 		}

@@ -25,10 +25,10 @@ func (s *settings) logger(env environment) zerolog.Logger {
 		log.Warn().Msg(w)
 	}
 	if s.cfg.Insecure {
-		log.Warn().Msg("--insecure: whoever reaches the addresses of this process can read and change everything")
+		log.Warn().Msg("--insecure: anyone who can reach this server can read and modify all data")
 	}
 	if g := s.cfg.TombstoneGrace; g > 0 && g < shortTombstoneGrace {
-		log.Warn().Msgf("--tombstone-grace %v: a write that is repeated later than that may undo a delete; give it minutes", g)
+		log.Warn().Msgf("--tombstone-grace %v is short: a write retried after that time may undo a delete; use several minutes", g)
 	}
 	return log
 }
@@ -51,7 +51,7 @@ func newLogger(cfg Config, w io.Writer, environ []string) zerolog.Logger {
 		spool.Notice = func(lines int) []byte {
 			var b bytes.Buffer
 			log := on(&b)
-			log.Warn().Int("lines", lines).Msg("lines of the log are missing here: nobody read them")
+			log.Warn().Int("lines", lines).Msg("dropped log lines because the log's reader was too slow")
 			return b.Bytes()
 		}
 	}
@@ -60,7 +60,7 @@ func newLogger(cfg Config, w io.Writer, environ []string) zerolog.Logger {
 
 // linesDropped is of the log, which all processes of --dev share.
 var linesDropped = prometheus.NewCounter(prometheus.CounterOpts{
-	Name: "chord_log_lines_dropped_total", Help: "Lines of the log that were dropped because nobody read them.",
+	Name: "chord_log_lines_dropped_total", Help: "Log lines dropped because the log's reader was too slow.",
 })
 
 // spool is standard error, and knows what that is.

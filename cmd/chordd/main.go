@@ -35,7 +35,7 @@ func listenForSignals() <-chan os.Signal {
 	return signals
 }
 
-// environment is what the program gets from outside, so that tests can be the outside.
+// environment holds the program's inputs and outputs, so that tests can replace them.
 type environment struct {
 	args           []string
 	environ        []string
@@ -73,7 +73,7 @@ func explain(err error) *cli.Failure {
 	var access *host.AccessError
 	switch {
 	case errors.As(err, &config):
-		f.Exit, f.Hint = cli.ExitUsage, `Run "chordd config" with the same settings to see where each comes from.`
+		f.Exit, f.Hint = cli.ExitUsage, `Run "chordd config" with the same settings to see where each value comes from.`
 	case errors.As(err, &access):
 		f.Exit = cli.ExitUsage // so that systemd does not try for ever
 	case errors.As(err, &listen):
@@ -89,15 +89,16 @@ func newRootCommand(env environment) *cobra.Command {
 	s := newSettings()
 	root := &cobra.Command{
 		Use:   "chordd",
-		Short: "A process of a Chord ring: it stores its share of the keys and serves clients",
-		Long: `chordd is one process of a Chord ring, a peer-to-peer key-value store. All processes are equal; each stores its share of the keys.
+		Short: "Run a Chord server, which stores its share of the keys and serves clients",
+		Long: `chordd runs one server of a Chord ring: a distributed hash table and replicated key-value store. All servers are equal, and each stores a
+share of the keys.
 
-Every setting is a flag, an environment variable (CHORDD_UPPER_SNAKE, lists separated by commas) or a key in the YAML file that --config
-names; a flag beats the environment, which beats the file. "chordd config" shows what results.`,
-		Example: `  chordd --dev     # a ring of five, in memory, to try things out
-  chordd           # a ring of one, in ./chord-data
+Every setting can be a flag, an environment variable (--write-quorum is CHORDD_WRITE_QUORUM; separate list items with commas), or a key in
+the YAML file given by --config. Flags override the environment, which overrides the file. "chordd config" shows the result.`,
+		Example: `  chordd --dev     # five in-memory servers, for experiments
+  chordd           # a single server, with its data in ./chord-data
 
-  # one more process for it, on the same machine
+  # add a second server on the same machine
   chordd --listen 127.0.0.1:7410 --admin 127.0.0.1:7412 \
          --data ./data2 --join 127.0.0.1:7400`,
 		Args: func(cmd *cobra.Command, args []string) error {

@@ -15,7 +15,7 @@ func notifySystemd(environ []string) error {
 		}
 		conn, err := net.Dial("unixgram", socket) // an "@" in front means to Go what it means to systemd
 		if err != nil {
-			return fmt.Errorf("tell systemd that the process serves: %w", err)
+			return fmt.Errorf("notify systemd: %w", err)
 		}
 		defer conn.Close()
 		_, err = conn.Write([]byte("READY=1"))

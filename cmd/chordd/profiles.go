@@ -22,7 +22,7 @@ func profiles() http.Handler {
 func loopbackOnly(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if from, err := netip.ParseAddrPort(r.RemoteAddr); err != nil || !from.Addr().Unmap().IsLoopback() {
-			http.Error(w, "profiles are for callers on the same machine only", http.StatusForbidden)
+			http.Error(w, "profiles are only served to clients on the same machine", http.StatusForbidden)
 			return
 		}
 		serve(w, r)

@@ -39,8 +39,8 @@ func TestPortInUse(t *testing.T) {
 		args  []string
 		words []string
 	}{
-		{"listen", []string{"--listen", addr, "--admin", "off"}, []string{addr + " is in use", "--listen", "CHORDD_LISTEN"}},
-		{"admin", []string{"--listen", "127.0.0.1:0", "--admin", addr}, []string{addr + " is in use", "--admin", "CHORDD_ADMIN", `"off"`}},
+		{"listen", []string{"--listen", addr, "--admin", "off"}, []string{addr + " is already in use", "--listen", "CHORDD_LISTEN"}},
+		{"admin", []string{"--listen", "127.0.0.1:0", "--admin", addr}, []string{addr + " is already in use", "--admin", "CHORDD_ADMIN", `"off"`}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			data := filepath.Join(t.TempDir(), "data")
@@ -54,7 +54,7 @@ func TestPortInUse(t *testing.T) {
 
 func TestDevPortInUse(t *testing.T) {
 	first := startDevForTest(t)
-	refused(t, []string{"--dev", "--listen", first[1].Addr()}, first[1].Addr()+" is in use")
+	refused(t, []string{"--dev", "--listen", first[1].Addr()}, first[1].Addr()+" is already in use")
 	// Nothing of the ring that did not come up is left.
 	put(t, first[0].Addr(), "still", "there")
 }

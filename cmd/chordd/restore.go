@@ -22,7 +22,7 @@ func explainPermission(err error, command string, args []string) error {
 	}
 	return &cli.Failure{
 		Exit: cli.ExitOther, Message: err.Error(), Err: err,
-		Hint: fmt.Sprintf("sudo %s %s %s gives the files to the owner of the directory.", command, shell.Quote(args[0]), shell.Quote(args[1])),
+		Hint: fmt.Sprintf("Run sudo %s %s %s instead. The restored files will belong to the owner of the directory.", command, shell.Quote(args[0]), shell.Quote(args[1])),
 	}
 }
 
@@ -31,13 +31,13 @@ func newRestoreCommand(env environment) *cobra.Command {
 	damaged := false
 	cmd := &cobra.Command{
 		Use:   "restore BACKUP DIR",
-		Short: "Make a data directory of a backup",
-		Long: `Check a backup, which "chord backup" has made, and copy it to DIR, a new or empty directory, for a chordd to be started with. The backup stays as it is, and may
-be on read-only media. What root restores belongs to the owner of DIR, or of the directory that DIR is made in.
+		Short: "Create a data directory from a backup",
+		Long: `Verify a backup created by "chord backup" and copy it to DIR, which must be new or empty. The backup is not modified, and may be on read-only
+media. When root runs this command, the restored files belong to the owner of DIR or, if DIR is new, of its parent directory.
 
-The process that uses DIR is the one that was backed up, with its place on the ring: never start both. In a ring that has gone on meanwhile it gets
-what it has missed from the others, and what was written since counts; to undo writes, restore all processes of the ring, or put single keys back with "chord
-import".`,
+A server started on DIR has the identity and ring positions of the server that was backed up, so never run both. If the ring has kept running,
+the restored server catches up from the other replicas, and newer writes win. To undo writes, restore every server in the ring, or restore
+individual keys with "chord import".`,
 		Example: `  chordd restore /mnt/backup/monday/10.0.0.1_7400 /var/lib/chord
   chordd --data /var/lib/chord --join 10.0.0.2:7400`,
 		Args: cli.Args(cobra.ExactArgs(2)),
@@ -48,12 +48,12 @@ import".`,
 			}
 			if r.Corrupt > 0 && !damaged {
 				return &cli.Failure{
-					Exit: cli.ExitUnhealthy, Message: fmt.Sprintf("%s is damaged in %s places: nothing was copied", args[0], cli.GroupDigits(r.Corrupt)),
-					Hint: `"chordd inspect" shows where. --damaged restores the rest; other backups have what is missing, if they are of the same time.`,
+					Exit: cli.ExitUnhealthy, Message: fmt.Sprintf("%s is corrupt in %s places; nothing was copied", args[0], cli.GroupDigits(r.Corrupt)),
+					Hint: `Run "chordd inspect" for details. Add --damaged to restore the readable records; backups of other servers taken at the same time contain the rest.`,
 				}
 			}
 			if !r.Listed {
-				fmt.Fprintln(env.stderr, "This is no backup of this version, so it cannot be told whether all of its files are there: if some were not copied, writes may be missing.")
+				fmt.Fprintln(env.stderr, "Warning: this directory has no file list, so its completeness cannot be verified. If any files were not copied, writes may be missing.")
 			}
 			var copied atomic.Int64
 			bar := startBar(env.stderr, "copy", "bytes", &copied)
@@ -62,15 +62,15 @@ import".`,
 				return explainPermission(err, cmd.CommandPath(), args)
 			}
 			bar.Stop()
-			_, err = fmt.Fprintf(env.stdout, "%s has the %s records of process %x: start it with --data %s\n", args[1], cli.GroupDigits(r.Records),
-				r.Identity.Process, args[1])
+			_, err = fmt.Fprintf(env.stdout, "Restored %s records of server %x to %s. Start the server with --data %[3]s\n",
+				cli.GroupDigits(r.Records), r.Identity.Process, args[1])
 			if info, e := os.Stat(args[1]); e == nil && os.Geteuid() == 0 && info.Sys().(*syscall.Stat_t).Uid == 0 {
-				fmt.Fprintf(env.stderr, "It belongs to root. If chordd runs as another user: chown -R USER %s\n", shell.Quote(args[1]))
+				fmt.Fprintf(env.stderr, "The directory belongs to root. If chordd runs as another user, run: chown -R USER %s\n", shell.Quote(args[1]))
 			}
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&damaged, "damaged", false, "restore a backup of which something cannot be read")
+	cmd.Flags().BoolVar(&damaged, "damaged", false, "restore the readable records of a corrupt backup")
 	registerCompletions(cmd, cmd.Flags())
 	return cmd
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// runServe is chordd without --dev: one process, until it is told to stop.
+// runServe implements chordd without --dev. It runs one server until it receives a signal.
 func runServe(ctx context.Context, s *settings, env environment) error {
 	log := s.logger(env)
 	stop, now, release := stopContexts(ctx, env.signals(), log)
@@ -37,46 +37,46 @@ func runServe(ctx context.Context, s *settings, env environment) error {
 		if cfg.Store == host.StoreMemory {
 			file, err := writeTempSecrets(secrets)
 			if err != nil {
-				log.Warn().Err(err).Msg("a new ring, encrypted, that nobody can join, because its secret is in memory only: start all processes with the same --secret-file")
+				log.Warn().Err(err).Msg("created an encrypted ring, but no server can join it because its secret is only in memory; start all servers with the same --secret-file")
 				return
 			}
 			context.AfterFunc(stop, func() { _ = os.RemoveAll(filepath.Dir(file)) }) // what stays is for this user alone
 			cfg.SecretFile = file
 		}
-		log.Info().Msgf("a new ring, encrypted: %q on this machine lets others in", tokenCommand(cfg))
+		log.Info().Msgf("created an encrypted ring; run %q on this machine to get a join token", tokenCommand(cfg))
 	}
 	options.Listening = func() {
 		if err := notifySystemd(env.environ); err != nil {
-			log.Error().Err(err).Msg("systemd will take this process for one that does not start")
+			log.Error().Err(err).Msg("cannot notify systemd, which will consider the start failed")
 		}
 	}
 	return runInterruptibly(now, func() error { return host.Run(stop, now, s.cfg.Config, options) })
 }
 
-// warnIfNewData has the log name a data directory that is not there yet when the process begins a new ring: perhaps
-// another one was meant.
+// warnIfNewData returns a hook that logs a warning if the server creates a ring and its data directory did not exist,
+// because the operator may have meant another directory.
 func warnIfNewData(cfg host.Config, log zerolog.Logger) func() error {
 	if _, err := os.Stat(cfg.Data); cfg.Store == host.StoreMemory || !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return sync.OnceValue(func() error {
 		path, err := filepath.Abs(cfg.Data)
-		log.Warn().Msgf("starting a new, empty ring: there was no data directory %s", path)
+		log.Warn().Msgf("starting a new, empty ring because the data directory %s did not exist", path)
 		return err
 	})
 }
 
 // showToken tells a person at a terminal how other machines join a new encrypted ring. The token must not be in a log.
 func showToken(terminal io.Writer, joins access.Token, addr string) {
-	fmt.Fprintf(terminal, `A new ring, encrypted. To add a machine, run this there within an hour (who reads this line until then can take over the ring):
+	fmt.Fprintf(terminal, `Created an encrypted ring. To add a machine, run this command on it within an hour. Keep the token secret: anyone who has it can take over the ring.
 
   %s=%s chordd --data /var/lib/chord --join %s
 
 `, tokenVariable, joins.Text(), addr)
 }
 
-// writeTempSecrets writes those of a ring in memory to a file in a directory of its own, which only this user may read: who
-// is to let others in needs them.
+// writeTempSecrets writes the secrets of an in-memory ring to a private temporary file, where "chordd token" can read
+// them.
 func writeTempSecrets(secrets []access.Secret) (file string, err error) {
 	dir, err := os.MkdirTemp("", "chordd-")
 	if err != nil {
@@ -90,7 +90,8 @@ func writeTempSecrets(secrets []access.Secret) (file string, err error) {
 	return file, os.WriteFile(file, []byte(text.String()), 0o600)
 }
 
-// runInterruptibly runs what serves until it has ended, or a second signal has come: then the operating system cleans up.
+// runInterruptibly runs serve until it returns or a second signal arrives. In the latter case the operating system
+// cleans up.
 func runInterruptibly(now context.Context, serve func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- serve() }()
@@ -109,7 +110,7 @@ func runInterruptibly(now context.Context, serve func() error) error {
 func hostOptions(log zerolog.Logger) host.Options {
 	b := version()
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "chord_build_info", Help: "1, labeled with the version of the program.",
+		Name: "chord_build_info", Help: "Always 1. The labels identify the build.",
 		ConstLabels: prometheus.Labels{"version": b.Version, "commit": b.Commit, "go": b.Go},
 	})
 	info.Set(1)
@@ -123,15 +124,15 @@ func adviseListen(e *host.ListenError) string {
 	variable := envVariable(e.Setting)
 	switch {
 	case errors.Is(e, syscall.EADDRINUSE):
-		advice := fmt.Sprintf("choose another one with --%s or %s", e.Setting, variable)
+		advice := fmt.Sprintf("choose another address with --%s or %s", e.Setting, variable)
 		if e.Setting != flagListen {
-			advice += `, or "off"`
+			advice += ` ("off" disables it)`
 		}
-		return fmt.Sprintf("%s: %s is in use, perhaps by another chordd: stop that, or %s", e.Setting, e.Addr, advice)
+		return fmt.Sprintf("%s: %s is already in use, possibly by another chordd; stop that program, or %s", e.Setting, e.Addr, advice)
 	case errors.Is(e, syscall.EADDRNOTAVAIL):
 		return fmt.Sprintf("%s: %s is not an address of this machine: choose one with --%s or %s", e.Setting, e.Addr, e.Setting, variable)
 	case errors.Is(e, syscall.EACCES):
-		return fmt.Sprintf("%s: %s: permission denied: choose a port over 1023 with --%s or %s", e.Setting, e.Addr, e.Setting, variable)
+		return fmt.Sprintf("%s: %s: permission denied; choose a port above 1023 with --%s or %s", e.Setting, e.Addr, e.Setting, variable)
 	}
 	return e.Error()
 }

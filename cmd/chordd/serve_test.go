@@ -60,9 +60,9 @@ func TestRestart(t *testing.T) {
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	d := startHere(t, inMemory("--insecure", "--minority", "serve", "--log-level", "warn")...)
-	d.await(t, "--insecure: whoever reaches the addresses of this process can read and change everything")
-	d.await(t, "--minority has no effect any more, and may be left out")
-	d.awaitMatch(t, "one copy of each key, here, as long as this ring has no other process: start more of them with --join 127.0.0.1:")
+	d.await(t, "--insecure: anyone who can reach this server can read and modify all data")
+	d.await(t, "--minority no longer has any effect and can be removed")
+	d.awaitMatch(t, "this ring has one server, so keys are not replicated; add servers with --join 127.0.0.1:")
 	if strings.Contains(d.log.text(), `"level":"info"`) {
 		t.Errorf("at the log level warn:\n%s", d.log.text())
 	}
@@ -92,7 +92,7 @@ func TestSecondSignalStopsNow(t *testing.T) {
 	d := startChild(t, alone(t, "--stop-timeout", "1h")...)
 	hold(t, d.ready(t)["advertise"])
 	d.signal(syscall.SIGHUP) // is none of the two
-	d.await(t, "SIGHUP: going on; SIGTERM stops the process")
+	d.await(t, "ignoring SIGHUP; send SIGTERM to stop the server")
 	d.signal(syscall.SIGTERM)
 	d.await(t, "stopping")
 	time.Sleep(2 * cli.EchoTime) // an earlier signal would count as an echo of the first
@@ -140,7 +140,7 @@ func TestJoinRetries(t *testing.T) {
 	t.Run("seed comes late", func(t *testing.T) {
 		addr := freeport.Take(t)
 		d := startHere(t, inMemory("--join", addr)...)
-		if line := d.await(t, "not a member of the ring yet; still trying"); !strings.Contains(line["error"].(string), addr) {
+		if line := d.await(t, "not a member of the ring yet; retrying"); !strings.Contains(line["error"].(string), addr) {
 			t.Errorf("the log does not name the seed: %v", line)
 		}
 		seed := startHere(t, inMemory("--listen", addr)...).ready(t)
@@ -151,7 +151,7 @@ func TestJoinRetries(t *testing.T) {
 	t.Run("the own address under another name", func(t *testing.T) {
 		addr := freeport.Take(t)
 		d := startHere(t, inMemory("--listen", addr, "--join", strings.Replace(addr, "127.0.0.1", "localhost", 1))...)
-		if line := d.await(t, "not a member of the ring yet; still trying"); !strings.Contains(line["error"].(string), "that is this process") {
+		if line := d.await(t, "not a member of the ring yet; retrying"); !strings.Contains(line["error"].(string), "that is this process") {
 			t.Errorf("the log does not say what is wrong: %v", line)
 		}
 	})
@@ -172,7 +172,7 @@ func TestJoinRetries(t *testing.T) {
 			}
 		}()
 		d := startHere(t, inMemory("--join", l.Addr().String())...)
-		if line := d.await(t, "not a member of the ring yet; still trying"); !strings.Contains(line["error"].(string), l.Addr().String()) {
+		if line := d.await(t, "not a member of the ring yet; retrying"); !strings.Contains(line["error"].(string), l.Addr().String()) {
 			t.Errorf("the log does not name the seed: %v", line)
 		}
 		d.stop(t) // it must still run, and stop as it should
@@ -186,7 +186,7 @@ func TestJoinRetries(t *testing.T) {
 		d := startHere(t, alone(t, "--data", dir)...)
 		addr := d.ready(t)["advertise"]
 		twin := startHere(t, alone(t, "--data", copied, "--join", addr)...)
-		line := twin.await(t, "not a member of the ring yet; still trying")
+		line := twin.await(t, "not a member of the ring yet; retrying")
 		if text := line["error"].(string); !strings.Contains(text, node.ErrTaken.Error()+": the one at "+addr) {
 			t.Errorf("the log does not say what is wrong: %v", text)
 		}
@@ -293,7 +293,7 @@ func TestOtherQuorums(t *testing.T) {
 	t.Parallel()
 	first := startHere(t, inMemory()...).ready(t)
 	d := startHere(t, inMemory("--replicas", "5", "--write-quorum", "3", "--join", first["advertise"])...)
-	d.await(t, "replicas, write-quorum and read-quorum differ from a member's: what the ring guarantees is what the weaker ones do")
+	d.await(t, "replicas, write-quorum or read-quorum differs from another server's; the ring only has the guarantees of the weaker settings")
 	d.ready(t)
 }
 
@@ -323,7 +323,7 @@ func pair(t *testing.T, more ...string) (first *daemon, second map[string]string
 	ready := first.ready(t)
 	second = startHere(t, inMemory(append(quorum, "--join", ready["advertise"])...)...).ready(t)
 	for deadline := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
-		if code, body := get(t, ready["admin"]+"readyz?verbose&settled"); code == http.StatusOK && !strings.Contains(body, "1 copy of each key") {
+		if code, body := get(t, ready["admin"]+"readyz?verbose&settled"); code == http.StatusOK && !strings.Contains(body, "keys are not replicated") {
 			break
 		}
 		if time.Now().After(deadline) {

@@ -46,7 +46,7 @@ func newSettings() *settings {
 func (s *settings) load(environ []string) error {
 	s.flags.VisitAll(func(f *pflag.Flag) {
 		if f.Changed {
-			s.origins[f.Name] = "flag --" + f.Name
+			s.origins[settingOf(f.Name)] = "flag --" + f.Name
 		}
 	})
 	problems := s.loadEnvironment(environ)
@@ -58,7 +58,7 @@ func (s *settings) load(environ []string) error {
 	s.listenAsBefore()
 	for _, name := range obsoleteFlags {
 		if _, given := s.origins[name]; given {
-			s.warnings = append(s.warnings, "--"+name+" has no effect any more, and may be left out")
+			s.warnings = append(s.warnings, "--"+name+" no longer has any effect and can be removed")
 		}
 	}
 	if len(problems) == 0 { // else the values are not the ones that were meant
@@ -89,9 +89,11 @@ func (s *settings) names() []string {
 	return names
 }
 
-// shown returns the names of the settings to show: all but those that have no effect any more, unless they are given.
+// shown returns the settings that "chordd config" lists. It omits aliases, and obsolete settings that were not given.
 func (s *settings) shown() []string {
-	return slices.DeleteFunc(s.names(), func(name string) bool { return s.flags.Lookup(name).Hidden && s.origin(name) == originDefault })
+	return slices.DeleteFunc(s.names(), func(name string) bool {
+		return name != settingOf(name) || s.flags.Lookup(name).Hidden && s.origin(name) == originDefault
+	})
 }
 
 // envVariable returns the environment variable of a setting.
@@ -173,10 +175,10 @@ func (s *settings) set(name, origin string, values []string) error {
 	if err := setFlag(newFlags(&scratch, &file), name, values); err != nil {
 		return err
 	}
-	if _, stronger := s.origins[name]; stronger {
+	if _, stronger := s.origins[settingOf(name)]; stronger {
 		return nil
 	}
-	s.origins[name] = origin
+	s.origins[settingOf(name)] = origin
 	return setFlag(s.flags, name, values)
 }
 
@@ -255,14 +257,14 @@ func (s *settings) contradictions() (problems []error) {
 		refuse("allow-flush", "has no effect without --resp or --memcached")
 	}
 	if !s.cfg.Dev {
-		refuse("dev-nodes", "has no effect without --dev")
+		refuse(flagDevNodes, "has no effect without --dev")
 		return problems
 	}
 	if s.cfg.Token != "" {
-		problems = append(problems, fmt.Errorf("%s has no effect with --dev, which is a ring of its own in memory", tokenVariable))
+		problems = append(problems, fmt.Errorf("%s has no effect with --dev, which runs a standalone in-memory ring", tokenVariable))
 	}
 	for _, name := range []string{"tls", flagSecretFile, "join", "bootstrap-expect", "advertise", "gossip-advertise", flagAdvertised, flagData, "sync", "leave-on-stop"} {
-		refuse(name, "has no effect with --dev, which is a ring of its own in memory")
+		refuse(name, "has no effect with --dev, which runs a standalone in-memory ring")
 	}
 	if s.cfg.Store != host.StoreMemory {
 		problems = append(problems, fmt.Errorf("store: --dev keeps everything in memory (from %s)", s.origin(flagStore)))

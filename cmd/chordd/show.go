@@ -23,9 +23,9 @@ func newConfigCommand(s *settings, env environment) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
 		Short: "Show the effective configuration and where each value comes from",
-		Long: `Show the effective configuration and where each value comes from. It takes all flags of chordd, and reports all that is wrong with them.
+		Long: `Show the effective configuration and where each value comes from. This command accepts all of chordd's flags and reports every invalid setting.
 
-The YAML form is itself a configuration file: chordd config -o yaml > chord.yaml`,
+The YAML output is a valid configuration file: chordd config -o yaml > chord.yaml`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			wrong := s.load(env.environ)
@@ -39,7 +39,7 @@ The YAML form is itself a configuration file: chordd config -o yaml > chord.yaml
 		},
 	}
 	cmd.Flags().SortFlags = false
-	cmd.Flags().VarP(newChoice(&output, "table", "json", "yaml"), "output", "o", "format")
+	cmd.Flags().VarP(newChoice(&output, "table", "json", "yaml"), "output", "o", "output format")
 	registerCompletions(cmd, cmd.Flags()) // those of s.flags are registered with the root command already
 	cmd.Flags().AddFlagSet(s.flags)
 	return cmd
@@ -137,7 +137,7 @@ func newVersionCommand(env environment) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().VarP(newChoice(&output, "text", "json"), "output", "o", "format")
+	cmd.Flags().VarP(newChoice(&output, "text", "json"), "output", "o", "output format")
 	registerCompletions(cmd, cmd.Flags())
 	return cmd
 }

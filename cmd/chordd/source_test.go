@@ -25,8 +25,8 @@ func TestSourceRefused(t *testing.T) {
 }
 
 const (
-	messageUnresolved = "cannot resolve a source of --join; trying it again each time"
-	messageTrying     = "not a member of the ring yet; still trying"
+	messageUnresolved = "cannot resolve a --join source; retrying on every attempt"
+	messageTrying     = "not a member of the ring yet; retrying"
 )
 
 // A process whose source names nobody founds no ring: it waits until the source names a member.
@@ -35,7 +35,7 @@ func TestJoinByFile(t *testing.T) {
 	members := filepath.Join(t.TempDir(), "members")
 	write(t, members, "# nobody yet\n")
 	d := startHere(t, inMemory("--join", "file://"+members)...)
-	if line := d.await(t, messageUnresolved); line["source"] != "file://"+members || line["error"] != "it names nobody" {
+	if line := d.await(t, messageUnresolved); line["source"] != "file://"+members || line["error"] != "the source lists no addresses" {
 		t.Errorf("the log does not say what is wrong: %v", line)
 	}
 	d.await(t, messageTrying)

@@ -13,11 +13,11 @@ import (
 )
 
 // errInterrupted ends the program when a second signal asks to stop at once.
-var errInterrupted = errors.New("stopped at once by a second signal: clients were cut off; acknowledged writes are safe under --sync always")
+var errInterrupted = errors.New("stopped immediately by a second signal; clients were disconnected, and with --sync always no acknowledged write was lost")
 
-// stopContexts turns signals into two contexts: stop ends with the first, when there is time for a graceful stop; now ends
-// with the second. Both end with parent. SIGHUP ends neither: a terminal that closes sends it, and so do programs that
-// rotate logs. release ends the goroutine behind them.
+// stopContexts turns signals into two contexts. The first signal ends stop, which begins a graceful shutdown, and the
+// second ends now. Both end with parent. SIGHUP ends neither, because closing terminals and log rotators send it.
+// release ends the goroutine that watches the signals.
 func stopContexts(parent context.Context, signals <-chan os.Signal, log zerolog.Logger) (stop, now context.Context, release func()) {
 	stop, cancelStop := context.WithCancelCause(parent)
 	now, cancelNow := context.WithCancelCause(parent)
@@ -34,7 +34,7 @@ func stopContexts(parent context.Context, signals <-chan os.Signal, log zerolog.
 			}
 			switch {
 			case sig == syscall.SIGHUP:
-				log.Info().Msg("SIGHUP: going on; SIGTERM stops the process")
+				log.Info().Msg("ignoring SIGHUP; send SIGTERM to stop the server")
 			case first.IsZero():
 				first = time.Now()
 				cancelStop(signaled{sig})

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// loginTokenTTL is how long a token is good that people copy from one window to another.
+	// loginTokenTTL is the lifetime of a token that a person copies from one terminal to another.
 	loginTokenTTL = time.Hour
 	// maxJoinTime bounds tokens that let processes in: who has one can take over the ring.
 	maxJoinTime = 24 * time.Hour
@@ -31,8 +31,8 @@ type secretSource struct{ data, file string }
 var usualData = []string{"./chord-data", "/var/lib/chord"}
 
 func (s *secretSource) flags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&s.data, flagData, "", "`DIR` of a process of the ring (default "+strings.Join(usualData, ", else ")+")")
-	cmd.Flags().StringVar(&s.file, flagSecretFile, "", "`FILE` with the secret of the ring, in place of --data")
+	cmd.Flags().StringVar(&s.data, flagData, "", "data `DIR` of a server in the ring (default "+strings.Join(usualData, ", then ")+")")
+	cmd.Flags().StringVar(&s.file, flagSecretFile, "", "`FILE` that contains the ring's secret, instead of --data")
 }
 
 // read returns the secrets. If no flag says where they are, the environment may, as for the process itself.
@@ -60,18 +60,18 @@ func (s *secretSource) read(environ []string) ([]access.Secret, error) {
 	if s.data != "" {
 		dirs = []string{s.data}
 	}
-	f := &cli.Failure{Exit: cli.ExitPrecondition, Message: "no secret of a ring in " + strings.Join(dirs, " or "), Hint: "Name the directory of a process of an encrypted ring with --data."}
+	f := &cli.Failure{Exit: cli.ExitPrecondition, Message: "no ring secret found in " + strings.Join(dirs, " or "), Hint: "Use --data to give the data directory of a server in an encrypted ring."}
 	for _, dir := range dirs {
 		kept, err := access.ReadFile(dir)
 		switch {
 		case errors.Is(err, os.ErrPermission):
-			return nil, &cli.Failure{Exit: cli.ExitPermission, Message: err.Error(), Hint: "Run it as the user of chordd, or with sudo."}
+			return nil, &cli.Failure{Exit: cli.ExitPermission, Message: err.Error(), Hint: "Run this command as the user that runs chordd, or with sudo."}
 		case err != nil:
 			return nil, err
 		case len(kept.Secrets) > 0:
 			return kept.Secrets, nil
 		case len(kept.Names) > 0:
-			f.Hint = "The process of " + dir + " has it from a file: name that with --secret-file."
+			f.Hint = "The server in " + dir + " reads its secret from a file. Give that file with --secret-file."
 		}
 	}
 	return nil, f
@@ -96,19 +96,19 @@ func newTokenCommand(env environment) *cobra.Command {
 	var all, readAll bool
 	cmd := &cobra.Command{
 		Use:   "token",
-		Short: "Make a token that lets a process, a client or an operator into the ring",
-		Long: `Make a token that lets a process, a client or an operator into an encrypted ring. It needs no network, only the secret of the ring, so it runs on the
-ring's machines.
+		Short: "Create a token for a server, a client or an operator",
+		Long: `Create a token that admits a server, a client or an operator to an encrypted ring. This command works offline but needs the ring's secret, so
+run it on one of the ring's machines.
 
-Without --for it lets processes join, for an hour. With --for it is to be pasted into "chord login", also for an hour; with --ttl it is for a program, which
-shows it as CHORD_TOKEN.`,
-		Example: `  chordd token                                              # for one more machine
+Without --for, the token lets servers join for one hour. With --for, it is valid for one hour and is meant to be pasted into "chord login".
+With --for and --ttl, it is meant for a program, which reads it from CHORD_TOKEN.`,
+		Example: `  chordd token                                              # to add a server
   chordd token --for client:web --write app/                # for chord login
   chordd token --for client:shop --write shop/ --ttl never  # for a program
   chordd token --for operator:alice`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return cli.Usagef("token: takes no arguments, got %q", args[0]).WithHint("Name who it is for: chordd token --for client:%s", strings.TrimPrefix(args[0], "client:"))
+				return cli.Usagef("token: takes no arguments, got %q", args[0]).WithHint("Use --for to say who the token is for: chordd token --for client:%s", strings.TrimPrefix(args[0], "client:"))
 			}
 			return nil
 		},
@@ -132,9 +132,9 @@ shows it as CHORD_TOKEN.`,
 			}
 			switch {
 			case grant.Role == access.Process:
-				fmt.Fprintf(env.stderr, "Start chordd with it as %s, and --join with the address of a process. Who has it can take over the ring.\n", tokenVariable)
+				fmt.Fprintf(env.stderr, "Set %s to this token and start chordd with --join and the address of a server. Anyone who has the token can take over the ring.\n", tokenVariable)
 			case grant.Login:
-				fmt.Fprintln(env.stderr, `Good for an hour: run "chord login" with the address of a process, and paste:`)
+				fmt.Fprintln(env.stderr, `Valid for one hour. Run "chord login" with the address of a server, then paste this token:`)
 			}
 			_, err = fmt.Fprintln(env.stdout, t.Text())
 			return err
@@ -143,12 +143,12 @@ shows it as CHORD_TOKEN.`,
 	f := cmd.Flags()
 	f.SortFlags = false
 	from.flags(cmd)
-	f.StringVar(&who, "for", "process", "whom it is for: process, client:`NAME` or operator:NAME")
-	f.StringArrayVar(&grant.Read, "read", nil, "`PREFIX` of keys that the client may read; repeat it for several")
-	f.StringArrayVar(&grant.Write, "write", nil, "`PREFIX` of keys that the client may read and write; repeat it for several")
-	f.BoolVar(&all, "all", false, "the client may read and write all keys")
-	f.BoolVar(&readAll, "read-all", false, "the client may read all keys")
-	f.StringVar(&ttl, "ttl", "", "`TIME` that it is good for, for example 720h, or never: for a program that cannot log in")
+	f.StringVar(&who, "for", "process", "who the token is for: process (a server), client:`NAME` or operator:NAME")
+	f.StringArrayVar(&grant.Read, "read", nil, "key `PREFIX` that the client may read; can be repeated")
+	f.StringArrayVar(&grant.Write, "write", nil, "key `PREFIX` that the client may read and write; can be repeated")
+	f.BoolVar(&all, "all", false, "allow the client to read and write all keys")
+	f.BoolVar(&readAll, "read-all", false, "allow the client to read all keys")
+	f.StringVar(&ttl, "ttl", "", "`TIME` for which the token is valid, for example 720h, or never for no expiry. Use it for programs that cannot log in")
 	registerCompletions(cmd, f)
 	return cmd
 }
@@ -164,14 +164,14 @@ func grantFor(g *access.Grant, who, ttl string) (time.Duration, error) {
 	case ttl != "":
 		var err error
 		if lasts, err = typed.Duration(ttl); err != nil || lasts < time.Second {
-			return 0, fmt.Errorf("ttl: %q, want a time such as 720h, or never", ttl)
+			return 0, fmt.Errorf("ttl: %q, want a duration such as 720h, or never", ttl)
 		}
 	}
 	if g.Role == access.Process && (lasts == 0 || lasts > maxJoinTime) {
-		return 0, fmt.Errorf("ttl: %s, want at most %v for a token that lets processes in", ttl, maxJoinTime)
+		return 0, fmt.Errorf("ttl: %s, want at most %v for a server's join token", ttl, maxJoinTime)
 	}
 	if g.Role == access.Client && g.Read == nil && g.Write == nil && g.All == access.None {
-		return 0, fmt.Errorf("for %s: say which keys with --read, --write, --read-all or --all", who)
+		return 0, fmt.Errorf("for %s: grant access to keys with --read, --write, --read-all or --all", who)
 	}
 	g.Login = g.Role != access.Process && ttl == ""
 	if err := g.Check(); err != nil {
@@ -185,8 +185,8 @@ func newSecretCommand(env environment) *cobra.Command {
 	var from secretSource
 	cmd := &cobra.Command{
 		Use:   "secret",
-		Short: "Print the secret of the ring, as a secret file has it",
-		Long:  `Print the secret of the ring, for a file that --secret-file names. Whoever has it is the ring: any process, any operator, until it is replaced.`,
+		Short: "Print the ring's secret in the format of --secret-file",
+		Long:  `Print the ring's secret in the format of --secret-file. Anyone who has the secret can act as any server or operator until it is replaced.`,
 		Args:  cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			secrets, err := from.read(env.environ)
@@ -206,9 +206,9 @@ func newAuthorityCommand(env environment) *cobra.Command {
 	var from secretSource
 	cmd := &cobra.Command{
 		Use:   "authority",
-		Short: "Print the certificate by which clients of Redis and memcached know the ring",
-		Long: `Print the certificate of the ring's authority, which is no secret. Clients of Redis and memcached that come from other machines need it to check whom they
-talk to. Never add it to the certificates that a machine trusts for everything: who has the secret of the ring could then pose as any web site.`,
+		Short: "Print the ring's CA certificate, for Redis and memcached clients",
+		Long: `Print the certificate of the ring's certificate authority (CA), which is public. Redis and memcached clients on other machines need it to verify
+the server. Never add it to a machine's system trust store: anyone who has the ring's secret could then impersonate any website.`,
 		Example: `  chordd authority >ring.pem
   redis-cli -h 10.0.0.1 --tls --cacert ring.pem --user shop --askpass`,
 		Args: cli.NoArgs,

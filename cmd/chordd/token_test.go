@@ -48,19 +48,19 @@ func TestTokenCommand(t *testing.T) {
 		}
 	}
 	for args, want := range map[string]string{
-		"--for client:web":                  "which keys with --read, --write, --read-all or --all",
+		"--for client:web":                  "access to keys with --read, --write, --read-all or --all",
 		"--for client:web --write=":         "it is empty",
 		"--for web --all":                   "want process, client:NAME or operator:NAME",
 		"--for operator:alice --write app/": "an operator may use all keys",
-		"--ttl never":                       "at most 24h0m0s for a token that lets processes in",
-		"--ttl soon":                        "want a time",
+		"--ttl never":                       "at most 24h0m0s for a server's join token",
+		"--ttl soon":                        "want a duration",
 	} {
 		code, stdout, stderr := runForTest(t, nil, append([]string{"token", "--secret-file", file}, strings.Fields(args)...)...)
 		if code != cli.ExitUsage || stdout != "" || !strings.Contains(stderr, want) {
 			t.Errorf("%q: exit %d, %q, %q, want exit 2 and %q", args, code, stdout, stderr, want)
 		}
 	}
-	if code, _, stderr := runForTest(t, nil, "token", "--data", t.TempDir()); code != cli.ExitPrecondition || !strings.Contains(stderr, "no secret of a ring in") {
+	if code, _, stderr := runForTest(t, nil, "token", "--data", t.TempDir()); code != cli.ExitPrecondition || !strings.Contains(stderr, "no ring secret found in") {
 		t.Errorf("without a secret: exit %d, %s", code, stderr)
 	}
 	if code, stdout, _ := runForTest(t, nil, "secret", "--secret-file", file); code != cli.ExitOK || stdout != secret.Hex()+"\n" {
@@ -82,11 +82,11 @@ func TestRefusedAccess(t *testing.T) {
 		token string
 		want  string
 	}{
-		"no token":     {append(join, "--tls", "on"), "", `joining needs a token: run "chordd token" on a machine of the ring`},
+		"no token":     {append(join, "--tls", "on"), "", `joining needs a token: run "chordd token" on one of the ring's machines`},
 		"half a token": {join, "chordj1nmvhgitlfkatef4", "the token is damaged: only 22 characters"},
 		"no address":   {nil, "chordj1nmvhgitlfkatef4", ""},
 		"no secret":    {[]string{"--secret-file", file}, "", "want 64 hexadecimal digits, for example from: openssl rand -hex 32"},
-		"insecure":     {[]string{"--secret-file", file, "--insecure"}, "", "leave --insecure out"},
+		"insecure":     {[]string{"--secret-file", file, "--insecure"}, "", "remove --insecure"},
 	} {
 		var stdout, stderr bytes.Buffer
 		code := run(t.Context(), environment{

@@ -17,7 +17,7 @@ func TestWhatPeopleType(t *testing.T) {
 	const nfd, nfc = "Zu\u0308rich", "Z\u00fcrich"
 	for _, tc := range []struct{ setting, typed, want string }{
 		{"join", "10.0.0.1:7400, 10.0.0.2:7400 ", "[10.0.0.1:7400 10.0.0.2:7400]"},
-		{"join", "10.0.0.1:7400 10.0.0.2:7400", "in a list there are commas between"},
+		{"join", "10.0.0.1:7400 10.0.0.2:7400", "separate list items with commas"},
 		{"join", "file://~/members", "stands for a home directory"},
 		{"listen", " 127.0.0.1:7400 ", "127.0.0.1:7400"},
 		{"listen", "'127.0.0.1:7400'", "the quotes around it"},
@@ -31,8 +31,8 @@ func TestWhatPeopleType(t *testing.T) {
 		{"data", "/var/lib/chord\r", "carriage return"},
 		{"zone", nfd, nfc},
 		{"zone", nfc, nfc},
-		{"zone", "rack\u200b1", "cannot be printed"},
-		{"zone", "Z\xfcrich", "not UTF-8"},
+		{"zone", "rack\u200b1", "unprintable character"},
+		{"zone", "Z\xfcrich", "invalid UTF-8"},
 		{"zone", strings.Repeat("ü", 32), "64 bytes, want at most 63"},
 	} {
 		sources := map[string][]string{"flag": {"--" + tc.setting + "=" + tc.typed}, "environment": nil, "file": {"--config", "chord.yaml"}}

@@ -1,3 +1,3 @@
-// Package doortest gives tests of the front doors a real ring in memory: processes with their protocol, their stores
-// and their services. It also compares docs/redis.md and docs/memcached.md with the commands of a door.
+// Package doortest provides a real in-memory ring for tests of the Redis and memcached frontends. It also checks that
+// docs/redis.md and docs/memcached.md list the commands that the frontends implement.
 package doortest

@@ -25,13 +25,13 @@ func CheckPage(t *testing.T, pkg, system string, commands []Command, rewrite boo
 	before, rest, ok := bytes.Cut(text, begin)
 	old, after, ok2 := bytes.Cut(rest, end)
 	if !ok || !ok2 {
-		t.Fatalf("%s has no place for the commands of %s", page, system)
+		t.Fatalf("%s has no marker for the list of %s commands", page, system)
 	}
 	made := list(system, commands)
 	switch {
 	case bytes.Equal(old, made):
 	case !rewrite:
-		t.Errorf("%s does not say what the commands are: %s", page, command)
+		t.Errorf("the list of commands in %s is out of date; run: %s", page, command)
 	default:
 		if err := os.WriteFile(page, bytes.Join([][]byte{before, begin, made, end, after}, nil), 0o644); err != nil {
 			t.Fatal(err)

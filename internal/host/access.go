@@ -14,7 +14,7 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// AccessError says that a process cannot be part of its ring as it was started: another setting or token is needed.
+// AccessError reports that a server cannot join its ring without a different setting or token.
 type AccessError struct{ Err error }
 
 // Error implements error.
@@ -67,7 +67,7 @@ func (e *encryption) open(ctx context.Context) error {
 		kept.Secrets = nil // so that the disk with the data has none
 	}
 	if err := e.data.keep(access.FileName, kept.Encode()); err != nil {
-		return fmt.Errorf("remember the secrets of the ring: %w", err)
+		return fmt.Errorf("save the ring's secrets: %w", err)
 	}
 	e.keys, e.kept = keys, kept
 	return nil
@@ -78,33 +78,33 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 	given := e.cfg.SecretFile != "" || e.cfg.Token != "" || len(known.Names) > 0
 	switch {
 	case e.cfg.Insecure && given:
-		return nil, refused("insecure: this process has a secret, a secret file or a token of an encrypted ring: leave --insecure out")
+		return nil, refused("insecure: this server has a secret, a secret file or a token for an encrypted ring; remove --insecure")
 	case e.cfg.SecretFile != "":
 		if info, err := os.Stat(e.cfg.SecretFile); err == nil && info.Mode().Perm()&0o007 != 0 { // which orchestrators may do
-			e.log.Warn().Str("file", e.cfg.SecretFile).Msg("everybody on this machine may read the secret of the ring: chmod o= the file")
+			e.log.Warn().Str("file", e.cfg.SecretFile).Msg("the ring's secret file is readable by all users; restrict it with chmod o=")
 		}
 		return readSecrets(e.cfg.SecretFile, known.Names)
 	case len(known.Secrets) > 0 && e.tokenIsNewer(known.Secrets):
 		secrets, err := e.fetchSecrets(ctx)
 		if err != nil && ctx.Err() == nil {
-			e.log.Warn().Err(err).Msg("the token is for another secret than this process has, and does not let it in: going on with what it has")
+			e.log.Warn().Err(err).Msg("the token is for a different secret and was not accepted; continuing with the stored secret")
 			return known.Secrets, nil
 		}
 		return secrets, err
 	case len(known.Secrets) > 0:
 		return known.Secrets, nil
 	case len(known.Names) > 0:
-		return nil, refused("the secrets of this process were in a file: name it with --secret-file")
+		return nil, refused("this server previously read its secrets from a file; give that file with --secret-file")
 	case e.cfg.Token != "":
 		return e.fetchSecrets(ctx)
 	case !e.cfg.encrypts():
 		return nil, nil
 	case e.cfg.Bootstrap > 1:
-		return nil, refused("bootstrap-expect: processes that start an encrypted ring together need the same --secret-file, made for example by: openssl rand -hex 32")
+		return nil, refused("bootstrap-expect: servers that create an encrypted ring together need the same --secret-file; generate one with: openssl rand -hex 32")
 	case len(e.data.peers()) > 0:
-		return nil, refused("this process belongs to a plaintext ring, or was restored from a backup, which has no secret: start it with --insecure, or with the ring's --secret-file")
+		return nil, refused("this server belongs to a plaintext ring, or was restored from a backup (backups contain no secret); start it with --insecure or with the ring's --secret-file")
 	case len(e.cfg.Join) > 0:
-		return nil, refused(`joining needs a token: run "chordd token" on a machine of the ring`)
+		return nil, refused(`joining needs a token: run "chordd token" on one of the ring's machines`)
 	}
 	e.founded = true
 	return []access.Secret{access.NewSecret()}, nil
@@ -132,7 +132,7 @@ func readSecrets(name string, known []string) ([]access.Secret, error) {
 		return nil, refused("secret-file: %w", err)
 	}
 	if len(known) > 0 && !slices.ContainsFunc(secrets, func(s access.Secret) bool { return slices.Contains(known, s.Name()) }) {
-		return nil, refused("secret-file: %s: no line is a secret that this process knows: keep the present one as the second line", name)
+		return nil, refused("secret-file: %s contains none of this server's current secrets; keep the current secret as the second line", name)
 	}
 	return secrets, nil
 }
@@ -142,17 +142,17 @@ const (
 	enterFor   = 30 * time.Second // then whoever has started the process is told, and may try again
 )
 
-// fetchSecrets shows the token to the processes that are to be joined until one lets this one in.
+// fetchSecrets presents the token to the seeds until one of them returns the ring's secrets.
 func (e *encryption) fetchSecrets(ctx context.Context) ([]access.Secret, error) {
 	token, err := access.ParseToken(e.cfg.Token)
 	if err != nil {
 		return nil, &AccessError{err}
 	}
 	if token.Grant.Role != access.Process {
-		return nil, refused("this token is for %s, and not for a process: make one with: chordd token", token.Grant.Who())
+		return nil, refused("this token is for %s, not for a server; create a join token with: chordd token", token.Grant.Who())
 	}
 	if len(e.cfg.Join) == 0 {
-		return nil, refused("join: a token is for joining a ring: name a process of it with --join")
+		return nil, refused("join: a token was given, but no ring to join; give the address of a server with --join")
 	}
 	ctx, cancel := context.WithTimeout(ctx, enterFor)
 	defer cancel()
@@ -162,7 +162,7 @@ func (e *encryption) fetchSecrets(ctx context.Context) ([]access.Secret, error) 
 		for _, addr := range seeds {
 			secrets, ring, err := rpc.Enter(ctx, addr, token)
 			if own := e.ringName(); err == nil && own != "" && ring != own {
-				return nil, refused("%s belongs to ring %s, and this process to ring %s: use another --data", addr, ring, own)
+				return nil, refused("%s belongs to ring %s, but this server belongs to ring %s; use a different --data", addr, ring, own)
 			}
 			if err == nil {
 				return secrets, nil
@@ -176,21 +176,23 @@ func (e *encryption) fetchSecrets(ctx context.Context) ([]access.Secret, error) 
 			case rpc.SpeaksPlaintext(ctx, addr):
 				return nil, plaintextRing(addr)
 			default:
-				return nil, refused("%s speaks no TLS, so it is not what a process of an encrypted ring listens on (--listen)", addr)
+				return nil, refused("%s does not speak TLS, so it is not the --listen address of a server in an encrypted ring", addr)
 			}
 		}
 		if errors.Is(err, access.ErrLogin) || errors.Is(err, access.ErrDenied) || errors.Is(err, access.ErrStranger) {
 			return nil, &AccessError{err}
 		}
-		e.logThrottle.Do("enter", func() { e.log.Info().Err(err).Strs("join", seeds).Msg("asking to be let into the ring; still trying") })
+		e.logThrottle.Do("enter", func() {
+			e.log.Info().Err(err).Strs("join", seeds).Msg("cannot authenticate with the ring yet; retrying")
+		})
 		if e.live.Sleep(ctx, enterRetry) != nil {
-			return nil, fmt.Errorf("nobody has let this process into the ring: %w", err)
+			return nil, fmt.Errorf("no server admitted this server to the ring: %w", err)
 		}
 	}
 }
 
-// explainHello returns why a process did not answer a Hello, if that is because they have different secrets, or one of them has
-// none; else err.
+// explainHello returns a clearer error if a Hello failed because the two servers have different secrets, or only one of
+// them has a secret. Otherwise it returns err.
 func (e *encryption) explainHello(ctx context.Context, addr string, err error) error {
 	_, member := e.local.Cluster()
 	theirs := "an encrypted"
@@ -201,10 +203,10 @@ func (e *encryption) explainHello(ctx context.Context, addr string, err error) e
 	case e.guard == nil && !errors.Is(err, access.ErrLogin):
 		return err
 	case e.guard == nil && !member:
-		return &encryptionError{`joining needs a token: run "chordd token" on a machine of the ring`}
+		return &encryptionError{`joining needs a token: run "chordd token" on one of the ring's machines`}
 	case e.guard == nil:
 	case member && errors.As(rpc.Greet(ctx, addr, e.guard.Certificates().Pass()), &other) && other.Ring == e.ringName():
-		return &encryptionError{addr + ` has another secret of this ring: whichever process was away needs --join and a new token from "chordd token"`}
+		return &encryptionError{addr + ` has a different secret for this ring; restart the server that missed the rotation with --join and a new token from "chordd token"`}
 	case other != nil || !rpc.SpeaksPlaintext(ctx, addr):
 		return err
 	case !member:
@@ -212,14 +214,14 @@ func (e *encryption) explainHello(ctx context.Context, addr string, err error) e
 	default:
 		theirs = "a plaintext"
 	}
-	return &encryptionError{fmt.Sprintf("%s is %s process of this ring: stop all, then start all", addr, theirs)}
+	return &encryptionError{fmt.Sprintf("%s is %s server of this ring; stop all servers before starting any with the new setting", addr, theirs)}
 }
 
 func plaintextRing(addr string) error {
-	return &AccessError{&encryptionError{addr + " is a plaintext ring: start with --insecure and without a token, or see docs/operations.md#security for how to encrypt the ring"}}
+	return &AccessError{&encryptionError{addr + " is a plaintext ring; start with --insecure and without a token, or encrypt the ring: https://github.com/chordkv/chord/blob/main/docs/security.md#encrypting-a-plaintext-ring"}}
 }
 
-// encryptionError is a node.ErrEncryption in words for the operator.
+// encryptionError is a node.ErrEncryption with advice for the operator.
 type encryptionError struct{ text string }
 
 // Error implements error.
@@ -256,13 +258,13 @@ func (e *encryption) newGuard(process [16]byte, listen string) *access.Guard {
 	g.Recall(e.kept.Revoked, func(all []access.Revocation) {
 		e.kept.Revoked = all
 		if err := e.data.keep(access.FileName, e.kept.Encode()); err != nil {
-			e.log.Warn().Err(err).Msg("cannot write down who was revoked: after a restart the others have to say it again")
+			e.log.Warn().Err(err).Msg("cannot save the revocation list; after a restart this server must learn it again from its peers")
 		}
 	})
 	return g
 }
 
-// announceNewRing has the program tell whoever has started a new encrypted ring how others get in.
+// announceNewRing passes a join token to Options.Founded if this server has just created an encrypted ring.
 func (e *encryption) announceNewRing() error {
 	if !e.founded || e.options.Founded == nil {
 		return nil

@@ -187,16 +187,16 @@ func TestRefusedAccess(t *testing.T) {
 		"no token":                     {func(c *Config) { c.TLS, c.Join = TLSOn, []string{a.addr} }, `joining needs a token: run "chordd token"`},
 		"plaintext joins encrypted":    {func(c *Config) { c.Join = []string{a.addr} }, `joining needs a token: run "chordd token"`},
 		"encrypted joins plaintext":    {func(c *Config) { c.SecretFile, c.Join = file((access.Secret{1}).Hex()), []string{plain.addr} }, plain.addr + " is a plaintext ring"},
-		"a client's token":             {func(c *Config) { c.Token, c.Join = web.Text(), []string{a.addr} }, `this token is for client "web", and not for a process`},
+		"a client's token":             {func(c *Config) { c.Token, c.Join = web.Text(), []string{a.addr} }, `this token is for client "web", not for a server`},
 		"a token of another ring":      {func(c *Config) { c.Token, c.Join = foreign.Text(), []string{a.addr} }, "the server belongs to ring"},
 		"a token for a plaintext ring": {func(c *Config) { c.Token, c.Join = foreign.Text(), []string{plain.addr} }, plain.addr + " is a plaintext ring"},
-		"a token for no process":       {func(c *Config) { c.Token, c.Join = foreign.Text(), []string{nobody.Addr().String()} }, nobody.Addr().String() + " speaks no TLS"},
+		"a token for no process":       {func(c *Config) { c.Token, c.Join = foreign.Text(), []string{nobody.Addr().String()} }, nobody.Addr().String() + " does not speak TLS"},
 		"a token that has ended":       {func(c *Config) { c.Token, c.Join = over.Text(), []string{a.addr} }, `ago: "chordd token" makes a new one`},
 		"half a token":                 {func(c *Config) { c.Token, c.Join = foreign.Text()[:83], []string{a.addr} }, "the token is damaged: 83 characters, want 84"},
-		"insecure with a secret":       {func(c *Config) { c.Insecure, c.SecretFile = true, file((access.Secret{1}).Hex()) }, "leave --insecure out"},
+		"insecure with a secret":       {func(c *Config) { c.Insecure, c.SecretFile = true, file((access.Secret{1}).Hex()) }, "remove --insecure"},
 		"no secret":                    {func(c *Config) { c.SecretFile = file("changeme") }, "want 64 hexadecimal digits, for example from: openssl rand -hex 32"},
-		"secret drawn anew":            {func(c *Config) { c.Data, c.SecretFile = used.Data, file((access.Secret{1}).Hex()) }, "keep the present one as the second line"},
-		"secret file forgotten":        {func(c *Config) { c.Data = used.Data }, "name it with --secret-file"},
+		"secret drawn anew":            {func(c *Config) { c.Data, c.SecretFile = used.Data, file((access.Secret{1}).Hex()) }, "keep the current secret as the second line"},
+		"secret file forgotten":        {func(c *Config) { c.Data = used.Data }, "give that file with --secret-file"},
 		"bootstrap without the secret": {func(c *Config) { c.TLS, c.Bootstrap, c.Join = TLSOn, 3, []string{a.addr} }, "need the same --secret-file"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -223,7 +223,7 @@ func TestReadableSecret(t *testing.T) {
 		if _, err := p.secrets(t.Context(), access.File{}); err != nil {
 			t.Error(err)
 		}
-		if strings.Contains(log.String(), "everybody on this machine may read the secret") != warns || strings.Contains(log.String(), "0100") {
+		if strings.Contains(log.String(), "is readable by all users") != warns || strings.Contains(log.String(), "0100") {
 			t.Errorf("mode %o: %s", mode, log.String())
 		}
 	}
@@ -244,7 +244,7 @@ func TestOneByOne(t *testing.T) {
 		settings[i].Join = []string{first.addr}
 		plain[i] = mustStart(t, settings[i])
 	}
-	want := first.addr + " is a plaintext process of this ring: stop all, then start all"
+	want := first.addr + " is a plaintext server of this ring; stop all servers"
 	stop, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for i, cfg := range settings {
@@ -311,7 +311,7 @@ func TestReplacedMeanwhile(t *testing.T) {
 		done <- Run(stop, context.Background(), away, Options{
 			Ready: func(*rpc.Here) { t.Error("it has taken up the ring") },
 			Outside: func(err error) {
-				if strings.Contains(err.Error(), a.addr+" has another secret of this ring") {
+				if strings.Contains(err.Error(), a.addr+" has a different secret for this ring") {
 					tell()
 				}
 			},

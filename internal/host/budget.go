@@ -13,9 +13,8 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// budget says who may have how much of the memory, and of the open files, that a process can have. Whatever grows with
-// clients or records has its share here, so that all of them fit together, however many clients there are and whatever
-// they do. The shares stop growing where more is of no use.
+// budget divides a server's memory and open files. Everything that grows with clients or records has a share, so the
+// total fits however many clients there are and whatever they do. Each share is capped where more would not help.
 type budget struct {
 	// In bytes. What an operation stores takes some five times its length for a moment: it is received, decoded, and
 	// copied for the log and the memtable, and the garbage is collected later.
@@ -64,8 +63,8 @@ func shared(processes int) budget {
 	return newBudget(Memory()/int64(processes), openFiles()/processes)
 }
 
-// Memory returns how many bytes of memory this program can have: those of the machine, what the control groups around
-// it leave, or GOMEMLIMIT if that is less. 0 if nothing tells.
+// Memory returns the bytes of memory available to this program: the smallest of physical memory, the cgroup limits and
+// GOMEMLIMIT. It returns 0 if none of them is known.
 func Memory() int64 {
 	if set := userLimit(); set != math.MaxInt64 {
 		return min(set, cmp.Or(machineMemory(), math.MaxInt64))
@@ -105,31 +104,31 @@ const fewFiles = 1024
 func (c Config) beyondBudget() (problems []string) {
 	const mib = 1 << 20
 	if files := openFiles(); files < fewFiles {
-		problems = append(problems, fmt.Sprintf("this program may have %d open files, so there is room for few clients: allow %d or more (ulimit -n)", files, fewFiles))
+		problems = append(problems, fmt.Sprintf("the open file limit is %d, which allows few clients; raise it to at least %d (ulimit -n)", files, fewFiles))
 	}
 	memory := Memory()
 	if memory == 0 {
 		return problems
 	}
 	if set, there := userLimit(), machineMemory(); set != math.MaxInt64 && set > there {
-		problems = append(problems, fmt.Sprintf("GOMEMLIMIT is %d MiB, and this program can have %d MiB: the system may end it", set/mib, there/mib))
+		problems = append(problems, fmt.Sprintf("GOMEMLIMIT is %d MiB, but only %d MiB are available; the server may be killed for running out of memory", set/mib, there/mib))
 	}
 	if size := int64(c.CacheBytes); c.Store == StorePebble && size > memory/4 {
-		problems = append(problems, fmt.Sprintf("--cache-bytes is %d MiB, more than a quarter of the %d MiB of memory: the system may end this program", size/mib, memory/mib))
+		problems = append(problems, fmt.Sprintf("--cache-bytes is %d MiB, more than a quarter of the available %d MiB; the server may be killed for running out of memory", size/mib, memory/mib))
 	}
 	if size := int64(c.MaxMemory); c.Store == StoreMemory && size > memory/2 {
-		problems = append(problems, fmt.Sprintf("--max-memory is %d MiB, more than half of the %d MiB of memory: the system may end this program", size/mib, memory/mib))
+		problems = append(problems, fmt.Sprintf("--max-memory is %d MiB, more than half of the available %d MiB; the server may be killed for running out of memory", size/mib, memory/mib))
 	}
 	return problems
 }
 
-// defaultCapacity is shared by all processes of this program that keep records in memory and are not told how many. It is
-// two fifths of what there is: the garbage collector wants as much again, and copies may take more than their share.
+// defaultCapacity is shared by all in-memory servers in this program that have no explicit limit. It is 40% of the
+// available memory, because the garbage collector needs as much again and replicated writes may exceed the limit.
 var defaultCapacity = sync.OnceValue(func() *store.Capacity {
 	return store.NewCapacity(cmp.Or(Memory(), math.MaxInt64) / 5 * 2)
 })
 
-// capacity returns where the records of the process go, or of several that share it.
+// capacity returns the memory limit for the records of a server, or of several servers that share it.
 func (c Config) capacity() *store.Capacity {
 	if c.MaxMemory > 0 {
 		return store.NewCapacity(int64(c.MaxMemory))

@@ -56,9 +56,9 @@ func (w *clockWatch) run(ctx context.Context) {
 		if err, off := w.Err(), w.Off(); err != nil || off != 0 {
 			w.logThrottle.Do("clock", func() {
 				if err != nil {
-					w.log.Error().Err(err).Msg("nobody knows the time, so writes are refused: set the clocks of this machine and its peers by NTP")
+					w.log.Error().Err(err).Msg("rejecting writes because the servers' clocks disagree; synchronize this machine and its peers with NTP")
 				} else {
-					w.log.Error().Stringer("ahead", off.Round(time.Millisecond)).Msg("the clock of this machine is wrong, and the process goes by those of others: set it by NTP")
+					w.log.Error().Stringer("ahead", off.Round(time.Millisecond)).Msg("this machine's clock is wrong, so the server is using its peers' time; synchronize the clock with NTP")
 				}
 			})
 			wait = clockSuspicion

@@ -21,7 +21,7 @@ import (
 	"github.com/chordkv/chord/rpc/gossip"
 )
 
-// Config is everything that can be set about a process. Errors and logs call each setting by its flag of chordd.
+// Config holds the settings of a server. Errors and logs refer to each setting by its chordd flag.
 type Config struct {
 	Listen    string   // HOST:PORT for nodes and clients; port 0 takes any that is free
 	Advertise string   // HOST:PORT under which the others reach it; empty: the listen address
@@ -167,7 +167,7 @@ func (c Config) Validate() error {
 		bad("cache-bytes: %d, want 0 to %d", size, store.MaxCacheBytes)
 	}
 	if c.MaxMemory != 0 && c.MaxMemory < minMaxMemory {
-		bad("max-memory: %d, want 0 (two fifths of what there is) or at least %d bytes", c.MaxMemory, minMaxMemory)
+		bad("max-memory: %d, want 0 (40%% of the available memory) or at least %d bytes", c.MaxMemory, minMaxMemory)
 	}
 	if c.Store == StorePebble && c.Data == "" {
 		bad("data: empty, want a directory for --store pebble")
@@ -193,7 +193,7 @@ func (c Config) validateAddresses() error {
 	}
 	if c.Advertise == "" {
 		if err == nil && isUnspecified(listenHost) {
-			bad("listen: %s means every address of this machine, so the others cannot know which to use; add --advertise HOST:PORT", c.Listen)
+			bad("listen: %s is a wildcard address, which other servers cannot dial; add --advertise HOST:PORT", c.Listen)
 		}
 	} else if host, port, err := SplitAddr(c.Advertise); err != nil {
 		bad("advertise: %w", err)
@@ -204,16 +204,16 @@ func (c Config) validateAddresses() error {
 		if host, _, err := SplitAddr(c.Admin); err != nil {
 			bad("admin: %w; \"off\" disables it", err)
 		} else if !IsLoopback(host) && !c.Insecure && !c.encrypts() {
-			bad("admin: %s can be reached from other machines, and this process is not encrypted: "+
-				"anyone who reaches it can make this process leave; use 127.0.0.1 or off, or --tls on, or add --insecure if the network is trusted", c.Admin)
+			bad("admin: %s is reachable from other machines and this server is not encrypted, "+
+				"so anyone could remove it from the ring; use 127.0.0.1, off or --tls on, or add --insecure if the network is trusted", c.Admin)
 		}
 		for _, name := range c.AdminNames {
 			if strings.ContainsAny(name, ":/*") || strings.ContainsFunc(name, unicode.IsSpace) {
-				bad("admin-names: %q, want a name as it stands in the browser's address, without port: ring.example.com", name)
+				bad("admin-names: %q, want a host name without a port, for example ring.example.com", name)
 			}
 		}
 		if _, port, err := SplitAddr(c.Admin); err == nil && port != 0 && c.Admin == c.Listen {
-			bad("admin: %s is the listen address too, want another port", c.Admin)
+			bad("admin: %s is also the listen address; choose another port", c.Admin)
 		}
 	}
 	return errors.Join(errs...)
@@ -224,7 +224,7 @@ func (c Config) validateGossip() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if !utf8.ValidString(c.Zone) || strings.ContainsFunc(c.Zone, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		bad("zone: %q has a character that cannot be printed, or is not UTF-8", c.Zone)
+		bad("zone: %q contains an unprintable character or invalid UTF-8", c.Zone)
 	}
 	if err := typed.Value(c.Zone); err != nil {
 		bad("zone: %q: %w", c.Zone, err)
@@ -248,12 +248,12 @@ func (c Config) validateGossip() error {
 			bad("gossip: there is no port after %s; choose another with --gossip", c.Listen)
 		}
 	case c.Gossip != "" && !IsLoopback(host) && !c.Insecure && !c.encrypts():
-		bad("gossip: %s can be reached from other machines, and this process is not encrypted: "+
-			"use 127.0.0.1 or off, or --tls on, or add --insecure if the network is trusted", addr)
+		bad("gossip: %s is reachable from other machines and this server is not encrypted; "+
+			"use 127.0.0.1, off or --tls on, or add --insecure if the network is trusted", addr)
 	case port != 0 && (addr == c.Listen || addr == c.Admin):
-		bad("gossip: %s is the listen or admin address too; choose another with --gossip", addr)
+		bad("gossip: %s is also the listen or admin address; choose another with --gossip", addr)
 	case c.Gossip != "" && isUnspecified(host) && c.Advertise == "" && c.GossipAdvertise == "":
-		bad("gossip: %s means every address of this machine, so the others cannot know which to use; add --gossip-advertise HOST:PORT", addr)
+		bad("gossip: %s is a wildcard address, which other servers cannot dial; add --gossip-advertise HOST:PORT", addr)
 	}
 	if c.GossipAdvertise != "" {
 		if host, port, err := SplitAddr(c.GossipAdvertise); err != nil {
@@ -283,9 +283,9 @@ func (c Config) validateStart() error {
 	case c.Bootstrap < 0:
 		bad("bootstrap-expect: %d, want 0 (do not wait for others) or more", c.Bootstrap)
 	case c.Bootstrap > 1 && !others:
-		bad("bootstrap-expect: %d, but no --join with the address of another of these processes", c.Bootstrap)
+		bad("bootstrap-expect: %d, but no --join address of another server is given", c.Bootstrap)
 	case c.Bootstrap == 0 && len(c.Join) > 0 && !others:
-		bad("join: %s is the own address; name another process, or leave --join out to start a ring", own)
+		bad("join: %s is this server's own address; give another server's address, or omit --join to create a ring", own)
 	}
 	return errors.Join(errs...)
 }
@@ -296,7 +296,7 @@ func SplitAddr(addr string) (host string, port int, err error) {
 		return "", 0, fmt.Errorf("%q: %w", addr, err)
 	}
 	if strings.ContainsFunc(addr, unicode.IsSpace) {
-		return "", 0, fmt.Errorf("%q, want HOST:PORT without spaces; in a list there are commas between", addr)
+		return "", 0, fmt.Errorf("%q, want HOST:PORT without spaces; separate list items with commas", addr)
 	}
 	host, portText, err := net.SplitHostPort(addr)
 	if err != nil {

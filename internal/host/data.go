@@ -41,9 +41,9 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	if over {
 		path, err := d.dir.SetAside(time.Now())
 		if err != nil {
-			return node.Identity{}, fmt.Errorf("move the records away: %w", err)
+			return node.Identity{}, fmt.Errorf("move the old records aside: %w", err)
 		}
-		e.log.Warn().Str("records", path).Msg("started over: the old records are moved away and may be removed; the others send this process its share")
+		e.log.Warn().Str("records", path).Msg("starting with an empty store, which the other servers will refill; the old records were moved aside and can be deleted")
 	}
 	opts := store.DefaultPebbleOptions()
 	opts.ScrubInterval, opts.CacheBytes = e.cfg.ScrubEvery, int64(e.cfg.CacheBytes)
@@ -54,7 +54,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	opts.FS = faults.Disk()
 	records, err := store.OpenPebble(d.dir.RecordsPath(), opts)
 	if errors.Is(err, node.ErrCorrupt) {
-		err = fmt.Errorf("%w: move %s away and start again: the others send this process its share; if there are none, restore a backup", err, d.dir.RecordsPath())
+		err = fmt.Errorf("%w: move %s aside and restart, and the other servers will refill this one; if there are no other servers, restore a backup", err, d.dir.RecordsPath())
 	}
 	if err != nil {
 		return node.Identity{}, err

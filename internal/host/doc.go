@@ -1,15 +1,17 @@
-// Package host is a whole Chord process: everything that is needed besides the protocol. Begin in process.go, which has
-// the parts of a process, and the order in which they start; serve.go has its life, and how it stops. What all parts
-// share is in env.go. The parts:
+// Package host assembles a complete Chord server around the protocol in package node. Begin in process.go, which lists
+// a server's components and starts them in order. serve.go runs and stops them, and env.go holds the state they share.
 //
-//   - data.go: the records, and what the data directory knows
-//   - access.go: the secrets of an encrypted ring; source.go: where --join leads
-//   - member.go: how the process finds its ring; surroundings.go: whom it asks and what it notes on the way; leave.go
-//     and left.go: how it leaves, and stays out
-//   - gossip.go: who else is alive; clock.go: what time others have
-//   - inside.go: the way in for the program around the process; doors.go: that for clients of Redis and memcached
-//   - admin.go, pages.go and dashboard.go: what operators see, and what they can have the process do
+//   - data.go: the store and the data directory
+//   - budget.go: the limits on memory and open files
+//   - access.go: the secrets of an encrypted ring
+//   - source.go, member.go, joinenv.go: resolving --join, and joining the ring
+//   - leave.go, left.go: leaving the ring, and staying out after a restart
+//   - gossip.go: failure detection
+//   - clock.go: comparing the clock with those of other servers
+//   - localclient.go: operations from inside the program
+//   - doors.go: the Redis and memcached listeners
+//   - admin.go, adminhttp.go, dashboard.go: the endpoints for operators
+//   - inprocess.go, lab.go: several servers in one program, which can be killed and added at run time
 //
-// Several processes that are a ring from the start are in together.go, and lab.go can take them apart. The package
-// knows nothing of flags and signals.
+// Flags and signals belong to cmd/chordd.
 package host

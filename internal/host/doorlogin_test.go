@@ -59,7 +59,7 @@ func TestDoorsOfAnEncryptedRing(t *testing.T) {
 			{"HELLO 3", "-NOAUTH HELLO must be called"},
 			{"AUTH nonsense", "-WRONGPASS the token is damaged"},
 			{"AUTH " + joins, "-WRONGPASS this token lets a process into the ring"},
-			{"AUTH shop " + web, "-WRONGPASS the token is not that of"},
+			{"AUTH shop " + web, "-WRONGPASS the token does not belong to user"},
 			{"AUTH web " + web, "+OK"},
 			{"CLIENT KILL USER shop SKIPME no", ":0"},
 			{"ACL WHOAMI", "$3"}, // web

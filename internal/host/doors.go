@@ -26,7 +26,7 @@ func (c *Config) door(setting string) *string {
 	return map[string]*string{frontend.Resp: &c.Resp, frontend.RespCluster: &c.RespCluster, frontend.Memcached: &c.Memcached}[setting]
 }
 
-// doors returns where clients of Redis and memcached are to come in.
+// doors holds a server's Redis and memcached listeners, and the ring client that they share.
 func (c Config) doors() (all []address) {
 	for _, setting := range []string{frontend.Resp, frontend.RespCluster, frontend.Memcached} {
 		if addr := *c.door(setting); addr != "" && addr != Off {
@@ -39,7 +39,7 @@ func (c Config) doors() (all []address) {
 // HasDoors reports whether clients of Redis or memcached may come in.
 func (c Config) HasDoors() bool { return len(c.doors()) > 0 }
 
-// Door is where clients of another system come in.
+// Door is a listener for Redis or memcached clients.
 type Door struct {
 	Setting string // the flag of chordd that has the address
 	Addr    string // where it listens
@@ -60,7 +60,7 @@ type doors struct {
 	channels *channels.Bus // between the clients of all processes; there without doors, too
 }
 
-// build makes the doors that are configured. Nobody can come in before they are opened.
+// build creates the configured doors. They accept no connections until open is called.
 func (d *doors) build(registry *prometheus.Registry) (err error) {
 	if !d.cfg.HasDoors() {
 		return nil
@@ -134,7 +134,7 @@ func (d *doors) open() error {
 		})
 	}
 	if len(d.all) > 0 && d.cfg.TombstoneGrace == 0 {
-		d.log.Warn().Msg("--tombstone-grace 0: each key that clients of Redis or memcached delete, or let expire, takes some room for good")
+		d.log.Warn().Msg("--tombstone-grace 0: every key that Redis or memcached clients delete or let expire leaves a tombstone that is never freed")
 	}
 	return nil
 }
@@ -171,17 +171,17 @@ func (c Config) validateDoors() error {
 		case err != nil:
 			bad("%s: %w; \"off\" disables it", a.setting, err)
 		case !IsLoopback(host) && !c.Insecure && !c.encrypts():
-			bad("%s: %s can be reached from other machines, and this process is not encrypted: "+
-				"anyone who reaches it can read and change everything; use 127.0.0.1, or --tls on, or add --insecure if the network is trusted", a.setting, a.addr)
+			bad("%s: %s is reachable from other machines and this server is not encrypted, "+
+				"so anyone could read and modify all data; use 127.0.0.1 or --tls on, or add --insecure if the network is trusted", a.setting, a.addr)
 		}
 		for _, other := range others {
 			if err == nil && port != 0 && a.addr == other.addr {
-				bad("%s: %s is the %s address too, want another port", a.setting, a.addr, other.setting)
+				bad("%s: %s is also the %s address; choose another port", a.setting, a.addr, other.setting)
 			}
 		}
 		others = append(others, a)
 		if a.setting == frontend.RespCluster && c.Gossip == Off {
-			bad("resp-cluster: --gossip off leaves no way to know where the other processes let such clients in; leave that out, or use --resp instead")
+			bad("resp-cluster: requires gossip to discover the other servers' Redis Cluster addresses; remove --gossip off, or use --resp instead")
 		}
 	}
 	return errors.Join(errs...)

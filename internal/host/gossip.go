@@ -31,7 +31,7 @@ const (
 	gossipLeaveTimeout = time.Second
 )
 
-// gossiper is the gossip of a process.
+// gossiper runs a server's gossip.
 type gossiper struct {
 	*env
 	member   *member       // the place in the ring, about whose neighbors gossip knows something
@@ -107,7 +107,7 @@ func (c *gossiper) run(ctx context.Context) {
 			wait = retry
 			retry = min(2*retry, gossipMaxRetry)
 			c.logThrottle.Do("gossip", func() {
-				c.log.Debug().Err(err).Msg("gossip does not reach all processes that are known; still trying")
+				c.log.Debug().Err(err).Msg("gossip has not reached all known servers; retrying")
 			})
 		} else {
 			retry = gossipMinRetry
@@ -121,8 +121,8 @@ func (c *gossiper) run(ctx context.Context) {
 	}
 }
 
-// rejoinPeriod is how long a process that was started again introduces itself over and over: under a new address it is
-// not taken back before its old self is known to be dead.
+// rejoinPeriod is how long a restarted server keeps announcing itself. Under a new address, it is not accepted until
+// its previous incarnation has been declared dead.
 func (c *gossiper) rejoinPeriod() time.Duration { return 10 * c.cfg.GossipPace }
 
 // join introduces the process to some of the processes that it knows and gossip does not.
@@ -205,18 +205,18 @@ func (c *gossiper) events() gossip.Events {
 	}
 	return gossip.Events{
 		Alive: func(ctx context.Context, m gossip.Member) {
-			said(m).Msg("gossip: a process is alive")
+			said(m).Msg("gossip: a server is alive")
 			c.witness.Hear(journal.Alive, m)
 			c.counted.Back(m.Addr)
 			c.core.HearAlive(ctx, m.Nodes())
 		},
 		Dead: func(ctx context.Context, m gossip.Member) {
-			said(m).Msg("gossip: a process is said to be dead")
+			said(m).Msg("gossip: a server is reported dead")
 			c.witness.Hear(journal.Dead, m)
 			c.core.HearDead(ctx, m.Nodes())
 		},
 		Left: func(ctx context.Context, m gossip.Member) {
-			said(m).Bool("left", m.Left).Msg("gossip: a process says that it stops")
+			said(m).Bool("left", m.Left).Msg("gossip: a server is stopping")
 			if m.Left {
 				c.witness.Hear(journal.Left, m)
 				c.core.HearLeft(ctx, m.Nodes())
@@ -233,8 +233,8 @@ func (c *gossiper) events() gossip.Events {
 			own, _ := c.local.Cluster()
 			c.logThrottle.Do("foreign "+cluster, func() {
 				c.log.Error().Str("with", addr).Str("theirs", cluster).Stringer("ours", own).
-					Msg("wrong cluster: refused to gossip with a process of another ring; nothing was mixed up. One of the two has an address that " +
-						"the other's ring knew before: give it another --gossip address, or correct --join of whoever asks")
+					Msg("wrong cluster: refused to gossip with a server of another ring; no data was exchanged. One of the two servers uses an address that " +
+						"the other ring remembers; give it a different --gossip address, or correct --join on the server that connected")
 			})
 		},
 	}
@@ -275,7 +275,7 @@ func (c *gossiper) leave() {
 	if g := c.running(); g != nil {
 		c.meetNeighbors(g)
 		if err := g.Leave(c.member.handedOver.Load(), gossipLeaveTimeout); err != nil {
-			c.log.Debug().Err(err).Msg("not everybody was told by gossip that this process stops")
+			c.log.Debug().Err(err).Msg("could not announce the shutdown to all servers")
 		}
 	}
 	c.close()

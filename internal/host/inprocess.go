@@ -10,11 +10,11 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Ring is several processes in one program that were a ring from the start.
+// Ring is a set of servers in one program that start as a complete ring.
 type Ring []*process
 
-// StartRing starts the processes and makes them an ideal ring at once: all members are known. When ctx ends all are
-// going to stop, and none has to tell the others.
+// StartRing starts the servers and gives them correct routing tables at once. When ctx ends, all of them are about to
+// stop, so none announces its shutdown.
 func StartRing(ctx context.Context, cfgs []Config, o Options) (r Ring, err error) {
 	defer func() {
 		if err != nil {
@@ -49,7 +49,7 @@ func StartRing(ctx context.Context, cfgs []Config, o Options) (r Ring, err error
 	return r, err
 }
 
-// startInProcess starts one of several processes in this program, all of which are going to stop when ctx ends.
+// startInProcess starts one of several servers in this program, all of which stop when ctx ends.
 func startInProcess(ctx context.Context, cfg Config, o Options) (*process, error) {
 	o.Log = o.Log.With().Str("process", cfg.Listen).Logger()
 	o.ringStop = ctx
@@ -84,7 +84,7 @@ func (r Ring) Run(stop, now context.Context) error { return (&Lab{Ring: r}).Run(
 // Run is the function Run of a process that has been started.
 func (p *process) Run(stop, now context.Context) error { return p.run(stop, now, p.runGossip) }
 
-// runGossip is the life of a process that knows all others from the start.
+// runGossip is the main task of a server that knows all its peers from the start.
 func (p *process) runGossip(life context.Context) error {
 	p.gossiper.run(life)
 	return nil

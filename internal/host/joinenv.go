@@ -52,7 +52,7 @@ func (m *member) SetCluster(id rpc.ClusterID, others []string) error {
 	if m.data.dir != nil {
 		if len(m.data.peers()) == 0 {
 			if err := m.writePeers(others[:min(len(others), maxInitialPeers)]); err != nil {
-				return fmt.Errorf("write down who else is in the ring: %w", err)
+				return fmt.Errorf("save the peer addresses: %w", err)
 			}
 		}
 		var err error
@@ -62,7 +62,7 @@ func (m *member) SetCluster(id rpc.ClusterID, others []string) error {
 			err = m.data.dir.SetRing(id, m.core.Placement())
 		}
 		if err != nil {
-			return fmt.Errorf("remember the cluster: %w", err)
+			return fmt.Errorf("save the cluster ID: %w", err)
 		}
 	}
 	m.local.SetCluster(id)
@@ -77,7 +77,7 @@ func (m *member) mayBegin() error {
 	return m.options.MayBegin()
 }
 
-// maxInitialPeers is how many of the others are noted before the process is one of them.
+// maxInitialPeers is how many peer addresses a server saves before it joins.
 const maxInitialPeers = 16
 
 // writePeers writes nothing if the data directory has the same addresses.
@@ -91,7 +91,7 @@ func (m *member) SetPeers(addrs []string) {
 		return
 	}
 	if err := m.writePeers(addrs); err != nil {
-		m.logThrottle.Do("peers", func() { m.log.Warn().Err(err).Msg("cannot write the addresses of the peers down") })
+		m.logThrottle.Do("peers", func() { m.log.Warn().Err(err).Msg("cannot save the peer addresses") })
 	}
 }
 
@@ -101,7 +101,7 @@ func (m *member) SetAlive() {
 		return
 	}
 	if err := m.data.dir.Touch(time.Now(), node.Contact{}); err != nil {
-		m.logThrottle.Do("touch", func() { m.log.Warn().Err(err).Msg("cannot write down that the process is alive") })
+		m.logThrottle.Do("touch", func() { m.log.Warn().Err(err).Msg("cannot update the last-alive time in the data directory") })
 	}
 }
 

@@ -14,16 +14,16 @@ import (
 type Lab struct {
 	Ring // as it was at the start
 
-	settings func(index int) Config // of the process at a place: the addresses of two differ
+	settings func(index int) Config // returns the settings of a server; each index has its own addresses
 	options  Options
 
 	mu      sync.Mutex
-	members []*labServer // by place; nil where none runs
+	members []*labServer // by index; nil where no server is running
 	run     func(index int, s *labServer, live func(context.Context) error)
 	stop    context.Context // of the whole
 }
 
-// labServer is a process of a Lab.
+// labServer is a server in a Lab.
 type labServer struct {
 	*process
 	done   chan struct{} // closed when it has ended
@@ -35,10 +35,10 @@ const maxLab = 256
 
 // What a Lab refuses.
 var (
-	ErrNoSuchProcess = errors.New("no such process runs here")
-	ErrLastProcess   = errors.New("the last process of the ring cannot be killed: nothing would be left to see")
-	ErrLabFull       = fmt.Errorf("%d processes run already, and one program has no more of them", maxLab)
-	errNotRunning    = errors.New("the ring does not run yet, or is stopping")
+	ErrNoSuchProcess = errors.New("no such server is running here")
+	ErrLastProcess   = errors.New("cannot kill the last server in the ring")
+	ErrLabFull       = fmt.Errorf("%d servers are already running, which is the limit for one process", maxLab)
+	errNotRunning    = errors.New("the ring has not started yet, or is stopping")
 )
 
 // StartLab is StartRing for n processes.

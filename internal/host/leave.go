@@ -18,7 +18,7 @@ func (m *member) stepAside(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
 	if err := m.core.StepAside(ctx); err != nil && !errors.Is(err, node.ErrUnreachable) { // that: it is alone
-		m.log.Warn().Err(err).Msg("stopping before others have taken all places")
+		m.log.Warn().Err(err).Msg("stopping before other servers have taken over all key ranges")
 	}
 }
 
@@ -39,19 +39,19 @@ func (m *member) handOver(ctx context.Context, how func(context.Context) error) 
 	var tasks sync.WaitGroup
 	tasks.Go(func() {
 		for m.live.Sleep(watch, leaveProgress) == nil {
-			m.log.Info().Int64("records", m.data.records.Stats().Records).Stringer("took", time.Since(started).Round(time.Second)).Msg("handing over")
+			m.log.Info().Int64("records", m.data.records.Stats().Records).Stringer("took", time.Since(started).Round(time.Second)).Msg("handing off data")
 		}
 	})
-	m.log.Info().Int64("records", m.data.records.Stats().Records).Msg("leaving the ring: handing over")
+	m.log.Info().Int64("records", m.data.records.Stats().Records).Msg("leaving the ring: handing off data")
 	m.outside(errLeaving)
 	err := how(ctx)
 	end()
 	tasks.Wait()
 	if err != nil {
 		if m.core.Ready() {
-			m.log.Warn().Err(err).Msg("this process cannot leave, and serves on")
+			m.log.Warn().Err(err).Msg("cannot leave the ring; continuing to serve")
 		}
-		return fmt.Errorf("hand over: %w", err)
+		return fmt.Errorf("hand off data: %w", err)
 	}
 	m.handedOver.Store(true)
 	m.log.Info().Stringer("took", time.Since(started).Round(time.Millisecond)).Msg("left the ring")
@@ -81,8 +81,8 @@ func (m *member) serves(ctx context.Context, addr string) bool {
 	return h.Err == nil && h.Member
 }
 
-// shuttingDown reports whether the process stops and has nothing to hand over, or not any more. The others may be
-// stopping, too: that they do not answer means nothing then.
+// shuttingDown reports whether the server is stopping and has no data left to hand off. Its peers may be stopping too,
+// so their silence is not worth reporting.
 func (m *member) shuttingDown() bool {
 	life := m.life.Load()
 	return life != nil && (*life).Err() != nil && (!m.cfg.LeaveOnStop || m.handedOver.Load())

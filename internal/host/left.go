@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Who has left the ring because an operator asked is most likely started again at once, by its supervisor, and ended
-// for good a moment later. If it joined meanwhile, its end would take copies away that were just handed over. So it
-// stays out, alive, until an operator lets it in again.
+// After "chord leave", a supervisor is likely to restart the server just before the operator shuts it down for good. If
+// it rejoined in between, the shutdown would remove replicas that had just moved back to it. So the server stays out of
+// the ring until an operator undoes the leave.
 
 // leftName is the file in the data directory that says so. It has the time, for people.
 const leftName = "left"
@@ -21,19 +21,19 @@ const leftName = "left"
 type errHasLeft struct{ addr string }
 
 func (e errHasLeft) Error() string {
-	return fmt.Sprintf(`it has left the ring, and stays out until "chord leave --undo --server %s"`, e.addr)
+	return fmt.Sprintf(`the server has left the ring; to rejoin, run "chord leave --undo --server %s"`, e.addr)
 }
 
 // errLeaving is why a process is no member that hands over what it has.
-var errLeaving = errors.New("it is leaving the ring, and hands over what it keeps")
+var errLeaving = errors.New("the server is leaving the ring and handing off its data")
 
 // errNotLeft refuses to let somebody in who has not left.
-var errNotLeft = errors.New("this process has not left the ring: there is nothing to undo")
+var errNotLeft = errors.New("this server has not left the ring, so there is nothing to undo")
 
 // noteLeft has the process stay out when it is started again. In memory it is another process then.
 func (m *member) noteLeft() error {
 	if err := m.data.keep(leftName, []byte(time.Now().UTC().Format(time.RFC3339)+"\n")); err != nil {
-		return fmt.Errorf("it has left the ring, and cannot note that: it would join again when it is started again: %w", err)
+		return fmt.Errorf("the server has left the ring but could not record that, so it will rejoin if restarted: %w", err)
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (m *member) stayOut(ctx context.Context) error {
 	m.log.Warn().Msg(why.Error())
 	select {
 	case <-m.returns:
-		m.log.Info().Msg("an operator has let this process in again")
+		m.log.Info().Msg("an operator undid the leave; rejoining the ring")
 		return m.recallRing()
 	case <-ctx.Done():
 		return ctx.Err()

@@ -17,13 +17,13 @@ import (
 // maxInMemory is how many bytes a connection in memory holds that the other side has not read.
 const maxInMemory = 1 << 20
 
-// localClient is the way to the process for the program that it is in.
+// localClient executes operations for the program that embeds the server, and for its doors, without a connection.
 type localClient struct {
 	*env
 	encryption *encryption
 	listener   *bufconn.Listener
 
-	largeValues *semaphore.Weighted // for the bytes of large values that are being stored
+	largeValues *semaphore.Weighted // bounds the bytes of large values that are being stored
 
 	mu     sync.Mutex
 	closed bool
@@ -55,7 +55,7 @@ func (i *localClient) client() (*rpc.Client, error) {
 	return rpc.NewClient(cfg)
 }
 
-// Do is node.Process.Do, but no later than ctx: what is owned here takes no notice of that.
+// Do is node.Process.Do, except that it returns as soon as ctx ends. An operation on a locally owned key would not.
 func (i *localClient) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	size := int64(min(len(op.Value), i.cfg.MaxValueBytes)) // what is longer is refused
 	if size >= door.LargeValue {
@@ -91,8 +91,8 @@ func (i *localClient) doWith(ctx context.Context, op node.Op, ended func()) (nod
 	}
 }
 
-// errNoMemory is the answer to an operation of which nothing was begun.
-var errNoMemory = fmt.Errorf("%w: it has no memory for more large values until others are stored", node.ErrNotReady)
+// errNoMemory rejects an operation before it has started.
+var errNoMemory = fmt.Errorf("%w: too many large values are being written at once", node.ErrNotReady)
 
 // DoEach is node.Process.DoEach.
 func (i *localClient) DoEach(ctx context.Context, ops []node.Op, answer func(n int, r node.Result, err error)) {

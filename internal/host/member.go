@@ -50,7 +50,7 @@ func (m *member) enter(ctx context.Context) error {
 	joiner.Legacy = m.legacy
 	err := joiner.Enter(ctx)
 	if errors.Is(err, node.ErrWrongCluster) {
-		return fmt.Errorf("%w; name processes of the own ring with --join, or use another --data", err)
+		return fmt.Errorf("%w; point --join at servers of this server's ring, or use a different --data", err)
 	}
 	if errors.Is(err, node.ErrEncryption) {
 		return &AccessError{err}
@@ -58,7 +58,7 @@ func (m *member) enter(ctx context.Context) error {
 	return err
 }
 
-// joiner is how the process finds its ring.
+// joiner returns the procedure by which the server finds and joins its ring.
 func (m *member) joiner() *node.Joiner {
 	placement, _ := ring.ParsePlacement(m.cfg.Placement) // which Config.Validate has done
 	return &node.Joiner{Process: m.core, Around: m, Seeds: m.cfg.Join, Sources: m.cfg.hasSources(), Expect: m.cfg.Bootstrap, Placement: placement}
@@ -89,15 +89,15 @@ func (m *member) report(events *node.Events) {
 		m.missed(peer.Addr)
 	}
 	events.Gathering = func(known, expect int) {
-		m.outside(fmt.Errorf("%d of the %d processes that are to start the ring have found one another", known, expect))
-		m.log.Info().Int("known", known).Int("expect", expect).Strs("join", m.cfg.Join).Msg("gathering the processes of a new ring")
+		m.outside(fmt.Errorf("found %d of the %d servers needed to create the ring", known, expect))
+		m.log.Info().Int("known", known).Int("expect", expect).Strs("join", m.cfg.Join).Msg("waiting for the servers of a new ring")
 	}
 	events.RingExists = func(err error) {
-		m.log.Info().AnErr("found", err).Msg("joining instead of starting a new ring")
+		m.log.Info().AnErr("found", err).Msg("found an existing ring; joining it instead of creating one")
 	}
 	events.Alone = func(cluster rpc.ClusterID, again bool) {
 		if again {
-			m.log.Info().Msg("starting the ring again: its other members join this process")
+			m.log.Info().Msg("restarting the ring; its other servers will join this one")
 		} else {
 			m.log.Info().Stringer("cluster", cluster).Msg("starting a new ring")
 		}
@@ -107,13 +107,13 @@ func (m *member) report(events *node.Events) {
 			write, read := m.local.Config.Quorums()
 			m.log.Error().Str("member", other.Addr).Ints("theirs", []int{other.Replicas, other.WriteQuorum, other.ReadQuorum}).
 				Ints("ours", []int{m.cfg.Replicas, write, read}).
-				Msg("replicas, write-quorum and read-quorum differ from a member's: what the ring guarantees is what the weaker ones do")
+				Msg("replicas, write-quorum or read-quorum differs from another server's; the ring only has the guarantees of the weaker settings")
 		})
 	}
 	events.Outside = func(tried []string, err error) {
 		m.outside(err)
 		m.logThrottle.Do("join", func() {
-			m.log.Warn().Err(err).Strs("tried", tried).Msg("not a member of the ring yet; still trying")
+			m.log.Warn().Err(err).Strs("tried", tried).Msg("not a member of the ring yet; retrying")
 		})
 	}
 	events.WrongCluster = func(err error) {

@@ -32,7 +32,7 @@ func (e *env) watchMemory(ctx context.Context) {
 		}
 		short := isShort(info)
 		if e.options.capacity.SetShort(short) {
-			e.log.Warn().Bool("short", short).Msg("memory of the machine: writes are refused while it is short")
+			e.log.Warn().Bool("short", short).Msg("the machine's memory pressure changed; writes are rejected while memory is short")
 		}
 		if short && time.Since(lastFreed) > freeMemoryInterval {
 			debug.FreeOSMemory()

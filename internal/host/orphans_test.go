@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // When a large collection expires, its pages go, and those of others with the same tag stay.

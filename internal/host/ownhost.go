@@ -27,5 +27,5 @@ func OwnHost(ctx context.Context, join []string) (string, error) {
 		own, _, err := net.SplitHostPort(conn.LocalAddr().String())
 		return own, err
 	}
-	return "", fmt.Errorf("listen: give the address by which the others reach this process with --listen: --join does not tell: %w", errors.Join(errs...))
+	return "", fmt.Errorf("listen: cannot derive this server's address from --join; set --listen: %w", errors.Join(errs...))
 }

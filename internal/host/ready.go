@@ -25,7 +25,7 @@ func (p *process) logReady() {
 	e.Msg("ready")
 	if p.options.MayBegin != nil {
 		if err := p.options.MayBegin(); err != nil {
-			p.log.Warn().Msg("this ring is in plaintext: whoever reaches " + p.listener.Addr().String() + " can read and change everything")
+			p.log.Warn().Msg("this ring is not encrypted: anyone who can reach " + p.listener.Addr().String() + " can read and modify all data")
 		}
 	}
 	for _, problem := range p.cfg.beyondBudget() {
@@ -34,13 +34,13 @@ func (p *process) logReady() {
 	write, read := p.local.Config.Quorums()
 	if means := doctor.SmallQuorums(p.cfg.Replicas, write, read); means != "" {
 		p.log.Warn().Int("replicas", p.cfg.Replicas).Int("write-quorum", write).Int("read-quorum", read).
-			Msg("a quorum is set that is not more than half of the copies: " + means)
+			Msg("a configured quorum is not a majority of the replicas: " + means)
 	}
 	if p.core.Alone() && p.cfg.Replicas > 1 {
-		join := "start more of them with --join " + p.local.Addr
+		join := "add servers with --join " + p.local.Addr
 		if p.encryption.keys != nil {
 			join += ` and a token from "chordd token"`
 		}
-		p.log.Warn().Msg("one copy of each key, here, as long as this ring has no other process: " + join)
+		p.log.Warn().Msg("this ring has one server, so keys are not replicated; " + join)
 	}
 }

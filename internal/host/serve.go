@@ -35,7 +35,7 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 	}
 }
 
-// joinAndServe is the life of a process that finds its ring.
+// joinAndServe joins the ring, opens the doors, and then runs gossip and the clock check until life ends.
 func (p *process) joinAndServe(life context.Context) error {
 	if err := p.member.enter(life); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	tasks.Go(func() { p.selfCheck.Run(life) })
 	tasks.Go(func() {
 		p.orphans.Run(life, p.localClient.client, p.core.Placement, func(err error) {
-			p.log.Warn().Err(err).Msg(`parts of a collection that has expired may be left: "chord gc-chunks" finds them`)
+			p.log.Warn().Err(err).Msg(`could not delete all pages of an expired collection; run "chord gc-chunks" to free them`)
 		})
 	})
 
@@ -91,10 +91,10 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 		return p.release()
 	case broken = <-p.failed:
 		if errors.Is(broken, node.ErrLeftOut) {
-			p.log.Warn().Err(broken).Msg("starting over, without the records")
+			p.log.Warn().Err(broken).Msg("restarting with an empty store")
 			break
 		}
-		p.log.Error().Err(broken).Msg("cannot go on; stopping")
+		p.log.Error().Err(broken).Msg("fatal error; stopping")
 	}
 	end()
 	tasks.Wait()

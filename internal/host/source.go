@@ -30,9 +30,8 @@ const (
 	maxNameBytes = 254
 )
 
-// errNoAddresses: a source was read, and nobody is there yet. That counts as failed, so that no process takes itself
-// for the first one.
-var errNoAddresses = errors.New("it names nobody")
+// errNoAddresses reports an empty source. That counts as a failure, so that no server mistakes itself for the first.
+var errNoAddresses = errors.New("the source lists no addresses")
 
 // source is one value of --join: where addresses of members come from, anew each time.
 type source interface {
@@ -222,7 +221,7 @@ func (s *seeds) look(ctx context.Context) node.Lookout {
 		}
 		if err != nil && ctx.Err() == nil {
 			s.logThrottle.Do("source "+text, func() {
-				s.log.Warn().Str("source", text).Int("found", len(found[i])).Err(err).Msg("cannot resolve a source of --join; trying it again each time")
+				s.log.Warn().Str("source", text).Int("found", len(found[i])).Err(err).Msg("cannot resolve a --join source; retrying on every attempt")
 			})
 		}
 		l.Gaps = l.Gaps || err != nil
@@ -242,7 +241,7 @@ func (s *seeds) candidates(ctx context.Context) []string { return s.look(ctx).Ad
 // nobody says what to do where --join leads to no one else.
 func nobody(l node.Lookout) error {
 	if l.Own && !l.Gaps {
-		return errors.New("--join leads to this process alone: start others, or add --bootstrap-expect 1 to let it begin alone")
+		return errors.New("--join resolves only to this server; start other servers, or add --bootstrap-expect 1 to create a ring with this one")
 	}
-	return errors.New("--join leads to no other process at the moment, and that is no reason to start a new ring: correct what it names, or start others")
+	return errors.New("--join currently resolves to no other server, and this server will not create a ring by itself; correct --join, or start other servers")
 }

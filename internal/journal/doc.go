@@ -1,3 +1,2 @@
-// Package journal remembers what has happened at a process: for those who look at a ring while it runs, or at a run of
-// it later.
+// Package journal keeps a log of a server's recent events, for the live dashboard and for replays of a recorded run.
 package journal

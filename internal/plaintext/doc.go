@@ -1,4 +1,4 @@
-// Package plaintext reads text files as people save them. Editors and spreadsheets, those of Windows above all, write
-// more than UTF-8 with LF: a byte-order mark, UTF-16, CRLF. What says of itself what it is, is read; what could be one
-// of many code pages is refused by name, because a wrong guess would store another text than the one that was meant.
+// Package plaintext reads text files as editors and spreadsheets save them, especially on Windows: with a byte-order
+// mark, in UTF-16, or with CRLF line endings. A file that identifies its encoding is decoded. A file that could be in
+// any of several code pages is rejected, because a wrong guess would store the wrong text.
 package plaintext

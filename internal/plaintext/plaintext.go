@@ -60,12 +60,12 @@ var (
 // strangers are files that are no text, by how they begin, and what to do about it.
 var strangers = []struct{ begin, reason string }{
 	{"PK\x03\x04", "this is a workbook (.xlsx, .ods) or another zip archive, not text: save the sheet as CSV"},
-	{"\xd0\xcf\x11\xe0", "this is a workbook of old Excel (.xls), not text: save the sheet as CSV"},
-	{"\x1f\x8b", "this is compressed by gzip: unpack it first"},
-	{"\x28\xb5\x2f\xfd", "this is compressed by zstd: unpack it first"},
-	{"BZh91AY&SY", "this is compressed by bzip2: unpack it first"},
-	{"\xfd7zXZ", "this is compressed by xz: unpack it first"},
-	{"REDIS00", "this is a snapshot of Redis (RDB), as append-only files may begin with, too: let Redis write commands, by CONFIG SET aof-use-rdb-preamble no and then BGREWRITEAOF"},
+	{"\xd0\xcf\x11\xe0", "this is an Excel 97-2003 workbook (.xls), not text: save the sheet as CSV"},
+	{"\x1f\x8b", "this file is compressed with gzip: decompress it first"},
+	{"\x28\xb5\x2f\xfd", "this file is compressed with zstd: decompress it first"},
+	{"BZh91AY&SY", "this file is compressed with bzip2: decompress it first"},
+	{"\xfd7zXZ", "this file is compressed with xz: decompress it first"},
+	{"REDIS00", "this is a Redis snapshot (RDB), or an append-only file that begins with one: in Redis, run CONFIG SET aof-use-rdb-preamble no and BGREWRITEAOF, then import the new append-only file or directory"},
 }
 
 // detect tells the encoding by the beginning of a file, nil for UTF-8, and how long its byte-order mark is.
@@ -119,10 +119,10 @@ func check(text []byte, line int, decoded bool) error {
 			rest = rest[size:]
 		}
 	case decoded:
-		at, reason = bytes.Index(text, []byte(string(utf8.RuneError))), "half a character: the file is damaged, or not in the encoding that it begins with"
+		at, reason = bytes.Index(text, []byte(string(utf8.RuneError))), "incomplete character: the file is corrupt, or does not match its byte-order mark"
 	}
 	if zero := bytes.IndexByte(text, 0); zero >= 0 && (at < 0 || zero < at) {
-		at, reason = zero, "a zero byte: this is no text"
+		at, reason = zero, "found a NUL byte, so this is not a text file"
 	}
 	if at < 0 {
 		return nil

@@ -88,12 +88,12 @@ func TestRefusedByName(t *testing.T) {
 		{"a\rb\rM\xfcller", `line 3: byte 0xfc`},
 		{strings.Repeat("x\r\n", 100000) + "\x81", `line 100001: byte 0x81 is not UTF-8; save`},
 		{"cut \xe2\x82", `line 1: byte 0xe2 is not UTF-8`},
-		{"\xff\xfea\x00\x00\xd8b\x00", "line 1: half a character"},
-		{"\xff\xfea\x00b", "line 1: half a character"},
-		{"a\nsome \x00 byte in a text", "line 2: a zero byte: this is no text"},
+		{"\xff\xfea\x00\x00\xd8b\x00", "line 1: incomplete character"},
+		{"\xff\xfea\x00b", "line 1: incomplete character"},
+		{"a\nsome \x00 byte in a text", "line 2: found a NUL byte, so this is not a text file"},
 		{"PK\x03\x04...", "save the sheet as CSV"},
-		{"\x1f\x8b\x08", "compressed by gzip"},
-		{"REDIS0011\xfa\x09redis-ver", "a snapshot of Redis"},
+		{"\x1f\x8b\x08", "compressed with gzip"},
+		{"REDIS0011\xfa\x09redis-ver", "a Redis snapshot"},
 	} {
 		_, err := Decode([]byte(test.file))
 		var e *Error

@@ -1,5 +1,5 @@
-// Package proof judges what processes have noted of the operations on one key: do all answers fit a register whose
-// versions only grow? It needs neither a clock nor a search: only one order can be right, that of the versions, each
-// write before those who have seen it. If no two notes contradict that order, every operation found what it says, at a
-// moment between its begin and its end. It knows nothing of rings and processes.
+// Package proof checks whether the recorded operations on one key are linearizable, given that the key's versions only
+// increase. It needs neither a clock nor a search, because only one order can be correct: version order, with each
+// write before the reads that saw it. If no two records contradict that order, every operation took effect at some
+// moment between its start and its end. The package knows nothing about rings or servers.
 package proof

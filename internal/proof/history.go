@@ -65,22 +65,22 @@ func IsHistory(text []byte) bool { return bytes.Contains(text, []byte(`"chord_hi
 func ParseHistory(text []byte) (*History, error) {
 	h := new(History)
 	if err := json.Unmarshal(text, h); err != nil {
-		return nil, fmt.Errorf("no history of a key: %w", err)
+		return nil, fmt.Errorf("not a key history file: %w", err)
 	}
 	switch {
 	case h.Format == 0:
-		return nil, errors.New("no history of a key: it has no chord_history")
+		return nil, errors.New("not a key history file: the chord_history field is missing")
 	case h.Format != historyFormat:
-		return nil, fmt.Errorf("a history of format %d, want %d: it takes a later program", h.Format, historyFormat)
+		return nil, fmt.Errorf("the history has format %d, but this program reads format %d; use a newer version", h.Format, historyFormat)
 	}
 	for _, i := range h.Wrong {
 		if i < 0 || i >= len(h.Notes) {
-			return nil, fmt.Errorf("the history is damaged: it has %d notes, and none with the number %d", len(h.Notes), i)
+			return nil, fmt.Errorf("the history is corrupt: it has %d notes, but refers to note %d", len(h.Notes), i)
 		}
 	}
 	for i, n := range h.Notes {
 		if n.Kind > Built {
-			return nil, fmt.Errorf("the history is damaged: note %d is of kind %d, want 0 to %d", i, n.Kind, Built)
+			return nil, fmt.Errorf("the history is corrupt: note %d has kind %d, want 0 to %d", i, n.Kind, Built)
 		}
 	}
 	return h, nil

@@ -1,10 +1,11 @@
-// Package selfcheck has a ring check its own answers while it works. Begin in teller.go: there a process notes what it
-// answers on some keys, and tells it to other processes. checker.go is such a process: it brings together what all
-// have noted of a key, has package proof judge it, and writes a file (wrong.go) when two notes contradict each other.
-// So that silence means something, each process now and then makes up a wrong answer, which has to be found (drill.go).
-// selfcheck.go puts the parts together.
+// Package selfcheck verifies that a running ring's responses are linearizable. Begin in teller.go, where a server
+// records its responses for a sample of keys and reports them to other servers. checker.go is the receiving side: it
+// merges all records of a key, has package proof check them, and writes a file (wrong.go) if two records contradict
+// each other. To show that the check works, each server occasionally injects a wrong record, which must be detected
+// (drill.go). selfcheck.go wires the parts together.
 //
-// What came before what is known without clocks. A process counts what it begins and ends. Between two processes the
-// checker's count of tellings decides: what was told with number 70 was over before anything began at a process that
-// had heard of number 70. Whoever knows less than all sees fewer faults, but never one that is none.
+// Operations are ordered without clocks. Within a server, a counter orders the start and end of operations. Between
+// servers, the checker's count of reports decides: an operation in report 70 ended before any operation that started on
+// a server that had already seen the number 70. Incomplete information can hide a violation, but never causes a false
+// alarm.
 package selfcheck

@@ -62,11 +62,11 @@ func New(s Setup) *Check {
 	write, read := s.Config.Quorums()
 	switch {
 	case 2*write <= s.Config.Replicas || 2*read <= s.Config.Replicas:
-		c.off = "its quorums are no majorities, so reads may miss writes"
+		c.off = "the quorums are not majorities, so reads may miss writes"
 	case s.Unsynced:
 		c.off = "without --sync always a crash may lose writes"
 	case s.Config.ForgetDead > 0:
-		c.off = "with --forget-dead it gives up copies that may have the last writes"
+		c.off = "--forget-dead may discard replicas that have the latest writes"
 	}
 	return c
 }
@@ -104,15 +104,15 @@ func (c *Check) Status() *chordv1.CheckStatus {
 
 // sayings are the events that can have to do with a wrong answer, in words.
 var sayings = map[string]string{
-	string(journal.Alive):       "ADDR is there",
-	string(journal.Dead):        "ADDR has died",
+	string(journal.Alive):       "ADDR is up",
+	string(journal.Dead):        "ADDR is down",
 	string(journal.Stopped):     "ADDR stops",
-	string(journal.Left):        "ADDR has left",
-	string(journal.Joined):      "it has joined the ring",
-	string(journal.Unreachable): "ADDR does not answer",
-	string(journal.Owned):       "it owns other keys now",
-	string(journal.Closed):      "some keys are closed",
-	string(journal.Opened):      "it owns all its keys",
+	string(journal.Left):        "ADDR has left the ring",
+	string(journal.Joined):      "joined the ring",
+	string(journal.Unreachable): "ADDR is not responding",
+	string(journal.Owned):       "its key ranges changed",
+	string(journal.Closed):      "some keys are unavailable",
+	string(journal.Opened):      "all its key ranges are available",
 	string(journal.Clock):       "a clock is ahead",
 }
 
@@ -131,7 +131,7 @@ func (c *Check) happened(ctx context.Context, addrs []string) (all []proof.Event
 	calls.Wait()
 	for i, m := range answers {
 		if m == nil {
-			all = append(all, proof.Event{At: now.UTC(), Addr: addrs[i], What: "it does not answer"})
+			all = append(all, proof.Event{At: now.UTC(), Addr: addrs[i], What: "not responding"})
 		}
 		for _, e := range m.GetEvents() {
 			if at, what := time.UnixMilli(e.GetAtMs()), sayings[e.GetKind()]; what != "" && now.Sub(at) < 5*time.Minute {

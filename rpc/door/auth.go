@@ -12,7 +12,8 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// Visitor is who is at the other end of a connection. In an encrypted ring that is nobody before Login.
+// Visitor is the authentication state of a connection. In an encrypted ring, the client has no permissions until
+// [Visitor.Login] succeeds.
 type Visitor struct {
 	guard *access.Guard
 	conn  net.Conn
@@ -20,14 +21,14 @@ type Visitor struct {
 	visit *access.Visit
 }
 
-// Bounds for who has not logged in: else strangers could take all connections, and the memory that these share.
+// Limits for unauthenticated clients, which could otherwise exhaust the connections and their shared memory.
 const (
 	firstLogin = 10 * time.Second // after it has connected
-	// MaxUnauthenticated is how many bytes its command may have.
+	// MaxUnauthenticated is the maximum size in bytes of a command from a client that has not logged in.
 	MaxUnauthenticated = 4 << 10
 )
 
-// Visitor returns who has just connected. It must Leave.
+// Visitor returns the authentication state of a new connection. The caller must call [Visitor.Leave] when it closes.
 func (k *Keys) Visitor(c net.Conn) *Visitor {
 	v := &Visitor{guard: k.Guard, conn: c}
 	if v.Asked() {
@@ -36,21 +37,21 @@ func (k *Keys) Visitor(c net.Conn) *Visitor {
 	return v
 }
 
-// Asked reports whether the ring wants to know who its clients are.
+// Asked reports whether the ring requires clients to log in.
 func (v *Visitor) Asked() bool { return v.guard != nil }
 
-// Known reports whether the client may go on: it has logged in, or need not.
+// Known reports whether the client may run commands, because it has logged in or does not have to.
 func (v *Visitor) Known() bool { return !v.Asked() || v.visit != nil }
 
-// AnyName is what clients call themselves that know a password only.
+// AnyName is the user name of clients that send only a password.
 const AnyName = "default"
 
-// Login takes a token as the client's password; its name is that of the token, or AnyName. The connection ends when the
-// token does not count any more.
+// Login authenticates the client with a token as its password. name must be the token's name or [AnyName]. The
+// connection is closed when the token expires or is revoked.
 func (v *Visitor) Login(name, token string) error {
 	t, err := v.guard.VerifyClient(token)
 	if err == nil && name != AnyName && name != t.Grant.Name {
-		err = &access.Refusal{Text: "the token is not that of " + strconv.Quote(name), Err: access.ErrLogin}
+		err = &access.Refusal{Text: "the token does not belong to user " + strconv.Quote(name), Err: access.ErrLogin}
 	}
 	if err != nil {
 		return err
@@ -64,7 +65,7 @@ func (v *Visitor) Login(name, token string) error {
 	return nil
 }
 
-// Leave forgets who has logged in. It is to be called when the connection ends, too.
+// Leave logs the client out. It must also be called when the connection closes.
 func (v *Visitor) Leave() {
 	if v.late != nil {
 		v.late.Stop()
@@ -75,7 +76,7 @@ func (v *Visitor) Leave() {
 	}
 }
 
-// Who returns the name that the ring has for the client, empty if it has not asked.
+// Who returns the identity in the client's token, or "" if the client has not logged in.
 func (v *Visitor) Who() string {
 	if v.visit == nil {
 		return ""
@@ -83,18 +84,18 @@ func (v *Visitor) Who() string {
 	return v.visit.Token.Grant.ID()
 }
 
-// Operates reports whether the client may meddle with others.
+// Operates reports whether the client may run administrative commands that affect other clients.
 func (v *Visitor) Operates() bool {
 	return !v.Asked() || v.visit != nil && v.visit.Token.Grant.Role == access.Operator
 }
 
-// ReadsAll reports whether the client may read every key. Who may not is not told how many there are.
+// ReadsAll reports whether the client may read every key. Other clients must not learn how many keys exist.
 func (v *Visitor) ReadsAll() bool {
 	return !v.Asked() || v.visit != nil && v.visit.Token.Grant.ReadsAll()
 }
 
-// MayHear returns why the client may not hear what is published on a channel: that takes the right to read a key of its
-// name. Of several it takes the right to read all keys with what their names begin with.
+// MayHear returns an error unless the client may subscribe to a channel, which requires read access to the key of the
+// same name. For a pattern, pass its fixed prefix: the client needs read access to all keys with that prefix.
 func (v *Visitor) MayHear(channel []byte) error {
 	if !v.Asked() {
 		return nil
@@ -102,7 +103,8 @@ func (v *Visitor) MayHear(channel []byte) error {
 	return v.grant().AllowRead(channel)
 }
 
-// MayPublish returns why the client may not publish on a channel: that takes the right to write a key of its name.
+// MayPublish returns an error unless the client may publish to a channel, which requires write access to the key of the
+// same name.
 func (v *Visitor) MayPublish(channel []byte) error {
 	if !v.Asked() {
 		return nil
@@ -110,10 +112,10 @@ func (v *Visitor) MayPublish(channel []byte) error {
 	return v.grant().AllowWrite(channel)
 }
 
-// Rights are what a client may do.
+// Rights are a client's permissions.
 type Rights = access.Grant
 
-// Rights returns those of the client, which nobody changes; nil if the ring does not ask who it is.
+// Rights returns the client's permissions, which must not be modified. It returns nil if the ring requires no login.
 func (v *Visitor) Rights() *Rights {
 	if !v.Asked() {
 		return nil
@@ -132,7 +134,7 @@ func (v *Visitor) grant() *access.Grant {
 // grantKey is where a context has the rights of the client for which something is done.
 type grantKey struct{}
 
-// Context returns one by which Keys does for the client what it may do.
+// Context returns a context with which [Keys] enforces the client's permissions.
 func (v *Visitor) Context(ctx context.Context) context.Context {
 	if v.visit == nil {
 		return ctx
@@ -155,7 +157,7 @@ func (k *Keys) allow(ctx context.Context, op *node.Op) error {
 	return rpc.Allow(grant, op)
 }
 
-// Changes reports whether the client of ctx may read and write a key.
+// Changes reports whether the client in ctx may both read and write a key.
 func (k *Keys) Changes(ctx context.Context, key []byte) bool {
 	return k.allow(ctx, &node.Op{Kind: node.OpGet, Key: key}) == nil && k.allow(ctx, &node.Op{Kind: node.OpPut, Key: key}) == nil
 }
@@ -165,7 +167,7 @@ func (k *Keys) allowAll(ctx context.Context) error {
 	return k.allow(ctx, &node.Op{Kind: node.OpGet}) // the empty prefix is every key
 }
 
-// Own returns a context by which Keys does what the process itself needs, for whomever.
+// Own returns a context with which [Keys] acts with the server's own permissions instead of a client's.
 func Own(ctx context.Context) context.Context {
 	return context.WithValue(ctx, grantKey{}, &access.Grant{Role: access.Process})
 }

@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// maxReadAhead is how many bytes a client may send behind a command that waits, and still be missed at once.
+// maxReadAhead is how many bytes a client may send after a blocking command without delaying the detection of its
+// disconnect.
 const maxReadAhead = 1 << 20
 
-// await carries out what may take any time: see Run.Wait. Meanwhile another task reads on, which is how one hears that
-// the client has gone. It reads up to maxReadAhead bytes, so a client that sends more than that behind such a command is
-// missed only when it gets the reply. await reports whether the connection goes on.
+// await runs a blocking command (see Run.Wait). Another goroutine keeps reading meanwhile, to notice if the client
+// disconnects. If the client sends more than maxReadAhead bytes, a disconnect is only noticed when the reply is
+// written. await reports whether the connection stays open.
 func (c *conn) await(wait func(ctx context.Context) (reply []byte)) bool {
 	ctx, gone := context.WithCancel(c.server.life)
 	defer gone()

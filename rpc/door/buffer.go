@@ -7,7 +7,7 @@ const (
 	keptBuffer  = 64 << 10 // and at most when it is given back
 )
 
-// buffers are lent to connections that have something to read or to say: of very many, most are idle.
+// buffers are lent to connections only while they have input or output, because most connections are idle.
 var buffers = sync.Pool{New: func() any { return &buffer{bytes: make([]byte, 0, smallBuffer)} }}
 
 type buffer struct {

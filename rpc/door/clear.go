@@ -9,13 +9,13 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Reserved begins the keys that are not of users: those of databases other than the first, and the blocks of large
+// Reserved is the prefix of internal keys, such as those of Redis databases other than 0 and the blocks of large
 // values.
 const Reserved = "\x00chord."
 
 const clearBatch = 512
 
-// Clear deletes all keys that are wanted, one by one: what is written meanwhile may stay.
+// Clear deletes every key for which wanted returns true. It is not atomic, so keys written meanwhile may survive.
 func (k *Keys) Clear(ctx context.Context, wanted func(key []byte) bool) error {
 	var batch []node.Op
 	remove := func() error {

@@ -16,12 +16,13 @@ import (
 const (
 	// maxCommand is what a session may wait for before it takes anything.
 	maxCommand = 64 << 20
-	// stallTimeout is how long a client may take nothing of what waits for it, or a command may wait for room.
+	// stallTimeout is how long a client may leave its replies unread, and how long a command may wait for memory.
 	stallTimeout = 30 * time.Second
-	// idleTimeout is how long a client may send nothing of a command for whose room others wait.
+	// idleTimeout is how long a client may pause in the middle of a large command while other connections wait for
+	// memory.
 	idleTimeout = 10 * time.Second
-	// lingerTimeout is how long a connection reads on, without looking at it, when it has said its last: if something unread
-	// were left when it closes, the other side would lose the reply.
+	// lingerTimeout is how long a connection discards input after its last reply. Closing a socket with unread input
+	// resets it, and the client would lose the reply.
 	lingerTimeout = time.Second
 )
 
@@ -75,7 +76,7 @@ func (c *conn) serve() {
 		if p := recover(); p != nil {
 			c.server.cfg.Metrics.panicked()
 			c.server.cfg.Log.Error().Str("panic", fmt.Sprint(p)).Stringer("client", c.RemoteAddr()).Bytes("stack", debug.Stack()).
-				Msg("a command panicked; its connection is closed")
+				Msg("a command panicked; closing its connection")
 		}
 	}()
 	defer func() { c.drop(len(c.waiting())) }()
@@ -138,7 +139,7 @@ func (c *conn) wait(until time.Time) {
 	}
 }
 
-var errTooLong = errors.New("a command that does not end")
+var errTooLong = errors.New("the command is too long or incomplete")
 
 // fill waits until the client sends something, and reads what is there.
 func (c *conn) fill() error {

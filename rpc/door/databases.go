@@ -5,11 +5,11 @@ import (
 	"strconv"
 )
 
-// Databases is how many of them clients of Redis can select.
+// Databases is the number of databases that Redis clients can select.
 const Databases = 16
 
-// DatabasePrefix stands before the keys of a database of Redis. Those of the first, 0, are as they are for all others
-// who use the ring.
+// DatabasePrefix returns the prefix under which the keys of a Redis database are stored. Database 0 has no prefix, so
+// all other clients of the ring share its keys.
 func DatabasePrefix(db int) string {
 	if db == 0 {
 		return ""
@@ -25,7 +25,7 @@ var prefixes = func() (list [Databases][]byte) {
 	return list
 }()
 
-// DatabaseOf returns the database of a key of the ring, -1 if it is in none.
+// DatabaseOf returns the Redis database that a stored key belongs to, or -1 if it belongs to none.
 func DatabaseOf(key []byte) int {
 	if !bytes.HasPrefix(key, []byte(Reserved)) {
 		return 0

@@ -1,4 +1,6 @@
-// Package door is what the listeners for other systems' clients share: package resp speaks Redis's protocol, package
-// memcache memcached's. A door takes connections at a process, reads commands, has the ring carry them out, whoever
-// owns the keys, and writes the replies. [Batcher] has commands of all connections share messages.
+// Package door contains what Chord's protocol frontends share. A door is a listener for clients of another system:
+// package resp implements the Redis protocol, and package memcache the memcached protocol.
+//
+// A [Server] accepts connections and passes their input to a [Session], which parses commands and executes them through
+// [Keys], whichever server owns the keys. A [Batcher] combines the operations of all connections into shared messages.
 package door

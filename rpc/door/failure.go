@@ -4,38 +4,37 @@ import (
 	"context"
 	"errors"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
-// Failure is why a command was not carried out, as far as clients are told. Each protocol has its own words for it,
-// none of which may make a client repeat by itself: it would send everything again that it sent together with the
-// command.
+// Failure classifies why a command failed. Each protocol maps it to an error reply. That reply must not trigger a
+// client's automatic retry, because the client would resend the whole pipeline, including the commands that succeeded.
 type Failure uint8
 
-// The failures. After all but Unknown nothing was applied.
+// The failure classes. Every class except Unknown guarantees that nothing was applied.
 const (
 	Unknown     Failure = iota + 1 // a write may or may not take effect
-	Unavailable                    // the ring is changing, or nobody answered in time
-	Busy                           // others changed the key all the time
-	Minority                       // the owner hears that most of the cluster is dead
-	TooFew                         // replicas answered
+	Unavailable                    // the ring is changing, or no server responded in time
+	Busy                           // concurrent writes kept conflicting with the command
+	Minority                       // the owner believes that most of the cluster is down
+	TooFew                         // too few replicas responded
 	Full                           // no space left in the store
-	Invalid                        // a limit is broken: the error says which
-	WrongForm                      // the value is a collection, and the command is for others
-	Chunked                        // the value is kept in blocks, and the command needs all of it
-	NotNumber                      // the value is none, and the command counts
-	Overflow                       // the sum does not fit
+	Invalid                        // the request exceeds a limit, which the error names
+	WrongForm                      // the value is a collection, but the command needs a plain value
+	Chunked                        // the value is stored in blocks, but the command needs it whole
+	NotNumber                      // the command needs an integer, but the value is not one
+	Overflow                       // the result does not fit in 64 bits
 	Refused                        // another condition of the command does not hold
-	Denied                         // the client may not do that: the error says what it may
-	TooMuch                        // the values that one command reads are too large together
-	Broken                         // the store of a replica fails
-	Closed                         // most of those who keep the key are away: the error says who
+	Denied                         // the client lacks permission; the error lists what it may do
+	TooMuch                        // the values that the command reads exceed the reply size limit
+	Broken                         // a replica's store failed
+	Closed                         // the key has lost quorum; the error names the missing servers
 )
 
-// String names it for metrics.
+// String returns the failure's label in metrics.
 func (f Failure) String() string {
 	return [...]string{
 		"ok", "unknown", "unavailable", "busy", "minority", "too few", "full", "invalid", "wrong form", "chunked", "not a number", "overflow",
@@ -43,7 +42,7 @@ func (f Failure) String() string {
 	}[f]
 }
 
-// failures are asked in their order: first what is known of the outcome, then why.
+// failures are matched in order, so an unknown outcome takes precedence over its cause.
 var failures = []struct {
 	err error
 	is  Failure
@@ -72,7 +71,8 @@ var failures = []struct {
 	{context.Canceled, Unavailable},
 }
 
-// WhyClosed says who is missed, and when the key is expected to open: the text for a failure that is Closed.
+// WhyClosed returns the message for a [Closed] failure: which servers are missing, and when the key is expected to be
+// available again.
 func WhyClosed(err error) string {
 	var closed *node.ClosedError
 	if !errors.As(err, &closed) {
@@ -81,7 +81,7 @@ func WhyClosed(err error) string {
 	return closed.Error()
 }
 
-// FailureOf classifies the error of an operation; 0 if it is none of the ring.
+// FailureOf classifies an operation's error. It returns 0 if err is nil or does not come from the ring.
 func FailureOf(err error) Failure {
 	if err == nil {
 		return 0

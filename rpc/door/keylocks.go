@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// keyLocks lets one update of a key at a time through, in the order in which they came: many workers at one queue would
-// keep each other from succeeding.
+// keyLocks serializes the updates of each key in arrival order. Without it, many workers on one queue would keep
+// invalidating each other's reads.
 type keyLocks struct {
 	mu    sync.Mutex
 	byKey map[string]*keyLock
@@ -18,7 +18,7 @@ type keyLock struct {
 	free  chan struct{} // a token
 }
 
-// lock waits for the turn of a key. Whoever has it calls done.
+// lock waits for the lock of a key. The caller releases it by calling done.
 func (t *keyLocks) lock(ctx context.Context, key string) (done func(), err error) {
 	t.mu.Lock()
 	l := t.byKey[key]

@@ -16,19 +16,20 @@ import (
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// Keys is the ring with the patience that clients do not have: it repeats what can be repeated, until the outcome is
-// certain or ctx ends. All doors of a process share one, so that their updates of a key take turns.
+// Keys executes operations on a ring and retries them until the outcome is certain or the context ends, since Redis and
+// memcached clients cannot retry safely. All doors of a server should share one Keys, so that their updates of a key
+// are serialized.
 type Keys struct {
 	Ring
-	MaxValue int           // bytes of the largest value; 0: 1 MiB
-	Guard    *access.Guard // of an encrypted ring: clients do what their tokens allow; nil: everybody does everything
+	MaxValue int           // maximum value size in bytes; 0 means 1 MiB
+	Guard    *access.Guard // checks the clients' tokens in an encrypted ring; nil allows everything
 
 	locks   keyLocks
 	txn     txnSupport
-	freeing chan struct{} // a token for each large value whose blocks are being deleted
+	freeing chan struct{} // semaphore for large values whose blocks are being deleted
 }
 
-// NewKeys returns the Keys of a ring.
+// NewKeys returns Keys that execute operations on r.
 func NewKeys(r Ring) *Keys {
 	return &Keys{Ring: r, locks: keyLocks{byKey: make(map[string]*keyLock)}, freeing: make(chan struct{}, maxFreeing)}
 }
@@ -36,20 +37,21 @@ func NewKeys(r Ring) *Keys {
 var _ Ring = (*Keys)(nil)
 
 const (
-	minPause = 10 * time.Millisecond // before the first repetition
+	minPause = 10 * time.Millisecond // before the first retry
 	maxPause = 160 * time.Millisecond
-	// fewTries is how often too few replicas may answer before that is the answer: a dead one is replaced within 0.13 s,
-	// but a ring may also have too few processes.
+	// fewTries is how many attempts may fail for lack of replicas before the error is returned. A dead replica is
+	// replaced within 0.13 s, but the ring may also have too few servers.
 	fewTries = 5
 
 	maxFreeing  = 16
 	freeTimeout = time.Minute
 )
 
-// Do implements KV. No attempt begins when it has returned, or a write that is repeated could overwrite the next one.
+// Do implements [KV]. No attempt starts after Do has returned, because a late retry could overwrite the client's next
+// write.
 func (k *Keys) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return node.Result{}, fmt.Errorf("too late to begin: %w", err) // as of what comes behind a command that waited in vain
+		return node.Result{}, fmt.Errorf("deadline passed before the operation started: %w", err) // an earlier command has used up the time
 	}
 	if err := k.allow(ctx, &op); err != nil {
 		return node.Result{}, err
@@ -60,7 +62,7 @@ func (k *Keys) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	return k.retry(ctx, began, op, r, err)
 }
 
-// retry repeats an operation of which the first attempt, at that time, has had this outcome, unless that is certain.
+// retry retries an operation whose first attempt, started at began, returned r and err, unless that outcome is final.
 func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Result, err error) (node.Result, error) {
 	writes := op.Kind != node.OpGet
 	maybe := false // an attempt may have taken effect: only an answer to the same request can tell
@@ -93,8 +95,8 @@ func (k *Keys) reads() (n, bytes int) {
 	return max(maxUnread/value, 1), max(maxUnread, minReads*value)
 }
 
-// ErrTooMuch says that the values that one command reads are larger together than a reply may be: 32 MiB.
-var ErrTooMuch = errors.New("the values are too large together")
+// ErrTooMuch reports that the values read by one command exceed the reply size limit of 32 MiB.
+var ErrTooMuch = errors.New("the values exceed the reply size limit")
 
 // DoAll implements KV.
 func (k *Keys) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
@@ -106,7 +108,7 @@ func (k *Keys) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 	return k.doMany(ctx, ops)
 }
 
-// doMany does some operations at a time, and reads no more when the values are too large together.
+// doMany executes operations in batches, and stops reading values once they exceed the reply size limit.
 func (k *Keys) doMany(ctx context.Context, ops []node.Op) []node.Answer {
 	if k.Guard != nil && slices.ContainsFunc(ops, func(op node.Op) bool { return k.allow(ctx, &op) != nil }) {
 		return rpc.DoAll(ctx, k.Do, ops) // which refuses those
@@ -156,14 +158,14 @@ func certain(err error) bool {
 	return !errors.Is(err, node.ErrUnknown) && (errors.Is(err, node.ErrCondition) || errors.Is(err, node.ErrInvalid))
 }
 
-// permanent reports whether what failed, without any effect, will not succeed within the time of a command.
+// permanent reports whether an operation that failed without effect cannot succeed within a command's deadline.
 func permanent(err error, tries int) bool {
 	return errors.Is(err, node.ErrSilent) || errors.Is(err, node.ErrKeysClosed) || errors.Is(err, node.ErrMinority) || errors.Is(err, node.ErrStoreFull) || errors.Is(err, rpc.ErrClosed) ||
 		errors.Is(err, node.ErrConsistency) && tries >= fewTries
 }
 
-// free has the blocks or pages deleted of what a write took the place of. Who overwrites more than are being deleted at
-// a time has to wait, as long as a command may. What is left then, "chord gc-chunks" finds.
+// free deletes the blocks or pages of an overwritten value in the background. If maxFreeing deletions are running, it
+// waits until ctx ends. "chord gc-chunks" collects whatever is left behind.
 func (k *Keys) free(ctx context.Context, op node.Op, r node.Result) {
 	select {
 	case k.freeing <- struct{}{}:
@@ -178,7 +180,7 @@ func (k *Keys) free(ctx context.Context, op node.Op, r node.Result) {
 	}()
 }
 
-// assignRequestID gives a write a request id, so that it can be repeated.
+// assignRequestID gives a write a request ID, which makes it safe to retry.
 func assignRequestID(op *node.Op) {
 	if op.Kind != node.OpGet && op.Request == (node.RequestID{}) {
 		op.Request = newRequestID()

@@ -9,15 +9,14 @@ import (
 	"github.com/chordkv/chord/rpc/chunk"
 )
 
-// KV is the ring as most commands see it. The error of a write that may have taken effect is node.ErrUnknown. What is
-// in an Op or a Result must not be changed afterwards: stores may share it.
+// KV executes operations on individual keys. A write that may or may not have taken effect returns node.ErrUnknown.
+// Callers must not modify the slices in an Op or a Result afterward, because the store may share them.
 type KV interface {
 	Do(ctx context.Context, op node.Op) (node.Result, error)
-	DoAll(ctx context.Context, ops []node.Op) []node.Answer // those on one key in their order, others at once
+	DoAll(ctx context.Context, ops []node.Op) []node.Answer // in order per key, concurrently across keys
 }
 
-// Ring is all that a door has of the ring: besides KV, what an rpc.Client does over all keys, and with keys that
-// change.
+// Ring is what a door needs from the ring: the operations of [KV], plus the scans and watches of an rpc.Client.
 type Ring interface {
 	KV
 	chunk.Ring

@@ -14,12 +14,13 @@ const slowReader = time.Second
 // defaultMemory is what all connections of a process may hold together, of each kind.
 const defaultMemory = 256 << 20
 
-// Memory bounds what connections hold for their clients: replies that these have not read, large commands, from when
-// their length is known until they are carried out, and replies that are being made. Each kind has as many bytes of its
-// own, so that nobody waits for one who waits for him.
+// Memory limits the bytes that connections hold for their clients. It has three budgets of equal size: unread replies,
+// large commands (from when their length is known until they have run), and replies under construction. The budgets are
+// separate so that connections cannot deadlock.
 //
-// Of unread replies a connection may hold half of what is left. So those that take nothing stop themselves, and however
-// many of them there are, they leave as much to the next one as each of them has. The others wait in line.
+// A connection may hold unread replies up to half of the remaining budget. Clients that stop reading therefore block
+// only themselves, and always leave the next client as much as each of them holds. For the other two budgets,
+// connections wait in a queue.
 type Memory struct {
 	most   int64
 	unread atomic.Int64
@@ -28,7 +29,7 @@ type Memory struct {
 	waiting          atomic.Int32 // connections, for room for a command
 }
 
-// NewMemory returns a Memory of so many bytes of each kind; 0: 256 MiB.
+// NewMemory returns a Memory whose three budgets have most bytes each. 0 means 256 MiB.
 func NewMemory(most int64) *Memory {
 	if most == 0 {
 		most = defaultMemory

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics counts what the door of one protocol does. It is a prometheus.Collector. A nil *Metrics counts nothing.
+// Metrics is a prometheus.Collector for the listeners of one protocol. A nil *Metrics records nothing.
 type Metrics struct {
 	commands *prometheus.CounterVec
 	seconds  *prometheus.HistogramVec
@@ -22,7 +22,7 @@ type Metrics struct {
 	collectors []prometheus.Collector
 }
 
-// NewMetrics returns metrics that start at 0, labeled with the name of the protocol. Register them once.
+// NewMetrics returns metrics labeled with the name of the protocol. The caller registers them.
 func NewMetrics(protocol string) *Metrics {
 	labels := prometheus.Labels{"protocol": protocol}
 	counter := func(name, help string) prometheus.Counter {
@@ -31,21 +31,21 @@ func NewMetrics(protocol string) *Metrics {
 	m := &Metrics{
 		commands: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "chord_door_commands_total", ConstLabels: labels,
-			Help: "Commands of Redis and memcached clients, by name and outcome; unknown: a write may or may not have taken effect.",
+			Help: "Redis and memcached commands, by name and outcome. The outcome unknown means that a write may or may not have taken effect.",
 		}, []string{"command", "outcome"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "chord_door_command_seconds", ConstLabels: labels,
-			Help:                        "Time that commands took, by name; those that came together are carried out, and counted, together.",
+			Help:                        "Command latency, by name. Pipelined commands are executed and timed as a group.",
 			NativeHistogramBucketFactor: 1.1, Buckets: prometheus.ExponentialBuckets(100e-6, 4, 9),
 		}, []string{"command"}),
-		lost:     counter("chord_door_lost_writes_total", "Writes that failed, or may have, and whose client had asked for no reply."),
+		lost:     counter("chord_door_lost_writes_total", "Writes that failed or may have failed, and for which the client had asked for no reply."),
 		conns:    prometheus.NewGauge(prometheus.GaugeOpts{Name: "chord_door_connections", Help: "Open connections.", ConstLabels: labels}),
-		accepted: counter("chord_door_connections_total", "Connections that were taken."),
-		refused:  counter("chord_door_refused_connections_total", "Connections that were turned away because there were too many."),
-		slow:     counter("chord_door_cut_connections_total", "Connections that were cut because the client did not read, or did not end a command."),
-		panics:   counter("chord_door_panics_total", "Commands that panicked. Every one is a bug."),
-		in:       counter("chord_door_received_bytes_total", "Bytes that were received."),
-		out:      counter("chord_door_sent_bytes_total", "Bytes that were sent."),
+		accepted: counter("chord_door_connections_total", "Accepted connections."),
+		refused:  counter("chord_door_refused_connections_total", "Connections rejected because the connection limit was reached."),
+		slow:     counter("chord_door_cut_connections_total", "Connections closed because the client did not read its replies or did not finish a command."),
+		panics:   counter("chord_door_panics_total", "Commands that panicked. Any value above 0 indicates a bug."),
+		in:       counter("chord_door_received_bytes_total", "Bytes received from clients."),
+		out:      counter("chord_door_sent_bytes_total", "Bytes sent to clients."),
 	}
 	m.collectors = []prometheus.Collector{
 		m.commands, m.seconds, m.lost, m.conns, m.accepted, m.refused, m.slow, m.panics, m.in, m.out,
@@ -67,7 +67,7 @@ func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// Command counts the commands of one name.
+// Command records the metrics of one command.
 type Command struct {
 	m    *Metrics
 	name string
@@ -79,10 +79,10 @@ type usedCommand struct {
 	seconds   prometheus.Observer
 }
 
-// Command returns what counts the commands of a name. A door asks once for each that it has.
+// Command returns the recorder for the named command. Call it once per command and keep the result.
 func (m *Metrics) Command(name string) *Command { return &Command{m: m, name: name} }
 
-// Done counts a command that has ended; how is 0 if it did what it was to do.
+// Done records a finished command. how is 0 if the command succeeded.
 func (c *Command) Done(took time.Duration, how Failure) {
 	if c.m == nil {
 		return
@@ -100,7 +100,7 @@ func (c *Command) Done(took time.Duration, how Failure) {
 	}
 }
 
-// Lost counts a write that failed, or may have, without anybody to tell.
+// Lost records a write that failed or may have failed, and whose client had asked for no reply.
 func (m *Metrics) Lost() {
 	if m != nil {
 		m.lost.Inc()

@@ -5,18 +5,18 @@ import (
 	"sync/atomic"
 )
 
-// Notice is something that clients are told without having asked for it now. Those that get the same one share it.
+// Notice is a push message, such as a pub/sub message. All of its recipients share one copy.
 type Notice struct {
 	bytes   []byte
 	waiting atomic.Int32 // clients that have not read it
 }
 
-// NewNotice returns a Notice of these bytes, which must not change any more.
+// NewNotice returns a Notice with the given content, which must not be modified afterward.
 func NewNotice(bytes []byte) *Notice { return &Notice{bytes: bytes} }
 
-// Teller is a connection whose client can be told something at any time: behind the replies that it has been sent, and
-// never within one. Tell does not block. A client that has not read more than maxUnread, or its share of the memory, is
-// cut off.
+// Teller is a connection that can receive push messages. Tell queues a message after the replies sent so far, never in
+// the middle of one, and does not block. A client is disconnected when its backlog exceeds 32 MiB or its share of the
+// [Memory].
 type Teller interface {
 	net.Conn
 	Tell(n *Notice)

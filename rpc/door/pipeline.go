@@ -26,9 +26,9 @@ func (k *Keys) batchRing() (BatchRing, bool) {
 	return nil, false
 }
 
-// doAll carries out those on one key in their order, others at once. The first ones of the keys go to the ring
-// together. What comes behind one waits until the outcome of that is certain, or it could be overtaken by its own
-// repetition.
+// doAll executes operations in order per key and concurrently across keys. The first operations of all keys form one
+// batch. A later operation waits until the outcome of the previous one is certain, because a retry could otherwise
+// overtake it.
 func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
 	ring, ok := k.batchRing()
 	chains := client.ChainsOf(ops)

@@ -131,7 +131,7 @@ func (r *replies) writeAll(b []byte) error {
 	return nil
 }
 
-// shortenTimeout has the client no more time than for the last words: the process stops.
+// shortenTimeout gives the client only lingerTimeout to read its replies, because the server is stopping.
 func (r *replies) shortenTimeout() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -10,17 +10,17 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// DefaultMaxConns is how many clients a door serves at a time.
+// DefaultMaxConns is the default limit on a Server's concurrent connections.
 const DefaultMaxConns = 10_000
 
-// Config is everything that can be set about a Server. Zero means the default for the fields that name one.
+// Config configures a [Server]. Only Open is required.
 type Config struct {
-	Open     func(net.Conn) Session // begins to serve a connection, which is a Teller; the session may close it, but not read or write
-	Full     string                 // the reply to who comes when there are MaxConns connections
-	Timeout  time.Duration          // of what was read together; 1.5 s: clients lose patience after 5 s
-	MaxConns int                    // DefaultMaxConns
-	Memory   *Memory                // of all doors of the process; nil: one of its own
-	Metrics  *Metrics               // nil: nothing is counted
+	Open     func(net.Conn) Session // creates the session of a connection, which is a Teller; the session may close it, but not read or write
+	Full     string                 // reply to clients that connect when MaxConns is reached
+	Timeout  time.Duration          // time limit for each Run; 0 means 1.5 s
+	MaxConns int                    // 0 means DefaultMaxConns
+	Memory   *Memory                // shared by all doors of a server; nil creates a private one
+	Metrics  *Metrics               // nil records nothing
 	Log      zerolog.Logger
 }
 
@@ -37,7 +37,7 @@ type Server struct {
 	open      map[*conn]struct{}
 }
 
-// NewServer returns a Server without a listener.
+// NewServer returns a Server that is not listening yet. Call [Server.Serve] to start it.
 func NewServer(cfg Config) *Server {
 	if cfg.Timeout == 0 {
 		cfg.Timeout = 1500 * time.Millisecond
@@ -61,7 +61,7 @@ const (
 	maxAcceptPause = time.Second
 )
 
-// Serve takes connections until Stop, which closes the listener.
+// Serve accepts connections on l until [Server.Stop] is called, which closes l.
 func (s *Server) Serve(l net.Listener) error {
 	if !s.listen(l) {
 		return l.Close()
@@ -78,7 +78,7 @@ func (s *Server) Serve(l net.Listener) error {
 			}
 			return err
 		default: // too many open files, for example: that passes
-			s.cfg.Log.Warn().Err(err).Stringer("addr", l.Addr()).Msg("cannot take a connection; trying again")
+			s.cfg.Log.Warn().Err(err).Stringer("addr", l.Addr()).Msg("cannot accept a connection; retrying")
 			time.Sleep(wait)
 			wait = min(2*wait, maxAcceptPause)
 		}
@@ -130,8 +130,8 @@ func (s *Server) forget(c *conn) {
 	delete(s.open, c)
 }
 
-// Stop takes no more connections and reads no more commands. It returns when those that were read are answered and all
-// connections are closed; what is left when ctx ends, it cuts off.
+// Stop stops accepting connections and reading commands. It returns once the commands already read are answered and all
+// connections are closed. When ctx ends, it closes the remaining connections at once.
 func (s *Server) Stop(ctx context.Context) {
 	s.mu.Lock()
 	s.stopping = true

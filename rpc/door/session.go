@@ -5,28 +5,30 @@ import (
 	"context"
 )
 
-// Session is a protocol's side of one connection. The Server calls it from one goroutine at a time.
+// Session implements a protocol for one connection. The Server never calls its methods concurrently.
 type Session interface {
-	// Serve carries out complete commands from the front of in, and appends the replies to r.Out. It returns how many
-	// bytes it has taken. What is left comes again, with more behind it, so a command that is not complete takes none; if
-	// the session can tell how many bytes it needs, it says so in r.Need. in is valid until Serve returns: what lives on,
-	// like the key and value of an operation, has to be copied. One call carries out 1,024 commands, or 1 MiB of their
-	// arguments, or until there is Enough, and comes again: replies go out in between.
+	// Serve executes complete commands from the start of in, appends their replies to r.Out, and returns the number of
+	// bytes consumed. Unconsumed input is passed again when more has arrived, so an incomplete command consumes
+	// nothing. If the session knows how many bytes that command needs, it sets r.Need.
+	//
+	// in is only valid until Serve returns, so anything that outlives the call, such as an operation's key and value,
+	// must be copied. Serve should return after 1,024 commands, after 1 MiB of arguments, or when [Run.Enough] reports
+	// true, so that the replies can be sent.
 	Serve(ctx context.Context, in []byte, r *Run) (taken int)
 	// Close is called once, after the last Serve.
 	Close()
 }
 
-// Run is one call of Session.Serve. Its context ends with the deadline of all that was read together.
+// Run holds the results of one call of Session.Serve.
 type Run struct {
-	Out   []byte // replies so far, to be appended to
-	Need  int    // bytes at the front of what was not taken without which there is no sense in another call; 0: any more
-	Skip  int64  // bytes behind those taken that are to be read and dropped: a value that is too large
-	Close bool   // write the replies, then close: after QUIT, or an error of the protocol
+	Out   []byte // the replies; the session appends to it
+	Need  int    // unconsumed bytes required before the next call; 0 means any new input
+	Skip  int64  // bytes to discard after the consumed input, such as an oversized value
+	Close bool   // close the connection after the replies, as after QUIT or a protocol error
 
-	// Wait, if set, is the rest of the last command that was taken, which may take as long as it likes. It is called when
-	// the replies so far have gone out, and returns one more. ctx ends when the client has gone or the server stops: then
-	// the connection ends too, and nothing is carried out that came behind.
+	// Wait, if set, completes the last consumed command, which may block indefinitely. It is called after Out has been
+	// sent, and returns one more reply. Its context ends when the client disconnects or the server stops. In that case
+	// the connection is closed and later commands are not executed.
 	Wait func(ctx context.Context) (reply []byte)
 
 	reads int // values that may be read; 0: maxReads
@@ -40,8 +42,8 @@ const (
 	firstRunReplies = 256 << 10 // what the first replies to a client are taken to have
 )
 
-// Enough reports whether replies are to go out before another command is carried out: so many values are to be read for
-// those that have none yet, and the others have so many bytes.
+// Enough reports whether the session should return and send its replies before it executes another command. reads is
+// the number of values that the pending commands will read, and replies is the size of the replies so far in bytes.
 func (r *Run) Enough(reads, replies int) bool {
 	return reads >= cmp.Or(r.reads, maxReads) || replies >= maxRunReplies
 }

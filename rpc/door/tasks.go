@@ -7,14 +7,14 @@ import (
 	"sync/atomic"
 )
 
-// Tasks is a sync.WaitGroup for what a connection does at once. A panic of a task goes on in whoever waits, which is
-// the goroutine of the connection: there it ends that alone, and not the process.
+// Tasks is a sync.WaitGroup that forwards panics. A task's panic is raised again in the connection's goroutine, where
+// it closes that connection instead of crashing the server.
 type Tasks struct {
 	group sync.WaitGroup
 	bug   atomic.Pointer[string]
 }
 
-// Go runs a task.
+// Go runs a task in a new goroutine.
 func (t *Tasks) Go(task func()) {
 	t.group.Go(func() {
 		defer t.Catch()
@@ -22,7 +22,7 @@ func (t *Tasks) Go(task func()) {
 	})
 }
 
-// Catch keeps a panic for Check: it is to be deferred.
+// Catch recovers a panic and saves it for [Tasks.Check]. It must be called with defer.
 func (t *Tasks) Catch() {
 	if p := recover(); p != nil {
 		bug := fmt.Sprintf("%v\n%s", p, debug.Stack())
@@ -30,14 +30,14 @@ func (t *Tasks) Catch() {
 	}
 }
 
-// Check panics if a task has.
+// Check panics if a task has panicked.
 func (t *Tasks) Check() {
 	if bug := t.bug.Load(); bug != nil {
 		panic(*bug)
 	}
 }
 
-// Wait waits for all tasks, and panics if one has.
+// Wait waits for all tasks, and panics if one of them has panicked.
 func (t *Tasks) Wait() {
 	t.group.Wait()
 	t.Check()

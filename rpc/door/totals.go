@@ -5,10 +5,10 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Totals are what a door tells its clients of all connections since the start.
+// Totals are a door's connection counts and byte counts, for INFO and stats. All but Open are cumulative.
 type Totals struct{ Open, Accepted, Refused, Received, Sent int64 }
 
-// Totals returns the present ones.
+// Totals returns the current totals.
 func (m *Metrics) Totals() Totals {
 	if m == nil {
 		return Totals{}

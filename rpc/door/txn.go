@@ -9,20 +9,20 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// TxnChange is a Change of several keys: it gets what each has, and returns a write for each, or nil.
+// TxnChange is a [Change] for several keys. It receives each key's current value, and returns one write or nil per key.
 type TxnChange func(old []node.Result) ([]*node.Op, error)
 
 // errUnconfirmed takes the place of an unknown outcome where keys were only read: nothing can have taken effect.
-var errUnconfirmed = fmt.Errorf("%w: the owner has not confirmed that the keys are as they were read", node.ErrUnreachable)
+var errUnconfirmed = fmt.Errorf("%w: the owner did not confirm that the keys are unchanged", node.ErrUnreachable)
 
-// UpdateTxn is Update for several keys, no two the same, which have one {tag}. All of them change, or none, and
-// only if none has changed since it was read. So what change has seen is as it was at one moment. The error is a
-// node.ErrApart if the ring cannot do that.
+// UpdateTxn is [Keys.Update] for several distinct keys with the same hash tag. It applies all writes atomically, and
+// only if no key has changed since it was read, so the values that change saw form a consistent snapshot. It returns
+// node.ErrApart if the ring does not support transactions.
 func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (node.Result, error) {
 	leave, err := k.lockKeys(ctx, keys)
 	defer leave()
@@ -90,8 +90,8 @@ func frees(old *node.Result, write *node.Op) bool {
 	return (write.Kind == node.OpPut || write.Kind == node.OpDelete) && before.Frees(&now)
 }
 
-// lockKeys waits for the turns of all keys, so that updates of single ones do not always come first. It takes them in
-// one order, or two updates could wait for each other.
+// lockKeys locks all keys, so that single-key updates cannot starve the transaction. It locks them in sorted order to
+// avoid deadlock.
 func (k *Keys) lockKeys(ctx context.Context, keys [][]byte) (leave func(), err error) {
 	names := make([]string, len(keys))
 	for i, key := range keys {
@@ -113,17 +113,17 @@ func (k *Keys) lockKeys(ctx context.Context, keys [][]byte) (leave func(), err e
 	}, err
 }
 
-// txnSupport is what the ring has last said about changing several keys together.
+// txnSupport caches whether the ring supports transactions.
 type txnSupport struct {
 	at  atomic.Int64 // milliseconds since 1970
 	can atomic.Bool
 }
 
-// txnRecheck is after how long the ring is asked again: it may be upgraded, or a process of an earlier version may have
-// joined.
+// txnRecheck is how long txnSupport is valid. The ring may be upgraded, or a server of an older version may join.
 const txnRecheck = 10 * time.Second
 
-// SupportsTxn reports whether the ring can change several keys with the tag of this one together.
+// SupportsTxn reports whether the ring can run transactions on keys with the hash tag of key. The result is cached for
+// ten seconds. If the ring cannot be asked, SupportsTxn returns true.
 func (k *Keys) SupportsTxn(ctx context.Context, key []byte) bool {
 	now := time.Now().UnixMilli()
 	if now-k.txn.at.Load() < txnRecheck.Milliseconds() {

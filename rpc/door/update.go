@@ -8,28 +8,31 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// Change makes of what a key has, a get's result, the write that takes its place: a put, delete or touch without key,
-// condition and request id. nil is no write, and so is a delete or touch of a key without a value. Unless the write
-// says what becomes of the expiry (node.Forever: none), it stays. A Change may be asked again, if the key has changed
-// meanwhile, so it must keep nothing between calls but what its last call says. It must not change old.Value. If it
-// reads parts of a collection that are not those of old any more, it returns a collection.ErrStale, and is asked again.
+// Change computes a write from a key's current value. It returns a put, delete or touch without a key, condition or
+// request ID, or nil to write nothing. Deleting or touching a missing key also writes nothing. The key keeps its TTL
+// unless the write sets one; node.Forever clears it.
+//
+// A Change is called again if the key was modified concurrently, so only its last call may have any effect. It must not
+// modify old.Value. If it finds that a collection's pages no longer belong to old, it returns collection.ErrStale and
+// is called again.
 type Change func(old *node.Result) (*node.Op, error)
 
-// ErrBusy says that others changed the key all the time. Nothing was applied.
-var ErrBusy = errors.New("others keep changing the key")
+// ErrBusy reports that an update kept conflicting with concurrent writes. Nothing was applied.
+var ErrBusy = errors.New("too many concurrent writes to the key")
 
 const (
 	minBackoff = 2 * time.Millisecond // bounds the random wait after the first conflict: a round trip or two
 	maxBackoff = 64 * time.Millisecond
 )
 
-// Update reads a key, has change decide, and writes if the key is still the same; else it begins anew. It returns the
-// result of the write or, without one, of the read. Errors: those of Do; ErrBusy; and, as it is, that of change.
+// Update reads a key, calls change, and applies the resulting write if the key has not changed since the read.
+// Otherwise it starts over. It returns the result of the write, or of the read if there was no write. The error is one
+// from [Keys.Do], [ErrBusy], or the unwrapped error from change.
 func (k *Keys) Update(ctx context.Context, key []byte, change Change) (node.Result, error) {
 	done, err := k.locks.lock(ctx, string(key))
 	if err != nil {
@@ -65,10 +68,11 @@ func (k *Keys) Update(ctx context.Context, key []byte, change Change) (node.Resu
 	}
 }
 
-// Staleness is what keys had when parts of a collection were missing.
+// Staleness remembers the versions that keys had when pages of their collections were found missing.
 type Staleness []node.Version
 
-// Check returns another error if the keys are still the same: then these parts are lost.
+// Check returns err, unless it is a collection.ErrStale and the keys have the same versions as at the previous such
+// error. In that case the pages are lost rather than replaced, and Check returns node.ErrCorrupt.
 func (s *Staleness) Check(err error, old ...node.Result) error {
 	if !errors.Is(err, collection.ErrStale) {
 		return err
@@ -79,7 +83,7 @@ func (s *Staleness) Check(err error, old ...node.Result) error {
 		*s = append(*s, r.Version)
 	}
 	if slices.Equal(before, *s) {
-		return fmt.Errorf("%w: a part of the collection is missing", node.ErrCorrupt)
+		return fmt.Errorf("%w: a page of the collection is missing", node.ErrCorrupt)
 	}
 	return err
 }

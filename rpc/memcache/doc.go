@@ -1,7 +1,7 @@
-// Package memcache is the door for clients of memcached. A Door has what connections share, a session is one
-// connection.
+// Package memcache implements the memcached protocols (classic text, meta and binary) on a Chord ring. A [Door] holds
+// the state that connections share, and creates one session per connection.
 //
-// A session makes requests of all complete commands that have arrived, one for each key: text.go reads lines, which
-// have classic and meta commands, binary.go packets. The ring carries the requests out together (run.go). Then each
-// writes its reply, in the order in which they came.
+// A session parses all complete commands that have arrived into requests, one per key: text.go parses classic and meta
+// commands, and binary.go parses packets. run.go executes the requests as a batch. The replies are then written in the
+// order of the commands.
 package memcache

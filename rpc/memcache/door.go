@@ -19,17 +19,17 @@ const (
 	claimed     uint64 = 1 << 33 // one client was told to replace it
 )
 
-// Config is what a Door needs.
+// Config configures a [Door]. Keys and MaxValue are required.
 type Config struct {
 	Keys       *door.Keys
-	MaxValue   int                // bytes of a value
-	MaxConns   int                // that the door takes, for stats; 0: door.DefaultMaxConns
-	AllowFlush bool               // flush_all deletes everything
-	Status     func() node.Status // of this process, for stats; nil: those have none of it
-	Metrics    *door.Metrics      // nil: nothing is counted
+	MaxValue   int                // maximum value size in bytes
+	MaxConns   int                // connection limit reported by stats; 0 means door.DefaultMaxConns
+	AllowFlush bool               // allows flush_all, which deletes all keys
+	Status     func() node.Status // supplies the server's figures for stats; nil omits them
+	Metrics    *door.Metrics      // nil records nothing
 }
 
-// Door serves the memcached clients of a process: it has what their connections share.
+// Door serves the memcached clients of one server. It holds the state that their connections share.
 type Door struct {
 	cfg      Config
 	keys     *door.Keys
@@ -48,7 +48,7 @@ type served struct {
 	metric *door.Command
 }
 
-// New returns a Door without connections.
+// New returns a Door. Use its Session method as door.Config.Open.
 func New(cfg Config) *Door {
 	d := &Door{cfg: cfg, keys: cfg.Keys, commands: make(map[string]served), started: time.Now(), sessions: make(map[*session]struct{})}
 	for _, table := range [][]command{classicCommands, metaCommands, serverCommands} {
@@ -59,7 +59,7 @@ func New(cfg Config) *Door {
 	return d
 }
 
-// Session begins to serve a connection.
+// Session returns the session for a new connection.
 func (d *Door) Session(c net.Conn) door.Session {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -68,13 +68,13 @@ func (q *request) trouble() string {
 	case door.Unknown:
 		return "SERVER_ERROR outcome unknown"
 	case door.Busy:
-		return "SERVER_ERROR others keep changing the key, nothing applied"
+		return "SERVER_ERROR too many concurrent writes to the key, nothing applied"
 	case door.Minority:
-		return "SERVER_ERROR in the minority"
+		return "SERVER_ERROR in the minority partition of the cluster"
 	case door.Closed:
 		return "SERVER_ERROR " + door.WhyClosed(q.err)
 	case door.TooFew:
-		return "SERVER_ERROR too few copies answered"
+		return "SERVER_ERROR too few replicas responded"
 	case door.TooMuch:
 		return "SERVER_ERROR out of memory writing get response"
 	case door.Full:
@@ -87,11 +87,11 @@ func (q *request) trouble() string {
 	case door.Denied:
 		return "CLIENT_ERROR " + q.err.Error()
 	case door.WrongForm:
-		return "SERVER_ERROR the key has another type"
+		return "SERVER_ERROR the key holds a Redis collection"
 	case door.Chunked:
-		return "SERVER_ERROR the value is kept in blocks"
+		return "SERVER_ERROR the value is too large for this protocol"
 	case door.Broken:
-		return "SERVER_ERROR the store fails"
+		return "SERVER_ERROR storage failure"
 	}
 	return "SERVER_ERROR try again, nothing applied"
 }

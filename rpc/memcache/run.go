@@ -10,17 +10,17 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// noreplyTimeout is how long a write may take that no client waits for.
+// noreplyTimeout is the time limit for a write that no client waits for.
 const noreplyTimeout = 5 * time.Second
 
 // maxUnawaited is how many requests may be under way before a connection reads no more.
 const maxUnawaited = 1024
 
 // errTooLate is the end of a request whose time was up before its turn came. Nothing was applied.
-var errTooLate = fmt.Errorf("what came before on this key took too long: %w", context.DeadlineExceeded)
+var errTooLate = fmt.Errorf("an earlier command on this key took too long: %w", context.DeadlineExceeded)
 
-// execute has the ring do what requests ask: those on one key in their order, others at once. It returns when those
-// are done that the client waits for.
+// execute runs requests in order per key and concurrently across keys. It returns when all requests that need a reply
+// have finished.
 func (s *session) execute(ctx context.Context, requests []request) {
 	if s.unawaited.none() && !needTurns(requests) {
 		s.batch = s.batch[:0]
@@ -136,7 +136,7 @@ func (s *session) inTurn(ctx context.Context, t *turn, answered func()) {
 	}
 }
 
-// executeBatch carries out turns that have nothing to wait for.
+// executeBatch runs turns that have no predecessor to wait for.
 func (s *session) executeBatch(ctx context.Context, turns []*turn) {
 	var requests []*request
 	for _, t := range turns {

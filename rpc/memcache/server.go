@@ -15,10 +15,10 @@ const version = "1.6.45"
 const clearTimeout = 30 * time.Second
 
 var serverCommands = []command{
-	{name: "flush_all", max: 2, differs: "needs `chordd --allow-flush`; what is written meanwhile may stay", read: readFlush},
-	{name: "stats", differs: "`settings`, `items`, `slabs`, `conns` and `reset`, of this process; the number of items is an estimate", read: readStats},
+	{name: "flush_all", max: 2, differs: "Requires `chordd --allow-flush`. Keys written during the flush may survive.", read: readFlush},
+	{name: "stats", differs: "Supports `settings`, `items`, `slabs`, `conns` and `reset`, for this server only. The item count is an estimate.", read: readStats},
 	{name: "version", read: answer("VERSION " + version)},
-	{name: "verbosity", min: 1, max: 2, differs: "changes nothing", read: readVerbosity},
+	{name: "verbosity", min: 1, max: 2, differs: "Has no effect.", read: readVerbosity},
 	{name: "mn", read: answer("MN")},
 	{name: "quit", read: func(s *session, _ [][]byte, _ *request) string { s.leaving = true; return "" }},
 }

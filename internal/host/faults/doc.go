@@ -1,6 +1,6 @@
-// Package faults breaks what a process stands on: its clock, its disk, and the process itself in the middle of a
-// hand-over. Only programs for tests, which are built with the tag faults, can do that; in all others each function
-// returns what it is given. on.go says how a test chooses faults while the process runs, and crash.go where it dies.
+// Package faults injects failures into a server: clock skew, disk errors, and crashes in the middle of a handoff. It is
+// only active in test builds with the tag faults; otherwise each function returns its argument. on.go describes how a
+// test selects faults at run time, and crash.go lists the crash points.
 //
-// The package knows nothing of how a process is put together: package host passes its parts through here, one by one.
+// Package host wraps each of a server's parts with a function from this package.
 package faults

@@ -1,3 +1,3 @@
-// Package frontend has what stands behind the doors of a process for clients of Redis and memcached: what they speak
-// there, their way into the ring, and what clients of Redis Cluster are told of its processes.
+// Package frontend connects a server to the Redis and memcached protocols. It configures each listener, and maintains
+// the directory of servers that Redis Cluster clients see.
 package frontend

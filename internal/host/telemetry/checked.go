@@ -17,9 +17,9 @@ func Checked(status func() *chordv1.CheckStatus) prometheus.Collector {
 }
 
 var (
-	descChecked = desc("checked_answers_total", "Answers to clients, of all processes, that this one has checked.")
-	descWrong   = desc("wrong_answers_total", "Those among them that cannot be right.")
-	descMissed  = desc("missed_drills", "Wrong answers in a row that the process has made up, and nobody has noticed.")
+	descChecked = desc("checked_answers_total", "Client responses, from any server, that this server's self-check has verified.")
+	descWrong   = desc("wrong_answers_total", "Verified responses that violate linearizability.")
+	descMissed  = desc("missed_drills", "Consecutive self-check drills (deliberately wrong records) that went undetected.")
 )
 
 // Describe implements prometheus.Collector.

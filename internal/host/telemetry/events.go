@@ -34,7 +34,7 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 		}
 	}
 	return node.Events{
-		Joined: func(n ring.Ref) { log.Debug().Stringer("node", n.ID).Msg("node has its place in the ring") },
+		Joined: func(n ring.Ref) { log.Debug().Stringer("node", n.ID).Msg("virtual node joined the ring") },
 		NeighborsChanged: func(old, new ring.View) {
 			m.neighborChanges.Inc()
 			log.Debug().Stringer("node", new.Self.ID).Stringer("predecessor", new.Pred).Stringer("was", old.Pred).
@@ -43,26 +43,26 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 		PeerFailed: func(peer ring.Ref, err error) {
 			m.peerFailures.Inc()
 			ofPeer("peer "+peer.Addr, func() {
-				log.Warn().Str("peer", peer.Addr).Err(firstLine(err)).Msg("a process does not answer")
+				log.Warn().Str("peer", peer.Addr).Err(firstLine(err)).Msg("a server is not responding")
 			})
 		},
 		Relieved: func(why error) {
 			if why == nil {
-				log.Info().Msg("the store is well again, or nobody else is there: this process takes its places back")
+				log.Info().Msg("taking back this server's key ranges because its store has recovered or no other server is available")
 				return
 			}
-			log.Warn().Err(why).Msg("others own the keys of this process until its store is well again; it keeps its copies")
+			log.Warn().Err(why).Msg("handing ownership of this server's key ranges to other servers until its store recovers; it keeps its replicas")
 		},
 		Held: func(n ring.Ref, arc ring.Arc, left time.Duration) {
-			log.Debug().Stringer("node", n.ID).Stringer("arc", arc).Dur("left_ms", left).Msg("copies of the arc are not made again yet")
+			log.Debug().Stringer("node", n.ID).Stringer("arc", arc).Dur("left_ms", left).Msg("delaying re-replication of a key range")
 			throttle.Do("held", func() {
-				log.Info().Stringer("for", left.Round(time.Second)).Msg("copies that are missing are not made again yet: those that have them may come back (--grace); 'chord repair' makes them now")
+				log.Info().Stringer("for", left.Round(time.Second)).Msg("delaying re-replication in case the missing servers return (--grace); run 'chord repair' to start it now")
 			})
 		},
 		Settled: func(n ring.Ref, arc ring.Arc, group []ring.Ref, took time.Duration) {
 			m.settleSeconds.Observe(took.Seconds())
 			log.Debug().Stringer("node", n.ID).Stringer("arc", arc).Strs("group", addresses(group)).Dur("took_ms", took).
-				Msg("copies of the arc agree")
+				Msg("the replicas of a key range are in sync")
 		},
 		Moved: func(_ ring.Ref, sent, received, bytes int) {
 			m.recordsSent.Add(float64(sent))
@@ -78,7 +78,7 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 				m.reconcilesFailed.Inc()
 				ofPeer("reconcile "+peer.Addr, func() {
 					log.Warn().Stringer("node", n.ID).Str("peer", peer.Addr).Int("sent", sent).Int("received", received).Err(firstLine(err)).
-						Msg("comparison with another copy broke off; it is repeated")
+						Msg("repair with another replica failed; retrying")
 				})
 				return
 			}
@@ -88,31 +88,31 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 				level = zerolog.InfoLevel
 			}
 			log.WithLevel(level).Stringer("node", n.ID).Str("peer", peer.Addr).Int("sent", sent).Int("received", received).
-				Msg("compared with another copy")
+				Msg("synchronized with another replica")
 		},
 		Dropped: func(arc ring.Arc, records int) {
 			m.recordsDropped.Add(float64(records))
-			log.Info().Stringer("arc", arc).Int("records", records).Msg("dropped records that are safe elsewhere")
+			log.Info().Stringer("arc", arc).Int("records", records).Msg("dropped records that are now stored on other servers")
 		},
 		Expired: func(records int) {
 			m.recordsExpired.Add(float64(records))
-			log.Debug().Int("records", records).Msg("removed values whose time is over")
+			log.Debug().Int("records", records).Msg("removed expired values")
 		},
 		Collected: func(n ring.Ref, tombstones int) {
 			m.tombstonesCollected.Add(float64(tombstones))
-			log.Debug().Stringer("node", n.ID).Int("tombstones", tombstones).Msg("forgot old deletes, which all copies had")
+			log.Debug().Stringer("node", n.ID).Int("tombstones", tombstones).Msg("removed old tombstones that all replicas had")
 		},
 		Violation: func(n ring.Ref, err error) {
 			m.violations.Inc()
 			throttle.Do("violation "+n.ID.String(), func() {
-				log.Error().Stringer("node", n.ID).Err(err).Msg("the node's state breaks an invariant: a bug or a hostile peer; please report it")
+				log.Error().Stringer("node", n.ID).Err(err).Msg("a virtual node's state violates an invariant, which indicates a bug or a malicious peer; please report it")
 			})
 		},
 		Closed: func(n ring.Ref, why *node.ClosedError) {
 			missed := addressesOf(why.Missed)
 			ofPeer(fmt.Sprint("closed ", missed), func() {
 				log.Warn().Stringer("node", n.ID).Stringer("arc", why.Arc).Strs("missed", missed).Err(firstLine(why.Err)).
-					Msg("the keys of an arc are closed: too few of the processes that keep them take part; start those that are missed, or see 'chord recover' if they are lost")
+					Msg("a key range is unavailable because it has lost quorum; start the missing servers, or see 'chord recover' if they are gone for good")
 			})
 		},
 		Opened: func(n ring.Ref, arc ring.Arc, took time.Duration) {
@@ -121,18 +121,19 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 			if took >= slowTakeover {
 				e = log.Info()
 			}
-			e.Stringer("node", n.ID).Stringer("arc", arc).Dur("took_ms", took).Msg("the node owns the keys of its arc")
+			e.Stringer("node", n.ID).Stringer("arc", arc).Dur("took_ms", took).Msg("virtual node took ownership of its key range")
 		},
 		ClockAhead: func(ahead time.Duration) {
 			m.clockAhead.Inc()
 			throttle.Do("clock", func() {
-				log.Error().Stringer("ahead", ahead).Msg("refused a write from the future: set the clocks of this machine and its peers by NTP")
+				log.Error().Stringer("ahead", ahead).Msg("rejected a write with a timestamp in the future; synchronize this machine and its peers with NTP")
 			})
 		},
 	}
 }
 
-// slowTakeover is for how long the keys of an arc are without an owner, or with the old one, when somebody may notice.
+// slowTakeover is the duration from which taking over a key range is logged at info level, because clients may notice
+// it.
 const slowTakeover = 5 * time.Second
 
 func addressesOf(members []node.Member) []string {

@@ -7,13 +7,13 @@ import (
 )
 
 var (
-	descGossipMembers   = desc("gossip_members", "Processes that are alive by what gossip says, this one among them.")
-	descGossipDead      = desc("gossip_dead", "Processes that gossip says are dead, or have stopped and may come back, within the last hour.")
-	descGossipHealth    = desc("gossip_health_score", "0 while probes are answered in time, 1 while this process itself seems too slow to judge others.")
-	descGossipEvents    = desc("gossip_events_total", "What gossip has said about other processes.", "event")
-	descGossipRefused   = desc("gossip_refused_total", "Packets and streams that were refused: of other clusters, or garbage.")
-	descGossipTrafficTx = desc("gossip_sent_bytes_total", "Bytes sent in packets of gossip, without their headers.")
-	descGossipTrafficRx = desc("gossip_received_bytes_total", "Bytes received in packets of gossip, without their headers.")
+	descGossipMembers   = desc("gossip_members", "Servers that gossip reports as alive, including this one.")
+	descGossipDead      = desc("gossip_dead", "Servers that gossip reported as dead or stopped within the last hour and that have not returned.")
+	descGossipHealth    = desc("gossip_health_score", "0 while gossip probes are answered on time, 1 while this server appears too slow to judge its peers.")
+	descGossipEvents    = desc("gossip_events_total", "Membership events received through gossip, by type.", "event")
+	descGossipRefused   = desc("gossip_refused_total", "Gossip packets and streams rejected as malformed or from another cluster.")
+	descGossipTrafficTx = desc("gossip_sent_bytes_total", "Bytes sent in gossip packets, excluding headers.")
+	descGossipTrafficRx = desc("gossip_received_bytes_total", "Bytes received in gossip packets, excluding headers.")
 )
 
 // gossipCollector shows what gossip says, and how much it says.

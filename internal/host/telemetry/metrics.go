@@ -36,32 +36,32 @@ func NewCounters(r prometheus.Registerer) *Counters {
 		return c
 	}
 	reconciles := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "chord_reconciles_total", Help: "Comparisons of an arc with a copy elsewhere, by how they ended.",
+		Name: "chord_reconciles_total", Help: "Repairs of a key range with another replica, by result.",
 	}, []string{"result"})
 	settle := prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "chord_settle_seconds", Help: "From a change of a node's arc or group until all copies agreed again.",
+		Name: "chord_settle_seconds", Help: "Time from a change of a virtual node's key range or replica set until all replicas are in sync again.",
 		NativeHistogramBucketFactor: 1.1, Buckets: prometheus.ExponentialBuckets(0.125, 2, 12),
 	})
 	claim := prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "chord_claim_seconds", Help: "From when a node should own a part of its arc, and did not, until it owned it: until then whoever owned it before serves its keys, if he can.",
+		Name: "chord_claim_seconds", Help: "Time that a virtual node takes to acquire ownership of a key range. The previous owner, if it is up, serves the range meanwhile.",
 		NativeHistogramBucketFactor: 1.1, Buckets: prometheus.ExponentialBuckets(0.001, 4, 10),
 	})
 	r.MustRegister(reconciles, settle, claim)
 	return &Counters{
-		neighborChanges:     counter("neighbor_changes_total", "Changes of the predecessor or the first successor of a node of this process."),
-		peerFailures:        counter("peer_failures_total", "Ring calls that failed in a way that makes the peer count as dead."),
+		neighborChanges:     counter("neighbor_changes_total", "Changes of the predecessor or first successor of this server's virtual nodes."),
+		peerFailures:        counter("peer_failures_total", "Ring RPC failures that caused a peer to be treated as dead."),
 		settleSeconds:       settle,
 		reconcilesDone:      reconciles.WithLabelValues("ok"),
 		reconcilesFailed:    reconciles.WithLabelValues("error"),
-		recordsSent:         counter("records_sent_total", "Records sent to other copies by comparisons of arcs."),
-		recordsReceived:     counter("records_received_total", "Records received from other copies by comparisons of arcs."),
-		bytesSent:           counter("repair_sent_bytes_total", "Bytes of those records, a fixed 64 each added for what else a record has."),
-		bytesReceived:       counter("repair_received_bytes_total", "The same of the records received."),
-		recordsDropped:      counter("records_dropped_total", "Records removed here because they belong to, and are safe with, other processes."),
-		recordsExpired:      counter("records_expired_total", "Records here whose values were removed because their time was over."),
-		tombstonesCollected: counter("tombstones_collected_total", "Deletes of arcs of this process that all copies have forgotten."),
-		violations:          counter("violations_total", "Broken invariants of the own state. More than 0 is a bug or a hostile peer."),
-		clockAhead:          counter("clock_ahead_refusals_total", "Versions refused because they lie too far in the future."),
+		recordsSent:         counter("records_sent_total", "Records sent to other replicas by repair."),
+		recordsReceived:     counter("records_received_total", "Records received from other replicas by repair."),
+		bytesSent:           counter("repair_sent_bytes_total", "Bytes of records sent by repair, counting 64 bytes of overhead per record."),
+		bytesReceived:       counter("repair_received_bytes_total", "Bytes of records received by repair, counting 64 bytes of overhead per record."),
+		recordsDropped:      counter("records_dropped_total", "Records removed from this server after they moved to other servers."),
+		recordsExpired:      counter("records_expired_total", "Values removed from this server because their TTL expired."),
+		tombstonesCollected: counter("tombstones_collected_total", "Tombstones in this server's key ranges that were removed from all replicas."),
+		violations:          counter("violations_total", "Invariant violations in this server's state. Any value above 0 indicates a bug or a malicious peer."),
+		clockAhead:          counter("clock_ahead_refusals_total", "Writes rejected because their timestamp is too far in the future."),
 		claimSeconds:        claim,
 	}
 }
@@ -91,37 +91,37 @@ func Status(status func() node.Status, draining func() bool, config node.Config)
 }
 
 var (
-	descReady      = desc("ready", "1 if all nodes of the process have their places in the ring and serve.")
-	descDraining   = desc("draining", "1 if the process refuses new operations of clients.")
-	descShare      = desc("node_arc_share", "Part of the ring that the node owns.", "node")
-	descServing    = desc("node_serving", "1 if the node has its place in the ring and answers for its arc.", "node")
-	descSettled    = desc("node_settled", "1 if all copies of the node's arc agree since the last change of arc or group, but for copies that are not made again yet.", "node")
-	descGroup      = desc("node_group_size", "Distinct processes that keep the node's keys.", "node")
-	descReplicas   = desc("replicas", "Processes that each key is to be on: 1 as long as the ring has had one process only.")
-	descQuorum     = desc("write_quorum", "Processes that have to store a write, and as many have to be known: 1 as long as the ring has had one process only.")
-	descTrusted    = desc("clock_trusted", "0 if the process refuses writes because of its clock.")
-	descClockOff   = desc("clock_off_seconds", "How far the clock of the machine is ahead of the time that the process goes by, which others have: 0 if it is right.")
-	descSuccessors = desc("node_successors", "Length of the node's successor list.", "node")
-	descFingers    = desc("node_fingers", "Distinct fingers of the node.", "node")
-	descHeard      = desc("routing_nodes", "Nodes of other processes that lookups know by gossip.")
-	descClosed     = desc("node_closed_share", "Part of the ring that the node should own, and nobody can, because too few of those who keep the keys take part.", "node")
-	descMinority   = desc("minority", "Deprecated: 1 if chord_node_closed_share is above 0 for any node.")
-	descWatches    = desc("watches", "Watches of clients that are open at this process, of keys and of prefixes.", "of")
-	descBehind     = desc("repair_arcs_behind", "Arcs of this process of which not all copies agree since the last change of arc or group, but for those held.")
-	descHeld       = desc("repair_arcs_held", "Arcs of this process of which some copies are not made again yet, because who has them may come back.")
-	descComparing  = desc("repair_arcs_comparing", "Arcs of this process that are being compared with their copies.")
-	descWaiting    = desc("repair_arcs_waiting", "Arcs of this process that wait to be compared.")
-	descLeft       = desc("repair_records_left", "Records that have to be sent or received still, as far as the comparisons under way know.")
-	descLeftTime   = desc("repair_left_seconds", "Time that this takes at the rate so far.")
-	descRecords    = desc("store_records", "Records in the store, deletes that are remembered included; absent if the store cannot tell.")
-	descTombstones = desc("store_tombstones", "Deletes and expired keys in the store that are remembered; absent if the store cannot tell.")
-	descExpiring   = desc("store_expiring", "Records in the store that have a value and a time to expire; absent if the store cannot tell.")
-	descDisk       = desc("store_disk_bytes", "Bytes that the store takes on disk, 0 in memory.")
-	descFree       = desc("store_free_bytes", "Bytes free on the store's file system, 0 in memory.")
-	descMemory     = desc("store_memory_bytes", "Memory that records take, those of other processes of the program included that share the limit; absent on disk.")
-	descLimit      = desc("store_memory_limit_bytes", "Memory that records may take before writes are refused; absent on disk.")
-	descStrained   = desc("store_strained", "1 if the store is so full or slow that others are to own the keys of the process.")
-	descWritable   = desc("store_writable", "0 if the store refuses writes, for example because the disk or memory is full.")
+	descReady      = desc("ready", "1 if all of the server's virtual nodes have joined the ring and are serving.")
+	descDraining   = desc("draining", "1 if the server is rejecting new client operations.")
+	descShare      = desc("node_arc_share", "Fraction of the ring that the virtual node owns.", "node")
+	descServing    = desc("node_serving", "1 if the virtual node has joined the ring and serves its key range.", "node")
+	descSettled    = desc("node_settled", "1 if the replicas of the virtual node's key range are in sync since the last change of range or replica set, ignoring replicas whose replacement --grace delays.", "node")
+	descGroup      = desc("node_group_size", "Servers in the virtual node's replica set.", "node")
+	descReplicas   = desc("replicas", "Target number of replicas per key; 1 while the ring has only ever had one server.")
+	descQuorum     = desc("write_quorum", "Replicas that must store a write; 1 while the ring has only ever had one server.")
+	descTrusted    = desc("clock_trusted", "0 if the server is rejecting writes because its clock cannot be trusted.")
+	descClockOff   = desc("clock_off_seconds", "Seconds by which the machine's clock is ahead of the time that the server has adopted from its peers; 0 if the clock is correct.")
+	descSuccessors = desc("node_successors", "Length of the virtual node's successor list.", "node")
+	descFingers    = desc("node_fingers", "Distinct entries in the virtual node's finger table.", "node")
+	descHeard      = desc("routing_nodes", "Remote virtual nodes in the routing table that were learned through gossip.")
+	descClosed     = desc("node_closed_share", "Fraction of the ring that the virtual node should own but that is unavailable for lack of a quorum.", "node")
+	descMinority   = desc("minority", "Deprecated: 1 if chord_node_closed_share is above 0 for any virtual node.")
+	descWatches    = desc("watches", "Client watches open on this server, by kind (key or prefix).", "of")
+	descBehind     = desc("repair_arcs_behind", "Key ranges of this server whose replicas are not yet in sync after a change, excluding held ranges.")
+	descHeld       = desc("repair_arcs_held", "Key ranges of this server whose re-replication is delayed because a missing server may return.")
+	descComparing  = desc("repair_arcs_comparing", "Key ranges of this server that are being compared with their replicas.")
+	descWaiting    = desc("repair_arcs_waiting", "Key ranges of this server that are queued for repair.")
+	descLeft       = desc("repair_records_left", "Records that the running repairs still have to send or receive.")
+	descLeftTime   = desc("repair_left_seconds", "Estimated time until the running repairs finish, at their rate so far.")
+	descRecords    = desc("store_records", "Records in the store, including tombstones; absent if unknown.")
+	descTombstones = desc("store_tombstones", "Tombstones of deleted and expired keys in the store; absent if unknown.")
+	descExpiring   = desc("store_expiring", "Values in the store that have a TTL; absent if unknown.")
+	descDisk       = desc("store_disk_bytes", "Disk space used by the store; 0 for the memory store.")
+	descFree       = desc("store_free_bytes", "Free space on the store's file system; 0 for the memory store.")
+	descMemory     = desc("store_memory_bytes", "Memory used by records, including those of other servers in this process that share the limit; absent for the disk store.")
+	descLimit      = desc("store_memory_limit_bytes", "Memory that records may use before writes are rejected; absent for the disk store.")
+	descStrained   = desc("store_strained", "1 if the store is so full or slow that the server hands ownership of its key ranges to other servers.")
+	descWritable   = desc("store_writable", "0 if the store is rejecting writes, for example because the disk or memory is full.")
 )
 
 func desc(name, help string, labels ...string) *prometheus.Desc {

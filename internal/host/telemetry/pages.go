@@ -33,10 +33,10 @@ var indexPage = template.Must(template.New("index").Parse(`<!DOCTYPE html>
 <body>
 <h1>chordd {{.Title}}</h1>
 <ul>
-<li><a href="/">the ring</a></li>
+<li><a href="/">dashboard</a></li>
 <li><a href="/metrics">/metrics</a> for Prometheus</li>
-<li><a href="/healthz">/healthz</a> the process runs</li>
-<li><a href="/readyz?verbose">/readyz?verbose</a> it is a member of the ring and serves</li>
+<li><a href="/healthz">/healthz</a> liveness: the server is running</li>
+<li><a href="/readyz?verbose">/readyz?verbose</a> readiness: the server has joined the ring and is serving</li>
 {{if .Profiles}}<li><a href="/debug/pprof/">/debug/pprof</a> profiles, from this machine only</li>
 {{end}}</ul>
 </body></html>

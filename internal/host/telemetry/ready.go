@@ -25,8 +25,8 @@ type check struct {
 // settled is the name of a check that only those see who ask for it.
 const settled = "settled"
 
-// retryWindow is for how long clients repeat most writes that a process has not answered because it was stopped. One that
-// was just started does not remember any: until then, the next one had better not be stopped.
+// retryWindow is how long clients retry most writes that a stopped server left unanswered. A server that has just
+// started remembers none of those writes, so the next server should not be stopped before this time has passed.
 const retryWindow = 1500 * time.Millisecond
 
 // Assess derives the checks from what a process says about itself, and for how long it has been up. outside is why the
@@ -61,12 +61,12 @@ func Assess(s node.Status, outside error, up time.Duration, draining bool) Readi
 	case len(closed) > 0:
 		quorum.detail = describeUnavailable(closed)
 	case s.Alone:
-		quorum.detail = "1 copy of each key, here"
+		quorum.detail = "single server, keys are not replicated"
 	}
 	return Readiness{
 		joined,
-		{name: settled, ok: agreeing == len(s.Nodes) && up >= retryWindow, detail: fmt.Sprintf("%d of %d nodes have copies that agree", agreeing, len(s.Nodes))},
-		{name: "serving", ok: serving == len(s.Nodes), detail: fmt.Sprintf("%d of %d nodes have their place in the ring", serving, len(s.Nodes))},
+		{name: settled, ok: agreeing == len(s.Nodes) && up >= retryWindow, detail: fmt.Sprintf("%d of %d virtual nodes have their replicas in sync", agreeing, len(s.Nodes))},
+		{name: "serving", ok: serving == len(s.Nodes), detail: fmt.Sprintf("%d of %d virtual nodes have joined the ring", serving, len(s.Nodes))},
 		{name: "not-draining", ok: !draining},
 		writable,
 		clock,
@@ -74,7 +74,7 @@ func Assess(s node.Status, outside error, up time.Duration, draining bool) Readi
 	}
 }
 
-// describeUnavailable says how much of the ring is closed, and who is missed for that.
+// describeUnavailable reports the share of the ring that has no quorum, and which servers are missing.
 func describeUnavailable(closed []*node.ClosedError) string {
 	share, missed := 0.0, []string{}
 	for _, c := range closed {
@@ -83,9 +83,9 @@ func describeUnavailable(closed []*node.ClosedError) string {
 	}
 	slices.Sort(missed)
 	if missed = slices.Compact(missed); len(missed) == 0 {
-		return fmt.Sprintf("%.1f %% of all keys are closed", 100*share)
+		return fmt.Sprintf("no quorum for %.1f%% of all keys", 100*share)
 	}
-	return fmt.Sprintf("%.1f %% of all keys are closed without %s", 100*share, strings.Join(missed, ", "))
+	return fmt.Sprintf("no quorum for %.1f%% of all keys; missing servers: %s", 100*share, strings.Join(missed, ", "))
 }
 
 // OK reports whether the process should get clients.

@@ -14,7 +14,7 @@ type pebbleCollector struct {
 // Store returns the metrics of a store on disk.
 func Store(metrics func() store.Metrics) prometheus.Collector { return &pebbleCollector{metrics} }
 
-var descSync = desc("store_log_sync_seconds", "Durations of the syncs of the write-ahead log.")
+var descSync = desc("store_log_sync_seconds", "Duration of write-ahead log syncs.")
 
 // pebbleFigures are the single values among them.
 var pebbleFigures = []struct {
@@ -23,23 +23,23 @@ var pebbleFigures = []struct {
 	value func(store.Metrics) float64
 }{
 	{
-		desc("store_corrupt_reads_total", "Reads that met a record or block with a wrong checksum."), prometheus.CounterValue,
+		desc("store_corrupt_reads_total", "Reads that found a record or block with a bad checksum."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.CorruptRecords) },
 	},
 	{
-		desc("store_lost_stretches", "Stretches of the circle of which something was cut out that could not be read, and is not back yet."), prometheus.GaugeValue,
+		desc("store_lost_stretches", "Key ranges from which unreadable data was removed and not yet restored by repair."), prometheus.GaugeValue,
 		func(m store.Metrics) float64 { return float64(m.Lost) },
 	},
 	{
-		desc("store_tree_errors_total", "Leaves of the hash tree that a scrub found in disagreement with their records."), prometheus.CounterValue,
+		desc("store_tree_errors_total", "Hash tree leaves that a scrub found not to match their records."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.TreeErrors) },
 	},
 	{
-		desc("store_full", "1 if writes are refused for lack of space."), prometheus.GaugeValue,
+		desc("store_full", "1 if writes are rejected for lack of space."), prometheus.GaugeValue,
 		func(m store.Metrics) float64 { return oneIf(m.Full) },
 	},
 	{
-		desc("store_ballast_bytes", "Disk space held back for the case that it runs out; 0 after it was given up."), prometheus.GaugeValue,
+		desc("store_ballast_bytes", "Disk space reserved for recovering from a full disk; 0 once it has been released."), prometheus.GaugeValue,
 		func(m store.Metrics) float64 { return float64(m.BallastBytes) },
 	},
 	{
@@ -47,11 +47,11 @@ var pebbleFigures = []struct {
 		func(m store.Metrics) float64 { return float64(m.SlowWrites) },
 	},
 	{
-		desc("store_write_stalls_total", "Times that writes waited for flushes or compactions."), prometheus.CounterValue,
+		desc("store_write_stalls_total", "Write stalls caused by flushes or compactions."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.WriteStalls) },
 	},
 	{
-		desc("store_log_input_bytes_total", "Bytes given to the write-ahead log."), prometheus.CounterValue,
+		desc("store_log_input_bytes_total", "Bytes submitted to the write-ahead log."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.WALBytesIn) },
 	},
 	{
@@ -67,7 +67,7 @@ var pebbleFigures = []struct {
 		func(m store.Metrics) float64 { return float64(m.Compactions) },
 	},
 	{
-		desc("store_compaction_failures_total", "Compactions that failed; they are repeated."), prometheus.CounterValue,
+		desc("store_compaction_failures_total", "Failed compactions, which are retried."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.CompactionFailures) },
 	},
 	{
@@ -75,11 +75,11 @@ var pebbleFigures = []struct {
 		func(m store.Metrics) float64 { return m.CompactionTime.Seconds() },
 	},
 	{
-		desc("store_compaction_debt_bytes", "Bytes to compact until there is no need to, an estimate."), prometheus.GaugeValue,
+		desc("store_compaction_debt_bytes", "Estimated bytes that still need to be compacted."), prometheus.GaugeValue,
 		func(m store.Metrics) float64 { return float64(m.CompactionDebt) },
 	},
 	{
-		desc("store_read_amplification", "Tables that a read of a missing key would look at without bloom filters."), prometheus.GaugeValue,
+		desc("store_read_amplification", "Tables that a read of a missing key would search without Bloom filters."), prometheus.GaugeValue,
 		func(m store.Metrics) float64 { return float64(m.ReadAmplification) },
 	},
 	{
@@ -99,11 +99,11 @@ var pebbleFigures = []struct {
 		func(m store.Metrics) float64 { return float64(m.CacheMisses) },
 	},
 	{
-		desc("store_filter_hits_total", "Reads of a table that its bloom filter saved."), prometheus.CounterValue,
+		desc("store_filter_hits_total", "Table reads avoided by a Bloom filter."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.FilterHits) },
 	},
 	{
-		desc("store_filter_misses_total", "Reads of a table that its bloom filter did not save."), prometheus.CounterValue,
+		desc("store_filter_misses_total", "Table reads that a Bloom filter did not avoid."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.FilterMisses) },
 	},
 }
