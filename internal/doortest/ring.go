@@ -47,16 +47,26 @@ func New(t testing.TB) *Process {
 // of the test.
 func Start(t testing.TB, n int) []*Process {
 	t.Helper()
-	processes := make([]*Process, n)
-	var members []ring.Ref
-	keys := access.NewKeys([]access.Secret{access.NewSecret()})
-	for i := range processes {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
+	listeners := make([]net.Listener, n)
+	for i := range listeners {
+		var err error
+		if listeners[i], err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 			t.Fatal(err)
 		}
+	}
+	return StartOn(t, listeners, new(net.Dialer).DialContext)
+}
+
+// StartOn is Start on another network, with one server for each listener. dial connects each server to itself. The
+// caller must make the servers' connections to each other use the same network.
+func StartOn(t testing.TB, listeners []net.Listener, dial func(ctx context.Context, network, addr string) (net.Conn, error)) []*Process {
+	t.Helper()
+	processes := make([]*Process, len(listeners))
+	var members []ring.Ref
+	keys := access.NewKeys([]access.Secret{access.NewSecret()})
+	for i, l := range listeners {
 		addr := l.Addr().String()
-		p := start(t, addr, l, func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", addr) }, keys)
+		p := start(t, addr, l, func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", addr) }, keys)
 		processes[i], members = p, append(members, p.Core.Nodes()...)
 	}
 	all, err := node.NewMembership(members)
