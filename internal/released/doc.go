@@ -1,3 +1,4 @@
-// Package released tests that programs written against a released version go on working: it uses every exported name as
-// they do. tools/releasedgen has written all of it but released_test.go.
+// Package released tests that programs written against a release keep working. It uses every exported name of every
+// importable package with its released type, and compares constants and error identities with their released values.
+// tools/releasedgen generates all test files except released_test.go.
 package released

@@ -1,5 +1,5 @@
-// Command releasedgen writes the tests of internal/released, which use every exported name of a released version as
-// programs of that time do. When a release is cut, make them anew from its commit or tag, which git must know here:
+// Command releasedgen generates the tests of internal/released. They use every exported name of every importable package
+// of a release, as a program written against that release would. After a release, run it with the commit or tag:
 //
 //	go -C tools run ./releasedgen v1.2.3
 package main

@@ -87,7 +87,12 @@ func (f *file) use(o types.Object) {
 	case *types.Var:
 		f.variable(f.spell(o.Type()), name)
 	case *types.Func:
-		f.variable(f.function(o.Signature(), nil), name)
+		signature := o.Signature()
+		if n := signature.TypeParams().Len(); n > 0 { // the assignment infers the type arguments
+			instance, _ := types.Instantiate(nil, signature, slices.Repeat([]types.Type{types.Typ[types.Int]}, n), false)
+			signature = instance.(*types.Signature) // without validation, Instantiate cannot fail
+		}
+		f.variable(f.function(signature, nil), name)
 	case *types.TypeName:
 		f.typeName(name, o)
 	}
@@ -96,7 +101,7 @@ func (f *file) use(o types.Object) {
 		others := f.seen.Is[value]
 		slices.Sort(others)
 		for _, other := range others {
-			pkg, _, _ := strings.Cut(strings.TrimPrefix(other, "&"), ".")
+			pkg, _, _ := strings.Cut(strings.TrimPrefix(other, "new("), ".")
 			f.imports[f.seen.paths[pkg]] = pkg
 			fmt.Fprintf(&f.errors, "%s,", other)
 		}
@@ -105,7 +110,12 @@ func (f *file) use(o types.Object) {
 }
 
 // variable writes that an expression has a type.
-func (f *file) variable(typ, expr string) { fmt.Fprintf(&f.uses, "var _ %s = %s\n", typ, expr) }
+func (f *file) variable(typ, expr string) {
+	if hidden(typ) {
+		typ = "any"
+	}
+	fmt.Fprintf(&f.uses, "var _ %s = %s\n", typ, expr)
+}
 
 func (f *file) constant(name string, o *types.Const) {
 	typ, value := f.spell(o.Type()), o.Val().ExactString()
@@ -155,11 +165,18 @@ func (f *file) typeName(name string, o *types.TypeName) {
 func (f *file) interfaceType(name string, t *types.Interface) {
 	own := strings.ReplaceAll(name, ".", "")
 	fmt.Fprintf(&f.uses, "\ntype %s interface {\n", own)
+	sealed := false // by an unexported method: other modules implement it only by embedding a type of its package
 	for m := range t.Methods() {
+		if !m.Exported() {
+			sealed = true
+			continue
+		}
 		fmt.Fprintf(&f.uses, "%s%s\n", m.Name(), strings.TrimPrefix(f.function(m.Signature(), nil), "func"))
 	}
 	fmt.Fprintf(&f.uses, "}\n\n")
-	f.variable(name, own+"(nil)")
+	if !sealed {
+		f.variable(name, own+"(nil)")
+	}
 	f.variable(own, name+"(nil)")
 }
 
@@ -172,6 +189,10 @@ func (f *file) structType(name string, t *types.Struct) {
 		reads = append(reads, "v."+field.Name())
 	}
 	for field := range exportedFields(t) {
+		if hidden(f.spell(field.Type())) {
+			f.variable("any", name+"{}."+field.Name())
+			continue
+		}
 		literal = append(literal, field.Name()+": "+field.Name())
 		read(field)
 	}
@@ -201,14 +222,6 @@ func exportedFields(t *types.Struct) iter.Seq[*types.Var] {
 			}
 		}
 	}
-}
-
-// spell returns a type as a program writes it, and imports what that takes.
-func (f *file) spell(t types.Type) string {
-	return types.TypeString(t, func(pkg *types.Package) string {
-		f.imports[pkg.Path()] = pkg.Name()
-		return pkg.Name()
-	})
 }
 
 // function returns the type of a function, or of a method as a function of its receiver.

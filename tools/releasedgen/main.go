@@ -7,12 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/tools/go/packages"
 )
-
-// offered are the packages that other programs import.
-var offered = []string{".", "./node", "./node/store", "./ring", "./rpc", "./rpc/access", "./rpc/chunk", "./sim"}
 
 // target is relative to tools/, where `go -C tools run` starts the program.
 const target = "../internal/released"
@@ -44,13 +42,14 @@ func run(commit string) (err error) {
 	pkgs, err := packages.Load(&packages.Config{
 		Dir:  checkout,
 		Mode: packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedDeps,
-	}, offered...)
+	}, "./...")
 	if err != nil {
 		return err
 	}
 	if packages.PrintErrors(pkgs) > 0 {
 		return fmt.Errorf("%s does not compile", commit)
 	}
+	pkgs = slices.DeleteFunc(pkgs, private)
 	seen, err := observe(checkout, pkgs)
 	if err != nil {
 		return err
@@ -65,6 +64,11 @@ func run(commit string) (err error) {
 		}
 	}
 	return nil
+}
+
+// private reports whether other modules cannot import a package.
+func private(pkg *packages.Package) bool {
+	return pkg.Name == "main" || internal(pkg.PkgPath)
 }
 
 // git runs a command of git.

@@ -17,15 +17,17 @@ type observed struct {
 	Texts map[string]string   // of the constants that have a String method: what it returns
 	Is    map[string][]string // of errors: which others they are, as errors.Is sees it
 	paths map[string]string   // of the packages, by their names
+
+	aliases map[string]*types.TypeName // see aliasesOf
 }
 
 // observe runs a program in the checkout that prints what its packages say.
 func observe(checkout string, pkgs []*packages.Package) (*observed, error) {
 	var imports, texts, errs bytes.Buffer
-	seen := &observed{paths: make(map[string]string)}
+	seen := &observed{paths: make(map[string]string), aliases: aliasesOf(pkgs)}
 	for _, pkg := range pkgs {
 		seen.paths[pkg.Name] = pkg.PkgPath
-		fmt.Fprintf(&imports, "%s %q\n", pkg.Name, pkg.PkgPath)
+		before := texts.Len() + errs.Len()
 		for _, o := range exported(pkg.Types) {
 			name := pkg.Name + "." + o.Name()
 			if _, ok := o.(*types.Const); ok && hasText(o.Type()) {
@@ -34,6 +36,9 @@ func observe(checkout string, pkgs []*packages.Package) (*observed, error) {
 			if value, ok := errorOf(name, o); ok {
 				fmt.Fprintf(&errs, "%q: %s,\n", value, value)
 			}
+		}
+		if texts.Len()+errs.Len() > before { // an unused import would not compile
+			fmt.Fprintf(&imports, "%s %q\n", pkg.Name, pkg.PkgPath)
 		}
 	}
 	program := fmt.Sprintf(`package main
@@ -84,7 +89,7 @@ func errorOf(name string, o types.Object) (value string, ok bool) {
 		return name, types.Identical(o.Type(), errorType)
 	case *types.TypeName:
 		if !types.IsInterface(o.Type()) && types.AssignableTo(types.NewPointer(o.Type()), errorType) {
-			return "&" + name + "{}", true
+			return "new(" + name + ")", true
 		}
 	}
 	return "", false
