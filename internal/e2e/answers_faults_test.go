@@ -22,7 +22,7 @@ import (
 // TestWrongAnswers takes a safeguard away from all processes of a ring that is used, while some are killed and others
 // stand still: the ring notices that answers are wrong, and chord doctor says so.
 func TestWrongAnswers(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	program, err := faulty()
 	if err != nil {
 		t.Fatal(err)
@@ -32,8 +32,7 @@ func TestWrongAnswers(t *testing.T) {
 	} {
 		t.Run(safeguard, func(t *testing.T) {
 			t.Parallel()
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
+			seed := testSeed(t)
 			ring := make([]*chordd, 5)
 			for i := range ring {
 				ring[i] = newChordd(t, fmt.Sprint("process ", i), "--vnodes", "2")

@@ -11,7 +11,7 @@ import (
 // TestRingIsRestored backs up all processes of a ring with one command, loses all their directories, and restores them:
 // what was there at the backup is there again, and nothing that came later.
 func TestRingIsRestored(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	want := packageList(11, 1000)
 	ring := startRing(t, 3, "--vnodes", "4")

@@ -2,10 +2,12 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,17 +20,26 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 )
 
-// long says that the tests of which the usual form is a sample run in full, for minutes: CHORD_LONG=1.
-var long = os.Getenv("CHORD_LONG") != ""
+var seedFlag = flag.Uint64("nemesis.seed", 0, "seed of the tests' random choices, to repeat a run; 0 draws a new one")
 
-// patience is how long to wait for something that takes so long at most in the usual form of a test.
+// testSeed returns and logs the seed for all random choices of a test.
+func testSeed(t *testing.T) uint64 {
+	t.Helper()
+	seed := cmp.Or(*seedFlag, rand.Uint64())
+	t.Logf("repeat with -nemesis.seed %d", seed)
+	return seed
+}
+
+// patience returns the timeout for something that takes up to d on an idle machine. A timeout only ends a test that
+// hangs. It is not an assertion about speed, so it leaves a wide margin for a busy machine.
 func patience(d time.Duration) time.Duration {
-	if long {
-		d *= 10
+	if testtier.Long() {
+		return 10 * d
 	}
-	return d
+	return 3 * d
 }
 
 // binDir is where the binaries under test are, once build has made them.
@@ -61,13 +72,20 @@ var build = sync.OnceValue(func() error {
 	return nil
 })
 
-// needPrograms skips a test in short mode, and else makes sure that the programs are built.
-func needPrograms(t *testing.T) {
+// fullTier begins a test that runs only in the full tier.
+func fullTier(t *testing.T) {
+	t.Helper()
+	testtier.FullOnly(t)
+	quickTier(t)
+}
+
+// quickTier begins a test that runs in every tier, and builds the programs.
+func quickTier(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	if raced.Enabled && !long {
+	if raced.Enabled && !testtier.Long() {
 		t.Skip("starts processes, which the race detector does not see: run it without -race")
 	}
 	if err := build(); err != nil {

@@ -37,7 +37,7 @@ const stepOfClient = 5 * time.Millisecond
 // command again sends the rest. Reading is killed and resumed in the same way, and what comes back is the file. No
 // process takes memory in proportion to it. Overwriting frees the room.
 func TestLargeValue(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	mib := defaultMiB
 	if s := os.Getenv(sizeVariable); s != "" {
 		var err error
@@ -100,7 +100,7 @@ func TestLargeValue(t *testing.T) {
 	if got, want := mustChord(t, "export", "-q", "--server", server), "{\"key\":\"large\",\"value\":\"small\"}\n"; got != want {
 		t.Errorf("after an ordinary put the ring has %d bytes, want %q", len(got), want)
 	}
-	if got := mustChord(t, "gc-chunks", "--older-than", "1m", "--server", server); got != "nothing is left over\n" {
+	if got := mustChord(t, "gc-chunks", "--older-than", "1m", "--server", server); got != "no orphaned blocks\n" {
 		t.Errorf("gc-chunks: got %q", got)
 	}
 	for _, d := range ring {

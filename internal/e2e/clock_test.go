@@ -15,7 +15,7 @@ import (
 // TestClockSetBackAcrossAKill: a process that was killed comes back when its clock has been set back. It says so,
 // writes nothing, and gives no version that it may have given when the clock is right again.
 func TestClockSetBackAcrossAKill(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	program, err := faulty()
 	if err != nil {
@@ -59,7 +59,7 @@ func TestClockSetBackAcrossAKill(t *testing.T) {
 
 // TestAdviceAboutClocks: chord doctor names the process whose clock is wrong, and what it says helps.
 func TestAdviceAboutClocks(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	program, err := faulty()
 	if err != nil {
@@ -96,7 +96,7 @@ func TestAdviceAboutClocks(t *testing.T) {
 
 	three := start(3)
 	three[1].suffer("clock 1h")
-	advised(three[0], three[1], "clock-off", "set the clock by NTP")
+	advised(three[0], three[1], "clock-off", "synchronize the clock with NTP")
 	put(three[0], "meanwhile")
 	three[1].suffer() // as NTP does
 	eventually(t, 20*time.Second, "no finding", func() error {
@@ -118,7 +118,7 @@ func TestAdviceAboutClocks(t *testing.T) {
 		return nil
 	})
 	alone.suffer()
-	advised(alone, alone, "clock", "remove the file clock")
+	advised(alone, alone, "clock", `delete the file "clock"`)
 	alone.terminate(20 * time.Second)
 	if err := os.Remove(filepath.Join(alone.data, "clock")); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 // TestCountersSurviveKills: clients increment counters while one process after the other is killed and started again.
 // In the end each counter is what was acknowledged, and no more than that and the increments of which nobody knows.
 func TestCountersSurviveKills(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	const processes, clients, counters, kills = 5, 8, 3, 3
 	ring := startRing(t, processes)
@@ -27,8 +27,7 @@ func TestCountersSurviveKills(t *testing.T) {
 	for i, d := range ring {
 		addrs[i] = d.listen
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testSeed(t)
 	var acked, unknown, refused [counters]atomic.Int64
 	var numbers sync.Map // that were acknowledged
 	ctx, stop := context.WithCancel(t.Context())

@@ -3,7 +3,6 @@ package e2e
 import (
 	"bufio"
 	"bytes"
-	cryptorand "crypto/rand"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -89,7 +88,7 @@ func writeTSV(t *testing.T, pairs map[string]string) string {
 func randomFile(t *testing.T, size int) string {
 	t.Helper()
 	data := make([]byte, size)
-	if _, err := cryptorand.Read(data); err != nil {
+	if _, err := rand.NewChaCha8([32]byte{}).Read(data); err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "random")

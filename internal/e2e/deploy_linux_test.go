@@ -26,7 +26,7 @@ type container struct {
 
 // TestDeployKubernetes starts a ring with the very arguments of deploy/kubernetes/chord.
 func TestDeployKubernetes(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	const domain = "chord.default.svc.cluster.local."
 	names := make(dnstest.Records)
 	pods := podsOfKubernetes(t, domain)
@@ -38,7 +38,7 @@ func TestDeployKubernetes(t *testing.T) {
 
 // TestDeployCompose does so with those of deploy/compose.
 func TestDeployCompose(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	startContainers(t, servicesOfCompose(t), make(dnstest.Records), "options ndots:0\n")
 }
 

@@ -15,7 +15,7 @@ import (
 // TestFullDisk fills a real file system: writes are refused with a clear error, reads go on, and when there is room
 // again, so do writes, without a restart.
 func TestFullDisk(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	if os.Geteuid() != 0 {
 		t.Skip("mounting a file system needs root")
 	}

@@ -1,8 +1,9 @@
-// Package e2e tests the programs as a user meets them: real chordd processes on loopback, with disks, killed by
-// SIGKILL, spoken to through the chord command line. It holds tests only. `go test -short` leaves out those that start
-// processes.
+// Package e2e tests the programs as users run them: real chordd servers with disks on loopback, killed with SIGKILL, and
+// accessed through the chord command, the Go client, and the Redis and memcached protocols. It contains only tests.
 //
-// The binaries are built without the race detector whatever the tests are built with: it is the programs that are on
-// trial here, at the speed at which they run. So it has nothing to see, and its run is not worth the minutes; only in
-// full the soak has programs that are built with it.
+// A few tests run in the quick tier. The rest need CHORD_FULL=1 (see package testtier) and -timeout 20m. With -short,
+// no test starts a server.
+//
+// The programs are built without the race detector, so that they run at their real speed, and -race therefore skips
+// these tests. The exception is TestSoak with CHORD_LONG=1 and -race, which builds chordd with the detector.
 package e2e

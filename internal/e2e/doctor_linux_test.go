@@ -15,7 +15,7 @@ import (
 // TestDoctor stops one of five processes, each time in another way: soon the page and chord doctor say so in the same
 // words, with the same command to copy, and that brings it back.
 func TestDoctor(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel()
 	ring := startRing(t, 5)
 	waitSettled(t, ring...) // or some keys have two copies, and both are needed

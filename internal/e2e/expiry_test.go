@@ -17,7 +17,7 @@ import (
 // TestKeysExpire: keys expire at all processes, also at one that was killed before and has older values of them, and
 // their values leave the stores.
 func TestKeysExpire(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	const keys = 100
 	ring := startRing(t, 4, "--vnodes", "2", "--gossip", "off")
@@ -91,7 +91,7 @@ func TestKeysExpire(t *testing.T) {
 
 // TestExpiryIsExported: the commands set and show when a key expires, an export keeps it, and an import sets it again.
 func TestExpiryIsExported(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel()
 	ring := startRing(t, 3, "--vnodes", "2")
 	waitSettled(t, ring...)

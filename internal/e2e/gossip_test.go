@@ -39,7 +39,7 @@ func observe(t *testing.T, ring []*chordd) []observer {
 }
 
 func (o observer) status(t *testing.T) (*chordv1.StatusResponse, error) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience(time.Second))
 	defer cancel()
 	return o.admin.Status(ctx, &chordv1.StatusRequest{})
 }
@@ -99,7 +99,7 @@ func waitFor(t *testing.T, limit time.Duration, what string, all []observer, che
 // TestCrashIsNoticed kills processes of a ring of twenty by SIGKILL and measures, at default settings, how soon each is
 // gone from every successor list, and when all have heard by gossip.
 func TestCrashIsNoticed(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	ring := startRing(t, 20)
 	all := observe(t, ring)
 	waitFor(t, gossipTime, "known to all by gossip", all, func(o observer) error { return o.gossips(t, 20) })
@@ -121,14 +121,14 @@ func TestCrashIsNoticed(t *testing.T) {
 // TestStoppedProcessComesBack stops a process for 20 s, as a machine that hangs does: the others go on without it; when
 // it runs again it is back in its place, and nothing is lost.
 func TestStoppedProcessComesBack(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	want := packageList(5, 2000)
 	ring := startRing(t, 5, "--vnodes", "4")
 	all := observe(t, ring)
 	waitFor(t, gossipTime, "known to all by gossip", all, func(o observer) error { return o.gossips(t, 5) })
 	importAll(t, ring[0], want)
-	before := placesOf(t, ring)
+	before := nodesOf(t, ring)
 
 	over := time.After(20 * time.Second)
 	hung := all[2]
@@ -146,13 +146,13 @@ func TestStoppedProcessComesBack(t *testing.T) {
 	waitFor(t, gossipTime, "alive by gossip", all, func(o observer) error { return o.gossips(t, 5) })
 	waitHeld(t, ring, want)
 	checkExport(t, hung.chordd, want)
-	if after := placesOf(t, ring); after != before {
+	if after := nodesOf(t, ring); after != before {
 		t.Errorf("the ring is\n%s, want\n%s", after, before)
 	}
 }
 
-// placesOf returns all nodes of a ring, clockwise, with their addresses.
-func placesOf(t *testing.T, ring []*chordd) string {
+// nodesOf returns all nodes of a ring, clockwise, with their addresses.
+func nodesOf(t *testing.T, ring []*chordd) string {
 	t.Helper()
 	c, err := take(t.Context(), ring)
 	if err != nil {
@@ -168,7 +168,7 @@ func placesOf(t *testing.T, ring []*chordd) string {
 // TestNewAddress kills a process and starts it at once under other addresses: gossip takes it back, and so does the
 // ring.
 func TestNewAddress(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	want := packageList(6, 500)
 	ring := startRing(t, 4, "--vnodes", "4")
@@ -195,7 +195,7 @@ var oldSelfDead = regexp.MustCompile(`(?m)^chord_gossip_events_total\{event="dea
 
 // TestWithoutGossip: the ring is as correct without gossip, and with a member that has none.
 func TestWithoutGossip(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	want := packageList(7, 500)
 	for _, gossiping := range []int{0, 2} {

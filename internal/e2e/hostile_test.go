@@ -1,8 +1,8 @@
 package e2e
 
 import (
-	"crypto/rand"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -15,13 +15,13 @@ import (
 
 // TestGarbageAtThePort sends random bytes and the beginnings of real conversations to a process that is serving.
 func TestGarbageAtThePort(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel()
 	d := startRing(t, 3, "--vnodes", "2")[0]
 	const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 	const settings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 	random := make([]byte, 64<<10)
-	if _, err := rand.Read(random); err != nil {
+	if _, err := rand.NewChaCha8([32]byte{}).Read(random); err != nil {
 		t.Fatal(err)
 	}
 	for i, garbage := range []string{
@@ -55,14 +55,14 @@ func TestGarbageAtThePort(t *testing.T) {
 
 // TestNotAChordd points the command line and a joining process at a web server.
 func TestNotAChordd(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel()
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
 	addr := strings.TrimPrefix(web.URL, "http://")
 
 	out := chord(t, "get", "hello", "--server", addr, "--timeout", "2s")
-	if out.code != 5 || !strings.Contains(out.stderr, addr) || !strings.Contains(out.stderr, "not as a chordd") {
+	if out.code != 5 || !strings.Contains(out.stderr, addr) || !strings.Contains(out.stderr, "is not a chordd") {
 		t.Errorf("get from a web server: exit code %d, %q; want 5 and that it is no chordd", out.code, out.stderr)
 	}
 
@@ -87,7 +87,7 @@ func TestNotAChordd(t *testing.T) {
 
 // TestDeadServer: nobody listens there.
 func TestDeadServer(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel()
 	addr := freeport.Take(t)
 	out := chord(t, "put", "hello", "world", "--server", addr, "--timeout", "2s")
@@ -102,7 +102,7 @@ func TestDeadServer(t *testing.T) {
 
 // TestForeignCluster: a process never joins, nor talks to, a ring that it does not belong to.
 func TestForeignCluster(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel()
 	one := startRing(t, 1, "--replicas", "1", "--write-quorum", "1", "--read-quorum", "1")[0]
 	other := startRing(t, 1, "--replicas", "1", "--write-quorum", "1", "--read-quorum", "1")[0]

@@ -38,7 +38,8 @@ func importAll(t *testing.T, server *chordd, pairs map[string]string) {
 
 // TestWholeRingRestarts kills every process at once and starts all again: acknowledged is on disk.
 func TestWholeRingRestarts(t *testing.T) {
-	needPrograms(t)
+	quickTier(t)
+	t.Parallel()
 	want := packageList(2, 5000)
 	ring := startRing(t, 3, "--vnodes", "4")
 	importAll(t, ring[0], want)
@@ -56,7 +57,7 @@ func TestWholeRingRestarts(t *testing.T) {
 // TestRollingRestart stops the processes one after the other, each when the ring has settled, as an upgrade does: all
 // the time every key can be read, and in the end each is where it was.
 func TestRollingRestart(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	want := packageList(3, 2000)
 	ring := startRing(t, 4, "--vnodes", "4")
@@ -104,7 +105,7 @@ var settledMetric = regexp.MustCompile(`(?m)^chord_node_settled\{node="([0-9a-f]
 // TestLeaveOnStop: with --leave-on-stop, SIGTERM hands over before the process ends, so that nothing has to be repaired
 // afterwards.
 func TestLeaveOnStop(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel()
 	want := packageList(4, 2000)
 	ring := startRing(t, 4, "--vnodes", "4", "--leave-on-stop")
@@ -126,7 +127,7 @@ func TestLeaveOnStop(t *testing.T) {
 // TestLargeAndStrangeKeys: keys are bytes. NUL and invalid UTF-8 work, and what breaks a limit is refused with exit
 // code 2.
 func TestLargeAndStrangeKeys(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	ring := startRing(t, 1, "--replicas", "1", "--write-quorum", "1", "--read-quorum", "1")
 	server := ring[0].listen
 	for _, hex := range []string{"00", "ff00fe", strings.Repeat("61", 1024)} {

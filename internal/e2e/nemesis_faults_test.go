@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -38,15 +37,12 @@ var faults = []nemesis{
 
 // TestNemesesOfTheMachine is TestNemeses for clocks that jump by an hour and disks that are slow or fail.
 func TestNemesesOfTheMachine(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	program, err := faulty()
 	if err != nil {
 		t.Fatal(err)
 	}
-	seed := *nemesisSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := testSeed(t)
 	for run := range uint64(*nemesisRuns) {
 		for _, n := range faults {
 			t.Run(fmt.Sprintf("%s/%d", n.name, seed+run), func(t *testing.T) {

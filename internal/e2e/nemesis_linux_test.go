@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -32,11 +31,8 @@ var cuttings = []cutting{
 
 // TestNemesesOfTheNetwork is TestNemeses for cuts of the network between hosts, with clients on all sides.
 func TestNemesesOfTheNetwork(t *testing.T) {
-	needPrograms(t)
-	seed := *nemesisSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	fullTier(t)
+	seed := testSeed(t)
 	for run := range uint64(*nemesisRuns) {
 		for _, c := range cuttings {
 			t.Run(fmt.Sprintf("%s/%d", c.name, seed+run), func(t *testing.T) {
@@ -109,14 +105,11 @@ func (n *network) hold(e *engagement, cuts []direction) {
 
 // TestNemesisFullDisk is TestNemeses with one process on a file system that another program fills, and frees again.
 func TestNemesisFullDisk(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	if os.Geteuid() != 0 {
 		t.Skip("mounting a file system needs root")
 	}
-	seed := *nemesisSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	seed := testSeed(t)
 	for run := range uint64(*nemesisRuns) {
 		t.Run(fmt.Sprint(seed+run), func(t *testing.T) {
 			dir := t.TempDir()

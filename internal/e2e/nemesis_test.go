@@ -11,10 +11,7 @@ import (
 	"time"
 )
 
-var (
-	nemesisRuns = flag.Int("nemesis.runs", 1, "how often each nemesis has its way")
-	nemesisSeed = flag.Uint64("nemesis.seed", 0, "of the first run, to repeat it; 0: a random one")
-)
+var nemesisRuns = flag.Int("nemesis.runs", 1, "number of runs of each nemesis, with consecutive seeds")
 
 // nemesis is something bad that happens to a ring of five processes while eight clients use it.
 type nemesis struct {
@@ -60,11 +57,8 @@ var nemeses = []nemesis{
 // TestNemeses has each nemesis attack a ring, -nemesis.runs times. Afterwards no write that was acknowledged is lost,
 // no delete is undone, no increment is lost or counts twice, and registers are linearizable.
 func TestNemeses(t *testing.T) {
-	needPrograms(t)
-	seed := *nemesisSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+	fullTier(t)
+	seed := testSeed(t)
 	for run := range uint64(*nemesisRuns) {
 		for _, n := range nemeses {
 			t.Run(fmt.Sprintf("%s/%d", n.name, seed+run), func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // TestOtherMachine operates two processes from the machine of the first, each of which has its admin listener on
 // loopback, as is the default: what is asked of the other one is done by that.
 func TestOtherMachine(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	h := newHosts(t, 2)
 	ring := make([]*chordd, 2)
 	for i := range ring {

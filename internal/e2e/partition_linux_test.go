@@ -21,7 +21,7 @@ import (
 // with the same counters. Each counter goes on on one side, that which has most of its copies, and on no other. Within
 // half a minute of healing there is one ring, and each counter has all that was acknowledged.
 func TestPartition(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	const few, n = 7, 20
 	h := newHosts(t, n)
 	processes := make([]*chordd, n)
@@ -134,11 +134,11 @@ func count(t *testing.T, servers []*chordd) *counting {
 	ctx, cancel := context.WithCancel(t.Context())
 	c := &counting{server: servers[0].listen, client: client}
 	var tasks sync.WaitGroup
-	const together = 12
-	for first := range together {
+	const clients = 12
+	for first := range clients {
 		tasks.Go(func() {
 			for ctx.Err() == nil {
-				for k := first; k < counted; k += together {
+				for k := first; k < counted; k += clients {
 					c.increment(k)
 				}
 			}

@@ -33,6 +33,8 @@ type chordd struct {
 	args   []string // besides the addresses and the data directory
 	log    string   // file with everything that it ever printed
 
+	resp, memcached string // addresses of the frontends, after enableFrontends
+
 	temporary string // directory for what does not stay
 	doubtful  bool   // its ring is made to give wrong answers
 
@@ -51,9 +53,6 @@ type chordd struct {
 // newChordd prepares a process in a directory of its own; nothing is started yet.
 func newChordd(t *testing.T, name string, args ...string) *chordd {
 	t.Helper()
-	if end, ok := t.Deadline(); ok && time.Until(end) < 90*time.Second { // a slow machine: these tests take minutes
-		t.Skip("the time of -timeout is nearly over")
-	}
 	dir := t.TempDir()
 	d := &chordd{
 		t: t, name: name, listen: freeport.Take(t), admin: freeport.Take(t),
@@ -137,6 +136,7 @@ func (d *chordd) terminate(limit time.Duration) int {
 // wait waits for the process to end and returns its exit code.
 func (d *chordd) wait(limit time.Duration) int {
 	d.t.Helper()
+	limit = patience(limit)
 	select {
 	case <-d.exited:
 	case <-time.After(limit):
@@ -160,7 +160,7 @@ func (d *chordd) get(path string) (string, error) {
 		DisableKeepAlives: true,
 		DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return d.dial(ctx, addr) },
 	}
-	client := http.Client{Timeout: time.Second, Transport: transport}
+	client := http.Client{Timeout: patience(2 * time.Second), Transport: transport}
 	resp, err := client.Get("http://" + d.admin + path)
 	if err != nil {
 		return "", err

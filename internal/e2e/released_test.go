@@ -14,8 +14,12 @@ import (
 	"time"
 )
 
-// The archives in testdata are data directories and backups that earlier versions have made, and what these exported
-// from them: format4 is by the first release, commit 133ab21.
+// The archives in testdata contain data directories or backups that a release wrote, and that release's export of the
+// same data (want.jsonl). Their servers listened on 127.0.0.1:28300, :28310 and :28320.
+//
+//	format4*.tar.gz             commit 133ab21
+//	format6-ring.tar.gz         commit 8c8b22b
+//	format6-collections.tar.gz  commit a0ab3395
 
 func unpack(t *testing.T, archive string) (dir string) {
 	t.Helper()
@@ -52,7 +56,7 @@ func sortedLines(text []byte) []string { return slices.Sorted(strings.Lines(stri
 // TestReleasedDataOpens: what the first release has stored, killed in the middle, is there whole: values, counters and
 // appended ones, keys that expire, what was deleted, the blocks of a large value.
 func TestReleasedDataOpens(t *testing.T) {
-	needPrograms(t)
+	quickTier(t)
 	t.Parallel() // most of the time is waiting
 	dir := unpack(t, "format4.tar.gz")
 	d := newChordd(t, "released", "--vnodes", "2", "--gossip", "off", "--replicas", "1", "--write-quorum", "1", "--read-quorum", "1")
@@ -69,7 +73,7 @@ func TestReleasedDataOpens(t *testing.T) {
 // anew when all are there, and not before. Until then their directories are as they were, and each says whom it misses.
 // One that is killed on the way, and started again, is no obstacle.
 func TestReleasedRing(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	dir := unpack(t, "format4-ring.tar.gz")
 	ring := make([]*chordd, 3)
@@ -94,7 +98,7 @@ func TestReleasedRing(t *testing.T) {
 		}
 	}
 	ring[0].start()
-	time.Sleep(time.Duration(time.Now().UnixNano() % int64(2*time.Second)))
+	time.Sleep(time.Duration(testSeed(t) % uint64(2*time.Second)))
 	ring[1].kill()
 	ring[1].start()
 	waitReady(t, ring...)
@@ -102,16 +106,14 @@ func TestReleasedRing(t *testing.T) {
 	checkReleased(t, dir, ring[1])
 }
 
-// TestFormat6Ring: the three processes of a ring whose data have format 6, as commit 8c8b22b has left them, are that
-// ring again, though at other addresses, with all that it had.
-func TestFormat6Ring(t *testing.T) {
-	needPrograms(t)
-	t.Parallel() // most of the time is waiting
-	dir := unpack(t, "format6-ring.tar.gz")
+// startArchivedRing starts the three servers whose data directories are in dir, at new addresses.
+func startArchivedRing(t *testing.T, dir string) []*chordd {
+	t.Helper()
 	ring := make([]*chordd, 3)
 	for i := range ring {
-		ring[i] = newChordd(t, fmt.Sprint("process ", i), "--vnodes", "2")
+		ring[i] = newChordd(t, fmt.Sprint("server ", i), "--vnodes", "2")
 		ring[i].data = filepath.Join(dir, fmt.Sprint(i))
+		ring[i].enableFrontends()
 	}
 	for _, d := range ring {
 		moveTo(t, d.data, ring)
@@ -119,13 +121,59 @@ func TestFormat6Ring(t *testing.T) {
 	}
 	waitReady(t, ring...)
 	waitSettled(t, ring...)
+	return ring
+}
+
+// TestFormat6Ring checks that the data directories of commit 8c8b22b form their ring again, with all of its data.
+func TestFormat6Ring(t *testing.T) {
+	quickTier(t)
+	t.Parallel()
+	dir := unpack(t, "format6-ring.tar.gz")
+	checkReleased(t, dir, startArchivedRing(t, dir)[1])
+}
+
+// TestReleasedCollections opens the data directories of commit a0ab3395, whose servers were killed. They contain a small
+// and a paged collection of each type. The paged ones must be complete and accept changes.
+func TestReleasedCollections(t *testing.T) {
+	quickTier(t)
+	t.Parallel()
+	dir := unpack(t, "format6-collections.tar.gz")
+	ring := startArchivedRing(t, dir)
 	checkReleased(t, dir, ring[1])
+
+	// Each paged collection was filled with elements 0 to 3999, and then lost elements 1000 to 1499.
+	for i, c := range [][2]string{
+		{"HLEN paged:hash", ":3500"},
+		{"HGET paged:hash field-2500", "value-2500"},
+		{"HEXISTS paged:hash field-1200", ":0"},
+		{"HSET paged:hash field-1200 again", ":1"},
+		{"HLEN paged:hash", ":3501"},
+		{"LINDEX paged:list 1000", "element-1500"},
+		{"LPOP paged:list", "element-0000"},
+		{"RPUSH paged:list last", ":3500"},
+		{"SISMEMBER paged:set member-3999", ":1"},
+		{"SREM paged:set member-0007 member-1200", ":1"},
+		{"SCARD paged:set", ":3499"},
+		{"ZRANK paged:zset member-2000", ":1500"},
+		{"ZREMRANGEBYSCORE paged:zset 0 2999", ":2500"},
+		{"ZSCORE paged:zset member-3000", "3000"},
+		{"HGET {order}:items book", "2"},
+		{"EXPIRETIME expiring", ":4102444800"},
+		{"EXISTS deleted", ":0"},
+	} {
+		if got, err := ring[i%len(ring)].redis(c[0]); err != nil || got != c[1] {
+			t.Errorf("%s = %q, %v; want %q", c[0], got, err, c[1])
+		}
+	}
+	if got, err := ring[0].redis("SELECT 3", "GET elsewhere"); err != nil || got != "database-3" {
+		t.Errorf("GET in database 3 = %q, %v; want database-3", got, err)
+	}
 }
 
 // TestReleasedBackup: what the first release has backed up, of all processes of a ring, becomes a ring again, and what
 // it has exported is imported.
 func TestReleasedBackup(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	dir := unpack(t, "format4-backup.tar.gz")
 	ring := make([]*chordd, 3)

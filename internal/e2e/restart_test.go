@@ -9,17 +9,19 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // TestRestartOfOneOfFive has one of five processes restart, after SIGTERM and after SIGKILL, while a thousandth more is
 // written. What reaches its disk when it is back is what it missed: less than 2 % of what it holds. Without --grace, or
 // if it is away for longer than others wait, these make the copies that are missing, each once, and nothing else is
-// moved; else nothing but what was missed. In full: a million keys, and restarts that take 5 s and a minute.
+// moved; else nothing but what was missed. With CHORD_LONG=1: a million keys, and restarts that take 5 s and a minute.
 func TestRestartOfOneOfFive(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	for _, grace := range []string{"0s", "10m"} {
 		t.Run("grace "+grace, func(t *testing.T) {
-			if !long {
+			if !testtier.Long() {
 				t.Parallel() // most of the time is waiting
 			}
 			restartOneOfFive(t, grace)
@@ -29,7 +31,7 @@ func TestRestartOfOneOfFive(t *testing.T) {
 
 func restartOneOfFive(t *testing.T, grace string) {
 	keys, absences := 20_000, []time.Duration{0}
-	if long {
+	if testtier.Long() {
 		keys, absences = 1_000_000, []time.Duration{0, 5 * time.Second, time.Minute}
 	}
 	ring := startRing(t, 5, "--grace", grace)
@@ -43,7 +45,7 @@ func restartOneOfFive(t *testing.T, grace string) {
 			t.Errorf("exit code %d", code)
 		}
 	}
-	others := rand.Perm(len(ring) - 1) // each once: who is away again soon has been missed since the first time
+	others := rand.New(rand.NewPCG(testSeed(t), 0)).Perm(len(ring) - 1) // each once, or its grace period would run on
 	for _, absence := range absences {
 		for i, r := range []restart{{signal: "SIGTERM", stop: terminate}, {signal: "SIGKILL", stop: (*chordd).kill}} {
 			t.Run(fmt.Sprintf("%s for %v", r.signal, absence), func(t *testing.T) {
@@ -59,7 +61,7 @@ func restartOneOfFive(t *testing.T, grace string) {
 // TestLostDisk has one of five processes start with an empty disk, and killed while it copies its share. When it is
 // back it copies the rest, and brings nothing back that was deleted or replaced meanwhile.
 func TestLostDisk(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	ring := startRing(t, 5, "--grace", "1s")
 	want := numbered("key", 20_000)
@@ -150,9 +152,6 @@ func (r *restart) check(t *testing.T, ring []*chordd, d *chordd, keys int) {
 	waitRecords(t, ring, replicas*keys)
 	after := figuresOf(t, ring)
 
-	if disturbed(d, printed) {
-		t.Skip("the run is invalid: another process did not answer in time either, and was taken for dead")
-	}
 	const each = len("key-0000000") + len("value 0000000") + 64 // bytes of a record as repair counts them
 	holds := before[d]["chord_store_records"] * float64(each)
 	moved := func(f figures) float64 {
@@ -168,25 +167,32 @@ func (r *restart) check(t *testing.T, ring []*chordd, d *chordd, keys int) {
 	}
 	disk := after[d]["chord_store_log_input_bytes_total"]
 	t.Logf("%s, which holds %.0f bytes, wrote %s to its log since; all together moved %s", d.name, holds, share(disk), share(all))
-	const deeds = 40 << 10 // about the 24 stretches or so that it keeps, however many records they have
-	if disk > holds/50+deeds {
-		t.Errorf("%s wrote %s, want at most 2 %% besides its deeds", d.name, share(disk))
+	const promises = 40 << 10 // for the about 24 key ranges that it replicates, however many records they contain
+	// On a busy machine, a healthy server can be suspected too. Its records may then move away and back.
+	var excused float64
+	for _, o := range ring {
+		if o != d && suspected(o, printed) {
+			t.Logf("%s was suspected although it was running", o.name)
+			excused += 2 * (before[o]["chord_store_records"]*float64(each) + promises)
+		}
+	}
+	if disk > holds/50+promises+excused {
+		t.Errorf("%s wrote %s, want at most 2%% besides its promises", d.name, share(disk))
 	}
 	most := 1.05                         // of what it holds
 	if r.waits && away < 3*time.Second { // for which others wait at least, however little there is to copy
 		most = 0.02
 	}
-	if all > holds*most {
+	if all > holds*most+excused {
 		t.Errorf("%s were moved, want %g of what %s holds at most: it was away for %v", share(all), most, d.name, away)
 	}
 }
 
-// disturbed reports whether some process has taken one that was there for dead, since its log had so many bytes: then
-// records were moved for that too.
-func disturbed(d *chordd, since map[*chordd]int) bool {
+// suspected reports whether any server has logged, after the given offset in its log, that d does not respond.
+func suspected(d *chordd, since map[*chordd]int) bool {
 	for o, n := range since {
 		for line := range strings.Lines(o.printed()[n:]) {
-			if strings.Contains(line, "peer does not answer") && !strings.Contains(line, `"peer":"`+d.listen) {
+			if strings.Contains(line, "peer does not answer") && strings.Contains(line, `"peer":"`+d.listen) {
 				return true
 			}
 		}

@@ -9,15 +9,17 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // TestRingKeepsData is the life of a small cluster: five processes, an import during which two of them are killed,
 // their return, a sixth process, and one that leaves, and is let in again. After each step every acknowledged key has
-// its value, and is on exactly the processes where it belongs. In full: 100,000 keys.
+// its value, and is on exactly the processes where it belongs. With CHORD_LONG=1: 100,000 keys.
 func TestRingKeepsData(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	keys := 40_000
-	if long {
+	if testtier.Long() {
 		keys = 100_000
 	}
 	want := installable(keys / 2)
@@ -162,6 +164,7 @@ func (run *importRun) waitOrEnd(d time.Duration) (ended bool) {
 // succeed waits until the import has ended without a failed line.
 func (run *importRun) succeed(t *testing.T, limit time.Duration) {
 	t.Helper()
+	limit = patience(limit)
 	select {
 	case <-run.ended:
 	case <-time.After(limit):

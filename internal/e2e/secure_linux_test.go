@@ -20,11 +20,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestTwoCommands types the commands of docs/operations.md: the first one on a machine, and what that prints on others.
+// TestTwoCommands types the commands of docs/deployment.md: the first one on a machine, and what that prints on others.
 // Then clients read and write, from one more machine, by the port of nodes and by those of Redis and memcached, and
 // nobody in between sees a key, a value or a token.
 func TestTwoCommands(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	h := newHosts(t, 4)
 	const key, value, control = "app/treasure", "marked with an X", "anybody may read this"
 	screen := openTerminal(t)

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -156,7 +155,7 @@ func (r *residents) batches(ctx context.Context, n int) error {
 
 // large stores a file in blocks, reads it, and deletes it.
 func (r *residents) large(ctx context.Context, n int) error {
-	content := bytes.Repeat(sha256.New().Sum(fmt.Append(nil, n, rand.Uint64())), 20<<10) // about a MiB
+	content := bytes.Repeat(sha256.New().Sum(fmt.Append(nil, n)), 20<<10) // about a MiB
 	file, back, key := filepath.Join(r.dir, "large"), filepath.Join(r.dir, "back"), fmt.Sprint("large-", n%2)
 	if err := os.WriteFile(file, content, 0o644); err != nil {
 		return err

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // racy is chordd with the race detector.
@@ -43,22 +44,21 @@ const staying = 2
 
 // TestSoak uses a ring in all ways at once while processes are killed, restarted, leave and join. Between the rounds
 // all is quiet, and the processes that were there all the time have no more goroutines, open files and live memory than
-// after the first round. What is read is right, and no process reports anything that should not be. In full: ten
+// after the first round. What is read is right, and no process reports anything that should not be. With CHORD_LONG=1: ten
 // minutes, and with -race the processes have the race detector too, which takes a machine that does nothing else.
 func TestSoak(t *testing.T) {
-	needPrograms(t)
-	seed, rounds, round := rand.Uint64(), 2, 6*time.Second
+	fullTier(t)
+	seed, rounds, round := testSeed(t), 2, 6*time.Second
 	program := ""
-	if long {
+	if testtier.Long() {
 		rounds, round = 5, 2*time.Minute
 	}
-	if long && raced.Enabled {
+	if testtier.Long() && raced.Enabled {
 		var err error
 		if program, err = racy(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	t.Logf("seed %d", seed)
 	s := &soak{t: t, rng: rand.New(rand.NewPCG(seed, 0)), program: program}
 	for i := range 5 {
 		s.ring = append(s.ring, s.newChordd(fmt.Sprint("process ", i)))
@@ -129,7 +129,7 @@ func (s *soak) disturb(until time.Time) {
 // stop ends a process in order.
 func (s *soak) stop(d *chordd) {
 	s.t.Helper()
-	s.checkExit(d, d.terminate(patience(20*time.Second)))
+	s.checkExit(d, d.terminate(20*time.Second))
 }
 
 // leave has a process leave the ring. With the race detector on a machine that does other things too, that can take
@@ -139,8 +139,8 @@ func (s *soak) leave(d *chordd) {
 	out := chord(s.t, "leave", "--server", d.listen, "--yes")
 	switch {
 	case out.code == 0:
-		s.checkExit(d, d.wait(patience(20*time.Second)))
-	case long && out.code == 6:
+		s.checkExit(d, d.wait(20*time.Second))
+	case testtier.Long() && out.code == 6:
 		s.t.Logf("%s is killed while it leaves: %s", d.name, out.stderr)
 		d.kill()
 	default:
@@ -204,16 +204,16 @@ func (f footprint) String() string {
 	return fmt.Sprintf("%d goroutines, %d open files, %d MiB of live heap, %d MiB resident", f.goroutines, f.files, f.heap, f.memory)
 }
 
-// roomOfStore is what a store may take for its cache and its memtables, in MiB: they fill slowly.
-const roomOfStore = 64 + 4*32
+// storeMiB is what a store may take for its cache and its memtables, in MiB: they fill slowly.
+const storeMiB = 64 + 4*32
 
-// room returns how much more live heap, and resident memory, a process may have because its store fills. With the race
+// storeAllowance returns how much more live heap, and resident memory, a process may have because its store fills. With the race
 // detector the store is in the heap, and what is touched has a shadow of eight times its size.
-func room() (heap, memory int) {
-	if long {
-		return roomOfStore, 9 * roomOfStore
+func storeAllowance() (heap, memory int) {
+	if testtier.Long() {
+		return storeMiB, 9 * storeMiB
 	}
-	return 0, roomOfStore
+	return 0, storeMiB
 }
 
 // perConnection is how many goroutines come with a connection, which is an open file too: with each, as many more may
@@ -222,7 +222,7 @@ const perConnection = 10
 
 // exceeds returns an error if a footprint is more than it was.
 func (f footprint) exceeds(was footprint) error {
-	heap, memory := room()
+	heap, memory := storeAllowance()
 	goroutines := 10 + perConnection*max(0, f.files-was.files)
 	if f.goroutines > was.goroutines+goroutines || f.files > was.files+10 || f.heap > was.heap+was.heap/4+8+heap || f.memory > was.memory+was.memory/4+memory {
 		return fmt.Errorf("%v, want no more than %v, about\n%s", f, was, f.stacks)
@@ -318,7 +318,7 @@ func (d *chordd) goroutines() (n int, stacks string, err error) {
 	return n, strings.Join(kinds[:min(5, len(kinds))], "\n\n"), nil
 }
 
-// idleTask is the stack of a goroutine of node.Live that waits for a task.
-var idleTask = regexp.MustCompile(`(?m)\A\d+ @ .*\n#\s+\S+\s+github\.com/chordkv/chord/node\.\(\*Live\)\.work`)
+// idleTask is the stack of a goroutine of live.Runtime that waits for a task.
+var idleTask = regexp.MustCompile(`(?m)\A\d+ @ .*\n#\s+\S+\s+github\.com/chordkv/chord/internal/live\.\(\*Runtime\)\.work`)
 
 var resident = regexp.MustCompile(`(?m)^VmRSS:\s+(\d+) kB$`)

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -60,10 +59,10 @@ func (r *residents) deaf(ctx context.Context, _ int) error {
 		return err
 	}
 	defer conn.Close()
-	for range 50 {
+	for i := range 50 {
 		stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, chordv1.KVService_Get_FullMethodName)
 		if err == nil {
-			err = stream.SendMsg(&chordv1.GetRequest{Key: fmt.Appendf(nil, "batch-%d", rand.IntN(64))})
+			err = stream.SendMsg(&chordv1.GetRequest{Key: fmt.Appendf(nil, "batch-%d", i)})
 		}
 		if err != nil {
 			return trouble(err)

@@ -1,6 +1,9 @@
 package e2e
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -8,40 +11,63 @@ import (
 	"time"
 )
 
-// released is the commit whose processes serve in one ring with those of today.
-const released = "8c8b22b"
-
-// chorddOf builds the chordd of a commit. A test that needs it is skipped where the checkout has no history, as that of
-// an archive or a shallow clone.
+// chorddOf builds the chordd of a commit. It skips the test in a checkout without history, such as a shallow clone.
 func chorddOf(t *testing.T, commit string) string {
 	t.Helper()
-	dir := t.TempDir()
-	archive := filepath.Join(dir, "source.tar")
-	if out, err := exec.Command("git", "-C", filepath.Join("..", ".."), "archive", "-o", archive, commit).CombinedOutput(); err != nil {
-		t.Skipf("no commit %s here: %v\n%s", commit, err, out)
-	}
-	source := filepath.Join(dir, "source")
-	if err := os.Mkdir(source, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command("tar", "-xf", archive, "-C", source).CombinedOutput(); err != nil {
-		t.Fatalf("unpack: %v\n%s", err, out)
-	}
-	program := filepath.Join(dir, "chordd")
-	cmd := exec.Command("go", "build", "-race=false", "-o", program, "./cmd/chordd")
-	cmd.Dir = source
+	program := filepath.Join(t.TempDir(), "chordd")
+	cmd := exec.Command("go", "build", "-race=false", "-buildvcs=false", "-o", program, "./cmd/chordd")
+	cmd.Dir = sourceOf(t, commit)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build the chordd of %s: %v\n%s", commit, err, out)
 	}
 	return program
 }
 
-// TestUpgradeAndBack replaces the processes of a ring of the released version one by one by those of today, and then by
-// released ones again, while clients read and write: no answer is wrong, and nothing is lost.
+// sourceOf returns a directory with the source of a commit. The directory is the same in every run, because Go's build
+// cache is keyed by it.
+func sourceOf(t *testing.T, commit string) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = t.TempDir()
+	}
+	source := filepath.Join(cache, "chord-test", commit)
+	if _, err := os.Stat(source); err == nil {
+		return source
+	}
+	archive := filepath.Join(t.TempDir(), "source.tar")
+	if out, err := exec.Command("git", "-C", filepath.Join("..", ".."), "archive", "-o", archive, commit).CombinedOutput(); err != nil {
+		t.Skipf("this checkout lacks commit %s: %v\n%s", commit, err, out)
+	}
+	// Unpack under another name, so that an interrupted or concurrent run never sees half a tree.
+	partial := fmt.Sprint(source, ".", os.Getpid())
+	if err := os.MkdirAll(partial, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(partial)
+	if out, err := exec.Command("tar", "-xf", archive, "-C", partial).CombinedOutput(); err != nil {
+		t.Fatalf("unpack: %v\n%s", err, out)
+	}
+	if err := os.Rename(partial, source); err != nil && !errors.Is(err, fs.ErrExist) {
+		t.Fatal(err)
+	}
+	return source
+}
+
+// TestUpgradeAndBack upgrades a ring of each release that shares today's protocol, one server at a time, and then
+// downgrades it. Clients read and write throughout: no response may be wrong, and no write may be lost.
 func TestUpgradeAndBack(t *testing.T) {
-	needPrograms(t)
-	t.Parallel() // most of the time is waiting
-	was := chorddOf(t, released)
+	fullTier(t)
+	for _, commit := range []string{"8c8b22b", "a0ab3395"} {
+		t.Run(commit, func(t *testing.T) {
+			was := chorddOf(t, commit) // before Parallel, so that the compiler does not starve other rings
+			t.Parallel()
+			upgradeAndBack(t, was)
+		})
+	}
+}
+
+func upgradeAndBack(t *testing.T, was string) {
 	ring := make([]*chordd, 3)
 	for i := range ring {
 		ring[i] = newChordd(t, []string{"first", "second", "third"}[i], "--vnodes", "4")

@@ -24,7 +24,7 @@ import (
 // another one, they come back, a sixth joins, one leaves, and a watch stands still for a time. Each watch prints, of
 // every key, versions that only grow, and in the end what the key has.
 func TestWatchOfAPrefix(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	ring := startRing(t, 5, "--vnodes", "4")
 	waitSettled(t, ring...)
 	var servers []string
@@ -66,9 +66,10 @@ func TestWatchOfAPrefix(t *testing.T) {
 	var writing sync.WaitGroup
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
+	rng := rand.New(rand.NewPCG(testSeed(t), 0))
 	writing.Go(func() {
 		for n := 0; ctx.Err() == nil; n++ {
-			op := node.Op{Kind: node.OpPut, Key: key(rand.IntN(keys / 2)), Value: fmt.Append(nil, n)} // of the other half nothing changes
+			op := node.Op{Kind: node.OpPut, Key: key(rng.IntN(keys / 2)), Value: fmt.Append(nil, n)} // of the other half nothing changes
 			if n%7 == 0 {
 				op = node.Op{Kind: node.OpDelete, Key: op.Key}
 			}
@@ -230,7 +231,7 @@ func (w *watchRun) line(text []byte) {
 func (w *watchRun) begun() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if text := w.stderr.String(); !strings.HasPrefix(text, "Changes from here on, of ") {
+	if text := w.stderr.String(); !strings.HasPrefix(text, "Now watching ") {
 		return fmt.Errorf("standard error: %q", text)
 	}
 	return nil
@@ -282,7 +283,7 @@ func (w *watchRun) check() {
 	w.t.Helper()
 	select {
 	case <-w.ended:
-	case <-time.After(10 * time.Second):
+	case <-time.After(patience(10 * time.Second)):
 		w.t.Fatal("the watch does not end")
 	}
 	if code := w.cmd.ProcessState.ExitCode(); code != 130 {

@@ -17,6 +17,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )
@@ -97,6 +98,10 @@ func startWorkload(t *testing.T, seed uint64, servers []*chordd, dial func(i int
 		w.counters[i].numbers = make(map[int64]int)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
+	pause := time.Millisecond
+	if testtier.Long() { // the checker cannot handle minutes of history at full speed
+		pause *= 10
+	}
 	var tasks sync.WaitGroup
 	for i := range workers {
 		cfg := rpc.DefaultClientConfig()
@@ -119,7 +124,7 @@ func startWorkload(t *testing.T, seed uint64, servers []*chordd, dial func(i int
 				w.quiet.RLock()
 				c.step()
 				w.quiet.RUnlock()
-				time.Sleep(patience(time.Duration(c.rng.IntN(10)) * time.Millisecond))
+				time.Sleep(time.Duration(c.rng.IntN(10)) * pause)
 			}
 		})
 	}

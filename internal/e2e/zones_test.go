@@ -9,7 +9,7 @@ import (
 // TestZoneIsLost kills both processes of one of three zones at once: every key still has two replicas, so that all of
 // it is read, at a quorum, right afterwards, and then each has three again, in both zones that are left.
 func TestZoneIsLost(t *testing.T) {
-	needPrograms(t)
+	fullTier(t)
 	t.Parallel() // most of the time is waiting
 	want := packageList(9, 3000)
 	zones := []string{"east", "west", "north"}
