@@ -1,11 +1,16 @@
-# Everything else is a go command: see CONTRIBUTING.md.
+# The stages of CI. `make ci` runs all of them, and `.ci/run --help` describes each.
+.PHONY: ci lint quick full race packages
+ci:
+	.ci/run
+lint quick full race packages:
+	.ci/run $@
 
-# All experiments of the papers in full size, into docs/data. It takes hours; after an interruption it goes on where it stopped, and
-# what is finished is run again only when the code has changed.
+# Runs the papers' experiments at full size, into docs/data. It takes hours. After an interruption it resumes, and it
+# repeats a finished experiment only if the code has changed.
 .PHONY: experiments
 experiments: bin/chordsim
 	bin/chordsim experiment --all --out docs/data
 
-# Not on every call: a program that is built in a changed tree counts as another one, and results of another one are outdated.
+# Rebuilt only when a source changes, because results are tied to the binary that produced them.
 bin/chordsim: $(wildcard $(shell git ls-files "*.go" "*.tmpl" "*.yaml" go.mod go.sum))
 	go build -o $@ ./cmd/chordsim
