@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
-# Applications made for Redis, with the clients that they bring, on a ring of three processes. Each does some hundred
-# tasks while a process is killed, and none may get lost. Those that need what Chord leaves out have to say what it is.
+# Runs Redis applications, with their own client libraries, on a ring of three servers. Each runs a few hundred tasks
+# while a server is killed, and no task may be lost. An application that needs an unsupported feature must fail with an
+# error that names the feature.
 set -euo pipefail
 
 usage() {
   cat <<'USAGE'
 usage: scripts/applications.sh [--tasks N] [--port P] [NAME ...]
 
-  --tasks N    tasks for each (default 300)
+  --tasks N    tasks per application (default 300)
   --port P     first of the 30 ports to use (default 7700)
   NAME         sidekiq, django, laravel, asynq, rq or bullmq (default: all)
 
-What is missing comes from Debian's packages, Go's module proxy and npm, into a temporary directory.
+Missing applications are installed into a temporary directory, from Debian, the Go module proxy and npm.
 USAGE
 }
 
@@ -144,14 +145,14 @@ works() {
   end chordd2 KILL
   within 60 did "$tasks" || return 1
   end worker TERM
-  echo "$1: $tasks tasks done, $(($(wc -l <"$DONE") - tasks)) of them again, in $((SECONDS - begin)) s"
+  echo "$1: $tasks tasks done, $(($(wc -l <"$DONE") - tasks)) of them twice, in $((SECONDS - begin)) s"
   start 2
 }
 
 # refuses NAME WHAT: it fails, and says what is missing.
 refuses() {
   if ! ("$1") 2>&1 | grep -q -- "$2"; then return 1; fi
-  echo "$1: does not work, and says: $2"
+  echo "$1: fails as expected, with: $2"
 }
 
 go build -C "$root" -o "$dir/" ./cmd/chordd ./cmd/chord

@@ -1,19 +1,20 @@
 #!/usr/bin/env bash
-# How fast a ring is beside what people compare it with: each line is a ratio of operations per second.
+# Compares the throughput of a ring with a baseline. Each output line has the ratio of operations per second, and the
+# throughput and p99 latency of both sides.
 #
-# A row is WHAT:OP:CLIENTS, or WHAT:OP:CLIENTS:N if each client of Redis sends N commands at once. WHAT is one of
-#   memory, pebble     the Go client (chord bench, put and get) at a ring in memory, or one that syncs writes to disk
-#   redis, memcached   the port for clients of Redis (redis-benchmark) or memcached (memcaslap), set and get, in memory
-# with the number of processes behind it, as in redis1; without one, three. Both ports are asked at the first process.
+# A row is WHAT:OP:CLIENTS, or WHAT:OP:CLIENTS:N for Redis pipelines of N commands. WHAT is one of
+#   memory, pebble     the Go client (chord bench: put, get), with the ring in memory or syncing writes to disk
+#   redis, memcached   the Redis port (redis-benchmark) or memcached port (memcaslap) of the first server: set, get
+# followed by the number of servers, as in redis1. The default is three.
 #
-# These are compared with
+# The baselines are
 #   memory             a bare gRPC echo within one process, with 64 callers
-#   pebble             one etcd, by its own load program; tools/etcd builds both
+#   pebble             one etcd member under its own load generator; tools/etcd builds both
 #   redis, memcached   one redis-server or memcached without persistence, if it is installed (memcaslap is in Debian's
 #                      libmemcached-tools)
-# and with --against COMMIT also with the build of that commit. With --tls the Go client also compares an encrypted ring
-# with the plain one. As figures of different moments cannot be compared, all servers of a row run at the same time, and
-# in each round a ring is measured directly after what it is compared with. A line has the medians over the rounds.
+# --against COMMIT adds the build of that commit as a baseline. --tls also compares an encrypted ring with the plaintext
+# one, for the Go client. A machine's speed varies over time, so all servers of a row run at once, and each round
+# measures the ring directly after its baseline. The output shows medians. memcaslap and the echo report no p99.
 set -euo pipefail
 export LC_ALL=C # decimal points
 unset CHORD_CONTEXT
@@ -77,13 +78,13 @@ printf 'key\n16 16 1\nvalue\n100 100 1\ncmd\n0 0.001\n1 0.999\n' >"$dir/memcasla
 # The sides of comparisons: rings (new, old, tls) and peers. Each process of a ring has ten ports, the first of them for
 # clients of Redis or memcached.
 declare -A ports=([new]=$port [old]=$((port + 30)) [tls]=$((port + 60)) [echo]='' [redis]=$((port + 90)) [memcached]=$((port + 91)) [etcd]=$((port + 92)))
-declare -A speed # of the sides that run, in operations per second, when each was last measured
+declare -A speed p99 # of each running side at its last measurement, in operations per second and milliseconds
 
 listens() { (: <>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
 # serve PORT COMMAND... starts a server, and waits until it listens there.
 serve() {
-  if listens "$1"; then echo "port $1 is taken: choose others by --port" >&2; exit 1; fi
+  if listens "$1"; then echo "port $1 is taken: choose other ports with --port" >&2; exit 1; fi
   "${@:2}" >"$dir/log" 2>&1 &
   pids+=($!)
   until listens "$1"; do
@@ -112,10 +113,10 @@ ring() {
   done
 }
 
-# start SIDE starts its servers, and has them work until they are as fast as they get. For a minute after a process has
-# become the owner of keys, each write there costs another message: it may have been sent to the owner before.
+# start SIDE starts its servers and warms them up. For a minute after a server becomes the owner of a key range, each
+# write costs an extra message, because it may be a retry of a write to the previous owner. $steady is when that ends.
 start() {
-  local p=${ports[$1]} warm=1 until=0
+  local p=${ports[$1]} warm=1
   case $1 in
     echo) ;;
     redis) serve "$p" redis-server --bind 127.0.0.1 --port "$p" --save '' --dir "$dir" ;;
@@ -125,13 +126,12 @@ start() {
     *)
       ring "$1"
       warm=15 # heaps grow as long on a slow machine, and that takes a sixth of the time
-      if [ "$op" != get ] && [ "$processes" -gt 1 ]; then until=$((SECONDS + 65)); fi
+      if [ "$op" != get ] && [ "$processes" -gt 1 ]; then steady=$((SECONDS + 65)); fi
       ;;
   esac
   speed[$1]=5000 # a guess, for the first second
   if [ "$op" = get ]; then measure "$1" 1 true; else measure "$1" 1; fi
   measure "$1" "$warm"
-  if [ "$SECONDS" -lt "$until" ]; then sleep $((until - SECONDS)); fi
 }
 
 fail() { tail "$dir/out" "$dir/log" >&2; echo "$row: failed: $*" >&2; exit 1; }
@@ -149,6 +149,7 @@ load() {
 measure() {
   local p=${ports[$1]} fill=${3-false} number command
   number=$(awk -v speed="${speed[$1]}" -v seconds="$2" 'BEGIN { print int(speed * seconds) + 1 }')
+  p99[$1]=0
   case $1:$what in
     echo:*)
       load "$dir/rpc.test" -test.run xxx -test.bench Gather/unary/callers=64 -test.benchtime "$2s"
@@ -163,12 +164,14 @@ measure() {
         load "${command[@]}" range '' --prefix --total "$number" # all keys: that one
       fi
       speed[$1]=$(awk '/Requests\/sec/ { n = $2 } /Error distribution/ { n = "" } END { print n }' "$dir/out")
+      p99[$1]=$(awk '$1 == "99%" { print 1000 * $3 }' "$dir/out")
       ;;
     *:redis)
       command=(redis-benchmark -h 127.0.0.1 -p "$p" -c "$clients" -d 100 -r 10000 --csv)
       if $fill; then load "${command[@]}" -t set -P 16 -n 100000; fi
       load "${command[@]}" -t "$op" -P "${at_once:-1}" -n "$number"
       speed[$1]=$(awk -F '"' 'END { print $4 }' "$dir/out")
+      p99[$1]=$(awk -F '"' 'END { print $14 }' "$dir/out")
       ;;
     *:memcached)
       load memcaslap -s "127.0.0.1:$p" -T 1 -c "$clients" -t "$2s" -w 1k -F "$dir/memcaslap-$op"
@@ -179,17 +182,21 @@ measure() {
       load "$dir/$1-bin/chord" bench "$op" --clients "$clients" --preload="$fill" --warmup 0s --duration "$2s" --no-progress -o json \
         --server "$(seq -s , -f '127.0.0.1:%.0f' $((p + 1)) 10 $((p + 10 * processes - 9)))"
       speed[$1]=$(grep -oE '"ops_per_second": ?[0-9.]+' "$dir/out" | grep -oE '[0-9.]+$')
+      p99[$1]=$(grep -oE '"p99": ?[0-9]+' "$dir/out" | awk -F : '{ print $2 / 1e6; exit }')
       ;;
   esac
-  if [ -z "${speed[$1]}" ]; then fail "$1 has refused something"; fi
+  if [ -z "${speed[$1]}" ]; then fail "$1 reported errors"; fi
 }
 
-installed() { command -v "$1" >/dev/null || { echo "$row: without $1, which is not installed" >&2; return 1; }; }
+installed() { command -v "$1" >/dev/null || { echo "$row: $1 is not installed" >&2; return 1; }; }
 
 # at QUANTILE COLUMN prints the lowest (0), the median (0.5) or the highest (1) figure of a pair.
 at() { cut -d ' ' -f "$2" "$dir/data/$pair" | sort -g | awk -v q="$1" '{ v[NR] = $1 } END { i = (NR - 1) * q + 1; print (v[int(i)] + v[int(i + 0.5)]) / 2 }'; }
 
-printf '%-18s %-5s %-9s %6s  %-14s %9s %9s\n' row ours theirs ratio range ours/s theirs/s
+# latency COLUMN prints the median p99 of one side of a pair, or "-" if its load generator reports none.
+latency() { at 0.5 "$1" | awk '{ if ($1 > 0) printf "%.1fms", $1; else printf "-" }'; }
+
+printf '%-18s %-5s %-9s %6s  %-14s %9s %9s %10s %10s\n' row ours theirs ratio range ours/s theirs/s ours-p99 theirs-p99
 for row in $rows; do
   IFS=: read -r what op clients at_once <<<"$row"
   processes=${what##*[a-z]}
@@ -198,7 +205,7 @@ for row in $rows; do
   case $what in
     memory) pairs+=(echo:new) ;;
     pebble)
-      if go -C "$root/tools/etcd" build -o "$dir/etcd/" tool; then pairs+=(etcd:new); else echo "$row: without etcd" >&2; fi
+      if go -C "$root/tools/etcd" build -o "$dir/etcd/" tool; then pairs+=(etcd:new); else echo "$row: cannot build etcd" >&2; fi
       ;;
     redis) installed redis-benchmark || continue ;;&
     memcached) installed memcaslap || continue ;;&
@@ -207,22 +214,24 @@ for row in $rows; do
   if [ -n "$against" ]; then pairs+=(old:new); fi
   if [ -n "$tls" ] && [[ $what = memory || $what = pebble ]]; then pairs+=(new:tls); fi
 
-  speed=()
+  speed=() steady=0
   mkdir "$dir/data"
   for side in ${pairs[*]//:/ }; do
     if [ -z "${speed[$side]-}" ]; then start "$side"; fi
   done
+  if [ "$SECONDS" -lt "$steady" ]; then sleep $((steady - SECONDS)); fi
   for _ in $(seq "$rounds"); do
     for pair in "${pairs[@]}"; do
       theirs=${pair%:*} ours=${pair#*:}
       measure "$theirs" "$duration"
       measure "$ours" "$duration"
-      awk -v a="${speed[$ours]}" -v b="${speed[$theirs]}" 'BEGIN { print a / b, a, b }' >>"$dir/data/$pair"
+      awk -v a="${speed[$ours]}" -v b="${speed[$theirs]}" -v p="${p99[$ours]:-0} ${p99[$theirs]:-0}" \
+        'BEGIN { print a / b, a, b, p }' >>"$dir/data/$pair"
     done
   done
   for pair in "${pairs[@]}"; do
-    printf '%-18s %-5s %-9s %6.2f  %.2f to %-6.2f %9.0f %9.0f\n' "$row" "${pair#*:}" "${pair%:*}" \
-      "$(at 0.5 1)" "$(at 0 1)" "$(at 1 1)" "$(at 0.5 2)" "$(at 0.5 3)"
+    printf '%-18s %-5s %-9s %6.2f  %.2f to %-6.2f %9.0f %9.0f %10s %10s\n' "$row" "${pair#*:}" "${pair%:*}" \
+      "$(at 0.5 1)" "$(at 0 1)" "$(at 1 1)" "$(at 0.5 2)" "$(at 0.5 3)" "$(latency 4)" "$(latency 5)"
   done
   stop
 done

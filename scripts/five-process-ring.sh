@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# A ring of five processes on this machine, with disks: import a file, kill a process meanwhile and another one later,
-# bring them back, add a sixth, let one leave, and compare what comes out with what went in after every step. It uses
-# nothing but chordd and chord, as you would by hand.
+# Runs a ring of five servers with disks on this machine. It imports a file, kills one server during the import and
+# another afterwards, restarts both, adds a sixth server, and removes one. After every step it compares an export with
+# the imported file. It uses only chordd and chord, as an operator would.
 set -euo pipefail
 
 usage() {
   cat <<'USAGE'
 usage: scripts/five-process-ring.sh [--keys N | --file FILE] [--dir DIR] [--port P] [--keep]
 
-  --keys N     import N made-up keys (default 100000)
-  --file FILE  import this file of KEY<TAB>VALUE lines instead; every key once
-  --dir DIR    where data, logs and programs go (default: a temporary directory, removed at the end)
+  --keys N     import N generated keys (default 100000)
+  --file FILE  import this file of KEY<TAB>VALUE lines instead; keys must be unique
+  --dir DIR    directory for data, logs and programs (default: a temporary directory, removed at the end)
   --port P     first of the 60 ports to use (default 7500)
   --keep       leave the ring running at the end
 USAGE
@@ -62,8 +62,8 @@ say() { printf '\n== %s\n' "$*"; }
 address() { echo "127.0.0.1:$((port + 10 * $1))"; }
 chord() { "$dir/bin/chord" --no-progress "$@"; }
 
-# start I SEED: process I, joining process SEED; "-" starts a new ring. Copies are made again two seconds after a
-# process has gone, and not after the two minutes in which it may be back, so that it can be seen.
+# start I SEED: starts server I, which joins server SEED, or creates a ring if SEED is "-". The short --grace makes
+# re-replication begin after two seconds instead of two minutes.
 start() {
   local join=()
   if [ "$2" != - ]; then join=(--join "$(address "$2")"); fi
@@ -76,7 +76,7 @@ start() {
 crash() {
   kill -9 "${pid[$1]}"
   unset "pid[$1]"
-  echo "process $1 killed"
+  echo "server $1 killed"
 }
 
 # within SECONDS WHAT COMMAND...: repeats the command until it succeeds.
@@ -85,7 +85,7 @@ within() {
   shift 2
   until "$@" >/dev/null 2>&1; do
     if [ $SECONDS -ge $until ]; then
-      echo "not in time: $what" >&2
+      echo "timed out waiting for: $what" >&2
       "$@" >&2
       return 1
     fi
@@ -96,12 +96,11 @@ within() {
 
 ready() { chord status --check -q --server "$(address "$1")"; }
 
-# copies: every key is stored on three processes, no more and no less, as the processes count their records, and none
-# that is gone has a say any more in what becomes of it: so the next may go.
+# copies: succeeds if every key has exactly three replicas and all are in sync, so that the next server may fail.
 copies() {
   local sum=0 i n
   for i in "${!pid[@]}"; do
-    chord status --server "$(address "$i")" | grep '^repair  *all copies agree' || return 1
+    chord status --server "$(address "$i")" | grep '^repair  *all replicas are in sync' || return 1
     n=$(chord status -o json --server "$(address "$i")" | grep -o '"records": *-\?[0-9]*' | grep -o -- '-\?[0-9]*$')
     sum=$((sum + n))
   done
@@ -109,12 +108,12 @@ copies() {
   [ "$sum" -eq $((3 * keys)) ]
 }
 
-# verify I: what process I exports is what was imported, every key once, and each is on three processes.
+# verify I: checks that server I exports exactly what was imported, and that every key has three replicas.
 verify() {
   chord export "$dir/out.tsv" --force --server "$(address "$1")"
   LC_ALL=C sort "$dir/out.tsv" | cmp - "$dir/want.tsv"
-  echo "export through process $1: $(wc -l <"$dir/out.tsv") keys, all right"
-  within 30 "every key on three processes" copies
+  echo "export through server $1: $(wc -l <"$dir/out.tsv") keys, all correct"
+  within 30 "every key on three servers" copies
 }
 
 say "build"
@@ -126,13 +125,13 @@ fi
 keys=$(wc -l <"$file")
 LC_ALL=C sort "$file" >"$dir/want.tsv"
 
-say "five processes"
+say "five servers"
 start 0 -
-within 20 "process 0 is ready" ready 0
+within 20 "server 0 is ready" ready 0
 for i in 1 2 3 4; do start "$i" 0; done
-for i in 1 2 3 4; do within 20 "process $i is ready" ready "$i"; done
+for i in 1 2 3 4; do within 20 "server $i is ready" ready "$i"; done
 
-say "import of $keys lines, while a process is killed"
+say "import of $keys lines, while a server is killed"
 "$dir/bin/chord" --no-progress import "$file" --server "$(address 0)" & # not the function: it is killed by its id
 import=$!
 sleep 1
@@ -141,26 +140,26 @@ wait $import
 import=
 verify 0
 
-say "another is killed"
+say "a second server is killed"
 crash 4
 verify 1
 
-say "the two come back"
+say "both restart"
 start 3 0
 start 4 1
-for i in 3 4; do within 20 "process $i is ready" ready "$i"; done
+for i in 3 4; do within 20 "server $i is ready" ready "$i"; done
 verify 4
 
-say "a sixth joins"
+say "a sixth server joins"
 start 5 2
-within 20 "process 5 is ready" ready 5
+within 20 "server 5 is ready" ready 5
 verify 5
 
-say "one leaves"
+say "a server leaves"
 chord leave --yes --server "$(address 1)"
 unset 'pid[1]'
 verify 0
 
 say "the ring"
-within 30 "every node has the right neighbors" chord ring --check --server "$(address 0)"
+within 30 "every virtual node has the right neighbors" chord ring --check --server "$(address 0)"
 for i in "${!pid[@]}"; do chord status --server "$(address "$i")" | sed -n '1,/^store/p'; done

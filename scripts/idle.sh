@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# What an idle ring costs: starts processes of one node each, lets them settle, and prints the CPU time and the traffic
-# of the seconds that follow. Nothing else should use the loopback interface meanwhile; as root it runs in a network
-# namespace of its own, where nothing does.
+# Measures the cost of an idle ring. It starts servers, waits for them to stabilize, and prints their CPU time and
+# traffic. Nothing else should use the loopback interface meanwhile. As root, the script uses its own network namespace.
 set -euo pipefail
 
 usage() { echo "usage: scripts/idle.sh [--processes N] [--settle SECONDS] [--measure SECONDS] [--vnodes V] [--port P]"; }
@@ -52,7 +51,7 @@ for i in $(seq 0 $((processes - 1))); do
     sleep 0.1
   done
 done
-echo "$processes processes of $vnodes nodes are ready; settling for $settle s, measuring for $measure s"
+echo "$processes servers are ready (--vnodes $vnodes); settling for $settle s, measuring for $measure s"
 sleep "$settle"
 
 # CPU time of all processes in nanoseconds, as the scheduler has it: the ticks in /proc/PID/stat are a sample, and miss

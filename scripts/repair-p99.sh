@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# What repair costs clients: five processes with disks, full of data, and gets and puts at a fixed rate; in turn while
-# all is quiet, while a process that has lost its disk copies its share and joins, and while the others make the copies
-# again that are missing still. Prints the latencies, and by how much they differ. Latency counts from when an operation
-# was due.
+# Measures how repair affects client latency. Five servers with disks serve gets and puts at a fixed rate, in three
+# phases: with no repair, while a server that lost its disk joins and copies its share, and while the others restore the
+# remaining replicas. The script prints the latencies and their ratios. Latency counts from when an operation was due.
 set -euo pipefail
 
 usage() { echo "usage: scripts/repair-p99.sh [--keys N] [--size BYTES] [--rate OPERATIONS/S] [--duration SECONDS] [--rounds N] [--port P] [-- CHORDD-FLAGS]"; }
