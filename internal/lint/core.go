@@ -58,8 +58,8 @@ var outside = map[string]string{
 // seeded are the functions of math/rand/v2 that draw nothing from the global source.
 var seeded = []string{"New", "NewPCG", "NewChaCha8", "NewZipf"}
 
-// clockAndChance is rule 2: time and chance come from the Runtime, the world outside through the ports.
-func clockAndChance(p *pass) {
+// clockAndRandomness is rule 2: time and chance come from the Runtime, the world outside through the ports.
+func clockAndRandomness(p *pass) {
 	p.inspect(func(n ast.Node) {
 		switch n := n.(type) {
 		case *ast.ImportSpec:

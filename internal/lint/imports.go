@@ -14,7 +14,7 @@ var ours = []struct {
 }{
 	{"", []string{"ring", "node", "rpc", "internal/host"}}, // what other programs import
 	{"ring", nil},
-	{"node/kv", []string{"ring", "internal/live"}}, // the rooms of a process, from the ground up
+	{"node/kv", []string{"ring", "internal/live"}}, // the packages below node, lowest first
 	{"node/internal/mutant", nil},
 	{"node/internal/env", []string{"ring", "node/kv"}},
 	{"node/internal/hlc", []string{"node/kv", "node/internal/mutant"}},

@@ -31,23 +31,23 @@ type rule struct {
 
 // rules are all checks that need syntax and types. What needs only text is in text.go.
 var rules = []rule{
-	{core, concurrency},       // 1
-	{core, clockAndChance},    // 2
-	{deterministic, mapOrder}, // 3
-	{anywhere, imports},       // 4
-	{rooms, locks},            // 5
-	{rooms, boundedLoops},     // 6
-	{core, doneChannel},       // 10
+	{core, concurrency},        // 1
+	{core, clockAndRandomness}, // 2
+	{deterministic, mapOrder},  // 3
+	{anywhere, imports},        // 4
+	{nodeCore, locks},          // 5
+	{nodeCore, boundedLoops},   // 6
+	{core, doneChannel},        // 10
 	{sized, size},
 	{library, printing},
 	{library, documentation},
 }
 
 // core is what runs under virtual time: the ring and the node, without the stores, which run inside one call.
-func core(pkg string) bool { return within(pkg, "ring") || rooms(pkg) }
+func core(pkg string) bool { return within(pkg, "ring") || nodeCore(pkg) }
 
-// rooms are node and the packages that it is made of, without the stores.
-func rooms(pkg string) bool { return within(pkg, "node") && !within(pkg, "node/store") }
+// nodeCore is node and the packages below it, without the stores.
+func nodeCore(pkg string) bool { return within(pkg, "node") && !within(pkg, "node/store") }
 
 // deterministic is what must do the same for the same seed.
 func deterministic(pkg string) bool { return core(pkg) || within(pkg, "sim") }
@@ -71,7 +71,7 @@ type pass struct {
 	name   string      // the package's path below the module's
 	module string      // the module's path
 	files  []*ast.File // without what is generated
-	graph  *callGraph  // of all rooms
+	graph  *callGraph  // of all packages of nodeCore
 	report func(pos token.Pos, format string, args ...any)
 }
 
@@ -140,7 +140,7 @@ func checkTyped(dir, tags string) ([]Finding, error) {
 	var findings []Finding
 	graph := &callGraph{}
 	for _, pkg := range pkgs {
-		if len(pkg.Errors) == 0 && rooms(below(pkg)) {
+		if len(pkg.Errors) == 0 && nodeCore(below(pkg)) {
 			graph.add(pkg)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/tools/go/types/typeutil"
 )
 
-// lockFile is the file of a room that takes its mutex. It may have others beside it, for other mutexes, whose names
+// lockFile is the file of a package that takes its mutex. It may have others beside it, for other mutexes, whose names
 // begin with lockPart.
 const (
 	lockFile = "state.go"
@@ -19,7 +19,7 @@ const (
 )
 
 // locks is rule 5: mutexes are taken only in the small methods of these files, and nothing that can wait is called from
-// there, neither directly nor through other functions, whichever room has them.
+// there, neither directly nor through other functions, whichever package has them.
 func locks(p *pass) {
 	ports := p.graph.reach("Peers", "Runtime", "Store")
 	for _, f := range p.files {
