@@ -174,7 +174,8 @@ func TestGoneBeforeItsTurn(t *testing.T) {
 	})
 }
 
-// A client that has sent more behind its pop, and is gone, does not stand in line any more.
+// A client that disconnects leaves the wait queue, even if it has sent more commands after its pop. The server detects
+// this on the socket, so the test needs real TCP.
 func TestGoneWithMoreBehind(t *testing.T) {
 	d := start(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -192,11 +193,8 @@ func TestGoneWithMoreBehind(t *testing.T) {
 		t.Fatal(err)
 	}
 	until := func(waiting int) {
-		t.Helper()
-		for end := time.Now().Add(time.Minute); d.waitQueues.waiting() != waiting; time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("%d clients wait, want %d", d.waitQueues.waiting(), waiting)
-			}
+		for d.waitQueues.waiting() != waiting { // go test's timeout ends a wait in vain
+			time.Sleep(time.Millisecond)
 		}
 	}
 	until(1)

@@ -14,90 +14,94 @@ import (
 
 // Clients of a process hear of the keys that are deleted or expire at any other, as in a Redis 7.2.11.
 func TestEvents(t *testing.T) {
-	ring := doortest.Start(t, 3)
-	var enter []func() listener
-	for _, p := range ring {
-		enter = append(enter, open(t, Config{Keys: door.NewKeys(p), Channels: p.Channels}))
-	}
-	// elsewhere returns the name of a new key that the process with the listener does not own.
-	elsewhere := func(what string) string {
-		for i := 0; ; i++ {
-			key := fmt.Sprint(what, i)
-			r, err := ring[1].Do(t.Context(), node.Op{Kind: node.OpPut, Key: []byte(key), Value: []byte("v")})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if r.Owner.Addr != ring[0].Core.Addr() {
-				return key
+	inBubble(t, func(t *testing.T) {
+		ring := startRing(t, 3)
+		var enter []func() listener
+		for _, p := range ring {
+			enter = append(enter, open(t, Config{Keys: door.NewKeys(p), Channels: p.Channels}))
+		}
+		// elsewhere returns the name of a new key that the process with the listener does not own.
+		elsewhere := func(what string) string {
+			for i := 0; ; i++ {
+				key := fmt.Sprint(what, i)
+				r, err := ring[1].Do(t.Context(), node.Op{Kind: node.OpPut, Key: []byte(key), Value: []byte("v")})
+				if err != nil {
+					t.Fatal(err)
+				}
+				if r.Owner.Addr != ring[0].Core.Addr() {
+					return key
+				}
 			}
 		}
-	}
-	quiet := elsewhere("quiet")
-	hears, c := enter[0](), enter[2]()
-	c.say("config get notify-keyspace-events", "*2 $22 notify-keyspace-events $4 gxKE")
-	c.say("del "+quiet, ":1") // nobody wants to know
-	for _, p := range ring {
-		if p.Channels.Heeded() {
-			t.Error("a process tells of keys, and nobody has subscribed")
+		quiet := elsewhere("quiet")
+		hears, c := enter[0](), enter[2]()
+		c.say("config get notify-keyspace-events", "*2 $22 notify-keyspace-events $4 gxKE")
+		c.say("del "+quiet, ":1") // nobody wants to know
+		for _, p := range ring {
+			if p.Channels.Heeded() {
+				t.Error("a process tells of keys, and nobody has subscribed")
+			}
 		}
-	}
-	c.say("config set notify-keyspace-events Ex", "+OK")
-	c.say("config set notify-keyspace-events KEA", "-"+string(errEvents))
-	hears.say("subscribe __keyevent@0__:del", "*3 $9 subscribe $18 __keyevent@0__:del :1")
-	event := func(what, key string) {
-		t.Helper()
-		hears.hears(what, fmt.Sprintf("*3 $7 message $18 __keyevent@0__:del $%d %s", len(key), key))
-	}
+		c.say("config set notify-keyspace-events Ex", "+OK")
+		c.say("config set notify-keyspace-events KEA", "-"+string(errEvents))
+		hears.say("subscribe __keyevent@0__:del", "*3 $9 subscribe $18 __keyevent@0__:del :1")
+		event := func(what, key string) {
+			t.Helper()
+			hears.hears(what, fmt.Sprintf("*3 $7 message $18 __keyevent@0__:del $%d %s", len(key), key))
+		}
 
-	key := elsewhere("redis")
-	c.say("del "+key+" missing", ":1")
-	event("DEL", key)
-	key = elsewhere("go")
-	if _, err := ring[1].Client.Do(t.Context(), node.Op{Kind: node.OpDelete, Key: []byte(key)}); err != nil {
-		t.Fatal(err)
-	}
-	event("a delete by a Go program", key)
-	key = elsewhere("renamed")
-	c.say("rename "+key+" other", "+OK")
-	event("RENAME", key)
-	c.say("set {a}1 v\r\nmulti\r\nset {a}2 v\r\ndel {a}1\r\nexec", "+OK +OK +QUEUED +QUEUED *2 +OK :1")
-	event("EXEC, and nothing of its journal", "{a}1")
-	c.say("rpush list x", ":1")
-	c.say("lpop list", "$1 x")
-	event("LPOP", "list")
+		key := elsewhere("redis")
+		c.say("del "+key+" missing", ":1")
+		event("DEL", key)
+		key = elsewhere("go")
+		if _, err := ring[1].Client.Do(t.Context(), node.Op{Kind: node.OpDelete, Key: []byte(key)}); err != nil {
+			t.Fatal(err)
+		}
+		event("a delete by a Go program", key)
+		key = elsewhere("renamed")
+		c.say("rename "+key+" other", "+OK")
+		event("RENAME", key)
+		c.say("set {a}1 v\r\nmulti\r\nset {a}2 v\r\ndel {a}1\r\nexec", "+OK +OK +QUEUED +QUEUED *2 +OK :1")
+		event("EXEC, and nothing of its journal", "{a}1")
+		c.say("rpush list x", ":1")
+		c.say("lpop list", "$1 x")
+		event("LPOP", "list")
 
-	hears.say("psubscribe __key*@3__:*", "*3 $10 psubscribe $12 __key*@3__:* :2")
-	c.say("select 3\r\nset k v px 1", "+OK +OK")
-	time.Sleep(5 * time.Millisecond)
-	c.say("set k w", "+OK") // notices it before the process does by itself
-	hears.hears("a key whose time is over", "*4 $8 pmessage $12 __key*@3__:* $16 __keyspace@3__:k $7 expired *4 $8 pmessage $12 __key*@3__:* $22 __keyevent@3__:expired $1 k")
-	c.say("del k", ":1")
-	hears.hears("DEL", "*4 $8 pmessage $12 __key*@3__:* $16 __keyspace@3__:k $3 del *4 $8 pmessage $12 __key*@3__:* $18 __keyevent@3__:del $1 k")
+		hears.say("psubscribe __key*@3__:*", "*3 $10 psubscribe $12 __key*@3__:* :2")
+		c.say("select 3\r\nset k v px 1", "+OK +OK")
+		time.Sleep(5 * time.Millisecond)
+		c.say("set k w", "+OK") // notices it before the process does by itself
+		hears.hears("a key whose time is over", "*4 $8 pmessage $12 __key*@3__:* $16 __keyspace@3__:k $7 expired *4 $8 pmessage $12 __key*@3__:* $22 __keyevent@3__:expired $1 k")
+		c.say("del k", ":1")
+		hears.hears("DEL", "*4 $8 pmessage $12 __key*@3__:* $16 __keyspace@3__:k $3 del *4 $8 pmessage $12 __key*@3__:* $18 __keyevent@3__:del $1 k")
+	})
 }
 
 // In an encrypted ring, a client hears of the keys that it may read, and of no others.
 func TestEventRights(t *testing.T) {
-	keys := access.NewKeys([]access.Secret{{1}})
-	p := doortest.New(t)
-	k := door.NewKeys(p)
-	k.Guard = access.NewGuard(access.NewCertificates(keys, access.CertificateOptions{Now: time.Now}))
-	enter := open(t, Config{Keys: k, Channels: p.Channels})
-	login := func(g access.Grant) listener {
-		g.Role, g.Name = access.Client, "web"
-		token, err := keys.NewToken(g, time.Now(), time.Hour)
-		if err != nil {
+	inBubble(t, func(t *testing.T) {
+		keys := access.NewKeys([]access.Secret{{1}})
+		p := doortest.New(t)
+		k := door.NewKeys(p)
+		k.Guard = access.NewGuard(access.NewCertificates(keys, access.CertificateOptions{Now: time.Now}))
+		enter := open(t, Config{Keys: k, Channels: p.Channels})
+		login := func(g access.Grant) listener {
+			g.Role, g.Name = access.Client, "web"
+			token, err := keys.NewToken(g, time.Now(), time.Hour)
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := enter()
+			c.say("auth "+token.Text(), "+OK")
+			return c
+		}
+		enter().say("subscribe __keyevent@0__:del", "-NOAUTH Authentication required.")
+		some, all := login(access.Grant{Read: []string{"a/"}}), login(access.Grant{All: access.WriteAll})
+		some.say("psubscribe *", `-NOPERM client "web" may read a/ only`)
+		some.say("psubscribe __key*", "*3 $10 psubscribe $6 __key* :1")
+		if _, err := io.WriteString(all, "set b v\r\nset a/1 v\r\ndel b\r\npublish __keyother x\r\ndel a/1\r\n"); err != nil {
 			t.Fatal(err)
 		}
-		c := enter()
-		c.say("auth "+token.Text(), "+OK")
-		return c
-	}
-	enter().say("subscribe __keyevent@0__:del", "-NOAUTH Authentication required.")
-	some, all := login(access.Grant{Read: []string{"a/"}}), login(access.Grant{All: access.WriteAll})
-	some.say("psubscribe *", `-NOPERM client "web" may read a/ only`)
-	some.say("psubscribe __key*", "*3 $10 psubscribe $6 __key* :1")
-	if _, err := io.WriteString(all, "set b v\r\nset a/1 v\r\ndel b\r\npublish __keyother x\r\ndel a/1\r\n"); err != nil {
-		t.Fatal(err)
-	}
-	some.hears("two deletes", "*4 $8 pmessage $6 __key* $18 __keyspace@0__:a/1 $3 del *4 $8 pmessage $6 __key* $18 __keyevent@0__:del $3 a/1")
+		some.hears("two deletes", "*4 $8 pmessage $6 __key* $18 __keyspace@0__:a/1 $3 del *4 $8 pmessage $6 __key* $18 __keyevent@0__:del $3 a/1")
+	})
 }

@@ -6,38 +6,40 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chordkv/chord/internal/testtier"
 )
 
-// chance makes commands at random on some keys with one {tag}.
-type chance struct{ *rand.Rand }
+// generator makes random commands on a few keys with one hash tag.
+type generator struct{ *rand.Rand }
 
-func (r chance) number(n int) string       { return fmt.Sprint(r.IntN(n)) }
-func (r chance) place() string             { return fmt.Sprint(r.IntN(400) - 200) }
-func (r chance) name() string              { return "m" + r.number(150) }
-func (r chance) of(words ...string) string { return words[r.IntN(len(words))] }
-func (r chance) key(kind string) string    { return "{k}" + kind + r.number(2) }
-func (r chance) edge() string              { return r.of("-", "+", "["+r.name(), "("+r.name()) }
+func (r generator) number(n int) string       { return fmt.Sprint(r.IntN(n)) }
+func (r generator) index() string             { return fmt.Sprint(r.IntN(400) - 200) }
+func (r generator) name() string              { return "m" + r.number(150) }
+func (r generator) of(words ...string) string { return words[r.IntN(len(words))] }
+func (r generator) key(kind string) string    { return "{k}" + kind + r.number(2) }
+func (r generator) edge() string              { return r.of("-", "+", "["+r.name(), "("+r.name()) }
 
-// several returns a command with arguments that come again and again.
-func (r chance) several(most int, each func() []string, command ...string) []string {
+// repeated returns a command with arguments that come again and again.
+func (r generator) repeated(most int, each func() []string, command ...string) []string {
 	for range 1 + r.IntN(most) {
 		command = append(command, each()...)
 	}
 	return command
 }
 
-func (r chance) command() []string {
+func (r generator) command() []string {
 	names := func() []string { return []string{r.name()} }
 	fields := func() []string { return []string{r.name(), r.number(100)} }
 	scores := func() []string { return []string{fmt.Sprint(r.IntN(20) - 5), r.name()} }
 	equal := func() []string { return []string{"0", r.name()} }
 	switch l, h, s, z := r.key("l"), r.key("h"), r.key("s"), r.key("z"); r.IntN(48) {
 	case 0, 1, 2:
-		return r.several(60, names, r.of("rpush", "lpush"), l)
+		return r.repeated(60, names, r.of("rpush", "lpush"), l)
 	case 3:
 		return []string{r.of("lpop", "rpop"), l, r.number(40)}
 	case 4:
-		return []string{"lrange", l, r.place(), r.place()}
+		return []string{"lrange", l, r.index(), r.index()}
 	case 5:
 		return []string{"ltrim", l, r.number(20), fmt.Sprint(-r.IntN(30))}
 	case 6:
@@ -47,15 +49,15 @@ func (r chance) command() []string {
 	case 8:
 		return []string{"lpos", l, r.name(), "rank", r.of("1", "2", "-1", "-2"), "count", r.number(4), "maxlen", r.number(200)}
 	case 9:
-		return []string{"lset", l, r.place(), r.name()}
+		return []string{"lset", l, r.index(), r.name()}
 	case 10:
-		return []string{"lindex", l, r.place()}
+		return []string{"lindex", l, r.index()}
 	case 11:
 		return []string{"lmove", l, r.key("l"), r.of("left", "right"), r.of("left", "right")}
 	case 12, 13, 14:
-		return r.several(60, fields, "hset", h)
+		return r.repeated(60, fields, "hset", h)
 	case 15:
-		return r.several(30, names, r.of("hdel", "hmget"), h)
+		return r.repeated(30, names, r.of("hdel", "hmget"), h)
 	case 16:
 		return []string{"hincrby", h, r.name(), r.number(5)}
 	case 17:
@@ -63,9 +65,9 @@ func (r chance) command() []string {
 	case 18:
 		return []string{"hsetnx", h, r.name(), r.number(9)}
 	case 19, 20, 21:
-		return r.several(60, names, "sadd", s)
+		return r.repeated(60, names, "sadd", s)
 	case 22:
-		return r.several(40, names, r.of("srem", "smismember"), s)
+		return r.repeated(40, names, r.of("srem", "smismember"), s)
 	case 23:
 		return []string{"smove", s, r.key("s"), r.name()}
 	case 24:
@@ -73,15 +75,15 @@ func (r chance) command() []string {
 	case 25:
 		return []string{r.of("smembers", "scard"), s}
 	case 26, 27, 28:
-		return r.several(60, scores, "zadd", z)
+		return r.repeated(60, scores, "zadd", z)
 	case 29:
-		return r.several(30, scores, "zadd", z, r.of("nx", "xx", "gt", "lt"), "ch")
+		return r.repeated(30, scores, "zadd", z, r.of("nx", "xx", "gt", "lt"), "ch")
 	case 30:
-		return r.several(30, names, "zrem", z)
+		return r.repeated(30, names, "zrem", z)
 	case 31:
 		return []string{r.of("zrank", "zrevrank", "zscore"), z, r.name()}
 	case 32:
-		return []string{"zrange", z, r.place(), r.place(), "withscores"}
+		return []string{"zrange", z, r.index(), r.index(), "withscores"}
 	case 33:
 		return []string{"zrangebyscore", z, "(" + r.number(16), r.number(16), "withscores", "limit", r.number(5), r.number(30)}
 	case 34:
@@ -97,7 +99,7 @@ func (r chance) command() []string {
 	case 39:
 		return []string{"zrangestore", r.key("z"), z, r.number(10), r.number(90)}
 	case 40, 41:
-		return r.several(60, equal, "zadd", "{k}equal")
+		return r.repeated(60, equal, "zadd", "{k}equal")
 	case 42:
 		return []string{r.of("zrangebylex", "zrevrangebylex"), "{k}equal", r.edge(), r.edge(), "limit", r.number(5), r.number(40)}
 	case 43:
@@ -118,31 +120,33 @@ func (r chance) command() []string {
 
 // Clients cannot tell a large collection from a small one, but for the order of what has none.
 func TestLargeLikeSmall(t *testing.T) {
-	for seed := range uint64(6) {
-		r := chance{rand.New(rand.NewPCG(seed, 1))}
-		large, small := smallPages(t).talk(t), start(t).talk(t)
-		both := func(command ...string) {
-			t.Helper()
-			got, want := large.say(bulks(command...)), small.say(bulks(command...))
-			if command[0] == "hgetall" || command[0] == "smembers" || command[0] == "exec" {
-				got, want = inOrder(got), inOrder(want)
+	inBubble(t, func(t *testing.T) {
+		for seed := range testtier.Pick[uint64](2, 6) {
+			r := generator{rand.New(rand.NewPCG(seed, 1))}
+			large, small := smallPages(t).talk(t), start(t).talk(t)
+			both := func(command ...string) {
+				t.Helper()
+				got, want := large.say(bulks(command...)), small.say(bulks(command...))
+				if command[0] == "hgetall" || command[0] == "smembers" || command[0] == "exec" {
+					got, want = inOrder(got), inOrder(want)
+				}
+				if got != want {
+					t.Fatalf("seed %d: %q: got %s, want %s", seed, command, got, want)
+				}
 			}
-			if got != want {
-				t.Fatalf("seed %d: %q: got %s, want %s", seed, command, got, want)
+			for range 400 {
+				if r.IntN(10) > 0 {
+					both(r.command()...)
+					continue
+				}
+				both("multi")
+				for range r.IntN(5) {
+					both(r.command()...)
+				}
+				both("exec")
 			}
 		}
-		for range 400 {
-			if r.IntN(10) > 0 {
-				both(r.command()...)
-				continue
-			}
-			both("multi")
-			for range r.IntN(5) {
-				both(r.command()...)
-			}
-			both("exec")
-		}
-	}
+	})
 }
 
 func inOrder(reply string) string {
@@ -153,27 +157,29 @@ func inOrder(reply string) string {
 
 // What is in a collection all the time comes in a scan, whatever comes and goes meanwhile.
 func TestScanLarge(t *testing.T) {
-	r := chance{rand.New(rand.NewPCG(1, 1))}
-	c := smallPages(t).talk(t)
-	stay := []string{"sadd", "{k}s"}
-	for i := range 200 {
-		stay = append(stay, fmt.Sprint("stays", i))
-	}
-	c.ask(stay...)
-	for range 20 {
-		seen, cursor := make(map[string]bool), "0"
-		for first := true; first || cursor != "0"; first = false {
-			words := strings.Fields(c.ask("sscan", "{k}s", cursor, "count", "7"))
-			cursor = words[2]
-			for _, word := range words {
-				seen[word] = true
-			}
-			c.ask(r.several(50, func() []string { return []string{r.name()} }, r.of("sadd", "srem"), "{k}s")...)
+	inBubble(t, func(t *testing.T) {
+		r := generator{rand.New(rand.NewPCG(1, 1))}
+		c := smallPages(t).talk(t)
+		stay := []string{"sadd", "{k}s"}
+		for i := range 200 {
+			stay = append(stay, fmt.Sprint("stays", i))
 		}
-		for _, name := range stay[2:] {
-			if !seen[name] {
-				t.Fatalf("%s does not come", name)
+		c.ask(stay...)
+		for range 20 {
+			seen, cursor := make(map[string]bool), "0"
+			for first := true; first || cursor != "0"; first = false {
+				words := strings.Fields(c.ask("sscan", "{k}s", cursor, "count", "7"))
+				cursor = words[2]
+				for _, word := range words {
+					seen[word] = true
+				}
+				c.ask(r.repeated(50, func() []string { return []string{r.name()} }, r.of("sadd", "srem"), "{k}s")...)
+			}
+			for _, name := range stay[2:] {
+				if !seen[name] {
+					t.Fatalf("%s does not come", name)
+				}
 			}
 		}
-	}
+	})
 }

@@ -34,21 +34,25 @@ func TestLists(t *testing.T) {
 			{`eval_ro "return redis.call('lindex', KEYS[1], 0)" 1 l`, "$1 b"},
 		},
 	} {
-		t.Run(name, func(t *testing.T) { start(t).talk(t).steps(lines...) })
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) { start(t).talk(t).steps(lines...) })
+		})
 	}
 }
 
 // Changes that have used up their time are not made, and are not said to be the ring's fault.
 func TestSlowChanges(t *testing.T) {
-	d := start(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	write, _ := d.commands["set"].ParseKey([][]byte{[]byte("l"), []byte("x")})
-	j := keySteps{key: []byte("l"), steps: []*step{{do: write}, {do: func(*redis.Value, *redis.Reply) { cancel() }}, {do: write}}}
-	j.run(ctx, d, new(atomic.Int64))
-	if j.err != errSlow {
-		t.Errorf("got %v, want %v", j.err, errSlow)
-	}
-	if got := d.talk(t).say("exists l\r\n"); got != ":0" {
-		t.Errorf("exists: %s", got)
-	}
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		write, _ := d.commands["set"].ParseKey([][]byte{[]byte("l"), []byte("x")})
+		j := keySteps{key: []byte("l"), steps: []*step{{do: write}, {do: func(*redis.Value, *redis.Reply) { cancel() }}, {do: write}}}
+		j.run(ctx, d, new(atomic.Int64))
+		if j.err != errSlow {
+			t.Errorf("got %v, want %v", j.err, errSlow)
+		}
+		if got := d.talk(t).say("exists l\r\n"); got != ":0" {
+			t.Errorf("exists: %s", got)
+		}
+	})
 }

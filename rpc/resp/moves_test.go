@@ -108,16 +108,18 @@ func TestSeveralKeys(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := start(t).talk(t)
-			for _, line := range lines {
-				got, want := c.say(line[0]+"\r\n"), line[1]
-				if before, _, found := strings.Cut(want, " script: "); found {
-					got, want = got[:min(len(got), len(before))], before
+			inBubble(t, func(t *testing.T) {
+				c := start(t).talk(t)
+				for _, line := range lines {
+					got, want := c.say(line[0]+"\r\n"), line[1]
+					if before, _, found := strings.Cut(want, " script: "); found {
+						got, want = got[:min(len(got), len(before))], before
+					}
+					if got != want {
+						t.Errorf("%s: got %s, want %s", line[0], got, want)
+					}
 				}
-				if got != want {
-					t.Errorf("%s: got %s, want %s", line[0], got, want)
-				}
-			}
+			})
 		})
 	}
 }
@@ -125,29 +127,31 @@ func TestSeveralKeys(t *testing.T) {
 // An EXEC on keys with one {tag} is seen as a whole, and none of several clients that do the same gets in the way of
 // another.
 func TestExecOnSeveralKeys(t *testing.T) {
-	d := start(t)
-	var all sync.WaitGroup
-	for range 4 {
-		c := d.talk(t)
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		var all sync.WaitGroup
+		for range 4 {
+			c := d.talk(t)
+			all.Go(func() {
+				for range 10 {
+					if got := c.say("multi\r\nincr {x}1\r\nincr {x}2\r\nexec\r\n"); !strings.Contains(got, "*2 :") {
+						t.Errorf("got %s", got)
+					}
+				}
+			})
+		}
+		watcher := d.talk(t)
 		all.Go(func() {
-			for range 10 {
-				if got := c.say("multi\r\nincr {x}1\r\nincr {x}2\r\nexec\r\n"); !strings.Contains(got, "*2 :") {
-					t.Errorf("got %s", got)
+			for range 40 {
+				got := strings.Fields(watcher.say("mget {x}1 {x}2\r\nmulti\r\nget {x}1\r\nget {x}2\r\nexec\r\n"))
+				if n := len(got); got[n-1] != got[n-3] && got[n-1] != got[n-2] {
+					t.Errorf("got %v", got)
 				}
 			}
 		})
-	}
-	watcher := d.talk(t)
-	all.Go(func() {
-		for range 40 {
-			got := strings.Fields(watcher.say("mget {x}1 {x}2\r\nmulti\r\nget {x}1\r\nget {x}2\r\nexec\r\n"))
-			if n := len(got); got[n-1] != got[n-3] && got[n-1] != got[n-2] {
-				t.Errorf("got %v", got)
-			}
+		all.Wait()
+		if got := watcher.say("mget {x}1 {x}2\r\n"); got != "*2 $2 40 $2 40" {
+			t.Errorf("got %s", got)
 		}
 	})
-	all.Wait()
-	if got := watcher.say("mget {x}1 {x}2\r\n"); got != "*2 $2 40 $2 40" {
-		t.Errorf("got %s", got)
-	}
 }

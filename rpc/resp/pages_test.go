@@ -9,9 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -36,63 +37,60 @@ func pagesIn(t *testing.T, keys *door.Keys) (n int) {
 // Clients at several processes change the same large collections at the same time: each change takes effect, once. With
 // the last element, all pages go.
 func TestPagesShared(t *testing.T) {
-	const clients, each = 6, 60
-	var doors []*Door
-	for _, p := range doortest.Start(t, 3) {
-		d := New(Config{Keys: door.NewKeys(p), MaxValue: 1 << 20, Version: "test"})
-		d.collections.Small, d.collections.Page = 300, 128
-		doors = append(doors, d)
-	}
-	var all sync.WaitGroup
-	popped := make([][]string, clients)
-	for i := range clients {
-		c := doors[i%len(doors)].talk(t)
-		all.Go(func() {
+	inBubble(t, func(t *testing.T) {
+		const clients = 6
+		each := testtier.Pick(20, 60)
+		var doors []*Door
+		for _, p := range startRing(t, 3) {
+			d := New(Config{Keys: door.NewKeys(p), MaxValue: 1 << 20, Version: "test"})
+			d.collections.Small, d.collections.Page = 300, 128
+			doors = append(doors, d)
+		}
+		var all sync.WaitGroup
+		popped := make([][]string, clients)
+		for i := range clients {
+			c := doors[i%len(doors)].talk(t)
+			all.Go(func() {
+				for n := range each {
+					c.ask("rpush", "{k}l", fmt.Sprintf("%d:%d", i, n), strings.Repeat("x", 10))
+					c.ask("hset", "{k}h", fmt.Sprintf("%d:%d", i, n), "v")
+					c.ask("hincrby", "{k}h", "sum", "1")
+					c.ask("zadd", "{k}z", fmt.Sprint(n), fmt.Sprintf("%d:%d", i, n))
+					if n%3 == 0 {
+						popped[i] = append(popped[i], strings.Fields(c.ask("lpop", "{k}l", "2"))...)
+					}
+				}
+			})
+		}
+		all.Wait()
+		c := doors[0].talk(t)
+		c.want(fmt.Sprint(":", 1+clients*each), "hlen", "{k}h")
+		c.want(fmt.Sprint("$3 ", clients*each), "hget", "{k}h", "sum")
+		c.want(fmt.Sprint(":", clients*each), "zcard", "{k}z")
+		c.want(fmt.Sprint(":", clients), "zcount", "{k}z", "7", "7")
+		if pagesIn(t, doors[0].keys) == 0 {
+			t.Error("no collection has pages")
+		}
+		rest := strings.Fields(c.ask("lrange", "{k}l", "0", "-1"))
+		seen := make(map[string]int)
+		for _, word := range slices.Concat(append(popped, rest)...) {
+			if strings.Contains(word, ":") {
+				seen[word]++
+			}
+		}
+		for i := range clients {
 			for n := range each {
-				c.ask("rpush", "{k}l", fmt.Sprintf("%d:%d", i, n), strings.Repeat("x", 10))
-				c.ask("hset", "{k}h", fmt.Sprintf("%d:%d", i, n), "v")
-				c.ask("hincrby", "{k}h", "sum", "1")
-				c.ask("zadd", "{k}z", fmt.Sprint(n), fmt.Sprintf("%d:%d", i, n))
-				if n%3 == 0 {
-					popped[i] = append(popped[i], strings.Fields(c.ask("lpop", "{k}l", "2"))...)
+				if job := fmt.Sprintf("%d:%d", i, n); seen[job] != 1 {
+					t.Errorf("%s came %d times", job, seen[job])
 				}
 			}
-		})
-	}
-	all.Wait()
-	c := doors[0].talk(t)
-	c.want(fmt.Sprint(":", 1+clients*each), "hlen", "{k}h")
-	c.want(fmt.Sprint("$3 ", clients*each), "hget", "{k}h", "sum")
-	c.want(fmt.Sprint(":", clients*each), "zcard", "{k}z")
-	c.want(fmt.Sprint(":", clients), "zcount", "{k}z", "7", "7")
-	if pagesIn(t, doors[0].keys) == 0 {
-		t.Error("no collection has pages")
-	}
-	rest := strings.Fields(c.ask("lrange", "{k}l", "0", "-1"))
-	seen := make(map[string]int)
-	for _, word := range slices.Concat(append(popped, rest)...) {
-		if strings.Contains(word, ":") {
-			seen[word]++
 		}
-	}
-	for i := range clients {
-		for n := range each {
-			if job := fmt.Sprintf("%d:%d", i, n); seen[job] != 1 {
-				t.Errorf("%s came %d times", job, seen[job])
-			}
+		c.want(":3", "del", "{k}l", "{k}h", "{k}z")
+		time.Sleep(time.Second) // pages are deleted in the background
+		if left := pagesIn(t, doors[0].keys); left > 0 {
+			t.Errorf("%d pages are left", left)
 		}
-	}
-	c.want(":3", "del", "{k}l", "{k}h", "{k}z")
-	left := 1
-	for range 100 {
-		if left = pagesIn(t, doors[0].keys); left == 0 {
-			break
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	if left > 0 {
-		t.Errorf("%d pages are left", left)
-	}
+	})
 }
 
 // ask is say with any reply but an error.
@@ -107,16 +105,18 @@ func (c talk) ask(args ...string) string {
 
 // A command that would need all of a very large collection is refused, and says what to do instead.
 func TestTooLargeAtOnce(t *testing.T) {
-	d := start(t)
-	d.collections.Read = 50_000
-	c := d.talk(t)
-	for range 200 {
-		c.ask("rpush", "l", strings.Repeat("x", 1000))
-	}
-	c.want("-"+string(errTooMuch), "lrange", "l", "0", "-1")
-	c.want(":200", "llen", "l")
-	c.want("-"+string(errTooMuch), "rename", "l", "m")
-	c.want(":200", "llen", "l")
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		d.collections.Read = 50_000
+		c := d.talk(t)
+		for range 200 {
+			c.ask("rpush", "l", strings.Repeat("x", 1000))
+		}
+		c.want("-"+string(errTooMuch), "lrange", "l", "0", "-1")
+		c.want(":200", "llen", "l")
+		c.want("-"+string(errTooMuch), "rename", "l", "m")
+		c.want(":200", "llen", "l")
+	})
 }
 
 // smallPages is a door whose collections have pages as soon as there are some ten elements.
@@ -140,18 +140,19 @@ func (c talk) pushMany(key string) {
 
 // Who deletes many large collections at once leaves none of their pages.
 func TestPagesOfMany(t *testing.T) {
-	d := smallPages(t)
-	c, del := d.talk(t), []string{"del"}
-	for i := range 40 {
-		del = append(del, fmt.Sprint("key", i))
-		c.pushMany(del[i+1])
-	}
-	c.want(":40", del...)
-	for began := time.Now(); pagesIn(t, d.keys) > 0; time.Sleep(10 * time.Millisecond) {
-		if time.Since(began) > 10*time.Second {
-			t.Fatalf("%d pages are left", pagesIn(t, d.keys))
+	inBubble(t, func(t *testing.T) {
+		d := smallPages(t)
+		c, del := d.talk(t), []string{"del"}
+		for i := range 40 {
+			del = append(del, fmt.Sprint("key", i))
+			c.pushMany(del[i+1])
 		}
-	}
+		c.want(":40", del...)
+		synctest.Wait() // pages are deleted in the background
+		if left := pagesIn(t, d.keys); left > 0 {
+			t.Errorf("%d pages are left", left)
+		}
+	})
 }
 
 // stuck is a ring that does not answer who writes a key.
@@ -170,44 +171,48 @@ func (s stuck) Do(ctx context.Context, op node.Op) (node.Result, error) {
 
 // What was written for a change that comes too late does not stay.
 func TestPagesTooLate(t *testing.T) {
-	d := smallPages(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	d.keys.Ring = stuck{d.keys.Ring, "list"}
-	elements := slices.Repeat([][]byte{[]byte("element")}, 1000)
-	do, _ := d.commands["rpush"].ParseKey(append([][]byte{[]byte("list")}, elements...))
-	j := keySteps{key: []byte("list"), steps: []*step{{do: do}}}
-	if j.run(ctx, d, new(atomic.Int64)); j.err == nil {
-		t.Fatal("the list was written")
-	}
-	if n := pagesIn(t, d.keys); n > 0 {
-		t.Errorf("%d pages are left", n)
-	}
+	inBubble(t, func(t *testing.T) {
+		d := smallPages(t)
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		d.keys.Ring = stuck{d.keys.Ring, "list"}
+		elements := slices.Repeat([][]byte{[]byte("element")}, 1000)
+		do, _ := d.commands["rpush"].ParseKey(append([][]byte{[]byte("list")}, elements...))
+		j := keySteps{key: []byte("list"), steps: []*step{{do: do}}}
+		if j.run(ctx, d, new(atomic.Int64)); j.err == nil {
+			t.Fatal("the list was written")
+		}
+		if n := pagesIn(t, d.keys); n > 0 {
+			t.Errorf("%d pages are left", n)
+		}
+	})
 }
 
 // A collection of which a page is lost cannot be copied. That is said once it is certain, and nothing stays of the
 // copy.
 func TestPageLost(t *testing.T) {
-	d := smallPages(t)
-	c, own := d.talk(t), door.Own(t.Context())
-	c.pushMany("{a}list")
-	var lost []byte
-	err := d.keys.Scan(own, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{}, func(r node.Record) error {
-		if strings.HasPrefix(string(r.Key), "\x00chord.page") && strings.Contains(string(r.Value), "1:100") {
-			lost = bytes.Clone(r.Key)
+	inBubble(t, func(t *testing.T) {
+		d := smallPages(t)
+		c, own := d.talk(t), door.Own(t.Context())
+		c.pushMany("{a}list")
+		var lost []byte
+		err := d.keys.Scan(own, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{}, func(r node.Record) error {
+			if strings.HasPrefix(string(r.Key), "\x00chord.page") && strings.Contains(string(r.Value), "1:100") {
+				lost = bytes.Clone(r.Key)
+			}
+			return nil
+		})
+		if _, err2 := d.keys.Do(own, node.Op{Kind: node.OpDelete, Key: lost}); err != nil || err2 != nil {
+			t.Fatal(err, err2)
 		}
-		return nil
+		before := pagesIn(t, d.keys)
+		for _, command := range [][]string{{"copy", "{a}list", "{b}list"}, {"rename", "{a}list", "{b}list"}} {
+			if got := c.say(bulks(command...)); !strings.HasPrefix(got, "-") {
+				t.Errorf("%q: got %s", command, got)
+			}
+		}
+		if now := pagesIn(t, d.keys); now != before {
+			t.Errorf("there are %d pages, and were %d", now, before)
+		}
 	})
-	if _, err2 := d.keys.Do(own, node.Op{Kind: node.OpDelete, Key: lost}); err != nil || err2 != nil {
-		t.Fatal(err, err2)
-	}
-	before := pagesIn(t, d.keys)
-	for _, command := range [][]string{{"copy", "{a}list", "{b}list"}, {"rename", "{a}list", "{b}list"}} {
-		if got := c.say(bulks(command...)); !strings.HasPrefix(got, "-") {
-			t.Errorf("%q: got %s", command, got)
-		}
-	}
-	if now := pagesIn(t, d.keys); now != before {
-		t.Errorf("there are %d pages, and were %d", now, before)
-	}
 }

@@ -22,24 +22,26 @@ func (r buggy) Do(ctx context.Context, op node.Op) (node.Result, error) {
 
 // A panic comes out where the server of the connections catches it, on whatever goroutine it was.
 func TestPanic(t *testing.T) {
-	d := New(Config{Keys: door.NewKeys(buggy{doortest.New(t)}), MaxValue: 1 << 20, Version: "test"})
-	for _, send := range []string{
-		"get bug\r\n",
-		"mget a bug\r\n",
-		"append bug x\r\n",
-		"append a x\r\nappend bug x\r\nget bug\r\nget b\r\n",
-		"multi\r\nset bug 1\r\nincr bug\r\nexec\r\n",
-	} {
-		replyBytes := func() (replyBytes any) {
-			defer func() { replyBytes = recover() }()
-			d.talk(t).send(send)
-			return nil
-		}()
-		if text, _ := replyBytes.(string); !strings.Contains(text, "a bug") {
-			t.Errorf("%q: got %v, want the panic", send, replyBytes)
+	inBubble(t, func(t *testing.T) {
+		d := New(Config{Keys: door.NewKeys(buggy{doortest.New(t)}), MaxValue: 1 << 20, Version: "test"})
+		for _, send := range []string{
+			"get bug\r\n",
+			"mget a bug\r\n",
+			"append bug x\r\n",
+			"append a x\r\nappend bug x\r\nget bug\r\nget b\r\n",
+			"multi\r\nset bug 1\r\nincr bug\r\nexec\r\n",
+		} {
+			replyBytes := func() (replyBytes any) {
+				defer func() { replyBytes = recover() }()
+				d.talk(t).send(send)
+				return nil
+			}()
+			if text, _ := replyBytes.(string); !strings.Contains(text, "a bug") {
+				t.Errorf("%q: got %v, want the panic", send, replyBytes)
+			}
 		}
-	}
-	if got := d.talk(t).say("append a x\r\nget b\r\n"); !strings.HasPrefix(got, ":") {
-		t.Errorf("others are answered %q", got)
-	}
+		if got := d.talk(t).say("append a x\r\nget b\r\n"); !strings.HasPrefix(got, ":") {
+			t.Errorf("others are answered %q", got)
+		}
+	})
 }

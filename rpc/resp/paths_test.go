@@ -7,6 +7,7 @@ import (
 
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -14,7 +15,7 @@ import (
 // of several changes that are one write. All do the same.
 func TestWaysAreTheSame(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) { // time stands still
-		for seed := range uint64(3) {
+		for seed := range testtier.Pick[uint64](1, 3) {
 			waysAreTheSame(t, seed)
 		}
 	})

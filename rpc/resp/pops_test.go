@@ -58,30 +58,32 @@ func TestWaitingForOneForm(t *testing.T) {
 
 // What several keys have together replaces what another had, also its type and expiry, if it is one of them too.
 func TestStores(t *testing.T) {
-	start(t).talk(t).steps([][2]string{
-		{"sadd a 1 2 3", ":3"},
-		{"sadd b 2 3 4", ":3"},
-		{"set to x ex 100", "+OK"},
-		{"sinterstore to a b", ":2"},
-		{"ttl to", ":-1"},
-		{"scard to", ":2"},
-		{"sunionstore to to b", ":3"},
-		{"sdiffstore a a b", ":1"},
-		{"smembers a", "*1 $1 1"},
-		{"zunionstore z 2 a b weights 1 10", ":4"},
-		{"zunionstore z 2 z z", ":4"},
-		{"zscore z 4", "$2 20"},
-		{"zrangestore top z 0 0 rev", ":1"},
-		{"zrange top 0 -1", "*1 $1 4"},
-		{"sinterstore to a b", ":0"},
-		{"exists to", ":0"},
-		{"rpush l x", ":1"},
-		{"sunionstore to a l", wrongType},
-		{"zunionstore top 1 l", wrongType},
-		{"zcard top", ":1"},
-		{"watch z", "+OK"},
-		{"multi", "+OK"},
-		{"zunionstore z 1 z", "+QUEUED"},
-		{"exec", "*1 :4"},
-	}...)
+	inBubble(t, func(t *testing.T) {
+		start(t).talk(t).steps([][2]string{
+			{"sadd a 1 2 3", ":3"},
+			{"sadd b 2 3 4", ":3"},
+			{"set to x ex 100", "+OK"},
+			{"sinterstore to a b", ":2"},
+			{"ttl to", ":-1"},
+			{"scard to", ":2"},
+			{"sunionstore to to b", ":3"},
+			{"sdiffstore a a b", ":1"},
+			{"smembers a", "*1 $1 1"},
+			{"zunionstore z 2 a b weights 1 10", ":4"},
+			{"zunionstore z 2 z z", ":4"},
+			{"zscore z 4", "$2 20"},
+			{"zrangestore top z 0 0 rev", ":1"},
+			{"zrange top 0 -1", "*1 $1 4"},
+			{"sinterstore to a b", ":0"},
+			{"exists to", ":0"},
+			{"rpush l x", ":1"},
+			{"sunionstore to a l", wrongType},
+			{"zunionstore top 1 l", wrongType},
+			{"zcard top", ":1"},
+			{"watch z", "+OK"},
+			{"multi", "+OK"},
+			{"zunionstore z 1 z", "+QUEUED"},
+			{"exec", "*1 :4"},
+		}...)
+	})
 }

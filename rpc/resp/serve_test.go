@@ -156,65 +156,73 @@ func TestReplies(t *testing.T) {
 		},
 	} {
 		t.Run(lines[0][0], func(t *testing.T) {
-			c := start(t).talk(t)
-			for _, line := range lines {
-				if got := c.say(line[0] + "\r\n"); got != line[1] {
-					t.Errorf("%s: got %s, want %s", line[0], got, line[1])
+			inBubble(t, func(t *testing.T) {
+				c := start(t).talk(t)
+				for _, line := range lines {
+					if got := c.say(line[0] + "\r\n"); got != line[1] {
+						t.Errorf("%s: got %s, want %s", line[0], got, line[1])
+					}
 				}
-			}
+			})
 		})
 	}
 }
 
 // SCAN finds each key once, whatever the size of a page.
 func TestScan(t *testing.T) {
-	c := start(t).talk(t)
-	const keys = 300
-	for i := range keys {
-		c.say(fmt.Sprintf("set key:%d x\r\n", i))
-	}
-	for _, count := range []int{1, 7, 1000} {
-		seen, cursor := make(map[string]int), "0"
-		for {
-			words := strings.Fields(c.say(fmt.Sprintf("scan %s count %d\r\n", cursor, count)))
-			for i := 5; i < len(words); i += 2 {
-				seen[words[i]]++
+	inBubble(t, func(t *testing.T) {
+		c := start(t).talk(t)
+		const keys = 300
+		for i := range keys {
+			c.say(fmt.Sprintf("set key:%d x\r\n", i))
+		}
+		for _, count := range []int{1, 7, 1000} {
+			seen, cursor := make(map[string]int), "0"
+			for {
+				words := strings.Fields(c.say(fmt.Sprintf("scan %s count %d\r\n", cursor, count)))
+				for i := 5; i < len(words); i += 2 {
+					seen[words[i]]++
+				}
+				if cursor = words[2]; cursor == "0" {
+					break
+				}
 			}
-			if cursor = words[2]; cursor == "0" {
-				break
+			for key, times := range seen {
+				if times != 1 {
+					t.Errorf("%s came %d times in pages of %d", key, times, count)
+				}
+			}
+			if len(seen) != keys {
+				t.Errorf("found %d keys in pages of %d", len(seen), count)
 			}
 		}
-		for key, times := range seen {
-			if times != 1 {
-				t.Errorf("%s came %d times in pages of %d", key, times, count)
-			}
-		}
-		if len(seen) != keys {
-			t.Errorf("found %d keys in pages of %d", len(seen), count)
-		}
-	}
+	})
 }
 
 // A page in somebody's browser can make it send a request here, with commands in its body.
 func TestBrowser(t *testing.T) {
-	d := start(t)
-	for _, head := range []string{"POST / HTTP/1.1\r\n", "GET / HTTP/1.1\r\nHost: localhost:6379\r\n"} {
-		c := d.talk(t)
-		var r door.Run
-		in := []byte(head + "\r\nset k v\r\n")
-		c.s.Serve(t.Context(), in, &r)
-		if !r.Close {
-			t.Errorf("%q: the connection goes on", head)
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		for _, head := range []string{"POST / HTTP/1.1\r\n", "GET / HTTP/1.1\r\nHost: localhost:6379\r\n"} {
+			c := d.talk(t)
+			var r door.Run
+			in := []byte(head + "\r\nset k v\r\n")
+			c.s.Serve(t.Context(), in, &r)
+			if !r.Close {
+				t.Errorf("%q: the connection goes on", head)
+			}
+			if got := d.talk(t).say("get k\r\n"); got != "$-1" {
+				t.Errorf("%q: the command behind it was carried out", head)
+			}
 		}
-		if got := d.talk(t).say("get k\r\n"); got != "$-1" {
-			t.Errorf("%q: the command behind it was carried out", head)
-		}
-	}
+	})
 }
 
 func TestErrorsAreOneLine(t *testing.T) {
-	c := start(t).talk(t)
-	if got := c.send("*4\r\n$6\r\nexpire\r\n$1\r\nk\r\n$1\r\n1\r\n$7\r\na\r\nb\r\n\n\r\n"); got != "-ERR Unsupported option a  b\r\n" {
-		t.Errorf("got %q", got)
-	}
+	inBubble(t, func(t *testing.T) {
+		c := start(t).talk(t)
+		if got := c.send("*4\r\n$6\r\nexpire\r\n$1\r\nk\r\n$1\r\n1\r\n$7\r\na\r\nb\r\n\n\r\n"); got != "-ERR Unsupported option a  b\r\n" {
+			t.Errorf("got %q", got)
+		}
+	})
 }

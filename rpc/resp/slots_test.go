@@ -44,77 +44,83 @@ const (
 // Clients of Redis Cluster are told who has which slots, in the words of Redis, and sent to the owner of a key. Others
 // are not, and libraries that ask though they were given one server are told that there is no cluster.
 func TestCluster(t *testing.T) {
-	d := thirds().door(t)
-	plain, cluster := d.talk(t), d.talk(t)
-	cluster.s.cluster = true
-	for _, line := range []struct {
-		at         talk
-		say, reply string
-	}{
-		{plain, "set foo 1", "+OK"},
-		{plain, "cluster myid", "$40 " + id1},
-		{plain, "select 1", "+OK"},
-		{plain, "client setinfo lib-name rueidis", "+OK"},
-		{plain, "cluster slots", "-ERR This instance has cluster support disabled"},
-		{cluster, "get foo", "$1 1"}, // as long as nobody knows which library it is
-		{cluster, "client setinfo lib-name rueidis", "+OK"},
-		{cluster, "cluster slots", "*3 *3 :0 :5439 *4 $8 10.0.0.1 :6380 $40 " + id1 + " *0 *3 :5440 :10879 *4 $8 10.0.0.2 :6380 $40 " + id2 +
-			" *0 *3 :10880 :16383 *4 $8 10.0.0.3 :6380 $40 " + id3 + " *0"},
-		{cluster, "cluster nodes", "$283 " + id1 + " 10.0.0.1:6380@0 myself,master - 0 0 1 connected 0-5439\n" + id2 +
-			" 10.0.0.2:6380@0 master - 0 0 1 connected 5440-10879\n" + id3 + " 10.0.0.3:6380@0 master - 0 0 1 connected 10880-16383"},
-		{cluster, "get foo", "-MOVED 12182 10.0.0.3:6380"}, // as a Redis Cluster of three says it
-		{cluster, "eval 'return 1' 1 foo", "-MOVED 12182 10.0.0.3:6380"},
-		{cluster, "zunion 2 foo {foo}2", "-MOVED 12182 10.0.0.3:6380"},
-		{cluster, "watch foo", "-MOVED 12182 10.0.0.3:6380"},
-		{cluster, "spublish foo hello", ":0"},    // any process does
-		{cluster, "mget foo bar", "*2 $1 1 $-1"}, // in two slots
-		{cluster, "get bar", "$-1"},
-		{cluster, "multi", "+OK"},
-		{cluster, "get foo", "+QUEUED"},
-		{cluster, "exec", "*1 $1 1"},
-		{cluster, "dbsize", ":0"}, // of this process: clients add up what all say
-		{cluster, "set bar 1", "+OK"},
-		{cluster, "cluster countkeysinslot 5061", ":1"},
-		{cluster, "cluster getkeysinslot 16383 9", "*0"},
-		{cluster, "keys *", "*1 $3 bar"},
-		{cluster, "select 0", "+OK"},
-		{cluster, "select 1", "-ERR SELECT is not allowed in cluster mode"},
-	} {
-		if got := line.at.say(line.say + "\r\n"); got != line.reply {
-			t.Errorf("%s (cluster: %v): got %s, want %s", line.say, line.at.s.cluster, got, line.reply)
+	inBubble(t, func(t *testing.T) {
+		d := thirds().door(t)
+		plain, cluster := d.talk(t), d.talk(t)
+		cluster.s.cluster = true
+		for _, line := range []struct {
+			at         talk
+			say, reply string
+		}{
+			{plain, "set foo 1", "+OK"},
+			{plain, "cluster myid", "$40 " + id1},
+			{plain, "select 1", "+OK"},
+			{plain, "client setinfo lib-name rueidis", "+OK"},
+			{plain, "cluster slots", "-ERR This instance has cluster support disabled"},
+			{cluster, "get foo", "$1 1"}, // as long as nobody knows which library it is
+			{cluster, "client setinfo lib-name rueidis", "+OK"},
+			{cluster, "cluster slots", "*3 *3 :0 :5439 *4 $8 10.0.0.1 :6380 $40 " + id1 + " *0 *3 :5440 :10879 *4 $8 10.0.0.2 :6380 $40 " + id2 +
+				" *0 *3 :10880 :16383 *4 $8 10.0.0.3 :6380 $40 " + id3 + " *0"},
+			{cluster, "cluster nodes", "$283 " + id1 + " 10.0.0.1:6380@0 myself,master - 0 0 1 connected 0-5439\n" + id2 +
+				" 10.0.0.2:6380@0 master - 0 0 1 connected 5440-10879\n" + id3 + " 10.0.0.3:6380@0 master - 0 0 1 connected 10880-16383"},
+			{cluster, "get foo", "-MOVED 12182 10.0.0.3:6380"}, // as a Redis Cluster of three says it
+			{cluster, "eval 'return 1' 1 foo", "-MOVED 12182 10.0.0.3:6380"},
+			{cluster, "zunion 2 foo {foo}2", "-MOVED 12182 10.0.0.3:6380"},
+			{cluster, "watch foo", "-MOVED 12182 10.0.0.3:6380"},
+			{cluster, "spublish foo hello", ":0"},    // any process does
+			{cluster, "mget foo bar", "*2 $1 1 $-1"}, // in two slots
+			{cluster, "get bar", "$-1"},
+			{cluster, "multi", "+OK"},
+			{cluster, "get foo", "+QUEUED"},
+			{cluster, "exec", "*1 $1 1"},
+			{cluster, "dbsize", ":0"}, // of this process: clients add up what all say
+			{cluster, "set bar 1", "+OK"},
+			{cluster, "cluster countkeysinslot 5061", ":1"},
+			{cluster, "cluster getkeysinslot 16383 9", "*0"},
+			{cluster, "keys *", "*1 $3 bar"},
+			{cluster, "select 0", "+OK"},
+			{cluster, "select 1", "-ERR SELECT is not allowed in cluster mode"},
+		} {
+			if got := line.at.say(line.say + "\r\n"); got != line.reply {
+				t.Errorf("%s (cluster: %v): got %s, want %s", line.say, line.at.s.cluster, got, line.reply)
+			}
 		}
-	}
+	})
 }
 
 // Where keys are not in the order of slots, nobody is sent anywhere.
 func TestOldRing(t *testing.T) {
-	r := thirds()
-	r.placement = ring.BySHA256
-	c := r.door(t).talk(t)
-	c.s.cluster = true
-	if got := c.say("get foo\r\n"); got != "$-1" {
-		t.Errorf("got %s", got)
-	}
+	inBubble(t, func(t *testing.T) {
+		r := thirds()
+		r.placement = ring.BySHA256
+		c := r.door(t).talk(t)
+		c.s.cluster = true
+		if got := c.say("get foo\r\n"); got != "$-1" {
+			t.Errorf("got %s", got)
+		}
+	})
 }
 
 // Where no process has a door for clients of Redis Cluster, each says that it has all slots, and the others are its
 // replicas: to them clients go when it is gone.
 func TestNoDoorForClusters(t *testing.T) {
-	r := thirds()
-	for i := range r.processes {
-		r.processes[i].Cluster, r.processes[i].Port = false, 6379
-	}
-	c := r.door(t).talk(t)
-	want := "*1 *5 :0 :16383"
-	for i, id := range []string{id1, id2, id3} {
-		want += fmt.Sprintf(" *4 $8 10.0.0.%d :6379 $40 %s *0", i+1, id)
-	}
-	if got := c.say("cluster slots\r\n"); got != want {
-		t.Errorf("got %s, want %s", got, want)
-	}
-	if got := c.say("cluster nodes\r\n"); !strings.Contains(got, id2+" 10.0.0.2:6379@0 slave "+id1+" 0 0 1 connected\n") {
-		t.Errorf("got %s", got)
-	}
+	inBubble(t, func(t *testing.T) {
+		r := thirds()
+		for i := range r.processes {
+			r.processes[i].Cluster, r.processes[i].Port = false, 6379
+		}
+		c := r.door(t).talk(t)
+		want := "*1 *5 :0 :16383"
+		for i, id := range []string{id1, id2, id3} {
+			want += fmt.Sprintf(" *4 $8 10.0.0.%d :6379 $40 %s *0", i+1, id)
+		}
+		if got := c.say("cluster slots\r\n"); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		if got := c.say("cluster nodes\r\n"); !strings.Contains(got, id2+" 10.0.0.2:6379@0 slave "+id1+" 0 0 1 connected\n") {
+			t.Errorf("got %s", got)
+		}
+	})
 }
 
 // Whatever each process knows of the others, a client that follows them comes to an end.

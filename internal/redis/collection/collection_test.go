@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -119,9 +120,10 @@ func number(rng *rand.Rand, n int) []byte { return strconv.AppendInt(nil, rng.In
 
 // Random changes leave what they leave in a slice or map, also if answers are lost, and writes arrive late.
 func TestLikeASimpleOne(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range testtier.Pick[uint64](2, 6) {
 		for _, form := range []node.Form{node.List, node.Set, node.Hash, node.SortedSet} {
 			t.Run(fmt.Sprint(form, " ", seed), func(t *testing.T) {
+				collection.SeedIDs(t, seed)
 				rng := rand.New(rand.NewPCG(seed, uint64(form)))
 				f := &fakeRing{records: make(map[string]node.Result)}
 				if seed%2 == 1 {

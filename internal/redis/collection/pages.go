@@ -72,9 +72,12 @@ func newPages(key []byte, ring Ring, sizes Sizes) *pages {
 	return &pages{ring: ring, sizes: sizes, key: key, kept: make(map[uint64]kept), places: make(map[uint64]node.Version), made: make(map[uint64]bool)}
 }
 
+// randomID is the source of page IDs. Tests replace it with a seeded one.
+var randomID = rand.Uint64
+
 // newID names a page that is made.
 func (p *pages) newID() uint64 {
-	id := rand.Uint64()
+	id := randomID()
 	p.made[id] = true
 	return id
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -248,11 +249,12 @@ func (w *world) run(clients, operations int) {
 }
 
 // TestSeveralClients: whatever a client sees is what the collection was at one moment, and a change is made whole and
-// once, or not at all. The names of pages are random, so a seed may find something in one run, and not in the next.
+// once, or not at all.
 func TestSeveralClients(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range testtier.Pick[uint64](2, 8) {
 		for _, form := range []node.Form{node.List, node.Set, node.Hash, node.SortedSet} {
 			t.Run(fmt.Sprint(form, " ", seed), func(t *testing.T) {
+				collection.SeedIDs(t, seed)
 				w := world{t: t, rng: rand.New(rand.NewPCG(seed, uint64(form))), form: form, sizes: collection.Sizes{Small: 100, Page: 64, Most: 4096, Read: 1 << 20}}
 				if seed%2 == 1 {
 					w.bad = 20
