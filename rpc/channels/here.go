@@ -99,8 +99,8 @@ func (h *here) remove(l Listener, t Topic) (removed bool) {
 	return true
 }
 
-// room reports whether there is some for so many bytes more.
-func (h *here) room(bytes int) bool {
+// hasCapacity reports whether there is some for so many bytes more.
+func (h *here) hasCapacity(bytes int) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.bytes+bytes <= maxSubscribed

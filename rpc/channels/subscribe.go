@@ -15,7 +15,7 @@ func (b *Bus) Subscribe(l Listener, topics []Topic, told func(t Topic)) error {
 	for _, t := range topics {
 		size += len(t.Name) + overhead
 	}
-	if !b.here.room(size) {
+	if !b.here.hasCapacity(size) {
 		return errMany
 	}
 	ctx, cancel := b.promptly()

@@ -71,7 +71,7 @@ func (c *Collection) Clone() *Collection {
 	clone.all.root, clone.names.root = c.all.root.clone(), c.names.root.clone()
 	if c.pages != nil {
 		p := *c.pages
-		p.kept, p.places, p.made, p.gone = maps.Clone(p.kept), maps.Clone(p.places), maps.Clone(p.made), slices.Clone(p.gone)
+		p.kept, p.versions, p.made, p.gone = maps.Clone(p.kept), maps.Clone(p.versions), maps.Clone(p.made), slices.Clone(p.gone)
 		clone.pages, clone.all.pages, clone.names.pages = &p, &p, &p
 	}
 	return &clone

@@ -11,7 +11,7 @@ import (
 // Insert puts elements of a list before the one at a place.
 func (c *Collection) Insert(at int, items [][]byte) {
 	c.grow(items)
-	c.all.edit(toPlace(&at), func(leaf *page) bool {
+	c.all.edit(toIndex(&at), func(leaf *page) bool {
 		leaf.items = slices.Insert(leaf.items, at, items...)
 		c.all.size += sizeOf(items)
 		return true
@@ -22,7 +22,7 @@ func (c *Collection) Insert(at int, items [][]byte) {
 func (c *Collection) Replace(at int, item []byte) {
 	c.grow([][]byte{item})
 	behind := at + 1
-	c.all.edit(toPlace(&behind), func(leaf *page) bool {
+	c.all.edit(toIndex(&behind), func(leaf *page) bool {
 		c.all.size += itemSize(len(item)) - itemSize(len(leaf.items[behind-1]))
 		leaf.items[behind-1] = item
 		return true
@@ -61,7 +61,7 @@ func (c *Collection) keys(names [][]byte) [][]byte {
 func (c *Collection) Find(names ...[]byte) [][][]byte {
 	found := make([][][]byte, len(names))
 	if c.pages == nil {
-		at := places(c.all.root.items, names, c.all.width)
+		at := indexByName(c.all.root.items, names, c.all.width)
 		for i, name := range names {
 			if at := at(name); at != missing {
 				found[i] = slices.Clone(c.all.element(c.all.root, at))
@@ -81,8 +81,8 @@ func (c *Collection) Find(names ...[]byte) [][][]byte {
 
 const missing = -1
 
-// places returns a function that finds elements by name. It goes through the items once, however many names there are.
-func places(items, names [][]byte, width int) func(name []byte) int {
+// indexByName returns a function that finds elements by name. It goes through the items once, however many names there are.
+func indexByName(items, names [][]byte, width int) func(name []byte) int {
 	if len(names) == 1 {
 		return func(name []byte) int {
 			for i := 0; i < len(items); i += width {
@@ -186,7 +186,7 @@ func (c *Collection) Put(items [][]byte) {
 
 // putSmall is Put for a hash or set without an order.
 func (c *Collection) putSmall(items, names [][]byte) {
-	root, at := c.all.root, places(c.all.root.items, names, c.all.width)
+	root, at := c.all.root, indexByName(c.all.root.items, names, c.all.width)
 	added := make(map[string]int)
 	for element := range slices.Chunk(items, c.all.width) {
 		i := at(element[0])
@@ -316,10 +316,10 @@ func (c *Collection) Scan(cursor uint64, count int) (items [][]byte, next uint64
 }
 
 // Pick returns the items of the elements at some places, in the order of these.
-func (c *Collection) Pick(places []int) [][]byte {
-	c.all.warmPlaces(places)
-	items := make([][]byte, 0, len(places)*c.all.width)
-	for _, at := range places {
+func (c *Collection) Pick(indexes []int) [][]byte {
+	c.all.warmIndexes(indexes)
+	items := make([][]byte, 0, len(indexes)*c.all.width)
+	for _, at := range indexes {
 		items = c.all.slice(c.all.root, at, at+1, items)
 	}
 	return items

@@ -23,7 +23,7 @@ func OfPage(key []byte) (id ID, ok bool) {
 
 // UserKey returns the key of the collection that a page is of, from the value that the page has.
 func UserKey(value []byte) (key []byte, ok bool) {
-	_, key, _, ok = cutPlace(value)
+	_, key, _, ok = decodeStored(value)
 	return key, ok
 }
 

@@ -31,7 +31,7 @@ func (p *pages) encode(trees []*tree) []byte {
 	head = binary.AppendUvarint(head, uint64(len(p.kept)))
 	for id, k := range p.kept {
 		head = binary.BigEndian.AppendUint64(head, id)
-		head = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(head, k.place.Time), k.place.Origin)
+		head = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(head, k.version.Time), k.version.Origin)
 		head = appendItem(head, k.body)
 	}
 	for _, id := range p.gone {
@@ -76,8 +76,8 @@ func (p *pages) decode(head []byte) (roots []*page) {
 		if !ok {
 			return nil
 		}
-		place := node.Version{Time: binary.BigEndian.Uint64(rest[8:]), Origin: binary.BigEndian.Uint64(rest[16:])}
-		p.kept[binary.BigEndian.Uint64(rest)], rest = kept{body, place}, behind
+		version := node.Version{Time: binary.BigEndian.Uint64(rest[8:]), Origin: binary.BigEndian.Uint64(rest[16:])}
+		p.kept[binary.BigEndian.Uint64(rest)], rest = kept{body, version}, behind
 	}
 	for ; len(rest) >= 8; rest = rest[8:] {
 		p.gone = append(p.gone, binary.BigEndian.Uint64(rest))

@@ -51,12 +51,12 @@ type pages struct {
 	id         uint64 // of the collection: another one under the key has other places
 	generation uint64
 
-	kept   map[uint64]kept         // pages that the head has
-	places map[uint64]node.Version // of pages that were read: what was there
-	made   map[uint64]bool         // pages that are new with this change
-	anew   []uint64                // those that were written before its head
-	gone   []uint64                // pages that are in no tree any more; later changes delete what is at their places
-	older  int                     // how many of these the head has already
+	kept     map[uint64]kept         // pages that the head has
+	versions map[uint64]node.Version // of pages that were read: what was there
+	made     map[uint64]bool         // pages that are new with this change
+	anew     []uint64                // those that were written before its head
+	gone     []uint64                // pages that are in no tree any more; later changes delete what is at their places
+	older    int                     // how many of these the head has already
 
 	bytes int // that were read
 	err   error
@@ -64,12 +64,12 @@ type pages struct {
 
 // kept is the content of a page that its place may not have yet.
 type kept struct {
-	body  []byte
-	place node.Version // what is there, as far as known; zero if nothing
+	body    []byte
+	version node.Version // what is there, as far as known; zero if nothing
 }
 
 func newPages(key []byte, ring Ring, sizes Sizes) *pages {
-	return &pages{ring: ring, sizes: sizes, key: key, kept: make(map[uint64]kept), places: make(map[uint64]node.Version), made: make(map[uint64]bool)}
+	return &pages{ring: ring, sizes: sizes, key: key, kept: make(map[uint64]kept), versions: make(map[uint64]node.Version), made: make(map[uint64]bool)}
 }
 
 // randomID is the source of page IDs. Tests replace it with a seeded one.
@@ -113,20 +113,20 @@ func (p *pages) read(refs []*ref) bool {
 		return false
 	}
 	var ops []node.Op
-	var placed []*ref
+	var unread []*ref
 	for _, r := range refs {
 		if k, ok := p.kept[r.id]; ok {
 			r.page = p.parse(k.body)
 			continue
 		}
-		ops, placed = append(ops, node.Op{Kind: node.OpGet, Key: p.keyOf(r.id)}), append(placed, r)
+		ops, unread = append(ops, node.Op{Kind: node.OpGet, Key: p.keyOf(r.id)}), append(unread, r)
 	}
 	if p.bytes > p.sizes.Read || len(ops)*p.sizes.Page > 2*p.sizes.Read {
 		p.fail(ErrTooMuch)
 		return false
 	}
 	for i, a := range p.do(ops) {
-		generation, _, body, ok := cutPlace(a.Result.Value)
+		generation, _, body, ok := decodeStored(a.Result.Value)
 		switch {
 		case a.Err != nil:
 			p.fail(a.Err)
@@ -135,8 +135,8 @@ func (p *pages) read(refs []*ref) bool {
 		case !ok:
 			p.fail(errCorrupt)
 		default:
-			p.places[placed[i].id] = a.Result.Version
-			placed[i].page = p.parse(body)
+			p.versions[unread[i].id] = a.Result.Version
+			unread[i].page = p.parse(body)
 			p.bytes += len(body)
 		}
 	}
@@ -169,15 +169,15 @@ func (p *pages) drop(id uint64) {
 	delete(p.kept, id)
 }
 
-// place is what is stored at the place of a page that a head of this generation has.
-func (p *pages) place(generation uint64, body []byte) []byte {
+// encodeStored is what is stored at the place of a page that a head of this generation has.
+func (p *pages) encodeStored(generation uint64, body []byte) []byte {
 	value := binary.AppendUvarint(make([]byte, 0, len(body)+len(p.key)+12), generation)
 	value = binary.AppendUvarint(value, uint64(len(p.key)))
 	return append(append(value, p.key...), body...)
 }
 
-// cutPlace reads what place made.
-func cutPlace(value []byte) (generation uint64, key, body []byte, ok bool) {
+// decodeStored reads what place made.
+func decodeStored(value []byte) (generation uint64, key, body []byte, ok bool) {
 	generation, n := binary.Uvarint(value)
 	if n <= 0 {
 		return 0, nil, nil, false

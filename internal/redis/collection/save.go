@@ -29,9 +29,9 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 		changed, size = nil, 0
 	}
 	for _, r := range changed {
-		k := kept{body: r.page.encode(), place: p.places[r.id]}
+		k := kept{body: r.page.encode(), version: p.versions[r.id]}
 		if old, ok := p.kept[r.id]; ok {
-			k.place = old.place
+			k.version = old.version
 		}
 		p.kept[r.id] = k
 	}
@@ -84,7 +84,7 @@ func (p *pages) writeAnew(of *page, ops []node.Op) []node.Op {
 			r.id, of.changed = p.newID(), true
 		}
 		p.anew = append(p.anew, r.id)
-		ops = append(ops, node.Op{Kind: node.OpPut, Key: p.keyOf(r.id), Value: p.place(p.generation+1, r.page.encode()), If: node.IfAbsent})
+		ops = append(ops, node.Op{Kind: node.OpPut, Key: p.keyOf(r.id), Value: p.encodeStored(p.generation+1, r.page.encode()), If: node.IfAbsent})
 	}
 	return ops
 }
@@ -134,8 +134,8 @@ func (p *pages) writeBack(changed []*ref, size int) {
 		ops := make([]node.Op, len(ids))
 		for i, id := range ids {
 			k := p.kept[id]
-			ops[i] = node.Op{Kind: node.OpPut, Key: p.keyOf(id), Value: p.place(p.generation, k.body), If: node.IfVersion, Version: k.place}
-			if k.place.IsZero() {
+			ops[i] = node.Op{Kind: node.OpPut, Key: p.keyOf(id), Value: p.encodeStored(p.generation, k.body), If: node.IfVersion, Version: k.version}
+			if k.version.IsZero() {
 				ops[i].If = node.IfAbsent
 			}
 		}
@@ -166,18 +166,18 @@ func (p *pages) lookAgain(ids []uint64) (still []uint64) {
 	}
 	for i, a := range p.do(ops) {
 		k := p.kept[ids[i]]
-		generation, _, _, _ := cutPlace(a.Result.Value)
+		generation, _, _, _ := decodeStored(a.Result.Value)
 		switch {
 		case a.Err != nil:
 			p.fail(a.Err)
-		case !a.Result.Found && !k.place.IsZero(): // a later change has deleted it
+		case !a.Result.Found && !k.version.IsZero(): // a later change has deleted it
 			p.fail(ErrStale)
 		case a.Result.Found && generation >= p.generation: // somebody else was faster
 			delete(p.kept, ids[i])
 		default:
-			k.place = a.Result.Version
+			k.version = a.Result.Version
 			if !a.Result.Found {
-				k.place = node.Version{}
+				k.version = node.Version{}
 			}
 			p.kept[ids[i]] = k
 			still = append(still, ids[i])

@@ -60,9 +60,9 @@ func toKey(key []byte) route {
 	}
 }
 
-// toPlace is the way to the place before an element, at which one more may come. at is the place within the page, in
+// toIndex is the way to the place before an element, at which one more may come. at is the place within the page, in
 // the end within the leaf.
-func toPlace(at *int) route {
+func toIndex(at *int) route {
 	return func(p *page) int {
 		i := 0
 		for ; i < len(p.below)-1 && *at > p.below[i].count; i++ {
@@ -154,9 +154,9 @@ func (t *tree) warm(keys [][]byte) {
 	warm(t, keys, func(p *page, key []byte) (*ref, []byte) { return &p.below[toKey(key)(p)], key })
 }
 
-// warmPlaces reads all leaves with elements at some places.
-func (t *tree) warmPlaces(places []int) {
-	warm(t, places, func(p *page, at int) (r *ref, there int) {
+// warmIndexes reads all leaves with elements at some places.
+func (t *tree) warmIndexes(indexes []int) {
+	warm(t, indexes, func(p *page, at int) (r *ref, there int) {
 		t.each(p, at, at+1, func(below *ref, at, _ int) { r, there = below, at })
 		return r, there
 	})
