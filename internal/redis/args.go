@@ -6,7 +6,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ParseInt reads an integer as Redis prints it: without plus, spaces or zeros before it.
+// ParseInt parses an integer as strictly as Redis does: no plus sign, spaces or leading zeros.
 func ParseInt(s []byte) (n int64, ok bool) {
 	digits := s
 	if len(s) > 0 && s[0] == '-' {
@@ -28,7 +28,8 @@ func ParseInt(s []byte) (n int64, ok bool) {
 	return int64(sum), sum < 1<<63
 }
 
-// OneTag reports whether keys, at least one, are one, or have the same {tag}.
+// OneTag reports whether the keys, of which there is at least one, are all equal or all have the same hash tag in
+// braces.
 func OneTag(keys [][]byte) bool {
 	tag := ring.Tag(keys[0])
 	for _, key := range keys[1:] {
@@ -39,7 +40,7 @@ func OneTag(keys [][]byte) bool {
 	return true
 }
 
-// countedKeys takes the keys of a command, before which stands how many they are, from what comes behind them.
+// countedKeys splits arguments that begin with numkeys into the keys and the rest.
 func countedKeys(name string, args [][]byte) (names, rest [][]byte, err error) {
 	n, ok := ParseInt(args[0])
 	switch rest = args[1:]; {

@@ -24,7 +24,7 @@ type Blocking struct {
 	Destination []byte
 }
 
-// popWaiting is BLPOP and BRPOP: it takes an element from an end of the first list that has one.
+// popWaiting parses BLPOP and BRPOP.
 func popWaiting(at listEnd) func([][]byte) (*Blocking, error) {
 	return func(args [][]byte) (*Blocking, error) {
 		last := len(args) - 1
@@ -42,7 +42,8 @@ func popWaiting(at listEnd) func([][]byte) (*Blocking, error) {
 	}
 }
 
-// withoutBlocking is the key of a command that may wait, for MULTI and scripts: there it does not. none is the reply then.
+// withoutBlocking returns the ParseKey of a blocking command, for MULTI and scripts. none writes the reply if the key
+// is empty.
 func withoutBlocking(parse func(args [][]byte) (*Blocking, error), none func(w *Reply)) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		c, err := parse(args)
@@ -58,7 +59,7 @@ func withoutBlocking(parse func(args [][]byte) (*Blocking, error), none func(w *
 	}
 }
 
-// orElse is a change with a reply for when it has none.
+// orElse returns a change that calls none if do writes no reply.
 func orElse(do Change, none func(w *Reply)) Change {
 	return func(v *Value, w *Reply) {
 		from := len(w.Out)
@@ -68,7 +69,7 @@ func orElse(do Change, none func(w *Reply)) Change {
 	}
 }
 
-// parseTimeout reads seconds.
+// parseTimeout parses a timeout in seconds.
 func parseTimeout(arg []byte) (time.Duration, error) {
 	f, ok := redisfloat.Parse(arg)
 	if !ok {
@@ -87,7 +88,7 @@ func parseTimeout(arg []byte) (time.Duration, error) {
 	}
 }
 
-// Check is a change that only finds what is wrong with a key.
+// Check is a [Change] that pops nothing, and replies only if the key has the wrong type.
 func (b *Blocking) Check(v *Value, w *Reply) {
 	if _, err := v.collection(b.Form); err != nil {
 		w.Fail(err)

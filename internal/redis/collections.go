@@ -7,16 +7,17 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// items are what elements of a hash, list, set or sorted set consist of, as package collection has them.
+// items is a sequence of items as package collection stores them: one for each list element or set member, two for each
+// hash field or sorted set member.
 type items = [][]byte
 
-// collection returns what the key has, an empty one if it has no value.
+// collection opens the value as a collection of that type. A missing key yields an empty collection.
 func (v *Value) collection(form node.Form) (*collection.Collection, error) {
 	switch {
 	case v.found && (v.form != form || v.chunked):
 		return nil, ErrWrongType
 	case v.elements != nil:
-		return v.elements, nil // of a command before this one
+		return v.elements, nil // an earlier command opened it
 	}
 	var bytes []byte
 	if v.found {
@@ -32,7 +33,7 @@ func (v *Value) collection(form node.Form) (*collection.Collection, error) {
 	return c, nil
 }
 
-// commit gives the key a collection that was changed. Without elements, it has no value afterwards. The expiry stays.
+// commit makes a modified collection the value of the key, which keeps its expiry. An empty collection deletes the key.
 func (v *Value) commit(form node.Form, c *collection.Collection) {
 	if c.Len() == 0 {
 		v.remove()
@@ -42,7 +43,7 @@ func (v *Value) commit(form node.Form, c *collection.Collection) {
 	v.form, v.elements = form, c
 }
 
-// allItems returns all that the key has.
+// allItems returns all items of the collection.
 func (v *Value) allItems(form node.Form) (items, error) {
 	c, err := v.collection(form)
 	if err != nil {
@@ -51,12 +52,12 @@ func (v *Value) allItems(form node.Form) (items, error) {
 	return c.All(), c.Err()
 }
 
-// Preload reads all that the key has, if that is a collection.
+// Preload reads all pages of the value, if it is a large collection, so that later commands need no I/O.
 func (v *Value) Preload() error {
 	if v.form == node.Plain {
 		return nil
 	}
-	if _, err := v.allItems(v.form); err != error(ErrWrongType) { // it may be a program's own
+	if _, err := v.allItems(v.form); err != error(ErrWrongType) { // a Go program may have stored its own encoding
 		return err
 	}
 	return nil
@@ -81,7 +82,8 @@ func readCollection(form node.Form, say func(c *collection.Collection, w *Reply)
 	}
 }
 
-// editCollection returns a change of a collection. do replies, and reports whether it has changed anything.
+// editCollection returns a change that may modify a collection. do writes the reply and reports whether it modified
+// anything.
 func editCollection(form node.Form, do func(c *collection.Collection, w *Reply) (changed bool)) Change {
 	return func(v *Value, w *Reply) {
 		c, err := v.collection(form)
@@ -95,7 +97,7 @@ func editCollection(form node.Form, do func(c *collection.Collection, w *Reply) 
 	}
 }
 
-// column returns every first item of those that belong together, or every second.
+// column returns item n of each group of width items.
 func column(list items, n, width int) items {
 	if width == 1 {
 		return list

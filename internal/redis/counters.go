@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// incrementBy returns the key of a command that adds its argument, or 1, times a sign.
+// incrementBy returns the ParseKey of a command that adds sign times its argument, or sign if it has none.
 func incrementBy(sign int64) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		n, err := addend(args, sign)
@@ -70,7 +70,7 @@ func addend(args [][]byte, sign int64) (int64, error) {
 	return sign * n, nil
 }
 
-// addFloat is INCRBYFLOAT.
+// addFloat parses INCRBYFLOAT.
 func addFloat(args [][]byte) (Change, error) {
 	n, ok := redisfloat.Parse(args[1])
 	if !ok {

@@ -5,30 +5,32 @@ import (
 	"strings"
 )
 
-// Error is an error as clients get it: a word in capitals that their programs test for, then the text. It is that of
-// Redis to the letter where Redis has one.
+// Error is an error reply: an upper-case prefix that programs test for, followed by a message. Where Redis has the same
+// error, the text is identical.
 type Error string
 
 func (f Error) Error() string { return string(f) }
 
+// The errors that the frontend shares with the engine.
 const (
 	ErrSyntax        Error = "ERR syntax error"
 	ErrInteger       Error = "ERR value is not an integer or out of range"
 	ErrOverflow      Error = "ERR increment or decrement would overflow"
 	ErrWrongType     Error = "WRONGTYPE Operation against a key holding the wrong kind of value"
-	ErrChunked       Error = "ERR the value is a large one, which is kept in blocks"
+	ErrChunked       Error = "ERR the value is too large for Redis commands because it is stored in blocks; use the chord command or the Go package"
 	ErrUnknown       Error = "UNKNOWN the write may or may not have taken effect"
-	ErrCrossSlot     Error = "CROSSSLOT keys change together only if they have one {tag}, as in {user:1}:name"
+	ErrCrossSlot     Error = "CROSSSLOT these keys must all have the same hash tag in braces, as in {user:1}:name and {user:1}:cart"
 	ErrNoKey         Error = "ERR no such key"
-	ErrReplyTooLarge Error = "ERR the values are larger together than a reply may be"
+	ErrReplyTooLarge Error = "ERR the reply would be too large; request less data at a time"
 	ErrStringTooLong Error = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 )
 
+// WrongArity returns the error for a command with the wrong number of arguments.
 func WrongArity(name string) Error {
 	return Error("ERR wrong number of arguments for '" + name + "' command")
 }
 
-// UnknownCommand names the command and the beginning of its arguments.
+// UnknownCommand returns the error for an unknown command. It quotes the name and the first arguments.
 func UnknownCommand(args [][]byte) Error {
 	var shown strings.Builder
 	for _, a := range args[1:] {
@@ -40,7 +42,7 @@ func UnknownCommand(args [][]byte) Error {
 	return Error("ERR unknown command '" + Excerpt(args[0], 128) + "', with args beginning with: " + shown.String())
 }
 
-// Excerpt is at most the first n bytes of an argument, up to the first that C takes for the end.
+// Excerpt returns an argument for use in an error message: at most n bytes and, as in Redis, nothing after a NUL byte.
 func Excerpt(arg []byte, n int) string {
 	s, _, _ := strings.Cut(string(arg[:min(n, len(arg))]), "\x00")
 	return s

@@ -15,10 +15,10 @@ type expiry struct {
 
 func (e expiry) never() bool { return e == expiry{} }
 
-// past reports whether the time has come.
+// past reports whether the time has passed.
 func (e expiry) past(now int64) bool { return e.in < 0 || e.at != 0 && e.in == 0 && e.at <= now }
 
-// millis is the time left.
+// millis returns the remaining time in milliseconds.
 func (e expiry) millis(now int64) int64 {
 	if e.in != 0 {
 		return e.in.Milliseconds()
@@ -26,7 +26,7 @@ func (e expiry) millis(now int64) int64 {
 	return e.at - now
 }
 
-// when is the time itself.
+// when returns the time in Unix milliseconds.
 func (e expiry) when(now int64) int64 {
 	if e.at != 0 {
 		return e.at
@@ -34,7 +34,7 @@ func (e expiry) when(now int64) int64 {
 	return now + e.in.Milliseconds()
 }
 
-// op is the expiry as an operation says it.
+// op returns the expiry as the fields of a [node.Op].
 func (e expiry) op() (ttl time.Duration, expires int64) {
 	switch {
 	case e.never():
@@ -45,10 +45,10 @@ func (e expiry) op() (ttl time.Duration, expires int64) {
 	return 0, e.at
 }
 
-// scale is how a number says a time.
+// scale is the unit and origin of a time argument.
 type scale struct {
 	unit  time.Duration
-	since bool // since 1970, not from now on
+	since bool // the argument is a Unix time, not a duration
 }
 
 var (
@@ -58,7 +58,7 @@ var (
 	atMillis  = scale{unit: time.Millisecond, since: true}
 )
 
-// parseExpiry reads when a value is to expire: never at once.
+// parseExpiry parses the expiry argument of SET and its relatives, which must be positive.
 func parseExpiry(name string, arg []byte, s scale) (expiry, error) {
 	n, ok := ParseInt(arg)
 	switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// changeField returns a change that makes a field's new value of its old one, which is 0 if it was not there. next
-// replies, unless there is an error.
+// changeField returns a change that computes a field's new value from its old one, which is 0 for a missing field. next
+// writes the reply unless it returns an error.
 func changeField(field []byte, next func(old []byte, w *Reply) ([]byte, error)) Change {
 	return editCollection(node.Hash, func(hash *collection.Collection, w *Reply) bool {
 		old := []byte("0")
@@ -26,7 +26,7 @@ func changeField(field []byte, next func(old []byte, w *Reply) ([]byte, error)) 
 	})
 }
 
-// addToField is HINCRBY.
+// addToField parses HINCRBY.
 func addToField(args [][]byte) (Change, error) {
 	n, ok := ParseInt(args[2])
 	if !ok {
@@ -46,7 +46,7 @@ func addToField(args [][]byte) (Change, error) {
 	}), nil
 }
 
-// addFloatToField is HINCRBYFLOAT.
+// addFloatToField parses HINCRBYFLOAT.
 func addFloatToField(args [][]byte) (Change, error) {
 	n, ok := redisfloat.Parse(args[2])
 	switch {

@@ -78,7 +78,7 @@ var hashCommands = []Command{
 	{
 		Name: "hrandfield", Syntax: "key [count [WITHVALUES]]", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "hash", Since: "6.2.0",
 		ParseKey: randomFields,
-		Differs:  "an error if a negative count makes the reply larger than some 4 MiB",
+		Differs:  "fails if a negative count would make the reply larger than about 4 MiB",
 	},
 	{
 		Name: "hscan", Syntax: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "hash", Since: "2.8.0",
@@ -87,7 +87,7 @@ var hashCommands = []Command{
 	},
 }
 
-// setFields returns the key of a command that sets fields; say replies.
+// setFields returns the ParseKey of HSET or HMSET. say writes the reply.
 func setFields(name string, say func(w *Reply, added int)) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		fields := args[1:]
@@ -116,7 +116,7 @@ func setNewField(args [][]byte) (Change, error) {
 	}), nil
 }
 
-// ofField returns the key of a command that says something of one field.
+// ofField returns the ParseKey of a command that reports on one field.
 func ofField(say func(w *Reply, value []byte, found bool)) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		return readCollection(node.Hash, func(hash *collection.Collection, w *Reply) {
@@ -142,7 +142,7 @@ func getFields(args [][]byte) (Change, error) {
 	}), nil
 }
 
-// removeNames returns the key of HDEL, SREM and ZREM.
+// removeNames returns the ParseKey of HDEL, SREM or ZREM.
 func removeNames(form node.Form) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		return editCollection(form, func(c *collection.Collection, w *Reply) bool {

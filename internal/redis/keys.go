@@ -36,7 +36,7 @@ var keyCommands = []Command{
 	},
 	{
 		Name: "touch", Syntax: "key [key ...]", Arity: -2, Flags: ReadOnly | Fast | MetadataOnly, Keys: allKeys, Group: "generic", Since: "3.2.1",
-		Differs:  "when a key was last used is not kept",
+		Differs:  "access times are not tracked",
 		ParseKey: always(exists), merge: mergeSum,
 	},
 	{
@@ -74,7 +74,7 @@ func del(v *Value, w *Reply) {
 	v.remove()
 }
 
-// quickDel deletes only what is there, so the number is right, and a missing key leaves nothing behind.
+// quickDel deletes the key only if it exists, so that the count is right and a missing key leaves no tombstone.
 func quickDel([][]byte) (node.Op, Answer) {
 	return node.Op{Kind: node.OpDelete, If: node.IfPresent}, answerDone
 }
@@ -89,12 +89,12 @@ func typeOf(v *Value, w *Reply) {
 	w.Status(TypeName(v.form))
 }
 
-// TypeName is what TYPE calls a form.
+// TypeName returns the name that TYPE reports for a form.
 func TypeName(f node.Form) string {
 	return [...]string{"string", "hash", "list", "set", "zset"}[f]
 }
 
-// replyExpiry is the key of the commands that say something of when a key expires.
+// replyExpiry returns the ParseKey of TTL or one of its relatives.
 func replyExpiry(say func(e expiry, now int64) int64) func([][]byte) (Change, error) {
 	return always(func(v *Value, w *Reply) {
 		switch {
@@ -116,7 +116,7 @@ func persist(v *Value, w *Reply) {
 	}
 }
 
-// expireCommand is one of the four that say when a key expires.
+// expireCommand returns EXPIRE or one of its three relatives.
 func expireCommand(name, unit, since string, s scale) Command {
 	return Command{
 		Name: name, Syntax: "key " + unit + " [NX | XX | GT | LT]", Arity: -3, Flags: Write | Fast, Keys: oneKey, Group: "generic", Since: since,
@@ -146,7 +146,7 @@ func expireCommand(name, unit, since string, s scale) Command {
 	}
 }
 
-// expireWhen is under which conditions a key gets a new expiry.
+// expireWhen holds the options NX, XX, GT and LT.
 type expireWhen struct{ none, some, later, sooner bool }
 
 func parseExpire(name string, args [][]byte, s scale) (e expiry, when expireWhen, err error) {
@@ -178,7 +178,7 @@ func parseExpire(name string, args [][]byte, s scale) (e expiry, when expireWhen
 	return e, when, err
 }
 
-// allow reports whether the conditions hold of a value. One that does not expire counts as expiring after all others.
+// allow reports whether the options permit the new expiry. A key without a TTL counts as expiring last.
 func (c expireWhen) allow(v *Value, e expiry) bool {
 	never := v.expiry.never()
 	switch {
@@ -187,7 +187,7 @@ func (c expireWhen) allow(v *Value, e expiry) bool {
 	case never || !c.later && !c.sooner:
 		return true
 	}
-	// Both by the same clock, as far as that is possible.
+	// Compare times from the same clock where possible.
 	before, after := v.expiry.millis(v.now), e.millis(v.now)
 	if e.in == 0 {
 		before, after = v.expiry.when(v.now), e.at
@@ -198,7 +198,7 @@ func (c expireWhen) allow(v *Value, e expiry) bool {
 // MemoryUsage is the subcommand MEMORY USAGE. It is not in [Commands], because MEMORY belongs to the frontend.
 var MemoryUsage = Command{
 	Name: "memory|usage", Syntax: "key [SAMPLES count]", Arity: -3, Flags: ReadOnly | MetadataOnly, Keys: KeySpec{2, 2, 1}, Group: "server", Since: "4.0.0",
-	ParseKey: memoryUsage, Differs: "about what each copy takes",
+	ParseKey: memoryUsage, Differs: "approximate size on one replica",
 }
 
 func memoryUsage(args [][]byte) (Change, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Commands on elements of a list by their places, which count from the end if they are negative, or by their values.
+// This file has the commands that select list elements by index or by value. Negative indexes count from the end.
 
 const (
 	errNoIndex     Error = "ERR index out of range"
@@ -19,7 +19,7 @@ const (
 	errMatchMaxLen Error = "ERR MAXLEN can't be negative"
 )
 
-// indexIn returns the place that an index means. It reports false if the list has no such place.
+// indexIn resolves a negative index. It reports false if the index is out of range.
 func indexIn(list *collection.Collection, index int64) (int, bool) {
 	if index < 0 {
 		index += int64(list.Len())
@@ -27,7 +27,7 @@ func indexIn(list *collection.Collection, index int64) (int, bool) {
 	return int(index), index >= 0 && index < int64(list.Len())
 }
 
-// indexRange returns where the elements from one index through another begin and end.
+// indexRange converts inclusive indexes, which may be negative or out of range, to a half-open range.
 func indexRange(c *collection.Collection, first, last int64) (from, to int) {
 	n := int64(c.Len())
 	if first < 0 {
@@ -71,7 +71,7 @@ func listIndex(args [][]byte) (Change, error) {
 	return readCollection(node.List, func(list *collection.Collection, w *Reply) {
 		index, ok := ParseInt(args[1])
 		switch at, found := indexIn(list, index); {
-		case list.Len() > 0 && !ok: // what is wrong with it is said only if there is a list
+		case list.Len() > 0 && !ok: // Redis checks the index only if the key exists
 			w.Fail(ErrInteger)
 		case !found:
 			w.Null()
@@ -126,7 +126,7 @@ func listInsert(args [][]byte) (Change, error) {
 	}), nil
 }
 
-// listRemove removes the first elements that are equal to one, as many as it says: with a minus the last, with 0 all.
+// listRemove parses LREM. A positive count removes the first matches, a negative count the last, and 0 all.
 func listRemove(args [][]byte) (Change, error) {
 	n, ok := ParseInt(args[1])
 	if !ok {
@@ -140,7 +140,7 @@ func listRemove(args [][]byte) (Change, error) {
 	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
 		found := s.in(list)
 		slices.Sort(found)
-		for i := len(found); i > 0; { // from the end, so that the places before stay
+		for i := len(found); i > 0; { // from the end, so that earlier indexes stay valid
 			to := i
 			for i--; i > 0 && found[i-1] == found[i]-1; {
 				i--
@@ -152,7 +152,7 @@ func listRemove(args [][]byte) (Change, error) {
 	}), nil
 }
 
-// search is what LPOS looks for.
+// search holds the arguments of LPOS.
 type search struct {
 	element []byte
 	rank    int64 // the first match that counts; negative: from the end
@@ -195,7 +195,7 @@ func parseSearch(args [][]byte) (s search, err error) {
 	return s, nil
 }
 
-// in returns the places of the matches.
+// in returns the indexes of the matches.
 func (s search) in(list *collection.Collection) (found []int) {
 	skip, most := max(s.rank, -s.rank)-1, list.Len()
 	if s.most > 0 {

@@ -54,7 +54,7 @@ var listCommands = []Command{
 	},
 }
 
-// listEnd is one of a list's two.
+// listEnd is the head or the tail of a list.
 type listEnd bool
 
 const (
@@ -62,7 +62,7 @@ const (
 	tail listEnd = true
 )
 
-// parseEnds reads from where an element goes to where.
+// parseEnds parses the two LEFT or RIGHT arguments of LMOVE.
 func parseEnds(args [][]byte) (from, to listEnd, err error) {
 	for i, at := range []*listEnd{&from, &to} {
 		switch string(bytes.ToUpper(args[i])) {
@@ -77,8 +77,7 @@ func parseEnds(args [][]byte) (from, to listEnd, err error) {
 	return from, to, nil
 }
 
-// push returns the key of a command that adds elements at an end, one after the other; if there has to be a list
-// already, only then.
+// push returns the ParseKey of a command that pushes elements. If there is set, the list must already exist.
 func push(at listEnd, there bool) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
@@ -93,7 +92,7 @@ func push(at listEnd, there bool) func([][]byte) (Change, error) {
 	}
 }
 
-// putAt adds elements at an end, one after the other.
+// putAt pushes elements onto one end, one at a time.
 func putAt(list *collection.Collection, at listEnd, elements items) {
 	if at == tail {
 		list.Insert(list.Len(), elements)
@@ -106,7 +105,7 @@ func putAt(list *collection.Collection, at listEnd, elements items) {
 
 const errNegative Error = "ERR value is out of range, must be positive"
 
-// pop returns the key of a command that takes an element from an end, or as many as it says.
+// pop returns the ParseKey of LPOP or RPOP.
 func pop(name string, at listEnd) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		switch len(args) {
@@ -134,7 +133,7 @@ func pop(name string, at listEnd) func([][]byte) (Change, error) {
 	}
 }
 
-// takeFrom takes elements from an end of a list, and returns them in this order.
+// takeFrom pops up to count elements from one end, and returns them in that order.
 func takeFrom(list *collection.Collection, at listEnd, count int64) items {
 	from, to := 0, int(min(count, int64(list.Len())))
 	if at == tail {
@@ -147,7 +146,7 @@ func takeFrom(list *collection.Collection, at listEnd, count int64) items {
 	return taken
 }
 
-// popped replies with elements that were taken, and reports whether there are any.
+// popped writes each element, and reports whether there were any.
 func (w *Reply) popped(taken items) bool {
 	for _, element := range taken {
 		w.Bulk(element)

@@ -1,10 +1,10 @@
 package redis
 
-// Match reports whether a name is like a pattern: * is anything, ? one byte, [a-c] one of some, [^a-c] one of the
-// others, and a backslash takes the meaning from what follows. The time it takes is at most the product of their
-// lengths.
+// Match reports whether name matches a glob pattern: * matches any sequence of bytes, ? one byte, [a-c] one byte of a
+// set, and [^a-c] one byte outside it. A backslash escapes the next byte. The running time is at most proportional to
+// the product of the two lengths.
 func Match(pattern, name []byte) bool {
-	var retry struct{ pattern, name []byte } // behind the last *, and what it has not taken yet
+	var retry struct{ pattern, name []byte } // the pattern after the last *, and the part of the name that * has not consumed
 	star := false
 	for len(name) > 0 || len(pattern) > 0 {
 		if len(pattern) > 0 && pattern[0] == '*' {
@@ -27,7 +27,7 @@ func Match(pattern, name []byte) bool {
 	return true
 }
 
-// matchOne compares a byte with the front of a pattern, and returns what is behind that.
+// matchOne matches one byte against the start of a pattern, and returns the rest of the pattern.
 func matchOne(pattern []byte, b byte) (rest []byte, ok bool) {
 	switch {
 	case pattern[0] == '?':
@@ -40,7 +40,8 @@ func matchOne(pattern []byte, b byte) (rest []byte, ok bool) {
 	return pattern[1:], pattern[0] == b
 }
 
-// matchSet compares a byte with what stands in brackets. Without a closing one the pattern ends there.
+// matchSet matches one byte against a set in brackets. A set without a closing bracket extends to the end of the
+// pattern.
 func matchSet(set []byte, b byte) (rest []byte, ok bool) {
 	not := len(set) > 0 && set[0] == '^'
 	if not {

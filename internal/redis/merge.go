@@ -5,30 +5,31 @@ import (
 	"fmt"
 )
 
-// mergeKind is how the replies about several keys become one.
+// mergeKind says how the replies for a command's keys are combined into one.
 type mergeKind uint8
 
 const (
-	singleKey  mergeKind = iota // there is one key
-	mergeSum                    // of numbers
-	mergeArray                  // of all
-	mergeOK                     // OK if all are
+	singleKey  mergeKind = iota // the command has one key
+	mergeSum                    // add the integers
+	mergeArray                  // return an array
+	mergeOK                     // return OK if all replies are OK
 
-	// Of sets, those members that are
+	// Each reply lists the members of a set.
 	intersection
 	union
-	difference // and in no other
+	difference // the members of the first set that are in no other
 )
 
-// Merger puts the replies about a command's keys together, as they are written one behind the other.
+// Merger combines the replies for the keys of one command. The caller writes each key's reply and calls Add, and
+// finally calls End.
 type Merger struct {
 	how  mergeKind
 	keys int
-	from int // where the replies begin
+	from int // the offset of the combined reply
 
 	total  int64
 	failed int
-	err    Error // the gravest
+	err    Error // the first error, or ErrUnknown if any key had that
 	sets   setOperation
 }
 
@@ -41,7 +42,7 @@ func (c *Command) Merger(w *Reply, keys int) Merger {
 	return m
 }
 
-// Add looks at the reply that was written last, which begins at a place.
+// Add consumes the latest reply in w, which starts at offset at.
 func (m *Merger) Add(w *Reply, at int) {
 	if m.how == singleKey {
 		return
@@ -70,6 +71,7 @@ func (m *Merger) fail(err Error) {
 	}
 }
 
+// End completes the combined reply.
 func (m *Merger) End(w *Reply) {
 	switch {
 	case m.how == singleKey:

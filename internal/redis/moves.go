@@ -9,16 +9,20 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
+// Values for [Command.Differs] that the frontend shares with the engine.
 const (
-	NeedsOneTag         = "the keys need one {tag}"
-	NotAtomicAcrossTags = "keys without one {tag} change one after the other"
-	oneByOne            = "the keys are done one by one"
-
-	errSameKeys Error = "ERR source and destination objects are the same"
-	errOtherDB  Error = "ERR COPY stays in its database"
+	NeedsOneTag         = "all keys must have the same hash tag"
+	NotAtomicAcrossTags = "atomic only if all keys have the same hash tag"
 )
 
-// moveCommands are the commands that change several keys together.
+const (
+	oneByOne = "not atomic: each key is handled separately"
+
+	errSameKeys Error = "ERR source and destination objects are the same"
+	errOtherDB  Error = "ERR COPY does not support the DB option"
+)
+
+// moveCommands are the commands that change several keys atomically.
 var moveCommands = []Command{
 	{
 		Name: "lmove", Syntax: "source destination LEFT|RIGHT LEFT|RIGHT", Arity: 5, Flags: Write | DenyOOM, Keys: twoKeys, Group: "list", Since: "6.2.0",
@@ -49,7 +53,7 @@ var moveCommands = []Command{
 	{Name: "renamenx", Syntax: "key newkey", Arity: 3, Flags: Write | Fast, Keys: twoKeys, Group: "generic", Since: "1.0.0", ParseTxn: rename(true), Differs: NotAtomicAcrossTags},
 	{
 		Name: "copy", Syntax: "source destination [DB destination-db] [REPLACE]", Arity: -3, Flags: Write | DenyOOM, Keys: twoKeys, Group: "generic", Since: "6.2.0",
-		ParseTxn: copyKey, Differs: NotAtomicAcrossTags + "; no `DB`",
+		ParseTxn: copyKey, Differs: NotAtomicAcrossTags + "; `DB` is not supported",
 	},
 }
 
@@ -62,12 +66,12 @@ func moveBetween(args [][]byte) ([][]byte, Txn, error) {
 	return args[1:3], move(from, to), err
 }
 
-// moveRound is RPOPLPUSH and BRPOPLPUSH.
+// moveRound parses RPOPLPUSH and BRPOPLPUSH.
 func moveRound(args [][]byte) ([][]byte, Txn, error) {
 	return args[1:3], move(tail, head), nil
 }
 
-// waitToMove returns the waits of a command that moves an element as soon as there is one.
+// waitToMove returns the ParseBlocking of BLMOVE or BRPOPLPUSH.
 func waitToMove(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) (*Blocking, error) {
 	return func(args [][]byte) (*Blocking, error) {
 		args = append([][]byte{nil}, args...)
@@ -83,7 +87,7 @@ func waitToMove(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) (*Bl
 	}
 }
 
-// withTimeout is a command whose last argument is a timeout.
+// withTimeout extends a parser to check a timeout in the last argument.
 func withTimeout(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) ([][]byte, Txn, error) {
 	return func(args [][]byte) ([][]byte, Txn, error) {
 		keys, do, err := parse(args)
@@ -94,7 +98,7 @@ func withTimeout(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) ([]
 	}
 }
 
-// orNull is a command that replies with null instead of waiting.
+// orNull extends a parser so that the command replies null if the source is empty.
 func orNull(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) ([][]byte, Txn, error) {
 	return func(args [][]byte) ([][]byte, Txn, error) {
 		keys, do, err := parse(args)
@@ -107,8 +111,8 @@ func orNull(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) ([][]byt
 	}
 }
 
-// move takes an element from an end of the first list and puts it at one of the second, which may be the same. Without
-// any, it has no reply.
+// move pops an element from the first list and pushes it onto the second, which may be the same. It writes no reply if
+// the first list is empty.
 func move(from, to listEnd) Txn {
 	return func(v []*Value, w *Reply) {
 		var taken items
@@ -139,7 +143,7 @@ func move(from, to listEnd) Txn {
 	}
 }
 
-// moveMember is SMOVE.
+// moveMember parses SMOVE.
 func moveMember(args [][]byte) ([][]byte, Txn, error) {
 	member := args[3]
 	return args[1:3], func(v []*Value, w *Reply) {
@@ -159,13 +163,13 @@ func moveMember(args [][]byte) ([][]byte, Txn, error) {
 			return
 		}
 		v[0].commit(node.Set, from)
-		if !there { // else the key stays as it is, also for those who watch it
+		if !there { // otherwise the key is unchanged, which matters to WATCH
 			v[1].commit(node.Set, to)
 		}
 	}, nil
 }
 
-// setNone is MSETNX.
+// setNone parses MSETNX.
 func setNone(args [][]byte) (keys [][]byte, do Txn, err error) {
 	if len(args)%2 == 0 {
 		return nil, nil, WrongArity("msetnx")
@@ -184,7 +188,7 @@ func setNone(args [][]byte) (keys [][]byte, do Txn, err error) {
 	}, nil
 }
 
-// rename is RENAME and, if there must be no such key, RENAMENX.
+// rename returns the ParseTxn of RENAME or, if none is set, of RENAMENX.
 func rename(none bool) func([][]byte) ([][]byte, Txn, error) {
 	return func(args [][]byte) ([][]byte, Txn, error) {
 		return args[1:3], func(v []*Value, w *Reply) {
@@ -210,7 +214,7 @@ func rename(none bool) func([][]byte) ([][]byte, Txn, error) {
 	}
 }
 
-// copyKey is COPY.
+// copyKey parses COPY.
 func copyKey(args [][]byte) ([][]byte, Txn, error) {
 	replace, err := ParseCopy(args)
 	return args[1:3], func(v []*Value, w *Reply) {
@@ -226,6 +230,7 @@ func copyKey(args [][]byte) ([][]byte, Txn, error) {
 	}, err
 }
 
+// ParseCopy checks the arguments of COPY, and reports whether they include REPLACE.
 func ParseCopy(args [][]byte) (replace bool, err error) {
 	if bytes.Equal(args[1], args[2]) {
 		return false, errSameKeys

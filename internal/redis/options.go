@@ -6,7 +6,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// options are those of SET, GETEX and DELEX.
+// options holds the options of SET, GETEX and DELEX.
 type options struct {
 	needs   node.Condition // NX, XX
 	match   []byte         // of IFEQ, IFNE, IFDEQ and IFDNE; not nil with one of them
@@ -21,7 +21,7 @@ type options struct {
 
 func (o *options) expires() bool { return o.timed != "" }
 
-// expiry reads when the value is to expire, never without an option.
+// expiry parses the expiry option. Without one, the value never expires.
 func (o *options) expiry(name string) (expiry, error) {
 	if !o.expires() {
 		return expiry{}, nil
@@ -29,7 +29,7 @@ func (o *options) expiry(name string) (expiry, error) {
 	return parseExpiry(name, o.until, times[o.timed])
 }
 
-// allowed are the groups of options that a command takes besides those of the expiry.
+// allowed is the set of option groups that a command accepts.
 type allowed uint8
 
 const (
@@ -41,7 +41,7 @@ const (
 	allowExpiry
 )
 
-// parseOptions reads options in any order and case. Of those that exclude each other the same may come again.
+// parseOptions parses options in any order and case. Of options that exclude each other, the same one may be repeated.
 func parseOptions(args [][]byte, allow allowed) (options, error) {
 	var o options
 	var condition string
@@ -73,7 +73,7 @@ func parseOptions(args [][]byte, allow allowed) (options, error) {
 	return o, nil
 }
 
-// option returns a word that is an option in capitals, "" for any other, without allocating.
+// option returns a known option in upper case, or "" for any other word. It does not allocate.
 func option(word []byte) string {
 	for _, known := range [...]string{
 		"NX", "XX", "EX", "PX", "GET", "KEEPTTL", "EXAT", "PXAT", "PERSIST", "IFEQ", "IFNE", "IFDEQ", "IFDNE", "GT", "LT",

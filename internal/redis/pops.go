@@ -8,16 +8,15 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Commands that take elements from an end of the first of several lists or sorted sets that has some.
+// This file has the commands that pop from the first nonempty one of several lists or sorted sets.
 
-// popDiffers is what is different about those that wait.
-const popDiffers = "the clients of a process come in their order, and wait for 5,000 keys at most; in MULTI and scripts, one key"
+// popDiffers describes the blocking pops.
+const popDiffers = "only the clients of one server are served in order; they can wait for at most 5,000 keys in total; only one key is allowed inside MULTI and scripts"
 
-// oneAtOnce is what is different about the others.
-const oneAtOnce = "in MULTI and scripts, one key"
+// oneAtOnce describes LMPOP and ZMPOP.
+const oneAtOnce = "only one key is allowed inside MULTI and scripts"
 
-// popping returns a command that says how many keys and elements: LMPOP, ZMPOP and, with a timeout before that, BLMPOP
-// and BZMPOP.
+// popping returns the command LMPOP, ZMPOP, BLMPOP or BZMPOP.
 func popping(name, group string, ends [2]string, take func(key []byte, last bool, count int64) Change) Command {
 	c := Command{
 		Name: name, Syntax: "numkeys key [key ...] " + ends[0] + "|" + ends[1] + " [COUNT count]", Arity: -4, Flags: Write | MovableKeys,
@@ -44,7 +43,7 @@ func popping(name, group string, ends [2]string, take func(key []byte, last bool
 	return c
 }
 
-// parsePopping reads how many keys there are, these, an end, and how many elements to take.
+// parsePopping parses numkeys, the keys, the end to pop from, and COUNT.
 func parsePopping(args [][]byte, ends [2]string) (keys [][]byte, last bool, count int64, err error) {
 	n, ok := ParseInt(args[0])
 	if !ok || n < 1 {
@@ -73,7 +72,7 @@ func parsePopping(args [][]byte, ends [2]string) (keys [][]byte, last bool, coun
 	return keys, last, min(count, math.MaxInt32), nil
 }
 
-// popElements takes elements from an end of a list, and replies with the key and them.
+// popElements pops from a list, and replies with the key and the elements.
 func popElements(key []byte, last bool, count int64) Change {
 	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
 		taken := takeFrom(list, listEnd(last), count)
@@ -87,7 +86,7 @@ func popElements(key []byte, last bool, count int64) Change {
 	})
 }
 
-// popRanked takes members from an end of a sorted set, and replies with the key and each with its score.
+// popRanked pops from a sorted set, and replies with the key and the members with their scores.
 func popRanked(key []byte, greatest bool, count int64) Change {
 	return popScores(greatest, count, func(taken sorted, w *Reply) {
 		if len(taken) == 0 {
@@ -104,7 +103,7 @@ func popRanked(key []byte, greatest bool, count int64) Change {
 	})
 }
 
-// popRankedWaiting is BZPOPMIN and BZPOPMAX.
+// popRankedWaiting parses BZPOPMIN and BZPOPMAX.
 func popRankedWaiting(greatest bool) func([][]byte) (*Blocking, error) {
 	return func(args [][]byte) (*Blocking, error) {
 		last := len(args) - 1

@@ -11,12 +11,10 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// maxSample is for how many bytes a command may name the same items again and again. Without that, all short items of a
-// large collection take about as much.
+// maxSample limits the memory of a sample with repetitions, whose size the collection does not bound.
 const maxSample = 4 << 20
 
-// sample returns so many elements of a collection at random: none twice, or, if count is negative, each as if it were
-// the first.
+// sample returns count distinct elements at random or, if count is negative, -count elements that may repeat.
 func sample(c *collection.Collection, count int64) (items, error) {
 	n := c.Len()
 	switch {
@@ -44,7 +42,7 @@ func sample(c *collection.Collection, count int64) (items, error) {
 	return some, nil
 }
 
-// draw returns count numbers below n at random, no two the same (R. Floyd).
+// draw returns count distinct random numbers below n, by Floyd's algorithm.
 func draw(count, n int) []int {
 	drawn, is := make([]int, 0, count), make(map[int]bool, count)
 	for i := n - count; i < n; i++ {
@@ -59,7 +57,7 @@ func draw(count, n int) []int {
 	return drawn
 }
 
-// parseSample reads how many items a command wants at random.
+// parseSample parses the count argument of SRANDMEMBER and its relatives.
 func parseSample(arg []byte) (int64, error) {
 	count, ok := ParseInt(arg)
 	switch {
@@ -71,7 +69,7 @@ func parseSample(arg []byte) (int64, error) {
 	return count, nil
 }
 
-// any returns the key of a command that names one element.
+// anyName returns a change that replies with the name of one random element.
 func anyName(form node.Form) Change {
 	return readCollection(form, func(c *collection.Collection, w *Reply) {
 		some, _ := sample(c, 1)
@@ -79,7 +77,7 @@ func anyName(form node.Form) Change {
 	})
 }
 
-// randomFields is HRANDFIELD.
+// randomFields parses HRANDFIELD.
 func randomFields(args [][]byte) (Change, error) {
 	if len(args) == 1 {
 		return anyName(node.Hash), nil
@@ -112,7 +110,7 @@ func randomFields(args [][]byte) (Change, error) {
 	}), nil
 }
 
-// randomMembers is SRANDMEMBER.
+// randomMembers parses SRANDMEMBER.
 func randomMembers(args [][]byte) (Change, error) {
 	switch len(args) {
 	case 1:
@@ -131,7 +129,7 @@ func randomMembers(args [][]byte) (Change, error) {
 	return nil, ErrSyntax
 }
 
-// popMembers is SPOP.
+// popMembers parses SPOP.
 func popMembers(args [][]byte) (Change, error) {
 	count, say := int64(1), (*Reply).any
 	switch len(args) {
@@ -152,7 +150,7 @@ func popMembers(args [][]byte) (Change, error) {
 	}), nil
 }
 
-// any is the first name in a list, if there is one.
+// any writes the first item, or null if there is none.
 func (w *Reply) any(list items) {
 	if len(list) == 0 {
 		w.Null()

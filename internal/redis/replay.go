@@ -37,10 +37,10 @@ func resolve(args [][]byte) (*Command, error) {
 	return cmd, nil
 }
 
-// ErrTooLarge says that a collection is larger than it may be. The key is of no use any more.
-var ErrTooLarge = errors.New("the collection is too large")
+// ErrTooLarge means that the value in a [Replay] has exceeded its size limit. The Replay must not be used afterwards.
+var ErrTooLarge = errors.New("the value is too large")
 
-// ReplayOf returns a key that has a value, or none if that is nil.
+// ReplayOf returns a key with the given type and encoded value. If b is nil, the key does not exist.
 func ReplayOf(form node.Form, b []byte) *Replay {
 	r := &Replay{}
 	r.v.Load(Backing{}, &node.Result{Found: b != nil, Form: form, Value: b, Size: len(b)}, 0)
@@ -104,10 +104,10 @@ func (r *Replay) Expiry() int64 {
 // SetExpiry sets when the key expires, in Unix milliseconds; 0 means never. It does not delete the key.
 func (r *Replay) SetExpiry(at int64) { r.v.expiry = expiry{at: at} }
 
-// Found reports whether the key has a value.
+// Found reports whether the key exists.
 func (r *Replay) Found() bool { return r.v.found }
 
-// Size is about how many bytes of memory the key takes.
+// Size returns the approximate memory use of the value, in bytes.
 func (r *Replay) Size() int {
 	if c := r.v.elements; c != nil {
 		return c.Size() + 48*c.Len()

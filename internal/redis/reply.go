@@ -6,34 +6,36 @@ import (
 	"strings"
 )
 
-// Reply appends replies to a buffer, in the version of the protocol that the client speaks.
+// Reply appends replies to a buffer, in RESP2 or RESP3.
 type Reply struct {
 	Out   []byte
-	RESP3 bool // RESP3
+	RESP3 bool
 }
 
 func (w *Reply) header(kind byte, n int64) {
 	w.Out = append(strconv.AppendInt(append(w.Out, kind), n, 10), '\r', '\n')
 }
 
-// Status is a simple string: one that the server chose.
+// Status writes a simple string, which must not contain line breaks.
 func (w *Reply) Status(s string) {
 	w.Out = append(append(append(w.Out, '+'), s...), '\r', '\n')
 }
 
+// OK writes +OK.
 func (w *Reply) OK() { w.Status("OK") }
 
-// oneLine keeps what a client has sent from ending the line of an error.
+// oneLine keeps line breaks in a client's argument from ending an error reply.
 var oneLine = strings.NewReplacer("\r", " ", "\n", " ")
 
-// Fail is an error: a word in capitals that programs look at, then the text, on one line.
+// Fail writes an error. Its text must begin with an upper-case prefix, as that of an [Error] does.
 func (w *Reply) Fail(err error) {
 	w.Out = append(append(append(w.Out, '-'), oneLine.Replace(strings.TrimRight(err.Error(), "\r\n"))...), '\r', '\n')
 }
 
+// Integer writes an integer.
 func (w *Reply) Integer(n int64) { w.header(':', n) }
 
-// Bool is 1 or 0, as commands older than RESP3 answer.
+// Bool writes the integer 1 or 0.
 func (w *Reply) Bool(b bool) {
 	if b {
 		w.Integer(1)
@@ -42,17 +44,19 @@ func (w *Reply) Bool(b bool) {
 	}
 }
 
+// Bulk writes a bulk string.
 func (w *Reply) Bulk(b []byte) {
 	w.header('$', int64(len(b)))
 	w.Out = append(append(w.Out, b...), '\r', '\n')
 }
 
+// Text is Bulk for a Go string.
 func (w *Reply) Text(s string) {
 	w.header('$', int64(len(s)))
 	w.Out = append(append(w.Out, s...), '\r', '\n')
 }
 
-// Null is nothing where there might be a string.
+// Null writes null in place of a string.
 func (w *Reply) Null() {
 	if w.RESP3 {
 		w.Out = append(w.Out, "_\r\n"...)
@@ -61,7 +65,7 @@ func (w *Reply) Null() {
 	}
 }
 
-// NullArray is nothing where there might be an array.
+// NullArray writes null in place of an array.
 func (w *Reply) NullArray() {
 	if w.RESP3 {
 		w.Out = append(w.Out, "_\r\n"...)
@@ -70,10 +74,10 @@ func (w *Reply) NullArray() {
 	}
 }
 
-// Array begins an array of n replies, which follow.
+// Array starts an array. The caller must write n replies.
 func (w *Reply) Array(n int) { w.header('*', int64(n)) }
 
-// Bulks is an array of strings.
+// Bulks writes an array of bulk strings.
 func (w *Reply) Bulks(list [][]byte) {
 	w.Array(len(list))
 	for _, b := range list {
@@ -81,7 +85,7 @@ func (w *Reply) Bulks(list [][]byte) {
 	}
 }
 
-// Map begins a map: n times a key and its value follow.
+// Map starts a map. The caller must write n keys, each followed by its value.
 func (w *Reply) Map(n int) {
 	if w.RESP3 {
 		w.header('%', int64(n))
@@ -90,7 +94,7 @@ func (w *Reply) Map(n int) {
 	}
 }
 
-// Set begins a set of n replies.
+// Set starts a set. The caller must write n replies.
 func (w *Reply) Set(n int) {
 	if w.RESP3 {
 		w.header('~', int64(n))
@@ -99,7 +103,7 @@ func (w *Reply) Set(n int) {
 	}
 }
 
-// Verbatim is text for people.
+// Verbatim writes text that is meant for people.
 func (w *Reply) Verbatim(s string) {
 	if !w.RESP3 {
 		w.Text(s)
@@ -109,7 +113,7 @@ func (w *Reply) Verbatim(s string) {
 	w.Out = append(append(append(w.Out, "txt:"...), s...), '\r', '\n')
 }
 
-// Push begins n things that a client has not asked for now.
+// Push starts an out-of-band message. The caller must write n replies.
 func (w *Reply) Push(n int) {
 	if w.RESP3 {
 		w.header('>', int64(n))

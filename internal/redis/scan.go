@@ -9,13 +9,13 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-const scanDiffers = "a pattern has at most 1,024 bytes"
+const scanDiffers = "patterns are limited to 1,024 bytes"
 
-// maxPattern is how many bytes a pattern may have. Items can be longer than keys, and the time it takes to compare them
-// grows with both.
+// maxPattern limits the length of a pattern. Matching takes time proportional to the length of the pattern times that
+// of the item, and items can be much longer than keys.
 const maxPattern = 1024
 
-// scanItems returns the key of HSCAN, SSCAN and ZSCAN.
+// scanItems returns the ParseKey of HSCAN, SSCAN or ZSCAN.
 func scanItems(form node.Form) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		cursor, err := strconv.ParseUint(string(args[1]), 10, 64)
@@ -24,7 +24,7 @@ func scanItems(form node.Form) func([][]byte) (Change, error) {
 		}
 		pattern, count, bare, err := parseItemScan(args[2:], form)
 		return readCollection(form, func(c *collection.Collection, w *Reply) {
-			if err != nil && c.Len() > 0 { // what is wrong is said only if there is a value
+			if err != nil && c.Len() > 0 { // Redis checks the options only if the key exists
 				w.Fail(err)
 				return
 			}
@@ -52,7 +52,7 @@ func scanItems(form node.Form) func([][]byte) (Change, error) {
 	}
 }
 
-// scoreIn reads an item that is the score of a sorted set.
+// scoreIn decodes item as a score, if the collection is a sorted set.
 func scoreIn(form node.Form, item []byte) (float64, bool) {
 	if form != node.SortedSet {
 		return 0, false
@@ -60,7 +60,7 @@ func scoreIn(form node.Form, item []byte) (float64, bool) {
 	return collection.Score(item)
 }
 
-// parseItemScan reads the options; bare is NOVALUES.
+// parseItemScan parses the options of HSCAN, SSCAN and ZSCAN. bare means NOVALUES.
 func parseItemScan(args [][]byte, form node.Form) (pattern []byte, count int, bare bool, err error) {
 	count = 10
 	for len(args) > 0 {
@@ -88,6 +88,7 @@ func parseItemScan(args [][]byte, form node.Form) (pattern []byte, count int, ba
 	return pattern, count, bare, nil
 }
 
+// ParseScan parses the options of SCAN. pattern is nil without MATCH, and form is the argument of TYPE in lower case.
 func ParseScan(args [][]byte) (pattern []byte, form string, count int, err error) {
 	count = 10
 	for ; len(args) > 0; args = args[2:] {

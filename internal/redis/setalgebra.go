@@ -8,7 +8,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// setsCommand is one that makes one set of several. Each key replies with its members, and the join reads these.
+// setsCommand returns SINTER, SUNION or SDIFF. Each key replies with its members, and the [Merger] combines those
+// replies.
 func setsCommand(name string, how mergeKind) Command {
 	return Command{
 		Name: name, Syntax: "key [key ...]", Arity: -2, Flags: ReadOnly, Keys: allKeys, Group: "set", Since: "1.0.0",
@@ -17,12 +18,12 @@ func setsCommand(name string, how mergeKind) Command {
 	}
 }
 
-// setOperation makes one set of several, which come one by one.
+// setOperation computes the intersection, union or difference of sets that are added one at a time.
 type setOperation struct {
 	how     mergeKind
 	sets    int            // in all
 	taken   int            // so far
-	members map[string]int // as many as there are sets: it is in the result
+	members map[string]int // a member is in the result if its count equals sets
 }
 
 // read adds the next set, given as a reply that lists its members. It reports false if the reply is too large.
@@ -50,7 +51,7 @@ func (c *setOperation) take(set items) {
 	c.taken++
 }
 
-// result returns the members of the set that came out.
+// result returns the members of the result, in no particular order.
 func (c *setOperation) result() items {
 	var set items
 	for m, in := range c.members {

@@ -38,7 +38,7 @@ var setCommands = []Command{
 	{
 		Name: "srandmember", Syntax: "key [count]", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "set", Since: "1.0.0",
 		ParseKey: randomMembers,
-		Differs:  "an error if a negative count makes the reply larger than some 4 MiB",
+		Differs:  "fails if a negative count would make the reply larger than about 4 MiB",
 	},
 	{
 		Name: "sscan", Syntax: "key cursor [MATCH pattern] [COUNT count]", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "set", Since: "2.8.0",
@@ -78,7 +78,7 @@ func hasMembers(args [][]byte) (Change, error) {
 	}), nil
 }
 
-// members is a set of strings.
+// members writes a set of bulk strings.
 func (w *Reply) members(list items) {
 	w.Set(len(list))
 	for _, m := range list {

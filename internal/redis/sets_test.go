@@ -18,7 +18,7 @@ func TestSets(t *testing.T) {
 		{"smembers s", "*2 $1 b $1 c"},
 		{"sscan s 0 match c", "*2 $1 0 *1 $1 c"},
 		{"sscan s 0 novalues", "-ERR syntax error"},
-		{"srandmember s -9223372036854775807", "-ERR the values are larger together than a reply may be"},
+		{"srandmember s -9223372036854775807", "-ERR the reply would be too large; request less data at a time"},
 		{"get s", wrongType},
 		{"hget s b", wrongType},
 		{"srem s b c", ":2"},

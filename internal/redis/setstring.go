@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// set is SET, and what MSET does to each key.
+// set parses SET, and each pair of MSET.
 func set(args [][]byte) (Change, error) {
 	o, e, err := parseSet(args)
 	if err != nil {
@@ -46,7 +46,7 @@ func parseSet(args [][]byte) (o options, e expiry, err error) {
 	return o, e, err
 }
 
-// put is what a SET leaves.
+// put stores the value of a SET.
 func (v *Value) put(b []byte, o *options, e expiry) {
 	until, timed := v.expiry, v.timed
 	v.set(b)
@@ -89,10 +89,10 @@ func quickSetNX(args [][]byte) (node.Op, Answer) {
 	return node.Op{Kind: node.OpPut, Value: args[1], If: node.IfAbsent}, answerDone
 }
 
-// answerDone says 1 if a write took place, 0 if its condition did not hold.
+// answerDone replies 1 if the write was applied, and 0 if its condition did not hold.
 func answerDone(w *Reply, _ *node.Result, refused bool) { w.Bool(!refused) }
 
-// setFor is the key of SETEX and PSETEX.
+// setFor returns the ParseKey of SETEX or PSETEX.
 func setFor(name string, s scale) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		e, err := parseExpiry(name, args[1], s)
@@ -118,7 +118,7 @@ func quickSetFor(name string, s scale) func([][]byte) (node.Op, Answer) {
 	}
 }
 
-// deleteIf is DELEX, and with a value alone DELIFEQ.
+// deleteIf parses DELEX.
 func deleteIf(args [][]byte) (Change, error) {
 	o, err := parseOptions(args[1:], allowMatch)
 	if err != nil {

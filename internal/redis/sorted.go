@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// sorted is members of a sorted set, in the order of score and then name.
+// sorted is a list of sorted set members, ordered by score and then by name.
 type sorted []scored
 
 type scored struct {
@@ -24,7 +24,7 @@ func (m scored) compare(other scored) int {
 	return bytes.Compare(m.member, other.member)
 }
 
-// scoredOf reads elements of a sorted set.
+// scoredOf decodes the items of a sorted set.
 func scoredOf(list items) sorted {
 	set := make(sorted, len(list)/2)
 	for i := range set {
@@ -34,18 +34,17 @@ func scoredOf(list items) sorted {
 	return set
 }
 
-// items returns the members as they are stored.
+// items encodes the members for storage.
 func (s sorted) items() items {
 	list, scores := make(items, 0, 2*len(s)), make([]byte, 0, collection.ScoreSize*len(s))
 	for _, m := range s {
-		scores = collection.AppendScore(scores, m.score+0) // of -0 it makes 0, as Redis does
+		scores = collection.AppendScore(scores, m.score+0) // adding 0 turns -0 into 0, as Redis does
 		list = append(list, m.member, scores[len(scores)-collection.ScoreSize:])
 	}
 	return list
 }
 
-// cutScored is a change that takes members out of a sorted set, and says something of them. With reverse, they come
-// from the last to the first.
+// cutScored returns a change that removes a range of members and passes them to say, last first if reverse is set.
 func cutScored(find rankRange, reverse bool, say func(taken sorted, w *Reply)) Change {
 	return editCollection(node.SortedSet, func(set *collection.Collection, w *Reply) bool {
 		from, to := find(set, false)
@@ -67,7 +66,7 @@ func (s sorted) reversed() sorted {
 	return reversed
 }
 
-// score is a number, and in RESP2 a string.
+// score writes a double, which is a bulk string in RESP2.
 func (w *Reply) score(f float64) {
 	var buf [32]byte
 	text := redisfloat.AppendScore(buf[:0], f)
@@ -78,7 +77,7 @@ func (w *Reply) score(f float64) {
 	w.Out = append(append(append(w.Out, ','), text...), '\r', '\n')
 }
 
-// scored is a list of members, if wanted with their scores: in RESP3 pairs, in RESP2 one behind the other.
+// scored writes an array of members, optionally with scores: as pairs in RESP3, and alternating in RESP2.
 func (w *Reply) scored(list sorted, scores bool) {
 	if scores && !w.RESP3 {
 		w.Array(2 * len(list))

@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// addition is a ZADD or ZINCRBY.
+// addition holds the arguments of ZADD or ZINCRBY.
 type addition struct {
 	absent, present bool // NX, XX
 	greater, less   bool // GT, LT
@@ -49,7 +49,7 @@ func parseAddition(a addition, args [][]byte) (Change, error) {
 	return a.change, nil
 }
 
-// option reports whether a word is an option, and notes it.
+// option records word and reports true if it is an option.
 func (a *addition) option(word []byte) bool {
 	switch string(bytes.ToUpper(word)) {
 	case "NX":
@@ -70,7 +70,7 @@ func (a *addition) option(word []byte) bool {
 	return true
 }
 
-// change implements change.
+// change implements [Change].
 func (a *addition) change(v *Value, w *Reply) {
 	editCollection(node.SortedSet, func(set *collection.Collection, w *Reply) bool {
 		var put sorted
@@ -114,7 +114,7 @@ func (a *addition) change(v *Value, w *Reply) {
 	})(v, w)
 }
 
-// next returns the score that a member gets, and whether the options allow it. old is what it has if it is there.
+// next returns a member's new score, and whether the options allow the update. old is valid only if there is set.
 func (a *addition) next(old float64, there bool, score float64) (float64, bool) {
 	if !there {
 		return score, !a.present

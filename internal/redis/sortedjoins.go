@@ -9,14 +9,14 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// sortedJoin is a command that makes one sorted set of several, and replies with it.
+// sortedJoin describes the union, intersection or difference of sorted sets.
 type sortedJoin struct {
 	name  string
-	all   bool                    // it has members that are not in the first set too
-	keeps func(in, sets int) bool // a member that is in so many of the sets
-	plain bool                    // it takes no weights, and does not add scores
-	count bool                    // it says only how many members there are
-	store bool                    // it stores them, so no reply has their scores
+	all   bool                    // the result may have members that are not in the first set
+	keeps func(in, sets int) bool // whether to keep a member that occurs in that many sets
+	plain bool                    // WEIGHTS and AGGREGATE are not allowed
+	count bool                    // the reply is the number of members
+	store bool                    // the result is stored, so WITHSCORES is not allowed
 }
 
 var (
@@ -44,8 +44,8 @@ func (j sortedJoin) parseQuery(args [][]byte) ([][]byte, Query, error) {
 	}, err
 }
 
-// of returns what comes out of these sets. As in Redis, that a key is of the wrong type comes before what is wrong with
-// the options.
+// of parses the options and combines the sets. As in Redis, a key of the wrong type is reported before an invalid
+// option.
 func (j sortedJoin) of(sets []*Value, options [][]byte) (joined sorted, o joinOptions, err error) {
 	for _, v := range sets {
 		if v.found && v.form != node.SortedSet && v.form != node.Set {
@@ -58,7 +58,7 @@ func (j sortedJoin) of(sets []*Value, options [][]byte) (joined sorted, o joinOp
 	return joined, o, err
 }
 
-// anySet returns the members of a sorted set, or those of a plain one with score 1.
+// anySet returns the members of a sorted set, or those of a set with a score of 1.
 func (v *Value) anySet() (sorted, error) {
 	if v.form != node.Set {
 		list, err := v.allItems(node.SortedSet)
@@ -72,8 +72,8 @@ func (v *Value) anySet() (sorted, error) {
 	return set, err
 }
 
-// join returns the members that the command keeps, in no order. It takes the sets apart one after the other: there may
-// be many.
+// join returns the members of the result, in no particular order. It decodes one set at a time, because there may be
+// many.
 func (j sortedJoin) join(sets []*Value, o *joinOptions) (joined sorted, err error) {
 	var in []int // how many sets have the member
 	at := make(map[string]int)
@@ -104,7 +104,7 @@ func (j sortedJoin) join(sets []*Value, o *joinOptions) (joined sorted, err erro
 	return kept, nil
 }
 
-// orZero is 0 for what is no number, as infinity less infinity.
+// orZero replaces NaN, such as the sum of opposite infinities, with 0.
 func orZero(f float64) float64 {
 	if math.IsNaN(f) {
 		return 0
@@ -112,7 +112,7 @@ func orZero(f float64) float64 {
 	return f
 }
 
-// joinOptions are those of a sortedJoin.
+// joinOptions holds the options of a sortedJoin.
 type joinOptions struct {
 	weights []float64 // of the sets
 	add     func(a, b float64) float64

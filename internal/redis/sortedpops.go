@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// popScored is the key of ZPOPMIN and ZPOPMAX.
+// popScored returns the ParseKey of ZPOPMIN or ZPOPMAX.
 func popScored(greatest bool) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		count, counted := int64(1), len(args) > 1
@@ -26,14 +26,14 @@ func popScored(greatest bool) func([][]byte) (Change, error) {
 				w.scored(taken, true)
 				return
 			}
-			w.Array(2) // no pair in an array of pairs, as there is one at most
+			w.Array(2) // without a count, the reply is flat in RESP3 too
 			w.Bulk(taken[0].member)
 			w.score(taken[0].score)
 		}), nil
 	}
 }
 
-// popScores is a change that takes the members with the greatest scores out of a sorted set, or those with the least.
+// popScores returns a change that pops the members with the highest or the lowest scores.
 func popScores(greatest bool, count int64, say func(taken sorted, w *Reply)) Change {
 	return cutScored(func(set *collection.Collection, _ bool) (from, to int) {
 		n := int(min(count, int64(set.Len())))

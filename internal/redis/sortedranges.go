@@ -9,11 +9,11 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// rankRange finds the members that a command is about: those from one place up to another. In reverse it looks for them
-// from the end, which is the same unless names are asked for and scores differ.
+// rankRange returns the half-open range of ranks that a command selects. reverse searches from the end, which matters
+// for ranges by rank, and for ranges by name when the scores differ.
 type rankRange func(set *collection.Collection, reverse bool) (from, to int)
 
-// order is by what a range goes.
+// order says whether a range is given by rank, score or name.
 type order uint8
 
 const (
@@ -23,7 +23,7 @@ const (
 	byName
 )
 
-// parseRange reads the two arguments that say where a range begins and ends.
+// parseRange parses the two bounds of a range.
 func (o order) parseRange(low, high []byte) (rankRange, error) {
 	switch o {
 	case byScore:
@@ -49,7 +49,7 @@ func ranks(low, high []byte) (rankRange, error) {
 	}, nil
 }
 
-// parseScoreEdge reads the least or the greatest score of a range; open: it does not belong to the range itself.
+// parseScoreEdge parses a score bound. open means that the bound is exclusive.
 func parseScoreEdge(arg []byte) (score float64, open, ok bool) {
 	arg, open = bytes.CutPrefix(arg, []byte("("))
 	score, ok = redisfloat.ParseScore(arg)
@@ -68,7 +68,7 @@ func scores(low, high []byte) (rankRange, error) {
 	}, nil
 }
 
-// rankOfScore returns how many members have a lesser score; with also, the same is less.
+// rankOfScore returns how many members have a lower score or, if also is set, a lower or equal one.
 func rankOfScore(set *collection.Collection, score float64, also bool) int {
 	if also && math.IsInf(score, 1) {
 		return set.Len()
@@ -79,7 +79,7 @@ func rankOfScore(set *collection.Collection, score float64, also bool) int {
 	return set.Rank(score, nil)
 }
 
-// nameEdge is the least or the greatest name that a range has.
+// nameEdge is a bound of a range by name.
 type nameEdge struct {
 	end  int    // -1: before all names, 1: behind them
 	name []byte // else
@@ -100,7 +100,7 @@ func parseNameEdge(arg []byte) (e nameEdge, ok bool) {
 	return e, true
 }
 
-// compare says where a member is.
+// compare compares a member with the bound.
 func (e *nameEdge) compare(m scored) int {
 	if e.end != 0 {
 		return -e.end
@@ -108,7 +108,8 @@ func (e *nameEdge) compare(m scored) int {
 	return bytes.Compare(m.member, e.name)
 }
 
-// rank returns how many members are before the edge, all of which have one score; with also, the edge itself is.
+// rank returns how many members come before the bound, including an equal member if also is set. All members must have
+// the given score.
 func (e *nameEdge) rank(set *collection.Collection, score float64, also bool) int {
 	switch {
 	case e.end < 0:
@@ -140,7 +141,8 @@ func names(low, high []byte) (rankRange, error) {
 	}, nil
 }
 
-// namesIn finds names as Redis does in a small set, also if scores differ, and so the names are not in order.
+// namesIn finds a range by name the way Redis does in a small set, even if the scores differ and the names are
+// therefore out of order.
 func namesIn(set sorted, least, most *nameEdge, reverse bool) (from, to int) {
 	above := func(m scored) bool { c := least.compare(m); return c > 0 || c == 0 && !least.open }
 	below := func(m scored) bool { c := most.compare(m); return c < 0 || c == 0 && !most.open }
@@ -166,7 +168,7 @@ func namesIn(set sorted, least, most *nameEdge, reverse bool) (from, to int) {
 	return from, to
 }
 
-// query is a ZRANGE, or one of the older commands that do a part of what it does.
+// query holds the options of ZRANGE and of the older commands that it subsumes.
 type query struct {
 	by            order
 	reverse       bool
@@ -174,7 +176,8 @@ type query struct {
 	offset, count int64 // of LIMIT; a negative count is no limit
 }
 
-// rangeBy is the key of these commands. ZRANGE itself has anyOrder: its options say in which order, and if in reverse.
+// rangeBy returns the ParseKey of a range command. ZRANGE has anyOrder, because its options choose the order and the
+// direction.
 func rangeBy(by order, reverse bool) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		q := query{by: by, reverse: reverse, count: -1}
@@ -240,7 +243,7 @@ func (q *query) parse(args [][]byte) error {
 	return nil
 }
 
-// limit returns what LIMIT leaves of the members from one place up to another.
+// limit applies LIMIT to a range of ranks.
 func (q *query) limit(from, to int) (int, int) {
 	n := int64(to - from)
 	if q.offset < 0 || q.offset >= n {
@@ -257,7 +260,7 @@ func (q *query) limit(from, to int) (int, int) {
 	return from, from + int(n)
 }
 
-// countBy is the key of ZCOUNT and ZLEXCOUNT.
+// countBy returns the ParseKey of ZCOUNT or ZLEXCOUNT.
 func countBy(by order) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		find, err := by.parseRange(args[1], args[2])
@@ -271,7 +274,7 @@ func countBy(by order) func([][]byte) (Change, error) {
 	}
 }
 
-// removeBy is the key of the commands that remove a range.
+// removeBy returns the ParseKey of a command that removes a range.
 func removeBy(by order) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		find, err := by.parseRange(args[1], args[2])

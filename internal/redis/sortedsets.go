@@ -109,7 +109,7 @@ var sortedSetCommands = []Command{
 	popping("bzmpop", "sorted-set", [2]string{"MIN", "MAX"}, popRanked),
 	{
 		Name: "zrandmember", Syntax: "key [count [WITHSCORES]]", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "sorted-set", Since: "6.2.0",
-		ParseKey: randomScored, Differs: "an error if a negative count makes the reply larger than some 4 MiB",
+		ParseKey: randomScored, Differs: "fails if a negative count would make the reply larger than about 4 MiB",
 	},
 	{
 		Name: "zscan", Syntax: "key cursor [MATCH pattern] [COUNT count]", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "sorted-set", Since: "2.8.0",
@@ -161,7 +161,7 @@ func (w *Reply) scoresOf(set *collection.Collection, names [][]byte) {
 	}
 }
 
-// rankOf is the key of ZRANK and ZREVRANK.
+// rankOf returns the ParseKey of ZRANK or ZREVRANK.
 func rankOf(name string, reverse bool) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
 		score := len(args) > 2

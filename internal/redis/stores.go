@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// storeCommands are the commands that put into one key what others have together.
+// storeCommands are the commands that combine several keys and store the result in another.
 var storeCommands = []Command{
 	storing("sinterstore", "destination key [key ...]", "set", "1.0.0"),
 	storing("sunionstore", "destination key [key ...]", "set", "1.0.0"),
@@ -41,7 +41,7 @@ func storing(name, syntax, group, since string) Command {
 	return c
 }
 
-// parseStore reads the destination and all sources.
+// parseStore is the ParseTxn of all storeCommands.
 func parseStore(args [][]byte) ([][]byte, Txn, error) {
 	sources, err := sourcesOf(args)
 	keys := append([][]byte{args[1]}, sources...)
@@ -63,7 +63,7 @@ func (v *Value) replyCount(w *Reply, n int, err error) {
 	}
 }
 
-// sourcesOf returns the keys that a command of forStores reads.
+// sourcesOf returns the source keys of one of the storeCommands.
 func sourcesOf(args [][]byte) ([][]byte, error) {
 	switch name := strings.ToLower(string(args[0])); {
 	case name[0] == 's':
@@ -112,7 +112,7 @@ func (v *Value) store(args [][]byte, sources []*Value) (count int, err error) {
 	return len(set), nil
 }
 
-// replace gives the key a collection of these elements, whatever it had. It does not expire.
+// replace replaces the value, whatever its type, with a collection that does not expire.
 func (v *Value) replace(form node.Form, elements items) {
 	v.remove()
 	v.commit(form, collection.Of(form, v.backing.Key, elements, v.backing.Ring, v.backing.Sizes))

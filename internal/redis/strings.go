@@ -44,7 +44,7 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "mset", Syntax: "key value [key value ...]", Arity: -3, Flags: Write | DenyOOM, Keys: pairs, Group: "string", Since: "1.0.1",
-		Differs:  "the keys are written one by one, and an error says how many are not written",
+		Differs:  "not atomic: each key is written separately, and an error reports how many failed",
 		ParseKey: set, ParseOp: quickSet, merge: mergeOK,
 	},
 	{
@@ -97,12 +97,12 @@ var stringCommands = []Command{
 	},
 }
 
-// always is the key of a command that takes nothing but its key.
+// always returns the ParseKey of a command that has no arguments besides its key.
 func always(c Change) func([][]byte) (Change, error) {
 	return func([][]byte) (Change, error) { return c, nil }
 }
 
-// plain returns an error if the key has something else than bytes that can be read.
+// plain returns an error if the key holds anything but a string in a single record.
 func (v *Value) plain() error {
 	switch {
 	case v.form != node.Plain:

@@ -4,7 +4,7 @@ const (
 	errOffset Error = "ERR offset is out of range"
 	errBitAt  Error = "ERR bit offset is not an integer or out of range"
 	errBit    Error = "ERR bit is not an integer or out of range"
-	maxString       = 32 << 20 // bytes of the largest value that a ring may allow
+	maxString       = 32 << 20 // the largest value size that a ring can be configured for
 )
 
 func getRange(args [][]byte) (Change, error) {
@@ -22,7 +22,7 @@ func getRange(args [][]byte) (Change, error) {
 	}, nil
 }
 
-// part returns the bytes from one place through another, which count from the end if they are negative.
+// part returns the bytes between two inclusive offsets. Negative offsets count from the end.
 func part(b []byte, from, to int64) []byte {
 	n := int64(len(b))
 	if from < 0 && to < 0 && from > to {
@@ -54,8 +54,8 @@ func setRange(args [][]byte) (Change, error) {
 		case err != nil:
 			w.Fail(err)
 			return
-		case len(b) == 0: // not even a key begins to be there
-		case at > int64(v.backing.Sizes.Most-len(b)): // before there is room for it
+		case len(b) == 0: // an empty string does not create the key
+		case at > int64(v.backing.Sizes.Most-len(b)): // check before allocating
 			w.Fail(ErrStringTooLong)
 			return
 		default:

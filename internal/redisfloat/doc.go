@@ -1,3 +1,3 @@
-// Package redisfloat reads, adds and prints numbers as Redis does. For INCRBYFLOAT that is with the 64 bits of mantissa
-// of the processors it began on, so 0.1 and 0.2 are 0.3. The package knows nothing of keys and commands.
+// Package redisfloat parses, adds and formats floating-point numbers as Redis does. INCRBYFLOAT uses the 64-bit
+// mantissa of an x87 long double, so that 0.1 plus 0.2 prints as 0.3. Sorted set scores are float64 values.
 package redisfloat

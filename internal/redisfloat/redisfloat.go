@@ -12,7 +12,7 @@ const (
 	minExponent = -16445
 )
 
-// Parse reads a number as C does, but none that is not one.
+// Parse parses a number as C's strtold does, but rejects NaN.
 func Parse(b []byte) (*big.Float, bool) {
 	f := new(big.Float).SetPrec(mantissa)
 	text := strings.ToLower(string(b))
@@ -30,7 +30,7 @@ func Parse(b []byte) (*big.Float, bool) {
 	return f, exponent >= minExponent && exponent <= maxExponent
 }
 
-// Format prints 17 digits behind the point, but no zeros at the end.
+// Format formats a number with 17 decimal places, without trailing zeros.
 func Format(f *big.Float) []byte {
 	text := bytes.TrimRight(bytes.TrimRight(f.Append(nil, 'f', 17), "0"), ".")
 	if len(text) == 0 || string(text) == "-0" || string(text) == "-" {

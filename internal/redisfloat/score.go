@@ -6,7 +6,7 @@ import (
 	"strconv"
 )
 
-// ParseScore reads the score of a sorted set's member. It has the 53 bits of a float64.
+// ParseScore parses the score of a sorted set member.
 func ParseScore(b []byte) (float64, bool) {
 	f, err := strconv.ParseFloat(string(b), 64)
 	if err == nil && (f != 0 || len(b) == 1) && bytes.IndexByte(b, '_') < 0 {

@@ -30,14 +30,14 @@ const (
 	maxNames      = 1 << 20  // bytes of names in an answer
 )
 
-// Setup is what a Bus needs to know of its process. Without one, it is alone.
+// Setup connects a [Bus] to its server. With the zero Setup, the Bus serves only local clients.
 type Setup struct {
-	Addr    string // by which the others know it
+	Addr    string // the address that other servers use for this one
 	Process Process
 	Peers   Peers
 }
 
-// Process is a member of the ring.
+// Process is the local server, from which a [Bus] learns its neighbors in the ring.
 type Process interface {
 	Nodes() []ring.Ref
 	Neighbors(node ring.ID) (ring.View, error)
@@ -45,13 +45,14 @@ type Process interface {
 
 var _ Process = (*node.Process)(nil)
 
-// Peers is how other processes are reached.
+// Peers sends RPCs to other servers.
 type Peers interface {
 	Relay(ctx context.Context, addr string, request *chordv1.RelayRequest) (*chordv1.RelayResponse, error)
 	Subscriptions(ctx context.Context, addr string, request *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error)
 }
 
-// Bus is the part of a process in the channels of its ring. It sleeps until a client of some process uses channels.
+// Bus is one server's part of publish/subscribe. It is idle until a client of some server uses a channel. A Bus is safe
+// for concurrent use.
 type Bus struct {
 	chordv1.UnimplementedChannelServiceServer
 	setup   Setup
@@ -75,7 +76,7 @@ type Bus struct {
 	heeded  atomic.Bool
 }
 
-// New returns a Bus. Close it.
+// New returns a Bus. The caller must close it.
 func New(s Setup) *Bus {
 	b := &Bus{setup: s, process: rand.Uint64(), peers: make(map[string]*peer), times: make(map[uint32]int), version: 1}
 	b.news.L = &b.mu
@@ -83,7 +84,7 @@ func New(s Setup) *Bus {
 	return b
 }
 
-// Close leaves the others. They notice. A nil Bus has none.
+// Close stops the Bus and waits for its goroutines. It does nothing if b is nil.
 func (b *Bus) Close() {
 	if b == nil {
 		return

@@ -1,10 +1,9 @@
-// Package channels carries what clients publish to those that have subscribed, at whatever processes of the ring they
-// are.
+// Package channels implements publish/subscribe across the servers of a ring.
 //
-// Nobody owns a channel. Each process tells all others what its clients want to hear, and whoever publishes sends the
-// message to those that want it: one message to each, however many processes there are. A subscription counts when all
-// others know of it.
+// Channels have no owner. Each server tells all others what its clients subscribe to, and the publishing server sends a
+// message directly to each server that has a subscriber. A subscription is confirmed once all reachable servers know
+// about it. Delivery is at most once.
 //
-// Events of keys go the same way: what the owner of a key tells is published at its process, if anybody wants to hear
-// such a thing.
+// Keyspace notifications use the same path: the owner of a key publishes the event, if any client in the ring has
+// subscribed to such events.
 package channels

@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// Events of keys are told on channels with the names that they have in Redis: the key on __keyevent@0__:del or
-// __keyevent@0__:expired, and del or expired on __keyspace@0__:KEY. 0 is the database.
+// Keyspace notifications use Redis's channel names: __keyevent@0__:del and __keyevent@0__:expired carry the key, and
+// __keyspace@0__:KEY carries the event. 0 is the database.
 const (
 	eventChannels = "__key"
 	byEvent       = "__keyevent@"
@@ -25,7 +25,7 @@ type events struct {
 	telling  bool // a task publishes them
 }
 
-// Heeded reports whether a client of any process has subscribed to events of keys. It costs nothing.
+// Heeded reports whether a client of any server has subscribed to keyspace notifications. It is one atomic load.
 func (b *Bus) Heeded() bool { return b.heeded.Load() }
 
 // heed finds out what Heeded reports. The caller holds the lock, and has changed what somebody wants to hear.
@@ -37,8 +37,8 @@ func (b *Bus) heed() {
 	b.heeded.Store(heeded)
 }
 
-// Gone tells that a key of the ring was deleted or has expired, if it is one that clients of Redis know by a name. It
-// does not wait. What nobody can take for long is forgotten.
+// Gone publishes a keyspace notification for a key that was deleted or has expired. It ignores internal keys and does
+// not block. Notifications are dropped while more than 64 MiB of them are waiting.
 func (b *Bus) Gone(key []byte, expired bool) {
 	db := door.DatabaseOf(key)
 	if db < 0 {
@@ -79,7 +79,8 @@ func (b *Bus) tellEvents() {
 	}
 }
 
-// Key returns the key of the ring that an event is about; nil if the message is none.
+// Key returns the key that a keyspace notification is about, with its database prefix. It returns nil for other
+// messages.
 func (m *Message) Key() []byte {
 	kind, rest, _ := bytes.Cut(m.Channel, []byte("@"))
 	number, rest, found := bytes.Cut(rest, []byte(behindNumber))
@@ -97,7 +98,7 @@ func (m *Message) Key() []byte {
 	return append([]byte(door.DatabasePrefix(db)), rest...)
 }
 
-// Events reports whether all channels that a topic is about have names like those of events.
+// Events reports whether the topic covers only channels that begin with "__key", as those of keyspace notifications do.
 func (t Topic) Events() bool {
 	return t.Kind != Shard && strings.HasPrefix(t.Beginning(), eventChannels)
 }

@@ -7,24 +7,24 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// Kind says what a client subscribes to.
+// Kind is the kind of a subscription.
 type Kind uint8
 
-// The kinds.
+// The kinds of subscription.
 const (
-	Channel Kind = iota
-	Pattern      // all channels whose names are like it
-	Shard        // a channel of SPUBLISH
+	Channel Kind = iota // one channel (SUBSCRIBE)
+	Pattern             // all channels that match a pattern (PSUBSCRIBE)
+	Shard               // one shard channel (SSUBSCRIBE)
 )
 
-// Topic is what a client subscribes to.
+// Topic is a channel, pattern or shard channel that clients can subscribe to.
 type Topic struct {
 	Kind Kind
 	Name string
 }
 
-// Beginning returns what the names of all channels begin with that a topic is about: the whole name unless it is a
-// pattern.
+// Beginning returns the prefix that all of the topic's channels share: the literal start of a pattern, or else the
+// whole name.
 func (t Topic) Beginning() string {
 	if end := strings.IndexAny(t.Name, `*?[\`); t.Kind == Pattern && end >= 0 {
 		return t.Name[:end]
@@ -32,24 +32,24 @@ func (t Topic) Beginning() string {
 	return t.Name
 }
 
-// Message is what a client publishes.
+// Message is a published message.
 type Message struct {
 	Channel, Text []byte
-	Shard         bool // by SPUBLISH: it is for topics of that kind
+	Shard         bool // published with SPUBLISH, so only Shard topics receive it
 }
 
-// News is a message for those who have subscribed to a topic.
+// News is a message as it is delivered to the subscribers of one topic.
 type News struct {
 	Topic Topic
 	*Message
 
-	// Notices are the message as clients get it, in RESP2 and RESP3, made when the first one of each kind gets it.
+	// Notices caches the message encoded in RESP2 and RESP3. The first subscriber that needs an encoding fills it in.
 	Notices [2]*door.Notice
 }
 
-// Listener is a client that has subscribed to something.
+// Listener is a subscriber.
 type Listener interface {
-	// Hear must not block, nor change subscriptions.
+	// Hear delivers a message. It must not block or change subscriptions.
 	Hear(n *News)
 }
 

@@ -21,9 +21,9 @@ func (p *publishing) answered(i, receivers int) {
 	}
 }
 
-// Publish gives messages to all who want them, and returns how many times each was received. Those of one caller arrive
-// in their order. A message comes once or, where a process does not answer within a second, later or not at all; then
-// it is not counted there.
+// Publish delivers messages to their subscribers on all servers, and returns the number of deliveries for each. One
+// caller's messages arrive in order, and at most once. Publish waits up to one second for a server. After that, the
+// server's subscribers are not counted, and get the message late or not at all.
 func (b *Bus) Publish(messages []*Message) (receivers []int) {
 	ctx, cancel := b.promptly()
 	defer cancel()
@@ -49,7 +49,7 @@ func (b *Bus) Publish(messages []*Message) (receivers []int) {
 	return here
 }
 
-// Receivers returns how many times the clients of this process would receive a message. It waits for nobody.
+// Receivers returns how many local subscriptions match a message. It does not contact other servers.
 func (b *Bus) Receivers(m *Message) (receivers int) {
 	b.here.wanted(m, func(_ Topic, by map[Listener]struct{}) { receivers += len(by) })
 	return receivers

@@ -12,9 +12,10 @@ import (
 
 var _ chordv1.ChannelServiceServer = (*Bus)(nil)
 
-var errLate = errors.New("a later call was faster")
+var errLate = errors.New("the request was overtaken by a later one")
 
-// Relay implements ChannelService.
+// Relay implements ChannelService. It records the caller's subscriptions and delivers the caller's messages to local
+// subscribers.
 func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayResponse, error) {
 	p, err := b.caller(q.GetAddr())
 	if err != nil {
@@ -85,9 +86,9 @@ func (b *Bus) unwanted(p *peer, m *Message) {
 	}
 }
 
-var errNames = errors.New("the names take more than 1 MiB: ask for fewer, by a pattern")
+var errNames = errors.New("the channel names exceed 1 MiB; use a pattern to select fewer")
 
-// Subscriptions implements ChannelService.
+// Subscriptions implements ChannelService. It lists this server's topics, or counts the subscribers of the given ones.
 func (b *Bus) Subscriptions(_ context.Context, q *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error) {
 	kind := Kind(q.GetKind())
 	if kind > Shard {
@@ -104,7 +105,8 @@ func (b *Bus) Subscriptions(_ context.Context, q *chordv1.SubscriptionsRequest) 
 	return answer, nil
 }
 
-// Names returns what clients anywhere have subscribed to, of a kind and like a pattern; nil: all.
+// Names returns the sorted names of the topics of one kind that have subscribers on any reachable server and match the
+// pattern like. A nil pattern matches all names. Names fails if one server's names exceed 1 MiB.
 func (b *Bus) Names(kind Kind, like []byte) ([]string, error) {
 	var all []string
 	for _, a := range b.everywhere(&chordv1.SubscriptionsRequest{Kind: uint32(kind), Pattern: like}) {
@@ -119,7 +121,7 @@ func (b *Bus) Names(kind Kind, like []byte) ([]string, error) {
 	return slices.Compact(all), nil
 }
 
-// Clients returns how many have subscribed to each of some topics of a kind.
+// Clients returns the number of subscribers of each topic, across all reachable servers.
 func (b *Bus) Clients(kind Kind, names [][]byte) []int {
 	clients := make([]int, len(names))
 	if len(names) == 0 {

@@ -5,11 +5,11 @@ import (
 	"errors"
 )
 
-// errMany is the answer to who subscribes to more than there is room for.
-var errMany = errors.New("the clients of this process have subscribed to too much already")
+// errMany is the error for a subscription that would exceed maxSubscribed.
+var errMany = errors.New("this server has reached its memory limit for subscriptions")
 
-// Subscribe has a client hear what is published from now on, at any process that answers: it waits until all these know
-// that, for a second at most. told is called for each topic, before the client hears anything of it.
+// Subscribe subscribes l to topics. It waits up to one second until all reachable servers know about them. It calls
+// told for each topic before l receives any message on it. It fails if the server's subscriptions would exceed 64 MiB.
 func (b *Bus) Subscribe(l Listener, topics []Topic, told func(t Topic)) error {
 	size := 0
 	for _, t := range topics {
@@ -30,7 +30,7 @@ func (b *Bus) Subscribe(l Listener, topics []Topic, told func(t Topic)) error {
 	return nil
 }
 
-// Unsubscribe has a client hear no more of a topic. It reports false if that had not subscribed.
+// Unsubscribe ends a subscription. It reports false if there was none.
 func (b *Bus) Unsubscribe(l Listener, t Topic) bool {
 	removed := b.here.remove(l, t)
 	if removed {

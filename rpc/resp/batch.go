@@ -14,23 +14,23 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// writeBatch is joints of several clients on one key, which become one write. While one is under way, those who come stand
-// in line, and the next takes all of them along. So a queue that many clients share costs its messages for a crowd, not
-// for each of them.
+// writeBatch combines the steps of several clients on one key into one write. While a batch is in flight, later steps
+// queue up and form the next batch. A queue that many clients share therefore costs one round of messages for each
+// batch, not for each client.
 type writeBatch struct {
 	members []*keySteps
 	panics  door.Tasks
 }
 
-// maxBatchSteps is how many steps a crowd has, unless those of its first joint are more.
+// maxBatchSteps limits the steps in a batch, unless its first member alone has more.
 const maxBatchSteps = 256
 
-// lead carries out a crowd.
+// lead runs the batch on behalf of all members.
 func (b *writeBatch) lead(d *Door) {
 	defer d.batches.leave(b)
 	defer b.panics.Catch()
-	last := b.members[len(b.members)-1].ctx      // who came last has most time left
-	ctx := door.Own(context.WithoutCancel(last)) // all of them may do it: see joint.run
+	last := b.members[len(b.members)-1].ctx      // the last member has the latest deadline
+	ctx := door.Own(context.WithoutCancel(last)) // keySteps.run has checked each member's permissions
 	if late, limited := last.Deadline(); limited {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, late)
@@ -39,19 +39,19 @@ func (b *writeBatch) lead(d *Door) {
 	b.write(ctx, d)
 }
 
-// write reads the key, asks all joints what they do, one after the other, and writes what they leave.
+// write reads the key, applies the steps of each member in turn, and writes the result.
 func (b *writeBatch) write(ctx context.Context, d *Door) {
 	var v redis.Value
 	backing := d.backing(ctx, b.members[0].key)
 	r, err := d.keys.Update(ctx, backing.Key, func(old *node.Result) (*node.Op, error) {
 		for {
-			d.discard(ctx, &v) // an attempt before this one was in vain
+			d.discard(ctx, &v) // in case an earlier attempt wrote pages
 			v.Load(backing, old, time.Now().UnixMilli())
 			if whole, err := b.apply(&v, old); err != nil {
 				return nil, err
 			} else if whole {
 				return v.Write()
-			} // else without the one that has failed, and what it has changed
+			} // otherwise start again without the member that failed
 		}
 	})
 	if err != nil && !errors.Is(err, node.ErrUnknown) {
@@ -73,7 +73,8 @@ func (b *writeBatch) write(ctx context.Context, d *Door) {
 	}
 }
 
-// apply reports whether no joint has failed half way. An error is that of all.
+// apply applies all members that have not failed yet. It reports false if one fails partway, which leaves v unusable.
+// An error fails the whole batch.
 func (b *writeBatch) apply(v *redis.Value, old *node.Result) (whole bool, err error) {
 	for _, g := range b.members {
 		switch {
@@ -94,8 +95,8 @@ func (b *writeBatch) apply(v *redis.Value, old *node.Result) (whole bool, err er
 	return true, nil
 }
 
-// batchQueues has the keys that joints are at work on, each with those who stand in line. Who may wait for long stands in
-// another line, as a crowd takes as long as its most patient joint.
+// batchQueues has an entry for each key with a batch in flight, holding the groups that wait for the next one. Blocking
+// pops have a separate queue, because a batch runs until the latest deadline of its members.
 type batchQueues struct {
 	mu     sync.Mutex
 	queues map[queueKey][]*keySteps
@@ -108,7 +109,7 @@ type queueKey struct {
 
 func (g *keySteps) queueKey() queueKey { return queueKey{string(g.key), g.blocking} }
 
-// enter returns the crowd of a joint: one that is carried out, or one that the joint, as its first, has to lead.
+// enter waits until g is in a batch. If g is the first member, it must lead the batch. Otherwise the batch is done.
 func (b *batchQueues) enter(g *keySteps) (*writeBatch, error) {
 	at := g.queueKey()
 	b.mu.Lock()
@@ -135,10 +136,10 @@ func (b *batchQueues) enter(g *keySteps) (*writeBatch, error) {
 	if i >= 0 {
 		return nil, fmt.Errorf("%w: %w", door.ErrBusy, g.ctx.Err())
 	}
-	return <-g.batch, nil // its crowd has begun, and looks at what the client has sent
+	return <-g.batch, nil // its batch has started, and uses the client's input buffer
 }
 
-// leave tells all that their crowd is carried out, and has the next one begin.
+// leave wakes the members of a finished batch and starts the next one.
 func (b *batchQueues) leave(done *writeBatch) {
 	at := done.members[0].queueKey()
 	for _, g := range done.members[1:] {

@@ -19,7 +19,7 @@ type blockedCommand struct {
 	failed door.Failure
 }
 
-// wait has the connection carry out a command that may wait, when what came before has its replies.
+// wait schedules a blocking command. It runs after the replies to earlier commands have been sent.
 func (s *session) wait(cmd *command, args [][]byte) {
 	b, err := cmd.ParseBlocking(copied(args[cmd.Keys.First:]))
 	if err == nil {
@@ -47,14 +47,14 @@ func (s *session) wait(cmd *command, args [][]byte) {
 	}
 }
 
-// await looks at the keys, in their order. If there is nothing, the client stands in line for all of them, and looks
-// again when it is called. Without a reply, the client has gone or the process stops.
+// await tries each key in order. If all are empty, the client joins their wait queues and tries again whenever it is
+// woken. await writes no reply if the client disconnects or the server stops.
 func (s *session) await(ctx context.Context, c *blockedCommand) {
 	queues, names := &s.door.waitQueues, make([]string, len(c.Keys))
 	for i, key := range c.Keys {
 		names[i] = s.prefix() + string(key)
 		take := c.takes(key)
-		if !c.NoWait && queues.busy(names[i], c.Form) { // others come first; only what is wrong with the command is said at once
+		if !c.NoWait && queues.busy(names[i], c.Form) { // earlier clients go first, so only check the type
 			take = c.Check
 		}
 		if s.tryKey(ctx, c, names[i], take) {
@@ -91,7 +91,7 @@ func (s *session) await(ctx context.Context, c *blockedCommand) {
 	s.Fail(failureOf(err))
 }
 
-// takes returns what the command does to a key; nil if it moves an element to another one.
+// takes returns the change for one key, or nil if the command moves an element to another key.
 func (c *blockedCommand) takes(key []byte) redis.Change {
 	if c.Move != nil {
 		return nil
@@ -99,19 +99,21 @@ func (c *blockedCommand) takes(key []byte) redis.Change {
 	return c.Take(key)
 }
 
-// popTimeout is how long the ring may take to say whether an element was taken. For other commands, a door has a
-// second or two; but here the client has time, and the element is at stake.
+// popTimeout is how long a blocking pop waits for the outcome of its write. It is much longer than the timeout of other
+// commands, because the client is prepared to wait and giving up could lose the element.
 const popTimeout = 30 * time.Second
 
-// tryKey carries out a command on one key. It reports whether that was all: there is a reply, or the client has gone.
+// tryKey makes one attempt on one key. It reports whether the command is finished, because there is a reply or the
+// client has disconnected.
 //
-// What is taken is neither lost nor given to two. It is one write, which takes effect only if the key has still the
-// version that was read: of all who have seen an element, in whatever process, one gets it, and the others look again.
-// If the key's owner dies before it has answered, the write is repeated with its request id until the next owner tells
-// whether it has taken effect; neither the client's timeout nor the end of the process cuts that short. So an element
-// is lost only with the door or the connection that it was on its way through, as with Redis. One case is left: owners
-// remember the latest 16 writes of a key. If there were more, and the repeated one is not among them, they cannot tell
-// whether it took effect. Then, or if nobody answers for half a minute, the client is told UNKNOWN.
+// A popped element is neither lost nor delivered twice. The pop is one write that is conditional on the version that
+// was read, so only one of the clients that saw the element gets it, on whichever server. If the owner dies before it
+// responds, the write is retried with the same request ID until the next owner reports its outcome. Neither the
+// client's timeout nor a shutdown interrupts that. As in Redis, an element is lost only if this server or the
+// connection fails while the reply is in flight.
+//
+// The client gets UNKNOWN in two cases: no owner responds within popTimeout, or the write is no longer among the last
+// 16 writes of the key, which are all that owners remember.
 func (s *session) tryKey(ctx context.Context, c *blockedCommand, key string, take redis.Change) bool {
 	if ctx.Err() != nil {
 		return true
@@ -139,7 +141,7 @@ func (s *session) tryKey(ctx context.Context, c *blockedCommand, key string, tak
 	return len(g.reply.Out) > 0
 }
 
-// tryMove is look for a command that moves an element to another key.
+// tryMove is tryKey for a command that moves an element to another key.
 func (s *session) tryMove(ctx, client context.Context, c *blockedCommand, from string) bool {
 	began, w := time.Now(), redis.Reply{RESP3: s.RESP3}
 	keys := [][]byte{[]byte(from)}

@@ -175,9 +175,9 @@ func writeDocs(w *redis.Reply, c *command) {
 // summary says how the command is different from that of Redis.
 func (c *command) summary() string {
 	if c.Differs == "" {
-		return "As in Redis"
+		return "Behaves as in Redis"
 	}
-	return "As in Redis, but: " + c.Differs
+	return "Differs from Redis: " + c.Differs
 }
 
 func nameCommands(_ context.Context, s *session, args [][]byte) {

@@ -26,14 +26,14 @@ var clientCommand = command{
 		{
 			spec: spec{
 				Name: "client|list", Syntax: "[TYPE NORMAL] [ID id ...]", Arity: -2, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "2.4.0",
-				Differs: "only connections to the process that is asked; in an encrypted ring, only operators see those of others",
+				Differs: "covers only this server's connections; in an encrypted ring, only operators see other users' connections",
 			},
 			serve: clientList,
 		},
 		{
 			spec: spec{
 				Name: "client|kill", Syntax: "ip:port | [ID id] [ADDR ip:port] [LADDR ip:port] [USER name] [TYPE NORMAL] [SKIPME yes | no]", Arity: -3, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "2.4.0",
-				Differs: "only connections to the process that is asked; in an encrypted ring, only operators see those of others",
+				Differs: "covers only this server's connections; in an encrypted ring, only operators see other users' connections",
 			},
 			serve: clientKill,
 		},
@@ -44,21 +44,21 @@ var clientCommand = command{
 		{
 			spec: spec{
 				Name: "client|no-evict", Syntax: "ON | OFF", Arity: 3, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "7.0.0",
-				Differs: "no client is closed for its memory alone",
+				Differs: "has no effect, because there is no client eviction",
 			},
 			serve: clientSwitch,
 		},
 		{
 			spec: spec{
 				Name: "client|no-touch", Syntax: "ON | OFF", Arity: 3, Flags: redis.NoScript, Group: "connection", Since: "7.2.0",
-				Differs: "when a key was last used is not kept",
+				Differs: "access times are not tracked",
 			},
 			serve: clientSwitch,
 		},
 		{
 			spec: spec{
 				Name: "client|tracking", Syntax: "OFF", Arity: -3, Flags: redis.NoScript, Group: "connection", Since: "6.0.0",
-				Differs: "`ON` is an error",
+				Differs: "`ON` is not supported",
 			},
 			serve: clientTracking,
 		},

@@ -62,7 +62,7 @@ func engineCommands() (table []command) {
 	return table
 }
 
-// commands finds a command by its name.
+// commands maps lower-case names to commands.
 type commands map[string]*command
 
 func newCommands(tables [][]command, metrics *door.Metrics) commands {
@@ -82,10 +82,10 @@ func newCommands(tables [][]command, metrics *door.Metrics) commands {
 	return all
 }
 
-// maxName is more than the longest name of a command.
+// maxName exceeds the length of every command name.
 const maxName = 32
 
-// find returns the command of a name in any case, nil if there is none.
+// find returns the command with that name, ignoring case, or nil.
 func (c commands) find(name []byte) *command {
 	var lower [maxName]byte
 	if len(name) > maxName {
@@ -100,7 +100,7 @@ func (c commands) find(name []byte) *command {
 	return c[string(lower[:len(name)])]
 }
 
-// resolve returns the command that the arguments name, with its subcommand if it has some, and checks their number.
+// resolve returns the command or subcommand that args name, and checks the number of arguments.
 func (c commands) resolve(args [][]byte) (*command, error) {
 	cmd := c.find(args[0])
 	if cmd == nil {
@@ -119,7 +119,7 @@ func (c commands) resolve(args [][]byte) (*command, error) {
 	return cmd, nil
 }
 
-// find returns a subcommand, nil if there is none of the name.
+// find returns the subcommand with that name, or nil.
 func (c *command) find(name []byte) *command {
 	for i := range c.sub {
 		if strings.EqualFold(c.sub[i].Name[len(c.Name)+1:], string(name)) {

@@ -15,14 +15,14 @@ var configCommand = command{
 		{
 			spec: spec{
 				Name: "config|get", Syntax: "parameter [parameter ...]", Arity: -3, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0",
-				Differs: "the few parameters that clients ask for",
+				Differs: "supports only the few parameters that client libraries read",
 			},
 			serve: configGet,
 		},
 		{
 			spec: spec{
 				Name: "config|set", Syntax: "parameter value [parameter value ...]", Arity: -4, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0",
-				Differs: "OK only for what is so already; of `notify-keyspace-events`, `KEgx`",
+				Differs: "changes nothing; accepts only a parameter's current value, or any of the flags `KEgx` for `notify-keyspace-events`",
 			},
 			serve: configSet,
 		},
@@ -73,7 +73,7 @@ func configGet(_ context.Context, s *session, args [][]byte) {
 	}
 }
 
-const errEvents redis.Error = "ERR CONFIG SET failed (possibly related to argument '" + notifyEvents + "') - only del and expired are told: set KEgx"
+const errEvents redis.Error = "ERR CONFIG SET failed (possibly related to argument '" + notifyEvents + "') - only del and expired events are supported; use KEgx"
 
 func configSet(_ context.Context, s *session, args [][]byte) {
 	args = args[2:]

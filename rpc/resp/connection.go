@@ -30,7 +30,7 @@ var connectionCommands = []command{
 	{
 		spec: spec{
 			Name: "select", Syntax: "index", Arity: 2, Flags: redis.Fast, Group: "connection", Since: "1.0.0",
-			Differs: "16 databases; other clients of the ring see the keys of database 0 only",
+			Differs: "there are 16 databases; memcached, gRPC and command-line clients see only database 0",
 		},
 		serve: selectDB,
 	},
@@ -45,7 +45,7 @@ var connectionCommands = []command{
 	{
 		spec: spec{
 			Name: "readonly", Arity: 1, Flags: redis.Fast, Group: "cluster", Since: "3.0.0",
-			Differs: "later reads of the connection ask for one copy only, and may miss the latest writes",
+			Differs: "later reads on the connection use one replica and may be stale",
 		},
 		serve: readAt(node.LevelOne),
 	},

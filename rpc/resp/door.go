@@ -13,20 +13,20 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// Config is what a Door needs.
+// Config configures a [Door].
 type Config struct {
-	Keys       *door.Keys
-	Channels   *channels.Bus // nil: clients hear only what others publish here
-	MaxValue   int           // bytes of a value
-	AllowFlush bool          // FLUSHDB and FLUSHALL delete everything
-	Version    string        // of this program, for INFO
-	Ring       Ring          // for clients of Redis Cluster; nil: this process alone
+	Keys       *door.Keys    // access to the ring; required
+	Channels   *channels.Bus // if nil, subscribers receive only messages published on this server
+	MaxValue   int           // the size limit for a value, in bytes
+	AllowFlush bool          // enables FLUSHDB and FLUSHALL
+	Version    string        // the server version that INFO reports
+	Ring       Ring          // the topology for Redis Cluster clients; if nil, only this server is reported
 
-	Status  func() node.Status // of this process, for INFO; nil: that has none of it
-	Metrics *door.Metrics      // nil: nothing is counted
+	Status  func() node.Status // this server's status, for INFO and CONFIG GET; may be nil
+	Metrics *door.Metrics      // nil disables metrics
 }
 
-// Door serves the Redis clients of a process: it has what their connections share.
+// Door is the Redis frontend of one server. It holds the state that connections share, and is safe for concurrent use.
 type Door struct {
 	cfg      Config
 	keys     *door.Keys
@@ -40,14 +40,14 @@ type Door struct {
 	waitQueues waitQueues
 	batches    batchQueues
 	scripts    *lua.Scripts
-	queued     atomic.Int64 // bytes of commands that wait for EXEC
+	queued     atomic.Int64 // bytes of commands queued by MULTI, across all connections
 	table      atomic.Pointer[slots]
-	tabling    sync.Mutex // one makes a new one
+	tabling    sync.Mutex // held while table is rebuilt
 	routes     [len(routeNames)]atomic.Int64
 	started    time.Time
 }
 
-// New returns a Door without connections.
+// New returns a frontend with no connections.
 func New(cfg Config) *Door {
 	if cfg.Channels == nil {
 		cfg.Channels = channels.New(channels.Setup{})
@@ -60,14 +60,15 @@ func New(cfg Config) *Door {
 	}
 }
 
-// ClusterSession is Session for clients of Redis Cluster, which know where keys are.
+// ClusterSession is like [Door.Session], but for the Redis Cluster port. It redirects commands for another server's
+// slots with MOVED.
 func (d *Door) ClusterSession(c net.Conn) door.Session {
 	s := d.session(c)
 	s.cluster = true
 	return s
 }
 
-// Session begins to serve a connection. Others may close it: CLIENT KILL.
+// Session returns the session for a new connection. CLIENT KILL on another connection may close c.
 func (d *Door) Session(c net.Conn) door.Session { return d.session(c) }
 
 func (d *Door) session(c net.Conn) *session {

@@ -11,29 +11,30 @@ import (
 )
 
 const (
-	errEmptyKey redis.Error = "ERR an empty key is not possible here"
-	errReserved redis.Error = "ERR keys that begin with \\x00chord. are the ring's own"
-	errSilent   redis.Error = "UNAVAILABLE the process that owns the key does not answer, and is replaced within seconds; nothing was applied"
-	errTooMuch  redis.Error = "ERR this is too much of a large collection at once: read it in parts, as by HSCAN or LRANGE, or change less at a time"
+	errEmptyKey redis.Error = "ERR empty keys are not supported"
+	errReserved redis.Error = "ERR keys that begin with \\x00chord. are reserved for internal use"
+	errSilent   redis.Error = "UNAVAILABLE the server that owns the key is not responding, and failover takes a few seconds; nothing was applied"
+	errTooMuch  redis.Error = "ERR the command touches too much of a large collection; read it in parts, for example with HSCAN or LRANGE, or change fewer elements at a time"
 )
 
-// failures are what clients are told when the ring does not carry out a command. No word here makes them repeat it by
-// themselves: they would repeat the whole pipeline around it, with what has succeeded.
+// failures are the replies when the ring does not execute a command. None has a prefix that makes client libraries
+// retry, because they would resend the whole pipeline, including the commands that succeeded.
 var failures = [...]redis.Error{
 	door.Unknown:     redis.ErrUnknown,
-	door.Unavailable: "UNAVAILABLE not done in time: the ring is changing, or the command is too large; nothing was applied",
-	door.Busy:        "UNAVAILABLE others keep changing the key; nothing was applied",
-	door.Minority:    "UNAVAILABLE in the minority of the cluster; nothing was applied",
-	door.TooFew:      "UNAVAILABLE too few copies answered; nothing was applied",
+	door.Unavailable: "UNAVAILABLE timed out because the ring is changing or the command is too large; nothing was applied",
+	door.Busy:        "UNAVAILABLE too many concurrent writes to the key; nothing was applied",
+	door.Minority:    "UNAVAILABLE the key's owner cannot reach a majority of the servers; nothing was applied",
+	door.TooFew:      "UNAVAILABLE too few replicas responded; nothing was applied",
 	door.Full:        "OOM no space left in the store",
 	door.WrongForm:   redis.ErrWrongType,
 	door.Chunked:     redis.ErrChunked,
 	door.NotNumber:   redis.ErrInteger,
 	door.Overflow:    redis.ErrOverflow,
 	door.TooMuch:     redis.ErrReplyTooLarge,
-	door.Broken:      "UNAVAILABLE a process cannot read or write its store; nothing was applied",
+	door.Broken:      "UNAVAILABLE a server cannot read or write its store, or the data is corrupt; nothing was applied",
 }
 
+// failureOf returns the reply for an error.
 func failureOf(err error) redis.Error {
 	if own := redis.Error(""); errors.As(err, &own) {
 		return own

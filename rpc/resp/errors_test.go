@@ -9,12 +9,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Who uses a closed key reads who is missed. The word in front is none upon which clients repeat their whole pipeline.
+// The reply for a key without a quorum names the servers that are down. Its prefix does not make clients resend their
+// pipeline.
 func TestClosedKeyNamesWhoIsMissed(t *testing.T) {
 	b, c := node.Member{Addr: "10.0.0.2:7400"}, node.Member{Addr: "10.0.0.3:7400"}
 	closed := &node.ClosedError{Arc: ring.Arc{Through: ring.ID{0x80}}, Keep: []node.Member{{Addr: "10.0.0.1:7400"}, b, c}, Missed: []node.Member{b, c}}
 	got := failureOf(fmt.Errorf("get: %w", closed))
-	want := redis.Error("UNAVAILABLE closed until 10.0.0.2:7400 or 10.0.0.3:7400 is back: too few of the 3 processes that keep these keys take part; nothing was applied")
+	want := redis.Error("UNAVAILABLE " + closed.Error() + "; nothing was applied")
 	if got != want {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}

@@ -16,7 +16,7 @@ import (
 var infoCommand = command{
 	spec: spec{
 		Name: "info", Syntax: "[section ...]", Arity: -1, Group: "server", Since: "1.0.0",
-		Differs: "what monitors and clients read; the number of keys is an estimate above 1,000",
+		Differs: "has only the fields that monitoring tools and clients read; key counts are estimated above 1,000 keys",
 	},
 	serve: info,
 }

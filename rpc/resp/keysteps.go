@@ -9,33 +9,32 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// keySteps is the steps on a key that are one change.
+// keySteps is the steps of one pipeline on one key. They are applied as a single read-modify-write.
 type keySteps struct {
 	key      []byte
-	watch    *watched // as it has to be
+	watch    *watched // if set, the key must still have this version
 	steps    []*step
-	blocking bool // it may wait for long
+	blocking bool // it is a blocking pop, which has a long deadline
 	reply    redis.Reply
-	sent     int // bytes of the reply that the client has already
+	sent     int // bytes of reply that were already copied to the session
 	result   node.Result
 	err      error
 
 	ctx        context.Context
-	replyBytes *atomic.Int64    // bytes of all replies of the pipeline
-	batch      chan *writeBatch // gets the crowd that the joint is in: when it is to lead it, or when it is carried out
+	replyBytes *atomic.Int64    // shared by all groups of the pipeline
+	batch      chan *writeBatch // receives the group's batch when the group must lead it, or when the batch is done
 }
 
-// maxReplyBytes is how many bytes the replies of a pipeline may have: the change that has more is not made.
+// maxReplyBytes limits the replies to one pipeline. A change that would exceed it is not applied.
 const maxReplyBytes = 32 << 20
 
-// errSlow is the answer to changes of large collections that take longer together than a command may.
-const errSlow redis.Error = "ERR these commands take too long together; nothing was applied: send fewer at a time"
+// errSlow is the reply when changes to large collections together take longer than the command timeout.
+const errSlow redis.Error = "ERR the commands took too long and nothing was applied; send fewer at a time"
 
-// run reads the key, asks all steps what they do, and writes what they leave. said is what all joints of the pipeline
-// reply.
+// run reads the key, applies the steps and writes the result. It sets g.err and g.result.
 func (g *keySteps) run(ctx context.Context, d *Door, replyBytes *atomic.Int64) {
 	g.ctx, g.replyBytes = ctx, replyBytes
-	if !d.keys.Changes(ctx, g.key) { // together with others it could do more than it may
+	if !d.keys.Changes(ctx, g.key) { // a shared write would give it the permissions of other clients
 		alone := writeBatch{members: []*keySteps{g}}
 		alone.write(ctx, d)
 		return
@@ -51,7 +50,7 @@ func (g *keySteps) run(ctx context.Context, d *Door, replyBytes *atomic.Int64) {
 	c.panics.Check()
 }
 
-// apply asks all steps what they do to the value.
+// apply applies all steps to the value.
 func (g *keySteps) apply(v *redis.Value) error {
 	g.replyBytes.Add(-int64(len(g.reply.Out)))
 	g.reply.Out = g.reply.Out[:0]

@@ -35,7 +35,7 @@ var transactionCommands = []command{
 	},
 }
 
-// Bytes of commands that may wait for EXEC.
+// Limits on the bytes of commands that MULTI queues.
 const (
 	maxQueued    = 32 << 20
 	maxAllQueued = 256 << 20 // of all clients
@@ -45,7 +45,7 @@ const (
 	errChanged redis.Error = "the watched key has changed" // not a reply: EXEC answers null
 )
 
-// transaction is what a connection has between MULTI and EXEC, and what it watches for it.
+// transaction is the state of a connection between WATCH or MULTI and EXEC.
 type transaction struct {
 	open   bool
 	broken bool // a command was refused, so EXEC will be too
@@ -54,7 +54,7 @@ type transaction struct {
 	watch  []*watched
 }
 
-// watched is a key as it was when WATCH came.
+// watched is the state of a key at the time of WATCH.
 type watched struct {
 	key     []byte // in the ring
 	found   bool
@@ -63,14 +63,14 @@ type watched struct {
 
 func (w *watched) same(r *node.Result) bool { return w.found == r.Found && w.version == r.Version }
 
-// add puts a command off until EXEC.
+// add queues a command until EXEC.
 func (t *transaction) add(d *Door, args [][]byte) error {
 	size := 0
 	for _, a := range args {
 		size += len(a) + 32 // with the slice that holds it
 	}
 	if t.size+size > maxQueued || d.queued.Load()+int64(size) > maxAllQueued {
-		return redis.Error("ERR the commands since MULTI are too large together")
+		return redis.Error("ERR the commands queued since MULTI exceed the size limit")
 	}
 	d.queued.Add(int64(size))
 	t.size += size
@@ -83,7 +83,7 @@ func (t *transaction) add(d *Door, args [][]byte) error {
 	return nil
 }
 
-// end forgets the commands and the watched keys.
+// end drops the queued commands and the watched keys.
 func (t *transaction) end(d *Door) {
 	d.queued.Add(-int64(t.size))
 	*t = transaction{}
@@ -147,7 +147,7 @@ func unwatch(_ context.Context, s *session, _ [][]byte) {
 	s.OK()
 }
 
-// exec carries out what was put off, as a pipeline in which all that is done to one key is one change.
+// exec runs the queued commands as an atomic pipeline.
 func exec(ctx context.Context, s *session, _ [][]byte) {
 	tx := s.tx
 	s.tx = transaction{}
@@ -183,7 +183,7 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 	s.pipeline.atomic, s.pipeline.watch, s.pipeline.changed = false, nil, false
 }
 
-// sharesWatchedTag reports whether commands are about keys that can change together with the watched ones, and nothing else.
+// sharesWatchedTag reports whether the queued commands use only keys that can change atomically with the watched keys.
 func (s *session) sharesWatchedTag(watch []*watched, queue [][][]byte) bool {
 	var all [][]byte
 	for _, w := range watch {

@@ -12,55 +12,58 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// pipeline is commands on keys that came together. Those on one key are carried out in their order, others at once.
-// There are three ways: reads are gets, and many writes are a single operation too; all of these are sent together. The
-// rest reads a value and writes what becomes of it. If a key needs that, whatever else the pipeline does to it is part
-// of the same write.
+// pipeline holds the commands on keys that a client sent together. Commands on the same key run in order, and commands
+// on different keys run concurrently.
+//
+// Reads and many writes are single operations, and all of those go to the ring in one batch. Any other command must
+// read the value before it can write. If one command on a key needs that, all commands on that key become part of the
+// same write (see keySteps).
 type pipeline struct {
 	calls []call
 	steps []step
-	ops   []node.Op // of the steps, by their numbers
+	ops   []node.Op // one for each step
 	args  [][]byte
 	size  int // bytes of keys and values
-	reads int // values
+	reads int // how many values will be read
 
-	// Of EXEC and commands on several keys: all that is done to a key is one change, and to all keys if they have one
-	// {tag}. There is none if a watched key is not as it was.
+	// atomic is set for EXEC and for multi-key commands. All steps on a key then form one change, and so do the steps
+	// on all keys if they share a hash tag. changed reports that a watched key had changed, so that nothing was
+	// applied.
 	atomic  bool
 	watch   []*watched
 	changed bool
 
 	hits, misses int64        // of reads
-	failed       door.Failure // why the command at hand was not carried out, for metrics
+	failed       door.Failure // why the current command failed, for metrics
 
-	v redis.Value // of the reply at hand
+	v redis.Value // reused for each read
 }
 
-// pipelines are empty, and lent to sessions.
+// pipelines is a pool of empty pipelines. A session borrows one while it runs commands.
 var pipelines = sync.Pool{New: func() any { return new(pipeline) }}
 
-// call is a command of a pipeline.
+// call is one command in a pipeline.
 type call struct {
 	cmd   *command
-	steps int       // how many of the pipeline's steps are its
-	err   error     // it is not carried out
-	reply []byte    // its reply, if it was carried out already
+	steps int       // the number of steps that belong to it
+	err   error     // if set, the command is rejected with this error
+	reply []byte    // if set, the command has already run
 	out   *outgoing // what it publishes
 }
 
-// step is what a command does to one of its keys.
+// step is the part of a command that concerns one key.
 type step struct {
 	cmd    *command
 	args   [][]byte     // from the key on
-	do     redis.Change // unless it is a single operation
-	answer redis.Answer // if it is one
-	txn    redis.Txn    // instead, of a command on several keys
-	others [][]byte     // its other keys, in the ring
-	group  *keySteps    // with the other steps on its key
-	end    int          // of its reply there
+	do     redis.Change // set unless the step is a single write
+	answer redis.Answer // set if the step is a single write
+	txn    redis.Txn    // set for a multi-key command
+	others [][]byte     // the other keys of txn, with their database prefix
+	group  *keySteps    // set if the step is part of a read-modify-write
+	end    int          // where the step's reply ends in group.reply
 }
 
-// add puts a command behind the others. Its arguments must stay as they are until flush.
+// add appends a command. The bytes of its arguments must not change until flush returns.
 func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
 	from := len(p.args)
 	p.args = append(p.args, args...) // the parser uses args again
@@ -84,7 +87,7 @@ func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
 	p.calls = append(p.calls, c)
 }
 
-// step adds what a command does to a key.
+// step appends the step for one key of a command.
 func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	st := step{cmd: cmd, args: args}
 	var op node.Op
@@ -104,7 +107,7 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	return err
 }
 
-// addChange puts a command behind the others that is a change of a key, and comes with it. out is what it publishes.
+// addChange appends a command that is given as a change of one key. out receives the messages that it publishes.
 func (p *pipeline) addChange(s *session, cmd *command, key []byte, do redis.Change, out *outgoing) {
 	if err := s.checkKey(key); err != nil {
 		p.addError(err)
@@ -114,8 +117,7 @@ func (p *pipeline) addChange(s *session, cmd *command, key []byte, do redis.Chan
 	p.calls = append(p.calls, call{cmd: cmd, steps: 1, out: out})
 }
 
-// addTxnChange is change for a command on several keys. Outside of EXEC it is carried out by itself, between what came
-// before and what comes behind.
+// addTxnChange is addChange for several keys. Outside EXEC, it flushes the pipeline before and after the command.
 func (p *pipeline) addTxnChange(ctx context.Context, s *session, cmd *command, keys [][]byte, do redis.Txn, out *outgoing) {
 	st := step{cmd: cmd, args: keys, txn: do}
 	for i, key := range keys {
@@ -144,7 +146,7 @@ func (p *pipeline) addTxnChange(ctx context.Context, s *session, cmd *command, k
 	}
 }
 
-// put adds a step. The ring may look at the key and the value of its operation after the reply, so these are copied.
+// put appends a step. It copies the key and the value, because the ring may still use them after the reply.
 func (p *pipeline) put(s *session, st step, op node.Op) {
 	prefix, key := s.prefix(), st.args[0]
 	own := make([]byte, 0, len(prefix)+len(key)+len(op.Value))
@@ -160,7 +162,7 @@ func (p *pipeline) put(s *session, st step, op node.Op) {
 	}
 }
 
-// flush carries out what is in the pipeline and replies to it.
+// flush runs the commands in the pipeline and writes their replies.
 func (p *pipeline) flush(ctx context.Context, s *session) {
 	if len(p.calls) == 0 && p.watch == nil {
 		return
@@ -181,7 +183,7 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 		}
 	}
 	var updates door.Tasks
-	defer updates.Wait() // after a panic here too: they look at what the client has sent
+	defer updates.Wait() // also after a panic, because the updates use the client's input buffer
 	if txnKeys == nil || !p.runTxn(ctx, s.door, txnKeys, groups) {
 		var replyBytes atomic.Int64
 		turns := make(chan struct{}, min(maxUpdates, len(groups)))
@@ -210,8 +212,8 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	p.reset()
 }
 
-// groupByKey puts together the steps on each key that one of them has to read first, that have to be one change, or that read
-// the same collection. all puts all of them together.
+// groupByKey groups the steps of each key that needs a read-modify-write: one of the steps must read before it writes,
+// the steps must be atomic, or several of them read the same value. If all is set, it groups the steps of every key.
 func (p *pipeline) groupByKey(s *session, all bool) map[string]*keySteps {
 	var groups map[string]*keySteps
 	join := func(key []byte) {
@@ -262,10 +264,11 @@ func (p *pipeline) groupByKey(s *session, all bool) map[string]*keySteps {
 	return groups
 }
 
-// maxUpdates is how many keys an EXEC changes at a time: each needs its value, and may reply with it.
+// maxUpdates limits how many keys an EXEC updates concurrently, because each update holds a value and its reply in
+// memory.
 const maxUpdates = 32
 
-// reply writes the replies to all commands, in their order.
+// reply writes the replies to all commands, in order.
 func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer, began time.Time) {
 	w, now, steps, ops := &s.Reply, time.Now(), p.steps, p.ops
 	for _, c := range p.calls {
@@ -298,7 +301,7 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 	}
 }
 
-// next writes the reply to a step that was a change, all those before it on its key having theirs.
+// next writes the reply to the next step of a group.
 func (p *pipeline) next(w *redis.Reply, st *step) {
 	g := st.group
 	if g.err != nil {
@@ -309,7 +312,7 @@ func (p *pipeline) next(w *redis.Reply, st *step) {
 	g.sent = st.end
 }
 
-// fail writes the reply to what the ring has not carried out.
+// fail writes the reply for an error from the ring.
 func (p *pipeline) fail(w *redis.Reply, err error) {
 	if p.failed != door.Unknown {
 		p.failed = door.FailureOf(err)
@@ -348,7 +351,7 @@ func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte,
 	}
 }
 
-// readAgain carries out a step that only reads, on a collection of which it could not read all.
+// readAgain retries a read-only step whose collection could not be read completely.
 func (p *pipeline) readAgain(ctx context.Context, s *session, st *step, key []byte) {
 	p.v = redis.Value{}
 	g := keySteps{key: key, steps: []*step{st}, reply: redis.Reply{RESP3: s.RESP3}}
@@ -359,10 +362,10 @@ func (p *pipeline) readAgain(ctx context.Context, s *session, st *step, key []by
 	s.Out = append(s.Out, g.reply.Out...)
 }
 
-// maxKept is for how many commands a connection keeps room: of very many, most are idle.
+// maxKept is the largest capacity, in commands, that a pipeline keeps for reuse.
 const maxKept = 64
 
-// reset makes room for the next commands, and lets go of what these had.
+// reset empties the pipeline and drops its references to arguments and values.
 func (p *pipeline) reset() {
 	if max(cap(p.calls), cap(p.ops), cap(p.args)/4) > maxKept {
 		p.calls, p.steps, p.ops, p.args = nil, nil, nil, nil
@@ -375,8 +378,8 @@ func (p *pipeline) reset() {
 	p.reads, p.hits, p.misses = 0, 0, 0
 }
 
-// addError puts an error behind the replies to the commands so far.
+// addError appends a command that is rejected.
 func (p *pipeline) addError(err error) { p.calls = append(p.calls, call{err: err}) }
 
-// addReply puts a reply behind those to the commands so far.
+// addReply appends a command whose reply is already known.
 func (p *pipeline) addReply(reply []byte) { p.calls = append(p.calls, call{reply: reply}) }

@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-const publishDiffers = "goes out after the commands that came with it; scripts count the clients of one process"
+const publishDiffers = "the message is sent after the commands pipelined with it; in a script, the reply counts only this server's subscribers"
 
 var publishCommands = []command{
 	{
@@ -120,7 +120,7 @@ func (r *scriptRun) publish(w *redis.Reply, args [][]byte) error {
 		return err
 	}
 	if r.published += len(args[1]) + len(args[2]) + 100; r.published > maxQueued {
-		return redis.Error("ERR the script publishes too much")
+		return redis.Error("ERR the script has published more than 32 MiB")
 	}
 	r.out.messages = append(r.out.messages, m)
 	w.Integer(int64(r.door.cfg.Channels.Receivers(m)))

@@ -9,22 +9,22 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// At the door for clients of Redis Cluster, a command on a slot that another process has is sent there: -MOVED. Clients
-// that have asked for the slots do not notice, and remember where the slot is. Everybody else is served at any process.
+// On the cluster port, a command for another server's slot gets a MOVED reply. Cluster clients follow it and update
+// their slot map. On the plain port, every server accepts every key.
 
-// route is how a command on keys gets to their owner.
+// route is how a command on keys reaches their owner.
 type route int
 
 const (
-	atOwner   route = iota // it came there
-	forwarded              // by this process
-	moved                  // by the client, which is told where to go
+	atOwner   route = iota // this server is the owner
+	forwarded              // this server forwards the command
+	moved                  // the client is redirected
 )
 
 var routeNames = [...]string{"owner", "forwarded", "moved"}
 
-// redirect returns the reply that sends the client to the owner of the keys of a command, nil if it is carried out
-// here. It is if the keys are in several slots, and within transactions: not all clients start one over.
+// redirect returns a MOVED error, or nil if this server executes the command. It never redirects a command whose keys
+// are in several slots, or one inside a transaction, because not all clients restart a transaction.
 func (s *session) redirect(cmd *command, args [][]byte) error {
 	slot := slotOf(cmd, args)
 	if slot < 0 || cmd.Flags&redis.PubSub != 0 || s.pipeline.atomic {
@@ -46,8 +46,8 @@ func (s *session) redirect(cmd *command, args [][]byte) error {
 	return redis.Error(fmt.Sprintf("MOVED %d %s:%d", slot, host, port))
 }
 
-// introduced reports whether the client has said which library it is. Those that do not are old, and phpredis, which
-// breaks down when it is sent to a process that it does not know yet: they are served where they are.
+// introduced reports whether the client has identified its library or uses RESP3. Other clients are never redirected:
+// they are old, or they are phpredis, which fails when it is sent to a server that it does not know yet.
 func (s *session) introduced() bool { return s.RESP3 || s.client.get().driver != "" }
 
 // slotOf returns the slot of a command's keys, -1 if it has none, ring.Slots if they are in several.
@@ -66,12 +66,12 @@ func slotOf(cmd *command, args [][]byte) int {
 	return slot
 }
 
-// Metrics returns what counts how commands of cluster clients got to the owners of their keys.
+// Metrics returns the counters that show how the commands of Redis Cluster clients reached the owners of their keys.
 func (d *Door) Metrics() (all []prometheus.Collector) {
 	for how, name := range routeNames {
 		all = append(all, prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "chord_resp_cluster_operations_total", ConstLabels: prometheus.Labels{"way": name},
-			Help: "Commands on keys by clients of Redis Cluster: that came to the owner at once, were forwarded to it, or sent there.",
+			Help: "Commands on keys received on the Redis Cluster port, by route: owner (this server owns the slot), forwarded (passed on to the owner) or moved (redirected with MOVED).",
 		}, func() float64 { return float64(d.routes[how].Load()) }))
 	}
 	return all

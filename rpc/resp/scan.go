@@ -23,14 +23,14 @@ var scanCommands = []command{
 	{
 		spec: spec{
 			Name: "scan", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]", Arity: -2, Flags: redis.ReadOnly, Group: "generic", Since: "2.8.0",
-			Differs: "no key comes twice unless the ring changes",
+			Differs: "returns each key only once, unless servers join or leave meanwhile",
 		},
 		serve: scan,
 	},
 	{
 		spec: spec{
 			Name: "keys", Syntax: "pattern", Arity: 2, Flags: redis.ReadOnly, Group: "generic", Since: "1.0.0",
-			Differs: "an error if the names take more than 32 MiB: use SCAN",
+			Differs: "fails if the names exceed 32 MiB; use SCAN",
 		},
 		serve: allNames,
 	},
@@ -38,21 +38,21 @@ var scanCommands = []command{
 	{
 		spec: spec{
 			Name: "dbsize", Arity: 1, Flags: redis.ReadOnly, Group: "server", Since: "1.0.0",
-			Differs: "an estimate above 20,000 keys, some 1 % off",
+			Differs: "estimated above 20,000 keys, with an error of about 1%",
 		},
 		serve: dbSize,
 	},
 	{
 		spec: spec{
 			Name: "flushdb", Syntax: "[ASYNC | SYNC]", Arity: -1, Flags: redis.Write, Group: "server", Since: "1.0.0",
-			Differs: "needs `chordd --allow-flush`; what is written meanwhile may stay",
+			Differs: "requires `chordd --allow-flush`; keys that are written during the flush may survive",
 		},
 		serve: flush,
 	},
 	{
 		spec: spec{
 			Name: "flushall", Syntax: "[ASYNC | SYNC]", Arity: -1, Flags: redis.Write, Group: "server", Since: "1.0.0",
-			Differs: "needs `chordd --allow-flush`; what is written meanwhile may stay",
+			Differs: "requires `chordd --allow-flush`; keys that are written during the flush may survive",
 		},
 		serve: flush,
 	},
@@ -210,7 +210,7 @@ func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, 
 	}, func(part int, r node.Record) error {
 		names[part] = append(names[part], r.Key[prefix:])
 		if size.Add(int64(len(r.Key))) > maxNames {
-			return redis.Error("ERR too many keys for one reply: use SCAN")
+			return redis.Error("ERR too many keys for one reply; use SCAN")
 		}
 		return nil
 	})
@@ -260,7 +260,7 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 		return
 	}
 	if !s.door.cfg.AllowFlush {
-		s.Fail(redis.Error("ERR " + name + " is not allowed here: start with --allow-flush"))
+		s.Fail(redis.Error("ERR " + name + " is disabled; start the server with --allow-flush to enable it"))
 		return
 	}
 	wanted := func(key []byte) bool {

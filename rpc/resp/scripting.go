@@ -25,7 +25,7 @@ var scriptCommands = []command{
 	{
 		spec: spec{
 			Name: "evalsha", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Arity: -3, Flags: redis.NoScript | redis.MovableKeys, Group: "scripting", Since: "2.6.0",
-			Differs: "each process of the ring has its own scripts",
+			Differs: "each server has its own script cache",
 		},
 		plan: evalSum,
 	},
@@ -39,7 +39,7 @@ var scriptCommands = []command{
 	{
 		spec: spec{
 			Name: "evalsha_ro", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Arity: -3, Flags: redis.NoScript | redis.ReadOnly | redis.MovableKeys, Group: "scripting", Since: "7.0.0",
-			Differs: "each process of the ring has its own scripts",
+			Differs: "each server has its own script cache",
 		},
 		plan: evalSum,
 	},
@@ -49,7 +49,7 @@ var scriptCommands = []command{
 			{
 				spec: spec{
 					Name: "script|load", Syntax: "script", Arity: 3, Flags: redis.NoScript, Group: "scripting", Since: "2.6.0",
-					Differs: "each process of the ring has its own scripts",
+					Differs: "each server has its own script cache",
 				},
 				serve: loadScript,
 			},
@@ -64,7 +64,7 @@ var scriptCommands = []command{
 			{
 				spec: spec{
 					Name: "script|kill", Arity: 2, Flags: redis.NoScript, Group: "scripting", Since: "2.6.0",
-					Differs: "scripts end by themselves after some 0.3 s",
+					Differs: "kills nothing; scripts are stopped automatically after about 0.3 s",
 				},
 				serve: killScript,
 			},
@@ -125,7 +125,7 @@ func evalSum(ctx context.Context, s *session, args [][]byte) {
 	})
 }
 
-// run puts a script into the pipeline: as a change of its key, if it has one.
+// run adds a script to the pipeline.
 func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lua.Program, error)) {
 	keys, rest, err := scriptKeys(args)
 	var p *lua.Program
@@ -162,8 +162,8 @@ func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lu
 	s.pipeline.addTxnChange(ctx, s, cmd, r.names, r.change, &r.out)
 }
 
-// usesOneKey reports whether a script that is given one key uses no other, as far as can be seen. If so, it can be carried
-// out together with what others do to the key.
+// usesOneKey reports whether a script that is given one key provably uses no other. Such a script can share a write
+// with other clients' commands on that key.
 func (d *Door) usesOneKey(p *lua.Program) bool {
 	return p.Plain && !slices.ContainsFunc(p.Commands, func(name string) bool {
 		cmd := d.commands.find([]byte(name))
@@ -171,7 +171,7 @@ func (d *Door) usesOneKey(p *lua.Program) bool {
 	})
 }
 
-// scriptKeys takes the arguments of a script apart.
+// scriptKeys splits the arguments of EVAL into keys and other arguments.
 func scriptKeys(args [][]byte) (keys, rest [][]byte, err error) {
 	n, ok := redis.ParseInt(args[2])
 	switch rest = args[3:]; {
@@ -193,8 +193,8 @@ func copied(args [][]byte) [][]byte {
 	return own
 }
 
-// scriptRun is a script that changes its keys. If it is run again, because the key has changed meanwhile, its clock and
-// its random numbers are the same.
+// scriptRun is one call of a script. If the script runs again after a conflict, it sees the same time and the same
+// random numbers.
 type scriptRun struct {
 	ctx      context.Context
 	door     *Door
@@ -214,8 +214,8 @@ type scriptRun struct {
 	published int      // bytes of all runs
 }
 
-// change implements several. A script that fails keeps what it has written, as in Redis; one that takes too much does
-// not, nor does one that has used keys whose values are not here yet.
+// change implements [redis.Txn]. As in Redis, a script that raises an error keeps its writes. The writes are undone if
+// the script exceeds a limit, or uses keys that have not been read yet.
 func (r *scriptRun) change(values []*redis.Value, w *redis.Reply) {
 	r.names, r.values, r.out.messages = r.names[:r.given:r.given], slices.Clone(values), nil
 	for _, v := range values[r.given:] {
@@ -250,8 +250,8 @@ func (r *scriptRun) change(values []*redis.Value, w *redis.Reply) {
 	}
 }
 
-// of returns what a key has. One that is used for the first time seems to have nothing: the script goes on, to show
-// what else it uses, and is then run again.
+// of returns the value of a key. A key that has not been read appears not to exist. The script continues, to reveal
+// what other keys it uses, and is then run again.
 func (r *scriptRun) of(key []byte) (*redis.Value, error) {
 	for i, name := range r.names {
 		if bytes.Equal(name, key) {
@@ -266,7 +266,7 @@ func (r *scriptRun) of(key []byte) (*redis.Value, error) {
 	return nil, redis.ErrCrossSlot
 }
 
-// command carries out a command of the script.
+// command runs a command that the script has called.
 func (r *scriptRun) command(w *redis.Reply, args [][]byte) error {
 	cmd, err := r.door.commands.resolve(args)
 	switch {

@@ -20,35 +20,35 @@ var serverCommands = []command{
 	{
 		spec: spec{
 			Name: "role", Arity: 1, Flags: redis.Admin | redis.NoScript | redis.Fast, Group: "server", Since: "2.8.12",
-			Differs: "always a master without replicas",
+			Differs: "always reports a master without replicas",
 		},
 		serve: role,
 	},
 	{
 		spec: spec{
 			Name: "lastsave", Arity: 1, Flags: redis.Admin | redis.Fast, Group: "server", Since: "1.0.0",
-			Differs: "what is acknowledged is saved already",
+			Differs: "saves nothing, because acknowledged writes are already stored",
 		},
 		serve: lastSave,
 	},
 	{
 		spec: spec{
 			Name: "save", Arity: 1, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "1.0.0",
-			Differs: "what is acknowledged is saved already",
+			Differs: "saves nothing, because acknowledged writes are already stored",
 		},
 		serve: save,
 	},
 	{
 		spec: spec{
 			Name: "bgsave", Syntax: "[SCHEDULE]", Arity: -1, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "1.0.0",
-			Differs: "what is acknowledged is saved already",
+			Differs: "saves nothing, because acknowledged writes are already stored",
 		},
 		serve: backgroundSave,
 	},
 	{
 		spec: spec{
 			Name: "wait", Syntax: "numreplicas timeout", Arity: 3, Flags: redis.NoScript, Group: "generic", Since: "3.0.0",
-			Differs: "says at once how many more copies have the last write",
+			Differs: "does not wait; returns how many replicas besides the owner acknowledged the last write",
 		},
 		serve: wait,
 	},
@@ -70,7 +70,7 @@ var serverCommands = []command{
 			{
 				spec: spec{
 					Name: "function|flush", Syntax: "[ASYNC | SYNC]", Arity: -2, Flags: redis.Write | redis.NoScript, Group: "scripting", Since: "7.0.0",
-					Differs: "there are no functions",
+					Differs: "does nothing, because functions are not supported",
 				},
 				serve: done,
 			},

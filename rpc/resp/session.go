@@ -11,13 +11,13 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// A run is what is carried out before its replies go out.
+// Limits on a run, which is the commands that are executed before their replies are sent.
 const (
 	maxRun      = 1024
 	maxRunBytes = 1 << 20
 )
 
-// session is a connection of a client.
+// session is the state of one client connection.
 type session struct {
 	door    *Door
 	client  *client // what others may know of it
@@ -92,7 +92,7 @@ func (s *session) Close() {
 	s.door.clients.remove(s.client)
 }
 
-// do carries out a command, or puts it into the pipeline.
+// do runs a command or adds it to the pipeline.
 func (s *session) do(ctx context.Context, args [][]byte) {
 	if fromBrowser(args) {
 		s.closes = true
@@ -143,7 +143,7 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	}
 }
 
-// serve carries out a command that is not on keys, and returns where its reply begins.
+// serve runs a command that bypasses the pipeline, and returns the offset of its reply.
 func (s *session) serve(ctx context.Context, cmd *command, args [][]byte) (from int) {
 	from, began := len(s.Out), time.Now()
 	cmd.serve(ctx, s, args)
@@ -151,13 +151,13 @@ func (s *session) serve(ctx context.Context, cmd *command, args [][]byte) (from 
 	return from
 }
 
-// fromBrowser reports whether what came is no command but the head of an HTTP request. A web page could otherwise have
-// the browser of somebody who may use the ring send commands behind it.
+// fromBrowser reports whether args are the start of an HTTP request. Without this check, a web page could make a
+// browser send commands in the body of a request.
 func fromBrowser(args [][]byte) bool {
 	return bytes.EqualFold(args[0], []byte("post")) || bytes.EqualFold(args[0], []byte("host:"))
 }
 
-// suppress takes back the reply that begins at a place, if the client wants none.
+// suppress drops the reply that starts at an offset, if CLIENT REPLY has turned replies off.
 func (s *session) suppress(from int) {
 	if s.silent != replies {
 		s.Out = s.Out[:from]

@@ -8,42 +8,42 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Ring is what a Door tells clients of Redis Cluster about.
+// Ring describes the topology that a [Door] reports to Redis Cluster clients.
 type Ring interface {
-	// Processes returns those whose doors clients can use, as far as is known, this one first.
+	// Processes returns the known servers that accept Redis clients, starting with this one.
 	Processes() []Process
-	// Changes returns another number whenever Processes may have changed.
+	// Changes returns a number that changes whenever the result of Processes may have changed.
 	Changes() uint64
-	// Placement is that of the ring's keys.
+	// Placement returns how the ring maps keys to positions.
 	Placement() ring.Placement
 }
 
-// Process is a process of the ring, and its door.
+// Process describes a server and its Redis port.
 type Process struct {
-	Nodes   []ring.ID
-	Host    string // "", of this process: by which a client has come
-	Port    int    // 0: the same
-	Cluster bool   // the door is for clients that go to the owners of keys themselves
+	Nodes   []ring.ID // its virtual nodes; at least one
+	Host    string    // for this server, "" means the address that the client connected to
+	Port    int       // for this server, 0 means the port that the client connected to
+	Cluster bool      // Port is a Redis Cluster port
 }
 
-// id is a name that no other process has.
+// id returns the server's node ID for Redis Cluster clients.
 func (p *Process) id() string { return p.Nodes[0].String() }
 
-// alone is the Ring of a process that knows no other.
+// alone is the Ring of a server that knows no other servers.
 type alone struct{}
 
 func (alone) Processes() []Process      { return []Process{{Nodes: make([]ring.ID, 1)}} }
 func (alone) Changes() uint64           { return 0 }
 func (alone) Placement() ring.Placement { return ring.BySHA256 }
 
-// slots says which process has which slot: the owner of the slot's middle or, if that has no door for cluster clients,
-// the next one that has. Where a boundary cuts a slot, the rest of its keys are forwarded.
+// slots assigns each slot to the server that owns the middle of the slot or, if that server has no cluster port, to the
+// next one that does. If a range boundary splits a slot, commands for its other keys are forwarded.
 //
-// Processes may see different ones for a moment. Clients that they send to and fro would give up, but that cannot be:
-// each knows itself, so it sends a client only to a process that is nearer to the slot.
+// Servers may briefly disagree about the assignment, but they cannot redirect a client in a circle: each server knows
+// its own positions, so it redirects only to a server that is closer to the slot.
 //
-// If no process has a door for cluster clients, this one has all slots, and the others are its replicas: they know the
-// same keys, but clients that ask each owner for its own would count them several times.
+// If no server has a cluster port, this one reports all slots as its own and the others as its replicas. Otherwise a
+// client that adds up the keys of all masters would count each key several times.
 type slots struct {
 	changes   uint64
 	processes []Process
@@ -123,7 +123,7 @@ func (t *slots) shard(owner int) []Process {
 	return t.processes
 }
 
-// slots returns who has which slot at the moment.
+// slots returns the current slot assignment.
 func (d *Door) slots() *slots {
 	known := d.table.Load()
 	if known != nil && known.changes == d.cfg.Ring.Changes() {

@@ -24,7 +24,7 @@ var subscribeCommands = []command{
 	unsubscribing("sunsubscribe", "shardchannel", channels.Shard, "7.0.0"),
 }
 
-const subscribeDiffers = "not in MULTI"
+const subscribeDiffers = "not allowed inside MULTI"
 
 func subscribing(name, what string, kind channels.Kind, since string) command {
 	return command{
@@ -58,7 +58,7 @@ func shards(kind channels.Kind) redis.KeySpec {
 const maxChannel = 1024
 
 const (
-	errChannel redis.Error = "ERR the name of a channel has at most 1,024 bytes"
+	errChannel redis.Error = "ERR the channel name is longer than 1,024 bytes"
 	errInMulti redis.Error = "ERR Command not allowed inside a transaction"
 )
 

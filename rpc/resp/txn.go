@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// transact reads keys with one {tag}, has do change what they have, and writes what it leaves: all of it or nothing,
-// and only if no key has changed meanwhile. do may be asked again.
+// transact reads keys that share a hash tag, lets do modify the values, and writes all of them atomically if no key has
+// changed meanwhile. Otherwise it calls do again.
 func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*redis.Value, old []node.Result) error) (node.Result, error) {
 	values := make([]*redis.Value, len(keys))
 	giveUp := func() {
@@ -24,7 +24,7 @@ func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*re
 		}
 	}
 	change := func(old []node.Result) ([]*node.Op, error) {
-		giveUp() // it was in vain
+		giveUp() // in case an earlier attempt wrote pages
 		now := time.Now().UnixMilli()
 		for i := range old {
 			values[i] = redis.NewValue(d.backing(ctx, keys[i]), &old[i], now)
@@ -84,10 +84,11 @@ func (p *pipeline) txnKeys() (keys [][]byte) {
 	return keys
 }
 
-// maxTxnKeys is how many keys scripts may use without being given them.
+// maxTxnKeys limits how many keys a transaction may reach through scripts that use undeclared keys.
 const maxTxnKeys = 10_000
 
-// missingKeys is the error of a script that has used keys which were not read for it.
+// missingKeys is the error of a script that used keys which had not been read for it. The caller reads them and runs it
+// again.
 type missingKeys [][]byte
 
 func (missingKeys) Error() string { return "the script uses too many keys" }
@@ -165,7 +166,7 @@ func (st *step) asSingleKey(key []byte) redis.Change {
 	}
 }
 
-// runWithGivenKeys carries out a command that cannot get more keys than it was given: a script that uses others fails.
+// runWithGivenKeys runs a command for which no further keys can be read. A script that uses other keys fails.
 func runWithGivenKeys(do redis.Txn, its []*redis.Value, w *redis.Reply) {
 	from := len(w.Out)
 	do(its, w)
@@ -176,7 +177,7 @@ func runWithGivenKeys(do redis.Txn, its []*redis.Value, w *redis.Reply) {
 	}
 }
 
-// canTransact reports whether keys, at least one, are one, or can change together.
+// canTransact reports whether the keys, of which there is at least one, can change atomically.
 func (s *session) canTransact(ctx context.Context, keys [][]byte) bool {
 	if !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(key, keys[0]) }) {
 		return true
@@ -184,8 +185,8 @@ func (s *session) canTransact(ctx context.Context, keys [][]byte) bool {
 	return redis.OneTag(keys) && s.door.keys.SupportsTxn(ctx, append([]byte(s.prefix()), keys[0]...))
 }
 
-// addTxn puts a command on several keys into the pipeline. It reports false if the keys have different tags, and
-// the command can be carried out all the same.
+// addTxn adds a multi-key command to the pipeline. It reports false if the keys cannot change atomically and the
+// command has a fallback, which the caller must run.
 func (s *session) addTxn(ctx context.Context, cmd *command, args [][]byte) bool {
 	args = copied(args)
 	keys, do, err := cmd.ParseTxn(args)

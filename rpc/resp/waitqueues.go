@@ -10,14 +10,14 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// maxWaitQueues is for how many keys the clients of a process can wait at a time: half of the watches that it may have.
+// maxWaitQueues limits the keys that a server's clients can block on. It is half of the server's limit on watches.
 const maxWaitQueues = 5000
 
-const errTooManyWaits redis.Error = "UNAVAILABLE the clients of this process wait for too many keys already"
+const errTooManyWaits redis.Error = "UNAVAILABLE this server's clients are already blocked on 5,000 keys, which is the limit"
 
-// waitQueues are where clients stand that wait until a key has something for them. However many wait for a key, one task
-// watches it and wakes the first; whoever leaves wakes the next. So an element costs two of them a look at the key, and
-// of this process, the one gets it who has waited longest. Between processes, the fastest does.
+// waitQueues holds the blocked clients of each key. One goroutine watches the key and wakes the first client, and each
+// client that leaves wakes the next. An element therefore causes two reads of the key, however many clients wait. On
+// one server, the client that has waited longest gets the element. Between servers, the fastest wins.
 type waitQueues struct {
 	keys *door.Keys
 
@@ -26,15 +26,15 @@ type waitQueues struct {
 	wait  int // clients
 }
 
-// waitQueue is the clients that wait for one key.
+// waitQueue holds the clients that are blocked on one key.
 type waitQueue struct {
-	clients []*waiter // who came first is first
-	has     node.Form // of the key, as far as the watch has told; plain: nothing to wait for
-	err     error     // nobody watches any more
+	clients []*waiter // in order of arrival
+	has     node.Form // the key's type as last reported by the watch; Plain if there is nothing to pop
+	err     error     // why the watch has ended
 	end     context.CancelFunc
 }
 
-// waiter is a client that stands in line, for each of its keys.
+// waiter is a blocked client. It is in the queue of each of its keys.
 type waiter struct {
 	keys   []string // in the ring
 	form   node.Form
@@ -42,7 +42,7 @@ type waiter struct {
 	wake   chan struct{}
 }
 
-// first returns the first who waits for what the key has, nil if there is nobody.
+// first returns the first client that waits for the key's current type, or nil.
 func (l *waitQueue) first() *waiter {
 	for _, w := range l.clients {
 		if w.form == l.has {
@@ -52,7 +52,7 @@ func (l *waitQueue) first() *waiter {
 	return nil
 }
 
-// wake wakes the first in line if there is something to get, and everybody if nobody watches any more.
+// wake wakes the first client if there is something to pop, or all clients if the watch has ended.
 func (l *waitQueue) wake() {
 	called := l.clients
 	if w := l.first(); l.err == nil && w == nil {
@@ -68,7 +68,7 @@ func (l *waitQueue) wake() {
 	}
 }
 
-// busy reports whether somebody waits until a key has a list, or a sorted set.
+// busy reports whether a client is waiting for the key to hold that type.
 func (l *waitQueues) busy(key string, form node.Form) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -76,15 +76,14 @@ func (l *waitQueues) busy(key string, form node.Form) bool {
 	return its != nil && slices.ContainsFunc(its.clients, func(w *waiter) bool { return w.form == form })
 }
 
-// waiting returns how many clients there are.
+// waiting returns the number of blocked clients.
 func (l *waitQueues) waiting() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.wait
 }
 
-// join puts a client behind the others that wait until a key has something of this form. It has to leave, also after an
-// error.
+// join appends a client to the queues of its keys. The caller must call leave, even after an error.
 func (l *waitQueues) join(keys []string, form node.Form) (*waiter, error) {
 	w := &waiter{keys: keys, form: form, wake: make(chan struct{}, 1)}
 	l.mu.Lock()
@@ -107,7 +106,7 @@ func (l *waitQueues) join(keys []string, form node.Form) (*waiter, error) {
 	return w, nil
 }
 
-// leave wakes those who are first now.
+// leave removes a client and wakes the next in each queue.
 func (l *waitQueues) leave(w *waiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -125,7 +124,7 @@ func (l *waitQueues) leave(w *waiter) {
 	}
 }
 
-// turn returns the keys that have something for a client whose turn it is.
+// turn returns the indexes of the keys from which the client may pop now.
 func (l *waitQueues) turn(w *waiter) (ready []int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,7 +139,7 @@ func (l *waitQueues) turn(w *waiter) (ready []int, err error) {
 	return ready, nil
 }
 
-// open begins to watch a key. The caller holds the lock.
+// open starts watching a key. The caller holds the lock.
 func (l *waitQueues) open(key string) *waitQueue {
 	ctx, end := context.WithCancel(door.Own(context.Background())) // each client is asked for its own rights when it looks
 	its := &waitQueue{end: end}

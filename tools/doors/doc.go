@@ -1,5 +1,6 @@
-// Package doors has the tests of chordd's listeners for Redis and memcached clients as a whole: real clients, random
-// commands whose replies are compared with those of a real redis-server and memcached, processes that are killed, and
-// clients that ask too much. It is outside the main module so that no client library is among its dependencies.
-// What needs redis-server or memcached is skipped by name where they are not installed.
+// Package doors holds the end-to-end tests of chordd's Redis and memcached frontends. They use real client libraries,
+// compare the replies to random commands with those of redis-server and memcached, kill servers under load, and exceed
+// limits. The package is a separate module, so that the main module does not depend on client libraries.
+//
+// Tests that need redis-server or memcached are skipped if that program is not installed.
 package doors

@@ -12,10 +12,11 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Collection is a hash, list, set or sorted set that is being read and changed. An element is one item, or two: a field
-// with its value, a member with its score.
+// Collection is an open hash, list, set or sorted set. An element consists of one item, or of two: a field and its
+// value, or a member and its score.
 //
-// Elements are read as they are needed. If that fails, Err says why, and what the methods have returned means nothing.
+// Pages are read on demand. After a read fails, [Collection.Err] returns the error and the results of the other methods
+// are meaningless. A Collection is not safe for concurrent use.
 type Collection struct {
 	form  node.Form
 	sizes Sizes
@@ -29,8 +30,8 @@ type Collection struct {
 	pages *pages // nil if the collection is small
 }
 
-// Open returns the collection that a value has, and false if it has none. Without a value, the collection is empty. A
-// change is made by one Collection, from Open to Value.
+// Open returns the collection that value encodes, or an empty one if there is no value. It reports false if value is
+// not a valid collection. Use each Collection for one update, which ends with [Collection.Value].
 func Open(form node.Form, key, value []byte, ring Ring, sizes Sizes) (*Collection, bool) {
 	if len(value) == 0 || value[0] != large {
 		items := [][]byte(nil)
@@ -55,8 +56,8 @@ func Open(form node.Form, key, value []byte, ring Ring, sizes Sizes) (*Collectio
 	return c, true
 }
 
-// Of returns a collection with some elements, no two of which have one name but in a list. Those of a sorted set are in
-// order. The items belong to the collection from then on.
+// Of returns a new collection that takes ownership of items. Except in a list, element names must be unique. The
+// members of a sorted set must be in order.
 func Of(form node.Form, key []byte, items [][]byte, ring Ring, sizes Sizes) *Collection {
 	c := &Collection{form: form, key: key, ring: ring, sizes: sizes, all: tree{width: widthOf(form), root: &page{items: items}, size: sizeOf(items)}}
 	if form == node.SortedSet {
@@ -65,7 +66,7 @@ func Of(form node.Form, key []byte, items [][]byte, ring Ring, sizes Sizes) *Col
 	return c
 }
 
-// Clone returns the collection as it is now.
+// Clone returns an independent copy.
 func (c *Collection) Clone() *Collection {
 	clone := *c
 	clone.all.root, clone.names.root = c.all.root.clone(), c.names.root.clone()
@@ -150,7 +151,7 @@ func scoreKey(score float64, name []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(name)), b), name...)
 }
 
-// Err returns why elements could not be read: ErrStale, ErrTooMuch, or an error of the ring.
+// Err returns the first error from reading or writing pages: [ErrStale], [ErrTooMuch], or an error from the ring.
 func (c *Collection) Err() error {
 	if c.pages == nil {
 		return nil
@@ -158,10 +159,10 @@ func (c *Collection) Err() error {
 	return c.pages.err
 }
 
-// Len returns how many elements there are.
+// Len returns the number of elements.
 func (c *Collection) Len() int { return c.all.len() }
 
-// Slice returns the items of the elements from one place up to another. They must not be changed.
+// Slice returns the items of the elements with indexes in [from, to). The caller must not modify their bytes.
 func (c *Collection) Slice(from, to int) [][]byte {
 	return c.all.slice(c.all.root, from, to, make([][]byte, 0, max(min(to-from, 1<<16), 0)*c.all.width))
 }
@@ -169,10 +170,11 @@ func (c *Collection) Slice(from, to int) [][]byte {
 // All returns the items of all elements.
 func (c *Collection) All() [][]byte { return c.Slice(0, c.Len()) }
 
-// Large reports whether there is more than one value.
+// Large reports whether the collection is stored in pages.
 func (c *Collection) Large() bool { return c.pages != nil }
 
-// Size returns how many bytes the elements take. That of a large collection is only right without a ring.
+// Size returns the encoded size of the elements in bytes. For a large collection, it is accurate only if there is no
+// ring.
 func (c *Collection) Size() int { return c.all.size }
 
 // grow gives the collection pages if it is too large for one value, or may be with what is about to be added. Without
@@ -212,7 +214,8 @@ func inOrder(items [][]byte, t *tree) [][]byte {
 	return sorted
 }
 
-// Value returns the value for the collection, which has elements. Pages that it needs are written before.
+// Value returns the value to store at the user's key. The collection must not be empty. Value first writes any pages
+// that the new value depends on.
 func (c *Collection) Value() ([]byte, error) {
 	if err := c.Err(); err != nil {
 		return nil, err
@@ -228,7 +231,8 @@ func (c *Collection) Value() ([]byte, error) {
 	return c.pages.save(c.trees())
 }
 
-// GiveUp deletes what Value has written, if the value that it returned is not the key's, and never will be.
+// GiveUp deletes the new pages that Value has written. Call it only if the returned value was not stored and never will
+// be.
 func (c *Collection) GiveUp(ring Ring) {
 	if c.pages != nil {
 		c.pages.ring = ring

@@ -1,7 +1,8 @@
-// Package collection reads and changes hashes, lists, sets and sorted sets of any size. It knows nothing of commands.
+// Package collection reads and modifies hashes, lists, sets and sorted sets of any size. It does not know about Redis
+// commands.
 //
-// A collection is a list of items: of a hash the fields, each followed by its value; of a sorted set the members, in
-// their order, each followed by its score. The value of a small one begins with a byte that says so, and has the items
-// behind it, each behind its length. That of a large one is a head, and the items are in pages under other keys: see
-// pages.go, and docs/decisions/0024-pages.md for why.
+// A collection is a sequence of items. A hash alternates fields and values, and a sorted set alternates members and
+// scores, in score order. A small collection is one value: a marker byte followed by length-prefixed items. A large one
+// is a B-tree. The value at the user's key is its head, and the items are in pages under other keys. pages.go describes
+// how a change stays atomic, and docs/decisions/0024-pages.md gives the reasons for the design.
 package collection

@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Insert puts elements of a list before the one at a place.
+// Insert inserts elements into a list, before the element at that index.
 func (c *Collection) Insert(at int, items [][]byte) {
 	c.grow(items)
 	c.all.edit(toIndex(&at), func(leaf *page) bool {
@@ -18,7 +18,7 @@ func (c *Collection) Insert(at int, items [][]byte) {
 	})
 }
 
-// Replace gives a list another element at a place.
+// Replace replaces the list element at that index.
 func (c *Collection) Replace(at int, item []byte) {
 	c.grow([][]byte{item})
 	behind := at + 1
@@ -29,7 +29,7 @@ func (c *Collection) Replace(at int, item []byte) {
 	})
 }
 
-// Cut takes the elements from one place up to another out of a list or sorted set.
+// Cut removes the elements with indexes in [from, to) from a list or a sorted set.
 func (c *Collection) Cut(from, to int) {
 	if c.pages != nil && c.form == node.SortedSet {
 		var names [][]byte
@@ -57,7 +57,7 @@ func (c *Collection) keys(names [][]byte) [][]byte {
 	return keys
 }
 
-// Find returns the items of the elements with some names, in the order of these; nil for each that is missing.
+// Find returns the items of the element with each name, or nil for a name that is missing.
 func (c *Collection) Find(names ...[]byte) [][][]byte {
 	found := make([][][]byte, len(names))
 	if c.pages == nil {
@@ -81,7 +81,8 @@ func (c *Collection) Find(names ...[]byte) [][][]byte {
 
 const missing = -1
 
-// indexByName returns a function that finds elements by name. It goes through the items once, however many names there are.
+// indexByName returns a function that finds an element's index by its name. It scans the items once, however many names
+// there are.
 func indexByName(items, names [][]byte, width int) func(name []byte) int {
 	if len(names) == 1 {
 		return func(name []byte) int {
@@ -125,7 +126,7 @@ func (t *tree) has(leaf *page, key []byte) (i int, found bool) {
 	return i, i < t.count(leaf) && bytes.Equal(t.order(t.element(leaf, i)), key)
 }
 
-// put puts an element into the tree, in the place of one with the same key.
+// put inserts an element, replacing one with the same key.
 func (t *tree) put(element [][]byte) {
 	key := t.order(element)
 	t.edit(toKey(key), func(leaf *page) bool {
@@ -151,7 +152,7 @@ func (t *tree) remove(key []byte) {
 	})
 }
 
-// replace puts another element in the place of one with the same name, and reports whether they differ.
+// replace overwrites an element with one of the same name, and reports whether they differ.
 func (t *tree) replace(leaf *page, i int, element [][]byte) bool {
 	old := t.element(leaf, i)
 	if bytes.Equal(old[t.width-1], element[t.width-1]) {
@@ -162,7 +163,7 @@ func (t *tree) replace(leaf *page, i int, element [][]byte) bool {
 	return true
 }
 
-// Put puts elements into a hash, set or sorted set, in the place of those of the same names.
+// Put adds elements to a hash, set or sorted set, replacing those with the same names.
 func (c *Collection) Put(items [][]byte) {
 	c.grow(items)
 	var names [][]byte
@@ -203,7 +204,7 @@ func (c *Collection) putSmall(items, names [][]byte) {
 	}
 }
 
-// putScored is Put for a sorted set. old are the elements of the same names, which change their places.
+// putScored is Put for a sorted set. old holds the existing elements with the same names, whose rank may change.
 func (c *Collection) putScored(items [][]byte, old [][][]byte) {
 	c.warmScores(append(slices.Collect(slices.Chunk(items, 2)), old...))
 	now := make(map[string][][]byte) // if a name comes again
@@ -226,7 +227,7 @@ func (c *Collection) putScored(items [][]byte, old [][][]byte) {
 	}
 }
 
-// warmScores reads what a large sorted set has around the places of some elements, which may be nil.
+// warmScores prefetches the pages of a large sorted set that hold the scores of the elements, which may be nil.
 func (c *Collection) warmScores(elements [][][]byte) {
 	if c.pages == nil {
 		return
@@ -240,7 +241,7 @@ func (c *Collection) warmScores(elements [][][]byte) {
 	c.all.warm(keys)
 }
 
-// Remove takes elements out of a hash, set or sorted set, and returns how many there were.
+// Remove removes elements from a hash, set or sorted set, and returns how many existed.
 func (c *Collection) Remove(names ...[]byte) (removed int) {
 	before := c.Len()
 	switch {
@@ -282,12 +283,13 @@ func (c *Collection) removeSmall(names [][]byte) {
 	c.all.root.items = rest
 }
 
-// Rank returns how many members of a sorted set come before one with this score and name, whether it is there or not.
+// Rank returns how many members of a sorted set come before the given score and name, whether or not that member
+// exists.
 func (c *Collection) Rank(score float64, name []byte) int { return c.all.find(scoreKey(score, name)) }
 
-// Scan returns the items of some elements of a hash, set or sorted set, at least count if there are as many, and the
-// cursor for those behind them: 0 at the beginning and at the end. What is there from the first call to the last is
-// returned. All elements of a small collection come at once.
+// Scan iterates over a hash, set or sorted set. It returns the items of at least count elements, if that many remain,
+// and the next cursor. The cursor is 0 at the start and at the end. An element that exists throughout the iteration is
+// returned. A small collection is returned in one call.
 func (c *Collection) Scan(cursor uint64, count int) (items [][]byte, next uint64) {
 	if c.pages == nil {
 		return c.All(), 0
@@ -315,7 +317,7 @@ func (c *Collection) Scan(cursor uint64, count int) (items [][]byte, next uint64
 	return items, 0
 }
 
-// Pick returns the items of the elements at some places, in the order of these.
+// Pick returns the items of the elements at the given indexes, in that order.
 func (c *Collection) Pick(indexes []int) [][]byte {
 	c.all.warmIndexes(indexes)
 	items := make([][]byte, 0, len(indexes)*c.all.width)

@@ -6,13 +6,13 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// This file is for a search for pages that nobody needs, because who has written them died before the head was there,
-// or could not delete them all.
+// This file supports the search for orphaned pages, whose writer crashed before it stored the head or failed to delete
+// them.
 
-// ID names a collection that has pages.
+// ID identifies a paged collection.
 type ID [node.PagedID]byte
 
-// OfPage returns the collection of which a page has this key, and false if no page has it.
+// OfPage returns the ID of the collection that owns the page stored at key. It reports false if key is not a page key.
 func OfPage(key []byte) (id ID, ok bool) {
 	const behind = 1 + 2*len(id) // the tag
 	if !bytes.HasPrefix(key, []byte(pagePrefix)) || len(key) < len(pagePrefix)+1+behind {
@@ -21,13 +21,13 @@ func OfPage(key []byte) (id ID, ok bool) {
 	return ID(key[len(key)-2*len(id):]), true
 }
 
-// UserKey returns the key of the collection that a page is of, from the value that the page has.
+// UserKey returns the user's key for the collection that owns a page, given the value of the page.
 func UserKey(value []byte) (key []byte, ok bool) {
 	_, key, _, ok = decodeStored(value)
 	return key, ok
 }
 
-// OfValue returns the collection whose head a value with a form is, and false if that is none.
+// OfValue returns the ID of the collection whose head is value. It reports false if value is not a head.
 func OfValue(value []byte) (id ID, ok bool) {
 	if !Large(value) {
 		return id, false

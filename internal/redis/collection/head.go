@@ -8,7 +8,7 @@ import (
 
 // large begins the value of a collection that has pages, its head:
 //
-//	large | id (8) | generation | trees (1), and length, root of each | kept pages: how many, then id (8), place (16), length, page | ids of pages that are gone (8)
+//	large | id (8) | generation | trees (1), and length, root of each | kept pages: how many, then id (8), version (16), length, page | ids of pages that are gone (8)
 //
 // Numbers without a size are as binary.AppendUvarint writes them. A page is its level, and then
 //
@@ -18,7 +18,7 @@ const large = node.Paged
 
 const headBytes = 1 + node.PagedID
 
-// Large reports whether a value with a form is a collection that has pages.
+// Large reports whether value, which must hold a collection, is the head of a paged one.
 func Large(value []byte) bool { return len(value) > headBytes && value[0] == large }
 
 // encode writes the head.

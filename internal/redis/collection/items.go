@@ -10,7 +10,7 @@ import (
 // their own idea of a list.
 const small = 0
 
-// Parse returns the items of a value, which are parts of it, and false if they are not in one.
+// Parse decodes a small collection. The items alias value. It reports false if value is not a small collection.
 func Parse(value []byte) (items [][]byte, ok bool) {
 	if len(value) == 0 || value[0] != small {
 		return nil, false
@@ -42,7 +42,7 @@ func cut(b []byte) (item, rest []byte, ok bool) {
 	return b[size:end:end], b[end:], true
 }
 
-// Append writes a value with these items behind dst, which is empty.
+// Append encodes items as a small collection and appends the encoding to dst, which must be empty.
 func Append(dst []byte, items [][]byte) []byte {
 	dst = append(dst, small)
 	for _, item := range items {
@@ -55,7 +55,7 @@ func appendItem(dst, item []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(item))), item...)
 }
 
-// Empty is the size of a value without items.
+// Empty is the size in bytes of an encoded collection that has no items.
 const Empty = 1
 
 // itemSize returns how many bytes of a value an item of n bytes takes.
@@ -71,15 +71,15 @@ func sizeOf(items [][]byte) (size int) {
 	return size
 }
 
-// AppendScore writes a score as an item.
+// AppendScore encodes the score of a sorted set member and appends it to dst.
 func AppendScore(dst []byte, score float64) []byte {
 	return binary.BigEndian.AppendUint64(dst, math.Float64bits(score))
 }
 
-// ScoreSize is how many bytes the item of a score has.
+// ScoreSize is the size in bytes of an encoded score.
 const ScoreSize = 8
 
-// Score reads what AppendScore writes.
+// Score decodes a score that [AppendScore] encoded. It reports false if item is not a score.
 func Score(item []byte) (score float64, ok bool) {
 	if len(item) != ScoreSize {
 		return 0, false

@@ -11,58 +11,56 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Ring carries out operations on keys, each with an answer. An error that is none of the key's condition, which it has
-// repeated as long as there was time, is that of the command.
+// Ring executes operations on keys and returns one answer for each. It must do its own retries, because most errors
+// other than a failed condition fail the whole command.
 type Ring func(ops []node.Op) []node.Answer
 
 var (
-	// ErrStale says that the value was not the latest any more when its pages were read. Read the key anew.
-	ErrStale = errors.New("the collection has changed while it was read")
-	// ErrTooMuch says that a command needs more of a collection than can be in memory for it, or changes more than can be
-	// written at once.
-	ErrTooMuch = errors.New("this is too much of a large collection at once")
+	// ErrStale means that the collection changed while its pages were being read. Read the key again.
+	ErrStale = errors.New("the collection changed while it was being read")
+	// ErrTooMuch means that one command would read or modify more of a large collection than the limits allow.
+	ErrTooMuch = errors.New("the operation touches too much of a large collection")
 )
 
-// Sizes are in bytes.
+// Sizes holds the size limits of a collection, in bytes.
 type Sizes struct {
-	Small int // what a collection has at most that is in one value
-	Page  int // what a page has at most, unless it is for one element
-	Most  int // what a value may have
-	Read  int // what a command may read of pages
+	Small int // the largest collection that is stored in one value
+	Page  int // the largest page, unless it holds a single element
+	Most  int // the largest value
+	Read  int // how much one command may read from pages
 }
 
-// SizesFor returns the sizes for a ring whose values have at most so many bytes.
+// SizesFor returns the limits for a ring whose values are limited to most bytes.
 func SizesFor(most int) Sizes {
 	return Sizes{Small: min(32<<10, most), Page: min(4<<10, most/32+1), Most: most, Read: 32 << 20}
 }
 
-// pages are where the elements of a large collection are. Each has a key of its own, its place. The value of the
-// collection, its head, has the roots of the trees, and the latest contents of pages that were changed a short time
-// ago. A later change writes these to their places, before it puts a head without them: so a change is one write, and
-// takes effect whole or not at all.
+// pages stores the elements of a large collection. Each page has its own key. The value at the user's key, the head,
+// holds the roots of the trees and the contents of recently modified pages. A later update writes those pages to their
+// keys before it stores a head without them. Every update therefore commits with one write, and is atomic.
 //
-// A head has a generation, one more than that before it, and a place that of the head from which it was written.
-// Whoever finds a place of a later generation than its head knows that this is not the latest any more. A page is
-// written to its place only over what is older, so one that comes late does no harm.
+// Each head has a generation, one higher than its predecessor's, and a stored page records the generation of the head
+// that it was copied from. A reader that finds a page from a later generation knows that its head is stale. A page only
+// ever overwrites an older one, so a delayed write is harmless.
 type pages struct {
 	ring       Ring
 	sizes      Sizes
 	key        []byte // of the user
-	id         uint64 // of the collection: another one under the key has other places
+	id         uint64 // of the collection; a later collection at the same key uses different page keys
 	generation uint64
 
-	kept     map[uint64]kept         // pages that the head has
-	versions map[uint64]node.Version // of pages that were read: what was there
+	kept     map[uint64]kept         // pages whose contents are in the head
+	versions map[uint64]node.Version // the stored version of each page that was read
 	made     map[uint64]bool         // pages that are new with this change
 	anew     []uint64                // those that were written before its head
-	gone     []uint64                // pages that are in no tree any more; later changes delete what is at their places
+	gone     []uint64                // pages that are no longer in a tree; later updates delete them
 	older    int                     // how many of these the head has already
 
 	bytes int // that were read
 	err   error
 }
 
-// kept is the content of a page that its place may not have yet.
+// kept is the content of a page that may not have been written to its own key yet.
 type kept struct {
 	body    []byte
 	version node.Version // what is there, as far as known; zero if nothing
@@ -151,7 +149,7 @@ func (p *pages) parse(body []byte) *page {
 	return page
 }
 
-var errCorrupt = fmt.Errorf("%w: a page of a collection", node.ErrCorrupt)
+var errCorrupt = fmt.Errorf("%w: invalid collection page", node.ErrCorrupt)
 
 // do is ring, if there is something to do.
 func (p *pages) do(ops []node.Op) []node.Answer {
@@ -169,14 +167,14 @@ func (p *pages) drop(id uint64) {
 	delete(p.kept, id)
 }
 
-// encodeStored is what is stored at the place of a page that a head of this generation has.
+// encodeStored returns the value to store at a page's key, for a head of that generation.
 func (p *pages) encodeStored(generation uint64, body []byte) []byte {
 	value := binary.AppendUvarint(make([]byte, 0, len(body)+len(p.key)+12), generation)
 	value = binary.AppendUvarint(value, uint64(len(p.key)))
 	return append(append(value, p.key...), body...)
 }
 
-// decodeStored reads what place made.
+// decodeStored is the inverse of encodeStored.
 func decodeStored(value []byte) (generation uint64, key, body []byte, ok bool) {
 	generation, n := binary.Uvarint(value)
 	if n <= 0 {

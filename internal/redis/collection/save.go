@@ -68,8 +68,8 @@ func changedBelow(trees []*tree) (changed []*ref, size int) {
 	return changed, size
 }
 
-// writeAnew appends the writes that put the changed pages below another one to places that are new, where nobody looks
-// for them yet: so they may be more than a head has room for.
+// writeAnew appends puts that store the modified pages below of under new keys. No reader knows those keys yet, so an
+// update can write more pages this way than fit in a head.
 func (p *pages) writeAnew(of *page, ops []node.Op) []node.Op {
 	for i := range of.below {
 		r := &of.below[i]
@@ -113,8 +113,8 @@ func (p *pages) write(ops []node.Op) {
 	}
 }
 
-// writeBack writes the pages that the head had already to their places, if they and those that have changed now are too
-// many for the next one.
+// writeBack writes the pages that the previous head held to their own keys, if they no longer fit in the head beside
+// the newly modified ones.
 func (p *pages) writeBack(changed []*ref, size int) {
 	now := make(map[uint64]bool, len(changed))
 	for _, r := range changed {
@@ -139,7 +139,7 @@ func (p *pages) writeBack(changed []*ref, size int) {
 				ops[i].If = node.IfAbsent
 			}
 		}
-		var others []uint64 // at whose places is something else than was known, or may be by now
+		var others []uint64 // pages whose stored version is not the known one, or may not be
 		for i, a := range p.do(ops) {
 			switch {
 			case a.Err == nil:
@@ -158,7 +158,8 @@ func (p *pages) writeBack(changed []*ref, size int) {
 	p.fail(ErrStale)
 }
 
-// lookAgain finds out what is at the places of pages that the head has. It returns those that have to be written still.
+// lookAgain rereads the stored versions of pages that the head holds. It returns the pages that still have to be
+// written.
 func (p *pages) lookAgain(ids []uint64) (still []uint64) {
 	ops := make([]node.Op, len(ids))
 	for i, id := range ids {
@@ -196,7 +197,7 @@ func (p *pages) deleteGone() {
 	p.gone = append(p.remove(p.gone[:n]), p.gone[n:]...)
 }
 
-// remove deletes what is at the places of pages, and returns those where that has failed.
+// remove deletes pages, and returns those that it could not delete.
 func (p *pages) remove(ids []uint64) (left []uint64) {
 	ops := make([]node.Op, len(ids))
 	for i, id := range ids {
@@ -210,7 +211,7 @@ func (p *pages) remove(ids []uint64) (left []uint64) {
 	return left
 }
 
-// Free deletes the pages of a collection whose value was replaced or deleted.
+// Free deletes the pages of a collection after its head, value, has been overwritten or deleted.
 func Free(key, value []byte, ring Ring) error {
 	p := newPages(key, ring, SizesFor(math.MaxInt))
 	roots := p.decode(value)

@@ -60,8 +60,8 @@ func toKey(key []byte) route {
 	}
 }
 
-// toIndex is the way to the place before an element, at which one more may come. at is the place within the page, in
-// the end within the leaf.
+// toIndex returns the route to the position before the element with index *at. Each step makes *at relative to the
+// chosen page.
 func toIndex(at *int) route {
 	return func(p *page) int {
 		i := 0
@@ -72,7 +72,7 @@ func toIndex(at *int) route {
 	}
 }
 
-// find returns the place of the first element that is not less than a key.
+// find returns the index of the first element that is not less than key.
 func (t *tree) find(key []byte) int {
 	before, p, way := 0, t.root, toKey(key)
 	for p.level > 0 {
@@ -116,7 +116,7 @@ func (t *tree) read(refs []*ref) bool {
 	return ok
 }
 
-// slice appends the items of the elements from one place up to another.
+// slice appends the items of the elements with indexes in [from, to).
 func (t *tree) slice(p *page, from, to int, items [][]byte) [][]byte {
 	if from >= to {
 		return items
@@ -137,7 +137,7 @@ func (t *tree) slice(p *page, from, to int, items [][]byte) [][]byte {
 	return items
 }
 
-// each calls do for the pages below that have elements between two places, with these places there.
+// each calls do for each child of p that overlaps [from, to), passing the overlap relative to that child.
 func (t *tree) each(p *page, from, to int, do func(r *ref, from, to int)) {
 	for i := 0; i < len(p.below) && to > 0; i++ {
 		r := &p.below[i]
@@ -154,7 +154,7 @@ func (t *tree) warm(keys [][]byte) {
 	warm(t, keys, func(p *page, key []byte) (*ref, []byte) { return &p.below[toKey(key)(p)], key })
 }
 
-// warmIndexes reads all leaves with elements at some places.
+// warmIndexes prefetches the leaves that hold the elements at the given indexes.
 func (t *tree) warmIndexes(indexes []int) {
 	warm(t, indexes, func(p *page, at int) (r *ref, there int) {
 		t.each(p, at, at+1, func(below *ref, at, _ int) { r, there = below, at })
@@ -244,7 +244,7 @@ func (t *tree) grow() {
 	}
 }
 
-// cut takes the elements between two places out of the tree.
+// cut removes the elements with indexes in [from, to).
 func (t *tree) cut(from, to int) {
 	if from < to {
 		t.cutBelow(t.root, from, to)
@@ -284,7 +284,7 @@ func (t *tree) drop(r *ref, level int) {
 	t.pages.drop(r.id)
 }
 
-// split returns what takes the place of a page: itself if it is not too large.
+// split returns the pages that replace a page, which is the page itself unless it is too large.
 func (t *tree) split(p *page, first, last bool) []ref {
 	if t.pages == nil || p.size() <= t.pages.sizes.Page {
 		return nil

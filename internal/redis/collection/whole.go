@@ -10,8 +10,8 @@ import (
 // maxWhole is how many bytes of elements a program reads or writes at once that wants all of a collection.
 const maxWhole = 256 << 20
 
-// Whole completes the result of a get: a large collection gets the value that it would have if it were a small one. If
-// it changes while it is read, it is read again. Other values stay as they are.
+// Whole replaces the head of a paged collection in r, the result of a get, with all items, encoded as a small
+// collection. It starts again if the collection changes meanwhile. It returns other results unchanged.
 func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 	var seen node.Version
 	for r.Found && r.Form != node.Plain && !r.Manifest && Large(r.Value) {
@@ -19,7 +19,7 @@ func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 		sizes.Read = maxWhole
 		c, ok := Open(r.Form, key, r.Value, ring, sizes)
 		if !ok {
-			return r, fmt.Errorf("%w: the value is no %v", node.ErrCorrupt, r.Form)
+			return r, fmt.Errorf("%w: the value is not a valid %v", node.ErrCorrupt, r.Form)
 		}
 		all := c.All()
 		if c.Err() == nil {
@@ -43,8 +43,8 @@ func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 	return r, nil
 }
 
-// Spread makes a put of all of a collection one that the ring takes, whose values have most bytes at most. If it is
-// large, its pages are written before. Other operations stay as they are.
+// Spread prepares a put of a whole collection for a ring whose values are limited to most bytes. For a large collection
+// it writes the pages and returns a put of the head. It returns other operations unchanged.
 func Spread(ring Ring, op node.Op, most int) (node.Op, error) {
 	sizes := SizesFor(most)
 	if op.Kind != node.OpPut || op.Form == node.Plain || len(op.Value) <= sizes.Small {

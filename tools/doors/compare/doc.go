@@ -1,6 +1,6 @@
-// Command compare measures three processes of chordd in memory against a Redis Cluster of three masters with a replica
-// each, which waits for the replica after each SET or pipeline of them, as chordd does. Both are asked in turns by the
-// same connections, at the process that the server itself names for a key.
+// Command compare measures the throughput of three in-memory chordd servers against a Redis Cluster of three masters
+// with one replica each. Redis gets a WAIT after each SET or pipeline of SETs, because chordd also waits for a replica.
+// The two systems are measured alternately with the same load, and each command goes to the owner of its key.
 //
 //	go -C tools/doors run ./compare
 package main

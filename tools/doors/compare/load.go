@@ -150,7 +150,7 @@ func (c *client) send(l load, confirm string) error {
 			return err
 		}
 		if line != ":1\r\n" {
-			return fmt.Errorf("no replica has it: %q", line)
+			return fmt.Errorf("no replica acknowledged the write: %q", line)
 		}
 	}
 	return nil

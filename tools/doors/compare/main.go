@@ -11,9 +11,9 @@ import (
 )
 
 var (
-	rounds  = flag.Int("rounds", 5, "how often each row is measured")
-	seconds = flag.Duration("duration", 2*time.Second, "how long each time")
-	clients = flag.Int("clients", 64, "connections")
+	rounds  = flag.Int("rounds", 5, "number of measurements for each row")
+	seconds = flag.Duration("duration", 2*time.Second, "duration of each measurement")
+	clients = flag.Int("clients", 64, "number of client connections")
 )
 
 func main() {

@@ -108,5 +108,5 @@ func (c *Chordd) ready() error {
 			return json.Unmarshal([]byte(line), &c.Addresses)
 		}
 	}
-	return errors.New("it has not said that it is ready")
+	return errors.New("the server has not logged that it is ready")
 }

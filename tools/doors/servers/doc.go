@@ -1,4 +1,4 @@
-// Package servers starts the programs that the tests of the doors and the comparison with Redis Cluster need: rings of
-// chordd built from the tree, redis-server, memcached. All listen on loopback or a Unix socket, on ports that nobody
-// else has, and keep their files in a directory that is given, so nothing that runs on the machine meets them.
+// Package servers starts the programs that the frontend tests and the comparison with Redis Cluster need: rings of
+// chordd built from this repository, redis-server and memcached. Each listens on a free loopback port or a Unix socket
+// and keeps its files in a given directory, so it does not interfere with other programs on the machine.
 package servers

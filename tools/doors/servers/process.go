@@ -77,7 +77,7 @@ func (p *Process) until(condition func() error) error {
 		}
 		select {
 		case <-p.ended:
-			return fmt.Errorf("%s has ended:\n%s", p.Name, p.Output())
+			return fmt.Errorf("%s has exited:\n%s", p.Name, p.Output())
 		case <-ctx.Done():
 			return fmt.Errorf("%s is not ready after %v: %w\n%s", p.Name, patience, err, p.Output())
 		case <-time.After(20 * time.Millisecond):
