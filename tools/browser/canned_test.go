@@ -141,6 +141,20 @@ func TestUnavailableKey(t *testing.T) {
 	}
 }
 
+// TestTransfers: an event omits counts that are zero, which must not affect a transfer's direction or size.
+func TestTransfers(t *testing.T) {
+	t.Parallel()
+	page := tab(t, canned(t, 5), 800, 600)
+	got, err := browser.Eval[string](page, `import("chord/state.js").then(({apply, begin}) => [
+		{k: "moved", at: 1, p: "a", addr: "b", sent: "7", bytes: "70"},
+		{k: "moved", at: 1, p: "a", addr: "c", received: "3", bytes: "30"},
+	].reduce(apply, begin()).flows.map(f => [f.from, f.to, f.records].join(" ")).join(", "))`)
+	must(t, err)
+	if want := "a b 7, c a 3"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // TestBytes: what cannot be seen is named, what is there stays.
 func TestBytes(t *testing.T) {
 	t.Parallel()
@@ -178,7 +192,7 @@ func TestStory(t *testing.T) {
 			{p: "a", k: "alive", process: "y", addr: "Y"},
 			{p: "a", k: "dead", process: "x", addr: "X"}, {p: "b", k: "dead", process: "x", addr: "X"}, {p: "c", k: "dead", process: "y", addr: "Y"},
 			{p: "a", k: "neighbors", node: "1"}, {p: "b", k: "neighbors", node: "2"}, {p: "b", k: "neighbors", node: "2"},
-			{p: "a", k: "moved", addr: "B", sent: "10", received: "0", bytes: "1"}, {p: "b", k: "moved", addr: "A", sent: "0", received: "10", bytes: "1"},
+			{p: "a", k: "moved", addr: "B", sent: "10", bytes: "1"}, {p: "b", k: "moved", addr: "A", received: "10", bytes: "1"},
 			{p: "a", k: "alive", process: "x", addr: "X"}, {p: "b", k: "alive", process: "x", addr: "X"}, {p: "a", k: "dead", process: "x", addr: "X"},
 			{p: "a", k: "a kind of tomorrow"},
 		];

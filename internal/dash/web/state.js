@@ -88,10 +88,11 @@ function layout(processes) {
 export const turn = id => parseInt(id.slice(0, 12), 16) / 16 ** 12;
 
 function flow(state, e) {
-  const here = addressOf(state, e.p), sends = Number(e.sent) >= Number(e.received);
-  const [from, to] = sends ? [here, e.addr] : [e.addr, here], records = sends ? e.sent : e.received;
+  const { sent = 0, received = 0, bytes = 0 } = e; // events omit counts that are zero
+  const here = addressOf(state, e.p), sends = Number(sent) >= Number(received);
+  const [from, to] = sends ? [here, e.addr] : [e.addr, here], records = sends ? sent : received;
   const others = state.flows.filter(f => f.at > e.at - flowing && (f.from !== from || f.to !== to));
-  return [...others, { from, to, records, bytes: e.bytes, at: e.at }];
+  return [...others, { from, to, records, bytes, at: e.at }];
 }
 
 /** The records that are on their way now, by the clock of the server. */

@@ -96,7 +96,7 @@ const kinds = {
     why: "The repair is retried until it succeeds. Until then, that replica may be out of sync.",
   },
   moved: {
-    of: () => "", within: 5000, sign: "copying", ignore: e => !(Number(e.sent) + Number(e.received)),
+    of: () => "", within: 5000, sign: "copying", ignore: e => !(Number(e.sent ?? 0) + Number(e.received ?? 0)),
     say: l => `${plural(Math.max(l.sum.sent ?? 0, l.sum.received ?? 0), "record")} copied between servers`,
     why: "A replica was missing records. Repair copies them in small batches and gives priority to client requests.",
   },
