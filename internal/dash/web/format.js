@@ -39,5 +39,7 @@ export function clock(ms) {
   return today ? time.format(there) : `${day.format(there)}, ${time.format(there)}`;
 }
 
+export const capitalized = text => text[0].toUpperCase() + text.slice(1);
+
 /** Capitalizes a message from the server and ends it with a period. */
-export const sentence = text => text && text[0].toUpperCase() + text.slice(1) + (/[.!?:]$/.test(text) ? "" : ".");
+export const sentence = text => text && capitalized(text) + (/[.!?:]$/.test(text) ? "" : ".");

@@ -23,7 +23,7 @@ export function KeysPage({ state, args }) {
         keys scans every server.</p>`
       : html`<${List} key=${prefix} prefix=${prefix} />`}
     ${state.edit && html`
-      <p class="soft">To create a key, enter its name under "Find a key", then click Create.</p>`}`;
+      <p class="soft">To create a key, find it by name, then click Create on its page.</p>`}`;
 }
 
 /** A field for a key, as text or as bytes in hex. */

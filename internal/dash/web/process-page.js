@@ -85,7 +85,7 @@ function Node({ n }) {
   const state = !n.serving ? "not serving" : n.settled ? "replicas in sync" : "syncing replicas";
   return html`
     <details class="node">
-      <summary><${Id} of=${n.id} /> <b>${percent(n.share)}</b> <span class="soft">${state}</span></summary>
+      <summary><${Id} of=${n.id} /> <b>${percent(n.share)}</b> <span class="soft">of the ring, ${state}</span></summary>
       <div class="known">
         <${Refs} title="Predecessor" refs=${n.predecessor ? [n.predecessor] : []} />
         <${Refs} title="Successors" refs=${n.successors} />

@@ -1,7 +1,7 @@
 // The overview: the ring's health, its diagram, the doctor's findings and recent events.
 import { useState } from "preact/hooks";
 import { get } from "chord/api.js";
-import { bytes, clock, count, duration, millis, percent, plural, rate, sentence } from "chord/format.js";
+import { bytes, capitalized, clock, count, duration, millis, percent, plural, rate, sentence } from "chord/format.js";
 import { Happened } from "chord/happened.js";
 import { html } from "chord/html.js";
 import { Kill, Start } from "chord/lab.js";
@@ -53,7 +53,7 @@ function Finding({ f }) {
     <li>
       <${Sign} of=${f.severity} label=${f.severity} />
       <div>
-        <h3>${f.what}</h3>
+        <h3>${f.addr ? f.what : capitalized(f.what)}</h3>
         <p>${sentence(f.why)} ${f.since > 0 && html`<span class="soft">Since ${clock(f.since)}.</span>`}</p>
         ${f.do.map(step => html`
           <p class="step">${sentence(step.on ? `on ${step.on}: ${step.text}` : step.text)}</p>
