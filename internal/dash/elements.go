@@ -1,9 +1,9 @@
 package dash
 
 import (
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // elements is what a hash, list, set or sorted set has, as far as anybody looks.

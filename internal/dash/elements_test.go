@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // A collection is shown by its first elements, and not by the bytes in which it is kept.

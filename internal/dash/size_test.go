@@ -6,10 +6,10 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // mapRing is a chunk.Ring that ignores conditions.
