@@ -20,9 +20,10 @@ import (
 // cluster is a ring of processes in one program: the shipped node and stores over a network that is a map. It runs in a
 // synctest bubble, where time is virtual.
 type cluster struct {
-	t   *testing.T
-	cfg node.Config
-	rng *rand.Rand
+	t          *testing.T
+	cfg        node.Config
+	randomSeed uint64
+	rng        *rand.Rand
 
 	started int // processes, each at an address of its own
 
@@ -31,6 +32,7 @@ type cluster struct {
 	fault map[string]error         // what calls to an address end with; errSilent: never answered
 	far   map[string]time.Duration // by address: how much longer than delay calls take
 	calls int
+	runs  uint64         // calls of restart
 	moved map[string]int // by address: records that were sent there, or that it has fetched
 
 	stored  int64                          // bytes that each process says it has on disk
@@ -49,6 +51,7 @@ type process struct {
 	addr  string
 	store node.Store
 	rt    *node.Live
+	clock wallClock    // the Runtime around rt that the process uses
 	ahead atomic.Int64 // of its clock
 	taken atomic.Int64 // arcs that its nodes have come to own: Events.Opened
 	time  *node.Timekeeper
@@ -74,11 +77,24 @@ type strained struct {
 
 func (s strained) Strained() error { return s.of.Strained() }
 
-// wallClock is a Runtime whose clock is wrong.
+// wallClock is a Runtime with an adjustable clock error and seeded randomness.
 type wallClock struct {
 	*node.Live
-	ahead *atomic.Int64
+	ahead  *atomic.Int64
+	random func() uint64
 }
+
+func newWallClock(rt *node.Live, ahead *atomic.Int64, seed, stream uint64) wallClock {
+	var mu sync.Mutex
+	source := rand.NewPCG(seed, stream)
+	return wallClock{rt, ahead, func() uint64 {
+		mu.Lock()
+		defer mu.Unlock()
+		return source.Uint64()
+	}}
+}
+
+func (w wallClock) Uint64() uint64 { return w.random() }
 
 func (w wallClock) Now() time.Time { return w.Live.Now().Add(time.Duration(w.ahead.Load())) }
 
@@ -89,7 +105,7 @@ func inCluster(t *testing.T, seed uint64, cfg node.Config, f func(c *cluster)) {
 	t.Helper()
 	raced.Bubble(t, func(t *testing.T) {
 		c := &cluster{
-			t: t, cfg: cfg, rng: rand.New(rand.NewPCG(seed, 0)),
+			t: t, cfg: cfg, randomSeed: seed, rng: rand.New(rand.NewPCG(seed, 0)),
 			procs: make(map[string]*process), fault: make(map[string]error), far: make(map[string]time.Duration), moved: make(map[string]int),
 		}
 		defer func() {
@@ -122,7 +138,12 @@ func (c *cluster) restart(id node.Identity, addr string, st node.Store) *process
 	if c.peers != nil {
 		peers = c.peers(&wire{c: c, from: addr})
 	}
-	var rt node.Runtime = wallClock{p.rt, &p.ahead}
+	// Every run gets its own random stream, or a restarted server would repeat its request IDs and its birth.
+	c.mu.Lock()
+	c.runs++
+	p.clock = newWallClock(p.rt, &p.ahead, c.randomSeed, c.runs)
+	c.mu.Unlock()
+	var rt node.Runtime = p.clock
 	if c.timed {
 		rt = c.keepTime(p)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -240,7 +241,7 @@ func onTheWire(t testing.TB, r node.Record) int {
 // thousand differ, those are found and exchanged with less than three times their own bytes.
 func TestReconcileCost(t *testing.T) {
 	n, d := 1_000_000, 1000
-	if testing.Short() || raced.Enabled {
+	if !testtier.Full() || raced.Enabled {
 		n, d = 100_000, 100
 	}
 	p := newPair(t, n)

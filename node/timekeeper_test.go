@@ -19,7 +19,7 @@ func (c *cluster) keepTime(p *process) node.Runtime {
 		asked.Store(false)
 		c.compareClocks(p)
 	}
-	p.time = node.NewTimekeeper(wallClock{p.rt, &p.ahead}, c.cfg.MaxClockAhead, func() {
+	p.time = node.NewTimekeeper(p.clock, c.cfg.MaxClockAhead, func() {
 		if asked.CompareAndSwap(false, true) {
 			p.rt.AfterFunc(delay, compare)
 		}
@@ -38,7 +38,7 @@ func (c *cluster) compareClocks(p *process) {
 	var others []time.Duration
 	for _, o := range c.all() {
 		if o != p {
-			others = append(others, wallClock{o.rt, &o.ahead}.Now().Round(0).Sub(p.time.Now()))
+			others = append(others, o.clock.Now().Round(0).Sub(p.time.Now()))
 		}
 	}
 	p.time.Compare(others)
@@ -172,7 +172,7 @@ func TestTimekeeper(t *testing.T) {
 			raced.Bubble(t, func(t *testing.T) {
 				var ahead atomic.Int64
 				doubts := 0
-				machine := wallClock{node.NewLive(), &ahead}
+				machine := newWallClock(node.NewLive(), &ahead, 1, 1)
 				k := node.NewTimekeeper(machine, most, func() { doubts++ })
 				if k.Err() != nil || k.Off() != 0 {
 					t.Error("a clock that was never compared is not trusted: nobody could found a ring")

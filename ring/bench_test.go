@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -73,7 +74,7 @@ func BenchmarkRefresh(b *testing.B) {
 // BenchmarkCheckRing evaluates all named properties over a whole ring, in order of identifiers and not.
 func BenchmarkCheckRing(b *testing.B) {
 	for _, n := range []int{1000, 1_000_000} {
-		if n > 1000 && testing.Short() {
+		if n > 1000 && !testtier.Full() {
 			continue
 		}
 		views := idealViews(n, 16)

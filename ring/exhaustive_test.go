@@ -4,10 +4,11 @@ package ring
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // correct are the properties that make a ring work; the others are means to them.
@@ -44,11 +45,11 @@ func TestExhaustive(t *testing.T) {
 		{6, 3, shipped{}, 2_484_462, true},
 	} {
 		t.Run(fmt.Sprintf("%T/n=%d,r=%d,states=%d", tt.rules, tt.n, tt.r, tt.states), func(t *testing.T) {
-			if tt.long && os.Getenv("CHORD_EXHAUSTIVE") == "" {
+			if tt.long && !testtier.Exhaustive() {
 				t.Skip("takes up to a minute: set CHORD_EXHAUSTIVE=1")
 			}
-			if testing.Short() && tt.states > 50_000 {
-				t.Skip("not with -short")
+			if tt.states > 50_000 {
+				testtier.FullOnly(t)
 			}
 			t.Parallel()
 			s := search{n: tt.n, r: tt.r, rules: tt.rules, members: firstMembers(tt.r + 1), f1: true, f2: true, reuse: true}
@@ -88,7 +89,7 @@ func TestFromOneNode(t *testing.T) {
 		long         bool
 	}{{4, 1, 252, false}, {4, 2, 1_987, false}, {4, 3, 2_886, false}, {5, 2, 342_540, true}, {5, 3, 1_202_906, true}} {
 		t.Run(fmt.Sprintf("n=%d,r=%d", tt.n, tt.r), func(t *testing.T) {
-			if tt.long && os.Getenv("CHORD_EXHAUSTIVE") == "" {
+			if tt.long && !testtier.Exhaustive() {
 				t.Skip("takes up to a minute: set CHORD_EXHAUSTIVE=1")
 			}
 			t.Parallel()

@@ -113,8 +113,9 @@ func BenchmarkGet(b *testing.B) {
 			b.Run(test.name, func(b *testing.B) {
 				b.ReportAllocs()
 				b.SetParallelism(32)
+				var readers atomic.Uint64
 				b.RunParallel(func(pb *testing.PB) {
-					rng := rand.New(rand.NewPCG(rand.Uint64(), 0))
+					rng := rand.New(rand.NewPCG(readers.Add(1), 0))
 					for pb.Next() {
 						key := test.key(rng.Uint64N(n))
 						if _, ok, err := s.GetAt(ring.Hash(key), key); ok != test.want || err != nil {

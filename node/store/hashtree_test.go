@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -92,7 +93,7 @@ func churn(s kv.Store, rng *rand.Rand, n, rounds int, stopped *atomic.Bool) erro
 // are split, checkpoints are written, and records of the same blocks come and go.
 func TestPowerCutLeavesTheTreeExact(t *testing.T) {
 	seeds := uint64(40)
-	if testing.Short() || raced.Enabled {
+	if !testtier.Full() || raced.Enabled {
 		seeds = 10
 	}
 	for seed := range seeds {

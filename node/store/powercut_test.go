@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -169,7 +170,7 @@ func checkFloor(s kv.Store, floor []uint64) error {
 
 func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 	seeds := uint64(500)
-	if testing.Short() || raced.Enabled {
+	if !testtier.Full() || raced.Enabled {
 		seeds = 50
 	}
 	for seed := range seeds {

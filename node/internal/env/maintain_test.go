@@ -2,6 +2,7 @@ package env
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -10,12 +11,20 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
+// seeded is a Runtime with reproducible randomness, for one goroutine.
+type seeded struct {
+	*kv.Live
+	source rand.Source
+}
+
+func (s seeded) Uint64() uint64 { return s.source.Uint64() }
+
 // TestPutOff: what is asked for again and again happens at the first of the times that were asked for, once.
 func TestPutOff(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		rt := kv.NewLive()
 		defer rt.Close()
-		e := &Env{Runtime: rt, Context: t.Context()}
+		e := &Env{Runtime: seeded{rt, rand.NewPCG(1, 2)}, Context: t.Context()}
 		var next Alarm
 		var repairs atomic.Int32
 		for i := range 100 {
