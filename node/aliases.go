@@ -8,9 +8,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// The words of package kv, for programs that import this package alone.
+// This file re-exports package kv, so that programs need to import only this package.
 
-// Operations of clients, and their results.
+// Client operations and their results. See package kv.
 type (
 	Op             = kv.Op
 	Kind           = kv.Kind
@@ -24,7 +24,7 @@ type (
 	ConditionError = kv.ConditionError
 )
 
-// Records, and what tells them apart.
+// Records, versions and digests. See package kv.
 type (
 	Version    = kv.Version
 	Record     = kv.Record
@@ -41,7 +41,7 @@ type (
 	PartAnswer = kv.PartAnswer
 )
 
-// Owners, members, and what they tell each other.
+// Elections, replicas and repair. See package kv.
 type (
 	Ballot          = kv.Ballot
 	Member          = kv.Member
@@ -57,7 +57,7 @@ type (
 	RepairStatus    = kv.RepairStatus
 )
 
-// The ring.
+// Lookups and ring membership. See package kv.
 type (
 	Lookup     = kv.Lookup
 	Hop        = kv.Hop
@@ -69,7 +69,7 @@ type (
 	Membership = kv.Membership
 )
 
-// Processes, and how they introduce themselves.
+// Server identity, handshakes and settings. See package kv.
 type (
 	Identity  = kv.Identity
 	ClusterID = kv.ClusterID
@@ -79,7 +79,7 @@ type (
 	Config    = kv.Config
 )
 
-// What a process needs from outside.
+// The dependencies of a server. See package kv.
 type (
 	Peers      = kv.Peers
 	Gatherer   = kv.Gatherer
@@ -103,7 +103,7 @@ type (
 	Watches    = kv.Watches
 )
 
-// The kinds of operation, their conditions and levels.
+// Operation kinds, conditions and consistency levels.
 const (
 	OpGet       = kv.OpGet
 	OpPut       = kv.OpPut
@@ -123,7 +123,7 @@ const (
 	LevelAll    = kv.LevelAll
 )
 
-// The forms of values.
+// The data types of values.
 const (
 	Plain     = kv.Plain
 	Hash      = kv.Hash
@@ -135,7 +135,7 @@ const (
 	PagedID = kv.PagedID
 )
 
-// Why a condition does not hold.
+// The reasons why a conditional operation can be rejected.
 const (
 	Exists    = kv.Exists
 	Missing   = kv.Missing
@@ -157,7 +157,7 @@ const (
 	OutlineHashes = kv.OutlineHashes
 )
 
-// The styles of lookups, and the kinds of notes.
+// Lookup styles and note kinds.
 const (
 	Iterative = kv.Iterative
 	Recursive = kv.Recursive
@@ -166,7 +166,7 @@ const (
 	NoteBuilt = kv.NoteBuilt
 )
 
-// What callers can test for with errors.Is.
+// Errors to test for with errors.Is. Package kv documents each of them.
 var (
 	ErrAnother        = kv.ErrAnother
 	ErrApart          = kv.ErrApart
@@ -199,47 +199,45 @@ var (
 	ErrWrongCluster   = kv.ErrWrongCluster
 )
 
-// DefaultConfig returns the settings of a production node.
+// DefaultConfig returns the settings for a production server.
 func DefaultConfig() Config { return kv.DefaultConfig() }
 
-// Elapsed returns how long ago a write was sent, for Op.Again. Both times have the readings of two clocks, as those
-// of time.Now have. The wall clock is set now and then, and the monotonic one stands still while the machine sleeps,
-// so Elapsed returns the longer time of the two. If a write is taken for older than it is, its outcome is unknown at
-// worst; if it is taken for younger, it could take effect twice.
+// Elapsed returns the time since a write's first attempt, for Op.Again. It uses the larger of the wall-clock and
+// monotonic differences; see kv.Elapsed.
 func Elapsed(since, now time.Time) time.Duration { return kv.Elapsed(since, now) }
 
-// NewLive returns a Runtime on goroutines.
+// NewLive returns a Runtime that uses goroutines and the system clock.
 func NewLive() *Live { return kv.NewLive() }
 
-// NewMembership returns the membership of the given nodes. Errors: ErrInvalid if two have the same identifier.
+// NewMembership returns the Membership of the given nodes. It returns ErrInvalid if two have the same identifier.
 func NewMembership(refs []ring.Ref) (Membership, error) { return kv.NewMembership(refs) }
 
-// NewTimekeeper returns a Timekeeper that follows the wall clock until that jumps. Whenever the wall clock has
-// jumped since the last comparison, the Timekeeper calls doubt, which should have the clocks compared again: see
-// Timekeeper.Compare. It calls doubt often, and doubt must not wait. most is how much two clocks may differ.
+// NewTimekeeper returns a Timekeeper that follows the system clock until that clock jumps. After a jump, the Timekeeper
+// calls doubt repeatedly until Timekeeper.Compare is called. doubt should schedule that comparison and must not block.
+// most is the tolerated skew between two clocks.
 func NewTimekeeper(rt Steadier, most time.Duration, doubt func()) *Timekeeper {
 	return hlc.NewTimekeeper(rt, most, doubt)
 }
 
-// Txn returns the operation that carries out others on keys with one {tag} together: all of them, or none, and
-// nobody sees some keys changed and others not. They are puts, deletes and touches, each with its condition, and gets,
-// of which only the condition counts. Errors: ErrInvalid.
+// Txn returns an operation that applies parts atomically, so that no reader sees a partial result. The parts are puts,
+// deletes and touches, each with an optional condition, and gets, which only contribute their condition. All keys must
+// have the same {tag}. The error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) { return kv.Txn(parts) }
 
-// MaxTxnBytes is how many bytes the values of an OpTxn may have together, if a single one may have most.
+// MaxTxnBytes returns the limit on the total size of a transaction's keys and values, given Config.MaxValueBytes.
 func MaxTxnBytes(maxValueBytes int) int { return kv.MaxTxnBytes(maxValueBytes) }
 
-// IsJournal reports whether a key is the ring's own: what several keys become is noted there while they change.
+// IsJournal reports whether key is an internal key that holds the writes of a transaction in progress.
 func IsJournal(key []byte) bool { return kv.IsJournal(key) }
 
-// ParseForm reads what Form.String writes.
+// ParseForm parses the output of Form.String.
 func ParseForm(s string) (Form, error) { return kv.ParseForm(s) }
 
-// ParseLevel reads what Level.String writes.
+// ParseLevel parses the output of Level.String.
 func ParseLevel(s string) (Level, error) { return kv.ParseLevel(s) }
 
-// ParseStyle reads what Style.String writes. Error: ErrInvalid.
+// ParseStyle parses the output of Style.String. The error wraps ErrInvalid.
 func ParseStyle(s string) (Style, error) { return kv.ParseStyle(s) }
 
-// ParseVersion reads what Version.String writes.
+// ParseVersion parses the output of Version.String.
 func ParseVersion(s string) (Version, error) { return kv.ParseVersion(s) }

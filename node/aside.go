@@ -10,14 +10,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A process that is about to stop, or whose store serves worse than others could, steps aside: it hands its places
-// in the ring over. The ring closes without its nodes, as when it leaves, so that the nodes behind them have
-// themselves elected as the owners of its ranges while it still answers. It stays a member of all groups, with its
-// records, and forwards clients' requests. It tells owners that it is joining (Granted.Joining), because it may take
-// its places back: so they leave its copies where they are.
+// A server steps aside when it is about to stop, or when its store is full or slow. The ring closes over its virtual
+// nodes, as it does when a server leaves, so their successors are elected as owners while the server still responds.
+// The server stays in all its replica sets, keeps its data, and forwards client requests. It reports itself as joining
+// (Granted.Joining) because it may take its positions back, so owners do not move its data elsewhere.
 
-// StepAside gives up the places of the process's nodes, and returns when the process owns no range any more. Until
-// then it serves its ranges. Errors: ErrNotReady; ErrUnreachable, no process can take its places; that of ctx.
+// StepAside hands ownership of the server's key ranges to other servers, and returns once it owns none. The server
+// keeps serving each range until then, and remains a replica afterward. StepAside returns ErrNotReady, ctx's error, or
+// ErrUnreachable if no other server can take over.
 func (p *Process) StepAside(ctx context.Context) error {
 	p.relief.active.Store(false) // or relieve would take the places back when the store is well
 	return p.stepAside(ctx)
@@ -33,7 +33,7 @@ func (p *Process) stepAside(ctx context.Context) error {
 	// Bound: the deadline of ctx, or as long as another process answers that can take over.
 	for wait := 5 * time.Millisecond; p.replica != nil; wait = min(2*wait, p.env.Config.RingTimeout/4) {
 		if !p.announce(ctx) {
-			return fmt.Errorf("step aside: %w: no other process of the ring answers", ErrUnreachable)
+			return fmt.Errorf("step aside: %w: no other server in the ring responds", ErrUnreachable)
 		}
 		waiting, cancel := p.env.Runtime.WithTimeout(ctx, wait)
 		for len(p.owner.Ranges.All()) > 0 && p.env.Runtime.Await(waiting, p.owner.Ranges.Await) == nil {
@@ -43,7 +43,7 @@ func (p *Process) stepAside(ctx context.Context) error {
 			return nil
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("step aside: %d arcs are left: %w", len(p.owner.Ranges.All()), ctx.Err())
+			return fmt.Errorf("step aside: %d key ranges have not been handed over: %w", len(p.owner.Ranges.All()), ctx.Err())
 		}
 	}
 	return nil
@@ -93,7 +93,7 @@ func (p *Process) takeBack(ctx context.Context) error {
 		n.SetServing(false)
 		n.Aside.Store(false)
 		if err := n.Accepted(ctx); err != nil { // later stabilization finds the place of n
-			errs = append(errs, fmt.Errorf("take the place of %v back: %w", n.Self, err))
+			errs = append(errs, fmt.Errorf("return virtual node %v to the ring: %w", n.Self, err))
 		}
 		n.SetServing(true)
 		p.owner.Nodes[n.Index].Resume()

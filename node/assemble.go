@@ -27,7 +27,7 @@ const (
 	maxCandidates = 1024
 )
 
-// RingExistsError is an ErrRingExists that names a member of the ring to join.
+// RingExistsError is an ErrRingExists that names a server of the ring to join.
 type RingExistsError struct {
 	Addr    string
 	Cluster ClusterID
@@ -37,19 +37,18 @@ func (e *RingExistsError) Error() string {
 	return fmt.Sprintf("%v: %s is a member of cluster %v", ErrRingExists, e.Addr, e.Cluster)
 }
 
-// Is makes errors.Is(err, ErrRingExists) hold.
+// Is reports whether target is ErrRingExists.
 func (e *RingExistsError) Is(target error) bool { return target == ErrRingExists }
 
-// Gather waits until at least as many processes as expected have found one another, as the base of a new ring. Each
-// of them calls Gather with seeds, which returns, anew in each round, addresses of processes that connect them all.
-// While they wait, they tell each other in their Hello which processes they know (Tell, and Hear at the other end).
-// When a process knows that all know exactly the same processes, Gather returns the members, which are all nodes of
-// all processes, sorted by identifier, for Process.Bootstrap, and the cluster id, derived from the process ids. Both
-// are the same at each process.
+// Gather waits until at least the expected number of servers have discovered each other to bootstrap a ring. Every
+// server calls Gather. Its seeds function is called in each round, and the addresses that it returns must connect all
+// servers. The servers exchange the lists of servers that they know in their Hello messages (see Tell and Hear). Once a
+// server knows that all lists are identical, Gather returns the virtual nodes of all servers, sorted by identifier for
+// Process.Bootstrap, and the cluster ID, which is derived from the server IDs. Every server gets the same results.
 //
-// timeout bounds a round. progress, which may be nil, is called with the numbers of known and expected processes
-// when the former changes. If a process that answers has a ring already, Gather fails with a RingExistsError: join
-// that ring. It also fails if two processes expect different numbers. Else it tries until ctx ends.
+// timeout limits each round. If progress is not nil, it is called whenever the number of known servers changes. If a
+// peer already belongs to a ring, Gather returns a RingExistsError, and the caller should join that ring. Gather also
+// fails if two servers expect different numbers or placements. Otherwise it keeps trying until ctx ends.
 func (a *Assembly) Gather(
 	ctx context.Context, rt Runtime, timeout time.Duration, hello func(ctx context.Context, addr string) (Hello, error),
 	seeds func(context.Context) []string, progress func(known, expect int),
@@ -66,7 +65,7 @@ func (a *Assembly) Gather(
 		return nil
 	})
 	if ctx.Err() != nil {
-		err = fmt.Errorf("bootstrap-expect: found %d of %d processes: %w", len(a.list()), a.expect, err)
+		err = fmt.Errorf("bootstrap-expect: found %d of %d servers: %w", len(a.list()), a.expect, err)
 	}
 	return membersOf(base), clusterOf(a.old, base), err
 }
@@ -135,9 +134,9 @@ func (a *Assembly) round(answers []Greeting) (base []Candidate, err error) {
 			waiting = append(waiting, g.Hello)
 		case g.Expect == 0: // it does not wait to start a ring, or not yet
 		case g.Expect != a.expect:
-			return nil, fmt.Errorf("bootstrap-expect: %s waits for %d processes, this process for %d", g.Asked, g.Expect, a.expect)
+			return nil, fmt.Errorf("bootstrap-expect: %s expects %d servers, but this server expects %d", g.Asked, g.Expect, a.expect)
 		case g.Placement != a.Placement:
-			return nil, fmt.Errorf("placement: %s waits for a ring by %v, this process for one by %v; start all with the same --placement", g.Asked, g.Placement, a.Placement)
+			return nil, fmt.Errorf("placement: %s uses %v, but this server uses %v; start all servers with the same --placement", g.Asked, g.Placement, a.Placement)
 		default:
 			waiting = append(waiting, g.Hello)
 		}
@@ -192,7 +191,7 @@ func (a *Assembly) learn(answers []Hello) (base []Candidate, err error) {
 	alive = slices.Compact(alive) // two seeds may lead to one process
 	for i := 1; i < len(alive); i++ {
 		if one, other := alive[i-1], alive[i]; one.Process.Process == other.Process.Process {
-			return nil, fmt.Errorf("%s and %s are both process %v: was a data directory copied?", one.Addr, other.Addr, one.Process)
+			return nil, fmt.Errorf("%s and %s both have server ID %v: was a data directory copied?", one.Addr, other.Addr, one.Process)
 		}
 	}
 	a.revive(alive)

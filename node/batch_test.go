@@ -19,7 +19,7 @@ type outcome struct {
 	after time.Duration
 }
 
-// together executes operations that come to a process together, and waits for all answers.
+// batch executes a batch of operations on a server and waits for all answers.
 func (c *cluster) batch(p *process, ops []node.Op) []outcome {
 	c.t.Helper()
 	began := time.Now()

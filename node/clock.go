@@ -2,8 +2,8 @@ package node
 
 import "time"
 
-// CheckClock has the process call check, with its time, before it gives a version. An error of check fails the write
-// with ErrClockSkew. Call CheckClock before Bootstrap or Join.
+// CheckClock makes the server call check with the current time before it assigns a version. If check returns an error,
+// the write fails with ErrClockSkew. Call CheckClock before Bootstrap or Join.
 func (p *Process) CheckClock(check func(now time.Time) error) {
 	if p.replica == nil {
 		return // a process without a store gives no versions
@@ -11,11 +11,12 @@ func (p *Process) CheckClock(check func(now time.Time) error) {
 	p.replica.CheckClock(check)
 }
 
-// RecallClock tells the process up to which time earlier runs may have given versions, zero if there was no earlier
-// run: it gives none up to then. Before it gives a version with a later time, it calls note, which stores a time
-// durably for the next run. Many tasks call note at a time. It may wait, and has nothing to do for a time at or
-// below one that it has stored. An error of note fails the write, of which nothing was applied. Call RecallClock
-// before Bootstrap or Join.
+// RecallClock keeps versions increasing across restarts. upTo is the latest time that an earlier run may have used in a
+// version, or zero for the first run. The server assigns only later versions. Before it uses a later time, it calls
+// note, which must durably store that time for the next run.
+//
+// note is called concurrently and may block. It need not do anything for a time that is not later than one already
+// stored. If note fails, the write fails without being applied. Call RecallClock before Bootstrap or Join.
 func (p *Process) RecallClock(upTo time.Time, note func(upTo time.Time) error) {
 	if p.replica == nil {
 		return // a process without a store gives no versions
@@ -23,9 +24,9 @@ func (p *Process) RecallClock(upTo time.Time, note func(upTo time.Time) error) {
 	p.replica.RecallClock(upTo, note)
 }
 
-// GaveUpTo returns the time for RecallClock in the next run if this one ends in order: it lies above all versions
-// that the process has given. Ballots of processes with a wrong clock may have epochs far ahead; the next run does
-// not wait for their time.
+// GaveUpTo returns the time to pass to RecallClock after a clean shutdown. It is later than every version that the
+// server has assigned. It ignores ballot epochs that a wrong clock has pushed far into the future, so the next run does
+// not wait for them.
 func (p *Process) GaveUpTo() time.Time {
 	if p.replica == nil {
 		return time.Time{}
@@ -33,8 +34,8 @@ func (p *Process) GaveUpTo() time.Time {
 	return p.replica.GaveUpTo()
 }
 
-// Newest returns the time of the newest version that the process has given or seen. All that it gives from now on are
-// newer.
+// Newest returns the Version.Time of the newest version that the server has assigned or seen. Every version that it
+// assigns from now on is newer.
 func (p *Process) Newest() uint64 {
 	if p.replica == nil {
 		return 0

@@ -23,14 +23,14 @@ func TestClosedErrorSaysWhatHelps(t *testing.T) {
 		err  node.ClosedError
 		want string
 	}{
-		{node.ClosedError{Keep: member("a", "b", "c"), Missed: member("b", "c")}, "closed until b or c is back: "},
-		{node.ClosedError{Keep: member("a", "b", "c"), Missed: member("a", "b", "c")}, "closed until 2 of a, b, c are back: "},
-		{node.ClosedError{Keep: member("a", "b"), Missed: member("b")}, "closed until b is back: "},
-		{node.ClosedError{Keep: member("a", "b"), Missed: member("a", "b")}, "closed until a and b are back: "},
-		{node.ClosedError{Keep: member("a", "b"), Missed: member("b"), Opens: 90 * time.Second}, "closed until b is back, or for 1m30s: "},
-		{node.ClosedError{Keep: member("a", "b"), Missed: member("b"), Err: fmt.Errorf("b: %w: refused", node.ErrUnreachable)}, "closed until b is back: "},
-		{node.ClosedError{Keep: member("a", "b"), Err: fmt.Errorf("b: %w", node.ErrStoreFull)}, "closed: "},
-		{node.ClosedError{}, "closed: nobody who was asked knows"},
+		{node.ClosedError{Keep: member("a", "b", "c"), Missed: member("b", "c")}, "no quorum until b or c is back: "},
+		{node.ClosedError{Keep: member("a", "b", "c"), Missed: member("a", "b", "c")}, "no quorum until 2 of a, b, c are back: "},
+		{node.ClosedError{Keep: member("a", "b"), Missed: member("b")}, "no quorum until b is back: "},
+		{node.ClosedError{Keep: member("a", "b"), Missed: member("a", "b")}, "no quorum until a and b are back: "},
+		{node.ClosedError{Keep: member("a", "b"), Missed: member("b"), Opens: 90 * time.Second}, "no quorum until b is back, or for at most 1m30s: "},
+		{node.ClosedError{Keep: member("a", "b"), Missed: member("b"), Err: fmt.Errorf("b: %w: refused", node.ErrUnreachable)}, "no quorum until b is back: "},
+		{node.ClosedError{Keep: member("a", "b"), Err: fmt.Errorf("b: %w", node.ErrStoreFull)}, "no quorum: "},
+		{node.ClosedError{}, "no quorum: none of the servers that responded knows"},
 	} {
 		got := test.err.Error()
 		if !strings.HasPrefix(got, test.want) || strings.Contains(got, "unreachable") || errors.Is(&test.err, node.ErrStoreFull) != strings.Contains(got, "no space") {

@@ -9,14 +9,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file serves programs that were written for earlier versions. It does the nearest right thing.
+// This file keeps programs working that were written for earlier releases.
 
 // RecallContact does nothing.
 //
 // Deprecated: see Contact.
 func (p *Process) RecallContact(Contact) {}
 
-// Contact returns the time since the process was started, which lasts while it is a member.
+// Contact returns the period since the server started. Lasts is true while the server is in a ring.
 //
 // Deprecated: see the type Contact.
 func (p *Process) Contact() Contact {
@@ -25,11 +25,11 @@ func (p *Process) Contact() Contact {
 
 // Expect does nothing.
 //
-// Deprecated: the members of a group know each other.
+// Deprecated: the replicas of a key range already know each other.
 func (p *Process) Expect([]ring.Ref, time.Duration) {}
 
-// Standing counts the processes that are said to be alive, by their nodes. A process with closed keys is in the
-// minority.
+// Standing estimates the number of live servers from gossip. Minority is true if any of this server's key ranges is
+// unavailable.
 //
 // Deprecated: see the type Standing.
 func (p *Process) Standing() Standing {
@@ -37,17 +37,17 @@ func (p *Process) Standing() Standing {
 	return Standing{Alive: 1 + int(p.ring.Contacts.RosterSize.Load())/len(p.ring.Nodes), Minority: closed}
 }
 
-// Title is a Ballot.
+// Title is the former name of Ballot.
 //
 // Deprecated: use Ballot.
 type Title = kv.Ballot
 
-// Deed is a Promise.
+// Deed is the former name of Promise.
 //
 // Deprecated: use Promise.
 type Deed = kv.Promise
 
-// Claim says that a node owns an arc since an epoch.
+// Claim states that a node has owned a key range since an epoch.
 //
 // Deprecated: see Ballot.
 type Claim struct {
@@ -55,8 +55,8 @@ type Claim struct {
 	Epoch uint64
 }
 
-// Contact is a time during which a process was in contact with its cluster.
-// Nothing depends on it: a process may be away for any time, and is brought up to date.
+// Contact is a period during which a server was in contact with its cluster. It has no effect: a server may be down for
+// any length of time, and is brought up to date when it returns.
 type Contact = kv.Contact
 
 // Stale returns false.
@@ -64,7 +64,7 @@ type Contact = kv.Contact
 // Deprecated: see Contact.
 func Stale(Contact, []Contact, time.Duration) bool { return false }
 
-// Standing is how many processes of its cluster a process takes to be alive.
+// Standing counts the servers that a server considers alive and dead.
 //
-// Deprecated: whether a key can be written is decided by the majority of its group.
+// Deprecated: a key is writable whenever a majority of its replicas is available.
 type Standing = kv.Standing

@@ -1,18 +1,23 @@
-// Package node is a process of a Chord ring: [Process]. It hosts some ring nodes, which share one address and one
-// store, and needs from outside [Peers] (calls to other processes), [Runtime] (time, chance, concurrency), [Store]
-// (records) and [Events] (facts for logs and metrics).
+// Package node implements a Chord server, [Process], without a network or a disk. A server hosts several virtual nodes
+// that share one address and one store. It depends on [Peers] for RPCs, [Runtime] for time, randomness and concurrency,
+// [Store] for records, and [Events] for logs and metrics.
 //
-// The exported methods of a Process are of four kinds: what an embedding program calls (Create, Bootstrap, Join, Leave,
-// Do, Lookup), what the network calls on behalf of other processes (the methods in members.go, and ServeAll), what
-// gossip tells it (Hear...), and what shows the inside (Status). A [Joiner] finds the ring for a process: it joins what is
-// there, takes up a ring that was stopped as a whole, or starts one together with others.
+// The methods of Process fall into four groups:
 //
-// This package has the life of a process and its front door. The work is done in the packages below node/internal:
-// docs/design.md says what each does, and docs/put.md follows a put through them; the words that all of them use are
-// in package kv. A [Promise] was called Deed in earlier versions, and a [Ballot] Title: methods and fields that
-// programs use have these names still.
+//   - The embedding program calls Create, Bootstrap, Join, Leave, Do and Lookup.
+//   - The transport calls Serve, ServeAll and the counterparts of the [Peers] methods on behalf of other servers.
+//   - Gossip calls the methods whose names start with Hear.
+//   - Status reports the server's state.
 //
-// The code obeys ten rules (docs/design.md), most of them checked by internal/lint; in short: no goroutine, channel,
-// clock or randomness but through Runtime, no lock held while anything is called, and nothing that was read before a
-// wait is trusted after it.
+// A [Joiner] connects a server to its ring. It joins an existing ring, resumes one that was stopped entirely, or
+// bootstraps a new one with other servers.
+//
+// This package contains the server's life cycle and API. The packages under node/internal do the work: docs/design.md
+// describes each of them, and docs/put.md follows a write through them. Package kv defines and documents the shared
+// types, which this package re-exports. Some methods and fields still use the former names Deed for [Promise] and Title
+// for [Ballot].
+//
+// The code follows the ten rules in docs/design.md, most of which internal/lint checks. In short, goroutines, clocks
+// and randomness are available only through Runtime, there are no channels, no lock is held during a call to a
+// dependency, and state that was read before a wait is stale after it.
 package node

@@ -7,11 +7,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Fingerprint folds the state on which the next steps of the process's nodes depend into two words: shown has what
-// they answer others from, the pointers; hidden has which tasks are under way, and which processes are suspected.
-// Clocks, records and the addresses remembered for healing are left out. A search through the orders in which things
-// can happen tells by it that two orders have led to the same state. It is only for a Runtime that runs one task at
-// a time.
+// Fingerprint hashes the state that determines what the server's virtual nodes do next. shown covers the ring pointers
+// that peers can see, and hidden covers running tasks and suspected peers. Clocks, records and remembered addresses are
+// excluded. A model checker uses the hashes to detect that two interleavings lead to the same state. Fingerprint
+// requires a Runtime that runs one task at a time.
 func (p *Process) Fingerprint() (shown, hidden uint64) {
 	b, busy := make([]byte, 0, 512), make([]byte, 0, 128)
 	b = append(b, byte(p.env.Phase.Load()))

@@ -7,65 +7,65 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file is what gossip tells a process. It is a hint, never believed: see overlay/hearsay.go.
+// The methods in this file receive gossip, which a server treats only as a hint. See overlay/hearsay.go.
 
-// HearDead takes in that the process that hosts the given nodes, all at one address, is said to be dead. If one of
-// them is a neighbor or finger of an own node, it is called. If it does not answer, the ring closes without that
-// process at once: it counts as suspect, its nodes leave the fingers, and own nodes whose first successor it hosts
-// stabilize, which tells the other nodes that have it in their lists. Lookups stop asking its nodes first, as they
-// do after HearAlive. HearDead blocks for one call, or for two if a first successor has to be replaced.
+// HearDead handles a gossip report that the server with the given virtual nodes has failed. If one of those nodes is a
+// local neighbor or finger, HearDead probes it. If the probe fails, the ring closes over that server at once: it
+// becomes suspect, its nodes leave the finger tables, and the local nodes that it succeeds stabilize, which spreads the
+// change to other successor lists. The server also leaves the routing table that HearAlive fills. HearDead blocks for
+// one RPC, or for two if a first successor must be replaced.
 func (p *Process) HearDead(ctx context.Context, nodes []ring.Ref) {
 	p.ring.HearDead(ctx, nodes)
 }
 
-// HearStopped is HearDead for a process that has said itself that it stops. It may come back with its records.
+// HearStopped is like HearDead for a server that has announced its shutdown. That server may return with its data.
 func (p *Process) HearStopped(ctx context.Context, nodes []ring.Ref) {
 	p.ring.HearStopped(ctx, nodes)
 }
 
-// HearLeft is HearDead for a process that has left the ring.
+// HearLeft is like HearDead for a server that has left the ring.
 func (p *Process) HearLeft(ctx context.Context, nodes []ring.Ref) {
 	p.ring.HearLeft(ctx, nodes)
 }
 
-// HearLost takes in that the connection to the process at addr has broken, as it does when that process dies. Own
-// nodes whose first successor it hosts stabilize at once, and so call it. HearLost does not block.
+// HearLost reports a broken connection to the server at addr, which may mean that it has crashed. Local virtual nodes
+// whose first successor is on that server stabilize at once, which probes it. HearLost does not block.
 func (p *Process) HearLost(addr string) {
 	p.ring.HearLost(addr)
 }
 
-// HearRoundTrip takes in the round trip of a probe to the process at addr, or of another message as small that did
-// not go through Peers. It counts like that of a call. at is the coordinate that the other process has told, zero if
-// it told none.
+// HearRoundTrip records the round-trip time of a probe or another small message to addr that did not go through Peers.
+// It counts like the round trip of an RPC. at is the peer's network coordinate, or zero if the peer sent none.
 func (p *Process) HearRoundTrip(addr string, rtt time.Duration, at Coordinate) {
 	p.ring.HearRoundTrip(addr, rtt, at)
 }
 
-// HearSightings takes in what another process tells of the coordinates of third ones.
+// HearSightings records the coordinates of other servers that a peer has passed on.
 func (p *Process) HearSightings(sightings []Sighting) {
 	p.ring.HearSightings(sightings)
 }
 
-// Sightings returns the coordinates of third processes that this one can tell another: all that it knows if the
-// other is a newcomer, else a part, another each time.
+// Sightings returns coordinates of other servers to pass on to a peer. A newcomer gets all known coordinates, and other
+// peers get a different subset on each call.
 func (p *Process) Sightings(newcomer bool) (sightings []Sighting) {
 	return p.ring.Sightings(newcomer)
 }
 
-// Coordinate returns the coordinate of the process: any, with an error of 1, until it knows how far others are.
+// Coordinate returns the server's network coordinate. Until the server has measured round trips, the position is
+// arbitrary and its error is 1.
 func (p *Process) Coordinate() Coordinate {
 	return p.ring.Coordinate()
 }
 
-// Meet introduces the process to the one at addr, which is a member of a ring of the same cluster. If that is
-// another ring, the two merge: each own node looks itself up there, and adopts the node that it finds if that is a
-// closer successor. From then on the process remembers addr.
+// Meet introduces the server to a peer of the same cluster at addr, and remembers that address. If the peer is in a
+// separate ring, the two rings merge: each local virtual node looks itself up through the peer, and adopts the result
+// if it is a closer successor.
 func (p *Process) Meet(ctx context.Context, addr string) {
 	p.ring.Meet(ctx, addr)
 }
 
-// HearAlive takes in that the process that hosts the given nodes, all at one address, is said to be alive: see
-// Hearsay. Arcs that were closed without that process may be open again.
+// HearAlive handles a gossip report that the server with the given virtual nodes is alive. It adds the nodes to the
+// routing table, and stops failing fast on key ranges that were unavailable without that server.
 func (p *Process) HearAlive(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) > 0 && p.server != nil {
 		p.server.KnownClosed.Reopen(nodes[0].Addr)

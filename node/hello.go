@@ -8,7 +8,7 @@ import (
 // helloTimeout is how long the processes that Greet asks have to say who they are.
 const helloTimeout = 2 * time.Second
 
-// Greet asks the processes at the addresses who they are, and returns their answers in the same order.
+// Greet performs a handshake with each address concurrently, and returns the outcomes in the order of addrs.
 func (j *Joiner) Greet(ctx context.Context, addrs []string) []Greeting {
 	rt := j.Process.env.Runtime
 	ctx, cancel := rt.WithTimeout(ctx, helloTimeout)

@@ -11,20 +11,20 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Bootstrap makes the process a member of the ideal ring of all given nodes, its own among them. Every process that
-// hosts one of them must be given the same nodes. The proof of [Zave] holds for rings that start with at least
+// Bootstrap places the server in the ideal ring of the given virtual nodes, which must include its own. Every server in
+// that ring must be given the same list. The correctness proof in [Zave] applies to rings that start with at least
 // Config.Successors + 1 nodes.
 func (p *Process) Bootstrap(members Membership) error {
 	for _, n := range p.ring.Nodes {
 		if !members.Contains(n.Self) {
-			return fmt.Errorf("%w: bootstrap: own node %v is not among the members", ErrInvalid, n.Self)
+			return fmt.Errorf("%w: bootstrap: local virtual node %v is not in the member list", ErrInvalid, n.Self)
 		}
 	}
 	if p.env.Phase.Load() != env.Outside {
 		return fmt.Errorf("%w: bootstrap: already a member", ErrInvalid)
 	}
 	if p.env.Placement() == ring.Unplaced {
-		return fmt.Errorf("%w: bootstrap: nobody said how keys get their places", ErrInvalid)
+		return fmt.Errorf("%w: bootstrap: the key placement is not set", ErrInvalid)
 	}
 	if p.replica != nil && p.replica.Store.Birth() == 0 { // else its nodes are elected for what they owned before
 		if err := p.owner.Found(members); err != nil {
@@ -44,9 +44,9 @@ func (p *Process) Bootstrap(members Membership) error {
 	return nil
 }
 
-// Create makes the process a ring of its own, which others may join: create() of [ToN] Fig. 6. A process that was a
-// member before goes on with the records that it and others keep of that ring: it can serve an arc when most members
-// of the arc's group have answered its election.
+// Create makes the server a ring of its own that others can join (create in [ToN] Fig. 6). A server that already
+// belonged to a ring keeps that ring's data, and serves a key range only after a majority of the range's replicas has
+// elected it.
 func (p *Process) Create() error {
 	members, err := NewMembership(p.Nodes())
 	if err != nil {
@@ -55,17 +55,18 @@ func (p *Process) Create() error {
 	return p.Bootstrap(members)
 }
 
-// Join makes the process's nodes members of the ring that the seeds, addresses of processes, belong to. It tries
-// each seed once, and stops at the first through which the nodes can join, or which knows another process of the
-// same identity. If none works, it returns what went wrong with each; the caller decides when to try again. Until
-// the process is a member, it refuses requests with ErrNotReady. Errors: ErrInvalid, ErrTaken, ErrNoRoute,
-// ErrUnreachable, that of ctx.
+// Join adds the server's virtual nodes to the ring that the servers at seeds belong to. It tries each seed once, and
+// stops when the join succeeds or when it finds another server with the same identity. If all seeds fail, it returns
+// all their errors, and the caller decides when to retry. Until it has joined, the server rejects requests with
+// ErrNotReady.
+//
+// The error wraps ErrInvalid, ErrTaken, ErrNoRoute, ErrUnreachable or ctx's error.
 func (p *Process) Join(ctx context.Context, seeds []string) error {
 	if p.env.Phase.Load() != env.Outside {
 		return fmt.Errorf("%w: join: already a member", ErrInvalid)
 	}
 	if p.env.Placement() == ring.Unplaced {
-		return fmt.Errorf("%w: join: nobody said how keys get their places", ErrInvalid)
+		return fmt.Errorf("%w: join: the key placement is not set", ErrInvalid)
 	}
 	var errs []error
 	if err := p.openStore(); err != nil {
@@ -73,7 +74,7 @@ func (p *Process) Join(ctx context.Context, seeds []string) error {
 	}
 	for _, seed := range seeds {
 		if seed == p.env.Address {
-			errs = append(errs, fmt.Errorf("%w: join through %s: that is this process", ErrInvalid, seed))
+			errs = append(errs, fmt.Errorf("%w: join through %s: that is this server's own address", ErrInvalid, seed))
 			continue
 		}
 		err := p.joinThrough(ctx, seed)

@@ -13,51 +13,51 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Joiner is how a process finds its ring: when it has been started (Enter), and again when a partition has split the
-// ring, or a bad start has made two of it (Remember).
+// Joiner connects a server to its ring at startup (Enter), and reconnects it if a partition or a bad start has split
+// the ring in two (Remember).
 type Joiner struct {
 	Process   *Process
 	Around    Surroundings
-	Seeds     []string       // what an operator has named; a process of another cluster at such an address is an error
-	Sources   bool           // not all Seeds are addresses: if they lead to no process, that is no reason to start a ring
-	Placement ring.Placement // of a ring that this process starts; all that start one together need the same
-	Expect    int            // how many processes start a ring together, this one included; 0: nobody said
-	Interval  time.Duration  // between two looks for members that the ring has lost; 0: 15 s
-	Legacy    *Legacy        // set if the process has records of a ring, and no promises
+	Seeds     []string       // configured by the operator; finding a different cluster at one of them is an error
+	Sources   bool           // some Seeds are discovery sources, so finding no server does not justify creating a ring
+	Placement ring.Placement // key placement if this server creates a ring; all founders must use the same one
+	Expect    int            // number of servers that bootstrap a ring, this one included; 0 if not configured
+	Interval  time.Duration  // time between searches for lost servers; 0 means 15 s
+	Legacy    *Legacy        // set if the server has a ring's records but no promises
 }
 
-// Surroundings is what a process needs to find its ring: the other processes that it can ask, and the notes of
-// earlier runs.
+// Surroundings gives a Joiner access to other servers and to the state that earlier runs have saved.
 type Surroundings interface {
-	// Hello asks the process at an address who it is.
+	// Hello performs a handshake with the server at addr.
 	Hello(ctx context.Context, addr string) (Hello, error)
-	// Look returns where the ring may be found at the moment: names and files change.
+	// Look returns the addresses at which the ring may currently be found. The result changes as DNS records and files
+	// do.
 	Look(ctx context.Context) Lookout
-	// Announce has this process tell, whenever it introduces itself from now on, which processes a has gathered.
+	// Announce makes the server include the state of a in every Hello from now on.
 	Announce(a *Assembly)
-	// SetFounders notes, durably, the processes with which this one founds its ring. The next run gets them as
-	// Legacy.Founders if this one does not come to SetCluster; else it announces them (FoundedWith).
+	// SetFounders durably stores the servers with which this one bootstraps its ring. If this run ends before
+	// SetCluster, the next run must pass them in Legacy.Founders. Otherwise the next run must announce them with
+	// FoundedWith.
 	SetFounders(base []Candidate) error
 
-	// Cluster returns the cluster that the process belongs to; false if it does not belong to one yet.
+	// Cluster returns the server's cluster ID, and false if it has not joined a cluster yet.
 	Cluster() (ClusterID, bool)
-	// SetCluster notes, durably and for ever, that the process belongs to a cluster, whose keys get their places by
-	// Process.Placement. others are addresses of processes in its ring, or about to be: unless some are noted already,
-	// they are noted first. A process that knows no other when it starts takes itself for the only one there ever was.
+	// SetCluster durably and permanently stores the server's cluster ID together with Process.Placement. others are
+	// addresses of current or imminent peers. If no peers are stored yet, SetCluster must store these first, because a
+	// server that restarts without any peers assumes that it is the whole ring.
 	SetCluster(id ClusterID, others []string) error
-	// SetPeers notes the addresses of other processes, for Look in the next run. It may fail: there will be more to
-	// note.
+	// SetPeers stores peer addresses for Look in the next run. It may fail silently, because it is called periodically.
 	SetPeers(addrs []string)
-	// SetAlive notes that the process is alive. It may fail, too.
+	// SetAlive records that the server is alive. It may also fail silently.
 	SetAlive()
 }
 
-// Lookout is where a ring may be found.
+// Lookout is the result of peer discovery.
 type Lookout struct {
-	Addrs  []string // of other processes: members that were named, and those that an earlier run knew
-	Own    bool     // the own address was named, too
-	Gaps   bool     // sources have failed that may name more addresses
-	Nobody error    // what an operator can do if there are no Addrs; nil: nothing
+	Addrs  []string // addresses of other servers, whether configured or remembered from an earlier run
+	Own    bool     // the server's own address was configured as well
+	Gaps   bool     // a discovery source has failed, so addresses may be missing
+	Nobody error    // advice for the operator if Addrs is empty; may be nil
 }
 
 const (
@@ -68,8 +68,8 @@ const (
 	resumeAfter = 5 * time.Second
 )
 
-// Enter makes the process a member of a ring. It returns an error only when it makes no sense to try on: at the end
-// of ctx, ErrWrongCluster, ErrEncryption, or ErrLeftOut, after which the process may start over without its records.
+// Enter joins, resumes or bootstraps a ring. It keeps retrying, and returns an error only if that is pointless: ctx's
+// error, ErrWrongCluster, ErrEncryption or ErrLeftOut. After ErrLeftOut, the server may start over with an empty store.
 func (j *Joiner) Enter(ctx context.Context) error {
 	if j.Legacy != nil && j.Process.replica != nil {
 		return j.refound(ctx)
@@ -105,7 +105,7 @@ func (j *Joiner) look(ctx context.Context) Lookout {
 }
 
 // errGone: the processes that had a ring do not answer any more, or not as members.
-var errGone = errors.New("the ring that was found has gone")
+var errGone = errors.New("the ring that was discovered no longer responds")
 
 // bootstrap starts a ring together with other processes, for which it waits. If there is a ring already, because
 // this process comes late or in place of a lost one, it joins that.
@@ -139,7 +139,7 @@ func (j *Joiner) bootstrap(ctx context.Context) error {
 func (j *Joiner) helloToElders(ctx context.Context, addr string) (Hello, error) {
 	h, err := j.Around.Hello(ctx, addr)
 	if tell := j.Process.env.Events.Outside; tell != nil && err == nil && !h.Member && h.OfOldRing() {
-		tell([]string{addr}, fmt.Errorf("%w: %s has the records of a ring, which this process joins when it is back", ErrNotReady, addr))
+		tell([]string{addr}, fmt.Errorf("%w: %s holds data of an existing ring; this server will join that ring once it is running again", ErrNotReady, addr))
 	}
 	return h, err
 }
@@ -305,7 +305,7 @@ func (j *Joiner) adoptPlacement(m Hello) error {
 		return nil
 	}
 	if _, known := j.Around.Cluster(); known {
-		return fmt.Errorf("%w: %s has its keys placed by %v, this process by %v", ErrWrongCluster, m.Addr, m.Placement, p.env.Placement())
+		return fmt.Errorf("%w: %s places keys by %v, but this server places them by %v", ErrWrongCluster, m.Addr, m.Placement, p.env.Placement())
 	}
 	p.env.SetPlacement(m.Placement)
 	return nil

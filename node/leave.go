@@ -15,9 +15,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Leave is Withdraw for a process that is about to stop in any case: it does not ask first whether others can take
-// the records, and gives up when none can. A member has stopped when Leave returns, also with an error, but then too
-// few others may have its records.
+// Leave is like Withdraw for a server that must stop regardless of the outcome. It does not check first whether other
+// servers can take over its data, and it gives up if none can. A server that was in a ring has stopped when Leave
+// returns. After an error, its data may be under-replicated.
 func (p *Process) Leave(ctx context.Context) error {
 	if !p.env.Ready() {
 		return fmt.Errorf("leave: %w", ErrNotReady)
@@ -26,10 +26,10 @@ func (p *Process) Leave(ctx context.Context) error {
 	return p.handOver(ctx, 2*p.env.Config.SuspectTime)
 }
 
-// Withdraw takes the process out of the ring, and returns when no other process needs it: then it is to be stopped.
-// If no process can take its records, Withdraw returns ErrConsistency, and the process is a member as before. Once
-// it has given up its places, it waits for others as long as they take, or until ctx ends: stopping the process then
-// closes keys.
+// Withdraw removes the server from the ring, and returns once no other server needs it. The caller should then stop the
+// server. If no server can take over the data, Withdraw returns ErrConsistency and the server stays in the ring. After
+// it has given up its positions, Withdraw waits until the handover is complete or ctx ends. Stopping the server before
+// the handover is complete can make keys unavailable.
 func (p *Process) Withdraw(ctx context.Context) error {
 	if !p.env.Ready() {
 		return fmt.Errorf("leave: %w", ErrNotReady)
@@ -54,7 +54,7 @@ func (p *Process) handOver(ctx context.Context, patience time.Duration) error {
 	if alone && p.replica != nil {
 		first, err := p.replica.Store.List(ring.FullArc(), Cursor{}, 1)
 		if err == nil && len(first) > 0 {
-			err = fmt.Errorf("%w: there is no other process to keep the records", ErrConsistency)
+			err = fmt.Errorf("%w: there is no other server to take over the data", ErrConsistency)
 		}
 		if err != nil {
 			return fmt.Errorf("leave: %w", err)
@@ -107,9 +107,9 @@ func (p *Process) waitForHeirs(ctx context.Context, patience time.Duration, look
 			err = cmp.Or(err, ErrUnreachable)
 			missed := p.missedFor(waits)
 			if len(missed) == 0 {
-				return fmt.Errorf("leave: %w: others have not taken over yet what this process keeps (%d arcs): %w", ErrConsistency, len(waits), err)
+				return fmt.Errorf("leave: %w: other servers have not yet taken over this server's data (%d key ranges): %w", ErrConsistency, len(waits), err)
 			}
-			return fmt.Errorf("leave: %w: nobody can take over what this process keeps (%d arcs) without %s: %w",
+			return fmt.Errorf("leave: %w: this server's data (%d key ranges) cannot be handed over without %s: %w",
 				ErrConsistency, len(waits), strings.Join(missed, ", "), err)
 		}
 	}

@@ -133,8 +133,8 @@ func TestLeaveBrokenOff(t *testing.T) {
 		ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
 		defer cancel()
 		err := procs[0].Leave(ctx)
-		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "others have not taken over yet") {
-			t.Errorf("got %v, want that others have not taken over yet", err)
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "other servers have not yet taken over") {
+			t.Errorf("got %v, want that other servers have not yet taken over", err)
 		}
 	})
 }

@@ -19,22 +19,22 @@ import (
 // records that it is to keep, and noted where the others are. Nothing is served until all have agreed. So versions
 // alone say which records are newest, and a process that is killed has lost nothing but time.
 
-// Legacy is what a process has noted of a ring of which it has records, and no promises.
+// Legacy describes a ring for which a server has records but no promises. That is the case after a restore from a
+// backup, and after an upgrade from a release that stored no promises.
 type Legacy struct {
-	Cluster  ClusterID            // of that ring
-	Peers    []string             // addresses of other members
-	WasAt    string               // the process's own address in that ring; empty: unknown, or unchanged
-	Note     func([]string) error // notes addresses of more members, durably
-	Founders []Candidate          // processes with which it has begun to found the ring anew; nil: it has not
+	Cluster  ClusterID            // the ring's cluster ID
+	Peers    []string             // addresses of the ring's other servers
+	WasAt    string               // this server's address in that ring; empty if unknown or unchanged
+	Note     func([]string) error // durably stores the addresses of further servers
+	Founders []Candidate          // the servers with which it has started to re-create the ring; nil if it has not
 }
 
 // legacyQuiet is how long no other process must have turned up before the known ones found a ring anew.
 const legacyQuiet = time.Second
 
-// ErrLeftOut is an error of Joiner.Enter: other processes have founded the ring anew without this one, which has
-// records of it, or have begun without it a ring that it had founded with them. It has to start over with no
-// records.
-var ErrLeftOut = errors.New("the ring was founded anew without this process")
+// ErrLeftOut is returned by Joiner.Enter when other servers have re-created this server's ring without it, or have
+// started without it a ring that it helped to bootstrap. The server must start over with an empty store.
+var ErrLeftOut = errors.New("the ring was re-created without this server")
 
 // refound makes the process a member of the ring of which it has records, and no promises.
 func (j *Joiner) refound(ctx context.Context) error {
@@ -96,7 +96,7 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 	for _, g := range answers {
 		asked = append(asked, g.Asked)
 		if !g.Cluster.IsZero() && g.Cluster != h.a.old && g.Was != h.a.old && slices.Contains(h.j.Seeds, g.Asked) {
-			return fmt.Errorf("join %s: %w: it belongs to cluster %v, this process to %v", g.Asked, ErrWrongCluster, g.Cluster, h.a.old)
+			return fmt.Errorf("join %s: %w: it belongs to cluster %v, but this server belongs to %v", g.Asked, ErrWrongCluster, g.Cluster, h.a.old)
 		}
 		if slices.Contains(missing, g.Asked) {
 			if g.Err == nil && !g.OfOldRing() {
@@ -117,14 +117,14 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 	var why error
 	switch waits, ready := h.a.others(list); {
 	case len(missing) > 0 && enough && rest < p.env.Config.Grace:
-		why = fmt.Errorf("the ring begins anew without the records of those that are missed if these are not back within %v: %w", (p.env.Config.Grace - rest).Round(time.Second), errors.Join(errs...))
+		why = fmt.Errorf("the ring will be re-created without the data of the missing servers unless they are back within %v: %w", (p.env.Config.Grace - rest).Round(time.Second), errors.Join(errs...))
 	case len(missing) > 0 && !enough:
-		why = fmt.Errorf("the ring of these records begins anew when all its processes are there: start those that are missed, and name them with --join if they are elsewhere now; if they are gone for good, restart the others with --bootstrap-expect and their number; missed: %w", errors.Join(errs...))
+		why = fmt.Errorf("waiting for all servers of this data's ring before re-creating it: start the missing servers, and list them in --join if their addresses have changed; if they are lost for good, restart the remaining servers with --bootstrap-expect set to their number; missing: %w", errors.Join(errs...))
 	case len(answers) > 0 && rest < legacyQuiet:
 	case !ready:
 		why = h.prepare(ctx, list)
 	case len(waits) > 0:
-		why = fmt.Errorf("%w: the ring is founded anew as soon as these have the newest records, too: %v", ErrNotReady, waits)
+		why = fmt.Errorf("%w: the ring will be re-created once these servers have fetched the newest records: %v", ErrNotReady, waits)
 	}
 	if why != nil && p.env.Events.Outside != nil && ctx.Err() == nil {
 		p.env.Events.Outside(asked, why)
@@ -133,7 +133,7 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 }
 
 // errNoPart is the error of a process that answers at the address of a missing member, but has no part in the ring.
-var errNoPart = errors.New("it has no part in the ring")
+var errNoPart = errors.New("it holds no data of this ring")
 
 // prepare fetches, from all processes in the list, newer versions of the records that this one keeps in their ideal
 // ring. Then this process agrees to the list.

@@ -7,47 +7,48 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// This file has the calls that other processes make to this one: see Peers.
+// This file contains the server side of the RPCs in Peers.
 
-// Neighbors returns the predecessor and the successor list of an own node. The caller must not change the list.
-// Errors: ErrNoNode, ErrNotReady.
+// Neighbors returns a local virtual node's predecessor and successor list. The caller must not modify the list. The
+// error is ErrNoNode or ErrNotReady.
 func (p *Process) Neighbors(node ring.ID) (ring.View, error) {
 	return p.ring.Neighbors(node)
 }
 
-// Notify tells an own node that from may be its predecessor. The node believes only what from answers when a task of
-// its own calls it. It calls even if the process of from did not answer lately: a process that notifies is alive,
-// and if the notify is forged, that is one call in vain. Errors: ErrNoNode, ErrNotReady.
+// Notify tells a local virtual node that from may be its predecessor. The node verifies this by calling from in the
+// background, even if that server is currently suspected. A genuine notification proves that the sender is alive, and a
+// forged one costs only that RPC. The error is ErrNoNode or ErrNotReady.
 func (p *Process) Notify(node ring.ID, from ring.Ref) error {
 	return p.ring.Notify(node, from)
 }
 
-// Changed tells an own node that the neighbors of from have changed. If from is its first successor, or would be a
-// closer one, the node stabilizes at once instead of at the next interval. Errors: ErrNoNode, ErrNotReady.
+// Changed tells a local virtual node that the neighbors of from have changed. If from is its first successor, or would
+// be a closer one, the node stabilizes at once instead of waiting for its next round. The error is ErrNoNode or
+// ErrNotReady.
 func (p *Process) Changed(node ring.ID, from ring.Ref) error {
 	return p.ring.Changed(node, from)
 }
 
-// Route returns the way from an own node to id, without the nodes in avoid. If node is zero, the own node answers
-// that knows the shortest way. Errors: ErrNoNode, ErrNotReady.
+// Route returns the next hops from a local virtual node toward id, excluding the nodes in avoid. If node is zero, the
+// local node with the shortest route responds. The error is ErrNoNode or ErrNotReady.
 func (p *Process) Route(node, id ring.ID, avoid []ring.ID) (ring.Step, error) {
 	return p.ring.Route(node, id, avoid)
 }
 
-// Forward hands a query over to an own node. When it returns, the node only has the query: it forwards it on a task
-// of its own, and once, however often the query comes. Errors: ErrNoNode, ErrNotReady; ErrInvalid, if the query has
-// made more calls than a lookup may, or none.
+// Forward passes a recursive query to a local virtual node and returns at once. The node forwards the query in the
+// background, and ignores duplicates. The error is ErrNoNode, ErrNotReady, or ErrInvalid if the query has no hops or
+// more than Config.MaxHops.
 func (p *Process) Forward(node ring.ID, q Query) error {
 	return p.ring.Forward(node, q)
 }
 
-// Arrived takes the answer to a query of this process, and ignores one for which no lookup waits. Errors:
-// ErrInvalid, if the answer names more calls than a lookup may make.
+// Arrived delivers the response to one of this server's recursive queries. It ignores a response that no lookup is
+// waiting for, and returns ErrInvalid for one with more than Config.MaxHops hops.
 func (p *Process) Arrived(a Arrival) error {
 	return p.ring.Arrived(a)
 }
 
-// Grant promises a proposer to accept no older ballot in arcs, and returns what this process has there: see
+// Grant promises to reject older ballots in the given key ranges, and returns the server's state for them. See
 // Peers.Grant.
 func (p *Process) Grant(ctx context.Context, to Member, ballot Ballot, arcs []ring.Arc) (Granted, error) {
 	if p.replica == nil {
@@ -56,7 +57,8 @@ func (p *Process) Grant(ctx context.Context, to Member, ballot Ballot, arcs []ri
 	return p.replica.Grant(ctx, to, ballot, arcs)
 }
 
-// Settle takes promises from an owner: see Peers.Settle. It notes their groups even if it refuses their ballot.
+// Settle stores promises from an owner; see Peers.Settle. It records their replica sets even if it rejects their
+// ballot.
 func (p *Process) Settle(ctx context.Context, to Member, promises []Promise) (err error) {
 	if p.replica == nil {
 		return ErrNotReady
@@ -64,7 +66,7 @@ func (p *Process) Settle(ctx context.Context, to Member, promises []Promise) (er
 	return p.replica.Settle(ctx, to, promises)
 }
 
-// Apply stores records for an owner: see Peers.Apply.
+// Apply stores records for an owner. See Peers.Apply.
 func (p *Process) Apply(ctx context.Context, to Member, by Ballot, records []Record, replaces []Version) ([]Version, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -72,8 +74,8 @@ func (p *Process) Apply(ctx context.Context, to Member, by Ballot, records []Rec
 	return p.replica.Apply(ctx, to, by, records, replaces)
 }
 
-// Fetch reads records for an owner: see Peers.Fetch. A corrupt record is an error, not an absent one: a majority
-// must not count it.
+// Fetch reads records for an owner; see Peers.Fetch. A corrupt record is reported as an error rather than as absent, so
+// that it does not count toward a quorum.
 func (p *Process) Fetch(ctx context.Context, to Member, by Ballot, wants []Want) ([]Found, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -81,7 +83,7 @@ func (p *Process) Fetch(ctx context.Context, to Member, by Ballot, wants []Want)
 	return p.replica.Fetch(ctx, to, by, wants)
 }
 
-// Exchange stores the records of all parts in one step, and reads the keys that parts want: see Exchanger.
+// Exchange stores the records of all parts in one step, and reads the keys that they request. See Exchanger.
 func (p *Process) Exchange(ctx context.Context, to Member, parts []Part) []PartAnswer {
 	if p.replica == nil {
 		return slices.Repeat([]PartAnswer{{Err: ErrNotReady}}, len(parts))
@@ -89,7 +91,7 @@ func (p *Process) Exchange(ctx context.Context, to Member, parts []Part) []PartA
 	return p.replica.Exchange(ctx, to, parts)
 }
 
-// Prompt reports whether calls about records never wait for a disk.
+// Prompt reports whether reads and writes of records never block on disk I/O.
 func (p *Process) Prompt() bool {
 	if p.replica == nil {
 		return true
@@ -98,7 +100,7 @@ func (p *Process) Prompt() bool {
 	return ok && s.Prompt()
 }
 
-// Confirm returns for which ranges the process has promised something else: see Confirmer.
+// Confirm reports the ranges for which the server has promised a different ballot. See Confirmer.
 func (p *Process) Confirm(ctx context.Context, to Member, ranges []OwnedRange) (refused []bool, err error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -106,7 +108,7 @@ func (p *Process) Confirm(ctx context.Context, to Member, ranges []OwnedRange) (
 	return p.replica.Confirm(ctx, to, ranges)
 }
 
-// Digest summarizes the records that the process has stored in each arc. Errors: ErrNotReady, those of the store.
+// Digest summarizes the records that the server stores in each key range. The error is ErrNotReady or a store error.
 func (p *Process) Digest(ctx context.Context, arcs []ring.Arc) ([]Summary, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -114,7 +116,7 @@ func (p *Process) Digest(ctx context.Context, arcs []ring.Arc) ([]Summary, error
 	return p.replica.Digest(ctx, arcs)
 }
 
-// Outline is Digest in more detail.
+// Outline returns a more detailed digest of each key range. See Peers.Outline.
 func (p *Process) Outline(ctx context.Context, arcs []ring.Arc, detail Detail) ([]Outline, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -122,7 +124,7 @@ func (p *Process) Outline(ctx context.Context, arcs []ring.Arc, detail Detail) (
 	return p.replica.Outline(ctx, arcs, detail)
 }
 
-// Name returns the entries that have the given hashes in an Outline.
+// Name returns the entries for hashes from an Outline.
 func (p *Process) Name(ctx context.Context, unnamed []Unnamed) ([]Entry, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -130,8 +132,8 @@ func (p *Process) Name(ctx context.Context, unnamed []Unnamed) ([]Entry, error) 
 	return p.replica.Name(ctx, unnamed)
 }
 
-// List returns the keys and versions that the process has stored in an arc: in ring order, behind the cursor, at
-// most limit.
+// List returns up to limit keys and versions that the server stores in a key range, in ring order, starting after the
+// cursor.
 func (p *Process) List(ctx context.Context, arc ring.Arc, from Cursor, limit int) ([]Entry, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -139,7 +141,7 @@ func (p *Process) List(ctx context.Context, arc ring.Arc, from Cursor, limit int
 	return p.replica.List(ctx, arc, from, limit)
 }
 
-// ListKept is List, and also returns the promise by which the process keeps these records.
+// ListKept is like List, and also returns the promise under which the server stores these records.
 func (p *Process) ListKept(ctx context.Context, arc ring.Arc, from Cursor, limit int) (l Listing, err error) {
 	if p.owner == nil {
 		return Listing{}, ErrNotReady

@@ -4,12 +4,12 @@ package node
 
 import "github.com/chordkv/chord/node/internal/mutant"
 
-// Mutants returns the names of the safeguards that SetMutant can take away, and whose absence scenarios notice.
+// Mutants returns the names of the mutants that simulator scenarios detect. Each mutant disables one safeguard.
 func Mutants() []string { return mutant.Mutants() }
 
-// UnitMutants returns the names of those whose absence tests of this package notice.
+// UnitMutants returns the names of the mutants that this package's tests detect.
 func UnitMutants() []string { return mutant.UnitMutants() }
 
-// SetMutant takes one safeguard away in the whole program, and restores the one that it took away before. The name
-// "" takes none away. It panics if there is no safeguard of that name.
+// SetMutant enables the named mutant for the whole program and disables the previous one. The name "" disables all
+// mutants. It panics if the name is unknown.
 func SetMutant(name string) { mutant.SetMutant(name) }

@@ -6,53 +6,53 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Do executes an operation at the owner of its key: here or, forwarded, at another process. A write without a
-// request id gets one, so that forwarding it twice is safe.
+// Do executes an operation on its key's owner, forwarding it if another server is the owner. It assigns a request ID to
+// a write that has none, so that forwarding the write twice is safe.
 //
-// Errors: ErrInvalid, ErrNotReady, ErrSuperseded, ErrNoRoute, ErrMinority, ErrStoreFull, ErrClockSkew, and a
-// ConditionError: nothing was applied. ErrConsistency: too few replicas answered a read, or there are too few for a
-// write, of which nothing was applied unless the error is ErrUnknown as well. ErrUnknown: a write may or may not
-// take effect, for instance because ctx ended after it was sent.
+// If the error matches ErrUnknown, a write may or may not take effect, for example because ctx ended after it was sent.
+// Otherwise nothing was applied. ErrConsistency means that too few replicas were available. Other errors are
+// ErrInvalid, ErrNotReady, ErrSuperseded, ErrNoRoute, ErrMinority, ErrStoreFull, ErrClockSkew and ConditionError.
 func (p *Process) Do(ctx context.Context, op Op) (Result, error) {
 	return p.serving().Do(ctx, op)
 }
 
-// DoEach is DoBatch for a caller that does not wait. It calls answer once for each operation, from whatever task, as
-// soon as the outcome is known; answer must not wait either. Several operations may be on one key, in whatever order.
+// DoEach is the asynchronous form of DoBatch. It calls answer once per operation, from any task, as soon as the outcome
+// is known. answer must not block.
 func (p *Process) DoEach(ctx context.Context, ops []Op, answer func(i int, r Result, err error)) {
 	p.serving().DoEach(ctx, ops, answer)
 }
 
-// DoBatch makes one attempt at operations that came together. Those on one key take effect in any order. Those of
-// each owner go there in one message. It returns when all are answered or ctx ends. Unless an error says what is wrong
-// with the operation itself, Do may succeed afterwards. For a write it needs Op.Retry and the same request id, which
-// must not be zero here.
+// DoBatch makes one attempt at each operation, and sends those with the same owner in one message. The batch is not
+// atomic, and operations on the same key take effect in any order. DoBatch returns when all operations have an outcome
+// or ctx ends. The errors are those of Do.
 //
-// Errors: as Do.
+// An operation that failed for a transient reason can be retried with Do. The retry of a write must set Op.Retry and
+// use the same request ID, so writes in a batch need a non-zero ID.
 func (p *Process) DoBatch(ctx context.Context, ops []Op) []Answer {
 	return p.serving().DoBatch(ctx, ops)
 }
 
-// Serve executes an operation whose key an own node owns. Errors: as Do, and a NotOwnerError, which hints at the
-// owner.
+// Serve executes an operation on a key that this server owns. Besides the errors of Do, it returns a NotOwnerError if
+// another server owns the key.
 func (p *Process) Serve(ctx context.Context, op Op) (r Result, err error) {
 	return p.serving().Serve(ctx, op)
 }
 
-// ServeAll is Serve for operations that came together. Those whose keys have the same members are carried out in
-// common, at little more than the cost of one: a call to a member has the records of all. Each operation is answered
-// by itself and once, as soon as its outcome is known. answer gets the answers that are known at the same time. It
-// must not keep the list, and is called from several tasks at once, perhaps after ServeAll has returned.
+// ServeAll is Serve for a batch. Operations with the same replica set share one RPC to each replica, so they cost
+// little more than a single operation. Each outcome is passed to answer exactly once, as soon as it is known, together
+// with any others that are ready. answer must not retain the slice. It may be called concurrently, and after ServeAll
+// has returned.
 func (p *Process) ServeAll(ctx context.Context, ops []Op, answer func([]Answer)) {
 	p.serving().ServeAll(ctx, ops, answer)
 }
 
-// Watch calls tell with what a read by quorum finds under a key that an own node owns: first if that is newer than
-// the version after, then whenever it has become newer. Of changes that follow each other closely it may tell only
-// the last. An expired value is told with its version. If there is only something older than after, or nothing,
-// because the ring was restored from a backup, that is told as Undone. Watch returns the error of ctx when that
-// ends, that of tell when tell fails, or else one of Serve's: a NotOwnerError as soon as another process owns the
-// key.
+// Watch reports changes of a key that this server owns. It calls tell with the result of a quorum read whenever the
+// key's version is newer than the last one reported, starting from the version after. Changes in quick succession may
+// be coalesced. An expiry is reported with the expired value's version. If the key has an older version or none,
+// because the ring was restored from a backup, the result has Undone set.
+//
+// Watch returns when ctx ends, tell fails or Serve fails. In particular, it returns a NotOwnerError as soon as another
+// server owns the key.
 func (p *Process) Watch(ctx context.Context, key []byte, after Version, tell func(Result) error) error {
 	if p.server == nil {
 		return ErrNotReady
@@ -60,11 +60,12 @@ func (p *Process) Watch(ctx context.Context, key []byte, after Version, tell fun
 	return p.server.Watch(ctx, key, after, tell)
 }
 
-// WatchPrefix calls tell with the keys that this process has stored and that have a prefix: those that are there, in
-// ring order, and each under which something is stored, meanwhile and afterwards. For a slow tell it keeps only a
-// batch of keys: if more come, it loses its place in the changes, and tells all keys again. WatchPrefix returns the
-// error of ctx when that ends, that of tell when tell fails, or else ErrInvalid, ErrTooManyWatches, ErrNotReady when
-// the process has left or stops, or an error of the store.
+// WatchPrefix reports the keys with a given prefix that this server stores. It calls tell with the existing keys in
+// ring order, and with each key that is written during or after that listing. It buffers one batch of changes for a
+// slow tell. If the buffer overflows, it lists all keys again.
+//
+// WatchPrefix returns when ctx ends or tell fails. It can also return ErrInvalid, ErrTooManyWatches, a store error, or
+// ErrNotReady if the server leaves or stops.
 func (p *Process) WatchPrefix(ctx context.Context, prefix []byte, tell func(Stored) error) error {
 	if p.server == nil {
 		return ErrNotReady
@@ -72,15 +73,16 @@ func (p *Process) WatchPrefix(ctx context.Context, prefix []byte, tell func(Stor
 	return p.server.WatchPrefix(ctx, prefix, tell)
 }
 
-// Lookup finds the owner of an identifier iteratively: this process sees every hop, goes round nodes that do not
-// answer, and tries other nodes while a live path exists. The owner has answered. With an error, the Lookup shows
-// how far it came. Errors: ErrNotReady, ErrNoRoute, that of ctx.
+// Lookup finds the owner of an identifier iteratively. The server contacts every hop itself, and routes around nodes
+// that do not respond as long as a live path exists. A successful result has been confirmed by the owner. After an
+// error, the result shows how far the lookup got. The error is ErrNotReady, ErrNoRoute or ctx's error.
 func (p *Process) Lookup(ctx context.Context, id ring.ID) (Lookup, error) {
 	return p.ring.Lookup(ctx, id)
 }
 
-// LookupBy is Lookup in the given style. A recursive lookup goes on iteratively when no answer comes. It is
-// iterative from the start if hearsay names the owner: then either style takes one call.
+// LookupBy is like Lookup with a choice of style. A recursive lookup falls back to the iterative style if no response
+// arrives. If the routing table already names the owner, the lookup is iterative from the start, because either style
+// then takes one RPC.
 func (p *Process) LookupBy(ctx context.Context, style Style, id ring.ID) (Lookup, error) {
 	return p.ring.LookupBy(ctx, style, id)
 }

@@ -26,9 +26,9 @@ type reunion struct {
 	known, named, strangers []string
 }
 
-// Remember has a member look, now and then until it stops, for members that the ring has lost, and note the
-// processes that it knows. It also notes them soon after a change of neighbors: a process that starts a ring and
-// crashes must not come back knowing no other, or it would take itself for the whole ring.
+// Remember starts a background task that periodically saves the server's known peers and looks for servers that the
+// ring has lost. The task also saves the peers soon after any neighbor changes. Otherwise a server that creates a ring
+// and then crashes could restart without any peers, and mistake itself for the whole ring.
 func (j *Joiner) Remember() {
 	r := &reunion{Joiner: *j}
 	j.Process.reunion.Store(r)
@@ -39,7 +39,7 @@ func (j *Joiner) Remember() {
 	})
 }
 
-// Note writes down which processes this one knows, and that it is alive. Call it before the process stops, too.
+// Note saves the server's known peers and records that the server is alive. Call it before shutdown as well.
 func (j *Joiner) Note() {
 	j.notePeers()
 	j.Around.SetAlive()

@@ -6,9 +6,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Repair gives all members of the own ranges the same records, now, in the parts that lie within an arc, and calls
-// report for each comparison. Errors: ErrNotReady; ErrInvalid, the process owns nothing there; those of comparisons,
-// when all others are done.
+// Repair immediately synchronizes the replicas of the key ranges that the server owns, limited to within. It calls
+// report for each replica that it compares. It returns ErrNotReady, ErrInvalid if the server owns nothing in within, or
+// the errors of failed comparisons once all others have finished.
 func (p *Process) Repair(ctx context.Context, within ring.Arc, report func(Repaired)) error {
 	if p.owner == nil {
 		return ErrNotReady
@@ -16,10 +16,13 @@ func (p *Process) Repair(ctx context.Context, within ring.Arc, report func(Repai
 	return p.owner.Repair(ctx, within, report)
 }
 
-// Recover opens what is closed (NodeStatus.Closed) of the own nodes' arcs within an arc. It gives up the members
-// that do not answer, and goes on with the newest records that are left. What only those members had is lost, and
-// what they acknowledge meanwhile, if they are alive elsewhere. Errors: ErrNotReady; ErrInvalid, nothing is closed
-// there; those of parts that stay closed, because no member is left that has any records.
+// Recover forces the server's unavailable key ranges (NodeStatus.Closed) back into service, limited to within. It
+// abandons the replicas that do not respond, and continues with the newest surviving records. Data that only the
+// abandoned replicas have is lost, and so are writes that they acknowledge if they are still running behind a
+// partition.
+//
+// Recover returns ErrNotReady, ErrInvalid if nothing in within is unavailable, or the errors of ranges that stay
+// unavailable because no surviving replica has their data.
 func (p *Process) Recover(ctx context.Context, within ring.Arc) error {
 	if p.owner == nil {
 		return ErrNotReady
@@ -27,7 +30,7 @@ func (p *Process) Recover(ctx context.Context, within ring.Arc) error {
 	return p.owner.Recover(ctx, within)
 }
 
-// RepairStatus returns how far the repair of the own ranges is.
+// RepairStatus returns the repair progress of the key ranges that the server owns.
 func (p *Process) RepairStatus() RepairStatus {
 	if p.owner == nil {
 		return RepairStatus{}

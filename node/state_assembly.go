@@ -12,10 +12,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Assembly is what a process knows of the processes that wait together to start a ring, or to found an old one anew.
-// It is safe for concurrent use.
+// Assembly tracks the servers that wait to bootstrap a new ring or to re-create an old one. It is safe for concurrent
+// use.
 type Assembly struct {
-	Placement ring.Placement // of the ring that they start; set it before any process hears of the assembly
+	Placement ring.Placement // the new ring's key placement; set it before any peer learns of the assembly
 
 	expect int       // how many start the ring; of an old ring 0, unless an operator has said how many are left
 	old    ClusterID // the ring that they found anew; zero: they start a new one
@@ -31,18 +31,18 @@ type Assembly struct {
 	ready  uint64                 // hash of the list with which this process can found the old ring anew
 }
 
-// NewAssembly returns the assembly of the process self, which knows no other yet. expect counts self, too.
+// NewAssembly returns an Assembly that contains only self. expect is the number of servers to wait for, including self.
 func NewAssembly(self Candidate, expect int) *Assembly {
 	return &Assembly{expect: expect, self: self, known: []Candidate{self}, gone: map[[16]byte]uint64{}, heard: map[[16]byte]time.Time{}}
 }
 
-// FoundedWith returns the assembly of a process that has founded its ring in an earlier run: it tells the founders
-// that have not noticed yet. old is the ring that they have founded anew; zero: they have started a new one.
+// FoundedWith returns the Assembly of a server that bootstrapped its ring in an earlier run. It informs founders that
+// have not yet learned the outcome. old is the cluster that they re-created, or zero for a new ring.
 func FoundedWith(founders []Candidate, old ClusterID) *Assembly {
 	return &Assembly{base: founders, old: old}
 }
 
-// Tell fills in what the process's Hello says of the assembly. It does nothing if a is nil.
+// Tell fills in the bootstrap fields of an outgoing Hello. It does nothing if a is nil.
 func (a *Assembly) Tell(h *Hello) {
 	if a == nil {
 		return
@@ -66,8 +66,8 @@ func (a *Assembly) started(with []Candidate) (base []Candidate) {
 	return a.base
 }
 
-// Hear takes in which processes another one has gathered, by its Hello, if both wait for the same ring. If not, the
-// other one learns that from the answer. Hear does nothing if a is nil.
+// Hear merges the servers listed in a peer's Hello, if both wait for the same ring. Otherwise the peer learns of the
+// mismatch from the response. Hear does nothing if a is nil.
 func (a *Assembly) Hear(h *Hello) {
 	if a != nil && a.started(nil) == nil && h.Was == a.old && (h.Expect == a.expect || !a.old.IsZero()) {
 		a.want(h.Wanted)

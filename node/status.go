@@ -8,38 +8,38 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Status is a snapshot of a process.
+// Status is a snapshot of a server's state.
 type Status struct {
 	Identity   Identity
 	Addr       string
 	Ready      bool
 	Alone      bool         // see Process.Alone
-	Nodes      []NodeStatus // by identifier
+	Nodes      []NodeStatus // sorted by identifier
 	Known      []string     // a copy of Process.Known
-	Heard      int          // nodes of other processes that lookups know by hearsay
+	Heard      int          // number of remote virtual nodes in the gossip-fed routing table
 	Watches    Watches
 	Repair     RepairStatus
 	Store      StoreStats
-	StoreError error         // why writes are refused, if they are
-	Strain     error         // why the store serves worse than others could: it is full, or slow
-	ClockError error         // why writes are refused because of the clock, if they are
-	ClockOff   time.Duration // how far the machine's clock is ahead of the time of a Timekeeper; 0 if it is right
+	StoreError error         // why the store rejects writes, or nil
+	Strain     error         // why the store counts as full or slow, or nil
+	ClockError error         // why the clock prevents writes, or nil
+	ClockOff   time.Duration // how far the system clock is ahead of the Timekeeper's time; 0 if it is correct
 
 	Standing Standing // Deprecated: see NodeStatus.Closed
 	Contact  Contact  // Deprecated: see Contact
 }
 
-// NodeStatus is a snapshot of one node.
+// NodeStatus is a snapshot of one virtual node's state.
 type NodeStatus struct {
 	View    ring.View
 	Fingers []ring.Ref
-	Serving bool // the node has its place in the ring and answers for its arc
-	Settled bool // it owns its arc, and all members have its records, or are away for a while (RepairStatus.Held)
-	Group   []ring.Ref
-	Closed  []*ClosedError // parts of its arc that have no owner, because too few members answer
+	Serving bool           // the node has joined the ring and responds for its key range
+	Settled bool           // it owns its range, and all replicas are in sync or briefly down (RepairStatus.Held)
+	Group   []ring.Ref     // the replica set that the ring prescribes for its range
+	Closed  []*ClosedError // the parts of its range that are unavailable for lack of a quorum
 }
 
-// Status returns a snapshot of the process.
+// Status returns a snapshot of the server's state.
 func (p *Process) Status() Status {
 	st := Status{
 		Identity: p.env.Identity, Addr: p.env.Address, Ready: p.env.Ready(), Alone: p.Alone(), Known: slices.Clone(p.ring.Known()),
@@ -67,7 +67,7 @@ func (p *Process) Status() Status {
 	return st
 }
 
-// Shut reports whether the arcs of all own nodes are closed, so that the process can serve none of its keys.
+// Shut reports whether the key ranges of all the server's virtual nodes are entirely unavailable.
 func (s *Status) Shut() bool {
 	for i := range s.Nodes {
 		closed := 0.0

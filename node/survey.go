@@ -46,13 +46,13 @@ func (j *Joiner) survey(ctx context.Context, addrs []string) (s survey, err erro
 		if err == nil && h.Process.Process == p.env.Identity.Process {
 			if h.Addr == p.env.Address {
 				s.self++
-				s.errs = append(s.errs, fmt.Errorf("%s: that is this process", g.Asked))
+				s.errs = append(s.errs, fmt.Errorf("%s: that is this server's own address", g.Asked))
 				continue
 			}
 			err = &TakenError{Addr: h.Addr}
 		}
 		if err == nil && known && !h.Cluster.IsZero() && h.Cluster != own {
-			err = fmt.Errorf("%w: it belongs to cluster %v, this process to %v", ErrWrongCluster, h.Cluster, own)
+			err = fmt.Errorf("%w: it belongs to cluster %v, but this server belongs to %v", ErrWrongCluster, h.Cluster, own)
 		}
 		switch {
 		case errors.Is(err, ErrWrongCluster) && p.leftBehind(&h):

@@ -5,25 +5,25 @@ import (
 	"math"
 )
 
-// Arc is the half-open stretch (After, Through] of the circle, clockwise. A node owns the arc that follows its
-// predecessor and ends with itself. An arc whose ends are equal is the whole circle; there is no empty arc.
+// Arc is a key range: the half-open interval (After, Through], clockwise on the ring. A node owns the arc from its
+// predecessor to itself. An arc with equal ends is the whole ring, so there is no empty arc.
 type Arc struct {
 	After, Through ID
 }
 
-// FullArc returns the whole circle as the arc that begins with identifier 0 and ends with the largest one.
+// FullArc returns the whole ring as the arc from identifier 0 through the largest identifier.
 func FullArc() Arc {
 	last := ID{}.Prev()
 	return Arc{After: last, Through: last}
 }
 
-// IsFull reports whether the arc is the whole circle.
+// IsFull reports whether the arc is the whole ring.
 func (a Arc) IsFull() bool { return a.After == a.Through }
 
 // Contains reports whether x lies in the arc.
 func (a Arc) Contains(x ID) bool { return x == a.Through || Between(a.After, x, a.Through) }
 
-// Share returns the part of the circle that the arc covers, 0 < share <= 1.
+// Share returns the fraction of the ring that the arc covers, in (0, 1].
 func (a Arc) Share() float64 {
 	if a.IsFull() {
 		return 1
@@ -33,7 +33,7 @@ func (a Arc) Share() float64 {
 	return math.Ldexp(float64(hi), -64) + math.Ldexp(float64(mid), -128) + math.Ldexp(float64(lo), -160)
 }
 
-// Overlap returns the parts of a that also lie in b, clockwise from where a begins: none, one or two.
+// Overlap returns the intersection of a and b as zero, one or two arcs, in clockwise order from the start of a.
 func (a Arc) Overlap(b Arc) []Arc {
 	switch {
 	case b.IsFull():
@@ -64,11 +64,12 @@ func (a Arc) Overlap(b Arc) []Arc {
 	return parts
 }
 
-// Split cuts the arc into parts. Two nodes that split the same arc get the same parts. Think of the circle as cut into
-// 2^bits blocks of one size (bits is 2 or 4), each of these into 2^bits smaller blocks, and so on: Split takes the
-// largest blocks that are smaller than the arc, and cuts the arc wherever two of them meet. So all parts but the first
-// and the last are whole blocks, for which a store can keep digests, and an arc that is itself a block is cut into the
-// 2^bits blocks in it. An arc of one identifier is returned as it is.
+// Split divides the arc deterministically, so two nodes that split the same arc get the same parts.
+//
+// The ring is divided into 2^bits equal blocks (bits is 2 or 4), each block into 2^bits smaller ones, and so on. Split
+// picks the largest block size that is smaller than the arc, and cuts the arc at every boundary between such blocks.
+// All parts except the first and last are therefore whole blocks, for which a store can cache digests. An arc that is
+// itself a block splits into its 2^bits subblocks. An arc of a single identifier is returned unchanged.
 func (a Arc) Split(bits int) []Arc {
 	size := Distance(a.After, a.Through) // 0 means 2^160
 	length := size.Prev().bitLen()       // the smallest k with size <= 2^k
@@ -90,5 +91,5 @@ func (a Arc) Split(bits int) []Arc {
 	}
 }
 
-// String shows the arc with shortened identifiers.
+// String formats the arc with shortened identifiers.
 func (a Arc) String() string { return fmt.Sprintf("(%s, %s]", a.After.Short(), a.Through.Short()) }

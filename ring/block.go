@@ -8,10 +8,10 @@ import (
 // maxBlockDepth is the depth of the smallest blocks that have a number.
 const maxBlockDepth = 62
 
-// Block returns the number of the arc if it is a block: the whole circle, one of its two halves, one of their halves,
-// and so on. In binary, the number is a one and, behind it, the bits that all identifiers in the block begin with. So
-// the circle is 1, and its halves are 2 and 3. ok is false if the arc is no block, or one of fewer than 2^98
-// identifiers, in which two keys will hardly ever meet. Numbers are a short way to name the parts that Split returns.
+// Block returns the arc's block number, a compact name for the parts that Split returns. A block is the whole ring or
+// one half of a block. In binary, its number is a 1 followed by the prefix that all its identifiers share, so the ring
+// is block 1 and its halves are blocks 2 and 3. ok is false if the arc is not a block, or if it spans fewer than 2^98
+// identifiers, in which case it will hardly ever hold two keys.
 func (a Arc) Block() (number uint64, ok bool) {
 	first, last := a.After.Next(), a.Through
 	if first.floor(Bits-64) != first || last.Next().floor(Bits-64) != last.Next() {
@@ -26,7 +26,7 @@ func (a Arc) Block() (number uint64, ok bool) {
 	return 1<<depth | from>>(64-depth), true
 }
 
-// BlockArc returns the block that has the given number; ok is false if there is none.
+// BlockArc returns the block with the given number. ok is false if there is no such block.
 func BlockArc(number uint64) (a Arc, ok bool) {
 	depth := bits.Len64(number) - 1
 	if depth < 0 || depth > maxBlockDepth {

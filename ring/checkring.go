@@ -6,61 +6,64 @@ import (
 	"sort"
 )
 
-// Property names a predicate over the views of all live members at one moment, as [Zave] sections V and VI name it. An
-// ESL (extended successor list) is a member followed by its successor list. The best successor of a member is the first
-// live entry of its list. A pair of neighbors in an ESL skips the members that lie between the two on the circle, and a
-// principal is a member that no ESL skips.
+// Property names a predicate over a snapshot of the views of all live nodes. The names and terms are those of [Zave]
+// sections V and VI. A member is a live node. An ESL (extended successor list) is a member followed by its successor
+// list. A member's best successor is the first live entry in its list. Two adjacent ESL entries skip the members that
+// lie between them on the ring, and a principal is a member that no ESL skips.
 type Property string
 
-// The inductive invariant of [Zave] is OneLiveSuccessor and SufficientPrincipals. It implies all others but Ideal,
-// which holds some time after the last node has joined or failed.
+// OneLiveSuccessor and SufficientPrincipals form the inductive invariant of [Zave]. The invariant implies all other
+// properties except Ideal, which holds eventually once nodes stop joining and failing.
 const (
-	// OneLiveSuccessor: every member's list has a live entry.
+	// OneLiveSuccessor requires every member's successor list to have a live entry.
 	OneLiveSuccessor Property = "OneLiveSuccessor"
-	// SufficientPrincipals: there are at least r+1 principals. A ring of fewer members cannot have it.
+	// SufficientPrincipals requires at least r+1 principals. A ring with fewer members cannot satisfy it.
 	SufficientPrincipals Property = "SufficientPrincipals"
-	// NoDuplicates: the entries of every ESL are distinct.
+	// NoDuplicates requires the entries of every ESL to be distinct.
 	NoDuplicates Property = "NoDuplicates"
-	// OrderedSuccessorLists: any three entries of an ESL, in their order, are in clockwise order.
+	// OrderedSuccessorLists requires any three entries of an ESL to be in clockwise order.
 	OrderedSuccessorLists Property = "OrderedSuccessorLists"
-	// AtLeastOneRing: from some member, the way from best successor to best successor leads back to that member. Members
-	// of which this is true are the ring members.
+	// AtLeastOneRing requires that following best successors from some member leads back to that member. Such members
+	// are called ring members.
 	AtLeastOneRing Property = "AtLeastOneRing"
-	// AtMostOneRing: all ring members reach each other.
+	// AtMostOneRing requires all ring members to be reachable from each other.
 	AtMostOneRing Property = "AtMostOneRing"
-	// OrderedRing: no ring member lies between another and its best successor.
+	// OrderedRing requires that no ring member lies between another ring member and its best successor.
 	OrderedRing Property = "OrderedRing"
-	// PrincipalsInRing: all principals are ring members.
+	// PrincipalsInRing requires all principals to be ring members.
 	PrincipalsInRing Property = "PrincipalsInRing"
-	// ConnectedAppendages: all members reach a ring member.
+	// ConnectedAppendages requires every member to reach a ring member.
 	ConnectedAppendages Property = "ConnectedAppendages"
-	// Ideal: every member has the predecessor and the successor list that State.Ideal gives it.
+	// Ideal requires every member to have the predecessor and successor list that State.Ideal would give it.
 	Ideal Property = "Ideal"
-	// DistinctMembers: no two members have the same identifier. [Zave] takes it for granted.
+	// DistinctMembers requires all members to have distinct identifiers, which [Zave] assumes.
 	DistinctMembers Property = "DistinctMembers"
 )
 
-// Broken reports a property that does not hold, with a witness.
+// Broken is a violated property together with a counterexample.
 type Broken struct {
 	Property Property
 	Witness  string
 }
 
-// Error shows the property and the witness.
+// Error returns the property's name and the counterexample.
 func (b Broken) Error() string { return string(b.Property) + ": " + b.Witness }
 
-// CheckRing evaluates all properties of [Zave] but Ideal over the views of all live members at one moment, and returns
-// those that are broken, at most one witness each, in the order of the constants. r is the length of a full successor
-// list.
+// CheckRing evaluates every property except Ideal over a snapshot of the views of all live nodes. It returns the
+// violated properties in the order of the constants, each with at most one counterexample. r is the length of a full
+// successor list.
 //
-// In three points we go beyond [Zave]. A list may be shorter than r, and a member with an empty one is its own best
-// successor: a ring of fewer than r+1 members, which [Zave] excludes, needs that; it never has SufficientPrincipals,
-// and while it grows PrincipalsInRing may not hold. And an entry of a list is live only if a member has both its
-// identifier and its address. If a member has the identifier but another address, the entry stands for a dead node just
-// behind that member, and so the list skips the member.
+// CheckRing extends [Zave] in three ways:
 //
-// CheckRing sorts the views by identifier unless they are sorted. Besides, it takes O(N r) steps for N members while
-// the lists are in order and few of their entries are dead.
+//   - A successor list may be shorter than r, and a member with an empty list is its own best successor. This covers
+//     rings of fewer than r+1 members, which [Zave] excludes. Such a ring never satisfies SufficientPrincipals, and may
+//     violate PrincipalsInRing while it grows.
+//   - A list entry is live only if a member has both its identifier and its address.
+//   - If a member has an entry's identifier but a different address, the entry stands for a failed node just after that
+//     member, so the list skips the member.
+//
+// CheckRing sorts the views by identifier if necessary. Apart from that, it takes O(N r) steps for N members, provided
+// that the lists are ordered and few entries have failed.
 func CheckRing(views []View, r int) []Broken {
 	s := newSnapshot(views)
 	if b := s.distinctMembers(); b != nil {
@@ -77,8 +80,8 @@ func CheckRing(views []View, r int) []Broken {
 	return append(broken, s.connectedAppendages()...)
 }
 
-// CheckIdeal returns nil if every member has the right predecessor and, as its successors, the r members that follow
-// it, or all others if those are fewer than r. Else it returns a Broken with a witness.
+// CheckIdeal returns nil if every member has the correct predecessor and lists the next r members as its successors, or
+// all other members if there are fewer. Otherwise it returns a Broken with a counterexample.
 func CheckIdeal(views []View, r int) error {
 	s := newSnapshot(views)
 	if b := s.distinctMembers(); b != nil {
@@ -260,9 +263,9 @@ func (s *snapshot) sufficientPrincipals(r int) []Broken {
 	case principals > r:
 		return nil
 	case skipped == none:
-		return []Broken{{SufficientPrincipals, fmt.Sprintf("%d, all members, should be %d", principals, r+1)}}
+		return []Broken{{SufficientPrincipals, fmt.Sprintf("found %d (all members), want %d", principals, r+1)}}
 	}
-	return []Broken{{SufficientPrincipals, fmt.Sprintf("%d, should be %d; %s is skipped", principals, r+1, s.at(skipped).Self)}}
+	return []Broken{{SufficientPrincipals, fmt.Sprintf("found %d, want %d; %s is skipped", principals, r+1, s.at(skipped).Self)}}
 }
 
 // lists checks NoDuplicates and OrderedSuccessorLists. Entries whose distances from the member grow strictly are both
@@ -316,7 +319,7 @@ func (s *snapshot) rings() []Broken {
 	var broken []Broken
 	first := int32(slices.Index(s.ring, true))
 	if first == none {
-		return []Broken{{AtLeastOneRing, fmt.Sprintf("none among %d members", len(s.ids))}}
+		return []Broken{{AtLeastOneRing, fmt.Sprintf("no cycle among %d members", len(s.ids))}}
 	}
 	for p, in := range s.ring {
 		if in && s.fate[p] != s.fate[first] {

@@ -1,11 +1,13 @@
-// Package ring is the pure core of Chord: identifiers and arcs, one node's view of the ring, and every decision about
-// it (adopt, drop, rectify, route, who holds a key).
+// Package ring is the pure core of the Chord protocol. It defines identifiers, key ranges ([Arc]) and one node's view
+// of the ring, and makes every decision about that view: which successor and predecessor to adopt or drop, how to route
+// a lookup, and which servers replicate a key. As in the papers, a node is one position on the ring. A server hosts
+// several of them as its virtual nodes.
 //
-// Nothing here waits, asks the time, draws a random number, locks or starts a goroutine. What a node learned from
-// another goes in as a [View], what it decides comes out as a changed [State] or a [Step]. That is why the same code
-// can be searched exhaustively in a test, simulated a million nodes at a time, and shipped.
+// Nothing in this package blocks, reads a clock, uses randomness, takes a lock or starts a goroutine. What a node has
+// learned from a peer comes in as a [View], and each decision comes out as an updated [State] or a [Step]. The same
+// code therefore runs in production, in exhaustive model checks, and in simulations of a million nodes.
 //
-// The protocol is the corrected one of Pamela Zave, "Reasoning about identifier spaces: How to make Chord correct"
-// (IEEE TSE 43(12), 2017), below cited as [Zave]; names that she does not use are those of Stoica et al., "Chord: a
-// scalable peer-to-peer lookup protocol for Internet applications" (IEEE/ACM ToN 11(1), 2003), below [ToN].
+// The protocol is the corrected version from Pamela Zave, "Reasoning about identifier spaces: How to make Chord
+// correct" (IEEE TSE 43(12), 2017), cited as [Zave]. Other terms come from Stoica et al., "Chord: a scalable
+// peer-to-peer lookup protocol for Internet applications" (IEEE/ACM ToN 11(1), 2003), cited as [ToN].
 package ring

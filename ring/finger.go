@@ -17,11 +17,11 @@ import (
 // chosen [ToN, section V-F]. And intervals may be narrower: with a base b of more than 2 there are b-1 fingers for each
 // digit of the distance, and fewer hops [Li et al., INFOCOM 2005].
 
-// Fingers returns the distinct fingers beyond the successor list, clockwise. Callers must not change the slice, and the
-// state does not either: when its fingers change, it makes a new one.
+// Fingers returns the distinct fingers beyond the successor list, in clockwise order. The caller must not modify the
+// slice, and the State does not either.
 func (s *State) Fingers() []Ref { return slices.Clip(s.fingers) }
 
-// Reach returns the identifier of the last node of the successor list: up to there, no finger is needed.
+// Reach returns the identifier of the last node in the successor list. No fingers are needed up to that point.
 func (s *State) Reach() ID {
 	if len(s.succs) == 0 {
 		return s.self.ID
@@ -29,21 +29,21 @@ func (s *State) Reach() ID {
 	return s.succs[len(s.succs)-1].ID
 }
 
-// SpaceFingers sets the base of the finger intervals, which reach from self + d*base^k to self + (d+1)*base^k, for
-// every k and every d from 1 to base-1. The base is a power of two from 2, which a new state has, to MaxFingerBase.
-// Fingers that do not fit the new intervals stay until the next pass of fix_fingers.
+// SpaceFingers sets the base of the finger table. Finger intervals run from self + d*base^k to self + (d+1)*base^k, for
+// every k and every d from 1 to base-1. The base is a power of two from 2 (the default) to MaxFingerBase. Fingers that
+// do not fit the new intervals remain until the next fix_fingers pass.
 func (s *State) SpaceFingers(base int) {
 	if base < 2 || base > MaxFingerBase || base&(base-1) != 0 {
-		panic(fmt.Sprintf("ring: fingers of base %d", base))
+		panic(fmt.Sprintf("ring: invalid finger base %d", base))
 	}
 	s.extra = bits.TrailingZeros(uint(base)) - 1
 }
 
-// MaxFingerBase is the largest base of fingers.
+// MaxFingerBase is the largest base of a finger table.
 const MaxFingerBase = 256
 
-// NextFinger returns where the first finger interval begins that lies wholly behind the given identifier; false if none
-// does before the circle closes.
+// NextFinger returns the start of the first finger interval that lies entirely after the given identifier. It returns
+// false if there is no such interval before the ring wraps around to this node.
 func (s *State) NextFinger(behind ID) (ID, bool) {
 	distance, digit := Distance(s.self.ID, behind), 1+s.extra
 	low := max(0, distance.bitLen()-1) / digit * digit // bits behind its first digit
@@ -51,9 +51,9 @@ func (s *State) NextFinger(behind ID) (ID, bool) {
 	return s.self.ID.Add(next), !next.IsZero()
 }
 
-// Candidates returns the nodes of a finger interval among which its finger can be chosen, at most n. first is the view
-// of the node that owns the start of the interval: that node is the first candidate, and those that follow it in its
-// successor list are the others, as far as they lie in the interval.
+// Candidates returns up to n nodes from which the finger of an interval can be chosen. first is the view of the node
+// that owns the start of the interval. The candidates are that node and those of its successors that lie in the
+// interval.
 func (s *State) Candidates(first View, n int) []Ref {
 	end, more := s.NextFinger(first.Self.ID)
 	if !more {
@@ -69,14 +69,13 @@ func (s *State) Candidates(first View, n int) []Ref {
 	return nodes
 }
 
-// SetFinger records f as the first finger after the identifier behind. A pass of fix_fingers has looked up who owns
-// NextFinger(behind): f is that node, or one that was chosen in its place among Candidates. Fingers between behind and
-// f are dropped, as none belongs there. A finger that follows f in the same interval is dropped when the pass sets the
-// next finger.
+// SetFinger records f as the first finger after the identifier behind. f is the owner of NextFinger(behind), as found
+// by fix_fingers, or one of the Candidates chosen instead. SetFinger drops all fingers between behind and f. A finger
+// that follows f in the same interval is dropped when the pass sets the next finger.
 //
-// SetFinger returns false if the pass has come round, because no node lies between NextFinger(behind) and self: then
-// all fingers after behind are dropped. If the successor list has come to reach past f since the lookup began, f is not
-// needed, and the pass goes on.
+// If no node lies between NextFinger(behind) and this node, the pass is complete: SetFinger drops all fingers after
+// behind and returns false. If the successor list has grown past f since the lookup started, f is not needed and the
+// pass continues.
 func (s *State) SetFinger(behind ID, f Ref) bool {
 	target, ok := s.NextFinger(behind)
 	if !ok || !s.starts(target, f) {
@@ -128,7 +127,7 @@ func (s *State) dropFingers(after, before ID) {
 	}
 }
 
-// DropFinger removes a dead node from the fingers.
+// DropFinger removes a failed node from the finger table.
 func (s *State) DropFinger(dead Ref) {
 	if at := slices.Index(s.fingers, dead); at >= 0 {
 		s.fingers = slices.Concat(s.fingers[:at], s.fingers[at+1:])

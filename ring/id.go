@@ -8,20 +8,21 @@ import (
 	"math/bits"
 )
 
-// Bits is the length of an identifier: the m of [ToN].
+// Bits is the length of an identifier (m in [ToN]).
 const Bits = 160
 
-// ID is a place on the identifier circle modulo 2^160, most significant byte first.
+// ID is a position on the ring: an integer modulo 2^160, most significant byte first.
 type ID [Bits / 8]byte
 
-// Hash returns the first 20 bytes of the SHA-256 of key. Nodes get their identifiers by it. Keys get their places by it
-// only in rings whose Placement is BySHA256; rpc.Client.Place tells a client the place of a key in any ring.
+// Hash returns the first 20 bytes of the SHA-256 of key. Node identifiers are derived with it. It gives a key's
+// position only in rings whose Placement is BySHA256. Clients should use rpc.Client.Place, which works with any
+// placement.
 func Hash(key []byte) ID {
 	sum := sha256.Sum256(key)
 	return ID(sum[:len(ID{})])
 }
 
-// ParseID reads the 40 hexadecimal digits that String writes.
+// ParseID parses the 40 hexadecimal digits that String returns.
 func ParseID(s string) (ID, error) {
 	var id ID
 	if len(s) != 2*len(id) {
@@ -36,7 +37,7 @@ func ParseID(s string) (ID, error) {
 // String returns all 40 hexadecimal digits.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
-// Short returns the first 8 hexadecimal digits, enough to tell the nodes of any real ring apart.
+// Short returns the first 8 hexadecimal digits, which in practice are enough to distinguish the nodes of a ring.
 func (id ID) Short() string { return hex.EncodeToString(id[:4]) }
 
 // IsZero reports whether id is the identifier 0, which messages use for "no node".
@@ -54,7 +55,7 @@ func fromWords(hi, mid, lo uint64) (id ID) {
 	return id
 }
 
-// Compare orders identifiers as numbers: -1, 0 or +1.
+// Compare compares two identifiers numerically and returns -1, 0 or +1.
 func (id ID) Compare(other ID) int {
 	a, b, c := id.words()
 	x, y, z := other.words()
@@ -76,7 +77,7 @@ func order(less bool) int {
 	return +1
 }
 
-// Less reports id < other as numbers.
+// Less reports whether id is numerically less than other.
 func (id ID) Less(other ID) bool {
 	// The first words of two places on a ring almost always differ.
 	if a, b := binary.BigEndian.Uint64(id[:8]), binary.BigEndian.Uint64(other[:8]); a != b {
@@ -85,8 +86,8 @@ func (id ID) Less(other ID) bool {
 	return id.Compare(other) < 0
 }
 
-// Between reports whether x lies strictly inside the arc from a clockwise to b. The arc from a to a is the whole circle
-// but a itself, so Between(a, x, a) holds for every x other than a [Zave, module "identifiers"].
+// Between reports whether x lies strictly between a and b, going clockwise from a. The interval from a to a is the
+// whole ring except a, so Between(a, x, a) holds for every x other than a [Zave, module "identifiers"].
 func Between(a, x, b ID) bool {
 	ah, xh, bh := binary.BigEndian.Uint64(a[:8]), binary.BigEndian.Uint64(x[:8]), binary.BigEndian.Uint64(b[:8])
 	if ah == xh || xh == bh || ah == bh {
@@ -105,7 +106,7 @@ func betweenTied(a, x, b ID) bool {
 	return a.Less(x) || x.Less(b)
 }
 
-// Distance returns how far b lies clockwise of a: b - a modulo 2^160.
+// Distance returns the clockwise distance from a to b, which is b - a modulo 2^160.
 func Distance(a, b ID) ID {
 	ah, am, al := a.words()
 	bh, bm, bl := b.words()

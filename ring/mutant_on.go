@@ -14,11 +14,11 @@ var mutantNames = []string{
 
 var activeMutant atomic.Uint32
 
-// Mutants returns the names of the safeguards that SetMutant can take away.
+// Mutants returns the names of the mutants that SetMutant accepts. Each mutant disables one safeguard.
 func Mutants() []string { return slices.Clone(mutantNames[1:]) }
 
-// SetMutant takes the named safeguard away in the whole program, and gives back the one that the last call took; the
-// name "" only gives back. It panics if there is no safeguard of that name.
+// SetMutant enables the named mutant for the whole program and disables the previous one. The name "" disables all
+// mutants. It panics if the name is unknown.
 func SetMutant(name string) {
 	i := slices.Index(mutantNames, name)
 	if i < 0 {

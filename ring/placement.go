@@ -6,20 +6,20 @@ import (
 	"fmt"
 )
 
-// Placement is the rule by which keys get their places on the circle. All processes of a ring have the same rule, for
-// ever. The zero value is the rule of the oldest rings, which had no choice, and of simulations and experiments.
+// Placement is the rule that maps keys to ring positions. All servers of a ring use the same rule, and it never
+// changes. The zero value, BySHA256, is used by the simulator and by rings that were created before there was a choice.
 type Placement uint8
 
-// The placements.
+// The placement rules.
 const (
-	BySHA256 Placement = iota // the place is Hash of the key
-	BySlot                    // it begins with the slot and the hash of the key's Tag: keys with one tag lie side by side
-	Unplaced                  // no keys have places yet: a process does not know which ring it will be in
+	BySHA256 Placement = iota // a key's position is its Hash
+	BySlot                    // the position starts with the slot and hash of the key's Tag, so keys with one tag are adjacent
+	Unplaced                  // the server has not joined a ring yet, so keys have no positions
 )
 
 var placements = [...]string{"sha256", "slot"}
 
-// String returns what ParsePlacement reads.
+// String returns the rule's name, as ParsePlacement accepts it.
 func (p Placement) String() string {
 	if int(p) >= len(placements) {
 		return "unplaced"
@@ -27,7 +27,7 @@ func (p Placement) String() string {
 	return placements[p]
 }
 
-// ParsePlacement reads "sha256" or "slot".
+// ParsePlacement parses "sha256" or "slot".
 func ParsePlacement(s string) (Placement, error) {
 	for p, name := range placements {
 		if s == name {
@@ -37,22 +37,22 @@ func ParsePlacement(s string) (Placement, error) {
 	return Unplaced, fmt.Errorf("%q, want slot or sha256", s)
 }
 
-// MarshalText implements encoding.TextMarshaler, by String.
+// MarshalText implements encoding.TextMarshaler using String.
 func (p Placement) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
-// UnmarshalText implements encoding.TextUnmarshaler, by ParsePlacement.
+// UnmarshalText implements encoding.TextUnmarshaler using ParsePlacement.
 func (p *Placement) UnmarshalText(text []byte) (err error) {
 	*p, err = ParsePlacement(string(text))
 	return err
 }
 
-// Of returns the place of a key. By slot, its bits are
+// Of returns a key's ring position. With BySlot, the position's bits are:
 //
 //	0 to 13    the slot: CRC16 (XMODEM) of the tag, modulo 16,384
-//	14 to 47   the first 34 bits of SHA-256 of the tag
-//	48 to 159  the same bits of SHA-256 of the key
+//	14 to 47   the first 34 bits of the tag's SHA-256
+//	48 to 159  bits 48 to 159 of the key's SHA-256
 //
-// It panics if p is Unplaced.
+// Of panics if p is Unplaced.
 func (p Placement) Of(key []byte) ID {
 	switch p {
 	case BySHA256:
@@ -60,7 +60,7 @@ func (p Placement) Of(key []byte) ID {
 	case BySlot:
 		return bySlot(key)
 	}
-	panic("ring: a key is to be placed before the ring is known")
+	panic("ring: cannot place a key before the placement is set")
 }
 
 func bySlot(key []byte) ID {
@@ -75,18 +75,18 @@ func bySlot(key []byte) ID {
 	return id
 }
 
-// Slots is how many slots there are: as many as in Redis Cluster.
+// Slots is the number of hash slots, the same as in Redis Cluster.
 const Slots = 1 << 14
 
-// Slot returns the slot of a key, which is that of Redis Cluster.
+// Slot returns a key's Redis Cluster hash slot.
 func Slot(key []byte) int { return int(crc16(Tag(key)) % Slots) }
 
 // blocks is what the keys begin with under which the blocks of large values are stored. The rest of such a key is
 // random bytes; braces among them mean nothing.
 var blocks = []byte("\x00chord.block\x00")
 
-// Tag returns the part of a key by which it gets its slot, as Redis Cluster has it: what stands between the first { and
-// the first } behind it, unless that is nothing; else the whole key.
+// Tag returns a key's hash tag, as Redis Cluster defines it: the text between the first { and the next }. If there is
+// no such text, or it is empty, Tag returns the whole key.
 func Tag(key []byte) []byte {
 	open := bytes.IndexByte(key, '{')
 	if open < 0 || bytes.HasPrefix(key, blocks) {
@@ -119,7 +119,8 @@ func crc16(b []byte) (crc uint16) {
 	return crc
 }
 
-// TagArc returns where on the circle the keys lie that have the tag of this one, and false if they lie anywhere.
+// TagArc returns the key range that contains all keys with the same tag as key. It returns false if such keys can be
+// anywhere on the ring.
 func (p Placement) TagArc(key []byte) (Arc, bool) {
 	if p != BySlot {
 		return Arc{}, false

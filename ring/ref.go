@@ -6,20 +6,19 @@ import (
 	"slices"
 )
 
-// Ref names a node: its identifier, which is its place on the circle, and the zone and the address of the process that
-// hosts it. A node is known by its identifier: a process that comes back under another address has nodes with the same
-// identifiers.
+// Ref refers to a node by its identifier, which is its ring position, and by the zone and address of its server. Only
+// the identifier is permanent: a server that restarts at a new address keeps its node identifiers.
 type Ref struct {
 	ID   ID
-	Zone Zone // in 4 bytes that would be unused between the two others
+	Zone Zone // fits into the padding between the other two fields
 	Addr string
 }
 
-// Zone stands for the name of a rack, a data center or a region: of machines that may fail together. Zero is the zone
-// of processes that were not told theirs.
+// Zone identifies a failure domain, such as a rack, a data center or a region. Servers without a configured zone are in
+// zone 0.
 type Zone uint32
 
-// ZoneOf returns the zone of a name: the first 32 bits of its SHA-256, zero for the empty one.
+// ZoneOf returns the Zone for a name: the first 32 bits of its SHA-256, or 0 for the empty name.
 func ZoneOf(name string) Zone {
 	if name == "" {
 		return 0
@@ -28,25 +27,24 @@ func ZoneOf(name string) Zone {
 	return Zone(binary.BigEndian.Uint32(sum[:]))
 }
 
-// IsZero reports whether r names no node.
+// IsZero reports whether r refers to no node.
 func (r Ref) IsZero() bool { return r == Ref{} }
 
-// String shows the shortened identifier and the address.
+// String returns the shortened identifier and the address.
 func (r Ref) String() string { return r.ID.Short() + "@" + r.Addr }
 
-// View is what a node tells others about itself in one atomic answer: the proof of [Zave] needs predecessor and
-// successor list read together.
+// View is an atomic snapshot of a node's neighbors. The proof in [Zave] requires the predecessor and the successor list
+// to be read together.
 type View struct {
 	Self  Ref
-	Pred  Ref   // Self only while the node is alone
+	Pred  Ref   // equals Self only while the node is alone
 	Succs []Ref // clockwise, nearest first, without Self; empty while the node is alone
 }
 
-// Arc returns what the node owns: (predecessor, self].
+// Arc returns the key range that the node owns: (predecessor, self].
 func (v View) Arc() Arc { return Arc{After: v.Pred.ID, Through: v.Self.ID} }
 
-// Reach returns the part of the circle of which the view shows all nodes: from the predecessor to the end of the
-// successor list.
+// Reach returns the range in which the view shows every node: from the predecessor to the end of the successor list.
 func (v View) Reach() Arc {
 	if len(v.Succs) == 0 {
 		return v.Arc()
@@ -54,7 +52,7 @@ func (v View) Reach() Arc {
 	return Arc{After: v.Pred.ID, Through: v.Succs[len(v.Succs)-1].ID}
 }
 
-// With returns the view that the node will have when r has joined the ring somewhere behind it.
+// With returns the view that the node will have once r has joined the ring somewhere after it.
 func (v View) With(r Ref) View {
 	at, known := slices.BinarySearchFunc(v.Succs, r, func(s, r Ref) int { return Distance(v.Self.ID, s.ID).Compare(Distance(v.Self.ID, r.ID)) })
 	if !known {
@@ -63,18 +61,18 @@ func (v View) With(r Ref) View {
 	return v
 }
 
-// Group returns the replica group of the keys that the node of this view owns: n distinct processes, each by the first
-// of its nodes that is met on the way clockwise from the owner. They are spread over the zones as evenly as the view
-// allows: first the nearest process of every zone, then the second nearest, and so on; where all are in one zone, these
-// are the n nearest. The group is smaller than n if the view knows fewer processes. For m < n, Group(m) is the
-// beginning of Group(n).
+// Group returns the replica set for the keys that this view's node owns. The set has n distinct servers, each
+// represented by its first node clockwise from the owner. The servers are spread over zones as evenly as the view
+// allows: first the nearest server of each zone, then the second nearest, and so on. With a single zone, they are
+// simply the n nearest. The set is smaller if the view contains fewer than n servers. For m < n, Group(m) is a prefix
+// of Group(n).
 func (v View) Group(n int) []Ref {
 	return v.pick(n, nil)
 }
 
-// Candidates returns two groups, one behind the other: the replica group that there would be without the given
-// processes, and the one that there would be without the processes of the first group either. These are up to 2n
-// processes. When one process has come or gone, all members of the replica group that was there before are among them.
+// Candidates returns up to 2n servers: the replica set that would result without the given servers, followed by the set
+// that would result without those as well. After any single server has joined or left, the result includes the whole
+// previous replica set.
 func (v View) Candidates(n int, without ...Ref) []Ref {
 	group := v.pick(n, without)
 	return append(group, v.pick(n, slices.Concat(without, group))...)

@@ -2,10 +2,11 @@ package ring
 
 import "slices"
 
-// Step is a node's answer to "how do I get to this identifier?".
+// Step is a node's response to a routing request for an identifier.
 type Step struct {
-	// Covered says that the answering node's successor list (or its own arc) covers the identifier: Nodes are its
-	// successors, the owner first as far as the node knows. Otherwise Nodes precede the identifier, the closest first.
+	// Covered reports that the node's own range or its successor list covers the identifier. Nodes then lists the
+	// identifier's successors, starting with the presumed owner. Otherwise Nodes lists nodes that precede the
+	// identifier, closest first.
 	Covered bool
 	Nodes   []Ref
 }
@@ -13,18 +14,18 @@ type Step struct {
 // maxAlternatives bounds the nodes that a step offers: one to go to and some to fall back on if it does not answer.
 const maxAlternatives = 4
 
-// Route answers for the identifier x: closest_preceding_node of [ToN] Fig. 5 over fingers and successor list, with the
-// lookup ending as soon as the successor list covers x. Nodes for which avoid returns true are left out; avoid may be
-// nil.
+// Route returns the next hops toward x. It implements closest_preceding_node from [ToN] Fig. 5 over the fingers and the
+// successor list, and ends the lookup as soon as the successor list covers x. It skips nodes for which avoid returns
+// true. avoid may be nil.
 //
-// Nodes is empty only if every node that the state knows between itself and x, and every one in its successor list from
-// x on, is to be avoided: whoever asked has to go back to a node farther from x. The Nodes of a covered step may be a
-// part of the successor list, which nobody may change.
+// Nodes is empty only if avoid excludes every known node between this node and x, and every successor from x on. The
+// caller must then backtrack to a node farther from x. In a covered step, Nodes may share memory with the successor
+// list and must not be modified.
 func (s *State) Route(x ID, avoid func(ID) bool) Step { return s.RouteNear(x, avoid, nil) }
 
-// RouteNear is Route, but for the order of the nodes that precede x: first comes the one over which the way to x costs
-// least, as the toll of hops tells it, instead of the one closest to x. With a nil toll it is Route. All of these nodes
-// are closer to x than this one, so the lookup comes to an end, too.
+// RouteNear is like Route, but orders the nodes that precede x by the estimated cost of the whole path to x, using
+// toll, instead of by their distance to x. Every returned node is still closer to x than this one, so the lookup
+// terminates. With a nil toll, RouteNear is the same as Route.
 func (s *State) RouteNear(x ID, avoid func(ID) bool, toll Toll) Step {
 	if (Arc{After: s.pred.ID, Through: s.self.ID}).Contains(x) {
 		return Step{Covered: true, Nodes: appendLive(append(make([]Ref, 0, 1+len(s.succs)), s.self), s.succs, avoid)}

@@ -5,23 +5,26 @@ import (
 	"slices"
 )
 
-// State is what one node knows of the ring. Its methods are the operations of [Zave] section IV; each takes what was
-// read from another node as a [View] and does nothing, returning false, if the state has moved on since
-// (compare-and-set), because whatever a node read before it waited may be stale afterwards. A State is not safe for
-// concurrent use.
+// State is one node's knowledge of the ring. Its methods are the operations of [Zave] section IV, and take what was
+// read from another node as a [View]. Anything that a node read before waiting may be stale, so each method is a
+// compare-and-set: if the state has changed in a conflicting way, it does nothing and returns false. A State is not
+// safe for concurrent use.
 //
-// Invariants of one node, which Check verifies: the successor list is clockwise from self without duplicates, never
-// holds self, and has at most r entries; the predecessor is never unset, and it is the node itself only while the list
-// is empty; the fingers are clockwise, distinct and beyond the list. A finger may be any node of its interval: routing
-// makes progress with each.
+// Check verifies these invariants:
 //
-// Deviation: where [Zave] pads a list that lost its dead head with the artificial entry "last + 1", the list just gets
-// shorter; the next stabilization fills it up. The pair (last, last + 1) has nothing between it, so neither form ever
-// skips a node that the other does not; the model checker runs both.
+//   - The successor list is in clockwise order from the node, has at most r entries, and contains neither duplicates
+//     nor the node itself.
+//   - The predecessor is always set, and is the node itself only while the successor list is empty.
+//   - The fingers are distinct, in clockwise order, and beyond the successor list. A finger may be any node in its
+//     interval, because routing makes progress with each of them.
 //
-// Deviation: a ring of fewer than r+1 nodes wraps; a list is cut before the first entry that is not strictly between
-// its predecessor in the list and self. In a ring that satisfies the invariant of [Zave] (at least r+1 principals) that
-// never happens.
+// Deviation: when the first successor fails, [Zave] pads the list with the artificial entry "last + 1". Here the list
+// just gets shorter until the next stabilization refills it. No node lies between last and last + 1, so both forms skip
+// the same nodes. The model checker runs both.
+//
+// Deviation: in a ring of fewer than r+1 nodes, the list would wrap around. It is therefore cut before the first entry
+// that does not lie strictly between the previous entry and the node itself. This never happens in a ring that
+// satisfies the invariant of [Zave], which requires r+1 principals.
 type State struct {
 	self    Ref
 	pred    Ref
@@ -31,8 +34,8 @@ type State struct {
 	extra   int // the base of the finger intervals is 2^(1+extra): see SpaceFingers
 }
 
-// NewState returns the state of a node that is alone: create() of [ToN] Fig. 6. r is the length of the successor list,
-// at least 1.
+// NewState returns the state of a node that is alone (create in [ToN] Fig. 6). r is the length of the successor list
+// and must be at least 1.
 func NewState(self Ref, r int) *State {
 	if r < 1 {
 		panic(fmt.Sprintf("ring: successor list of length %d", r))
@@ -40,10 +43,10 @@ func NewState(self Ref, r int) *State {
 	return &State{self: self, pred: self, r: r}
 }
 
-// Ideal sets the state that self has in the ideal ring of the given members: every pointer right. The members are
-// sorted clockwise from 0 and include self. The slice must not change afterwards, because the successor list may be a
-// part of it: so a million states of one program can share one slice. This is how a ring of at least r+1 nodes comes
-// into being at once, the base that the proof of [Zave] starts from.
+// Ideal sets every pointer to its correct value in the ring of the given members, which must be sorted by identifier
+// and include this node. The successor list may share memory with members, so that a million states can share one
+// slice. The caller must therefore not modify members afterward. Calling Ideal on at least r+1 nodes creates the
+// initial ring that the proof in [Zave] assumes.
 func (s *State) Ideal(members []Ref) {
 	i, ok := slices.BinarySearchFunc(members, s.self.ID, func(m Ref, id ID) int { return m.ID.Compare(id) })
 	if !ok {
@@ -60,8 +63,8 @@ func (s *State) Ideal(members []Ref) {
 	s.fingers = s.idealFingers(members, func(at int) Ref { return members[at] })
 }
 
-// IdealFingers sets the fingers that the node has after a pass of fix_fingers in the ideal ring of the given members,
-// if choose picks each finger among up to n Candidates.
+// IdealFingers sets the fingers that a fix_fingers pass would find in the ideal ring of the given members. choose picks
+// each finger from up to n Candidates.
 func (s *State) IdealFingers(members []Ref, n int, choose func(candidates []Ref) Ref) {
 	s.fingers = s.idealFingers(members, func(at int) Ref {
 		end := min(at+n, len(members))
@@ -97,10 +100,10 @@ func (s *State) idealFingers(members []Ref, choose func(at int) Ref) []Ref {
 // Self returns the node that the state belongs to.
 func (s *State) Self() Ref { return s.self }
 
-// Predecessor returns the predecessor, the node itself while it is alone.
+// Predecessor returns the predecessor, or the node itself if it is alone.
 func (s *State) Predecessor() Ref { return s.pred }
 
-// Successor returns the first of the successor list, the node itself if the list is empty.
+// Successor returns the first successor, or the node itself if the successor list is empty.
 func (s *State) Successor() Ref {
 	if len(s.succs) == 0 {
 		return s.self
@@ -108,17 +111,18 @@ func (s *State) Successor() Ref {
 	return s.succs[0]
 }
 
-// View returns what the node tells others. They may keep the view, but must not change its successor list, which is
-// that of the state. The state does not change it either: it makes a new list.
+// View returns a snapshot of the node's neighbors. The caller may keep it but must not modify its successor list, which
+// it shares with the State. The State never modifies that list in place.
 func (s *State) View() View {
 	return View{Self: s.self, Pred: s.pred, Succs: slices.Clip(s.succs)}
 }
 
-// Join makes the node a member: it takes over the list of m, the node before it, and sets its predecessor to m [Zave,
-// Join]. It reports false, and the lookup that found m has to be repeated, if the node does not lie between m and m's
-// successor.
+// Join inserts the node after the node of view m. It copies m's successor list and makes m's node its predecessor
+// [Zave, Join]. If the node does not lie between m's node and its successor, Join returns false, and the caller must
+// repeat the lookup that found m.
 //
-// A node that comes back under its old identifier may still stand at the head of m's list; then it takes the rest.
+// A node that restarts with its old identifier may still be the first entry of m's list. It then copies the rest of the
+// list.
 func (s *State) Join(m View) bool {
 	succs := m.Succs
 	if len(succs) > 0 && succs[0].ID == s.self.ID {
@@ -140,12 +144,12 @@ func (s *State) Join(m View) bool {
 	return true
 }
 
-// AdoptSuccessor makes the node of v the first successor, and lets the successor list of v follow it. v must be what
-// that node itself has just answered. The node may be the present successor, whose list is read anew [Zave,
-// StabilizeFromSuccessor], or a closer one [StabilizeFromPredecessor]; else AdoptSuccessor reports false.
+// AdoptSuccessor makes v's node the first successor, followed by v's successor list. v must be a fresh response from
+// that node. The node must be the current successor [Zave, StabilizeFromSuccessor] or a closer one
+// [StabilizeFromPredecessor]. Otherwise AdoptSuccessor returns false.
 //
-// A node that was alone also makes the last node of its new list its predecessor: it knows none that is closer before
-// it. Else it would go on to claim the whole circle until another node notifies it. The proof of [Zave] holds for any
+// A node that was alone also makes the last node in its new list its predecessor, since it knows no closer one.
+// Otherwise it would claim the whole ring until another node notified it. The proof in [Zave] holds for any
 // predecessor.
 func (s *State) AdoptSuccessor(v View) bool {
 	succ := s.Successor()
@@ -166,14 +170,15 @@ func (s *State) AdoptSuccessor(v View) bool {
 	return true
 }
 
-// Closer returns the predecessor of the node of v, which is the present successor, and whether that predecessor lies
-// between self and the successor. Then it may be the right successor, and has to be called before it is adopted.
+// Closer takes the view of the current successor, returns that successor's predecessor, and reports whether it lies
+// between this node and the successor. If so, it may be the correct successor, but the caller must contact it before
+// adopting it.
 func (s *State) Closer(v View) (Ref, bool) {
 	return v.Pred, Between(s.self.ID, v.Pred.ID, v.Self.ID)
 }
 
-// DropSuccessor removes the first successor because it is dead [Zave, StabilizeFromSuccessor]. It reports false if dead
-// is not the first successor any more.
+// DropSuccessor removes the failed first successor [Zave, StabilizeFromSuccessor]. It returns false if dead is no
+// longer the first successor.
 func (s *State) DropSuccessor(dead Ref) bool {
 	if len(s.succs) == 0 || s.succs[0] != dead && !mutantDropAny.on() {
 		return false
@@ -182,8 +187,8 @@ func (s *State) DropSuccessor(dead Ref) bool {
 	return true
 }
 
-// AdoptPredecessor makes p the predecessor if p is closer than the present one, which need not be called [Zave,
-// Rectify].
+// AdoptPredecessor makes p the predecessor if it is closer than the current one. The current predecessor need not be
+// contacted first [Zave, Rectify].
 func (s *State) AdoptPredecessor(p Ref) bool {
 	if !Between(s.pred.ID, p.ID, s.self.ID) && !mutantPredecessorAny.on() {
 		return false
@@ -192,9 +197,9 @@ func (s *State) AdoptPredecessor(p Ref) bool {
 	return true
 }
 
-// ReplacePredecessor makes p the predecessor in place of dead, which did not answer [Zave, Rectify]. It reports false
-// if dead is not the predecessor any more. p may be the node itself, which then is alone as far as it knows, but only
-// if its list is empty: with a successor left it is not alone, and must not claim the whole circle.
+// ReplacePredecessor replaces the unresponsive predecessor dead with p [Zave, Rectify]. It returns false if dead is no
+// longer the predecessor. p may be the node itself only if the successor list is empty, because a node that still has a
+// successor must not claim the whole ring.
 func (s *State) ReplacePredecessor(dead, p Ref) bool {
 	if s.pred != dead || p == dead || p.ID == s.self.ID && len(s.succs) > 0 || mutantPredecessorKept.on() {
 		return false

@@ -1,3 +1,3 @@
-// Package live has the node.Runtime of a real process: goroutines, the wall clock and the operating system's
-// randomness. Packages ring and node use none of these themselves. It knows nothing of rings.
+// Package live implements the node.Runtime of a real server with goroutines, the system clock and a randomly seeded
+// generator. Packages ring and node use none of these directly.
 package live

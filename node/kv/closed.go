@@ -9,39 +9,39 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ClosedError is an ErrConsistency: an arc has no owner at the moment, because too few members of its group take part
-// in an election. It is also an ErrKeysClosed, unless another proposer is about to become the owner.
+// ClosedError reports that a key range is unavailable: it has no owner because too few of its replicas take part in an
+// election. It matches ErrConsistency. It also matches ErrKeysClosed, unless another node is about to win the election.
 type ClosedError struct {
-	Arc    ring.Arc
-	Keep   []Member // the group that keeps the records; none if no process that was asked knows it
-	Missed []Member // the members of Keep that do not take part
-	Err    error    // why they do not
+	Arc    ring.Arc // the unavailable key range
+	Keep   []Member // the range's replica set; empty if none of the servers that were asked knows it
+	Missed []Member // the replicas in Keep that do not take part
+	Err    error    // why those replicas do not take part
 
-	// Opens is how long the arc stays closed if no member comes back. Then it gets an owner without the missed members
-	// (Config.ForgetDead). 0: the arc stays closed until enough members are back.
+	// Opens is the time until the range elects an owner without the missing replicas (see Config.ForgetDead). If it is
+	// 0, the range stays unavailable until a quorum is back.
 	Opens time.Duration
 }
 
 func (e *ClosedError) Error() string {
 	if len(e.Keep) == 0 {
-		return fmt.Sprintf("closed: nobody who was asked knows who keeps the keys of %v", e.Arc)
+		return fmt.Sprintf("no quorum: none of the servers that responded knows the replica set of key range %v", e.Arc)
 	}
 	var b strings.Builder
-	b.WriteString("closed")
+	b.WriteString("no quorum")
 	if needed := len(e.Missed) - (len(e.Keep)-1)/2; needed > 0 {
 		fmt.Fprintf(&b, " until %s back", anyOf(e.Missed, needed))
 		if e.Opens > 0 {
-			fmt.Fprintf(&b, ", or for %v", e.Opens.Round(time.Second))
+			fmt.Fprintf(&b, ", or for at most %v", e.Opens.Round(time.Second))
 		}
 	}
-	fmt.Fprintf(&b, ": too few of the %d processes that keep these keys take part", len(e.Keep))
+	fmt.Fprintf(&b, ": too few of the %d replicas of these keys are available", len(e.Keep))
 	if e.Err != nil && !errors.Is(e.Err, ErrUnreachable) { // the word "back" says already that they are unreachable
 		fmt.Fprintf(&b, "; %s", strings.ReplaceAll(e.Err.Error(), "\n", "; "))
 	}
 	return b.String()
 }
 
-// anyOf returns the subject and verb of a sentence about any needed ones of a few processes, such as "a or b is".
+// anyOf returns the subject and verb of a clause about any needed servers out of members, such as "a or b is".
 func anyOf(members []Member, needed int) string {
 	addrs := make([]string, len(members))
 	for i, m := range members {
@@ -59,10 +59,10 @@ func anyOf(members []Member, needed int) string {
 	return fmt.Sprintf("%d of %s are", needed, strings.Join(addrs, ", "))
 }
 
-// Unwrap returns ErrConsistency, and the reason.
+// Unwrap returns ErrConsistency and the cause.
 func (e *ClosedError) Unwrap() []error { return []error{ErrConsistency, e.Err} }
 
-// Is makes errors.Is(err, ErrKeysClosed) hold.
+// Is reports whether target is ErrKeysClosed and the range has really lost its quorum.
 func (e *ClosedError) Is(target error) bool {
 	return target == ErrKeysClosed && !errors.Is(e.Err, ErrSuperseded)
 }

@@ -9,61 +9,110 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Config has all settings of a Process. All processes of a ring should agree on Replicas, WriteQuorum and ReadQuorum.
+// Config holds the settings of a server. All servers of a ring should use the same Replicas, WriteQuorum and
+// ReadQuorum. Start from DefaultConfig.
 type Config struct {
-	Successors  int // length of the successor list, r in [Zave]; more than the processes that may fail at once
-	Replicas    int // N, distinct processes that keep a key
-	WriteQuorum int // W of N processes that must have a write on disk before it is acknowledged; 0: more than half of them
-	ReadQuorum  int // R of N processes that must answer a read; 0: more than half of them
+	// Successors is the length of each virtual node's successor list (r in [Zave]). It must exceed the number of
+	// servers that may fail at once.
+	Successors int
+	// Replicas is the replication factor N: the number of distinct servers that store each key.
+	Replicas int
+	// WriteQuorum is W, the number of replicas that must store a write before it is acknowledged. 0 means a majority.
+	WriteQuorum int
+	// ReadQuorum is R, the number of replicas that must respond to a read. 0 means a majority.
+	ReadQuorum int
 
-	FingerCandidates int // s in [ToN] section V-F: each finger is the node that answers soonest of so many; more than 1 + Successors cannot be found; up to 1: the first node of the finger's interval, and distances play no part
-	FingerBase       int // b: there are b-1 fingers for each digit of a distance, a power of two from 2 to ring.MaxFingerBase
+	// FingerCandidates is the number of nodes among which each finger is chosen by lowest latency (s in [ToN] section
+	// V-F). At most 1 + Successors candidates can be found. With 0 or 1, a finger is the first node of its interval,
+	// regardless of latency.
+	FingerCandidates int
+	// FingerBase is the base b of the finger table, which has b-1 fingers for each digit of a distance. It is a power
+	// of two from 2 to ring.MaxFingerBase.
+	FingerBase int
 
-	RoutingPeers int // how many other processes, if they host as many nodes as this one, lookups know by hearsay; 0: lookups go by fingers and successor lists alone
+	// RoutingPeers is the number of other servers that the gossip-fed routing table holds, assuming that each has as
+	// many virtual nodes as this one. 0 disables the table, so lookups use only fingers and successor lists.
+	RoutingPeers int
 
-	ForgetDead time.Duration // how long an arc may have no owner, because too many members of its group do not answer, before it gets one without them: records that only they have are lost, and so are writes that they acknowledge if they are alive elsewhere; 0: for ever, but for Process.Recover
+	// ForgetDead is how long a key range stays unavailable after losing its quorum before it continues with the
+	// surviving replicas. Records that only the missing replicas have are then lost, and so are writes that those
+	// replicas acknowledge if they are still running behind a partition. With 0, the range waits for a quorum or for
+	// Process.Recover.
+	ForgetDead time.Duration
 
-	Grace time.Duration // how long, at most, a member that is away keeps its place in the group, because it may come back with its copies: less if there is little to copy; 0: another process takes the place at once
+	// Grace is the longest time that a replica that is down stays in its replica set, in case it returns with its data.
+	// The wait is shorter if there is little data to copy. With 0, the replica is replaced at once.
+	Grace time.Duration
 
-	TombstoneGrace time.Duration // how long a delete is remembered at least, longer than any message is on its way; 0: for ever
+	// TombstoneGrace is the minimum time that a tombstone is kept. It must exceed the longest time that a message can
+	// be in flight. With 0, tombstones are kept forever.
+	TombstoneGrace time.Duration
 
-	MaxKeyBytes   int
-	MaxValueBytes int
+	MaxKeyBytes   int // largest key, at most LongestKey
+	MaxValueBytes int // largest value, at most LongestValue
 
-	StabilizeInterval  time.Duration // between two rounds of stabilize, per node
-	StabilizeQuiet     time.Duration // StabilizeInterval grows to this, round by round, while nothing changes; it does not if this is less
-	FixFingersInterval time.Duration // between two steps of fix_fingers, per node, while the fingers change; longer while they do not
-	RepairInterval     time.Duration // between two comparisons of an arc's members while nothing changes
-	SweepInterval      time.Duration // between two searches for records that belong to other processes; four times that while nothing is stored
-	RepairArcs         int           // how many arcs of its own a process compares with their other members at the same time
-	RepairRate         int           // bytes per second that repair, sweep and leave transfer; 0: no limit
-	SettleDelay        time.Duration // from a change of a node's arc or group to the repair that follows; a tenth of that while the group has fewer members than the ring wants
-	HealInterval       time.Duration // between two lookups of a process's own place through a remembered peer; up to 16 times that while neighbors stay the same
-	RingTimeout        time.Duration // deadline of a call that its peer answers without waiting for a third process; only a peer that misses this one is suspected
-	MinTimeout         time.Duration // how much longer than usual the first attempt of such a call waits for the answer, or four deviations if that is more; RingTimeout: there is one attempt
-	ReplicaTimeout     time.Duration // deadline of a call that reads or writes records at a member
-	HedgeDelay         time.Duration // how much longer than usual a read waits for the members that it asked before it asks another one, too, or three deviations if that is more
-	SuspectTime        time.Duration // for how long a process that did not answer is asked last
-	MaxHops            int           // calls that a lookup makes before it gives up
-	MaxAttempts        int           // how often a join, a forwarded operation or a superseded write starts over
-	BatchRecords       int           // records in a message of a transfer
-	BatchBytes         int           // bytes in a message of a transfer, give or take one record
-	MaxClockAhead      time.Duration // a process refuses versions further ahead of its clock
+	// StabilizeInterval is the time between a virtual node's stabilization rounds.
+	StabilizeInterval time.Duration
+	// StabilizeQuiet is the limit to which that interval grows while the ring does not change. A value below
+	// StabilizeInterval disables the backoff.
+	StabilizeQuiet time.Duration
+	// FixFingersInterval is the time between a virtual node's fix_fingers steps. It grows while the fingers do not
+	// change.
+	FixFingersInterval time.Duration
+	// RepairInterval is the time between comparisons of a key range's replicas while nothing changes.
+	RepairInterval time.Duration
+	// SweepInterval is the time between searches for records that belong on other servers. It is four times as long
+	// while the store is empty.
+	SweepInterval time.Duration
+	// RepairArcs is the number of key ranges that a server repairs concurrently.
+	RepairArcs int
+	// RepairRate limits the data that repair, sweep and leave transfer, in bytes per second. 0 disables the limit.
+	RepairRate int
+	// SettleDelay is the time from a change of a key range or its replica set to the repair that follows. A tenth of it
+	// applies while the range is under-replicated.
+	SettleDelay time.Duration
+	// HealInterval is the time between checks for a split ring, in which a server looks up its own position through a
+	// remembered peer. It grows up to 16 times while the neighbors do not change.
+	HealInterval time.Duration
+	// RingTimeout is the deadline of an RPC that the peer answers without calling a third server. Only a peer that
+	// misses this deadline is suspected to have failed.
+	RingTimeout time.Duration
+	// MinTimeout is how long the first attempt of such an RPC waits beyond the peer's mean round-trip time, unless four
+	// mean deviations are longer. If it equals RingTimeout, there is only one attempt.
+	MinTimeout time.Duration
+	// ReplicaTimeout is the deadline of an RPC that reads or writes records on a replica.
+	ReplicaTimeout time.Duration
+	// HedgeDelay is how long a read waits beyond the mean round-trip time before it also asks another replica, unless
+	// three mean deviations are longer.
+	HedgeDelay time.Duration
+	// SuspectTime is how long a server that failed to respond is tried only after all others.
+	SuspectTime time.Duration
+	// MaxHops is the number of RPCs after which a lookup gives up.
+	MaxHops int
+	// MaxAttempts limits the retries of a join, a forwarded operation or a superseded write.
+	MaxAttempts int
+	// BatchRecords is the maximum number of records in one message of a bulk transfer.
+	BatchRecords int
+	// BatchBytes is the size of such a message. The last record may exceed it.
+	BatchBytes int
+	// MaxClockAhead is the tolerated clock skew. A server rejects versions that are further ahead of its clock.
+	MaxClockAhead time.Duration
 
-	PinTime       time.Duration // Deprecated: it does nothing
-	ServeMinority bool          // Deprecated: it does nothing; the members of a key's group decide who may write
-	CatchUp       int           // Deprecated: it does nothing; a process that joins copies its share while others serve it
+	PinTime       time.Duration // Deprecated: ignored
+	ServeMinority bool          // Deprecated: ignored, because a majority of a key's replicas decides who may write
+	CatchUp       int           // Deprecated: ignored, because the previous owners keep serving while a joining server copies its data
 }
 
 const (
-	// LongestKey bounds Config.MaxKeyBytes: a process refuses messages of other processes about longer keys.
+	// LongestKey is the upper bound of Config.MaxKeyBytes. A server rejects messages from its peers that contain longer
+	// keys.
 	LongestKey = 64 << 10
-	// LongestValue bounds Config.MaxValueBytes: a client takes messages of at most twice that. Package rpc/chunk stores
-	// larger values in blocks.
+	// LongestValue is the upper bound of Config.MaxValueBytes. A client accepts messages of at most twice this size.
+	// Package rpc/chunk stores larger values in blocks.
 	LongestValue = 32 << 20
 )
 
-// DefaultConfig returns the settings of a production node.
+// DefaultConfig returns the settings for a production server.
 func DefaultConfig() Config {
 	return Config{
 		Successors: 16, Replicas: 3, FingerCandidates: 16, FingerBase: 2, RoutingPeers: 4096, TombstoneGrace: time.Hour,
@@ -77,13 +126,13 @@ func DefaultConfig() Config {
 	}
 }
 
-// Quorums returns W and R: as configured, or more than half of N.
+// Quorums returns the effective W and R: the configured values, or a majority of N where they are 0.
 func (c *Config) Quorums() (write, read int) {
 	most := c.Replicas/2 + 1
 	return cmp.Or(c.WriteQuorum, most), cmp.Or(c.ReadQuorum, most)
 }
 
-// Validate returns an error that names all settings that are wrong, nil if none is.
+// Validate returns an error that lists every invalid setting, or nil if all are valid.
 func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -94,7 +143,7 @@ func (c Config) Validate() error {
 		bad("replicas: %d, want at least 1", c.Replicas)
 	}
 	if c.Successors < c.Replicas-1 {
-		bad("successors: %d, want at least replicas - 1 = %d, or the copies of a key cannot be found", c.Successors, c.Replicas-1)
+		bad("successors: %d, want at least replicas - 1 = %d, because replicas are chosen from the successor list", c.Successors, c.Replicas-1)
 	}
 	if c.WriteQuorum < 0 || c.WriteQuorum > c.Replicas {
 		bad("write-quorum: %d, want 1 to replicas = %d", c.WriteQuorum, c.Replicas)

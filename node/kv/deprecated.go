@@ -4,16 +4,16 @@ import (
 	"time"
 )
 
-// Contact is a time during which a process was in contact with its cluster. Nothing depends on it: a process may be
-// away for any time, and is brought up to date when it is back.
+// Contact is a period during which a server was in contact with its cluster. It has no effect: a server may be down for
+// any length of time, and is brought up to date when it returns.
 type Contact struct {
 	Since time.Time
 	Until time.Time
 	Lasts bool
 }
 
-// By returns the contact of another process by the clock of this one. theirs and ours are what the two clocks show at
-// the same moment.
+// By converts another server's Contact to the local clock. theirs and ours are the readings of the two clocks at the
+// same moment.
 func (c Contact) By(theirs, ours time.Time) Contact {
 	if c.Until.IsZero() {
 		return c
@@ -22,11 +22,11 @@ func (c Contact) By(theirs, ours time.Time) Contact {
 	return Contact{c.Since.Add(ahead), c.Until.Add(ahead), c.Lasts}
 }
 
-// Misses returns 0: no process misses a write for good.
+// Misses always returns 0, because repair delivers every write that a server has missed.
 func (c Contact) Misses(Contact) time.Duration { return 0 }
 
-// Standing is how many processes of its cluster a process takes to be alive. Nothing depends on it: whether a key can
-// be written is decided by a majority of the members that keep it.
+// Standing counts the servers that a server considers alive and dead. It has no effect: a key is writable whenever a
+// majority of its replicas is available.
 type Standing struct {
 	Alive    int
 	Dead     int

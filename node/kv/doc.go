@@ -1,7 +1,11 @@
-// Package kv has the words of the key-value store: records and their versions, operations and results, errors, ballots
-// and promises, the settings, and what a process needs from outside (Peers, Runtime, Store, Events). Package node has
-// those that programs use under the same names.
+// Package kv defines the types that all parts of the key-value store share: records and versions, operations and
+// results, errors, ballots and promises, settings, and the interfaces that a server depends on ([Peers], [Runtime],
+// [Store] and [Events]). Package node re-exports most of them under the same names.
 //
-// It has no state, takes no locks and makes no calls. Begin with Op and Record. Ballot, Member and Promise say who owns
-// a part of the ring, and who keeps its records.
+// The package has no state, takes no locks and makes no RPCs. Start with [Op] and [Record]. [Ballot], [Member] and
+// [Promise] describe which node owns a key range and which servers replicate it.
+//
+// In identifiers, a Process is a server, a Node is one of its virtual nodes, a Member is a replica, a Group is a
+// replica set, an Arc is a key range, and a Place is a position on the ring. Package ring lists the papers that are
+// cited as [Zave] and [ToN].
 package kv

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// CheckCondition returns an error unless the latest record of the key meets the condition of the operation.
+// CheckCondition returns a ConditionError unless latest, the key's current record, satisfies the operation's condition.
 func (o *Op) CheckCondition(latest *Record) error {
 	found := latest.Exists()
 	switch {
@@ -20,7 +20,8 @@ func (o *Op) CheckCondition(latest *Record) error {
 	return nil
 }
 
-// Combine returns the value that the operation leaves if latest is the record of its key, and Result.Number.
+// Combine returns the value that results from applying the operation to the record latest, and the Result.Number to
+// report.
 func (o *Op) Combine(latest *Record) (value []byte, number int64, err error) {
 	switch {
 	case latest.Manifest && o.Kind.Builds():
@@ -62,12 +63,12 @@ func (o *Op) add(latest *Record) (int64, error) {
 	return n + o.Add, nil
 }
 
-// Unmet returns the error of an operation whose condition the latest record of its key does not meet.
+// Unmet returns the ConditionError for an operation whose condition fails against latest, the key's current record.
 func Unmet(c Conflict, latest *Record) error {
 	return &ConditionError{Conflict: c, Found: latest.Exists(), Version: latest.Version}
 }
 
-// Show fills in the result of a read from the newest record; bare leaves out the value.
+// Show fills in the result of a read from the key's newest record. If bare is set, it omits the value.
 func (r *Result) Show(now time.Time, newest *Record, bare bool) {
 	r.Version, r.Expires = newest.Version, newest.Expires
 	if r.Found = newest.Exists(); !r.Found {

@@ -7,91 +7,93 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Callers can test for these errors with errors.Is. Package rpc carries those that a call can end with over the wire.
+// Test for these errors with errors.Is. Package rpc preserves that across the network for every error that an RPC can
+// return.
 var (
-	// ErrNotReady: this process is not a member of a ring: it has not joined yet, or has left. Try another process, or
-	// try again later. Nothing was applied.
-	ErrNotReady = errors.New("not ready: this process has not joined the ring yet or is leaving it")
-	// ErrUnreachable: the peer did not answer: it refused or reset the connection, or was too late. Whether it acted on
-	// the call is unknown.
+	// ErrNotReady means that the server has not joined a ring yet, or has left it. Nothing was applied. Try another
+	// server, or retry later.
+	ErrNotReady = errors.New("not ready: the server has not joined the ring yet or is leaving it")
+	// ErrUnreachable means that the peer refused or reset the connection, or did not respond in time. It may or may not
+	// have executed the RPC.
 	ErrUnreachable = errors.New("unreachable")
-	// ErrNotSent comes with errors of calls of which the peer has certainly seen nothing: they may be repeated, there or
-	// elsewhere.
+	// ErrNotSent accompanies the error of an RPC that definitely did not reach the peer. The RPC is safe to retry on
+	// any server.
 	ErrNotSent = errors.New("not sent")
-	// ErrNoNode: the process answered, but does not host the node that the call was for: another process has started at
-	// its address. Treat the node as dead.
-	ErrNoNode = errors.New("no such node in this process")
-	// ErrNotOwner: the node that was asked does not own the key; see NotOwnerError. Nothing was applied.
+	// ErrNoNode means that the server does not host the virtual node that the RPC addressed, because a different server
+	// now runs at that address. Treat the node as failed.
+	ErrNoNode = errors.New("no such virtual node on this server")
+	// ErrNotOwner means that the node does not own the key; see NotOwnerError. Nothing was applied.
 	ErrNotOwner = errors.New("not the owner of the key")
-	// ErrSuperseded: the ballot of the owner that was asked is outdated: a newer one was promised for the key, or the
-	// arc; see SupersededError. Nothing was applied. Try again: by then another node is found to be the owner, or the
-	// same one has been elected again.
-	ErrSuperseded = errors.New("another node has claimed the key since")
-	// ErrNotFilled: a member does not have the records of the owner that calls it. The owner has to send them first.
-	// Nothing was applied.
-	ErrNotFilled = errors.New("the records of the owner are not here yet")
-	// ErrAnother: the process at this address is not the member that the call was for: it is another process, or the
-	// same one after it has lost records or promises. Nothing was applied.
-	ErrAnother = errors.New("another member is at this address")
-	// ErrNoRoute: no live path to the owner was found before the hop limit or the deadline. Nothing was applied. Try
-	// again later.
+	// ErrSuperseded means that the owner's ballot is outdated because a newer one has been promised for the key range;
+	// see SupersededError. Nothing was applied. Retry once the election has finished.
+	ErrSuperseded = errors.New("ownership of the key is changing")
+	// ErrNotFilled means that a replica has not yet received the data of the owner that calls it. The owner must send
+	// that data first. Nothing was applied.
+	ErrNotFilled = errors.New("replica has not caught up with the owner yet")
+	// ErrAnother means that the server at this address is not the replica that the RPC addressed. It is a different
+	// server, or the same one after losing records or promises. Nothing was applied.
+	ErrAnother = errors.New("a different replica is at this address")
+	// ErrNoRoute means that the lookup did not reach the key's owner within the hop limit or the deadline. Nothing was
+	// applied. Retry later.
 	ErrNoRoute = errors.New("no route to the owner of the key")
-	// ErrTaken: another process with the identity of this one is in the ring; see TakenError. This one cannot join
-	// before the other is gone.
-	ErrTaken = errors.New("another process has this identity")
-	// ErrWrongCluster: the process that was called belongs to another cluster. Nothing was applied. An operator has
-	// pointed a process at the wrong address; repeating the call does not help.
+	// ErrTaken means that the ring already contains a server with this server's identity; see TakenError. This server
+	// cannot join until the other one has stopped.
+	ErrTaken = errors.New("another server has the same identity")
+	// ErrWrongCluster means that the peer belongs to a different cluster, usually because an address is misconfigured.
+	// Nothing was applied, and retrying does not help.
 	ErrWrongCluster = errors.New("wrong cluster")
-	// ErrEncryption: one of two processes speaks plaintext, and the other does not. No call gets through until an
-	// operator has started one of them with other settings.
+	// ErrEncryption means that one server uses TLS and the other plaintext. No RPC succeeds until one of them is
+	// restarted with matching settings.
 	ErrEncryption = errors.New("one side is encrypted, the other is not")
-	// ErrRingExists: a process that waits to start a ring together with others has found that one of them belongs to a
-	// ring already. Join that ring instead.
+	// ErrRingExists means that a server that waits to bootstrap a ring has found a peer that already belongs to one.
+	// Join that ring instead.
 	ErrRingExists = errors.New("a ring exists already")
-	// ErrConsistency: fewer members answered than the level asks for. A read may be repeated at will. For a write see
-	// ErrUnknown.
-	ErrConsistency = errors.New("too few copies answered")
-	// ErrKeysClosed is an ErrConsistency: a majority of the members that keep the key has been away for longer than an
-	// election takes; see ClosedError. Nothing was applied. Repeating the operation does not help before one of them is
-	// back.
-	ErrKeysClosed = errors.New("closed")
-	// ErrMinority: returned only by processes of earlier versions, when they have heard that most of the cluster is
-	// dead. Nothing was applied.
+	// ErrConsistency means that fewer replicas responded than the consistency level requires. A read is safe to retry.
+	// A write may have been applied if the error also matches ErrUnknown.
+	ErrConsistency = errors.New("too few replicas responded")
+	// ErrKeysClosed means that the key is unavailable because a majority of its replicas has been down for longer than
+	// an election takes; see ClosedError. The error also matches ErrConsistency. Nothing was applied, and retrying does
+	// not help until a quorum is back.
+	ErrKeysClosed = errors.New("no quorum")
+	// ErrMinority is returned only by servers of earlier releases, when gossip reports most of the cluster as failed.
+	// Nothing was applied.
 	ErrMinority = errors.New("in the minority of the cluster")
-	// ErrUnknown: the write was sent to members, but too few of them have confirmed it; it may or may not take effect.
-	// Repeating it with the same request id is safe.
+	// ErrUnknown means that a write was sent to replicas, but too few acknowledged it. The write may or may not take
+	// effect. Retrying it with the same request ID is safe.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrForgotten comes with ErrUnknown: the request was repeated so late that no process remembers what became of it,
-	// and repeating it again does not tell. Read the key.
-	ErrForgotten = errors.New("nobody remembers whether this request took effect before")
-	// ErrCondition: the key does not meet the condition of the operation; see ConditionError. Nothing was applied. Read
-	// the key and decide anew.
+	// ErrForgotten accompanies ErrUnknown when a retry comes so late that no server remembers the outcome of the
+	// request. Further retries do not help. Read the key instead.
+	ErrForgotten = errors.New("no server remembers whether an earlier attempt of this request was applied")
+	// ErrCondition means that the key does not satisfy the operation's condition; see ConditionError. Nothing was
+	// applied. Read the key and decide again.
 	ErrCondition = errors.New("condition not met")
-	// ErrApart: this ring cannot change several keys together, or not before all its processes have this version. Nothing
-	// was applied. Change them one by one, if that will do.
-	ErrApart = errors.New("several keys cannot change together in this ring")
-	// ErrInvalid: the request breaks a limit (key or value size) or makes no sense. Nothing was applied; repeating it
-	// will not help.
+	// ErrApart means that the ring does not support multi-key transactions, because it places keys by SHA-256 or
+	// because some of its servers run an earlier release. Nothing was applied. Write the keys one at a time if
+	// atomicity is not required.
+	ErrApart = errors.New("this ring does not support multi-key transactions")
+	// ErrInvalid means that the request is malformed or exceeds a limit, such as the key or value size. Nothing was
+	// applied, and retrying does not help.
 	ErrInvalid = errors.New("invalid request")
-	// ErrTooManyWatches: the client or the process has as many open watches as it may have. End some, or try again
-	// later.
+	// ErrTooManyWatches means that the client or the server has reached its limit of open watches. Cancel some watches,
+	// or retry later.
 	ErrTooManyWatches = errors.New("too many watches")
-	// ErrClockSkew: a version lies too far in the future, because the clock of the process that gave it runs ahead, or
-	// that process gives none, because it knows that its clock is wrong. Nothing was applied there.
+	// ErrClockSkew means that a version is too far in the future because the server that assigned it has a fast clock,
+	// or that a server refuses to assign versions because it knows that its clock is wrong. The server that returns
+	// this error has applied nothing.
 	ErrClockSkew = errors.New("clocks too far apart")
-	// ErrStoreFull: the disk or the memory of a member has no room. Reads and deletes still work; writes do again as
-	// soon as there is room, with a new request id: what was refused under one stays refused.
+	// ErrStoreFull means that a replica is out of disk space or memory. Reads and deletes still work. Writes succeed
+	// again once there is space, but need a new request ID: a request that was rejected stays rejected.
 	ErrStoreFull = errors.New("no space left in the store")
-	// ErrCorrupt: a stored record fails its checksum. It is never served; repair replaces it with the copy of another
-	// member.
+	// ErrCorrupt means that a stored record fails its checksum. The record is never served, and repair replaces it from
+	// another replica.
 	ErrCorrupt = errors.New("stored record is corrupt")
-	// ErrStale was for processes that had been away for too long. Nothing returns it.
-	ErrStale = errors.New("out of touch for too long")
-	// ErrStore: the store failed for another reason, which the text says.
+	// ErrStale is never returned. Earlier releases used it for a server that had been down for too long.
+	ErrStale = errors.New("server was disconnected for too long")
+	// ErrStore means that the store failed for another reason, which the error text gives.
 	ErrStore = errors.New("store")
 )
 
-// NotOwnerError is an ErrNotOwner that names the node to ask instead, as far as the node that answered knows it.
+// NotOwnerError is an ErrNotOwner that names the node to ask instead, if the responding node knows it.
 type NotOwnerError struct {
 	Hint ring.Ref // zero if unknown
 }
@@ -103,56 +105,56 @@ func (e *NotOwnerError) Error() string {
 	return fmt.Sprintf("%v: ask %v", ErrNotOwner, e.Hint)
 }
 
-// Is makes errors.Is(err, ErrNotOwner) hold.
+// Is reports whether target is ErrNotOwner.
 func (e *NotOwnerError) Is(target error) bool { return target == ErrNotOwner }
 
-// TakenError is an ErrTaken with the address of the other process.
+// TakenError is an ErrTaken that carries the address of the other server.
 type TakenError struct{ Addr string }
 
 func (e *TakenError) Error() string {
-	return fmt.Sprintf("%v: the one at %s; was the data directory copied? Stop one of the two, or begin with an empty directory", ErrTaken, e.Addr)
+	return fmt.Sprintf("%v: it runs at %s; was the data directory copied? Stop one of the two servers, or start this one with an empty directory", ErrTaken, e.Addr)
 }
 
-// Is makes errors.Is(err, ErrTaken) hold.
+// Is reports whether target is ErrTaken.
 func (e *TakenError) Is(target error) bool { return target == ErrTaken }
 
-// SupersededError is an ErrSuperseded with the newer ballot.
+// SupersededError is an ErrSuperseded that carries the newer ballot.
 type SupersededError struct {
-	Epoch uint64  // of the newer ballot; 0: the node that was asked is about to be elected again itself
-	Owner ring.ID // the node of the newer ballot
+	Epoch uint64  // the newer ballot's epoch; 0 if the node that was asked is about to be re-elected
+	Owner ring.ID // the newer ballot's node
 }
 
 func (e *SupersededError) Error() string {
 	if e.Epoch == 0 {
-		return fmt.Sprintf("%v, or is about to", ErrSuperseded)
+		return fmt.Sprintf("%v: an election is in progress", ErrSuperseded)
 	}
-	return fmt.Sprintf("%v: %v", ErrSuperseded, Ballot{e.Epoch, e.Owner})
+	return fmt.Sprintf("%v: superseded by ballot %v", ErrSuperseded, Ballot{e.Epoch, e.Owner})
 }
 
-// Is makes errors.Is(err, ErrSuperseded) hold.
+// Is reports whether target is ErrSuperseded.
 func (e *SupersededError) Is(target error) bool { return target == ErrSuperseded }
 
-// Conflict is why a conditional operation was not carried out.
+// Conflict is the reason why a conditional operation was rejected.
 type Conflict uint8
 
-// The conflicts.
+// The reasons why a conditional operation can be rejected.
 const (
-	Exists    Conflict = iota + 1 // the key has a value, and should have none
-	Missing                       // the key has no value, and should have one
-	Changed                       // the value has another version
-	NotNumber                     // the value is no decimal integer of 64 bits
-	Overflow                      // the sum does not fit into 64 bits
-	Earlier                       // the condition did not hold when the request came for the first time
-	Chunked                       // the value is kept in blocks, and this operation needs all of it
-	WrongForm                     // the value is not plain, and this operation needs a plain one
+	Exists    Conflict = iota + 1 // the key exists, but must not
+	Missing                       // the key does not exist, but must
+	Changed                       // the key has a different version
+	NotNumber                     // the value is not a 64-bit decimal integer
+	Overflow                      // the sum overflows a 64-bit integer
+	Earlier                       // the condition failed on the first attempt of this request
+	Chunked                       // the value is stored in blocks, and the operation needs the whole value
+	WrongForm                     // the value is a collection, and the operation needs a plain value
 )
 
-// ConditionError is an ErrCondition that says what the key has instead. When it is returned, as many members as a read
-// asks have that version.
+// ConditionError is an ErrCondition that describes the key's actual state. By the time it is returned, a read quorum
+// has stored that version.
 type ConditionError struct {
 	Conflict Conflict
-	Found    bool    // the key has a value
-	Version  Version // of the value, or of the delete; zero if the key was never written
+	Found    bool    // the key exists
+	Version  Version // version of the value or tombstone; zero if the key was never written
 }
 
 func (e *ConditionError) Error() string {
@@ -164,37 +166,36 @@ func (e *ConditionError) Error() string {
 	case Changed:
 		return fmt.Sprintf("%v: the key has version %v", ErrCondition, e.Version)
 	case NotNumber:
-		return fmt.Sprintf("%v: the value, version %v, is no integer of 64 bits", ErrCondition, e.Version)
+		return fmt.Sprintf("%v: the value, version %v, is not a 64-bit integer", ErrCondition, e.Version)
 	case Overflow:
-		return fmt.Sprintf("%v: the sum does not fit into 64 bits; the value has version %v", ErrCondition, e.Version)
+		return fmt.Sprintf("%v: the sum overflows a 64-bit integer; the value has version %v", ErrCondition, e.Version)
 	case Chunked:
-		return fmt.Sprintf("%v: the value, version %v, is a large one that is kept in blocks", ErrCondition, e.Version)
+		return fmt.Sprintf("%v: the value, version %v, is a large value that is stored in blocks", ErrCondition, e.Version)
 	case WrongForm:
 		return fmt.Sprintf("%v: the value, version %v, is a collection", ErrCondition, e.Version)
 	}
-	return fmt.Sprintf("%v when the request came first; the key has version %v now", ErrCondition, e.Version)
+	return fmt.Sprintf("%v on the first attempt of this request; the key now has version %v", ErrCondition, e.Version)
 }
 
-// Is makes errors.Is(err, ErrCondition) hold.
+// Is reports whether target is ErrCondition.
 func (e *ConditionError) Is(target error) bool { return target == ErrCondition }
 
-// Dead reports whether the error of a call means that the caller should treat the node as dead. A node that answers
-// that too few others have answered it is alive.
+// Dead reports whether an RPC error means that the caller should treat the node as failed. A node that reports a
+// missing quorum is alive.
 func Dead(err error) bool {
 	return (errors.Is(err, ErrUnreachable) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrNotReady)) && !errors.Is(err, ErrConsistency)
 }
 
-// NotBegun reports whether the error of a call that carries an operation says for certain that the process that was
-// called has not begun to carry it out.
+// NotBegun reports whether an RPC error guarantees that the peer did not start to execute the operation.
 func NotBegun(err error) bool {
 	return errors.Is(err, ErrNotSent) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrNotReady)
 }
 
-// ErrSilent is an ErrNoRoute: the owner of the key answers no process, and has not been replaced yet. Nothing was
-// applied. Repeating the operation does not help before some seconds have passed.
-var ErrSilent = fmt.Errorf("%w: it is silent", ErrNoRoute)
+// ErrSilent is an ErrNoRoute that means that the key's owner does not respond and has not been replaced yet. Nothing
+// was applied. Wait a few seconds before retrying.
+var ErrSilent = fmt.Errorf("%w: the owner is not responding", ErrNoRoute)
 
-// Refusal reports whether the error of a call means that the member has stored none of the records that it was sent.
+// Refusal reports whether an RPC error guarantees that the replica stored none of the records that it was sent.
 func Refusal(err error) bool {
 	for _, e := range []error{ErrClockSkew, ErrSuperseded, ErrNotFilled, ErrAnother, ErrStoreFull, ErrNotReady} {
 		if errors.Is(err, e) {

@@ -6,70 +6,70 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Events are the facts that a Process reports. Every field may be nil. The functions are called on the process's own
-// tasks and must return soon; they must not call the process.
+// Events holds the callbacks through which a server reports what happens to it, for logs and metrics. Any field may be
+// nil. The callbacks run on the server's own tasks, so they must return quickly and must not call the server.
 type Events struct {
-	// Greeted: a process that looks for its ring, or for lost members of it, has asked other processes who they are.
+	// Greeted is called with the responses after the server has probed peers in search of its ring or of lost servers.
 	Greeted func(answers []Greeting)
-	// Gathering: of the processes that are expected to start a ring together, known have found one another.
+	// Gathering reports bootstrap progress: known of the expected servers have discovered each other.
 	Gathering func(known, expect int)
-	// RingExists: one of these processes belongs to a ring already, as the error says. This process joins that ring.
+	// RingExists is called when bootstrap finds a peer that already belongs to a ring. The server joins that ring.
 	RingExists func(err error)
-	// Alone: the process starts without other processes: a new ring, or again the one that it was a member of before.
+	// Alone is called when the server starts without peers. again is true if it resumes the ring that it belonged to
+	// before, and false if it creates a new one.
 	Alone func(cluster ClusterID, again bool)
-	// OtherQuorums: a member of the ring that the process joins has other quorums. The ring guarantees only what the
-	// weaker quorums do. While an operator changes them process by process, that is expected.
+	// OtherQuorums is called when the server joins a ring in which a peer has different quorum settings. The ring then
+	// gives only the guarantees of the weaker settings. This is expected during a rolling change of the settings.
 	OtherQuorums func(member Hello)
-	// Outside: the process is not a member of a ring yet, for the reason that the error gives. It has asked at the
-	// addresses tried, and goes on trying.
+	// Outside is called when an attempt to join through the addresses in tried has failed with err. The server keeps
+	// trying.
 	Outside func(tried []string, err error)
-	// WrongCluster: a seed address of the ring leads to a process of another cluster.
+	// WrongCluster is called when a seed address leads to a server of a different cluster.
 	WrongCluster func(err error)
-	// Joined: a node has its place in the ring and serves its arc.
+	// Joined is called when a virtual node has joined the ring and serves its key range.
 	Joined func(n ring.Ref)
-	// NeighborsChanged: the arc of a node, or the group that the ring wants for it, changed.
+	// NeighborsChanged is called when a virtual node's key range or desired replica set has changed.
 	NeighborsChanged func(old, new ring.View)
-	// PeerFailed: a call about the ring to a node failed, and the process treats the node as dead.
+	// PeerFailed is called when a ring maintenance RPC has failed and the server treats the peer as failed.
 	PeerFailed func(peer ring.Ref, err error)
-	// Closed: a part of node n's arc has no owner, because too few members of its group take part in an election. That
-	// is reported again and again as long as it is so.
+	// Closed is called repeatedly while part of node n's key range is unavailable because its election has no quorum.
 	Closed func(n ring.Ref, why *ClosedError)
-	// Opened: a node owns all of its arc, took after its first attempt to become the owner.
+	// Opened is called when node n has become the owner of its whole key range. took is the time since its first
+	// attempt.
 	Opened func(n ring.Ref, arc ring.Arc, took time.Duration)
-	// Relieved: the process has handed its ranges to other processes, because its store serves worse than theirs, for
-	// the reason why. nil: its store is well again, and it takes its ranges back.
+	// Relieved is called when the server has handed its key ranges to other servers because its store is full or slow,
+	// as why explains. It is called with nil when the store has recovered and the server takes the ranges back.
 	Relieved func(why error)
-	// Held: the arc of a node is settled but for a member that is away. That member keeps its place in the group for
-	// left, because it may come back with its copies.
+	// Held is called when all replicas of a key range are in sync except for one that is down. That replica is replaced
+	// after left, unless it returns first.
 	Held func(n ring.Ref, arc ring.Arc, left time.Duration)
-	// Settled: after a change of a node's arc or group, all members have the same records again.
+	// Settled is called when all replicas are in sync again after a change of a node's key range or replica set.
 	Settled func(n ring.Ref, arc ring.Arc, group []ring.Ref, took time.Duration)
-	// Reconciled: the comparison of an arc with another member has ended: how many records were sent and received, and
-	// the error that ended it, if any.
+	// Reconciled is called when the repair of a key range against one peer has ended, with the numbers of records sent
+	// and received and the error, if any.
 	Reconciled func(n ring.Ref, peer ring.Ref, sent, received int, err error)
-	// Moved: a batch of records was sent to a peer or received from it, because a comparison found that one side lacked
-	// them.
+	// Moved is called for each batch of records that repair has sent to a peer or received from it.
 	Moved func(peer ring.Ref, sent, received, bytes int)
-	// Dropped: the process has removed records that belong to other processes, which have confirmed that they have
-	// them.
+	// Dropped is called when the server has removed records that it no longer replicates, after their replicas have
+	// confirmed that they store them.
 	Dropped func(arc ring.Arc, records int)
-	// Expired: the time of so many records was over, and the process has made tombstones of them.
+	// Expired is called with the number of expired records that the server has turned into tombstones.
 	Expired func(records int)
-	// Gone: a key that this process owns was deleted, or its time is over. It is called only while GoneMatters, which is
-	// set with it, reports that somebody wants to know. When the owner changes at that moment, Gone may be called twice,
-	// or not at all.
+	// Gone is called when a key that the server owns is deleted or expires. It is called only while GoneMatters returns
+	// true, so the two must be set together. If the owner changes at that moment, Gone may be called twice or not at
+	// all.
 	Gone        func(key []byte, expired bool)
 	GoneMatters func() bool
-	// Orphaned: the time of a key that this process owns is over, and its value had pages of this name: see Record.Pages.
+	// Orphaned is called when a paged collection that the server owns has expired. pages identifies the pages that are
+	// left to delete; see Record.Pages.
 	Orphaned func(key []byte, pages uint64)
-	// Collected: all members of a node's group have forgotten so many deletes.
+	// Collected is called with the number of tombstones that all of a node's replicas have purged.
 	Collected func(n ring.Ref, tombstones int)
-	// Violation: the state of a node failed a cheap check (ring.State.Check). That is a bug, or the work of a hostile
-	// peer.
+	// Violation is called when a node's state fails ring.State.Check. The cause is a bug or a hostile peer.
 	Violation func(n ring.Ref, err error)
-	// ClockAhead: the process refused a version from a peer, because it lies so far ahead of its own clock.
+	// ClockAhead is called when the server has rejected a peer's version for being too far ahead of the local clock.
 	ClockAhead func(ahead time.Duration)
-	// Notes, if not nil, gets a note of each answer and each version: see there.
+	// Notes receives a trace of responses and assigned versions for consistency checking. It may be nil.
 	Notes *Notes
 
 	// CatchingUp, Suspended, Stale and Standing are never called.
@@ -81,5 +81,5 @@ type Events struct {
 	Standing   func(s Standing)
 }
 
-// TellsGone reports whether Gone is to be called.
+// TellsGone reports whether Gone should be called at the moment.
 func (e *Events) TellsGone() bool { return e.Gone != nil && e.GoneMatters() }

@@ -8,24 +8,24 @@ import (
 // A record that expires is a tombstone from then on, with the same version: reads and conditions on every member treat
 // it as one. Each process takes the value out of its store later, on its own. See docs/decisions/0011-expiry.md.
 
-// Forever is the TTL of a value that does not expire, for operations that would else keep the expiry of the old value.
+// Forever is the TTL that clears a key's expiry, for operations that would otherwise keep it.
 const Forever time.Duration = -1
 
-// MaxTTL is the longest TTL but Forever.
+// MaxTTL is the longest finite TTL.
 const MaxTTL = 100 * 365 * 24 * time.Hour
 
-// Expiring reports whether the operation says when its value expires.
+// Expiring reports whether the operation sets TTL or Expires.
 func (o *Op) Expiring() bool { return o.TTL != 0 || o.Expires != 0 }
 
-// KeepsExpiry reports whether the value that the operation writes expires when the old one would have. A large value
-// never expires: it has nothing to do with the old one, though its manifest is put by version.
+// KeepsExpiry reports whether the new value inherits the old value's expiry. A large value never expires, even though
+// its manifest is written with IfVersion.
 func (o *Op) KeepsExpiry() bool {
 	return !o.Expiring() && o.Kind != OpManifest && (o.Kind > OpDelete || o.If == IfVersion)
 }
 
-// Expiry returns when the value that the operation writes with version v expires, 0 for never. It is not for operations
-// that keep the old expiry. The result depends on the operation and the version alone, so a repeated request gets the
-// same one.
+// Expiry returns when the value that the operation writes with version v expires, in Unix milliseconds, or 0 for never.
+// It does not apply if KeepsExpiry is true. The result depends only on the operation and the version, so a retry gets
+// the same expiry.
 func (o *Op) Expiry(v Version) int64 {
 	if o.TTL > 0 {
 		return v.Millis() + int64((o.TTL+time.Millisecond-1)/time.Millisecond)
@@ -33,17 +33,17 @@ func (o *Op) Expiry(v Version) int64 {
 	return o.Expires
 }
 
-// CheckExpiry checks TTL and Expires of the operation. The error wraps ErrInvalid.
+// CheckExpiry validates the operation's TTL and Expires. The error wraps ErrInvalid.
 func (o *Op) CheckExpiry(now time.Time) error {
 	switch {
 	case o.Kind == OpTouch && !o.Expiring():
-		return fmt.Errorf("%w: a touch without a TTL", ErrInvalid)
+		return fmt.Errorf("%w: touch requires a TTL", ErrInvalid)
 	case !o.Expiring():
 		return nil
 	case o.Reads() || o.Kind == OpDelete || o.Kind == OpManifest:
-		return fmt.Errorf("%w: a %v with a TTL", ErrInvalid, o.Kind)
+		return fmt.Errorf("%w: %v does not accept a TTL", ErrInvalid, o.Kind)
 	case o.TTL != 0 && o.Expires != 0:
-		return fmt.Errorf("%w: a TTL and a time to expire", ErrInvalid)
+		return fmt.Errorf("%w: set either a TTL or an expiry time, not both", ErrInvalid)
 	case o.TTL < Forever || o.Expires < 0:
 		return fmt.Errorf("%w: a TTL of %v, want more than 0", ErrInvalid, o.TTL)
 	case o.TTL > 0 && o.TTL < time.Millisecond:
@@ -51,7 +51,7 @@ func (o *Op) CheckExpiry(now time.Time) error {
 	case o.TTL > MaxTTL:
 		return fmt.Errorf("%w: a TTL of %v, want at most %v", ErrInvalid, o.TTL, MaxTTL)
 	case o.Expires > now.Add(MaxTTL).UnixMilli():
-		return fmt.Errorf("%w: expires at %d, more than %v ahead", ErrInvalid, o.Expires, MaxTTL)
+		return fmt.Errorf("%w: expiry time %d is more than %v in the future", ErrInvalid, o.Expires, MaxTTL)
 	}
 	return nil
 }

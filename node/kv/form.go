@@ -6,23 +6,23 @@ import (
 	"fmt"
 )
 
-// Form says what the bytes of a value stand for. Increment, append and prepend work on plain values only.
+// Form is the data type of a value. Increment, append and prepend work only on plain values.
 type Form uint8
 
-// The forms. The clients that write a form know how it is encoded; the ring looks at no more of it than Paged says.
+// The data types. Clients define how each type is encoded. The ring reads only the header that Paged describes.
 const (
-	Plain     Form = iota // bytes
-	Hash                  // fields with values
-	List                  // elements in their order
-	Set                   // elements
-	SortedSet             // elements with scores
+	Plain     Form = iota // a byte string
+	Hash                  // a map from fields to values
+	List                  // a sequence of elements
+	Set                   // a set of elements
+	SortedSet             // a set of elements with scores
 )
 
 func (f Form) String() string {
 	return [...]string{"plain", "hash", "list", "set", "sorted set", "invalid"}[min(f, SortedSet+1)]
 }
 
-// ParseForm reads what Form.String writes.
+// ParseForm parses the output of Form.String.
 func ParseForm(s string) (Form, error) {
 	for f := Plain; f <= SortedSet; f++ {
 		if f.String() == s {
@@ -32,14 +32,14 @@ func ParseForm(s string) (Form, error) {
 	return 0, fmt.Errorf("form %q: want plain, hash, list, set or sorted set", s)
 }
 
-// Paged is the first byte of a collection that has pages under other keys. Behind it come the PagedID bytes that name
-// the pages. Whoever takes its place has to delete them, and learns of it by Result.Replaced.
+// Paged is the first byte of a collection whose pages are stored under other keys. The next PagedID bytes identify
+// those pages. A client that overwrites such a value receives it in Result.Replaced and must delete the pages.
 const (
 	Paged   = 2
 	PagedID = 8
 )
 
-// Pages returns the name of the pages, and false if the value is no collection that has some.
+// Pages returns the identifier of the record's pages. ok is false if the value is not a paged collection.
 func (r *Record) Pages() (name uint64, ok bool) {
 	if !paged(r.Form, r.Value) {
 		return 0, false
@@ -51,8 +51,8 @@ func paged(form Form, value []byte) bool {
 	return form != Plain && len(value) > PagedID && value[0] == Paged
 }
 
-// Frees reports whether another record in the place of this one leaves blocks or pages that nobody needs. To write the
-// same manifest again, as an import does, does not.
+// Frees reports whether replacing r with next leaves unreferenced blocks or pages. Rewriting the same manifest, as an
+// import does, leaves none.
 func (r *Record) Frees(next *Record) bool {
 	if r.Manifest {
 		return !next.Manifest || !bytes.Equal(r.Value, next.Value)

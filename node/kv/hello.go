@@ -7,58 +7,60 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ClusterID names a ring for ever: it is drawn when the ring is started, and every process that joins the ring keeps
-// it.
+// ClusterID identifies a ring. It is chosen when the ring is created, never changes, and is stored by every server that
+// joins.
 type ClusterID [16]byte
 
 // String returns 32 hexadecimal digits.
 func (c ClusterID) String() string { return hex.EncodeToString(c[:]) }
 
-// IsZero reports whether c stands for "no cluster yet".
+// IsZero reports whether c is unset, which means that the server has not joined a cluster.
 func (c ClusterID) IsZero() bool { return c == ClusterID{} }
 
-// Hello is how a process introduces itself.
+// Hello is the handshake message in which a server describes itself.
 type Hello struct {
-	Addr          string // where other processes reach it, as it says itself
-	Protocol      uint32
-	Cluster       ClusterID      // zero while the process belongs to no cluster
-	Placement     ring.Placement // how keys are placed on its ring, or on the one that it waits to start
-	Process       Identity
-	Member        bool        // it has joined a ring and serves
-	Nodes         []ring.Ref  // the ring nodes that it hosts
-	Gathered      []Candidate // while it waits to start a ring: all waiting processes that it knows, itself among them; afterwards, told only to newcomers: the processes that have started its ring
-	Expect        int         // how many processes it waits for; 0 if it does not wait
-	Version       string      // of the program
-	AdminAddr     string      // of its listener for operators; from another machine, the address may lead to another process
-	GossipAddr    string      // where it gossips; empty if it does not
-	Replicas      int         // N, distinct processes that keep a key
-	WriteQuorum   int         // W
-	ReadQuorum    int         // R
+	Addr      string         // the address that the server advertises to its peers
+	Protocol  uint32         // wire protocol version
+	Cluster   ClusterID      // zero until the server belongs to a cluster
+	Placement ring.Placement // key placement of its ring, or of the ring that it waits to bootstrap
+	Process   Identity
+	Member    bool       // the server has joined a ring and is serving
+	Nodes     []ring.Ref // its virtual nodes
+	// Gathered lists all waiting servers that this one knows, itself included, during bootstrap. Afterward it lists the
+	// ring's founders, and is sent only to joining servers.
+	Gathered      []Candidate
+	Expect        int    // number of servers that it waits for to bootstrap; 0 if it is not waiting
+	Version       string // software version
+	AdminAddr     string // its admin listener; from another machine, this address may reach a different server
+	GossipAddr    string // its gossip listener; empty if gossip is off
+	Replicas      int    // N, the replication factor
+	WriteQuorum   int    // W
+	ReadQuorum    int    // R
 	MaxKeyBytes   int
 	MaxValueBytes int
-	Contact       Contact   // Deprecated: it is always zero
-	Clock         time.Time // what its wall clock showed
-	Forms         bool      // it keeps flags and forms of records: processes of the first release do not
-	Was           ClusterID // the old ring that it waits to found anew together with others, or has founded anew; zero: none
-	Wanted        []string  // while it waits for that: addresses of members of the old ring that any waiting process remembers
+	Contact       Contact   // Deprecated: always zero
+	Clock         time.Time // its wall-clock time
+	Forms         bool      // it stores the flags and forms of records, which the first release does not
+	Was           ClusterID // the old cluster that it waits to re-create, or has re-created; zero if none
+	Wanted        []string  // while it waits for that, the old ring's addresses that any waiting server remembers
 }
 
-// OfOldRing reports whether the process belongs to a ring, or has the records of one.
+// OfOldRing reports whether the server belongs to a ring or holds data from one.
 func (h *Hello) OfOldRing() bool { return !h.Cluster.IsZero() || !h.Was.IsZero() }
 
-// Greeting is the answer of a process that was asked who it is.
+// Greeting is the outcome of a handshake with one address.
 type Greeting struct {
 	Hello
-	Asked string        // the address that was asked
-	Ahead time.Duration // Hello.Clock less the wall clock of the asking process when the answer came; the answer may have been up to Took on its way
-	Took  time.Duration // from the question to the answer
-	Err   error         // why there is no answer
+	Asked string        // the address that was dialed
+	Ahead time.Duration // Hello.Clock minus the local wall clock at the response; up to Took too low
+	Took  time.Duration // round-trip time of the handshake
+	Err   error         // why the handshake failed
 }
 
-// Candidate is a process that waits to start a ring together with others.
+// Candidate is a server that waits to bootstrap a ring with other servers.
 type Candidate struct {
 	Process Identity
 	Addr    string
-	Agrees  uint64 // hash of the list of candidates that it takes to be complete; 0 if it has told none
-	WasAt   string // its address in the old ring, by which the others remember it, if they found that ring anew; empty: Addr, or unknown
+	Agrees  uint64 // hash of the candidate list that it considers complete; 0 if it has announced none
+	WasAt   string // its address in the old ring that is being re-created; empty if unchanged or unknown
 }

@@ -5,27 +5,26 @@ import (
 	"fmt"
 )
 
-// History has the outcomes of the latest writes of a key, from the write before the first conditional operation on. By
-// it, an owner answers a repeated request with its first outcome instead of carrying it out again, also if another
-// owner has carried it out. It is a part of the record that a conditional operation makes, and of every later record of
-// the key, so it is stored and replicated with the record. It is empty for a key that never saw a conditional
-// operation.
+// History records the outcomes of a key's most recent writes, starting with the write before the key's first
+// conditional operation. An owner uses it to answer a retried request with the original outcome instead of executing it
+// again, even if a different owner executed it. The history is part of the record, so it is stored and replicated with
+// it. It is empty for a key that has never had a conditional operation.
 //
-// In memory, on disk and on the wire it is one byte, historyLost if older outcomes were forgotten, and then the
-// outcomes from the oldest on, integers big endian:
+// The encoding is the same in memory, on disk and on the wire: one flag byte, whose lowest bit is set if older outcomes
+// were discarded, followed by the outcomes, oldest first. Integers are big-endian.
 //
-//	request id (16) | version time (8) | version origin (8) | number (8) | 1 if the key had a value before
+//	request ID (16) | version time (8) | version origin (8) | number (8) | 1 if the key existed before
 type History string
 
-// Outcome is what became of one write.
+// Outcome is the result of one write.
 type Outcome struct {
 	Request RequestID
-	Version Version // the version that the write was given
+	Version Version // the version assigned to the write
 	Number  int64   // Result.Number
 	Existed bool    // Result.Found
 }
 
-// MaxOutcomes is how many outcomes a History remembers.
+// MaxOutcomes is the number of outcomes that a History keeps.
 const MaxOutcomes = 16
 
 const (
@@ -34,20 +33,20 @@ const (
 	outcomeExisted byte = 1
 )
 
-// Check returns an error that wraps ErrInvalid unless h has the form of a history.
+// Check returns an error that wraps ErrInvalid if h is malformed.
 func (h History) Check() error {
 	switch n := len(h); {
 	case n == 0:
 		return nil
 	case n%outcomeBytes != 1 || n > 1+MaxOutcomes*outcomeBytes:
-		return fmt.Errorf("%w: a history of %d bytes", ErrInvalid, n)
+		return fmt.Errorf("%w: malformed write history of %d bytes", ErrInvalid, n)
 	case h[0]&^historyLost != 0:
-		return fmt.Errorf("%w: a history with flags %02x", ErrInvalid, h[0])
+		return fmt.Errorf("%w: write history has unknown flags %02x", ErrInvalid, h[0])
 	}
 	return nil
 }
 
-// Lost reports whether older outcomes were forgotten.
+// Lost reports whether older outcomes have been discarded.
 func (h History) Lost() bool { return h != "" && h[0]&historyLost != 0 }
 
 // doubtful returns the history with the mark that older outcomes were forgotten.
@@ -58,7 +57,7 @@ func (h History) doubtful() History {
 	return History([]byte{h[0] | historyLost}) + h[1:]
 }
 
-// Find returns the outcome of a request, and whether the history has one.
+// Find returns the outcome of a request and reports whether the history contains it.
 func (h History) Find(r RequestID) (Outcome, bool) {
 	if r == (RequestID{}) {
 		return Outcome{}, false
@@ -82,14 +81,14 @@ func (h History) outcome(at int) Outcome {
 	}
 }
 
-// Follows reports whether v, which is not in the history, is older than every outcome that was ever in it. A version
-// that is not in the history, but newer than its oldest outcome, was given by an owner that had been replaced: no
-// client has seen it.
+// Follows reports whether v, which must not be in the history, precedes every outcome that the history has ever
+// contained. A version that is missing from the history but is newer than its oldest outcome was assigned by a deposed
+// owner, so no client has seen it.
 func (h History) Follows(v Version) bool {
 	return len(h) > 1 && !h.Lost() && !v.Newer(h.outcome(1).Version)
 }
 
-// With returns the history with one more outcome. If there are MaxOutcomes already, the oldest is forgotten.
+// With returns the history with o appended. If the history is full, the oldest outcome is discarded.
 func (h History) With(o Outcome) History {
 	if h == "" {
 		h = "\x00"

@@ -7,20 +7,20 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Identity says who a process is. Process and VNodes are chosen once and kept in its data directory, as is the count of
-// its starts.
+// Identity identifies a server. Process and VNodes are chosen once. They are stored in the data directory together with
+// Incarnation.
 type Identity struct {
-	Process     [16]byte  // random id
-	VNodes      int       // how many ring nodes the process hosts, at least 1
-	Incarnation uint64    // how often the process was started
-	Zone        ring.Zone // where the process runs this time
+	Process     [16]byte  // random server ID
+	VNodes      int       // number of virtual nodes, at least 1
+	Incarnation uint64    // number of times that the server has been started
+	Zone        ring.Zone // the zone in which the server currently runs
 }
 
-// Origin returns the number that names the process in a Version.
+// Origin returns the number that identifies the server in a Version.
 func (id Identity) Origin() uint64 { return binary.BigEndian.Uint64(id.Process[:8]) }
 
-// Nodes returns the identifiers of the process's ring nodes. They are hashes of the process id and the node's number,
-// so any process that knows the process id can derive them.
+// Nodes returns the identifiers of the server's virtual nodes. Each is a hash of the server ID and the node's index, so
+// a peer can derive them from the server ID.
 func (id Identity) Nodes() []ring.ID {
 	ids := make([]ring.ID, id.VNodes)
 	for i := range ids {
@@ -29,12 +29,12 @@ func (id Identity) Nodes() []ring.ID {
 	return ids
 }
 
-// Node returns the identifier of the process's ring node number i, from 0.
+// Node returns the identifier of virtual node i, counting from 0.
 func (id Identity) Node(i int) ring.ID {
 	return ring.Hash(binary.BigEndian.AppendUint32(id.Process[:len(id.Process):len(id.Process)], uint32(i)))
 }
 
-// Refs returns the process's ring nodes, if the process listens at addr.
+// Refs returns references to the server's virtual nodes, given that the server listens at addr.
 func (id Identity) Refs(addr string) []ring.Ref {
 	ids := id.Nodes()
 	refs := make([]ring.Ref, len(ids))
@@ -44,5 +44,5 @@ func (id Identity) Refs(addr string) []ring.Ref {
 	return refs
 }
 
-// String returns the process id in hexadecimal digits.
+// String returns the server ID in hexadecimal.
 func (id Identity) String() string { return hex.EncodeToString(id.Process[:]) }

@@ -10,61 +10,63 @@ import (
 	"github.com/chordkv/chord/ring/vivaldi"
 )
 
-// Lookup is the result of looking an identifier up.
+// Lookup is the result of a lookup.
 type Lookup struct {
 	ID    ring.ID
-	Owner ring.View // of the node that owns the identifier: its arc, and its group through Owner.Group
-	Hops  []Hop     // every call that the lookup made, in order
+	Owner ring.View // the owner's view, which gives its key range and, through Owner.Group, its replica set
+	Hops  []Hop     // every RPC of the lookup, in order
 }
 
-// Hop is one call of a lookup.
+// Hop is one RPC of a lookup.
 type Hop struct {
 	Node    ring.Ref
-	Covered bool          // the node's successor list covers the identifier, or the node is the owner
-	RTT     time.Duration // of a call that this process made. If a node made the call on behalf of this process: 0, or how long the node waited in vain
-	Err     error         // why the node gave no answer
+	Covered bool // the node's successor list covers the identifier, or the node is the owner
+	// RTT is the round-trip time if this server made the RPC. If another node made it on this server's behalf, RTT is 0
+	// for a successful RPC and the time spent waiting for a failed one.
+	RTT time.Duration
+	Err error // why the node did not respond
 }
 
-// Style is the way in which a lookup goes.
+// Style selects iterative or recursive lookup.
 type Style uint8
 
 var styleNames = [...]string{Iterative: "iterative", Recursive: "recursive"}
 
 func (s Style) String() string { return styleNames[s] }
 
-// ParseStyle reads what Style.String writes. Errors: ErrInvalid.
+// ParseStyle parses the output of Style.String. The error wraps ErrInvalid.
 func ParseStyle(s string) (Style, error) {
 	i := slices.Index(styleNames[:], s)
 	if i < 0 {
-		return 0, fmt.Errorf("%w: style of lookup %q, want iterative or recursive", ErrInvalid, s)
+		return 0, fmt.Errorf("%w: lookup style %q, want iterative or recursive", ErrInvalid, s)
 	}
 	return Style(i), nil
 }
 
-// Query is a recursive lookup on its way: find_successor of [ToN] Fig. 5. Each node forwards it to the next one, until
-// it is at the owner, which answers the process that asked, directly. A way of k nodes takes k+1 times what a message
-// takes; an iterative lookup would take k round trips.
+// Query is a recursive lookup in flight (find_successor in [ToN] Fig. 5). Each node forwards the query until it reaches
+// the owner, which responds directly to the originating server. A path of k nodes therefore takes k+1 one-way delays,
+// where an iterative lookup takes k round trips.
 //
-// Deviation: in [ToN] the answer comes back the way that the query went, so that one death on that way loses both.
+// Deviation: in [ToN] the response retraces the query's path, so a node that fails on that path loses both.
 type Query struct {
-	Number uint64 // drawn by the asking process, so that only processes on the way can answer
+	Number uint64 // chosen at random by the originator, so that only servers on the path can respond
 	ID     ring.ID
-	Asker  string // address of the process that waits for the answer
-	Last   bool   // the sender takes the node that it sends the query to for the owner
-	Hops   []Hop  // the calls that it took so far; only those in vain have an RTT
+	Asker  string // address of the originating server
+	Last   bool   // the sender believes that the recipient is the owner
+	Hops   []Hop  // the RPCs so far; only failed ones have an RTT
 }
 
-// Arrival is the answer to a Query.
+// Arrival is the response to a Query.
 type Arrival struct {
 	Number uint64
-	Owner  ring.View // of the node that owns the identifier; zero if the query came to a node that knew no way on
-	Hops   []Hop     // those of the Query, with the call to the owner
+	Owner  ring.View // the owner's view; zero if the query reached a node that had no route
+	Hops   []Hop     // the query's hops, including the RPC to the owner
 }
 
-// ErrPassedOver is the error of a hop whose node was left out of a query's way. Only the node before it knows more.
-var ErrPassedOver = fmt.Errorf("%w: the node before it got no answer", ErrUnreachable)
+// ErrPassedOver is the error of a hop that a recursive lookup skipped. Only the preceding node knows the exact cause.
+var ErrPassedOver = fmt.Errorf("%w: it did not respond to the previous hop", ErrUnreachable)
 
-// Avoid returns the nodes that did not take the query.
+// Avoid returns the nodes that failed to accept the query.
 func (q *Query) Avoid() (ids []ring.ID) {
 	for i := range q.Hops {
 		if q.Hops[i].Err != nil {
@@ -74,8 +76,8 @@ func (q *Query) Avoid() (ids []ring.ID) {
 	return ids
 }
 
-// Back returns how many nodes in a row, up to the present one, took the next node for the owner: the first by its
-// successor list, the others by their predecessors.
+// Back returns how many consecutive nodes, up to the current one, believed the next node to be the owner. The first of
+// them used its successor list, and the others their predecessors.
 func (q *Query) Back() (n int) {
 	for i := len(q.Hops) - 1; i >= 0 && (q.Hops[i].Covered || q.Hops[i].Err != nil); i-- {
 		n++
@@ -83,27 +85,27 @@ func (q *Query) Back() (n int) {
 	return n
 }
 
-// Coordinate is the place of a process in the network, by which other processes estimate how far away it is.
+// Coordinate is a server's network coordinate, from which peers estimate the round-trip time to it.
 type Coordinate = vivaldi.Coordinate
 
-// A Sighting says where in the network a process is: 24 bits of the hash of its address, and a Coordinate. Processes
-// tell each other sightings of third processes, so that each knows how far away most others are long before it has
-// called them. A process never relies on them: they decide which process it asks first, not which answer counts.
+// Sighting packs a 24-bit hash of a server's address together with its Coordinate. Servers gossip sightings, so each
+// can estimate the latency to most peers before it has called them. Sightings affect only which peer is asked first,
+// never the result.
 type Sighting uint64
 
-// NewSighting returns the sighting of the process at an address.
+// NewSighting returns the sighting of the server at addr.
 func NewSighting(addr string, at Coordinate) Sighting {
 	return Sighting(peertable.Hash(addr)<<peertable.Bits | uint64(at))
 }
 
-// Hash returns the 24 bits of the hash of the address.
+// Hash returns the 24-bit hash of the address.
 func (s Sighting) Hash() uint64 { return uint64(s) >> peertable.Bits }
 
-// At returns the place in the network.
+// At returns the server's coordinate.
 func (s Sighting) At() Coordinate { return Coordinate(s & (1<<peertable.Bits - 1)) }
 
-// The styles.
+// The lookup styles.
 const (
-	Iterative Style = iota // the asking process calls one node after the other
-	Recursive              // each node forwards the query to the next one, and the owner calls the asking process
+	Iterative Style = iota // the originating server calls each node in turn
+	Recursive              // each node forwards the query, and the owner responds to the originating server
 )

@@ -4,43 +4,43 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Notes has a process note its answers and the versions that it gives, so that a checker can find out whether the
-// answers of all processes fit together. All fields are set. The functions are called from many tasks at once.
+// Notes makes a server trace its responses and the versions that it assigns, so that a checker can verify that the
+// responses of all servers are consistent. All fields must be set. The functions are called concurrently.
 type Notes struct {
-	// Chosen reports whether operations on the keys at a place are noted.
+	// Chosen reports whether operations on keys at a ring position are traced.
 	Chosen func(place ring.ID) bool
-	// Turn returns a number higher than all that it has returned before. Processes whose notes are compared share one
-	// Turn.
+	// Turn returns a strictly increasing number, which serves as a logical timestamp. Servers whose notes are compared
+	// must share one Turn.
 	Turn func() uint64
-	// Note takes a note. It must not keep Key and Value, nor change them.
+	// Note receives a note. It must not retain or modify Key and Value.
 	Note func(n Note)
 }
 
-// NoteKind is what a Note is about.
+// NoteKind is the kind of event that a Note describes.
 type NoteKind uint8
 
 // The kinds of note.
 const (
-	// NoteSeen: an answer has shown a version. It is the answer to a read, to an operation whose condition did not
-	// hold, or to a write that was acknowledged.
+	// NoteSeen means that a response has exposed a version. It applies to reads, failed conditions and acknowledged
+	// writes.
 	NoteSeen NoteKind = iota
-	// NoteGiven: an owner gives a version to a write that does not depend on the record before. Whether the write takes
-	// effect is not known yet.
+	// NoteGiven means that an owner has assigned a version to a write that does not depend on the previous record. The
+	// write may still fail.
 	NoteGiven
-	// NoteBuilt: an owner gives a version to a write that replaces version Found, and no other.
+	// NoteBuilt means that an owner has assigned a version to a write that replaces exactly the version Note.Found.
 	NoteBuilt
 )
 
-// Note is what a process notes about one answer or one version.
+// Note describes one response or one assigned version.
 type Note struct {
 	Kind       NoteKind
-	By         string // address of the process that took the note
-	Begin, End uint64 // turns between which a read saw the version. The note of an acknowledged write has no Begin; that of a version that is given has no End
+	By         string // address of the server that made the note
+	Begin, End uint64 // turns between which a read saw the version; a write's acknowledgment has no Begin, and an assignment no End
 	Place      ring.ID
 	Key        []byte
-	Version    Version // zero: the key has no record, not even that of a delete
-	Found      Version // only of NoteBuilt: the version that is replaced
-	Gone       bool    // the version is that of a delete, or expires
-	Value      []byte  // nil: unknown, or none
+	Version    Version // zero if the key has neither a value nor a tombstone
+	Found      Version // for NoteBuilt, the version that is replaced
+	Gone       bool    // the version is a tombstone or has an expiry
+	Value      []byte  // nil if unknown or absent
 	Request    RequestID
 }

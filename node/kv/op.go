@@ -8,20 +8,20 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Kind is what an Op does.
+// Kind is the type of an operation.
 type Kind uint8
 
 // The kinds of operation.
 const (
-	OpGet Kind = iota + 1
-	OpPut
-	OpDelete
-	OpIncrement // adds Op.Add to the value, a decimal integer; if the key has no value, to Op.Initial
-	OpAppend    // puts Op.Value behind the value, if there is one
-	OpPrepend   // puts Op.Value before the value, if there is one
-	OpManifest  // puts the manifest of a large value: see Record.Manifest
-	OpTouch     // keeps the value, which the key must have, and changes when it expires
-	OpTxn       // changes several keys together: see Several
+	OpGet       Kind = iota + 1 // reads the key
+	OpPut                       // stores Op.Value
+	OpDelete                    // deletes the key
+	OpIncrement                 // adds Op.Add to the decimal integer value, or to Op.Initial if the key does not exist
+	OpAppend                    // appends Op.Value; a missing key counts as empty
+	OpPrepend                   // prepends Op.Value; a missing key counts as empty
+	OpManifest                  // stores the manifest of a large value; see Record.Manifest
+	OpTouch                     // changes the expiry of an existing key
+	OpTxn                       // changes several keys atomically; see Txn
 )
 
 func (k Kind) String() string {
@@ -32,30 +32,30 @@ func (k Kind) String() string {
 	return names[k]
 }
 
-// Builds reports whether the operation makes the new value from the old one.
+// Builds reports whether the operation derives the new value from the old one.
 func (k Kind) Builds() bool {
 	return k == OpIncrement || k == OpAppend || k == OpPrepend || k == OpTouch
 }
 
-// Condition is what must hold of a key; else a write changes nothing.
+// Condition is a precondition of a write. If it fails, the write changes nothing.
 type Condition uint8
 
-// The conditions.
+// The preconditions of a write.
 const (
-	Always    Condition = iota
-	IfAbsent            // the key has no value: create only
-	IfPresent           // the key has a value: replace only
-	IfVersion           // the key has a value, of version Op.Version
+	Always    Condition = iota // no condition
+	IfAbsent                   // the key must not exist
+	IfPresent                  // the key must exist
+	IfVersion                  // the key must exist and have version Op.Version
 )
 
 func (c Condition) String() string {
 	return [...]string{"always", "if absent", "if present", "if version", "invalid"}[min(c, IfVersion+1)]
 }
 
-// Level says how many of a key's N members must answer an operation.
+// Level is a consistency level: how many of a key's N replicas must respond to an operation.
 type Level uint8
 
-// The consistency levels. Quorum, the default, is the configured W or R.
+// The consistency levels. LevelQuorum, the default, uses the configured W or R.
 const (
 	LevelQuorum Level = iota
 	LevelOne
@@ -66,7 +66,7 @@ func (l Level) String() string {
 	return [...]string{"quorum", "one", "all", "invalid"}[min(l, LevelAll+1)]
 }
 
-// ParseLevel reads what Level.String writes.
+// ParseLevel parses the output of Level.String.
 func ParseLevel(s string) (Level, error) {
 	for l := LevelQuorum; l <= LevelAll; l++ {
 		if l.String() == s {
@@ -76,7 +76,7 @@ func ParseLevel(s string) (Level, error) {
 	return 0, fmt.Errorf("consistency level %q: want one, quorum or all", s)
 }
 
-// Again marks a write as a repetition of one that was sent first so long ago.
+// Again marks a write as a retry. since is the time since its first attempt.
 func (o *Op) Again(since time.Duration) {
 	if o.Kind == OpGet || o.Retry && o.Age == 0 {
 		return
@@ -84,129 +84,134 @@ func (o *Op) Again(since time.Duration) {
 	o.Retry, o.Age = true, max(since, 1)
 }
 
-// Elapsed returns how long ago a time is, for Op.Again. Both times have the readings of two clocks, as those of
-// time.Now have. The wall clock is set now and then, and the monotonic one stands still while the machine sleeps, so
-// Elapsed returns the longer time of the two. If a write is taken for older than it is, its outcome is unknown at
-// worst; if it is taken for younger, it could take effect twice.
+// Elapsed returns the time between since and now, for Op.Again. Both must carry wall and monotonic readings, as the
+// results of time.Now do. The wall clock can be stepped, and the monotonic clock stops while the machine is suspended,
+// so Elapsed returns the larger of the two differences. Overestimating a write's age at worst makes its outcome
+// unknown, while underestimating it could apply the write twice.
 func Elapsed(since, now time.Time) time.Duration {
 	return max(now.Sub(since), now.Round(0).Sub(since.Round(0)))
 }
 
-// Op is a client's operation on one key.
+// Op is a client operation on one key.
 type Op struct {
 	Kind    Kind
 	Key     []byte
-	Value   []byte // of a put, append or prepend, or a manifest
+	Value   []byte // for put, append, prepend and manifest
 	Level   Level
-	Request RequestID     // names a write; zero if the client will not repeat it
-	Retry   bool          // the client has sent the write before, and it may have taken effect: the owner has to find out
-	Age     time.Duration // of a Retry: how long ago the client sent it first; 0: unknown
-	Bare    bool          // of a get: leave out the value
-	Flags   uint64        // of a put: kept beside the value for its readers. The lower half is for clients of memcached, the upper half for marks of their port
-	Form    Form          // of a put: what the bytes of the value stand for
-	Strict  bool          // of an increment: the value has to be a number as Go prints it, so not "+5" or "007"
+	Request RequestID     // identifies a write across retries; zero if the client will not retry
+	Retry   bool          // an earlier attempt may have been applied, which the owner must check
+	Age     time.Duration // for a retry, the time since the first attempt; 0 if unknown
+	Bare    bool          // for get, omit the value
+	Flags   uint64        // for put, stored with the value; the low 32 bits are memcached client flags, the rest the frontend's
+	Form    Form          // for put, the value's data type
+	Strict  bool          // for increment, require a canonical number, so reject "+5" and "007"
 
-	If      Condition // of a write
-	Version Version   // of IfVersion
-	Add     int64     // of an increment
-	Initial int64     // of an increment
+	If      Condition // precondition of a write
+	Version Version   // for IfVersion
+	Add     int64     // for increment, the amount to add
+	Initial int64     // for increment, the value that a missing key starts from
 
-	// Of a write: how long the value exists, or until when, in milliseconds since 1970; not both. Without either, the
-	// value of a put, also if absent or if present, does not expire. A write that builds on the old value (increment,
-	// append, prepend, put if version) then keeps its expiry; to such a write, Forever gives a value that does not
-	// expire.
+	// TTL and Expires (in Unix milliseconds) set the expiry of a write. At most one may be set. If neither is, a put
+	// clears the expiry, also with IfAbsent or IfPresent. A write that builds on the old value (increment, append,
+	// prepend, or put with IfVersion) keeps the old expiry unless TTL is Forever.
 	TTL     time.Duration
 	Expires int64
 }
 
-// Reads reports whether the operation changes nothing.
+// Reads reports whether the operation is read-only.
 func (o *Op) Reads() bool { return o.Kind == OpGet }
 
-// Conditional reports whether the effect of the operation depends on the record that is stored.
+// Conditional reports whether the operation's effect depends on the stored record.
 func (o *Op) Conditional() bool { return o.Kind > OpDelete || o.If != Always || paged(o.Form, o.Value) }
 
-// Result is the outcome of an Op that succeeded.
+// Result is the outcome of a successful Op.
 type Result struct {
-	Found   bool          // of a get: the key has a value; of a write: the key had a value before, as far as its owner knew
-	Value   []byte        // of a get that is not Bare
-	Number  int64         // of an increment: the new value; of an append or prepend: the length of the new value in bytes
-	Version Version       // of a get: that of the newest record, also if it is a delete; of a write: the one that it was given
-	Expires int64         // in milliseconds since 1970, 0 for never. Of a get: when the value expires, or the last value has expired; of a write with a TTL or Expires: when the new value expires
-	Left    time.Duration // of a get: from the answer until Expires
-	Acks    int           // how many members, the owner's process among them, have answered a read, or have a write on disk
+	Found   bool    // for get, the key exists; for a write, it existed before, as far as the owner knew
+	Value   []byte  // for get, unless Op.Bare is set
+	Number  int64   // for increment, the new value; for append and prepend, the new length in bytes
+	Version Version // for get, that of the newest value or tombstone; for a write, the assigned version
+	// Expires is in Unix milliseconds, and 0 means never. For get, it is when the value expires or when the last value
+	// expired. For a write with TTL or Expires, it is when the new value expires.
+	Expires int64
+	Left    time.Duration // for get, the remaining TTL
+	Acks    int           // number of replicas, the owner included, that responded to the read or stored the write
 
-	Flags    uint64 // of a get: those of the put
-	Form     Form   // of a get: that of the value
-	Size     int    // of a get: bytes of the value, also if Bare
-	Manifest bool   // of a get: the value is a manifest
-	Undone   bool   // of a watch: the version that it told last is gone, and this one is older, because the ring was restored from a backup. Without a Version, the key may also have been deleted long ago
-	Fresh    bool   // of a write: this attempt has taken effect, not an earlier one
-	Replaced []byte // of a write that is Fresh: the value that it has replaced, if that had blocks or pages under other keys
+	Flags    uint64 // for get, the flags stored with the value
+	Form     Form   // for get, the value's data type
+	Size     int    // for get, the value's length in bytes, even with Op.Bare
+	Manifest bool   // for get, the value is a manifest
+	// Undone is set by a watch when this version is older than the last one reported, because the ring was restored
+	// from a backup. If Version is zero, the key may instead have been deleted long ago.
+	Undone   bool
+	Fresh    bool   // for a write, this attempt applied it, rather than an earlier one
+	Replaced []byte // for a Fresh write, the overwritten value if it referred to blocks or pages
 
-	// Owner has served the operation, and Arc is what it owns besides, so that a client can go to it directly next
-	// time.
+	// Owner is the node that served the operation, and Arc is its key range. A client can cache both to send later
+	// operations directly to the owner.
 	Owner ring.Ref
 	Arc   ring.Arc
 }
 
-// Expired reports, of a get, that the key has no value because its last one has expired. Version is that of the expired
-// value.
+// Expired reports whether a get found no value because the last one has expired. Version is then the expired value's
+// version.
 func (r *Result) Expired() bool { return !r.Found && r.Expires != 0 }
 
-// Answer is the outcome of one of several operations that were sent together.
+// Answer is the outcome of one operation in a batch.
 type Answer struct {
-	Index  int // of the operation
+	Index  int // the operation's position in the batch
 	Result Result
 	Err    error
 }
 
-// Gatherer is a Peers that can send several operations in one message.
+// Gatherer is a Peers that can send a batch of operations in one message.
 type Gatherer interface {
 	Peers
-	// DoAll is Do for each of the operations. It calls answer once for each, as soon as the outcome is known, from one
-	// task at a time, and not after DoAll has returned. The results need not say who has served the operations.
+	// DoAll performs Do for each operation. It calls answer once per operation as soon as the outcome is known, never
+	// concurrently and never after DoAll has returned. The results may omit Owner and Arc.
 	DoAll(ctx context.Context, to ring.Ref, ops []Op, answer func(i int, r Result, err error))
 }
 
-// Part is what an owner sends to a member under one ballot: either records to store, or keys to read.
+// Part is a request from an owner to a replica under one ballot. It holds either records to store or keys to read.
 type Part struct {
 	By      Ballot
 	Records []Record
 	Wants   []Want
 }
 
-// PartAnswer is a member's answer to a Part.
+// PartAnswer is a replica's response to a Part.
 type PartAnswer struct {
-	Versions []Version // as Peers.Apply returns them
-	Found    []Found   // as Peers.Fetch returns them
+	Versions []Version // as returned by Peers.Apply
+	Found    []Found   // as returned by Peers.Fetch
 	Err      error
 }
 
-// Exchanger is a Peers that can send several parts in one message. So operations that reach an owner together share
-// calls to members if the same members keep their keys, also in ranges with different ballots.
+// Exchanger is a Peers that can send several parts in one message. Batched operations with the same replica set then
+// share RPCs, even if their key ranges have different ballots.
 type Exchanger interface {
 	Peers
-	// Exchange is Apply, without replaces, or Fetch for each of the parts, and returns an answer for each. If a member
-	// refuses one ballot, it still heeds the others.
+	// Exchange performs Apply (without replaces) or Fetch for each part, and returns one response per part. A replica
+	// that rejects one part's ballot still executes the other parts.
 	Exchange(ctx context.Context, to Member, parts []Part) []PartAnswer
 }
 
-// OwnedRange is a range of the ring, and the ballot by which a process owns it.
+// OwnedRange is a key range and the ballot under which a server owns it.
 type OwnedRange struct {
 	By  Ballot
 	Arc ring.Arc
 }
 
-// Confirmer is a Peers that can ask a member whether it accepts owners still. So an owner need not fetch what its own
-// store has, too.
+// Confirmer is a Peers that can ask a replica whether it still accepts an owner. The owner can then serve a read from
+// its local store without fetching the record from other replicas.
 type Confirmer interface {
 	Peers
-	// Confirm returns for which of the ranges the member has promised something else, maybe to somebody newer; nil if
-	// for none. Errors: ErrInvalid if the member does not know the question, ErrAnother, ErrNotReady.
+	// Confirm reports, for each range, whether the replica has promised a different ballot there. It returns nil if the
+	// replica accepts all ranges. The error is ErrInvalid if the replica runs a release without this RPC, ErrAnother or
+	// ErrNotReady.
 	Confirm(ctx context.Context, to Member, ranges []OwnedRange) (refused []bool, err error)
 }
 
-// PartBy returns the part for a ballot: the last one, or a new one behind it. The caller asks in the order of ballots.
+// PartBy returns the last of parts if it has the given ballot, and otherwise appends a new part. Callers must group
+// their calls by ballot.
 func PartBy(parts *[]Part, ballot Ballot) *Part {
 	if last := len(*parts) - 1; last < 0 || (*parts)[last].By != ballot {
 		*parts = append(*parts, Part{By: ballot})

@@ -7,16 +7,15 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// The members that keep the records of an arc decide by majority which node owns it. In an election, a node asks them
-// to promise its ballot (Peers.Grant). It takes over the newest records that it finds at them, makes their records
-// equal to its own, and gives each of them a promise that names the new group (Peers.Settle). Members keep their
-// promises on disk. See docs/decisions/0020-granted-claims.md.
+// The replicas of a key range elect its owner by majority. A node first asks them to promise its ballot (Peers.Grant).
+// It then adopts the newest records that they hold, brings them in sync, and gives each a promise that names the new
+// replica set (Peers.Settle). Replicas store their promises durably. See docs/decisions/0020-granted-claims.md.
 
-// Ballot is the number of an election. The node that is elected reads and writes by its ballot. Ballots are totally
-// ordered, by epoch and then by node. The zero Ballot is older than any other.
+// Ballot identifies an election, as in Paxos. The elected node sends its ballot with every read and write. Ballots are
+// totally ordered, by epoch and then by node. The zero Ballot is older than all others.
 type Ballot struct {
-	Epoch uint64  // below 2^63
-	Owner ring.ID // the node that wants to be the owner
+	Epoch uint64  // less than 2^63
+	Owner ring.ID // the node that stands for election
 }
 
 // Newer reports whether t is newer than u.
@@ -24,71 +23,71 @@ func (t Ballot) Newer(u Ballot) bool {
 	return t.Epoch > u.Epoch || t.Epoch == u.Epoch && t.Owner.Compare(u.Owner) > 0
 }
 
-// IsZero reports whether t is no ballot.
+// IsZero reports whether t is the zero Ballot.
 func (t Ballot) IsZero() bool { return t == Ballot{} }
 
 func (t Ballot) String() string { return fmt.Sprintf("%d by %v", t.Epoch, t.Owner.Short()) }
 
-// Member is a process with its memory, as a member of a group. If the store of a process has forgotten any promise or
-// record, the process is another member from then on: see Store.Birth.
+// Member identifies a replica: a server together with the state that it has stored. A server whose store has lost any
+// promise or record counts as a different replica from then on; see Store.Birth.
 type Member struct {
-	Process ring.ID // the lowest of the process's nodes
-	Birth   uint64  // Store.Birth: 1 in the processes that have founded the ring, a random number in others, never 0
-	Addr    string  // where to call the member; it does not tell members apart
+	Process ring.ID // the server's lowest virtual node identifier
+	Birth   uint64  // Store.Birth, which is 1 for the ring's founders, random for other servers, and never 0
+	Addr    string  // where to reach the replica; not part of its identity
 }
 
-// Is reports whether two are the same member, whatever their addresses.
+// Is reports whether m and other are the same replica, regardless of their addresses.
 func (m Member) Is(other Member) bool { return m.Process == other.Process && m.Birth == other.Birth }
 
-// IsZero reports whether m stands for no member.
+// IsZero reports whether m identifies no replica.
 func (m Member) IsZero() bool { return m.Birth == 0 }
 
-// Promise is what a process has on its disk about an arc whose records it keeps, or kept once. The arcs of a process's
-// promises do not overlap. Promises are immutable: nobody may change the slices of one.
+// Promise is a server's durable election state for a key range that it replicates or once replicated. The ranges of one
+// server's promises do not overlap. Promises are immutable, so callers must not modify their slices.
 type Promise struct {
 	Arc      ring.Arc
-	Promised Ballot   // the newest ballot that the process has promised: it accepts no older one
-	Settled  Ballot   // the newest ballot whose group the process knows; zero: it knows none
-	Group    []Member // the members that keep the records by Settled, the owner's process first
-	Before   []Member // the group that Group replaces, until that change is over; then none
-	Filled   Ballot   // the ballot of the owner whose records the process has; zero: none
+	Promised Ballot   // the newest ballot promised; the server rejects older ones
+	Settled  Ballot   // the newest ballot whose replica set the server knows; zero if none
+	Group    []Member // the replica set under Settled, with the owner first
+	Before   []Member // the previous replica set during a membership change; otherwise empty
+	Filled   Ballot   // the ballot of the owner that the server's data is in sync with; zero if none
 }
 
-// Check returns an error that wraps ErrInvalid unless an owner can have given the promise.
+// Check returns an error that wraps ErrInvalid if no correct owner could have issued the promise.
 func (d *Promise) Check() error {
 	for _, group := range [][]Member{d.Group, d.Before} {
 		for i, m := range group {
 			if m.IsZero() || Has(group[:i], m) { // a member that is in the group twice would count twice in a majority
-				return fmt.Errorf("%w: a promise that names a member twice, or nobody: %v", ErrInvalid, group)
+				return fmt.Errorf("%w: promise lists an empty or duplicate replica: %v", ErrInvalid, group)
 			}
 		}
 	}
 	if d.Settled.IsZero() || len(d.Group) == 0 || !d.Filled.IsZero() && d.Filled != d.Settled {
-		return fmt.Errorf("%w: a promise without a ballot or a group, or of other records: %v", ErrInvalid, *d)
+		return fmt.Errorf("%w: promise has no ballot, no replica set, or data from a different ballot: %v", ErrInvalid, *d)
 	}
 	return nil
 }
 
-// Granted is a member's answer to Peers.Grant.
+// Granted is a replica's response to Peers.Grant.
 type Granted struct {
-	Member   Member // the member at the address of the call
-	Last     uint64 // Version.Time of its clock: it has given and seen no later version
-	Joining  bool   // it has no place in the ring, but may have one before long
-	Leaving  bool   // it leaves, and waits until other processes keep its records: see Process.Leave
-	Strained bool   // its store is full or slow: see Strainer
+	Member   Member // the replica at the address that was called
+	Last     uint64 // the highest Version.Time that it has assigned or seen
+	Joining  bool   // it is not in the ring, but may join soon
+	Leaving  bool   // it is leaving, and waits for other servers to take over its data; see Process.Leave
+	Strained bool   // its store is full or slow; see Strainer
 	Holdings []Holding
 }
 
-// Holding is what a member has in a part of an arc that Peers.Grant has asked about.
+// Holding is a replica's state for one part of a key range that Peers.Grant asked about.
 type Holding struct {
-	Deed    Promise // the member's promise, its Arc cut to that part; all but the Arc is zero if there is none
-	Summary Summary // of the member's records there
+	Deed    Promise // the replica's promise, clipped to that part; only Arc is set if there is no promise
+	Summary Summary // digest of the replica's records in that part
 }
 
-// Has reports whether a group has a member.
+// Has reports whether group contains m.
 func Has(group []Member, m Member) bool { return slices.ContainsFunc(group, m.Is) }
 
-// Most reports whether is returns true for a majority of a group. An empty group has no majority.
+// Most reports whether the predicate holds for a majority of group. An empty group has no majority.
 func Most(group []Member, is func(Member) bool) bool {
 	n := 0
 	for _, m := range group {
@@ -99,12 +98,12 @@ func Most(group []Member, is func(Member) bool) bool {
 	return 2*n > len(group)
 }
 
-// SameMembers reports whether two groups have the same members, in any order. has reports whether a group has a member.
+// SameMembers reports whether a and b contain the same replicas in any order, using has to test membership.
 func SameMembers(a, b []Member, has func([]Member, Member) bool) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(m Member) bool { return !has(b, m) })
 }
 
-// OwnFirst returns a group with one of its members at the head.
+// OwnFirst returns group with the replica own moved to the front. It does not modify group.
 func OwnFirst(group []Member, own Member) []Member {
 	i := slices.IndexFunc(group, own.Is)
 	if i <= 0 {
@@ -113,10 +112,10 @@ func OwnFirst(group []Member, own Member) []Member {
 	return append([]Member{own}, slices.Delete(slices.Clone(group), i, i+1)...)
 }
 
-// RefOf returns a ref with the address of a member, for calls to the member.
+// RefOf returns a Ref that holds only m's address, for making RPCs to m.
 func RefOf(m Member) ring.Ref { return ring.Ref{Addr: m.Addr} }
 
-// RefsOf returns RefOf for each member of a group.
+// RefsOf returns RefOf for each replica in group.
 func RefsOf(group []Member) []ring.Ref {
 	refs := make([]ring.Ref, len(group))
 	for i, m := range group {
@@ -125,25 +124,25 @@ func RefsOf(group []Member) []ring.Ref {
 	return refs
 }
 
-// At returns a function that matches the nodes of the process at an address.
+// At returns a predicate that matches the virtual nodes of the server at addr.
 func At(addr string) func(ring.Ref) bool { return func(r ring.Ref) bool { return r.Addr == addr } }
 
 // SamePromise reports whether two promises are equal.
 func SamePromise(a, b Promise) bool { return a.Arc == b.Arc && a.Alike(&b) }
 
-// None reports whether the process has promised no ballot in the arc.
+// None reports whether the server has promised no ballot for the key range.
 func (d *Promise) None() bool { return d.Promised.IsZero() }
 
-// Over reports whether the process knows the group, and that the change to this group is over.
+// Over reports whether the server knows the replica set, and knows that the change to it is complete.
 func (d *Promise) Over() bool { return !d.Settled.IsZero() && len(d.Before) == 0 }
 
-// Alike reports whether two promises differ in nothing but their arcs.
+// Alike reports whether two promises are equal apart from their key ranges.
 func (d *Promise) Alike(other *Promise) bool {
 	return d.Promised == other.Promised && d.Settled == other.Settled && d.Filled == other.Filled && slices.Equal(d.Group, other.Group) && slices.Equal(d.Before, other.Before)
 }
 
-// Superseded returns the error for an owner whose ballot is older than the ballot by.
+// Superseded returns the error for an owner that the ballot by has superseded.
 func Superseded(by Ballot) error { return &SupersededError{Epoch: by.Epoch, Owner: by.Owner} }
 
-// NoPromise stands for the promise of a place where a process has made none. It must not be changed.
+// NoPromise is the promise for a position at which a server has promised nothing. It must not be modified.
 var NoPromise Promise

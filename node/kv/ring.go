@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// FirstSuccessor returns the first successor in a view, the zero Ref if there is none.
+// FirstSuccessor returns the view's first successor, or the zero Ref if it has none.
 func FirstSuccessor(v ring.View) (succ ring.Ref) {
 	if len(v.Succs) > 0 {
 		succ = v.Succs[0]
@@ -16,7 +16,7 @@ func FirstSuccessor(v ring.View) (succ ring.Ref) {
 	return succ
 }
 
-// MoveLast returns the refs in the same order, but those for which less returns true at the end.
+// MoveLast returns a copy of refs in which those that match the predicate come last. The order is otherwise unchanged.
 func MoveLast(refs []ring.Ref, less func(ring.Ref) bool) []ring.Ref {
 	out := make([]ring.Ref, 0, len(refs))
 	var end []ring.Ref
@@ -30,7 +30,7 @@ func MoveLast(refs []ring.Ref, less func(ring.Ref) bool) []ring.Ref {
 	return append(out, end...)
 }
 
-// Avoiding returns a function that matches the nodes in ids, nil if there are none.
+// Avoiding returns a predicate that matches the nodes in ids, or nil if ids is empty.
 func Avoiding(ids []ring.ID) func(ring.ID) bool {
 	if len(ids) == 0 {
 		return nil
@@ -38,37 +38,38 @@ func Avoiding(ids []ring.ID) func(ring.ID) bool {
 	return func(id ring.ID) bool { return slices.Contains(ids, id) }
 }
 
-// Membership is the sorted list of all nodes of a ring that begins. Many processes may share one.
+// Membership is the sorted list of all virtual nodes of a ring that is being bootstrapped. Servers in one program may
+// share it.
 type Membership struct {
 	Refs  []ring.Ref
 	names *atomic.Pointer[map[string]ring.ID] // the lowest node at each address, made by the first call of Lowest
 }
 
-// NewMembership returns the membership of the given nodes. Errors: ErrInvalid if two have the same identifier.
+// NewMembership returns the Membership of the given nodes. It returns ErrInvalid if two have the same identifier.
 func NewMembership(refs []ring.Ref) (Membership, error) {
 	refs = slices.Clone(refs)
 	slices.SortFunc(refs, func(a, b ring.Ref) int { return a.ID.Compare(b.ID) })
 	for i := 1; i < len(refs); i++ {
 		if refs[i].ID == refs[i-1].ID {
-			return Membership{}, fmt.Errorf("%w: bootstrap: two members have the id %v", ErrInvalid, refs[i].ID)
+			return Membership{}, fmt.Errorf("%w: bootstrap: two virtual nodes have the ID %v", ErrInvalid, refs[i].ID)
 		}
 	}
 	return Membership{refs, new(atomic.Pointer[map[string]ring.ID])}, nil
 }
 
-// Find returns the index of the node with an identifier, or the index that it would have.
+// Find returns the index of the node with the given identifier, or the index at which it would be inserted.
 func (m Membership) Find(id ring.ID) int {
 	i, _ := slices.BinarySearchFunc(m.Refs, id, func(m ring.Ref, id ring.ID) int { return m.ID.Compare(id) })
 	return i
 }
 
-// Contains reports whether a node is a member.
+// Contains reports whether r is in the list.
 func (m Membership) Contains(r ring.Ref) bool {
 	i := m.Find(r.ID)
 	return i < len(m.Refs) && m.Refs[i] == r
 }
 
-// Lowest returns the identifier of the lowest node at an address.
+// Lowest returns the lowest identifier among the virtual nodes at addr.
 func (m Membership) Lowest(addr string) ring.ID {
 	names := m.names.Load()
 	if names == nil {

@@ -6,20 +6,20 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// RepairStatus says how far a process is with making the members of its ranges equal.
+// RepairStatus reports a server's progress in bringing the replicas of its key ranges in sync.
 type RepairStatus struct {
-	Behind    int           // arcs of its own nodes whose members do not all have the records yet since the last change of arc or group; without those in Held
-	Held      int           // arcs of which some copies are not made again yet, because the member that has them may come back
-	HeldTime  time.Duration // for how long at most
-	Comparing int           // arcs whose members are being compared
-	Waiting   int           // arcs that wait for their turn to be compared
-	Moved     int64         // records that the comparisons under way have sent and received so far
-	Bytes     int64         // of those records
-	Left      int64         // records that these comparisons still have to send or receive, as far as they know yet: it may become more
-	LeftTime  time.Duration // how long that takes at the rate so far; 0 if there is no rate yet
+	Behind    int           // key ranges not yet in sync since their bounds or replica set changed, excluding Held
+	Held      int           // key ranges whose re-replication is postponed because a replica may come back
+	HeldTime  time.Duration // the longest remaining postponement
+	Comparing int           // key ranges being repaired
+	Waiting   int           // key ranges queued for repair
+	Moved     int64         // records that the running repairs have sent and received
+	Bytes     int64         // size of those records
+	Left      int64         // records that the running repairs are known to have left; the number may grow
+	LeftTime  time.Duration // estimated time for those records; 0 if the rate is not known yet
 }
 
-// Repaired is the result of comparing the records that the owner of an arc has with those of another member.
+// Repaired is the result of repairing a key range between its owner and one other replica.
 type Repaired struct {
 	Node, Peer     ring.Ref
 	Arc            ring.Arc
@@ -27,25 +27,26 @@ type Repaired struct {
 	Err            error
 }
 
-// Watches says how many calls of Process.Watch and Process.WatchPrefix are open.
+// Watches counts the open calls of Process.Watch and Process.WatchPrefix.
 type Watches struct{ Keys, Prefixes int }
 
-// Stored is what one process tells the watch of a prefix: which of the keys it has stored, whether it owns them or not.
-// Another process may have a newer version, so the client reads the key. See docs/decisions/0013-watch-of-a-prefix.md.
+// Stored is one update of a prefix watch. It lists matching keys that one server stores, whether or not it owns them.
+// Another server may have a newer version, so the client must read each key. See
+// docs/decisions/0013-watch-of-a-prefix.md.
 type Stored struct {
-	Entries []Entry  // an entry without a version: the value of the key has expired
-	Listed  bool     // the process has told all keys that it had stored when the watch began, or when it last began to list them again
-	Around  []string // addresses of this process and of its neighbors in the ring; told first, and whenever they have changed
+	Entries []Entry  // an entry without a version means that the key has expired
+	Listed  bool     // the server has finished listing the keys that existed when the listing last started
+	Around  []string // addresses of the server and its ring neighbors; sent first, and again when they change
 }
 
-// Listing is a page of the entries that a process has stored in an arc, with its promise for the beginning of the arc.
-// To get every key, a caller needs listings by the same ballot from a majority of Promise.Group. Together they lack
-// none, if one of these processes knows that the ballot has come to own the place.
+// Listing is a page of the entries that a server stores in a key range, together with its promise for the start of the
+// range. To see every key, a caller needs listings with the same ballot from a majority of Promise.Group, and Owned
+// must be set in at least one of them.
 type Listing struct {
-	Entries []Entry // as Peers.List returns them
+	Entries []Entry // as returned by Peers.List
 
-	// Deed is the process's promise for the start of the arc; its Arc says how far that goes. Its Filled is zero if the
-	// process has promised a newer ballot, or has lost records there.
+	// Deed is the server's promise for the start of the key range, and Deed.Arc is how far it extends. Deed.Filled is
+	// zero if the server has promised a newer ballot or has lost records there.
 	Deed  Promise
-	Owned bool // the process knows that the owner with the ballot Deed.Filled has been elected
+	Owned bool // the server knows that the ballot Deed.Filled won its election
 }

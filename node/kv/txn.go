@@ -9,27 +9,27 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// An OpTxn carries out several operations on keys with one {tag}: all of them, or none. Nobody sees some keys
-// changed and others not.
+// An OpTxn applies operations on keys with the same {tag} atomically. No reader sees a partial result.
 
-// journals is what the keys begin with under which changes of several keys are noted until they are made.
+// journals is the key prefix of journals, which hold a transaction's writes until all of them are applied.
 const journals = "\x00chord.journal\x00"
 
-// Txn returns the operation that carries out others together: puts, deletes and touches, each with its condition,
-// and gets, of which only the condition counts. Errors: ErrInvalid.
+// Txn returns an operation that applies parts atomically. The parts are puts, deletes and touches, each with an
+// optional condition, and gets, which only contribute their condition. All keys must have the same {tag}. The error
+// wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) {
 	if len(parts) == 0 {
-		return Op{}, fmt.Errorf("%w: no operations", ErrInvalid)
+		return Op{}, fmt.Errorf("%w: the transaction has no operations", ErrInvalid)
 	}
 	o := Op{Kind: OpTxn, Key: JournalOf(parts[0].Key), Value: AppendParts(nil, parts)}
 	return o, o.CheckParts()
 }
 
-// MaxTxnBytes is how many bytes the values of an OpTxn may have together, if a single one may have most.
+// MaxTxnBytes returns the limit on the total size of a transaction's keys and values, given Config.MaxValueBytes.
 func MaxTxnBytes(maxValueBytes int) int { return 2 * maxValueBytes }
 
-// JournalOf returns the key under which changes of several keys are noted that have the tag of the given one; nil if
-// the key has no {tag}, as it changes only by itself then.
+// JournalOf returns the key of the transaction journal for key's {tag}. It returns nil if key has no tag, because such
+// a key cannot be part of a transaction.
 func JournalOf(key []byte) []byte {
 	if tag := ring.Tag(key); len(tag) < len(key) {
 		return append(append(append(make([]byte, 0, len(journals)+len(tag)+2), journals...), '{'), append(tag[:len(tag):len(tag)], '}')...)
@@ -37,10 +37,10 @@ func JournalOf(key []byte) []byte {
 	return nil
 }
 
-// IsJournal reports whether a key is one that JournalOf returns.
+// IsJournal reports whether key is the key of a transaction journal.
 func IsJournal(key []byte) bool { return bytes.HasPrefix(key, []byte(journals)) }
 
-// CheckParts returns an error unless the parts of an OpTxn can be carried out together.
+// CheckParts returns an error unless the parts of an OpTxn form a valid transaction.
 func (o *Op) CheckParts() error {
 	parts, err := o.Parts()
 	if err != nil {
@@ -51,19 +51,19 @@ func (o *Op) CheckParts() error {
 		part := &parts[i]
 		switch {
 		case !bytes.Equal(JournalOf(part.Key), o.Key) || o.Key == nil || IsJournal(part.Key):
-			return fmt.Errorf("%w: several keys change together only if they have the same {tag}; %q has another one", ErrInvalid, part.Key)
+			return fmt.Errorf("%w: all keys of a transaction must have the same {tag}; %q does not", ErrInvalid, part.Key)
 		case seen[string(part.Key)]:
-			return fmt.Errorf("%w: %q comes twice", ErrInvalid, part.Key)
+			return fmt.Errorf("%w: %q appears twice in the transaction", ErrInvalid, part.Key)
 		case part.Kind != OpGet && part.Kind != OpPut && part.Kind != OpDelete && part.Kind != OpTouch:
-			return fmt.Errorf("%w: a %v together with other operations", ErrInvalid, part.Kind)
+			return fmt.Errorf("%w: %v is not allowed in a transaction", ErrInvalid, part.Kind)
 		}
 		seen[string(part.Key)] = true
 	}
 	return nil
 }
 
-// AppendParts encodes operations behind b: the kind, condition, form and expiry of each, its key and value behind their
-// lengths, flags and version.
+// AppendParts appends the encoding of parts to b. Each part has its kind, condition and form, its length-prefixed key
+// and value, and then its flags, version and expiry.
 func AppendParts(b []byte, parts []Op) []byte {
 	for i := range parts {
 		o := &parts[i]
@@ -79,7 +79,7 @@ func AppendParts(b []byte, parts []Op) []byte {
 	return b
 }
 
-// Parts returns the operations that an OpTxn carries out. Errors: ErrInvalid.
+// Parts decodes the operations of an OpTxn. The error wraps ErrInvalid.
 func (o *Op) Parts() (parts []Op, err error) {
 	rest, damaged := o.Value, false
 	number := func(read func([]byte) (uint64, int)) uint64 {
@@ -114,12 +114,12 @@ func (o *Op) Parts() (parts []Op, err error) {
 		parts = append(parts, part)
 	}
 	if damaged || len(rest) > 0 || len(parts) == 0 {
-		return nil, fmt.Errorf("%w: operations that cannot be read", ErrInvalid)
+		return nil, fmt.Errorf("%w: malformed transaction", ErrInvalid)
 	}
 	return parts, nil
 }
 
-// Name returns what the operation is about, for errors: its key, or the tag of its keys.
+// Name returns the operation's key, or a transaction's tag, for use in error messages.
 func (o *Op) Name() []byte {
 	if o.Kind == OpTxn {
 		return ring.Tag(o.Key)

@@ -13,9 +13,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Backup makes a directory that is what this data directory would be if the process and its machine stopped at this
-// moment. Files that Pebble never changes are in both (hard links), so it takes a moment and hardly any room. The new
-// directory must be on the same file system, and not be there yet; what is missing above it is made.
+// Backup writes a crash-consistent snapshot of the data directory to the new directory to. It hard-links Pebble's
+// immutable files, so it is fast and uses little space. The target must be on the same file system and must not exist.
+// Missing parent directories are created.
 func (d *Dir) Backup(records *Pebble, to string, now time.Time) error {
 	if err := d.backup(records, to, now); err != nil {
 		return fmt.Errorf("back up into %s: %w", to, err)
@@ -25,7 +25,7 @@ func (d *Dir) Backup(records *Pebble, to string, now time.Time) error {
 
 func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 	if !filepath.IsAbs(to) {
-		return errors.New("want an absolute path: it is one on the machine of the process")
+		return errors.New("the path must be absolute, because it refers to the server's machine")
 	}
 	if err := records.Writable(); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (d *Dir) makeBackupDir(to string) error {
 	if err == nil || errors.Is(err, fs.ErrExist) || strings.HasPrefix(to, own+string(filepath.Separator)) {
 		return err
 	}
-	return fmt.Errorf("%w: back up into the data directory, %s, and copy it from there", err, filepath.Join(own, "backup", filepath.Base(to)))
+	return fmt.Errorf("%w: back up to %s inside the data directory, then copy the backup from there", err, filepath.Join(own, "backup", filepath.Base(to)))
 }
 
 // markCopied notes in the directory of a store that it is a copy: what its process has promised since, the original may
@@ -100,7 +100,7 @@ func sameFileSystem(a, b string) error {
 		return &fs.PathError{Op: "stat", Path: b, Err: err}
 	}
 	if one.Dev != other.Dev {
-		return fmt.Errorf("%s is not on the file system of %s", b, a)
+		return fmt.Errorf("%s is not on the same file system as %s", b, a)
 	}
 	return nil
 }

@@ -127,7 +127,7 @@ func TestBackupThatIsNotWhole(t *testing.T) {
 	if err := os.CopyFS(filepath.Join(all, "10.0.0.1_7400"), os.DirFS(backup)); err != nil {
 		t.Fatal(err)
 	}
-	refused(all, "name one of them, such as "+filepath.Join(all, "10.0.0.1_7400"))
+	refused(all, "specify one of them, such as "+filepath.Join(all, "10.0.0.1_7400"))
 }
 
 // What root restores belongs to whom the directory belongs, or the one that it is made in, as a service is not root's.

@@ -47,7 +47,7 @@ func (c *clockFile) load() error {
 		}
 	}
 	if c.upTo.IsZero() {
-		return fmt.Errorf("the file %s is damaged: if the clock of this machine was not set back since the process ran last, remove the file", clockName)
+		return fmt.Errorf("the file %s is corrupt: remove it, unless this machine's clock was set back since the server last ran", clockName)
 	}
 	return nil
 }
@@ -61,7 +61,7 @@ func (c *clockFile) note(upTo time.Time) error {
 	}
 	line := encodeClock(upTo)
 	if int64(len(line)) != clockLine {
-		return fmt.Errorf("%w: cannot note a time in the year %d", kv.ErrClockSkew, upTo.Year())
+		return fmt.Errorf("%w: cannot save a time in the year %d", kv.ErrClockSkew, upTo.Year())
 	}
 	if err := c.write(line); err != nil {
 		return storeError("write "+c.path, err)
@@ -136,17 +136,17 @@ func decodeClock(line []byte) (upTo time.Time, ok bool) {
 	return upTo, err == nil && string(encodeClock(upTo)) == string(line)
 }
 
-// Clock returns the latest time that was noted, zero if there was none.
+// Clock returns the time saved by NoteClock or EndClock, or zero if there is none.
 func (d *Dir) Clock() time.Time {
 	d.clock.mu.Lock()
 	defer d.clock.mu.Unlock()
 	return d.clock.upTo
 }
 
-// NoteClock notes, durably, that versions up to a time may have been given. It costs a sync, and nothing if a time that
-// is not earlier was noted before. Errors wrap kv.ErrStore, kv.ErrStoreFull or kv.ErrClockSkew.
+// NoteClock durably records that the server may have assigned versions up to upTo. It costs one sync, or nothing if
+// upTo is not later than the saved time. Errors wrap kv.ErrStore, kv.ErrStoreFull or kv.ErrClockSkew.
 func (d *Dir) NoteClock(upTo time.Time) error { return d.clock.note(upTo) }
 
-// EndClock notes that versions were given up to a time, when no more are: else the next run could give its first only
-// when all is over that was noted ahead. A later time than was noted changes nothing.
+// EndClock lowers the saved time to upTo at shutdown, once the server assigns no more versions. Otherwise the next run
+// would have to wait until the time reserved by NoteClock has passed. EndClock never raises the saved time.
 func (d *Dir) EndClock(upTo time.Time) error { return d.clock.end(upTo) }

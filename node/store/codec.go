@@ -182,11 +182,11 @@ func decodeParts(diskKey, raw []byte) (h head, history, value []byte, err error)
 	h, history, value, ok := decodeBody(raw[:end])
 	switch {
 	case !ok, raw[0] == historyFormat && len(history) == 0:
-		return corrupt("a record of %d bytes and format %d with a history of %d", len(raw), raw[0], len(history))
+		return corrupt("record of %d bytes in format %d has a history of %d bytes", len(raw), raw[0], len(history))
 	case raw[0] == formFormat && [formBytes]byte(raw[headerBytes:]) == [formBytes]byte{}:
-		return corrupt("format %d without flags or a form", raw[0])
+		return corrupt("format %d without flags or a data type", raw[0])
 	case h.expires < 0, raw[0] == expiryFormat && h.expires == 0:
-		return corrupt("expires at %d", h.expires)
+		return corrupt("invalid expiry time %d", h.expires)
 	case raw[1]&^(flagTombstone|flagManifest) != 0 || h.tombstone && (raw[1] != flagTombstone || len(value) > 0):
 		return corrupt("flags %02x with %d bytes of value", raw[1], len(value))
 	}

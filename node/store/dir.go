@@ -34,7 +34,7 @@ const (
 	recordsName  = "records"
 )
 
-// Dir is a data directory in use by this process. Its methods are safe for concurrent use.
+// Dir is an open, locked data directory. Its methods are safe for concurrent use.
 type Dir struct {
 	path  string
 	lock  *os.File
@@ -45,23 +45,23 @@ type Dir struct {
 	id identity
 }
 
-// DirOptions is what OpenDir needs to know.
+// DirOptions configures OpenDir.
 type DirOptions struct {
-	// VNodes is the number of ring nodes. A directory keeps the number that it was made with. 0 means that number, and 1
-	// for a new directory.
+	// VNodes is the number of virtual nodes, which is fixed when the directory is created. 0 means the stored number,
+	// or 1 for a new directory.
 	VNodes int
-	// Cluster is the cluster that the directory must belong to if it belongs to one already; zero for any.
+	// Cluster is the required cluster ID, if the directory already has one. Zero accepts any cluster.
 	Cluster [16]byte
-	Random  io.Reader        // where a new process id is drawn from: crypto/rand.Reader
-	Now     func() time.Time // the wall clock: time.Now
+	Random  io.Reader        // source of a new server ID, normally crypto/rand.Reader
+	Now     func() time.Time // the wall clock, normally time.Now
 }
 
-// OpenDir takes a data directory into use: it makes it if there is none, locks it against other processes and counts
-// the start. It refuses, and changes nothing in, a directory that is in use, is not a data directory and not empty,
-// belongs to another cluster, was made with another number of vnodes or by a newer version, or whose chord.json is
-// damaged.
+// OpenDir opens a data directory, creating it if necessary. It locks the directory and increments the server's
+// incarnation. It fails without changing anything if the directory is in use, is neither empty nor a data directory,
+// belongs to a different cluster, has a different number of virtual nodes, was written by a newer release, or has a
+// corrupt chord.json.
 //
-// On a full disk it gives up the ballast file of the store (see PebbleOptions) if it needs to.
+// If the disk is full, OpenDir deletes the store's ballast file (see PebbleOptions) to make space.
 func OpenDir(path string, opts DirOptions) (*Dir, error) {
 	d, err := openDir(path, opts)
 	if err != nil {
@@ -126,8 +126,8 @@ func checkContents(path string) error {
 	}
 	for _, e := range entries {
 		if !slices.Contains(harmlessNames, e.Name()) {
-			return fmt.Errorf("holds %q but no %s, so it is not a data directory of chord: "+
-				"name an empty or new directory, or restore %s", e.Name(), identityName, identityName)
+			return fmt.Errorf("contains %q but no %s, so it is not a data directory: "+
+				"use an empty or new directory, or restore %s", e.Name(), identityName, identityName)
 		}
 	}
 	return nil
@@ -219,34 +219,34 @@ func (d *Dir) update(change func(*identity)) error {
 	return nil
 }
 
-// RecordsPath is where the Pebble store of the directory belongs.
+// RecordsPath returns the path of the directory's Pebble store.
 func (d *Dir) RecordsPath() string { return filepath.Join(d.path, recordsName) }
 
-// Identity returns who the process is.
+// Identity returns the server's identity.
 func (d *Dir) Identity() kv.Identity {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.id.node()
 }
 
-// Cluster returns the cluster that the process belongs to; false if it has not joined one yet.
+// Cluster returns the server's cluster ID, and false if it has not joined a cluster yet.
 func (d *Dir) Cluster() ([16]byte, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return [16]byte(d.id.Cluster), d.id.Cluster != hexID{}
 }
 
-// Placement returns how the keys of that cluster get their places.
+// Placement returns the cluster's key placement.
 func (d *Dir) Placement() ring.Placement {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.id.Placement
 }
 
-// SetCluster is SetRing for a cluster whose keys lie by SHA-256.
+// SetCluster is SetRing with ring.BySHA256.
 func (d *Dir) SetCluster(cluster [16]byte) error { return d.SetRing(cluster, ring.BySHA256) }
 
-// SetRing notes which cluster the process belongs to, and how keys get their places there, once and for all.
+// SetRing permanently stores the server's cluster ID and key placement.
 func (d *Dir) SetRing(cluster [16]byte, placement ring.Placement) error {
 	was, ok := d.Cluster()
 	if ok && was == cluster {
@@ -258,14 +258,14 @@ func (d *Dir) SetRing(cluster [16]byte, placement ring.Placement) error {
 	return d.update(func(id *identity) { id.Cluster, id.Placement, id.Format = cluster, placement, identityFormat })
 }
 
-// Peers returns the addresses that SetPeers left, to rejoin the ring through.
+// Peers returns the addresses saved by SetPeers, through which the server can rejoin its ring.
 func (d *Dir) Peers() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.id.Peers)
 }
 
-// SetPeers remembers addresses of other processes. It writes only if they differ from those that are remembered.
+// SetPeers saves the addresses of other servers. It writes to disk only if they have changed.
 func (d *Dir) SetPeers(addrs []string) error {
 	if slices.Equal(addrs, d.Peers()) {
 		return nil
@@ -273,22 +273,22 @@ func (d *Dir) SetPeers(addrs []string) error {
 	return d.update(func(id *identity) { id.Peers = slices.Clone(addrs) })
 }
 
-// LastAlive returns the latest Touch before this start, the zero time for a new directory: how long the process was
-// away.
+// LastAlive returns the time of the last Touch before this start, which shows how long the server was down. It is zero
+// for a new directory.
 func (d *Dir) LastAlive() time.Time { return d.alive }
 
-// Contact returns LastAlive.
+// Contact returns LastAlive as a kv.Contact.
 //
-// Deprecated: whether a process is out of date does not depend on it any more.
+// Deprecated: a server may be down for any length of time.
 func (d *Dir) Contact() kv.Contact { return kv.Contact{Until: d.alive} }
 
-// Touch notes that the process is alive. That costs two syncs of the disk. Its second argument means nothing any more.
+// Touch records that the server is alive, which costs two syncs. The second argument is ignored.
 func (d *Dir) Touch(now time.Time, _ kv.Contact) error {
 	return d.update(func(id *identity) { id.LastAlive, id.Contact = now.UTC(), nil })
 }
 
-// SetAside moves the records, which nobody uses, out of the way, and returns where they are. The process begins anew,
-// as a member of no cluster: its own was founded anew without it.
+// SetAside moves the record store, which must not be open, to a new path and returns that path. The server then belongs
+// to no cluster. Use it when the ring was re-created without this server.
 func (d *Dir) SetAside(now time.Time) (path string, err error) {
 	path = filepath.Join(d.path, recordsName+"-stale-"+now.UTC().Format("20060102T150405.000Z"))
 	if err := os.Rename(d.RecordsPath(), path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -301,13 +301,12 @@ func (d *Dir) SetAside(now time.Time) (path string, err error) {
 	return path, errors.Join(err, d.forgetFounders())
 }
 
-// Keep replaces another file of the directory, which the store knows nothing of, durably and as a whole. Backups leave
-// it out.
+// Keep atomically and durably replaces a file of the caller's in the data directory. Backups do not include such files.
 func (d *Dir) Keep(name string, content []byte) error {
 	return replaceFile(filepath.Join(d.path, name), content)
 }
 
-// Close gives the directory back.
+// Close unlocks the directory.
 func (d *Dir) Close() error { return errors.Join(d.clock.close(), d.lock.Close()) }
 
 const tempSuffix = ".tmp"

@@ -184,26 +184,26 @@ func TestDirRefuses(t *testing.T) {
 		{"another cluster", nil, func(o *store.DirOptions) { o.Cluster = [16]byte{1} }, []string{"cluster 0500", "not 0100"}},
 		{"other vnodes", nil, func(o *store.DirOptions) { o.VNodes = 8 }, []string{"vnodes 4, not 8", "start with vnodes 4"}},
 		{"newer format", edit(`"format": 6`, `"format": 7`), nil, []string{"format 7", "newer version"}},
-		{"flipped digit", edit(`"incarnation": 1`, `"incarnation": 5`), nil, []string{"chord.json is damaged", "checksum"}},
-		{"cut short", edit("\"vnodes\"", "\x00"), nil, []string{"chord.json is damaged"}},
-		{"short id", edit(`"process": "`, `"process": "00`), nil, []string{"chord.json is damaged"}},
+		{"flipped digit", edit(`"incarnation": 1`, `"incarnation": 5`), nil, []string{"chord.json is corrupt", "checksum"}},
+		{"cut short", edit("\"vnodes\"", "\x00"), nil, []string{"chord.json is corrupt"}},
+		{"short id", edit(`"process": "`, `"process": "00`), nil, []string{"chord.json is corrupt"}},
 		{"emptied", func(t *testing.T, path string) {
 			if err := os.Truncate(filepath.Join(path, "chord.json"), 0); err != nil {
 				t.Fatal(err)
 			}
-		}, nil, []string{"chord.json is damaged"}},
+		}, nil, []string{"chord.json is corrupt"}},
 		{"without chord.json", func(t *testing.T, path string) {
 			err := errors.Join(os.Remove(filepath.Join(path, "chord.json")), os.Mkdir(filepath.Join(path, "records"), 0o700))
 			if err != nil {
 				t.Fatal(err)
 			}
-		}, nil, []string{`holds "records" but no chord.json`}},
+		}, nil, []string{`contains "records" but no chord.json`}},
 		{"someone's files", func(t *testing.T, path string) {
 			err := errors.Join(os.Remove(filepath.Join(path, "chord.json")), os.WriteFile(filepath.Join(path, "thesis.tex"), nil, 0o600))
 			if err != nil {
 				t.Fatal(err)
 			}
-		}, nil, []string{`holds "thesis.tex"`, "not a data directory"}},
+		}, nil, []string{`contains "thesis.tex"`, "not a data directory"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "data")
@@ -247,7 +247,7 @@ func TestDirRefusesOddPaths(t *testing.T) {
 	}
 	opts := dirOptions()
 	opts.Random = strings.NewReader("short")
-	if _, err := store.OpenDir(t.TempDir(), opts); err == nil || !strings.Contains(err.Error(), "process id") {
+	if _, err := store.OpenDir(t.TempDir(), opts); err == nil || !strings.Contains(err.Error(), "server ID") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -1,37 +1,34 @@
-// Package store keeps the records of a process: [Memory] and [Pebble] implement kv.Store, [Dir] is the data directory
-// around the latter.
+// Package store holds a server's records. [Memory] and [Pebble] implement kv.Store, and [Dir] manages the data
+// directory that contains a Pebble store.
 //
-// Both stores order records by place and key, so that an arc of the ring is one contiguous range, or two where
-// it passes identifier 0. Both give the same [EntryHash] sums for the same records, which replicas of different kinds
-// compare over the wire.
+// Both stores order records by ring position and then by key, so a key range is contiguous unless it wraps around
+// identifier 0. Both compute the same [EntryHash] sums, so replicas with different stores can compare digests.
 //
-// Both keep a tree of these sums over the circle, so that a digest reads only what an arc has of two leaves of it. That
-// of a Pebble is in memory, with a checkpoint and a journal on disk.
+// Both maintain a hash tree of these sums, so a digest reads records only from the two leaves at the ends of a key
+// range. Pebble keeps its tree in memory, backed by a checkpoint and a journal on disk.
 //
-// # What is durable when
+// # Durability
 //
-// With SyncAlways, Apply and Drop of a Pebble return only when everything that their answer leans on has been synced:
+// With SyncAlways, Pebble's Apply and Drop return only after everything that their result depends on has been synced:
 //
-//   - What they wrote themselves: they wait for their own commit. The write-ahead log is one sequence, and a synced
-//     commit has all earlier ones before it, also across a change of log files, as Pebble closes (and so syncs) a log
-//     before it opens the next.
-//   - What they found: "superseded by a newer version" is a promise too, because its caller stops sending the older
-//     one. The version found may be another caller's commit, visible already and not synced yet. Commits are counted
-//     per lock stripe until they are synced; if such a count is not zero, the caller commits an empty record and waits
-//     for that, which by the first point has the version it leans on before it.
+//   - They wait for their own commit. That also makes all earlier commits durable, because the write-ahead log is
+//     sequential, and Pebble syncs each log file before it opens the next.
+//   - They wait for any commit that they have observed. Reporting that a newer version is already stored is also a
+//     durability promise, because the caller then stops sending the older one. The newer version may come from a commit
+//     that is visible but not synced yet. The store therefore counts unsynced commits per lock stripe. If the count is
+//     not zero, the call commits an empty log record and waits for it.
 //
-// The decision which version wins and the commit of the winner are made under the lock of the key's stripe, the wait
-// for the disk outside it. Of two concurrent Apply calls for a key the later one therefore sees the commit of the
-// earlier one, and commits get their places in the log in that order: neither live nor after a crash can an older
-// version replace a newer one.
+// A write compares versions and commits while it holds the key's stripe lock, and waits for the disk after releasing
+// it. Of two concurrent writes to a key, the later one therefore sees the earlier one's commit, and the log has them in
+// that order. An older version can never replace a newer one, even after a crash.
 //
-// Get does not wait: it can show a version whose writer is still waiting for the disk, and which a power cut within
-// that fraction of a millisecond takes back. No such version has been acknowledged by this replica.
+// Get does not wait. It can return a version whose Apply or Replace call is still waiting for the disk, and which a
+// crash would roll back.
 //
-// # A full disk
+// # Full disks
 //
-// Writes are refused below a reserve of free space that flushes and compactions can use (see PebbleOptions). If another
-// program takes the reserve as well, a ballast file is given up to let the log writes under way go through; if even
-// that is not enough they wait for room, because Pebble cannot go on after a log write that failed. Reads go on all the
-// while.
+// The store rejects writes when free space falls below a reserve for flushes and compactions (see PebbleOptions). If
+// another program consumes the reserve, the store deletes a ballast file so that log writes in flight can finish. If
+// that is not enough, those writes wait for space, because Pebble cannot continue after a failed log write. Reads keep
+// working throughout.
 package store

@@ -31,8 +31,9 @@ type founder struct {
 	Addr        string `json:"addr"`
 }
 
-// Founders returns with whom the process founds its ring, as SetFounders has left it, or has founded it: then the
-// cluster of the directory is another one than old. It returns none for who has joined a ring.
+// Founders returns the founders saved by SetFounders, and the cluster that the directory belonged to at that time. If
+// the directory's cluster now differs from old, the bootstrap is complete. The list is empty for a server that joined
+// an existing ring.
 func (d *Dir) Founders() (list []kv.Candidate, old [16]byte, err error) {
 	name := filepath.Join(d.path, foundersName)
 	raw, err := os.ReadFile(name)
@@ -53,7 +54,8 @@ func (d *Dir) Founders() (list []kv.Candidate, old [16]byte, err error) {
 	return list, noted.Old, nil
 }
 
-// SetFounders notes, durably, with whom the process founds a ring, in place of the one that the directory belongs to.
+// SetFounders durably saves the servers with which this one bootstraps a ring. That ring replaces any ring that the
+// directory currently belongs to.
 func (d *Dir) SetFounders(list []kv.Candidate) error {
 	old, _ := d.Cluster()
 	noted := founders{Old: old}
@@ -67,8 +69,8 @@ func (d *Dir) SetFounders(list []kv.Candidate) error {
 	return d.Keep(foundersName, append(raw, '\n'))
 }
 
-// Refound makes the process, which has promises now, a member of the cluster that has come of its own, for good. It may
-// be the same one, if others had that still.
+// Refound permanently moves the server, which must have promises by now, to the cluster that succeeds its old one. The
+// cluster ID is unchanged if other servers were still running the old ring.
 func (d *Dir) Refound(cluster [16]byte) error {
 	return d.update(func(id *identity) { id.Cluster, id.Format = cluster, identityFormat })
 }

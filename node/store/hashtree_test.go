@@ -138,7 +138,7 @@ func TestPowerCutLeavesTheTreeExact(t *testing.T) {
 		if err := errors.Join(treeError(after), indexError(after)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
-		if strings.Contains(log.String(), "made the hash tree") {
+		if strings.Contains(log.String(), "built the missing hash tree") {
 			t.Errorf("seed %d: the tree was made anew: %s", seed, &log)
 		}
 	}
@@ -186,11 +186,11 @@ func TestTreeSurvivesRestart(t *testing.T) {
 			_, err := s.Apply([]kv.Record{put("one", "more", 1)})
 			return errors.Join(s.Checkpoint(), err, s.Abandon())
 		}, ""},
-		{"of format 1", func(s *store.Pebble) error { return errors.Join(s.MakeOld(), s.Abandon()) }, "made the hash tree"},
+		{"of format 1", func(s *store.Pebble) error { return errors.Join(s.MakeOld(), s.Abandon()) }, "built the missing hash tree"},
 		{"damaged page", func(s *store.Pebble) error {
 			return errors.Join(s.Checkpoint(), s.SpoilTree('t'), s.Abandon())
 		}, "wrong checksum"},
-		{"damaged checkpoint", func(s *store.Pebble) error { return errors.Join(s.SpoilTree('c'), s.Abandon()) }, "is damaged"},
+		{"damaged checkpoint", func(s *store.Pebble) error { return errors.Join(s.SpoilTree('c'), s.Abandon()) }, "is corrupt"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			opts := smallOptions()

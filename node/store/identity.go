@@ -60,7 +60,7 @@ func newIdentity(opts DirOptions) (identity, error) {
 	id := identity{Format: identityFormat, VNodes: max(opts.VNodes, 1), Created: opts.Now().UTC()}
 	id.LastAlive = id.Created // what it copies before it is a member is as old as that
 	if _, err := io.ReadFull(opts.Random, id.Process[:]); err != nil {
-		return identity{}, fmt.Errorf("draw a process id: %w", err)
+		return identity{}, fmt.Errorf("generate a server ID: %w", err)
 	}
 	return id, nil
 }
@@ -89,7 +89,7 @@ func decodeIdentity(raw []byte) (identity, error) {
 		return identity{}, damaged(err)
 	}
 	if head.Format > identityFormat {
-		return identity{}, fmt.Errorf("has format %d, written by a newer version of chord; this one knows formats up to %d: use the newer one",
+		return identity{}, fmt.Errorf("has format %d, written by a newer version of Chord; this version supports formats up to %d: run the newer version",
 			head.Format, identityFormat)
 	}
 	var id identity
@@ -106,7 +106,7 @@ func decodeIdentity(raw []byte) (identity, error) {
 }
 
 func damaged(err error) error {
-	return fmt.Errorf("%s is damaged (%w): restore it from a copy, or start with an empty directory, which makes this a new process",
+	return fmt.Errorf("%s is corrupt (%w): restore it from a backup, or start with an empty directory, which gives the server a new identity",
 		identityName, err)
 }
 
@@ -120,8 +120,8 @@ func (id identity) check(opts DirOptions) error {
 		return fmt.Errorf("belongs to cluster %x, not %x", id.Cluster, want)
 	}
 	if opts.VNodes != 0 && opts.VNodes != id.VNodes {
-		return fmt.Errorf("was made with vnodes %d, not %d, and the places on the ring depend on it: start with vnodes %d; to change the number, "+
-			"let the process leave the ring and start it with an empty directory", id.VNodes, opts.VNodes, id.VNodes)
+		return fmt.Errorf("was created with vnodes %d, not %d, and the server's ring positions depend on that number: start with vnodes %d; to change the number, "+
+			"remove the server from the ring and restart it with an empty directory", id.VNodes, opts.VNodes, id.VNodes)
 	}
 	return nil
 }

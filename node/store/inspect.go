@@ -19,33 +19,33 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Inspection is what there is in a data directory.
+// Inspection describes the contents of a data directory.
 type Inspection struct {
 	Identity  kv.Identity
-	Cluster   [16]byte       // zero: it has joined none yet
-	Placement ring.Placement // of the keys of that cluster
+	Cluster   [16]byte       // zero if the server has not joined a cluster
+	Placement ring.Placement // the cluster's key placement
 	Format    int
 	Created   time.Time
 	LastAlive time.Time
 	Peers     []string
-	Listed    bool // it is a backup that has a list of its files, and all are there
+	Listed    bool // the directory is a backup with a file list, and every listed file is present
 
-	Records    int64 // that can be read, tombstones among them
+	Records    int64 // readable records, including tombstones
 	Tombstones int64
-	Expiring   int64 // records with a value that have a time to expire, be it over or not
+	Expiring   int64 // values with an expiry, whether or not it has passed
 	KeyBytes   int64
 	ValueBytes int64
 	DiskBytes  int64
-	Oldest     kv.Version // zero, as Newest, if there are no records
+	Oldest     kv.Version // zero, like Newest, if there are no records
 	Newest     kv.Version
-	Arcs       []NodeRecords // by node
+	Arcs       []NodeRecords // one entry per virtual node
 
-	Corrupt     int64    // records, or blocks of records, that cannot be read or were cut out because of that
-	CorruptKeys [][]byte // the first of them, as far as their keys are known
-	Tree        string   // what is wrong with the hash tree; empty: it agrees with the records
+	Corrupt     int64    // records or blocks that are unreadable, or were removed for that reason
+	CorruptKeys [][]byte // the first few corrupt keys, where they are known
+	Tree        string   // what is wrong with the hash tree; empty if it matches the records
 }
 
-// NodeRecords is how many of the records lie on the ring behind the process's node before this one, and up to this one.
+// NodeRecords counts the records that lie between one of the server's virtual nodes (inclusive) and its previous one.
 type NodeRecords struct {
 	Node    ring.ID
 	Records int64
@@ -54,8 +54,8 @@ type NodeRecords struct {
 // mostCorruptKeys is how many keys an Inspection names.
 const mostCorruptKeys = 10
 
-// Inspect reads all there is in a data directory, checksums included, and changes nothing, so it may be on
-// read-only media. It refuses one that a process uses, as OpenDir does. read counts the records meanwhile.
+// Inspect reads a whole data directory and verifies its checksums. It changes nothing, so it works on read-only media.
+// Like OpenDir, it rejects a directory that is in use. It counts the records in read as it goes.
 func Inspect(ctx context.Context, path string, read *atomic.Int64) (Inspection, error) {
 	r, err := inspect(ctx, path, read)
 	if err != nil {
@@ -149,9 +149,9 @@ func (r *Inspection) readAll(ctx context.Context, p *Pebble, read *atomic.Int64)
 	root := p.tree.root
 	switch {
 	case !known:
-		r.Tree = "missing or damaged: it is made anew from the records at the next start"
+		r.Tree = "missing or corrupt: it will be rebuilt from the records at the next start"
 	case uint64(root.count.Load()) != sum.Count || root.hash.Load() != sum.Hash:
-		r.Tree = fmt.Sprintf("is of %d records: the next scrub corrects it", root.count.Load())
+		r.Tree = fmt.Sprintf("does not match the records (it counts %d): the next scrub will correct it", root.count.Load())
 	}
 	return errors.Join(err, failed, closeWalked(it))
 }

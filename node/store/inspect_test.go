@@ -145,5 +145,5 @@ func TestInspectRefuses(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(path, "chord.json"), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	refused(path, "damaged")
+	refused(path, "corrupt")
 }

@@ -9,27 +9,28 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Capacity is how much memory records may take. Several Memorys can share one, as the processes of one program do.
+// Capacity limits the memory that records may use. Several Memory stores can share one Capacity, as the servers in one
+// program do.
 type Capacity struct {
 	limit int64
 	used  atomic.Int64
 	short atomic.Bool
 }
 
-// How much of the limit, in eighths, may be used before records are refused. What other processes have decided is taken
-// beyond it: if the fullest replica refused first, the copies would differ, and the ring would try again and again to
-// make them equal. Deletes are taken even then, because they make room in the end.
+// The thresholds, in eighths of the limit, at which records are rejected. Records that an owner has already accepted
+// may exceed the limit. If the fullest replica rejected them, the replicas would diverge and repair would retry
+// forever. Deletes are accepted beyond that, because they eventually free memory.
 const (
 	forClients = 8
 	forCopies  = 10
 	forDeletes = 11
 )
 
-// NewCapacity returns room for so many bytes, more than 0.
+// NewCapacity returns a Capacity of limit bytes. limit must be positive.
 func NewCapacity(limit int64) *Capacity { return &Capacity{limit: limit} }
 
-// SetShort says whether the machine has hardly any memory left, whoever has it. Then nothing but deletes finds room. It
-// reports whether that is news.
+// SetShort records whether the machine is nearly out of memory, whichever program is using it. While it is, the stores
+// accept only deletes. SetShort reports whether the state has changed.
 func (r *Capacity) SetShort(short bool) (news bool) { return r.short.Swap(short) != short }
 
 // below returns a kv.ErrStoreFull unless less is used than so many eighths of the limit. Nil has no limit.
@@ -38,11 +39,11 @@ func (r *Capacity) below(eighths int64) error {
 	case r == nil:
 		return nil
 	case r.short.Load() && eighths < forDeletes:
-		return fmt.Errorf("%w: the machine has hardly any memory left", kv.ErrStoreFull)
+		return fmt.Errorf("%w: the machine is nearly out of memory", kv.ErrStoreFull)
 	case r.used.Load() < r.limit/8*eighths:
 		return nil
 	}
-	return fmt.Errorf("%w: records take %d MiB of memory, the limit is %d MiB", kv.ErrStoreFull, r.used.Load()>>20, r.limit>>20)
+	return fmt.Errorf("%w: records use %d MiB of memory, the limit is %d MiB", kv.ErrStoreFull, r.used.Load()>>20, r.limit>>20)
 }
 
 // admit returns a kv.ErrStoreFull if records that were decided already are not to be stored now.

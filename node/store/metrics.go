@@ -6,42 +6,42 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Metrics is what a monitor wants to know about a Pebble beyond its kv.StoreStats. Counters start at 0 with each
-// opening.
+// Metrics holds a Pebble store's monitoring figures beyond kv.StoreStats. Counters restart at 0 when the store is
+// opened.
 type Metrics struct {
-	CorruptRecords int64 // how often a record, or a block of a table, failed its checksum when it was read
-	Lost           int   // stretches of the circle of which something was cut out that could not be read, and is not back yet
-	TreeErrors     int64 // leaves of the hash tree that a scrub found in disagreement with their records
-	Full           bool  // writes are refused for lack of space
-	BallastBytes   int64 // of disk space held back for the case that it runs out
-	SlowWrites     int64 // that waited for the disk for longer than 5 s
-	WriteStalls    int64 // times that writes waited for flushes or compactions
+	CorruptRecords int64 // reads in which a record or table block failed its checksum
+	Lost           int   // key ranges from which corrupt data was removed and has not been restored yet
+	TreeErrors     int64 // hash tree leaves that a scrub found not to match their records
+	Full           bool  // writes are being rejected for lack of space
+	BallastBytes   int64 // size of the ballast file
+	SlowWrites     int64 // writes that waited more than 5 s for the disk
+	WriteStalls    int64 // times that writes stalled on flushes or compactions
 
-	WALSyncs           Histogram // durations of the syncs of the log, in seconds
-	WALBytesIn         uint64    // given to the log
-	WALBytesWritten    uint64    // by it to the disk
+	WALSyncs           Histogram // write-ahead log sync latency in seconds
+	WALBytesIn         uint64    // logical bytes written to the log
+	WALBytesWritten    uint64    // physical bytes written to the log
 	Flushes            int64
 	Compactions        int64
 	CompactionFailures int64
-	CompactionTime     time.Duration // sum over all compactions
-	CompactionDebt     uint64        // bytes to compact until there is no need to, an estimate
-	ReadAmplification  int           // tables that a read of a missing key would look at without bloom filters
+	CompactionTime     time.Duration // total duration of all compactions
+	CompactionDebt     uint64        // estimated bytes that still need compaction
+	ReadAmplification  int           // tables that a read of a missing key would consult without Bloom filters
 	MemTableBytes      uint64
 	CacheBytes         int64
 	CacheHits          int64
 	CacheMisses        int64
-	FilterHits         int64 // reads of a table that its bloom filter saved
+	FilterHits         int64 // table reads avoided by Bloom filters
 	FilterMisses       int64
 }
 
-// Histogram is what a Prometheus histogram is made from: cumulative counts by upper bound.
+// Histogram holds cumulative counts by upper bound, as a Prometheus histogram does.
 type Histogram struct {
 	Count   uint64
 	Sum     float64
 	Buckets map[float64]uint64
 }
 
-// Metrics returns the current figures.
+// Metrics returns the store's current metrics.
 func (p *Pebble) Metrics() Metrics {
 	db := p.db.Metrics()
 	m := Metrics{
@@ -80,5 +80,5 @@ func (p *Pebble) Metrics() Metrics {
 	return m
 }
 
-// CorruptRecords returns how often a record, or a block of a table, failed its checksum when it was read.
+// CorruptRecords returns the number of reads in which a record or table block failed its checksum.
 func (p *Pebble) CorruptRecords() int64 { return p.corrupt.Load() }

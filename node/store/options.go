@@ -11,41 +11,41 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// PebbleOptions is what can be set about a Pebble. Start from DefaultPebbleOptions.
+// PebbleOptions configures a Pebble store. Start from DefaultPebbleOptions.
 type PebbleOptions struct {
 	Sync      SyncMode
-	SyncEvery time.Duration // between two syncs, with SyncInterval
+	SyncEvery time.Duration // time between syncs with SyncInterval
 
-	CacheBytes    int64 // of the block cache
-	MemTableBytes int64 // written to the log before they are flushed to a table; up to four times that is held in memory and on disk
+	CacheBytes    int64 // block cache size
+	MemTableBytes int64 // memtable size; up to four times as much is held in memory and in the log
 
-	// OpenTables is how many files with records are kept open; 0: 1,000. Less than 64 counts as that.
+	// OpenTables is the maximum number of open table files. 0 means 1,000, and other values below 64 mean 64.
 	OpenTables int
 
-	// ReserveBytes is the free space below which writes are refused with kv.ErrStoreFull, until there is a quarter more
-	// than it. Flushes and compactions live on it, so it should hold some memtables. 0 switches the check off.
+	// ReserveBytes is the free disk space below which writes fail with kv.ErrStoreFull. Writes resume at 25% above it.
+	// Flushes and compactions use the reserve, so it should hold several memtables. 0 disables the check.
 	ReserveBytes int64
-	// BallastBytes is the size of a file that is given up to let the writes under way through when the disk is full all of
-	// a sudden, and to open a store on a full disk. 0 means no such file.
+	// BallastBytes is the size of the ballast file. The store deletes that file to finish writes in flight when the
+	// disk suddenly fills up, or to open on a full disk. 0 disables it.
 	BallastBytes int64
 
-	// ScrubInterval is how long it takes to read all records once, in the background, to find those that the disk has
-	// spoilt. 0 means never.
+	// ScrubInterval is the duration of one background pass that reads all records to detect corruption. 0 disables
+	// scrubbing.
 	ScrubInterval time.Duration
 
 	Log zerolog.Logger
-	// Fatal is called when the store cannot go on, such as after a failed sync of the log, which must not be repeated:
-	// what the operating system kept of it is unknown. The process should end, and open the store again. The default
-	// panics. If Fatal returns, every call from then on fails.
+	// Fatal is called when the store cannot continue, for example after a failed log sync. Such a sync cannot be
+	// retried, because it is unknown what the operating system has kept. The server should exit and reopen the store.
+	// The default panics. If Fatal returns, all later calls to the store fail.
 	Fatal func(err error)
-	// FS is the file system, the real one if nil.
+	// FS is the file system. nil means the operating system's.
 	FS vfs.FS
 }
 
-// MaxCacheBytes is the largest block cache.
+// MaxCacheBytes is the largest allowed block cache size.
 const MaxCacheBytes int64 = 1 << 40
 
-// DefaultPebbleOptions returns the settings of a production node, without a log.
+// DefaultPebbleOptions returns the settings for a production server, with logging disabled.
 func DefaultPebbleOptions() PebbleOptions {
 	return PebbleOptions{
 		Sync: SyncAlways, SyncEvery: 100 * time.Millisecond,
@@ -55,12 +55,12 @@ func DefaultPebbleOptions() PebbleOptions {
 	}
 }
 
-// Validate reports every problem at once.
+// Validate returns an error that lists every invalid option, or nil if all are valid.
 func (o PebbleOptions) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if o.Sync > SyncNever {
-		bad("sync mode: %d is none", o.Sync)
+		bad("sync mode: unknown value %d", o.Sync)
 	}
 	if o.Sync == SyncInterval && o.SyncEvery <= 0 {
 		bad("sync interval: %v, want more than 0", o.SyncEvery)
@@ -142,7 +142,7 @@ func (l *logger) Fatalf(format string, args ...any) {
 func (p *Pebble) listener() *pebble.EventListener {
 	log := p.opts.Log
 	return &pebble.EventListener{
-		BackgroundError: func(err error) { log.Error().Err(err).Msg("flush or compaction") },
+		BackgroundError: func(err error) { log.Error().Err(err).Msg("flush or compaction failed") },
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			p.damage.note(info.Path)
 			p.corruptLog.Error().Str("file", info.Path).Err(info.Details).Msg("corrupt table")
@@ -154,6 +154,6 @@ func (p *Pebble) listener() *pebble.EventListener {
 			p.stalls.Add(1)
 			log.Warn().Str("reason", info.Reason).Msg("writes stalled")
 		},
-		WriteStallEnd: func() { log.Info().Msg("writes go on") },
+		WriteStallEnd: func() { log.Info().Msg("writes resumed") },
 	}
 }

@@ -28,7 +28,7 @@ type Pebble struct {
 
 	stripes [stripeCount]stripe
 	unsynced
-	broken atomic.Pointer[error] // why the store cannot go on
+	broken atomic.Pointer[error] // why fatal storage error
 
 	tree     treeState
 	lost     lost
@@ -71,11 +71,11 @@ var _ kv.Store = (*Pebble)(nil)
 // slowDisk is how long a write may wait for the disk without a line in the log.
 const slowDisk = 5 * time.Second
 
-// OpenPebble opens the store in a directory of its own, and makes both if there is none. The error wraps kv.ErrStore,
-// or kv.ErrStoreFull if there is too little room even to open it.
+// OpenPebble opens or creates the store in dir, which must hold nothing else. The error wraps kv.ErrStore, or
+// kv.ErrStoreFull if there is too little space even to open the store.
 //
-// A store that was made before there were hash trees, or an index by time, is read through first, which takes a second
-// for some million records.
+// If an earlier release created the store without a hash tree or time index, OpenPebble builds them first, which takes
+// about a second per few million records.
 func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, fmt.Errorf("%w: options: %w", kv.ErrStore, err)
@@ -176,7 +176,7 @@ func (p *Pebble) syncLog() {
 func (p *Pebble) watchDisk() *time.Timer {
 	return time.AfterFunc(slowDisk, func() {
 		p.slowWrites.Add(1)
-		p.slowLog.Warn().Str("dir", p.dir).Msgf("slow disk: a write has waited for it for %v", slowDisk)
+		p.slowLog.Warn().Str("dir", p.dir).Msgf("slow disk: a write has been blocked for %v", slowDisk)
 	})
 }
 
@@ -185,9 +185,9 @@ func (p *Pebble) fail(err error) {
 	if !p.broken.CompareAndSwap(nil, &err) {
 		return
 	}
-	p.opts.Log.WithLevel(zerolog.FatalLevel).Err(err).Str("dir", p.dir).Msg("the store cannot go on")
+	p.opts.Log.WithLevel(zerolog.FatalLevel).Err(err).Str("dir", p.dir).Msg("fatal storage error")
 	if p.opts.Fatal == nil {
-		panic(fmt.Errorf("store %s cannot go on: %w", p.dir, err))
+		panic(fmt.Errorf("fatal storage error in %s: %w", p.dir, err))
 	}
 	p.opts.Fatal(err)
 }
@@ -195,7 +195,7 @@ func (p *Pebble) fail(err error) {
 // usable returns the error of a store that is broken.
 func (p *Pebble) usable() error {
 	if err := p.broken.Load(); err != nil {
-		return fmt.Errorf("%w: cannot go on: %w", kv.ErrStore, *err)
+		return fmt.Errorf("%w: fatal error: %w", kv.ErrStore, *err)
 	}
 	return nil
 }
@@ -237,7 +237,7 @@ func (p *Pebble) Deletable() error {
 	return p.space.admitDrop()
 }
 
-// Close syncs what is not yet, and releases everything. It can be called twice.
+// Close syncs pending writes and releases all resources. It is safe to call twice.
 func (p *Pebble) Close() error {
 	p.closedMu.Lock()
 	defer p.closedMu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Expire implements kv.Store. Like Drop, it works on a disk that is full for Apply: it makes room.
+// Expire implements kv.Store. Like Drop, it frees space, so it works even when the disk is too full for Apply.
 func (p *Pebble) Expire(before int64, limit int) ([][]byte, error) {
 	keys, err := p.expire(before, limit)
 	if err != nil {

@@ -59,13 +59,13 @@ func (p *Pebble) openLost() error {
 	err := p.eachMeta(lostKey, []byte{metaSpace, lostKey[1] + 1}, func(key, _ []byte) error {
 		key = bytes.TrimPrefix(key, lostKey)
 		if len(key) != 2*len(ring.ID{}) {
-			return fmt.Errorf("%w: a stretch of %d bytes", kv.ErrCorrupt, len(key))
+			return fmt.Errorf("%w: lost-range entry of %d bytes", kv.ErrCorrupt, len(key))
 		}
 		spans = append(spans, span{ring.ID(key[:len(ring.ID{})]), ring.ID(key[len(ring.ID{}):])})
 		return nil
 	})
 	if isCorrupt(err) {
-		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the record of what was lost is damaged: everything is compared with other replicas")
+		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the list of lost key ranges is corrupt; comparing all data with other replicas")
 		spans, err = []span{{last: ring.ID{}.Prev()}}, nil
 	}
 	if len(spans) > 0 {
@@ -118,7 +118,7 @@ func (p *Pebble) missed(d damage) {
 		return
 	}
 	if err := p.lose(s); err != nil {
-		p.corruptLog.Error().Err(err).Msg("cannot note that records may be missing")
+		p.corruptLog.Error().Err(err).Msg("cannot save the list of lost key ranges")
 	}
 }
 
@@ -131,7 +131,7 @@ func (p *Pebble) Lost() []ring.Arc {
 	return arcs
 }
 
-// Refilled implements kv.Store. It fails as long as something there still cannot be read.
+// Refilled implements kv.Store. It fails while any record in the range is still unreadable.
 func (p *Pebble) Refilled(arc ring.Arc) error {
 	s := span{arc.After.Next(), arc.Through}
 	if !slices.Contains(p.lost.all(), s) {
@@ -145,12 +145,12 @@ func (p *Pebble) Refilled(arc ring.Arc) error {
 		}
 	})
 	if err != nil {
-		return storeError(fmt.Sprintf("look at %v", arc), err)
+		return storeError(fmt.Sprintf("verify key range %v", arc), err)
 	}
 	p.lost.mu.Lock()
 	defer p.lost.mu.Unlock()
 	if !sound || met != p.lost.met.Load() {
-		return fmt.Errorf("%w: there still is something in %v that cannot be read", kv.ErrCorrupt, arc)
+		return fmt.Errorf("%w: key range %v still contains unreadable data", kv.ErrCorrupt, arc)
 	}
 	spans := slices.Clone(p.lost.all())
 	i := slices.Index(spans, s)
@@ -158,7 +158,7 @@ func (p *Pebble) Refilled(arc ring.Arc) error {
 		return nil
 	}
 	if err := p.db.Delete(appendLostKey(nil, s), pebble.Sync); err != nil {
-		return storeError(fmt.Sprintf("forget the loss of %v", arc), err)
+		return storeError(fmt.Sprintf("mark key range %v as restored", arc), err)
 	}
 	spans = slices.Delete(spans, i, i+1)
 	p.lost.spans.Store(&spans)
@@ -170,7 +170,7 @@ func (p *Pebble) absent(id ring.ID) error {
 	if !p.lost.holds(id) {
 		return nil
 	}
-	return fmt.Errorf("%w: it may have been in a block that was cut out", kv.ErrCorrupt)
+	return fmt.Errorf("%w: the key may have been in a corrupt block that was removed", kv.ErrCorrupt)
 }
 
-var errSpoilt = errors.New("there is other damage next to it")
+var errSpoilt = errors.New("adjacent data is also corrupt")

@@ -51,10 +51,10 @@ func (p *Pebble) openPromises() error {
 	switch {
 	case err != nil:
 		p.tree.askSalvage(ownDamage)
-		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("what this process has promised is damaged: it starts over as another member")
+		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the stored election state is corrupt; the server rejoins as a new replica")
 		return p.SetBirth(0)
 	case copied == nil:
-		p.opts.Log.Info().Str("dir", p.dir).Msg("these records are a copy: the process starts over as another member")
+		p.opts.Log.Info().Str("dir", p.dir).Msg("the data directory is a copy; the server rejoins as a new replica")
 		return errors.Join(p.disown(), p.fs.Remove(p.copiedPath()), syncFS(p.fs, p.dir))
 	case !errors.Is(copied, fs.ErrNotExist):
 		return copied
@@ -65,14 +65,15 @@ func (p *Pebble) openPromises() error {
 // disown makes the promises those of somebody else.
 func (p *Pebble) disown() error {
 	if err := p.db.Set(birthKey, binary.BigEndian.AppendUint64(nil, 0), pebble.Sync); err != nil {
-		return storeError("disown the promises of a copy", err)
+		return storeError("discard the promises of a copied store", err)
 	}
 	p.promises.birth.Store(0)
 	return nil
 }
 
-// WasAt returns the address that a process had when the store was copied from its own; empty if that is not known. A
-// process that has moved has renewed its promises since, beginning with its own claims.
+// WasAt returns the address that the server with the given identity had when this store was copied from it, or "" if
+// that is unknown. The address comes from the stored promises, which a server renews after it moves, starting with the
+// ranges that it owns.
 func (p *Pebble) WasAt(id kv.Identity) (addr string) {
 	if p.Birth() != 0 {
 		return ""
@@ -114,7 +115,7 @@ func (p *Pebble) readPromises() error {
 		return err
 	}
 	if len(raw) != 8 {
-		return errors.Join(fmt.Errorf("%w: a birth of %d bytes", kv.ErrCorrupt, len(raw)), closer.Close())
+		return errors.Join(fmt.Errorf("%w: replica ID of %d bytes", kv.ErrCorrupt, len(raw)), closer.Close())
 	}
 	p.promises.birth.Store(binary.BigEndian.Uint64(raw))
 	if err := closer.Close(); err != nil {
@@ -146,7 +147,7 @@ func (p *Pebble) SetBirth(birth uint64) error {
 		err = b.Commit(pebble.Sync)
 	}
 	if err = errors.Join(err, b.Close()); err != nil {
-		return storeError("note the birth of the store", err)
+		return storeError("save the replica ID", err)
 	}
 	p.promises.birth.Store(birth)
 	clear(p.promises.rows)
@@ -183,7 +184,7 @@ func (p *Pebble) Deeds() ([]kv.Promise, error) {
 
 func byThrough(a, b kv.Promise) int { return a.Arc.Through.Compare(b.Arc.Through) }
 
-// SetDeeds implements kv.Store. It works on a disk that is full for Apply as long as there is room for the log.
+// SetDeeds implements kv.Store. It works even when the disk is too full for Apply, as long as the log has space.
 func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	if err := p.usable(); err != nil {
 		return err
@@ -196,7 +197,7 @@ func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 		err = p.settle(c)
 	}
 	if err != nil {
-		return storeError(fmt.Sprintf("note %d promises", len(promises)), err)
+		return storeError(fmt.Sprintf("save %d promises", len(promises)), err)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (p *Pebble) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error)
 	return r, true, nil
 }
 
-// VersionAt implements kv.Store. It reads the value too, for its checksum.
+// VersionAt implements kv.Store. It also reads the value, to verify the checksum.
 func (p *Pebble) VersionAt(at ring.ID, key []byte) (kv.Version, error) {
 	if err := p.usable(); err != nil {
 		return kv.Version{}, err
@@ -59,7 +59,7 @@ func (p *Pebble) VersionAt(at ring.ID, key []byte) (kv.Version, error) {
 	at = placeOf(at, key)
 	h, err := p.headIn(p.db, appendDiskKey(make([]byte, 0, 128), at, key))
 	if err != nil {
-		return kv.Version{}, storeError(fmt.Sprintf("version of the record at %v", at), err)
+		return kv.Version{}, storeError(fmt.Sprintf("get the version of the record at %v", at), err)
 	}
 	return h.version, nil
 }
@@ -162,8 +162,8 @@ func (p *Pebble) List(arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, erro
 	return entries, nil
 }
 
-// Digest implements kv.Store. It reads, checksums included, only what an arc has of the two leaves of the hash tree
-// at its ends.
+// Digest implements kv.Store. It reads and verifies only the records in the two hash tree leaves at the ends of each
+// range.
 func (p *Pebble) Digest(arcs []ring.Arc) ([]kv.Summary, error) {
 	if err := p.usable(); err != nil {
 		return nil, err

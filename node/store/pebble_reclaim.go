@@ -32,7 +32,7 @@ func (p *Pebble) reclaimAlways(ctx context.Context) {
 func (p *Pebble) reclaim(ctx context.Context, from []byte) []byte {
 	bounds, err := p.tableBounds()
 	if err != nil {
-		p.opts.Log.Error().Err(err).Msg("cannot make room of what was deleted")
+		p.opts.Log.Error().Err(err).Msg("cannot reclaim the space of deleted records")
 		return from
 	}
 	pieces, first := len(bounds)-1, 0
@@ -53,7 +53,7 @@ func (p *Pebble) reclaim(ctx context.Context, from []byte) []byte {
 		cancel()
 		if err != nil {
 			p.space.garbage.Store(true)
-			p.opts.Log.Debug().Err(err).Msg("some of what was deleted takes room still")
+			p.opts.Log.Debug().Err(err).Msg("some deleted records still occupy space")
 		}
 		from = bounds[at+1]
 	}

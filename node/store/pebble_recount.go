@@ -36,7 +36,7 @@ func (p *Pebble) tend(ctx context.Context) {
 			}
 		}
 		if err != nil && ctx.Err() == nil {
-			p.opts.Log.Error().Err(err).Msg("hash tree")
+			p.opts.Log.Error().Err(err).Msg("hash tree maintenance failed")
 		}
 	}
 }

@@ -46,13 +46,13 @@ func (p *Pebble) salvage(d damage) error {
 	found, kept, err := p.cutOut(d)
 	if err != nil {
 		p.salvageAfter = time.Now().Add(salvageRest)
-		return fmt.Errorf("cut out a damaged block: %w", err)
+		return fmt.Errorf("remove a corrupt block: %w", err)
 	}
 	if found == nil {
 		return nil
 	}
 	p.opts.Log.Warn().Hex("from", found.start).Hex("to", found.end).Int("kept", kept).Dur("took", time.Since(began)).
-		Msg("cut a damaged block out of a table: what was in it is fetched from other replicas")
+		Msg("removed a corrupt block from a table; its records will be fetched from other replicas")
 	if found.start[0] == metaSpace {
 		if err := p.checkpoint(); err != nil { // the tree in memory is whole
 			return err

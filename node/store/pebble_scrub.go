@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// ScrubReport is what a Scrub has found.
+// ScrubReport is the result of a Scrub.
 type ScrubReport struct {
-	Records   int64 // that can be read
-	Corrupt   int64 // that cannot
-	Corrected int   // leaves of the hash tree that did not agree with their records; more than the corrupt ones account for is a bug
+	Records   int64 // readable records
+	Corrupt   int64 // unreadable records
+	Corrected int   // hash tree leaves that did not match; any that corruption does not explain indicate a bug
 }
 
-// Scrub reads all records, checksums included, and compares the hash tree with them, leaf by leaf, while others read
-// and write. What does not agree is corrected, so that repair sees it.
+// Scrub verifies the checksums of all records and compares each hash tree leaf with them, concurrently with other reads
+// and writes. It corrects leaves that do not match, so that repair detects the difference.
 func (p *Pebble) Scrub(ctx context.Context) (ScrubReport, error) { return p.scrub(ctx, 0) }
 
 // scrub is a Scrub that takes about as long as it is given.
@@ -29,7 +29,7 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 			r.Corrected++
 			p.treeErrors.Add(1)
 			p.opts.Log.Error().Int64("records", found.off.count).Int("corrupt", found.corrupt).Stringer("from", found.span.first).
-				Msg("scrub: the hash tree did not agree with the records")
+				Msg("scrub: the hash tree did not match the records")
 		}
 		share := float64(found.sum.Count+1) / float64(p.tree.root.count.Load()+1)
 		if err := sleep(ctx, time.Duration(share*float64(take))); err != nil {
@@ -52,7 +52,7 @@ func (p *Pebble) scrubAlways(ctx context.Context, interval time.Duration) {
 			p.opts.Log.Error().Err(err).Msg("scrub")
 			_ = sleep(ctx, interval)
 		default:
-			p.opts.Log.Debug().Int64("records", r.Records).Int64("corrupt", r.Corrupt).Dur("took", time.Since(began)).Msg("scrubbed the disk")
+			p.opts.Log.Debug().Int64("records", r.Records).Int64("corrupt", r.Corrupt).Dur("took", time.Since(began)).Msg("scrub finished")
 		}
 	}
 }

@@ -150,7 +150,7 @@ func (p *Pebble) openIndex() error {
 	case errors.Is(err, pebble.ErrNotFound):
 	case isCorrupt(err):
 		p.tree.askSalvage(ownDamage)
-		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the index by time is damaged: it is made anew from the records")
+		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the time index is corrupt; rebuilding it from the records")
 	default:
 		return err
 	}
@@ -206,13 +206,13 @@ func (p *Pebble) buildIndex() error {
 		err = b.Commit(pebble.NoSync)
 	}
 	if err = errors.Join(err, b.Close()); err != nil {
-		return fmt.Errorf("make the index by time: %w", err)
+		return fmt.Errorf("build the time index: %w", err)
 	}
 	p.deleted.Store(found.tombstones)
 	p.leased.Store(found.leases)
 	if found.tombstones+found.leases > 0 {
 		p.opts.Log.Info().Int64("tombstones", found.tombstones).Int64("expiring", found.leases).Dur("took", time.Since(began)).Str("dir", p.dir).
-			Msg("made the index by time of a store without one")
+			Msg("built the missing time index")
 	}
 	return nil
 }

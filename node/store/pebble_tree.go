@@ -162,7 +162,7 @@ func (p *Pebble) openTree() error {
 		return nil
 	case errors.Is(err, errTree), isCorrupt(err):
 		p.tree.askSalvage(ownDamage)
-		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the hash tree is damaged: it is made anew from the records")
+		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the hash tree is corrupt; rebuilding it from the records")
 	case err != nil:
 		return err
 	}
@@ -267,7 +267,7 @@ func (p *Pebble) buildTree() error {
 		return err
 	}
 	if n := build.root.count.Load(); n > 0 {
-		p.opts.Log.Info().Int64("records", n).Dur("took", time.Since(began)).Str("dir", p.dir).Msg("made the hash tree of a store without one")
+		p.opts.Log.Info().Int64("records", n).Dur("took", time.Since(began)).Str("dir", p.dir).Msg("built the missing hash tree")
 	}
 	return p.checkpoint()
 }

@@ -180,8 +180,8 @@ func (p *Pebble) Apply(records []kv.Record) ([]kv.Version, error) {
 	return versions, nil
 }
 
-// Replace implements kv.Store. It has a reserve for those who have not asked Writable before: they move what has been
-// decided already.
+// Replace implements kv.Store. It may use the disk reserve, because callers that have not checked Writable are moving
+// records that are already committed.
 func (p *Pebble) Replace(records []kv.Record, stored []kv.Version) ([]bool, error) {
 	done := make([]bool, len(records))
 	err := p.write(records, p.space.admitMove, func(same []slot, was kv.Version) *kv.Record { return replaced(records, same, was, stored, done) })
@@ -275,8 +275,8 @@ func put(b *pebble.Batch, diskKey []byte, r *kv.Record) error {
 	return op.Finish()
 }
 
-// Drop implements kv.Store. It works on a disk that is full for Apply as long as there is room for the log, since
-// dropping is a way out.
+// Drop implements kv.Store. It frees space, so it works even when the disk is too full for Apply, as long as the log
+// has space.
 func (p *Pebble) Drop(entries []kv.Entry) (int, error) {
 	if err := p.usable(); err != nil {
 		return 0, err

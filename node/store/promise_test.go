@@ -195,7 +195,7 @@ func TestCorruptPromises(t *testing.T) {
 func TestPromisesCorruptedWhileOpen(t *testing.T) {
 	disk, opts := newCutDisk(), smallOptions()
 	var met atomic.Bool
-	opts.FS, opts.CacheBytes, opts.Log = disk, 0, zerolog.New(&whenLogged{words: "cut a damaged block", do: func() { met.Store(true) }})
+	opts.FS, opts.CacheBytes, opts.Log = disk, 0, zerolog.New(&whenLogged{words: "removed a corrupt block", do: func() { met.Store(true) }})
 	s := openPebble(t, "records", opts)
 	var promises []kv.Promise
 	rng := rand.New(rand.NewPCG(1, 1))

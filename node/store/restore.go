@@ -13,9 +13,10 @@ import (
 	"syscall"
 )
 
-// Restore copies a backup, or any data directory that no process uses, to a place where a process can use it: to must
-// be empty, or not there yet. The original stays as it is, and may be on read-only media. copied counts the bytes
-// meanwhile. What root restores belongs to the owner of to, or of what that is made in: a service is seldom root's.
+// Restore copies a backup, or any data directory that is not in use, to the directory to, which must be empty or not
+// exist. The source is not modified and may be on read-only media. Restore counts the bytes in copied as it goes. When
+// run as root, it gives the files to the owner of the target or, for a new target, of its parent, because the server
+// rarely runs as root.
 func Restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 	if err := restore(ctx, from, to, copied); err != nil {
 		return fmt.Errorf("restore %s to %s: %w", from, to, err)
@@ -50,7 +51,7 @@ func restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 	}
 	for _, e := range entries {
 		if !slices.Contains(harmlessNames, e.Name()) {
-			return fmt.Errorf("the directory is not empty: it has %q", e.Name())
+			return fmt.Errorf("the directory is not empty: it contains %q", e.Name())
 		}
 	}
 	err = copyTree(ctx, filepath.Join(from, recordsName), filepath.Join(to, recordsName), copied)

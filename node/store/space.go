@@ -82,7 +82,7 @@ func (s *space) opened() error {
 	s.look()
 	if s.held < s.ballast {
 		s.log.Warn().Uint64("free", s.free.Load()).Uint64("reserve", s.reserve).Uint64("ballast", s.ballast).
-			Msg("too little disk space for the ballast file; it is made when there is room")
+			Msg("too little disk space for the ballast file; it will be created once there is enough")
 	}
 	return nil
 }
@@ -190,13 +190,13 @@ func (s *space) look() {
 	case errors.Is(err, vfs.ErrUnsupported):
 		usage.AvailBytes = unknownSpace
 	case err != nil:
-		s.log.Warn().Err(err).Str("dir", s.dir).Msg("cannot tell the free disk space")
+		s.log.Warn().Err(err).Str("dir", s.dir).Msg("cannot determine the free disk space")
 		return
 	}
 	free := usage.AvailBytes
 	if missing := s.ballast - min(s.held, s.ballast); missing > 0 && free >= s.resume()+s.ballast {
 		if err := s.inflate(); err != nil {
-			s.log.Warn().Err(err).Msg("cannot make the ballast file")
+			s.log.Warn().Err(err).Msg("cannot create the ballast file")
 			return
 		}
 		if free != unknownSpace {
@@ -206,11 +206,11 @@ func (s *space) look() {
 	s.free.Store(free)
 	switch full := s.full.Load(); {
 	case !full && free < s.reserve:
-		s.setFull("free disk space is below the reserve: no writes")
+		s.setFull("free disk space is below the reserve; rejecting writes")
 	case full && free >= s.resume() && (!s.exhausted || s.held == s.ballast):
 		s.exhausted = false
 		s.full.Store(false)
-		s.log.Info().Str("dir", s.dir).Uint64("free", free).Msg("disk space is back: writes are accepted")
+		s.log.Info().Str("dir", s.dir).Uint64("free", free).Msg("disk space is available again; accepting writes")
 	}
 }
 
@@ -229,21 +229,21 @@ func (s *space) ranOut() bool {
 	defer s.mu.Unlock()
 	s.free.Store(0)
 	s.exhausted = true
-	s.setFull("the disk is full: no writes")
+	s.setFull("the disk is full; rejecting writes")
 	if s.held == 0 {
 		return false
 	}
 	if err := s.deflate(); err != nil {
-		s.log.Error().Err(err).Msg("cannot give up the ballast file")
+		s.log.Error().Err(err).Msg("cannot delete the ballast file")
 		return false
 	}
-	s.log.Warn().Uint64("bytes", s.ballast).Msg("ballast given up to finish the writes under way")
+	s.log.Warn().Uint64("bytes", s.ballast).Msg("deleted the ballast file to finish writes in flight")
 	return true
 }
 
 // tableRanOut is told of a table that met a full disk. Pebble gives back what it has written of it.
 func (s *space) tableRanOut() {
-	s.setFull("no room for a flush or compaction: no writes")
+	s.setFull("no disk space for a flush or compaction; rejecting writes")
 	s.noTables.Store(int64(time.Since(s.start) + tableDelay))
 }
 

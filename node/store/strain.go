@@ -26,13 +26,14 @@ const (
 
 var _ kv.Strainer = (*Pebble)(nil)
 
-// Strained implements kv.Strainer. With SyncInterval and SyncNever no write waits for a sync, so none is too slow.
+// Strained implements kv.Strainer. With SyncInterval or SyncNever, writes do not wait for syncs, so slow syncs do not
+// count.
 func (p *Pebble) Strained() error {
 	if err := p.Writable(); err != nil {
 		return err
 	}
 	if took := p.syncs.slow(); took > 0 && p.opts.Sync == SyncAlways {
-		return fmt.Errorf("%w: slow disk: of late a sync in %s takes %v", kv.ErrStore, p.dir, took.Round(10*time.Millisecond))
+		return fmt.Errorf("%w: slow disk: recent syncs in %s take %v", kv.ErrStore, p.dir, took.Round(10*time.Millisecond))
 	}
 	return nil
 }
@@ -113,7 +114,7 @@ func (p *Pebble) probeDisk(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-p.syncs.slowed:
-			p.opts.Log.Warn().Str("dir", p.dir).Dur("sync", p.syncs.slow()).Msg("slow disk: others are to serve in its place")
+			p.opts.Log.Warn().Str("dir", p.dir).Dur("sync", p.syncs.slow()).Msg("slow disk: other servers should take over this server's key ranges")
 		}
 		for quick := 0; quick < quickProbes; {
 			select {
@@ -128,7 +129,7 @@ func (p *Pebble) probeDisk(ctx context.Context) {
 			}
 		}
 		p.syncs.recovered()
-		p.opts.Log.Info().Str("dir", p.dir).Msg("the disk is quick again")
+		p.opts.Log.Info().Str("dir", p.dir).Msg("disk latency is back to normal")
 	}
 }
 

@@ -55,7 +55,7 @@ func TestSlowSyncsStrain(t *testing.T) {
 		}
 		write(3, time.Second)
 		err := p.Strained()
-		if err == nil || errors.Is(err, kv.ErrStoreFull) || !strings.Contains(err.Error(), "takes 1s") {
+		if err == nil || errors.Is(err, kv.ErrStoreFull) || !strings.Contains(err.Error(), "take 1s") {
 			t.Errorf("after three syncs of a second: got %v", err)
 		}
 		write(50, time.Millisecond)

@@ -13,9 +13,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// EntryHash stands for a key and its version in a kv.Summary. It is part of the wire protocol, and must never change
-// within a protocol version: replicas compare sums of it. It is XXH64, seed 0, of version time (8 bytes), version
-// origin (8 bytes), both big endian, and the key.
+// EntryHash returns the hash that a key and its version contribute to a kv.Summary. It is XXH64 with seed 0 over the
+// version's time and origin (8 big-endian bytes each), followed by the key. Replicas compare sums of these hashes, so
+// the function is part of the wire protocol and must not change within a protocol version.
 func EntryHash(key []byte, v kv.Version) uint64 {
 	var head [16]byte
 	binary.BigEndian.PutUint64(head[:8], v.Time)
@@ -73,7 +73,7 @@ func placeOf(at ring.ID, key []byte) ring.ID {
 		return at
 	}
 	if invariants {
-		panic(fmt.Sprintf("%q comes without its place", key))
+		panic(fmt.Sprintf("key %q has no ring position", key))
 	}
 	return ring.Hash(key)
 }

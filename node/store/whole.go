@@ -89,16 +89,16 @@ func notWhole(missing []string) error {
 	if n > most {
 		text += fmt.Sprintf(", and %d more", n-most)
 	}
-	return fmt.Errorf("not whole: %s: copy it again, or take another backup", text)
+	return fmt.Errorf("incomplete: %s: copy it again, or use another backup", text)
 }
 
 // noIdentity says what a directory is that has no chord.json.
 func noIdentity(dir string) error {
 	if inside, _ := filepath.Glob(filepath.Join(dir, "*", identityName)); len(inside) > 0 {
-		return fmt.Errorf("it has directories of processes in it, and is none: name one of them, such as %s", filepath.Dir(inside[0]))
+		return fmt.Errorf("it is not a data directory, but contains some: specify one of them, such as %s", filepath.Dir(inside[0]))
 	}
 	if _, err := os.Stat(filepath.Join(dir, recordsName)); err == nil {
-		return fmt.Errorf("not whole: %s is missing: it was not finished, or not copied", identityName)
+		return fmt.Errorf("incomplete: %s is missing, so the backup was interrupted or only partly copied", identityName)
 	}
-	return fmt.Errorf("no %s in it, so it is not a data directory of chord", identityName)
+	return fmt.Errorf("it contains no %s, so it is not a data directory", identityName)
 }

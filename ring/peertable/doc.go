@@ -1,3 +1,3 @@
-// Package peertable has a small, lock-free cache of what a process knows of many others. It knows nothing of what that
-// is.
+// Package peertable provides a small, lock-free cache that holds one word of data per peer, and a table of round-trip
+// times that is built on it.
 package peertable

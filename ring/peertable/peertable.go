@@ -2,28 +2,27 @@ package peertable
 
 import "sync/atomic"
 
-// Table has a word for each of many processes: 24 bits of the hash of its address, never all zero, and 40 that say
-// something about it. A zero word is none.
+// Table holds one 64-bit word per peer: a non-zero 24-bit hash of its address, followed by 40 bits of data. A zero word
+// is an empty slot.
 //
-// It is a cache, not a record: a peer has one of a few places by its hash, peers of one hash share a word, and what is
-// to become of a newcomer when all of its places are taken is for the user to say. So it is small enough for a million
-// processes in one program, and read without a lock.
+// Table is a lossy, set-associative cache. The hash selects a row of slots, peers with equal hashes share a word, and
+// the caller decides whether a new peer evicts another from a full row. This keeps it small enough for a million
+// simulated servers, and lets reads proceed without a lock.
 type Table struct {
 	rows atomic.Pointer[[]Row] // its length is a power of two
 }
 
-// Row is the places that a peer can have: one cache line. A table grows when one of its rows is full.
+// Row is the set of slots that a peer can occupy, and fills one cache line. A table grows when a row is full.
 type Row [8]atomic.Uint64
 
-// MostRows is how many rows a table has at most: 32 KB, with places for as many peers as there are in the routing
-// table.
+// MostRows is the maximum number of rows. They take 32 KB and hold as many peers as the default routing table.
 const MostRows = 512
 
-// Bits are those that say something about a peer.
+// Bits is the number of data bits in a word.
 const Bits = 40
 
-// Hash is FNV-1a, scrambled, because addresses that differ in the last character alone hardly differ in its high
-// bits, and cut to 24 bits that are not all zero.
+// Hash returns a non-zero 24-bit hash of addr. It is FNV-1a with a final mixing step, because FNV-1a's high bits barely
+// change between addresses that differ only in the last character.
 func Hash(addr string) uint64 {
 	h := uint64(14695981039346656037)
 	for i := range len(addr) {
@@ -33,7 +32,7 @@ func Hash(addr string) uint64 {
 	return max(h>>Bits, 1)
 }
 
-// Rows returns all places, nil if nobody has one yet.
+// Rows returns all rows, or nil if the table has never held a peer.
 func (t *Table) Rows() []Row {
 	if rows := t.rows.Load(); rows != nil {
 		return *rows
@@ -41,7 +40,7 @@ func (t *Table) Rows() []Row {
 	return nil
 }
 
-// Find returns the word of a peer, zero if there is none.
+// Find returns a peer's word, or zero if it has none.
 func (t *Table) Find(hash uint64) uint64 {
 	table := t.rows.Load()
 	if table == nil {
@@ -72,12 +71,13 @@ func findIn(table []Row, hash uint64) (uint64, *atomic.Uint64) {
 // rowOf returns the row of a table that has the places of a peer.
 func rowOf(table []Row, hash uint64) *Row { return &table[hash>>1&uint64(len(table)-1)] }
 
-// Taken returns the place that a newcomer is to take when all of its are taken.
+// Taken returns the slot that a new peer should evict when its row is full.
 func (t *Table) Taken(hash uint64) *atomic.Uint64 {
 	return &rowOf(*t.rows.Load(), hash)[hash>>21&7]
 }
 
-// Place is Find in the table, which grows if all places of the peer are taken and it may.
+// Place returns a peer's word and its slot. For a new peer it returns zero and a free slot, growing the table if
+// necessary. The slot is nil if the row is full and the table cannot grow.
 func (t *Table) Place(hash uint64) (uint64, *atomic.Uint64) {
 	// Bound: the table is larger each time around.
 	for rows := 1; ; rows *= 2 {

@@ -2,17 +2,17 @@ package peertable
 
 import "time"
 
-// RoundTrips remembers how long the answers of other processes take: mean and mean deviation, as TCP does [Jacobson
-// 1988], from every call that is answered. It bounds how long a call waits: the mean plus four deviations is what
-// Bamboo [Rhea et al. 2004, section 4.3] found necessary under churn, where a fixed time-out doubled the latency of
-// lookups. A newcomer takes the place of another when all of its are taken.
+// RoundTrips tracks the mean and mean deviation of each peer's round-trip time, as TCP does [Jacobson 1988]. RPC
+// timeouts are derived from it as the mean plus four deviations. Bamboo found such adaptive timeouts necessary under
+// churn, where a fixed timeout doubled lookup latency [Rhea et al. 2004, section 4.3]. A new peer evicts another if its
+// row is full.
 type RoundTrips struct{ Table }
 
-// Estimate is what is known of one peer: the hash of its address, then mean and deviation in 20 bits each, in units of
-// TripUnit. Zero is none.
+// Estimate packs a peer's address hash with its mean round-trip time and mean deviation, each 20 bits in units of
+// TripUnit. Zero means no estimate.
 type Estimate uint64
 
-// TripUnit is the shortest time that an Estimate can tell.
+// TripUnit is the resolution of an Estimate.
 const TripUnit = 4 * time.Microsecond
 
 const (
@@ -29,19 +29,19 @@ func tripUnits(d time.Duration) uint64 { return uint64(min(max(d, 0), tripMax) /
 
 func (e Estimate) hash() uint64 { return uint64(e) >> Bits }
 
-// Mean returns how long an answer usually takes.
+// Mean returns the smoothed round-trip time.
 func (e Estimate) Mean() time.Duration { return time.Duration(e>>tripBits&tripMask) * TripUnit }
 
-// Dev returns the mean deviation from that.
+// Dev returns the mean deviation of the round-trip time.
 func (e Estimate) Dev() time.Duration { return time.Duration(e&tripMask) * TripUnit }
 
-// Observe returns the estimate after one more round trip.
+// Observe returns the estimate updated with one more sample.
 func (e Estimate) Observe(rtt time.Duration) Estimate {
 	off := rtt - e.Mean()
 	return newEstimate(e.hash(), e.Mean()+off/8, e.Dev()+(max(off, -off)-e.Dev())/4)
 }
 
-// Of returns the estimate of a peer, zero if there is none.
+// Of returns a peer's estimate, or zero if there is none.
 func (t *RoundTrips) Of(addr string) Estimate {
 	if t.Rows() == nil {
 		return 0
@@ -49,10 +49,10 @@ func (t *RoundTrips) Of(addr string) Estimate {
 	return Estimate(t.Find(Hash(addr)))
 }
 
-// Observe takes note of how long a peer took to answer.
+// Observe records a round-trip time for a peer.
 func (t *RoundTrips) Observe(addr string, rtt time.Duration) { t.note(addr, rtt, true) }
 
-// Glimpse is Observe for one of very many peers, whoever they are: it takes the place of nobody else.
+// Glimpse is like Observe, but never evicts another peer. Use it for peers that are contacted only in passing.
 func (t *RoundTrips) Glimpse(addr string, rtt time.Duration) { t.note(addr, rtt, false) }
 
 func (t *RoundTrips) note(addr string, rtt time.Duration, evicts bool) {

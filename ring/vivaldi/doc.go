@@ -1,6 +1,7 @@
-// Package vivaldi gives processes network coordinates, by which one tells how far others are that it has never called:
-// Vivaldi with a height [Dabek, Cox, Kaashoek, Morris, SIGCOMM 2004]. A process is a point of a plane, and a height
-// above it, the way to the core of the network; the round trip between two is about the distance of their points plus
-// both heights. Each moves a little whenever it learns how far somebody is whose coordinate it has, toward where that
-// would be right. It knows nothing of rings.
+// Package vivaldi implements Vivaldi network coordinates with heights [Dabek, Cox, Kaashoek, Morris, SIGCOMM 2004].
+// They let a server estimate the round-trip time to peers that it has never contacted.
+//
+// Each server is a point in a plane plus a height, which models its access link. The predicted round-trip time between
+// two servers is the distance between their points plus both heights. Whenever a server measures the round trip to a
+// peer with a known coordinate, it moves slightly to reduce the prediction error.
 package vivaldi

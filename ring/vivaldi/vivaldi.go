@@ -5,13 +5,12 @@ import (
 	"time"
 )
 
-// Coordinate is the place of a process and how wrong it may be, in 40 bits: 13 each for the two axes, and 10 for the
-// height, in units of half a millisecond of round trip, and 4 for the error, in fifteenths of a round trip. A
-// Coordinate whose error is 0 is none. Whatever the other bits are is a place within some seconds: there is nothing
-// else for others to claim.
+// Coordinate packs a server's position and its estimated error into 40 bits: 13 bits for each axis and 10 for the
+// height, in units of Unit, and 4 for the relative error, in fifteenths. An error of 0 means no coordinate. Every bit
+// pattern is a position within a few seconds of the origin, so a peer cannot send an invalid one.
 type Coordinate uint64
 
-// Unit is the round trip that coordinates can tell.
+// Unit is the resolution of a Coordinate, as a round-trip time.
 const Unit = time.Millisecond / 2
 
 const (
@@ -23,20 +22,19 @@ const (
 	errorMax   = 1<<errorBits - 1
 )
 
-// The constants of the paper, section 3: how much of an error one round trip corrects, and of the estimate of the
-// error.
+// The tuning constants from section 3 of the paper: how strongly one sample moves the position and the error estimate.
 const (
 	vivaldiMove  = 0.25
 	vivaldiLearn = 0.25
 )
 
-// Position is a Coordinate as Vivaldi computes with it: in units, and the error as a share.
+// Position is the floating-point form of a Coordinate. X, Y and Height are in units of Unit, and Error is relative.
 type Position struct{ X, Y, Height, Error float64 }
 
-// Newcomer is where a process begins: nowhere in particular.
+// Newcomer is a server's initial position: the origin, with maximum error.
 var Newcomer = Position{Error: 1}
 
-// Coordinate rounds a position.
+// Coordinate rounds the position to a Coordinate.
 func (p Position) Coordinate() Coordinate {
 	axis := func(v float64) uint64 {
 		return uint64(int64(math.RoundToEven(min(max(v, -axisMax), axisMax)))) & (1<<axisBits - 1)
@@ -55,13 +53,13 @@ func (c Coordinate) position() Position {
 	}
 }
 
-// IsZero reports whether it is none.
+// IsZero reports whether c holds no coordinate.
 func (c Coordinate) IsZero() bool { return c&errorMax == 0 }
 
-// Error returns how wrong round trips that it predicts are, as a share, as far as is known: from next to 0 to 1.
+// Error returns the estimated relative error of predictions, from nearly 0 to 1.
 func (c Coordinate) Error() float64 { return float64(c&errorMax) / errorMax }
 
-// RoundTrip predicts the round trip between two processes.
+// RoundTrip predicts the round-trip time between two servers.
 func (c Coordinate) RoundTrip(to Coordinate) time.Duration {
 	apart, _, _ := c.position().span(to.position())
 	return time.Duration(apart * float64(Unit))
@@ -73,15 +71,15 @@ func (p Position) span(to Position) (apart, dx, dy float64) {
 	return math.Sqrt(float64(dx*dx)+float64(dy*dy)) + p.Height + to.Height, dx, dy
 }
 
-// Observe returns where the Position is after a round trip to another. direction is any number, from which follows
-// where to go if both are at the same place.
+// Observe returns the position updated with a measured round trip to the peer at the coordinate to. direction is an
+// arbitrary number that selects which way to move if the two positions coincide.
 //
-// The conversions to float64 keep a compiler from rounding a product and a sum at once, which only some machines do:
-// the same seed gives the same run on all of them.
+// Explicit float64 conversions prevent fused multiply-add, which only some processors have, so a seed gives the same
+// simulation on every machine.
 //
-// Deviations: round trips below a millisecond count as one, which is what coordinates can tell; and whoever is said to
-// be much farther away than he has shown to be draws no harder than if he were three times as far, so that a false
-// coordinate moves others by half a round trip at most.
+// Deviations: round trips below a millisecond count as one millisecond, because of the limited resolution. A peer whose
+// coordinate predicts more than three times the measured round trip is treated as if it predicted exactly three times,
+// so a false coordinate moves a server by at most half a round trip.
 func (p Position) Observe(rtt time.Duration, to Coordinate, direction uint64) Position {
 	trip := max(float64(rtt)/float64(Unit), 2)
 	other := to.position()

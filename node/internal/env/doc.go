@@ -1,6 +1,5 @@
-// Package env has what all packages of a process share: its identity, its settings, its timers, its way to call other
-// processes, the processes that did not answer lately, and the pauses that its background work makes for the sake of
-// clients.
+// Package env holds what all packages of a server share: its identity, settings and timers, RPC helpers, the set of
+// suspected peers, and the throttling that keeps background work from delaying clients.
 //
-// It knows neither the order of the ring nor who owns what. Begin with Env, and with Env.CallRing.
+// It knows nothing about ring order or ownership. Start with Env and Env.CallRing.
 package env

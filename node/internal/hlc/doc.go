@@ -1,5 +1,5 @@
-// Package hlc has the hybrid logical clock by which writes get their versions, and the Timekeeper, which knows the
-// right time though the clock of the machine may be wrong.
+// Package hlc implements the hybrid logical clock that assigns versions to writes, and the Timekeeper, which keeps the
+// correct time even if the system clock is wrong.
 //
-// It knows nothing of records. Begin with Clock.Next.
+// It knows nothing about records. Start with Clock.Next.
 package hlc

@@ -10,10 +10,9 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Timekeeper is a Runtime that knows the right time though the clock of its machine may be wrong. The right time is
-// what most machines, its own among them, agreed on when their clocks were last compared, plus what has passed since
-// then by the steady clock, which nobody sets. So the wall clock is followed only until it jumps. See
-// docs/decisions/0011-expiry.md.
+// Timekeeper is a Runtime that keeps the correct time even if the system clock is wrong. It uses the time that a
+// majority of machines, its own included, agreed on at the last comparison, plus the monotonic time since then. It
+// therefore follows the system clock only until that clock jumps. See docs/decisions/0011-expiry.md.
 type Timekeeper struct {
 	kv.Steadier // the Runtime with the clocks of the machine
 
@@ -37,9 +36,8 @@ type timeFound struct {
 	shifted time.Time // by Steady, when a comparison last shifted the time; zero: never
 }
 
-// NewTimekeeper returns a Timekeeper that follows the wall clock until that jumps. Whenever the wall clock has jumped
-// since the last comparison, the Timekeeper calls doubt, which should have the clocks compared again: see Compare. It
-// calls doubt often, and doubt must not wait.
+// NewTimekeeper returns a Timekeeper that follows the system clock until that clock jumps. After a jump, the Timekeeper
+// calls doubt repeatedly until Compare is called. doubt should schedule that comparison and must not block.
 func NewTimekeeper(rt kv.Steadier, most time.Duration, doubt func()) *Timekeeper {
 	k := &Timekeeper{Steadier: rt, most: most, doubt: doubt, began: rt.Steady()}
 	k.found.Store(&timeFound{began: rt.Now().Round(0)})
@@ -66,21 +64,22 @@ func (k *Timekeeper) clocks(f *timeFound) (now, wall, right time.Time) {
 	return right, wall, right
 }
 
-// Off returns how far the wall clock is ahead of Now, 0 if the process goes by the wall clock.
+// Off returns how far the system clock is ahead of Now, or 0 if the Timekeeper follows the system clock.
 func (k *Timekeeper) Off() time.Duration {
 	now, wall, _ := k.clocks(k.found.Load())
 	return wall.Round(0).Sub(now)
 }
 
-// Err returns why the process does not know what time it is, nil if it does. While there is an error, a Process with
-// this Timekeeper as its Runtime gives no versions.
+// Err returns why the correct time is unknown, or nil. While it returns an error, a server that uses this Timekeeper
+// assigns no versions.
 func (k *Timekeeper) Err() error { return k.found.Load().err }
 
 // errJumped: the wall clock is ahead of the right time. Either somebody has set it, or the machine has slept, and the
 // steady clock stood still meanwhile.
-var errJumped = errors.New("the clock has jumped, and is being compared with those of others")
+var errJumped = errors.New("the system clock has jumped and is being checked against other servers")
 
-// Check is for Clock.Check. It returns the error of the last comparison, or errJumped.
+// Check returns the error of the last comparison, or an error if the system clock has jumped and must be compared
+// again. A server calls it before assigning a version.
 func (k *Timekeeper) Check(time.Time) error {
 	f := k.found.Load()
 	if _, wall, right := k.clocks(f); f.err == nil && wall.Sub(right)-f.off > k.most/2 {
@@ -90,9 +89,9 @@ func (k *Timekeeper) Check(time.Time) error {
 	return f.err
 }
 
-// Compare finds out what time it is, by how far the wall clocks of other machines are ahead of Now. The time that most
-// machines, this one included, agree on is the right one. If there is none, the time stays as it is, and if no other
-// machine has ever confirmed that, the process does not know what time it is.
+// Compare updates the time, given how far the clocks of other machines are ahead of Now. It adopts the time that a
+// majority of machines, this one included, agrees on. Without a majority, the time stays unchanged, and it counts as
+// unknown unless another machine has confirmed it before.
 func (k *Timekeeper) Compare(others []time.Duration) {
 	last := k.found.Load()
 	f := *last
@@ -108,7 +107,7 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 		now = now.Add(agreeing[len(agreeing)/2])
 	case !f.known:
 		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool { return (c - clocks[0]).Abs() <= k.most })
-		f.err = fmt.Errorf("of %d other clocks %d differ by more than %v, one by %v", len(others), len(off), k.most, (off[0] - clocks[0]).Round(time.Millisecond))
+		f.err = fmt.Errorf("%d of %d other servers' clocks differ by more than %v, one of them by %v", len(off), len(others), k.most, (off[0] - clocks[0]).Round(time.Millisecond))
 	}
 	if shift, since := now.Sub(told), k.Steady(); shift.Abs() > k.most {
 		if !f.shifted.IsZero() && since.Sub(f.shifted) < oneShift {

@@ -1,4 +1,4 @@
-// Package mutant has switches that each turn off one safeguard of a process. Tests of the tests use them: a test that
-// passes without the safeguard checks nothing. In a build without the tag `mutants` all switches are the constant
-// false, and the compiler leaves nothing of them.
+// Package mutant provides switches that each disable one safeguard of a server. Mutation tests use them to verify that
+// some test fails without each safeguard. Without the build tag mutants, every switch is the constant false, and the
+// compiler removes the code behind it.
 package mutant

@@ -1,6 +1,6 @@
-// Package overlay is Chord: the nodes of a process in the ring, stabilization, fingers, lookups, distances to other
-// processes, and hearsay about them.
+// Package overlay implements the Chord protocol for a server's virtual nodes: joining, stabilization, finger tables,
+// lookups, latency estimates and the gossip-fed routing table.
 //
-// It knows nothing of records and ballots. Begin with Overlay and Node; Node.Join and Node.stabilize keep the ring
-// in order, Walk.find looks an identifier up.
+// It knows nothing about records or ballots. Start with Overlay and Node. Node.Join and Node.stabilize maintain the
+// ring, and Walk.find performs a lookup.
 package overlay

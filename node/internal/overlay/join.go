@@ -32,7 +32,7 @@ func (n *Node) Join(ctx context.Context, seed ring.Ref) error {
 			continue
 		}
 		if !n.change(func(st *ring.State) bool { return st.Join(before) }) {
-			err = fmt.Errorf("%w: the ring changed under the join", kv.ErrNoRoute)
+			err = fmt.Errorf("%w: the ring changed during the join", kv.ErrNoRoute)
 			continue
 		}
 		if mutant.ServeEarly.On() {
@@ -64,7 +64,7 @@ func (n *Node) Accepted(ctx context.Context) error {
 		}
 		wait *= 2
 	}
-	return fmt.Errorf("%w: the neighbors %v do not accept this node", kv.ErrNoRoute, n.Snap.Load().View)
+	return fmt.Errorf("%w: the neighbors %v have not accepted this virtual node", kv.ErrNoRoute, n.Snap.Load().View)
 }
 
 // follows reports whether n's predecessor has n as its successor. If its successor lies before n, and so joined
@@ -122,7 +122,7 @@ func (n *Node) preceding(ctx context.Context, seed ring.Ref) (ring.View, error) 
 		}
 		v, err = n.overlay.CallNeighbors(ctx, next)
 	}
-	return ring.View{}, fmt.Errorf("%w: more than %d calls", kv.ErrNoRoute, n.overlay.Config.MaxHops)
+	return ring.View{}, fmt.Errorf("%w: more than %d hops", kv.ErrNoRoute, n.overlay.Config.MaxHops)
 }
 
 // nearer returns the last live node of v's successor list that lies before n. If there is none, it cuts those before

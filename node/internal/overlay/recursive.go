@@ -14,7 +14,7 @@ import (
 )
 
 // errCrowded is the error of a process that is forwarding maxForwards queries: alive, but there are other ways.
-var errCrowded = errors.New("too many queries at a time")
+var errCrowded = errors.New("too many concurrent lookups")
 
 // maxForwards bounds the queries that a process forwards at a time.
 const maxForwards = 1024
@@ -26,7 +26,7 @@ func (o *Overlay) Forward(node ring.ID, q kv.Query) error {
 		return err
 	}
 	if len(q.Hops) == 0 || len(q.Hops) > o.Config.MaxHops {
-		return fmt.Errorf("%w: a query of %d calls, at most %d allowed", kv.ErrInvalid, len(q.Hops), o.Config.MaxHops)
+		return fmt.Errorf("%w: lookup has %d hops, the limit is %d", kv.ErrInvalid, len(q.Hops), o.Config.MaxHops)
 	}
 	if o.sending.Add(1) > maxForwards {
 		o.sending.Add(-1)
@@ -114,7 +114,7 @@ func (o *Overlay) answer(ctx context.Context, a kv.Arrival, asker string) {
 // Arrived is Process.Arrived.
 func (o *Overlay) Arrived(a kv.Arrival) error {
 	if len(a.Hops) > o.Config.MaxHops {
-		return fmt.Errorf("%w: a query of %d calls, at most %d allowed", kv.ErrInvalid, len(a.Hops), o.Config.MaxHops)
+		return fmt.Errorf("%w: lookup has %d hops, the limit is %d", kv.ErrInvalid, len(a.Hops), o.Config.MaxHops)
 	}
 	if deliver := o.Contacts.arrived(a.Number); deliver != nil {
 		deliver(a)

@@ -1,6 +1,6 @@
-// Package owner is the proposer of Paxos: it has nodes of this process elected as the owners of ranges, gives each
-// range the group that the ring wants for it, makes the copies that are missing, and drops what belongs elsewhere.
+// Package owner is the Paxos proposer. It gets the server's virtual nodes elected as owners of key ranges, moves each
+// range to the replica set that the ring prescribes, repairs replicas, and drops records that belong on other servers.
 //
-// It knows nothing of clients. Begin with Owner and Node; Node.takeOver is what happens when a node gets an arc,
-// Node.maintainGroup when a member of its group has died.
+// It knows nothing about clients. Start with Owner and Node. Node.takeOver runs when a node gains a key range, and
+// Node.maintainGroup runs when one of its replicas has failed.
 package owner

@@ -44,7 +44,7 @@ func (n *Node) regroup(ctx context.Context, s *overlay.Snapshot, owned []*Range,
 }
 
 // errRenewed: the node has been elected anew, and the next repair follows at once.
-var errRenewed = errors.New("the arc has been claimed anew")
+var errRenewed = errors.New("the key range has had a new election")
 
 // target returns the group that the arc is to have next: the processes that the ring wants, less newcomers for which
 // there is no room because an absent member may come back, for left at most. No death makes a group smaller, nor does
@@ -67,7 +67,7 @@ func (n *Node) target(ctx context.Context, s *overlay.Snapshot, group []kv.Membe
 			target = append(target, g.Member)
 			n.noteAbsent(g.Member, false, now)
 		case err != nil:
-			failed = fmt.Errorf("%v is to keep the records of %v: %w", r, s.Arc, err)
+			failed = fmt.Errorf("add %v as a replica of key range %v: %w", r, s.Arc, err)
 			if i >= 0 { // the ring is about to lose this member, or it is about to answer
 				return nil, 0, failed
 			}

@@ -26,7 +26,7 @@ func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 		}
 	}
 	if parts == 0 {
-		return fmt.Errorf("recover: %w: nothing is closed within %v at %s", kv.ErrInvalid, within, o.Address)
+		return fmt.Errorf("recover: %w: no keys in %v are unavailable on %s", kv.ErrInvalid, within, o.Address)
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("recover: %w", err)

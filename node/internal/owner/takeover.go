@@ -282,4 +282,4 @@ func (n *Node) renew(ctx context.Context, arc ring.Arc, wish []kv.Member) error 
 	return n.elect(ctx, arcs, wish, false)
 }
 
-var errBusy = errors.New("the node is about to claim its arc already")
+var errBusy = errors.New("the virtual node is already running an election")

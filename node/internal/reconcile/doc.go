@@ -1,4 +1,4 @@
-// Package reconcile makes the records of this process and of a peer equal in an arc.
+// Package reconcile synchronizes the records of a key range between this server and one peer.
 //
-// It does not know why they are to be equal. Begin with Comparison.Perform.
+// The caller decides when and in which direction to synchronize. Start with Comparison.Perform.
 package reconcile

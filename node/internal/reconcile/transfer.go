@@ -151,7 +151,7 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 				continue
 			}
 			if !bytes.Equal(f.Record.Key, d.key) {
-				return fmt.Errorf("%w: got another record than was asked for", kv.ErrInvalid)
+				return fmt.Errorf("%w: got a different record than requested", kv.ErrInvalid)
 			}
 			r.Replica.Clock.Follow(f.Record.Version.Time)
 			batch, replaces, size = append(batch, f.Record), append(replaces, d.ours), size+f.Record.Size()

@@ -37,7 +37,7 @@ func (r *Replica) Born(birth uint64) error {
 	}
 	if r.Store.Birth() == 0 {
 		if err := r.Store.SetBirth(birth); err != nil {
-			return fmt.Errorf("begin a store: %w", err)
+			return fmt.Errorf("initialize the store: %w", err)
 		}
 	}
 	return nil
@@ -72,7 +72,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 	}
 	for _, lost := range r.Store.Lost() {
 		if slices.ContainsFunc(arcs, func(a ring.Arc) bool { return len(a.Overlap(lost)) > 0 }) {
-			return kv.Granted{}, fmt.Errorf("%w: of %v", ErrIncomplete, lost)
+			return kv.Granted{}, fmt.Errorf("%w: key range %v", ErrIncomplete, lost)
 		}
 	}
 	for i := range sums {
@@ -83,7 +83,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 
 // ErrIncomplete is why a process grants nothing, though it has noted the promise: the proposer must not count its
 // records, of which some are lost.
-var ErrIncomplete = fmt.Errorf("%w: some records could not be read, and are not here again yet", kv.ErrNotReady)
+var ErrIncomplete = fmt.Errorf("%w: corrupt records have not been restored from other replicas yet", kv.ErrNotReady)
 
 // Promise notes that this process accepts no ballot older than the given one in arcs, and waits until every write
 // that it has let in before is stored.

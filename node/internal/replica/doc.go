@@ -1,6 +1,6 @@
-// Package replica is the acceptor of Paxos: what this process has stored and promised, and the guarded way to its
-// store.
+// Package replica is the Paxos acceptor. It holds the server's promises, and checks an owner's ballot before that owner
+// reads or writes the store.
 //
-// It does not know which node should own an arc. Begin with Replica.Grant, by which it promises a ballot, and with
-// Replica.Accepts, by which it refuses an owner that has been replaced.
+// It does not know which node should own a key range. Start with Replica.Grant, which promises a ballot, and
+// Replica.Accepts, which rejects a deposed owner.
 package replica

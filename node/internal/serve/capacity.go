@@ -50,7 +50,7 @@ func (b *batch) crowded() error {
 	now := s.Steady()
 	withSpace := slices.DeleteFunc(slices.Clone(b.e.Group), func(m kv.Member) bool { return s.full.Has(m.Addr, now) })
 	if need := s.Need(b.ops[0].Level, s.Config.WriteQuorum, len(b.e.Group)); len(withSpace) < need {
-		return fmt.Errorf("%w: %d of %d replicas had room lately", kv.ErrStoreFull, len(withSpace), len(b.e.Group))
+		return fmt.Errorf("%w: only %d of %d replicas have free space", kv.ErrStoreFull, len(withSpace), len(b.e.Group))
 	}
 	return nil
 }

@@ -1,6 +1,6 @@
-// Package serve carries out the operations of clients: at the owner of a key, on the way to that owner, and as near
-// reads from the members that keep the key.
+// Package serve executes client operations. It runs them on the key's owner, forwards them to that owner, or serves
+// reads directly from nearby replicas.
 //
-// It does not know how a node is elected as an owner. Begin with Server.Do. A write is acknowledged in batch.count,
-// a read answered in batch.confirm, or else in batch.finish.
+// It knows nothing about elections. Start with Server.Do. batch.count acknowledges a write, and batch.confirm or
+// batch.finish responds to a read.
 package serve

@@ -28,7 +28,7 @@ func (s *Server) awaitRequest(o *owned) error {
 	// Bound: the deadline of ctx; each turn follows the answer to another message.
 	for !s.enterRequest(o) {
 		if s.Runtime.Await(ctx, func(wake func()) { s.replica.Requests().WhenLeft(o.Request, wake) }) != nil {
-			return fmt.Errorf("%w: another message of the request is still being carried out", kv.ErrUnknown)
+			return fmt.Errorf("%w: another attempt of this request is still in flight", kv.ErrUnknown)
 		}
 	}
 	return nil

@@ -195,7 +195,7 @@ func (q *quorumRead) enough(need int) error {
 	if errors.Is(failed, kv.ErrSuperseded) || errors.Is(failed, kv.ErrNotFilled) {
 		return owner.ErrElecting
 	}
-	return fmt.Errorf("%w: %d of %d answered: %w", kv.ErrConsistency, len(q.answers), need, failed)
+	return fmt.Errorf("%w: got %d of %d required responses: %w", kv.ErrConsistency, len(q.answers), need, failed)
 }
 
 // askFirst asks just as many members as the reads need, the nearest ones, and another whenever one of them fails or
@@ -287,7 +287,7 @@ func (a *poll) add(i int, err error) (enough bool) {
 		case j-first < len(got.Found):
 			f := &got.Found[j-first]
 			if a.server.replica.Early(&f.Record) {
-				q.fail(a.members[i], fmt.Errorf("%w: it has expired there before its time", kv.ErrCorrupt))
+				q.fail(a.members[i], fmt.Errorf("%w: the replica expired it prematurely", kv.ErrCorrupt))
 				continue
 			}
 			if q.given.IsZero() || !f.Given.IsZero() && q.given.Newer(f.Given) {
@@ -377,5 +377,5 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 	if holders <= 0 {
 		return false, nil
 	}
-	return false, fmt.Errorf("%w: %d more members would have to take the value that was found, or it could be missed: %w", kv.ErrConsistency, holders, errors.Join(failures...))
+	return false, fmt.Errorf("%w: read repair must reach %d more replicas before the value can be returned: %w", kv.ErrConsistency, holders, errors.Join(failures...))
 }

@@ -136,7 +136,7 @@ func (b *batch) count(w *write, m kv.Member, r reply, need int) {
 		w.acks++
 		w.kept = w.kept || m.Addr == b.server.Address || mutant.AckOwnLate.On()
 	case r.err == nil:
-		r.err = fmt.Errorf("%w: it has version %v after it was sent %v", kv.ErrInvalid, r.version, w.record.Version)
+		r.err = fmt.Errorf("%w: the replica reports version %v after it was sent %v", kv.ErrInvalid, r.version, w.record.Version)
 		fallthrough
 	default:
 		if kv.Refusal(r.err) {

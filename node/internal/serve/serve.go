@@ -177,17 +177,17 @@ func (s *Server) awaitRange(ctx context.Context, at ring.ID, op *kv.Op) (e *owne
 func (s *Server) validate(op *kv.Op) error {
 	switch {
 	case op.Kind < kv.OpGet || op.Kind > kv.OpTxn:
-		return fmt.Errorf("%w: operation %d", kv.ErrInvalid, op.Kind)
+		return fmt.Errorf("%w: unknown operation %d", kv.ErrInvalid, op.Kind)
 	case op.If > kv.IfVersion || op.If != kv.Always && op.Reads() || op.If == kv.IfAbsent && op.Kind == kv.OpDelete:
-		return fmt.Errorf("%w: a %v %v", kv.ErrInvalid, op.Kind, op.If)
+		return fmt.Errorf("%w: %v does not support the condition %q", kv.ErrInvalid, op.Kind, op.If)
 	case op.If == kv.IfVersion && op.Version.IsZero():
-		return fmt.Errorf("%w: a %v %v without one", kv.ErrInvalid, op.Kind, op.If)
+		return fmt.Errorf("%w: %v with the condition %q requires a version", kv.ErrInvalid, op.Kind, op.If)
 	case op.Level > kv.LevelAll:
-		return fmt.Errorf("%w: consistency level %d", kv.ErrInvalid, op.Level)
+		return fmt.Errorf("%w: unknown consistency level %d", kv.ErrInvalid, op.Level)
 	case op.Form > kv.SortedSet:
-		return fmt.Errorf("%w: form %d of a value", kv.ErrInvalid, op.Form)
+		return fmt.Errorf("%w: unknown data type %d", kv.ErrInvalid, op.Form)
 	case (op.Flags != 0 || op.Form != kv.Plain) && op.Kind != kv.OpPut && op.Kind != kv.OpManifest:
-		return fmt.Errorf("%w: a %v with flags or a form", kv.ErrInvalid, op.Kind)
+		return fmt.Errorf("%w: %v does not accept flags or a data type", kv.ErrInvalid, op.Kind)
 	case op.Retry && s.Config.TombstoneGrace > 0 && op.Age >= s.Config.TombstoneGrace: // even a delete that it made may be forgotten
 		return fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
 	case len(op.Key) == 0:
@@ -201,7 +201,7 @@ func (s *Server) validate(op *kv.Op) error {
 	case op.Kind == kv.OpTxn:
 		return s.validateParts(op)
 	case kv.IsJournal(op.Key) && !op.Reads():
-		return fmt.Errorf("%w: the key is for changes of several keys together", kv.ErrInvalid)
+		return fmt.Errorf("%w: the key is reserved for transaction journals", kv.ErrInvalid)
 	}
 	if op.Expiring() || op.Kind == kv.OpTouch {
 		if err := op.CheckExpiry(s.Runtime.Now()); err != nil {
@@ -214,7 +214,7 @@ func (s *Server) validate(op *kv.Op) error {
 // validateParts is validate for the operations that an OpTxn carries out.
 func (s *Server) validateParts(op *kv.Op) error {
 	if s.Placement() != ring.BySlot {
-		return fmt.Errorf("%w: it places them by their hashes, not by their {tags}", kv.ErrApart)
+		return fmt.Errorf("%w: it places keys by SHA-256, not by {tag}", kv.ErrApart)
 	}
 	if err := op.CheckParts(); err != nil {
 		return err

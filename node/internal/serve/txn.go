@@ -35,7 +35,7 @@ func (b *batch) txn() {
 
 func (s *Server) txn(o *owned) (kv.Result, error) {
 	if !s.knownToAll(o) {
-		return kv.Result{}, fmt.Errorf("%w: a process that keeps them has an earlier version", kv.ErrApart)
+		return kv.Result{}, fmt.Errorf("%w: a replica of these keys runs an older release", kv.ErrApart)
 	}
 	latch := s.tags.at(o.place)
 	if err := s.shutTag(latch); err != nil {
@@ -133,7 +133,7 @@ func (c *txn) plan(parts []kv.Op) error {
 		}
 	}
 	if size > most {
-		return fmt.Errorf("%w: keys and values have %d bytes together, the limit is %d", kv.ErrInvalid, size, most)
+		return fmt.Errorf("%w: the transaction's keys and values total %d bytes, the limit is %d", kv.ErrInvalid, size, most)
 	}
 	c.parts = make([]kv.Op, len(parts))
 	for i, part := range parts {
@@ -279,7 +279,7 @@ func (c *txn) finish() error {
 	left := *c
 	left.parts, err = (&kv.Op{Value: found.Value[min(len(left.request), len(found.Value)):]}).Parts()
 	if err != nil {
-		return fmt.Errorf("%w: the journal of the tag: %w", kv.ErrCorrupt, err)
+		return fmt.Errorf("%w: transaction journal: %w", kv.ErrCorrupt, err)
 	}
 	copy(left.request[:], found.Value)
 	counts := true

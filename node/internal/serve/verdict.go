@@ -26,7 +26,7 @@ func (w *write) verdict(need int) error {
 		return failed
 	}
 	w.node.Doubt(true)
-	return fmt.Errorf("%w: %w: %d of %d have it: %w", kv.ErrUnknown, kv.ErrConsistency, w.acks, need, failed)
+	return fmt.Errorf("%w: %w: got %d of %d required acknowledgments: %w", kv.ErrUnknown, kv.ErrConsistency, w.acks, need, failed)
 }
 
 // takeBack puts the former record back into the own store if no other member has taken the new one, maybe for want of
@@ -70,5 +70,5 @@ func (w *write) refusedBefore(latest *kv.Record) error {
 	if !w.server.replica.Requests().RefusedAsFull(w.Request) {
 		return kv.Unmet(kv.Earlier, latest)
 	}
-	return fmt.Errorf("%w: so it was when the request came first; it has to be sent as a new one", kv.ErrStoreFull)
+	return fmt.Errorf("%w: the first attempt of this request was rejected; retry with a new request ID", kv.ErrStoreFull)
 }

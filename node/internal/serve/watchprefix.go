@@ -14,11 +14,11 @@ import (
 // WatchPrefix is Process.WatchPrefix.
 func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, tell func(kv.Stored) error) error {
 	if n, limit := len(prefix), s.Config.MaxKeyBytes; n > limit {
-		return fmt.Errorf("%w: the prefix has %d bytes, the limit of keys is %d", kv.ErrInvalid, n, limit)
+		return fmt.Errorf("%w: the prefix has %d bytes, the key size limit is %d", kv.ErrInvalid, n, limit)
 	}
 	w := s.replica.Watches().AddPrefix(string(prefix), s.Config.BatchRecords, s.Config.BatchBytes)
 	if w == nil {
-		return fmt.Errorf("%w: this process has %d of prefixes", kv.ErrTooManyWatches, watch.MaxPrefixWatches)
+		return fmt.Errorf("%w: this server has reached its limit of %d prefix watches", kv.ErrTooManyWatches, watch.MaxPrefixWatches)
 	}
 	defer s.replica.Watches().RemovePrefix(w)
 	t := teller{server: s, prefix: prefix, tell: tell}
@@ -44,7 +44,7 @@ func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, tell func(kv.St
 			return err
 		}
 	}
-	return fmt.Errorf("watch of prefix %q: %w", prefix, ctx.Err())
+	return fmt.Errorf("watch prefix %q: %w", prefix, ctx.Err())
 }
 
 // teller is what a watch of a prefix has told its client.

@@ -1,5 +1,5 @@
-// Package watch remembers the watches of keys and of prefixes that clients have open at this process, and wakes them
-// when a record is stored.
+// Package watch tracks the key and prefix watches that clients have open on this server, and wakes them when a record
+// is stored.
 //
-// It knows nothing of who owns a key. Begin with Watches.
+// It knows nothing about ownership. Start with Watches.
 package watch
