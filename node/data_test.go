@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -42,7 +43,7 @@ func (c *cluster) wantAll(keys [][]byte) {
 func TestDataSurvivesChurn(t *testing.T) {
 	cfg := node.DefaultConfig()
 	cfg.Grace = 0
-	for seed := range uint64(2) {
+	for seed := range testtier.Pick[uint64](1, 2) {
 		inCluster(t, seed, cfg, func(c *cluster) {
 			procs := c.bootstrap(5, 8)
 			keys := c.putMany(500)
@@ -507,9 +508,9 @@ func TestWholeRingRestartReadsNothingOld(t *testing.T) {
 // A process dies in a ring that has only just come to be: successor lists still lack the newest nodes, nothing is
 // settled.
 func TestCrashInAYoungRing(t *testing.T) {
-	seeds := uint64(20)
+	seeds := testtier.Pick[uint64](2, 20)
 	if raced.Enabled {
-		seeds = 4
+		seeds = min(seeds, 4)
 	}
 	for seed := range seeds {
 		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {

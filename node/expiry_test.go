@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -232,6 +233,9 @@ func TestAwayAcrossTheExpiry(t *testing.T) {
 	for _, test := range []struct {
 		grace, away time.Duration
 	}{{0, 24 * time.Hour}, {2 * time.Hour, 50 * time.Minute}, {2 * time.Hour, 10 * time.Hour}} {
+		if test.away > time.Hour && !testtier.Full() {
+			continue
+		}
 		cfg := node.DefaultConfig()
 		cfg.TombstoneGrace = test.grace
 		inCluster(t, 5, cfg, func(c *cluster) {
@@ -407,8 +411,9 @@ func TestTTLLimits(t *testing.T) {
 		}
 		c.wantAbsent(p, "k")
 		longest := c.do(p, node.Op{Kind: node.OpPut, Key: key, Value: []byte("v"), TTL: node.MaxTTL})
-		time.Sleep(24 * time.Hour)
-		if r := c.do(p, get("k", node.LevelQuorum)); r.Expires != longest.Expires || r.Left > node.MaxTTL-24*time.Hour || r.Left < node.MaxTTL-25*time.Hour {
+		wait := testtier.Pick(time.Hour, 24*time.Hour)
+		time.Sleep(wait)
+		if r := c.do(p, get("k", node.LevelQuorum)); r.Expires != longest.Expires || r.Left > node.MaxTTL-wait || r.Left < node.MaxTTL-wait-time.Hour {
 			t.Errorf("got %+v", r)
 		}
 		// What is to expire at a time that is over has expired.

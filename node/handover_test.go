@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -89,7 +90,7 @@ func counters(n int) (keys []string) {
 // Whoever joins copies its share for as long as that takes. Until it has all, the old owner goes on, also if it is the
 // last that the newcomer hears of.
 func TestJoinsWithoutAGap(t *testing.T) {
-	for _, far := range []time.Duration{0, 20 * time.Millisecond} {
+	for _, far := range testtier.Pick([]time.Duration{20 * time.Millisecond}, []time.Duration{0, 20 * time.Millisecond}) {
 		cfg := node.DefaultConfig()
 		cfg.RepairRate = 20 << 10 // it takes seconds
 		inCluster(t, 600, cfg, func(c *cluster) {

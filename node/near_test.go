@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/ring/vivaldi"
@@ -166,7 +167,7 @@ func TestNearReadOfWhatReplicasDisagreeAbout(t *testing.T) {
 // was written through them, with a quorum, also while their arcs are not settled; and so does who has heard of
 // everybody when the owner has not.
 func TestNearReadByWhoKnowsAnOldGroup(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testtier.Pick[uint64](4, 20) {
 		inCluster(t, 100+seed, node.DefaultConfig(), func(c *cluster) {
 			procs := c.bootstrap(8, 1)
 			c.putMany(60)

@@ -5,15 +5,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 )
 
 // A process that comes back with its data gets what it has missed, and nothing that it has.
 func TestRestartCostsTheDifference(t *testing.T) {
-	for _, grace := range []time.Duration{0, 10 * time.Minute} {
+	for _, grace := range testtier.Pick([]time.Duration{10 * time.Minute}, []time.Duration{0, 10 * time.Minute}) {
 		t.Run(grace.String(), func(t *testing.T) { restartsCheaply(t, grace, (*cluster).kill) })
 	}
 	t.Run("in order", func(t *testing.T) {
+		testtier.FullOnly(t)
 		restartsCheaply(t, 10*time.Minute, func(c *cluster, p *process) {
 			if err := p.StepAside(c.t.Context()); err != nil {
 				c.t.Error(err)

@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 )
 
 // TestEveryQuorum: whatever N, W and R are, and however far the processes are from one another, in a calm ring every
 // put and get succeeds, and a get returns what was put last.
 func TestEveryQuorum(t *testing.T) {
-	for n := 1; n <= 7; n++ {
+	for n := 1; n <= testtier.Pick(4, 7); n++ {
 		for w := 1; w <= n; w++ {
 			for r := 1; r <= n; r++ {
 				cfg := node.DefaultConfig()
@@ -49,7 +50,7 @@ func calmReads(c *cluster) {
 // claimed. Its owner takes reads and writes of level one all the time, which the others have when they are back.
 func TestReadsWithoutReplicas(t *testing.T) {
 	for _, fault := range []error{fmt.Errorf("%w: connection refused", node.ErrUnreachable), errSilent} {
-		for missing := 1; missing <= 4; missing++ {
+		for _, missing := range testtier.Pick([]int{2}, []int{1, 2, 3, 4}) {
 			inCluster(t, uint64(missing), node.DefaultConfig(), func(c *cluster) {
 				procs := c.bootstrap(5, 4)
 				c.converge(time.Minute)

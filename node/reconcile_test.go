@@ -278,7 +278,7 @@ func TestReconcileCost(t *testing.T) {
 // Replicas of all sizes and degrees of difference become equal, in arcs that are no blocks as well. One that is given
 // everything gets just that, older records and gaps too, and nothing comes back.
 func TestReconcileAnything(t *testing.T) {
-	for seed := range uint64(150) {
+	for seed := range testtier.Pick[uint64](40, 150) {
 		rng := rand.New(rand.NewPCG(seed, 8))
 		n := []int{0, 1, 5, 100, 3000}[rng.IntN(5)]
 		p := newPair(t, n)
@@ -348,6 +348,7 @@ func TestReconcileGoesOnAfterDeath(t *testing.T) {
 
 // A peer that goes on splitting for ever is no peer to compare with.
 func TestReconcileEndsWithALiar(t *testing.T) {
+	testtier.FullOnly(t)
 	p := newPair(t, 2000)
 	p.differ(t, 2000, 10, "newer here")
 	p.calls.splits = true

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -22,7 +23,7 @@ func successorIn(refs []ring.Ref, id ring.ID) ring.Ref {
 }
 
 func largeRing() int {
-	if raced.Enabled {
+	if raced.Enabled || !testtier.Full() {
 		return 64
 	}
 	return 256
@@ -97,7 +98,7 @@ func TestStableRing(t *testing.T) {
 		}
 		got := float64(hops) / float64(lookups)
 		want := math.Log2(float64(n))/2 - math.Log2(float64(cfg.Successors))/2 + 1
-		if !raced.Enabled && math.Abs(got-want) > 0.05*want {
+		if n >= 256 && math.Abs(got-want) > 0.05*want {
 			c.t.Errorf("mean path: got %.2f calls, want %.2f, one half log2 N less the successor list's share, within 5 %%", got, want)
 		}
 	})
@@ -106,6 +107,7 @@ func TestStableRing(t *testing.T) {
 // TestFingersFollowTheRing: long after the first pass of fix_fingers, the fingers still become those of the ring as it
 // is.
 func TestFingersFollowTheRing(t *testing.T) {
+	testtier.FullOnly(t)
 	inCluster(t, 1, node.DefaultConfig(), func(c *cluster) {
 		procs := c.bootstrap(64, 1)
 		time.Sleep(3 * time.Minute) // passes that find everything right

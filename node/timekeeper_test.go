@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 )
 
@@ -96,7 +97,7 @@ func (c *cluster) write(when string, ttl time.Duration) (keys []*life) {
 // TestOneWrongClock: one clock of three is wrong by an hour, is set right in steps, and is wrong again when its process
 // is started anew. No key that expires is gone too soon, or there again, and no write is refused, then and later.
 func TestOneWrongClock(t *testing.T) {
-	for _, off := range []time.Duration{time.Hour, -time.Hour} {
+	for _, off := range testtier.Pick([]time.Duration{time.Hour}, []time.Duration{time.Hour, -time.Hour}) {
 		t.Run(fmt.Sprint(off), func(t *testing.T) {
 			inCluster(t, 141, node.DefaultConfig(), func(c *cluster) {
 				c.timed = true

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -392,13 +393,13 @@ func (b *bank) watch(rng *rand.Rand) {
 
 // A transfer is seen as a whole or not at all, and takes effect once, whoever dies half way.
 func TestBank(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range testtier.Pick[uint64](1, 6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			b := new(bank)
 			inTaggedCluster(t, seed, 5, func(c *cluster) { c.peers = func(w *wire) node.Peers { return piecemeal{w, b} } }, func(c *cluster, _ []*process) {
 				b.c = c
 				rng := rand.New(rand.NewPCG(seed, 99))
-				for range 5 {
+				for range testtier.Pick(3, 5) {
 					c.hearAll() // so that processes read from members near by, too
 					b.left.Store(int64(1 + rng.IntN(200)))
 					b.open.Store(4)

@@ -5,16 +5,17 @@ package ring_test
 import (
 	"testing"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/ring"
 )
 
 // TestBetween compares with the definition of [Zave, module "identifiers"] on all triples of a circle of 8 bits, laid
-// into each part of the identifier that the comparison loads as one word.
+// into each part of the identifier that the comparison loads as one word. The quick tier takes every fourth position.
 func TestBetween(t *testing.T) {
 	for _, at := range []int{0, 8, 19} {
-		var ids [256]ring.ID
+		ids := make([]ring.ID, testtier.Pick(64, 256))
 		for i := range ids {
-			ids[i][at] = byte(i)
+			ids[i][at] = byte(i * 256 / len(ids))
 		}
 		for a := range ids {
 			for x := range ids {

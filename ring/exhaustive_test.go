@@ -150,6 +150,9 @@ func TestLossOfTheBase(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			if tt.search.n > 5 {
+				testtier.FullOnly(t)
+			}
 			t.Parallel()
 			s := tt.search
 			s.f1, s.watch = true, correct

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/chordkv/chord/internal/testtier"
 )
 
 // fixFingers runs a pass of fix_fingers, answered by an oracle, and returns the number of lookups.
@@ -74,7 +76,12 @@ func fingerTable(s *State, base int, owner func(ID) Ref) (table []Ref) {
 // lookup each and at most one to find out that it has come round.
 func TestFingers(t *testing.T) {
 	for _, base := range []int{2, 4, 8, MaxFingerBase} {
-		t.Run(fmt.Sprint("base=", base), func(t *testing.T) { testFingers(t, base) })
+		t.Run(fmt.Sprint("base=", base), func(t *testing.T) {
+			if base == MaxFingerBase {
+				testtier.FullOnly(t)
+			}
+			testFingers(t, base)
+		})
 	}
 }
 

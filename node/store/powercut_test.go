@@ -170,9 +170,10 @@ func checkFloor(s kv.Store, floor []uint64) error {
 
 func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 	seeds := uint64(500)
-	if !testtier.Full() || raced.Enabled {
+	if raced.Enabled {
 		seeds = 50
 	}
+	seeds = testtier.Pick(20, seeds)
 	for seed := range seeds {
 		if err := lossAfterPowerCut(seed, store.SyncAlways); err != nil {
 			t.Errorf("seed %d: %v", seed, err)

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -152,6 +153,9 @@ func TestDamagedBlockIsCutOut(t *testing.T) {
 		{"one record each", 20000, func(n int) []int { return []int{n / 3, n/3 + 2, n - 2} }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			if test.name != "in the middle" {
+				testtier.FullOnly(t)
+			}
 			if raced.Enabled && test.name != "in the middle" {
 				t.Skip("the others are no different to the race detector")
 			}
