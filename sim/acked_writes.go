@@ -6,18 +6,18 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// ackedWrite is what a get of a key owes to clients: the newest write that one of them was told has taken effect.
+// ackedWrite is the newest acknowledged write of a key. A get that starts later must not return anything older.
 type ackedWrite struct {
 	version node.Version
-	gone    bool  // it was a delete; or one may have taken effect since, of which nobody was told
-	expires int64 // in milliseconds since 1970; 0 for never
+	gone    bool // the write was a delete, or an unacknowledged delete may have followed it
+	expires int64 // Unix milliseconds; 0 means no expiry
 }
 
-// ackedWrites judges the gets of a run by what was acknowledged before they began, whatever has become of it. Keys that
-// were lost with all their replicas count as much as those that one replica is behind with.
+// ackedWrites detects stale reads by comparing each get with the writes acknowledged before it began. A key that was
+// lost with all its replicas counts as stale, like a key read from a lagging replica.
 type ackedWrites struct {
 	keys  map[string]ackedWrite
-	ahead time.Duration // that a clock may be
+	ahead time.Duration // how far a clock may be ahead
 }
 
 func (p *ackedWrites) begin(op *Operation) {
@@ -47,7 +47,7 @@ func (p *ackedWrites) end(op *Operation) {
 func (p *ackedWrites) acknowledged(op *Operation) {
 	before, now := p.keys[string(op.Key)], ackedWrite{op.Result.Version, op.Kind == OpDelete, op.Result.Expires}
 	if op.Kind == OpCas || op.Kind == OpIncr {
-		now.expires = before.expires // it stays
+		now.expires = before.expires // these operations keep the TTL
 	}
 	if now.version.Newer(before.version) {
 		p.keys[string(op.Key)] = now

@@ -50,8 +50,8 @@ type dataRequest struct {
 	limit   int
 	op      node.Op
 
-	member   node.Member // who is meant
-	ballot   node.Ballot // by which an owner calls, or which he claims
+	member   node.Member // the intended recipient
+	ballot   node.Ballot // the ballot that the owner acts under, or asks to be granted
 	replaces []node.Version
 	promises []node.Promise
 	ranges   []node.OwnedRange // that are to be confirmed
@@ -82,7 +82,7 @@ type dataAnswer struct {
 var (
 	errRefused = fmt.Errorf("%w: connection refused", node.ErrUnreachable)
 	errReset   = fmt.Errorf("%w: connection reset", node.ErrUnreachable)
-	errLate    = fmt.Errorf("%w: no answer: %w", node.ErrUnreachable, context.DeadlineExceeded)
+	errLate    = fmt.Errorf("%w: no response: %w", node.ErrUnreachable, context.DeadlineExceeded)
 )
 
 // calls are all calls of a world, used again like tickets.
@@ -128,9 +128,9 @@ func (h *Host) mine(what string) {
 	switch t := h.w.current; {
 	case t == nil && h.w.serving != nil:
 		c := h.w.serving
-		panic(fmt.Sprintf("sim: the handler of %v at %s waits for %s: handlers of such calls never wait (rule 8)", c.method, hostName(int(c.to)), what))
+		panic(fmt.Sprintf("sim: the handler of %v at %s blocks in %s, but ring handlers must never block (design rule 8)", c.method, hostName(int(c.to)), what))
 	case t == nil || t.host != h:
-		panic(fmt.Sprintf("sim: %s of %s outside of a task of that host: use Host.Go or Host.Call", what, h.Addr()))
+		panic(fmt.Sprintf("sim: %s on %s was called outside a task of that host: use Host.Go or Host.Call", what, h.Addr()))
 	}
 }
 

@@ -9,46 +9,80 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Violation is something that must not happen, and did.
+// Violation is the error that a failed check produces.
 type Violation struct {
-	Check  string        // which check found it: a ring.Property or one of the constants
+	Check  string // the name of the check: a ring.Property or one of the Check constants
 	At     time.Duration // virtual time
-	Step   uint64        // how many steps had been executed
-	Detail string        // a witness
-	Nodes  []string      // the state of the nodes concerned, one line each
+	Step   uint64 // number of steps executed so far
+	Detail string // what the check observed
+	Nodes  []string // the state of the nodes involved, one line each
 }
 
-// The checks besides those of ring.CheckRing. docs/guarantees.md is where the promises stand that they check.
+// The names of the checks, in addition to those of ring.CheckRing. The terms "armed" and "stable" are defined at
+// [Checker]. The guarantees that they check are listed at
+// https://github.com/chordkv/chord/blob/main/docs/guarantees.md.
 const (
-	CheckLocalState = "LocalState" // always: ring.State.Check holds at each node
-	CheckSuccession = "Succession" // while the ring's assumptions hold: a node gives up a neighbor for a farther one only if that has ended
-	CheckOwners     = "Owners"     // while the ring's assumptions hold: no two nodes answer for the same identifier
-	CheckLookup     = "Lookup"     // while the ring's assumptions hold: a lookup finds a way, and ends at a node that was the owner while it was under way
-	CheckAck        = "Ack"        // always: an acknowledged write is on the disks of as many processes as its level says, the owner's among them, or of N others
-	CheckTitle      = "Title"      // always: one title has a majority of those who keep a place, and no process does anything for an owner after a newer one
-	CheckCopies     = "Copies"     // always: an acknowledged write loses no copy but with a disk, until others have it
-	CheckHandOver   = "HandOver"   // a process that left a stable ring left its records with N others
-	CheckValue      = "Value"      // always: a read returns what was written to that key, under the version that the write was given
-	CheckOnce       = "Once"       // while the ring's assumptions hold: a write has one version, however often it is tried
-	CheckCount      = "Count"      // always: a counter is no more than the increments that began; in a stable ring, each acknowledged one has its own number, above all before
-	CheckSwap       = "Swap"       // in a stable ring: of two conditional writes that expect the same version, one succeeds
-	CheckExpiry     = "Expiry"     // always: a value is not read later than it expires by more than clocks may differ, and not gone before; and its time is the same for all
-	CheckClock      = "Clock"      // always: of two writes that a process has decided one after the other, the later has the later version, whatever becomes of its clock
-	CheckOrder      = "Order"      // while the ring's assumptions hold: a write is newer than those that were acknowledged before it began
-	CheckRefused    = "Refused"    // always: a write that was reported as not applied is never read
-	CheckStale      = "Stale"      // in a stable ring: a read is not older than what was acknowledged, or read, before it began
-	CheckDeleted    = "Deleted"    // the same, where what came back was deleted
-	CheckSpread     = "Spread"     // in a stable ring: a value is at so many replicas when a read returns it that no later read can miss it
-	CheckDenied     = "Denied"     // while the ring's assumptions hold, or all processes were down and fewer than N are back: an acknowledged key is not denied
-	CheckAnswers    = "Answers"    // always, with quorums that are majorities: what all processes answer by quorum fits together, see package internal/proof
-	CheckHeal       = "Heal"       // when faults are over: ideal ring, all arcs settled, every key on exactly its N processes, within the time allowed
-	CheckReadBack   = "ReadBack"   // and then every process can read every key
+	// CheckLocalState (always): ring.State.Check passes on every node.
+	CheckLocalState = "LocalState"
+	// CheckSuccession (armed): a node replaces a neighbor with a more distant node only if the neighbor is down.
+	CheckSuccession = "Succession"
+	// CheckOwners (armed): no two nodes serve the same identifier.
+	CheckOwners     = "Owners"
+	// CheckLookup (armed): a lookup finds a route, and ends at a node that was the owner at some point during the
+	// lookup.
+	CheckLookup     = "Lookup"
+	// CheckAck (always): an acknowledged write is on as many disks as its consistency level requires. One of them is
+	// the owner's, unless N other servers have the write.
+	CheckAck        = "Ack"
+	// CheckTitle (always): at most one ballot has a majority of a key's replica set, and no server accepts a request
+	// under an older ballot after it has accepted one under a newer ballot.
+	CheckTitle      = "Title"
+	// CheckCopies (always): an acknowledged write loses a replica only when a disk is lost or after other servers have
+	// taken the write over.
+	CheckCopies     = "Copies"
+	// CheckHandOver (stable): when a server has left, N other servers have its records.
+	CheckHandOver   = "HandOver"
+	// CheckValue (always): a read returns a value that was written to the key, with the version of that write.
+	CheckValue      = "Value"
+	// CheckOnce (armed): a write has one version, however often it is retried.
+	CheckOnce       = "Once"
+	// CheckCount (always): a counter does not exceed the number of increments started. In a stable ring, each
+	// acknowledged increment also returns a unique number, higher than all numbers returned before it began.
+	CheckCount      = "Count"
+	// CheckSwap (stable): at most one of two conditional writes that expect the same version succeeds.
+	CheckSwap       = "Swap"
+	// CheckExpiry (always): a value expires neither late nor early by more than the allowed clock skew, and all servers
+	// report the same expiry time.
+	CheckExpiry     = "Expiry"
+	// CheckClock (always): the versions that one server assigns increase, even if its clock is set back.
+	CheckClock      = "Clock"
+	// CheckOrder (armed): a write gets a newer version than all writes that were acknowledged before it began.
+	CheckOrder      = "Order"
+	// CheckRefused (always): a write that was reported as not applied is never read.
+	CheckRefused    = "Refused"
+	// CheckStale (stable): a read returns nothing older than what was acknowledged or read before it began.
+	CheckStale      = "Stale"
+	// CheckDeleted (stable): CheckStale for the case that a deleted value reappears.
+	CheckDeleted    = "Deleted"
+	// CheckSpread (stable): when a read returns a value, enough replicas have it that no later read can miss it.
+	CheckSpread     = "Spread"
+	// CheckDenied (armed, or after a total outage while fewer than N servers are back): a read does not report an
+	// acknowledged key as missing.
+	CheckDenied     = "Denied"
+	// CheckAnswers (always, if quorums are majorities): the responses to all quorum operations are consistent with a
+	// linearizable register per key.
+	CheckAnswers    = "Answers"
+	// CheckHeal (after the faults): within the allowed time, the ring is ideal, all replicas are in sync, and every key
+	// is on exactly its N servers.
+	CheckHeal       = "Heal"
+	// CheckReadBack (after healing): every key can be read back.
+	CheckReadBack   = "ReadBack"
 )
 
-// Error shows everything on several lines.
+// Error describes the violation, followed by one line per node involved.
 func (v *Violation) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s broken at %v, step %d: %s", v.Check, v.At, v.Step, v.Detail)
+	fmt.Fprintf(&b, "%s violated at %v, step %d: %s", v.Check, v.At, v.Step, v.Detail)
 	for _, n := range v.Nodes {
 		b.WriteString("\n    ")
 		b.WriteString(n)
@@ -56,13 +90,14 @@ func (v *Violation) Error() string {
 	return b.String()
 }
 
-// Checker watches a World and fails it at the first violation. It sees through the shoulder of the harness, which tells
-// it about the operations that it begins and sees end; everything else it finds out for itself.
+// Checker watches a World and fails it at the first violation. The harness must report the start and end of each
+// operation; the checker observes everything else itself.
 //
-// Some checks hold always. The properties of the ring hold as long as the assumptions of [Zave] do (see package ring):
-// the checker is armed when the ring is ideal with at least r+1 nodes and nothing disturbs the network, and disarmed
-// when a failure breaks an assumption or a live peer is taken for dead. Reads are exact in a stable ring: one that has
-// been ideal with all arcs settled for some time.
+// Some checks always apply. The ring properties apply only while the assumptions of Zave's proof hold (see package
+// ring). The checker becomes armed when the ring is ideal (every predecessor and successor list is correct), has more
+// nodes than a successor list has entries, and the network loses no messages. It is disarmed when a failure breaks an
+// assumption or a live peer is suspected. The strictest read checks apply only in a stable ring: one that is ideal and
+// whose replicas are all in sync.
 type Checker struct {
 	checks  Checks
 	cfg     node.Config
@@ -103,7 +138,7 @@ type watched struct {
 	running       bool
 	id            node.Identity
 	servedBallots servedBallots
-	promises      []node.Promise // on its disk
+	promises      []node.Promise // as stored on its disk
 	nodes         []ring.Ref     // of the process
 	gone          bool           // its process runs, but has left the ring
 	aside         bool           // it has, but for the records that it keeps, and may be back
@@ -115,7 +150,7 @@ type watched struct {
 
 const never = -time.Hour
 
-// NewChecker returns a checker for one world, which runs the given scenario: its checks and its nodes.
+// NewChecker returns a checker for one world that runs the scenario s. It uses the scenario's checks and node settings.
 func NewChecker(s *Scenario) *Checker {
 	cfg := s.Node
 	cfg.WriteQuorum, cfg.ReadQuorum = cfg.Quorums()
@@ -125,7 +160,7 @@ func NewChecker(s *Scenario) *Checker {
 	}
 }
 
-// Prepare makes the checker see the steps and events of the world that is going to be made with these options.
+// Prepare installs the checker's hooks in o. Call it before creating the world.
 func (c *Checker) Prepare(o *Options) {
 	events, after := o.Events, o.AfterStep
 	o.Events = func(h *Host) *node.Events {
@@ -146,7 +181,7 @@ func (c *Checker) Prepare(o *Options) {
 	}
 }
 
-// Start begins to watch. Call it when the world has been made, before any time passes.
+// Start starts checking. Call it after creating the world and before advancing time.
 func (c *Checker) Start(w *World) {
 	c.w = w
 	c.scan()
@@ -167,10 +202,10 @@ func (c *Checker) tickAgain() {
 	})
 }
 
-// Oracle returns what knows all nodes that serve.
+// Oracle returns the checker's global view of the nodes that are serving.
 func (c *Checker) Oracle() *Oracle { return c.oracle }
 
-// Violation returns what was found; nil if nothing was.
+// Violation returns the first violation found, or nil.
 func (c *Checker) Violation() *Violation { return c.found }
 
 // listen adds the checker to those who hear about the events of a process.
@@ -261,7 +296,7 @@ func (c *Checker) describe(host int) []string {
 	h := c.w.Host(host)
 	p := h.Process()
 	if p == nil {
-		return []string{fmt.Sprintf("%s: no process", h.Addr())}
+		return []string{fmt.Sprintf("%s: not running", h.Addr())}
 	}
 	var lines []string
 	for _, n := range p.Status().Nodes {

@@ -105,18 +105,18 @@ func explain(wrong *proof.Wrong) string {
 func describeNote(n *proof.Note) string {
 	what := fmt.Sprintf("version %v", node.Version(n.Version))
 	if n.Version == (proof.Version{}) {
-		what = "nothing, not even a delete,"
+		what = "no record"
 	}
 	who, at := addrOf(int(n.Process)), n.At.Round(time.Microsecond)
 	switch n.Kind {
 	case proof.Given:
-		return fmt.Sprintf("at %v %s gave a write %s", at, who, what)
+		return fmt.Sprintf("at %v %s assigned %s to a write", at, who, what)
 	case proof.Built:
-		found := "of nothing"
+		found := "a missing key"
 		if n.Found != (proof.Version{}) {
-			found = fmt.Sprintf("of %v", node.Version(n.Found))
+			found = fmt.Sprintf("version %v", node.Version(n.Found))
 		}
-		return fmt.Sprintf("at %v %s gave a write %s in the place %s", at, who, what, found)
+		return fmt.Sprintf("at %v %s assigned %s to a write that replaced %s", at, who, what, found)
 	}
-	return fmt.Sprintf("at %v %s answered with %s", at, who, what)
+	return fmt.Sprintf("at %v %s returned %s", at, who, what)
 }

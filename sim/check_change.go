@@ -42,7 +42,7 @@ func (c *Checker) checkIncrement(k *keyHistory, op *Operation, b *begun, stable 
 	n := &k.counter
 	number := op.Result.Number
 	if number > n.begun {
-		c.report(CheckCount, fmt.Sprintf("increment of %q was acknowledged as number %d, version %v, but only %d have begun", op.Key, number, op.Result.Version, n.begun),
+		c.report(CheckCount, fmt.Sprintf("increment of %q returned %d, version %v, but only %d increments have started", op.Key, number, op.Result.Version, n.begun),
 			append(c.groupHosts(k), op.From)...)
 		return false
 	}
@@ -53,7 +53,7 @@ func (c *Checker) checkIncrement(k *keyHistory, op *Operation, b *begun, stable 
 		n.since, n.numbers, n.highest = c.since, make(map[int64]bool), 0
 	}
 	if n.numbers[number] || number <= b.count {
-		c.report(CheckCount, fmt.Sprintf("increment of %q, begun at %v in a ring that is stable since %v, was acknowledged as number %d, version %v; before it began, %d was given",
+		c.report(CheckCount, fmt.Sprintf("increment of %q, started at %v in a ring stable since %v, returned %d, version %v: a duplicate, or not above the %d returned before it started",
 			op.Key, op.Begin, c.since, number, op.Result.Version, b.count), append(c.groupHosts(k), op.From)...)
 		return false
 	}
@@ -66,7 +66,7 @@ func (c *Checker) checkIncrement(k *keyHistory, op *Operation, b *begun, stable 
 func (c *Checker) checkSwap(k *keyHistory, op *Operation) bool {
 	expected, v := op.Expected.Version, op.Result.Version
 	if other, ok := k.swapped[expected]; ok && other != v {
-		c.report(CheckSwap, fmt.Sprintf("two writes of %q were acknowledged that expected version %v: %v and %v", op.Key, expected, other, v),
+		c.report(CheckSwap, fmt.Sprintf("two conditional writes of %q both expected version %v and succeeded: %v and %v", op.Key, expected, other, v),
 			append(c.groupHosts(k), op.From)...)
 		return false
 	}
@@ -81,6 +81,6 @@ func (c *Checker) checkSwap(k *keyHistory, op *Operation) bool {
 func (c *Checker) checkTotal(k *keyHistory, value []byte, from *Host) {
 	n, err := strconv.ParseInt(string(value), 10, 64)
 	if err != nil || n > k.counter.begun {
-		c.report(CheckCount, fmt.Sprintf("counter %q is %.40q in a healed ring, but %d increments have begun", k.key, value, k.counter.begun), from.Number())
+		c.report(CheckCount, fmt.Sprintf("counter %q is %.40q after healing, but only %d increments have started", k.key, value, k.counter.begun), from.Number())
 	}
 }

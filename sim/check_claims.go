@@ -8,13 +8,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// servedBallots is what a member has done for the owners of places.
+// servedBallots records the ballots under which a replica has served owners.
 type servedBallots struct {
 	by      node.Member
-	ballots map[ring.ID]node.Ballot // by place: the newest by which it has stored or read something there
+	ballots map[ring.ID]node.Ballot // by key position: the newest ballot under which the replica has stored or read the key
 }
 
-// checkBallotOrder checks that a process does nothing for an owner after it has done something for a newer one at the same place.
+// checkBallotOrder checks that a replica never serves a key under an older ballot after serving it under a newer one.
 func (c *Checker) checkBallotOrder(h *Host, by node.Ballot, records []node.Record, wants []node.Want, err error) {
 	if !c.checks.Data || err != nil || h.Number() >= len(c.hosts) {
 		return
@@ -26,7 +26,7 @@ func (c *Checker) checkBallotOrder(h *Host, by node.Ballot, records []node.Recor
 	check := func(at ring.ID, key []byte) {
 		switch last := k.ballots[at]; {
 		case last.Newer(by):
-			c.report(CheckTitle, fmt.Sprintf("%s has heeded %v at %v (%q), after %v", addrOf(h.Number()), by, at.Short(), key, last), h.Number())
+			c.report(CheckTitle, fmt.Sprintf("%s accepted ballot %v at %v (%q) after the newer ballot %v", addrOf(h.Number()), by, at.Short(), key, last), h.Number())
 		case by.Newer(last):
 			k.ballots[at] = by
 		}
@@ -39,8 +39,8 @@ func (c *Checker) checkBallotOrder(h *Host, by node.Ballot, records []node.Recor
 	}
 }
 
-// promisesChanged checks that no place is owned by two titles, where the deeds of a host have changed. With Config.ForgetDead,
-// each part of a cut ring may take the others for dead.
+// promisesChanged checks, after a host's promises have changed, that no key range is owned under two ballots. The check
+// is skipped with Config.ForgetDead, because each side of a partition may then give up on the other.
 func (c *Checker) promisesChanged(h *Host) {
 	if !c.checks.Data || c.cfg.ForgetDead > 0 || c.w == nil || h.Number() >= len(c.hosts) { // a new host is looked at when it is scanned
 		return
@@ -53,7 +53,7 @@ func (c *Checker) promisesChanged(h *Host) {
 			continue
 		}
 		if a, b := c.majorities(d.Arc.Through); !b.IsZero() {
-			c.report(CheckTitle, fmt.Sprintf("%v and %v both own %v", a, b, d.Arc.Through.Short()), h.Number())
+			c.report(CheckTitle, fmt.Sprintf("ballots %v and %v both own %v", a, b, d.Arc.Through.Short()), h.Number())
 			return
 		}
 	}
@@ -63,8 +63,8 @@ func findPromise(promises []node.Promise, through ring.ID) (i int, found bool) {
 	return slices.BinarySearchFunc(promises, through, func(d node.Promise, id ring.ID) int { return d.Arc.Through.Compare(id) })
 }
 
-// keeps reports whether the process of a host keeps a place for its owner, with all records. Who has them by a title
-// that has not come to own the place may have to drop them.
+// keeps reports whether a host is a complete replica of a position under the ballot that owns it. A replica filled
+// under a ballot that never won may have to drop its records.
 func (c *Checker) keeps(host int, at ring.ID) bool {
 	d := c.promiseAt(host, at)
 	if d == nil || d.Filled.IsZero() || d.Filled != d.Promised || !slices.ContainsFunc(d.Group, memberOf(c.w.Host(host)).Is) {
@@ -74,7 +74,7 @@ func (c *Checker) keeps(host int, at ring.ID) bool {
 	return d.Filled == owner
 }
 
-// promiseAt returns what is on the disk of a host about a place, nil if there is nothing.
+// promiseAt returns the promise on a host's disk that covers a position, or nil.
 func (c *Checker) promiseAt(host int, at ring.ID) *node.Promise {
 	promises := c.hosts[host].promises
 	if len(promises) == 0 {
@@ -87,15 +87,15 @@ func (c *Checker) promiseAt(host int, at ring.ID) *node.Promise {
 	return nil
 }
 
-// support is who heeds a title at a place.
+// support is the set of replicas that back a ballot at a position.
 type support struct {
 	ballot        node.Ballot
-	group, before []node.Member // by its deeds; none before if somebody knows that this is over
-	filled, told  []node.Member // those with its records, and those who know of it
+	group, before []node.Member // from its promises; before is empty once any replica knows that the handover is complete
+	filled, told  []node.Member // the replicas that have the ballot's records, and those that know the ballot
 	over          bool
 }
 
-// owns reports whether operations by the title can succeed.
+// owns reports whether operations under the ballot can succeed.
 func (s *support) owns() bool {
 	return isMajority(s.group, s.filled) && (s.over || isMajority(s.before, s.told))
 }
@@ -110,7 +110,7 @@ func isMajority(group, of []node.Member) bool {
 	return 2*n > len(group)
 }
 
-// majorities returns up to two titles by which a place is owned.
+// majorities returns up to two ballots that own a position.
 func (c *Checker) majorities(at ring.ID) (a, b node.Ballot) {
 	var all []support
 	for i := range c.hosts {

@@ -71,7 +71,7 @@ func (c *Checker) remembered() error {
 	for i := range c.hosts {
 		if c.hosts[i].running {
 			if list, err := c.w.Host(i).Store().Tombstones(before, node.Entry{}, 1); err == nil && len(list) > 0 {
-				return fmt.Errorf("%s remembers the delete of %q, version %v, after more than %v", addrOf(i), list[0].Key, list[0].Version, old)
+				return fmt.Errorf("%s still has the tombstone of %q, version %v, after more than %v", addrOf(i), list[0].Key, list[0].Version, old)
 			}
 		}
 	}
@@ -139,7 +139,7 @@ func (c *Checker) countCopies() {
 		switch {
 		case k.acked.version.IsZero() || k.lost || c.forgets(k):
 		case n < k.copies:
-			c.report(CheckCopies, fmt.Sprintf("version %v of %q, acknowledged at %v, was on %d disks and is on %d: %s",
+			c.report(CheckCopies, fmt.Sprintf("version %v of %q, acknowledged at %v, was on %d disks and is now on %d: %s",
 				k.acked.version, k.key, k.acked.end, k.copies, n, addrsOf(c.holders(k, k.acked.version))), c.groupHosts(k)...)
 			return
 		default:
@@ -161,7 +161,7 @@ func (c *Checker) copiesLost(disks int) {
 		}
 		holders := c.holders(k, k.acked.version)
 		if n := len(holders); n < k.copies-disks {
-			c.report(CheckCopies, fmt.Sprintf("version %v of %q, acknowledged at %v, was on %d disks, %d were lost, and it is on %d: %s",
+			c.report(CheckCopies, fmt.Sprintf("version %v of %q, acknowledged at %v, was on %d disks; %d were lost, but it is now on only %d: %s",
 				k.acked.version, k.key, k.acked.end, k.copies, disks, n, addrsOf(holders)), c.groupHosts(k)...)
 			return
 		}
@@ -183,7 +183,7 @@ func (c *Checker) checkHandOver(host int) {
 			return
 		}
 		if holders := c.holders(k, e.Version); len(holders) < need {
-			c.report(CheckHandOver, fmt.Sprintf("%s left and had version %v of %q, which only %s have", addrOf(host), e.Version, e.Key, addrsOf(holders)))
+			c.report(CheckHandOver, fmt.Sprintf("%s left the ring with version %v of %q, which is now only on %s", addrOf(host), e.Version, e.Key, addrsOf(holders)))
 		}
 	})
 }

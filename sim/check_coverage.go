@@ -6,24 +6,23 @@ import (
 	"time"
 )
 
-// Coverage says for how long a check of the scenario was active: of the rest of the time a run that it has not failed
-// shows nothing.
+// Coverage is how long one of the scenario's checks was active. A passing run proves nothing about the remaining time.
 type Coverage struct {
-	Check  string        // field of Checks: CoverRing, CoverLookups, CoverData or CoverAnswers; or CoverReads
+	Check  string // one of the Cover constants
 	Active time.Duration // virtual time
-	Of     time.Duration // what has passed of Scenario.Duration
+	Of     time.Duration // the part of Scenario.Duration that has elapsed
 }
 
-// The checks that Coverage tells apart.
+// The values of Coverage.Check.
 const (
-	CoverRing    = "ring"    // while the ring's assumptions hold
-	CoverLookups = "lookups" // the same
-	CoverData    = "data"    // always
-	CoverReads   = "reads"   // the part of data that says what a read must return at least: in a stable ring
-	CoverAnswers = "answers" // always, where anything is promised
+	CoverRing    = "ring" // Checks.Ring, active while the checker is armed
+	CoverLookups = "lookups" // Checks.Lookups, active while the checker is armed
+	CoverData    = "data" // Checks.Data, always active
+	CoverReads   = "reads" // the part of Checks.Data that forbids stale reads, active in a stable ring
+	CoverAnswers = "answers" // Checks.Answers, always active if the settings guarantee linearizability
 )
 
-// UncheckedError is the end of a run in which nothing was found by checks that were never active.
+// UncheckedError reports checks that passed only because they were never active.
 type UncheckedError struct{ Checks []string }
 
 func (e *UncheckedError) Error() string {
@@ -31,12 +30,11 @@ func (e *UncheckedError) Error() string {
 	if len(e.Checks) > 1 {
 		verb = "were"
 	}
-	return fmt.Sprintf("checks.%s %s never active, or for less than a thousandth of the time", strings.Join(e.Checks, " and checks."), verb)
+	return fmt.Sprintf("checks.%s %s never active, or active for at most 0.1%% of the run", strings.Join(e.Checks, " and checks."), verb)
 }
 
-// Unchecked returns an *UncheckedError if the scenario asks for a check that was never active, or as good as never: a
-// moment between two changes proves little. It returns nil if there is none. That reads were never exact is no such
-// thing: the rest of the data was checked.
+// Unchecked returns an *UncheckedError if a check that the scenario enables was active for at most 0.1% of the run,
+// which proves too little. Otherwise it returns nil. CoverReads is exempt, because the other data checks still apply.
 func (r *Result) Unchecked() error {
 	var never []string
 	for _, c := range r.Checked {
@@ -83,7 +81,7 @@ func (c *Checker) note() {
 	}
 }
 
-// Coverage returns for how long each check that the scenario asks for has been active until now.
+// Coverage returns how long each enabled check has been active so far.
 func (c *Checker) Coverage() []Coverage {
 	now := c.w.Now()
 	var list []Coverage

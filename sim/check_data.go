@@ -79,7 +79,7 @@ func (c *Checker) history(key []byte) *keyHistory {
 	return k
 }
 
-// Begin tells the checker that an operation begins.
+// Begin tells the checker that an operation has started.
 func (c *Checker) Begin(op *Operation) {
 	if !c.checks.Data || op.Key == nil {
 		return
@@ -152,13 +152,13 @@ func (c *Checker) checkLookup(op *Operation) {
 		return
 	}
 	if errors.Is(op.Err, node.ErrNoRoute) {
-		c.report(CheckLookup, fmt.Sprintf("%s looked %s up and found no way: %v", addrOf(op.From), op.ID.Short(), op.Err), op.From)
+		c.report(CheckLookup, fmt.Sprintf("%s found no route to %s: %v", addrOf(op.From), op.ID.Short(), op.Err), op.From)
 	}
 	if op.Outcome == Wrong {
 		want, _ := c.oracle.Owner(op.ID)
 		a, _ := c.hostOf(op.Owner)
 		b, _ := c.hostOf(want)
-		c.report(CheckLookup, fmt.Sprintf("%s looked %s up and found %v, which was not the owner at any time since %v; %v is",
+		c.report(CheckLookup, fmt.Sprintf("%s looked up %s and found %v, which has not been the owner at any time since %v; the owner is %v",
 			addrOf(op.From), op.ID.Short(), op.Owner, op.Begin, want), op.From, a, b)
 	}
 }
@@ -177,7 +177,7 @@ func (c *Checker) checkWrite(k *keyHistory, op *Operation, b *begun) {
 	if op.puts() {
 		w := k.writes[hashOf(op.Value)]
 		if other, ok := k.versions[v]; ok && other != w {
-			c.report(CheckValue, fmt.Sprintf("two writes of %q were given the version %v", op.Key, v), op.From)
+			c.report(CheckValue, fmt.Sprintf("two writes of %q have the same version %v", op.Key, v), op.From)
 			return
 		}
 		k.versions[v] = w
@@ -186,7 +186,7 @@ func (c *Checker) checkWrite(k *keyHistory, op *Operation, b *begun) {
 		}
 	}
 	if level != node.LevelOne && b.kept && c.kept() && c.armedFrom == b.from && b.exact.version.Newer(v) {
-		c.report(CheckOrder, fmt.Sprintf("%s of %q was acknowledged with version %v, but %v was acknowledged at %v, before it began", op.Kind, op.Key, v,
+		c.report(CheckOrder, fmt.Sprintf("%s of %q was acknowledged with version %v, but the newer %v was acknowledged at %v, before it started", op.Kind, op.Key, v,
 			b.exact.version, b.exact.end), append(c.groupHosts(k), op.From)...)
 		return
 	}
@@ -197,7 +197,7 @@ func (c *Checker) checkWrite(k *keyHistory, op *Operation, b *begun) {
 		// confirmed theirs.
 		swept := len(holders) >= c.cfg.Replicas
 		if len(holders) < need || ok && !swept && indexOf(holders, owner) < 0 {
-			c.report(CheckAck, fmt.Sprintf("%s of %q with version %v was acknowledged by %v with %d acks at level %v, but only %s have it",
+			c.report(CheckAck, fmt.Sprintf("%s of %q with version %v was acknowledged by %v with %d acks at level %v, but it is only on %s",
 				op.Kind, op.Key, v, op.Result.Owner, op.Result.Acks, level, addrsOf(holders)), owner)
 			return
 		}
@@ -224,7 +224,7 @@ func (c *Checker) checkOnce(w *written, op *Operation) bool {
 		w.version = v
 	}
 	if v != w.version && c.armed && c.armedFrom <= w.begin {
-		c.report(CheckOnce, fmt.Sprintf("%s of %q shows version %v of a write that was of version %v before", op.Kind, op.Key, v, w.version), op.From)
+		c.report(CheckOnce, fmt.Sprintf("%s of %q shows version %v for a write that already had version %v", op.Kind, op.Key, v, w.version), op.From)
 		return false
 	}
 	return true
@@ -238,7 +238,7 @@ func (c *Checker) checkClock(op *Operation) bool {
 	case v.Newer(latest.version):
 		c.latest[v.Origin] = acked{version: v, begin: op.Begin, end: c.w.Now()}
 	case latest.end < op.Begin:
-		c.report(CheckClock, fmt.Sprintf("%s of %q was acknowledged with version %v, but the same process had given %v, acknowledged at %v, before it began", op.Kind, op.Key, v,
+		c.report(CheckClock, fmt.Sprintf("%s of %q was acknowledged with version %v, but the same server had assigned %v, acknowledged at %v, before it started", op.Kind, op.Key, v,
 			latest.version, latest.end), op.From)
 		return false
 	}
@@ -271,11 +271,11 @@ func (c *Checker) checkRead(k *keyHistory, op *Operation, b *begun) {
 	if r.Found {
 		w := k.writes[hashOf(r.Value)]
 		if w == nil {
-			c.report(CheckValue, fmt.Sprintf("get of %q returned a value that nobody put there: %.40q", op.Key, r.Value), op.From)
+			c.report(CheckValue, fmt.Sprintf("get of %q returned a value that was never written: %.40q", op.Key, r.Value), op.From)
 			return
 		}
 		if other, ok := k.versions[r.Version]; ok && other != w {
-			c.report(CheckValue, fmt.Sprintf("get of %q returned the value of another write than that of its version %v", op.Key, r.Version), op.From)
+			c.report(CheckValue, fmt.Sprintf("get of %q returned version %v with the value of a different write", op.Key, r.Version), op.From)
 			return
 		}
 		if w.refused {
@@ -308,7 +308,7 @@ func (c *Checker) checkRead(k *keyHistory, op *Operation, b *begun) {
 	}
 	kept := b.kept && c.kept() && c.armedFrom == b.from || b.gathering && c.gathering
 	if kept && b.exact.version.Newer(r.Version) && !r.Found && !b.exact.deleted && !b.forgets && !c.forgets(k) {
-		c.report(CheckDenied, fmt.Sprintf("get of %q was answered with nothing, version %v, although %v was acknowledged at %v", op.Key, r.Version,
+		c.report(CheckDenied, fmt.Sprintf("get of %q returned \"not found\", version %v, although %v was acknowledged at %v", op.Key, r.Version,
 			b.exact.version, b.exact.end), append(c.groupHosts(k), op.From)...)
 	}
 }
@@ -337,7 +337,7 @@ func (c *Checker) stale(op *Operation, least acked) {
 		check = CheckDeleted
 	}
 	k := c.history(op.Key)
-	c.report(check, fmt.Sprintf("get of %q, begun at %v in a ring that is stable since %v, returned version %v, but %v was known since %v; holders now: %s",
+	c.report(check, fmt.Sprintf("get of %q, started at %v in a ring stable since %v, returned version %v, but %v has been visible since %v and is now on %s",
 		op.Key, op.Begin, c.since, op.Result.Version, least.version, least.end, addrsOf(c.holders(k, least.version))), append(c.groupHosts(k), op.From)...)
 }
 

@@ -46,7 +46,7 @@ func (c *Checker) checkEnd(k *keyHistory, op *Operation) bool {
 		return true
 	}
 	if op.TTL > 0 && op.Result.Expires != end {
-		c.report(CheckExpiry, fmt.Sprintf("%s of %q with TTL %v was acknowledged with version %v to expire at %d, want %d", op.Kind, op.Key, op.TTL, op.Result.Version,
+		c.report(CheckExpiry, fmt.Sprintf("%s of %q with TTL %v was acknowledged with version %v and expiry %d, want %d", op.Kind, op.Key, op.TTL, op.Result.Version,
 			op.Result.Expires, end), op.From)
 		return false
 	}
@@ -56,7 +56,7 @@ func (c *Checker) checkEnd(k *keyHistory, op *Operation) bool {
 // sameEnd: a version expires at one time, whoever is asked.
 func (c *Checker) sameEnd(k *keyHistory, op *Operation, v node.Version, end int64) bool {
 	if known, ok := k.lives.ends[v]; ok && known != end {
-		c.report(CheckExpiry, fmt.Sprintf("%s of %q: version %v expires at %d, which was to expire at %d", op.Kind, op.Key, v, end, known), append(c.groupHosts(k), op.From)...)
+		c.report(CheckExpiry, fmt.Sprintf("%s of %q: version %v expires at %d, but its expiry was reported earlier as %d", op.Kind, op.Key, v, end, known), append(c.groupHosts(k), op.From)...)
 		return false
 	}
 	k.lives.ends[v] = end
@@ -82,7 +82,7 @@ func (c *Checker) checkLife(k *keyHistory, op *Operation) bool {
 			}
 		}
 		if late := millis(op.Begin) - r.Expires; r.Expires != 0 && late > bound {
-			c.report(CheckExpiry, fmt.Sprintf("get of %q began at %v and found version %v, which had expired for %d ms", op.Key, op.Begin, r.Version, late),
+			c.report(CheckExpiry, fmt.Sprintf("get of %q started at %v and returned version %v, which had expired %d ms earlier", op.Key, op.Begin, r.Version, late),
 				append(c.groupHosts(k), op.From)...)
 			return false
 		}
@@ -90,7 +90,7 @@ func (c *Checker) checkLife(k *keyHistory, op *Operation) bool {
 	}
 	end, ok := k.lives.ends[r.Version]
 	if early := end - millis(op.End); ok && (end == 0 || early > bound) {
-		c.report(CheckExpiry, fmt.Sprintf("get of %q ended at %v and found nothing, version %v, which expires at %d, in %d ms", op.Key, op.End, r.Version, end, early),
+		c.report(CheckExpiry, fmt.Sprintf("get of %q ended at %v and returned \"not found\" for version %v, whose expiry is %d, %d ms later", op.Key, op.End, r.Version, end, early),
 			append(c.groupHosts(k), op.From)...)
 		return false
 	}

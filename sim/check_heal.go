@@ -11,10 +11,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Heal demands, once faults are over and the dead are back, that the ring becomes ideal, every arc settles, and every
-// key comes to be on exactly the processes that should have it, and no delete is remembered for too long, within a
-// time; and then that every process reads every key. Long before that no place may be closed any more. It returns how
-// long all that took, and is called on a task of the harness, which it suspends.
+// Heal checks that the ring recovers within the given time. Call it from a harness task, after the faults have ended
+// and the crashed servers have restarted. The ring must become ideal, all replicas must be in sync, every key must be
+// on exactly its replica set, and old tombstones must be gone. No key range may stay unavailable for more than 10
+// seconds. With Checks.Data, Heal then reads every key back. It blocks the task, and returns how long recovery took.
 func (c *Checker) Heal(within time.Duration) time.Duration {
 	began := c.w.Now()
 	c.scan()
@@ -22,7 +22,7 @@ func (c *Checker) Heal(within time.Duration) time.Duration {
 	healed := c.w.WaitFor(over, time.Second, min(within, opensWithin))
 	if !healed && within > opensWithin {
 		if err := c.closed(); err != nil {
-			c.report(CheckHeal, fmt.Sprintf("%v after the faults have ended: %v", opensWithin, err), c.someRunning()...)
+			c.report(CheckHeal, fmt.Sprintf("%v after the faults ended: %v", opensWithin, err), c.someRunning()...)
 		}
 		healed = c.w.WaitFor(over, time.Second, within-opensWithin)
 	}
@@ -31,7 +31,7 @@ func (c *Checker) Heal(within time.Duration) time.Duration {
 		return took
 	}
 	if err := c.healed(); err != nil && !healed {
-		c.report(CheckHeal, fmt.Sprintf("%v after the faults have ended: %v", within, err), c.concerned(err)...)
+		c.report(CheckHeal, fmt.Sprintf("%v after the faults ended: %v", within, err), c.concerned(err)...)
 		return took
 	}
 	if c.checks.Data {
@@ -75,7 +75,7 @@ type misplaced struct {
 }
 
 func (m *misplaced) Error() string {
-	return fmt.Sprintf("%q at %s is on %s, should be on %s", m.key, m.id.Short(), addrsOf(m.have), addrsOf(m.want))
+	return fmt.Sprintf("%q at %s is on %s, but should be on %s", m.key, m.id.Short(), addrsOf(m.have), addrsOf(m.want))
 }
 
 // concerned returns the hosts that an error of healed is about.
@@ -154,10 +154,10 @@ func (c *Checker) placed() error {
 			continue
 		}
 		if got != nil && k.acked.deleted && k.acked.version.Newer(got.version) {
-			return fmt.Errorf("%q, deleted at %v with version %v, is back: %s have version %v", k.key, k.acked.end, k.acked.version, addrsOf(got.hosts), got.version)
+			return fmt.Errorf("%q, deleted at %v with version %v, has reappeared: %s have version %v", k.key, k.acked.end, k.acked.version, addrsOf(got.hosts), got.version)
 		}
 		if got == nil || k.acked.version.Newer(got.version) {
-			return fmt.Errorf("version %v of %q, acknowledged at %v, is nowhere", k.acked.version, k.key, k.acked.end)
+			return fmt.Errorf("version %v of %q, acknowledged at %v, is on no running server", k.acked.version, k.key, k.acked.end)
 		}
 	}
 	return nil
@@ -196,23 +196,23 @@ func (c *Checker) readOne(k *keyHistory, from *Host) {
 	surely, maybe := c.gone(&k.acked)
 	switch err = errors.Join(ended, err); {
 	case err != nil:
-		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s in a healed ring: %v", k.key, from.Addr(), err), append(c.groupHosts(k), from.Number())...)
+		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing: %v", k.key, from.Addr(), err), append(c.groupHosts(k), from.Number())...)
 	case !r.Found && c.forgets(k):
 	case k.acked.version.Newer(r.Version) && !k.lost && r.Found && k.acked.deleted:
-		c.report(CheckDeleted, fmt.Sprintf("get of %q from %s in a healed ring returned version %v, but it was deleted at %v, version %v", k.key, from.Addr(),
+		c.report(CheckDeleted, fmt.Sprintf("get of %q from %s after healing returned version %v, but the key was deleted at %v, version %v", k.key, from.Addr(),
 			r.Version, k.acked.end, k.acked.version), append(c.groupHosts(k), from.Number())...)
 	case k.acked.version.Newer(r.Version) && !k.lost:
-		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s in a healed ring returned version %v, but %v was acknowledged at %v", k.key, from.Addr(),
+		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing returned version %v, but %v was acknowledged at %v", k.key, from.Addr(),
 			r.Version, k.acked.version, k.acked.end), append(c.groupHosts(k), from.Number())...)
 	case r.Version == k.acked.version && !r.Version.IsZero() && (r.Found && surely || !r.Found && !maybe):
-		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s in a healed ring: found %v, deleted %v, at version %v", k.key, from.Addr(), r.Found,
+		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing: found is %v, but deleted is %v, at version %v", k.key, from.Addr(), r.Found,
 			k.acked.deleted, r.Version), append(c.groupHosts(k), from.Number())...)
 	case r.Found && k.counter.begun > 0:
 		c.checkTotal(k, r.Value, from)
 	case r.Found:
 		w := k.writes[hashOf(r.Value)]
 		if w == nil || w.refused {
-			c.report(CheckReadBack, fmt.Sprintf("get of %q from %s in a healed ring returned a value that was never put, or refused: %.40q",
+			c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing returned a value whose write never happened or was refused: %.40q",
 				k.key, from.Addr(), r.Value), from.Number())
 		}
 	}

@@ -148,11 +148,11 @@ func (c *Checker) checkSuccession(host int, was, is ring.View) {
 	}
 	if len(was.Succs) > 0 && c.isMember(was.Succs[0]) {
 		if old := was.Succs[0]; len(is.Succs) == 0 || ring.Between(is.Self.ID, old.ID, is.Succs[0].ID) {
-			c.report(CheckSuccession, fmt.Sprintf("%v had the successor %v, which is alive, and now has %v", is.Self, old, is.Succs), host)
+			c.report(CheckSuccession, fmt.Sprintf("%v dropped its live successor %v; its successors are now %v", is.Self, old, is.Succs), host)
 		}
 	}
 	if was.Pred != is.Self && c.isMember(was.Pred) && ring.Between(is.Pred.ID, was.Pred.ID, is.Self.ID) {
-		c.report(CheckSuccession, fmt.Sprintf("%v had the predecessor %v, which is alive, and now has %v", is.Self, was.Pred, is.Pred), host)
+		c.report(CheckSuccession, fmt.Sprintf("%v dropped its live predecessor %v; its predecessor is now %v", is.Self, was.Pred, is.Pred), host)
 	}
 }
 
@@ -209,7 +209,7 @@ func (c *Checker) checkOwners() {
 		if ring.Between(v.Pred.ID, before.ID, v.Self.ID) {
 			a, _ := c.hostOf(before)
 			b, _ := c.hostOf(v.Self)
-			c.report(CheckOwners, fmt.Sprintf("%v answers for its arc, and so does %v, whose arc %v is a part of", before, v.Self, v.Arc()), a, b)
+			c.report(CheckOwners, fmt.Sprintf("%v is serving, but lies inside the key range that %v serves, %v", before, v.Self, v.Arc()), a, b)
 			return
 		}
 	}
@@ -279,7 +279,7 @@ func (c *Checker) tick() {
 func (c *Checker) ideal() error {
 	for i, h := range c.w.Hosts() {
 		if h.Running() && !h.Ready() {
-			return fmt.Errorf("%s is not a member", c.w.Host(i).Addr())
+			return fmt.Errorf("%s has not joined the ring", c.w.Host(i).Addr())
 		}
 	}
 	return ring.CheckIdeal(c.members(), c.cfg.Successors)
@@ -293,7 +293,7 @@ func (c *Checker) settled() error {
 		}
 		for _, n := range c.w.Host(i).Process().Status().Nodes {
 			if !n.Settled || !n.Serving {
-				return fmt.Errorf("%v is not settled", n.View.Self)
+				return fmt.Errorf("the replicas of %v are not in sync", n.View.Self)
 			}
 		}
 	}

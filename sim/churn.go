@@ -71,7 +71,7 @@ func drawer(d Distribution) func(r *Rand) time.Duration {
 	return func(r *Rand) time.Duration { return s.quantile(r.Float64()) }
 }
 
-// slot is a place in the network that one process after the other takes, or the same again and again.
+// slot is one unit of churn: a sequence of sessions, by the same server or by a new one each time.
 type slot struct {
 	d       *driver
 	host    *Host

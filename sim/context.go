@@ -54,10 +54,10 @@ func (c *timeout) cancel() {
 	}
 }
 
-// Deadline returns the deadline by the world's clock, not by that of any host.
+// Deadline returns the deadline by the world's clock, not by a host's clock.
 func (c *timeout) Deadline() (time.Time, bool) { return epoch.Add(c.deadline), c.deadline != forever }
 
 // Done panics: waiting on a channel would stop the whole world.
 func (c *timeout) Done() <-chan struct{} {
-	panic("sim: Context.Done: under virtual time a context is asked for its Err (rule 10)")
+	panic("sim: Context.Done cannot be used in virtual time: poll Context.Err instead (design rule 10)")
 }

@@ -6,19 +6,18 @@ import (
 	"time"
 )
 
-// Internet is a Latency by coordinates, after Vivaldi (Dabek et al., SIGCOMM 2004): a host is a point of a plane plus a
-// height, the way to the core of the network and back to it, and the round trip between two hosts is their distance
-// plus both heights. It is the same for every message between the two, symmetric, and obeys the triangle inequality, as
-// real networks only nearly do.
+// Internet is a Latency based on network coordinates, as in Vivaldi (Dabek et al., SIGCOMM 2004). Each host has a point
+// on a plane and a height, which models its access link. The round-trip time between two hosts is their distance plus
+// both heights. It is constant, symmetric and obeys the triangle inequality, which real networks do only approximately.
 //
-// Hosts are around three centers. The figures are fitted so that round trips have the 10th, 50th, 90th and 99th
-// percentiles 31, 140, 290 and 410 ms, what PlanetLab's 490 hosts measured to within 6 percent.
+// Hosts cluster around three centers. The 10th, 50th, 90th and 99th percentiles of the round-trip time are 31, 140, 290
+// and 410 ms, within 6% of measurements between 490 PlanetLab hosts.
 type Internet struct {
 	seed  uint64
 	hosts []coordinates // of those asked for so far; each follows from seed and number alone
 }
 
-// coordinates is where a host is, in milliseconds of round trip.
+// coordinates locate a host, in milliseconds of round-trip time.
 type coordinates struct{ x, y, height float32 }
 
 // center is where hosts gather: a share of all, normally distributed.
@@ -33,13 +32,13 @@ var centers = [...]center{
 // meanHeight is the mean of the heights, which are exponentially distributed.
 const meanHeight = 5.19
 
-// NewInternet returns the model with the hosts where the seed puts them.
+// NewInternet returns an Internet model. The seed determines the hosts' coordinates.
 func NewInternet(seed uint64) *Internet { return &Internet{seed: seed} }
 
 // OneWay implements Latency.
 func (n *Internet) OneWay(from, to int, _ *Rand) time.Duration { return n.RTT(from, to) / 2 }
 
-// RTT returns the round trip between two hosts, given by number.
+// RTT returns the round-trip time between hosts i and j.
 func (n *Internet) RTT(i, j int) time.Duration {
 	for len(n.hosts) <= max(i, j) {
 		n.hosts = append(n.hosts, drawCoordinates(NewRand(n.seed, "coordinates", len(n.hosts))))
@@ -49,7 +48,7 @@ func (n *Internet) RTT(i, j int) time.Duration {
 	return time.Duration((math.Sqrt(x*x+y*y) + float64(a.height+b.height)) * float64(time.Millisecond))
 }
 
-// drawCoordinates draws where a host is.
+// drawCoordinates draws the coordinates of a host.
 func drawCoordinates(r *Rand) coordinates {
 	normal := rand.New(r)
 	c, u := centers[len(centers)-1], r.Float64()

@@ -1,6 +1,6 @@
 package sim
 
-// What CheckTitle finds was two checks once, of epochs and of who is in the smaller part of a cut cluster.
+// CheckEpoch and CheckMinority are the former names of CheckTitle.
 //
 // Deprecated: use CheckTitle.
 const (

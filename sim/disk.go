@@ -10,21 +10,21 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// disk is the node.Store of a host: store.Memory, with a list of what a crash of the machine would take back. Nothing
-// is there before the first write: most of a million hosts never see one.
+// disk is the node.Store of a host: a store.Memory plus an undo log of the writes that a machine crash would lose. The
+// store is allocated at the first write, because most hosts of a large routing-only world never store anything.
 type disk struct{ h *Host }
 
 var _ node.Store = disk{}
 
-// undo is a write that is not synced yet, and what takes it back.
+// undo describes how to roll back a write that is not synced yet.
 type undo struct {
-	synced   time.Duration // virtual time at which it is
-	now      node.Entry    // what the write left; the version is zero if it removed the record
-	before   node.Record   // what it replaced; the version is zero if there was nothing
-	promises *metadata     // that it replaced, if it was of these
+	synced   time.Duration // virtual time at which the write becomes durable
+	now      node.Entry // the result of the write; the version is zero if it removed the record
+	before   node.Record // the record that it replaced; the version is zero if there was none
+	promises *metadata // the metadata that it replaced, if it was a metadata write
 }
 
-// metadata are what a disk keeps of the process itself.
+// metadata is what a disk stores about the server itself.
 type metadata struct {
 	birth    uint64
 	promises []node.Promise
@@ -258,7 +258,7 @@ func (h *Host) own(what string, change func(m *store.Memory) error) error {
 	return nil
 }
 
-// promisesChanged tells who wants to know that the disk has other deeds now.
+// promisesChanged calls Options.Deeded.
 func (h *Host) promisesChanged() {
 	if h.w.options.Deeded != nil {
 		h.w.options.Deeded(h)
@@ -349,7 +349,7 @@ func (d disk) Writable() error {
 	return nil
 }
 
-// needsCapacity reports whether a record is neither a delete nor there already.
+// needsCapacity reports whether a record needs disk space: it is not a tombstone and is not stored yet.
 func (d disk) needsCapacity(r node.Record) bool {
 	have, _ := d.VersionAt(r.Place, r.Key) // a store in memory never fails
 	return !r.Tombstone && r.Version.Newer(have)

@@ -14,21 +14,21 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Drill is a small scenario whose every schedule can be tried: a few nodes, a few things that happen to them, and the
-// departures from first-in-first-out order that make up one schedule. Its text form is a script, which Replay takes:
+// Drill is a scenario small enough to run under many event orders. It has a few nodes, a few actions, and a list of
+// departures from first-in, first-out order, which together make up one schedule. [ParseDrill] reads its text form:
 //
-//	drill join-before-crash   # the name; what follows a # is a comment
+//	drill join-before-crash   # the name; # starts a comment
 //	seed 1
-//	nodes 4                   # of the ideal ring at the beginning: hosts 0 to 3
+//	nodes 4                   # size of the initial ideal ring: hosts 0 to 3
 //	successors 2
 //	replicas 3
-//	keys 12                   # that are stored before anything happens; default 0
-//	window 0s 200ms           # departures begin in this time; these are the defaults
-//	sections                  # steps are critical sections instead of deliveries
-//	at 10ms join 4            # host 4, which is new, joins through host 0
+//	keys 12                   # stored before the first action; default 0
+//	window 0s 200ms           # departures start within this interval; these are the defaults
+//	sections                  # steps are critical sections instead of message deliveries
+//	at 10ms join 4            # the new host 4 joins through host 0
 //	at 30ms kill 2
 //	at 30ms leave 1
-//	hold 17 2                 # step 17 waits until its host has executed 2 others
+//	hold 17 2                 # step 17 is delayed until its host has executed 2 other steps
 type Drill struct {
 	Name       string
 	Seed       uint64
@@ -36,16 +36,16 @@ type Drill struct {
 	Successors int
 	Replicas   int
 	Keys       int
-	From       time.Duration // departures begin in this time
+	From       time.Duration // departures start between From and Until
 	Until      time.Duration
 	Sections   bool
 	Actions    []Action
-	Holds      []Hold // in the order of their steps
+	Holds      []Hold // sorted by step
 }
 
-// Action is something that happens in a Drill.
+// Action is a join, kill or leave in a Drill.
 type Action struct {
-	At   time.Duration // since the beginning
+	At   time.Duration // time since the start of the drill
 	Kind string        // join, kill or leave
 	Host int
 }
@@ -57,10 +57,10 @@ const (
 	ActionLeave = "leave"
 )
 
-// Hold is a departure from first-in-first-out order: a step that waits although it is the next one.
+// Hold is a departure from first-in, first-out order: it delays a step that would run next.
 type Hold struct {
-	Step  int // number of the step since the beginning of the drill, in the order in which this schedule executes or holds them
-	Until int // how many other steps its host executes first; of a step of the harness: how many steps anywhere
+	Step  int // the step's number in this schedule, counting executed and held steps
+	Until int // how many other steps its host executes first; for a harness step, steps on any host count
 }
 
 // How a drill passes. Timers are slow against messages, so that a message can be late by some steps without being lost.
@@ -86,7 +86,7 @@ func (d *Drill) config() node.Config {
 	return c
 }
 
-// String returns the text form.
+// String returns the drill in the text form that ParseDrill reads.
 func (d *Drill) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "drill %s\nseed %d\nnodes %d\nsuccessors %d\nreplicas %d\n", d.Name, d.Seed, d.Nodes, d.Successors, d.Replicas)
@@ -106,7 +106,7 @@ func (d *Drill) String() string {
 	return b.String()
 }
 
-// ParseDrill reads what String writes. Errors name the line.
+// ParseDrill parses the text form of a drill. Syntax errors include the line number.
 func ParseDrill(text string) (*Drill, error) {
 	d := &Drill{Seed: 1, Successors: 2, Replicas: 3, Until: 200 * time.Millisecond}
 	line := 0
@@ -118,7 +118,7 @@ func ParseDrill(text string) (*Drill, error) {
 			continue
 		}
 		if d.Name == "" && words[0] != "drill" {
-			return nil, fmt.Errorf("line %d: a drill begins with the line \"drill NAME\"", line)
+			return nil, fmt.Errorf("line %d: a drill must begin with the line \"drill NAME\"", line)
 		}
 		if err := d.parseLine(words); err != nil {
 			return nil, fmt.Errorf("line %d: %s: %w", line, words[0], err)
@@ -132,7 +132,7 @@ func (d *Drill) parseLine(words []string) (err error) {
 		switch {
 		case err != nil:
 		case at >= len(words):
-			err = fmt.Errorf("%d words, want more", len(words))
+			err = fmt.Errorf("too few words (%d)", len(words))
 		default:
 			if n, err = strconv.Atoi(words[at]); err == nil && n < least {
 				err = fmt.Errorf("%d, want at least %d", n, least)
@@ -178,7 +178,7 @@ func (d *Drill) parseLine(words []string) (err error) {
 		want = 3
 		d.Holds = append(d.Holds, Hold{Step: number(1, 0), Until: number(2, 1)})
 	default:
-		return fmt.Errorf("unknown")
+		return fmt.Errorf("unknown keyword")
 	}
 	if err == nil && len(words) != want {
 		err = fmt.Errorf("%d words, want %d", len(words), want)
@@ -203,12 +203,12 @@ func (d *Drill) validate() error {
 		case a.Kind == ActionJoin:
 			next++
 		case a.Host >= next:
-			return fmt.Errorf("drill %s: %s %d: there is no such host by then", d.Name, a.Kind, a.Host)
+			return fmt.Errorf("drill %s: %s %d: there is no such host at that time", d.Name, a.Kind, a.Host)
 		}
 	}
 	for i, h := range d.Holds {
 		if i > 0 && h.Step <= d.Holds[i-1].Step {
-			return fmt.Errorf("drill %s: the steps of hold must ascend: %d after %d", d.Name, h.Step, d.Holds[i-1].Step)
+			return fmt.Errorf("drill %s: hold steps must ascend, but %d follows %d", d.Name, h.Step, d.Holds[i-1].Step)
 		}
 	}
 	c := d.config()
@@ -318,7 +318,7 @@ func (x *drilled) finish() error {
 	err := x.w.Run(x.began + drillRest)
 	if err == nil {
 		open := x.open()
-		x.checker.report(CheckHeal, fmt.Sprintf("%v after the beginning: %v", drillRest, open), x.checker.concerned(open)...)
+		x.checker.report(CheckHeal, fmt.Sprintf("%v after the start: %v", drillRest, open), x.checker.concerned(open)...)
 		err = x.w.err
 	}
 	if err == errFinished {

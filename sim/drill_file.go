@@ -9,7 +9,7 @@ import (
 //go:embed drills
 var shippedDrills embed.FS
 
-// Drills returns the names of the drills that come with the program, for ReadDrill.
+// Drills returns the names of the built-in drills, which ReadDrill accepts.
 func Drills() []string {
 	entries, err := shippedDrills.ReadDir("drills")
 	if err != nil {
@@ -22,11 +22,11 @@ func Drills() []string {
 	return names
 }
 
-// ReadDrill returns a drill that comes with the program. Errors: there is none of that name.
+// ReadDrill returns the built-in drill with the given name, or an error if there is none.
 func ReadDrill(name string) (*Drill, error) {
 	text, err := shippedDrills.ReadFile("drills/" + name + ".drill")
 	if err != nil {
-		return nil, fmt.Errorf("no drill %q; there are %s", name, strings.Join(Drills(), ", "))
+		return nil, fmt.Errorf("no drill %q; the built-in drills are %s", name, strings.Join(Drills(), ", "))
 	}
 	return ParseDrill(string(text))
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Run executes the steps that are due up to a virtual time, which it is afterwards. It returns the error that the world
-// has failed with: that of Fail, or a *PanicError. A world that has failed stays as it is.
+// Run executes all steps that are due up to the virtual time until, and advances the clock to that time. It returns the
+// error that the world has failed with: the argument of Fail, or a *PanicError. A failed world executes no more steps.
 func (w *World) Run(until time.Duration) error {
 	w.loop(until, nil)
 	if w.err == nil {
@@ -18,11 +18,11 @@ func (w *World) Run(until time.Duration) error {
 	return w.err
 }
 
-// RunFor is Run up to d from now.
+// RunFor runs the world for the virtual duration d.
 func (w *World) RunFor(d time.Duration) error { return w.Run(w.now + d) }
 
-// Exec runs f as a task of the harness, and the world until f has ended. It is for tests and small programs; it must be
-// called from outside. Errors: as Run; and if f waits for what can never come.
+// Exec runs f as a harness task, and runs the world until f returns. It must be called from outside the world. It
+// returns the same errors as Run, and an error if f blocks while no event is pending.
 func (w *World) Exec(f func()) error {
 	ended := false
 	w.Go(func() {
@@ -31,12 +31,12 @@ func (w *World) Exec(f func()) error {
 	})
 	w.loop(forever, func() bool { return ended })
 	if w.err == nil && !ended {
-		return errors.New("sim: Exec: the task waits, and nothing is due that could end that")
+		return errors.New("sim: Exec: the task is blocked, and no pending event can wake it")
 	}
 	return w.err
 }
 
-// Fail ends Run with an error after the present step, for good. Only the first error counts.
+// Fail stops the world permanently after the current step, and makes Run return err. Only the first error is kept.
 func (w *World) Fail(err error) {
 	if w.err == nil {
 		w.err = err
@@ -46,7 +46,7 @@ func (w *World) Fail(err error) {
 // loop executes the steps that are due up to a virtual time, until enough, if not nil, says that it is.
 func (w *World) loop(until time.Duration, enough func() bool) {
 	if w.busy {
-		panic("sim: a world is run by one of its own tasks")
+		panic("sim: a task must not run its own world")
 	}
 	w.busy = true
 	defer func() {
@@ -117,8 +117,7 @@ func (w *World) count(s Step) {
 	w.sum.add(s)
 }
 
-// choose asks Options.Choose for the next event and returns its place in the queue's heap, -1 if none is due up to a
-// virtual time.
+// choose asks Options.Choose for the next event and returns its index in the heap, or -1 if no event is due by until.
 func (w *World) choose(until time.Duration) int {
 	for i := w.queue.len() - 1; i >= 0; i-- {
 		if i < w.queue.len() && w.void(&w.queue.heap[i]) {

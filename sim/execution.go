@@ -45,7 +45,7 @@ type waiting struct {
 type taken struct {
 	seq   uint64
 	made  uint64 // the number of the first step that it made
-	maker int    // the place of the step that made it, -1 for none
+	maker int // index of the step that created it, or -1
 	host  int
 	at    time.Duration
 
@@ -76,7 +76,7 @@ func reads(s Step) bool {
 type reached struct {
 	state state
 	step  int   // number of the choice that comes next
-	index int   // in order, of the step that came next
+	index int // index in order of the step that came next
 	holds []int // for how many steps that one may be held back
 }
 
@@ -276,7 +276,7 @@ func (e *execution) causes(by *worker) []bits {
 	return known
 }
 
-// maker returns the place of the step that made a step, -1 if that was before the first.
+// maker returns the index of the step that created step i, or -1 if it was created before the first step.
 func (e *execution) maker(i int) int {
 	// It is the last one that had made none with a higher number before.
 	j, _ := slices.BinarySearchFunc(e.order[:i], e.order[i].seq, func(t taken, seq uint64) int {
@@ -288,10 +288,10 @@ func (e *execution) maker(i int) int {
 	return j - 1
 }
 
-// bits is a set of places in the order of an execution.
+// bits is a set of indexes into an execution's order.
 type bits []uint64
 
-// sets returns n empty sets of places below n, until it is called again.
+// sets returns n empty sets of indexes below n. They are valid until the next call.
 func (by *worker) sets(n int) []bits {
 	width := (n + 63) / 64
 	by.words = slices.Grow(by.words[:0], n*width)[:n*width]
@@ -313,7 +313,7 @@ func (b bits) join(other bits) {
 	}
 }
 
-// hostOf returns the host that a step happens at, or that something happens to in it.
+// hostOf returns the host that executes a step or, for a harness action, the host that the action targets.
 func (e *execution) hostOf(s Step) int {
 	if s.To == Harness {
 		for _, p := range e.x.hosts {

@@ -10,43 +10,42 @@ import (
 	"time"
 )
 
-// ExploreOptions bound an exploration.
+// ExploreOptions limits an exploration.
 type ExploreOptions struct {
-	Departures int           // from first-in-first-out order, per schedule
-	MaxHold    int           // steps of its host that a step is held back for, at most; default 1
-	Window     time.Duration // when departures begin at the latest; default: as the drill says
-	Workers    int           // worlds that run side by side; default: one per processor
+	Departures int // maximum departures from first-in, first-out order per schedule
+	MaxHold    int // maximum steps of its own host for which a step is delayed; default 1
+	Window     time.Duration // latest start of a departure; default Drill.Until
+	Workers    int // worlds to run in parallel; default GOMAXPROCS
 	Progress   func(ExploreStats)
 }
 
-// ExploreStats says how far an exploration has come.
+// ExploreStats is the progress of an exploration.
 type ExploreStats struct {
-	Departures int    // per schedule, now
-	Schedules  int    // executed
-	Waiting    int    // schedules with so many departures that are to be executed
-	States     int    // different ones reached within the window
-	Steps      uint64 // executed
+	Departures int // departures per schedule at the current depth
+	Schedules  int // schedules executed
+	Waiting    int // schedules still to execute at the current depth
+	States     int // distinct states reached within the window
+	Steps      uint64 // steps executed
 }
 
 // Explored is the outcome of an exploration.
 type Explored struct {
 	ExploreStats
 	Took  time.Duration
-	Found *Drill // the schedule that a check fails, as small as it gets; nil if none does
-	Err   error  // what that check says
+	Found *Drill // the minimized schedule that fails a check, or nil
+	Err   error // the error of that check
 }
 
-// Explore tries every schedule of a drill with up to so many departures from first-in-first-out order, by executing it
-// again and again from its beginning, and stops at the first one that a check fails. A departure is a step that is held
-// back, although it is the next one, until its host has executed some others: a message that is late, a timer that is
-// slow, a task that is interrupted.
+// Explore runs every schedule of a drill that has at most o.Departures departures from first-in, first-out order, each
+// from the start, and stops at the first schedule that fails a check. A departure delays the next step until its host
+// has executed some other steps. It models a late message, a slow timer or a preempted task.
 //
-// Two ways are pruned. A step is held back for steps of its own host only: steps at different hosts have nothing in
-// common, so that their order makes no difference but by what they send, and that can be held back itself. And a
-// schedule is not followed beyond a state that another one with no more departures has reached; see state for what that
-// leaves out.
+// The search is pruned in two ways. First, a step is delayed only past steps of its own host. Steps on different hosts
+// interact only through messages, which can themselves be delayed. Second, a schedule is not followed beyond a state
+// that another schedule has reached with no more departures. Two states count as equal if the nodes have the same
+// fingerprints and the same steps are pending.
 //
-// Errors: that of ctx, with what was found until then.
+// If ctx ends, Explore returns the results so far and ctx's error.
 func Explore(ctx context.Context, d *Drill, o ExploreOptions) (*Explored, error) {
 	if err := d.validate(); err != nil {
 		return nil, err
@@ -161,7 +160,7 @@ func (x *explorer) execute(schedules [][]Hold) []*execution {
 	return runs
 }
 
-// Run executes the schedule of the drill alone. It returns what a check, or the end of the world, found.
+// Run executes only the drill's own schedule. It returns the error of a failed check or of World.Close.
 func (d *Drill) Run() error {
 	var w worker
 	defer w.spare.end()

@@ -26,7 +26,7 @@ type trail struct {
 	scratch []byte
 }
 
-// newTrail begins to follow a world. The room for idents may be that of a trail that has ended.
+// newTrail starts following a world. It reuses buffer, which may come from a finished trail.
 func newTrail(w *World, buffer []uint64) *trail {
 	t := &trail{w: w, idents: buffer}
 	for i := range w.hosts {

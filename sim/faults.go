@@ -61,7 +61,7 @@ func (r *runner) startFaults() {
 	}
 }
 
-// strike lets a fault begin, and end after its time.
+// inject starts a fault and schedules its end.
 func (r *runner) inject(f Fault, rng *Rand) {
 	hosts := r.victims(f, rng)
 	begins := map[string]func(f Fault, hosts []*Host, rng *Rand) (end func()){
@@ -69,7 +69,7 @@ func (r *runner) inject(f Fault, rng *Rand) {
 		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultCrash: r.crashHosts, FaultClock: r.setClocks,
 	}
 	end := begins[f.Kind](f, hosts, rng)
-	number, note := -1, strconv.Itoa(len(hosts))+" processes"
+	number, note := -1, strconv.Itoa(len(hosts))+" servers"
 	if len(hosts) == 1 {
 		number, note = hosts[0].Number(), ""
 	}
@@ -320,7 +320,7 @@ func (r *runner) pause(_ Fault, hosts []*Host, _ *Rand) func() {
 	}
 }
 
-// strikeDown crashes processes, which are back at the end.
+// crashHosts crashes servers and restarts them when the fault ends.
 func (r *runner) crashHosts(f Fault, hosts []*Host, _ *Rand) func() {
 	var down []*Host
 	for _, h := range hosts {

@@ -11,36 +11,37 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Gossip is what processes hear about each other, as rpc/gossip tells them of the members of its memberlist: a model of
-// when each of them hears, for gossip among so many, not the protocol itself. It is SWIM's (Das, Gupta, Motivala, DSN
-// 2002) with memberlist's figures: a crash is noticed by a probe, objected to by nobody, and then spreads as an
-// epidemic, which misses some, the more the less often each passes news on; a newcomer spreads at once. A newcomer gets
-// the whole list. Whoever leaves tells everybody himself. Probes tell how far the others are. Each side of a partition
-// (Net.Partition) takes the other for dead, and when it is over somebody finds out who looks for those lost, which
-// spreads. Blocks, mutes, loss and pauses hinder nobody.
+// Gossip models when each server learns of a membership change from rpc/gossip. It does not run the protocol or send
+// its messages.
+//
+// The model follows SWIM (Das, Gupta and Motivala, DSN 2002) with memberlist's parameters. A probe detects a crash, the
+// suspicion times out, and the update then spreads epidemically. It misses some servers, more of them when there are
+// fewer retransmissions. A join spreads immediately, and the new server receives the full member list. A leaving server
+// notifies all others directly. Probes also measure round-trip times. Each side of a partition (Net.Partition) declares
+// the other side dead; after the partition, a server rediscovers the lost members and that update spreads. Blocks,
+// mutes, message loss and pauses do not affect the spread of updates.
 type Gossip struct {
 	On         bool
-	Probe      time.Duration // between two probes by a process; a process is probed that often on average
-	Suspicion  int           // times Probe and the decimal logarithm of the number of processes: how long a suspect may object
-	Spread     time.Duration // between two messages with news
-	Fanout     int           // processes to which each goes
-	News       int           // changes that one message has room for
-	Retransmit int           // times the decimal logarithm of the number of processes, rounded up: how often each passes a change on
-	Rejoin     time.Duration // between two looks by a process for those whom gossip has lost
-	Missed     float64       // share of the news that misses a process when a partition is over
-	Sync       time.Duration // within which it learns of it all the same
+	Probe      time.Duration // interval between probes by one server; each server is also probed this often on average
+	Suspicion  int // suspicion timeout, in units of Probe × log10(servers)
+	Spread     time.Duration // interval between gossip messages
+	Fanout     int // recipients of each gossip message
+	News       int // updates that fit in one message
+	Retransmit int // retransmissions of each update per server, in units of ceil(log10(servers))
+	Rejoin     time.Duration // interval between a server's searches for lost members
+	Missed     float64 // fraction of updates that a server misses after a partition
+	Sync       time.Duration // interval between full state syncs, which deliver missed updates
 
-	Wrong  float64       // probability that with a change somebody else, who is well, is said to be dead too
-	Object time.Duration // after which everybody hears that that was wrong
-	Late   float64       // share of what is heard that is heard LateBy later
+	Wrong  float64 // probability that a membership change also causes a false report of a healthy server's death
+	Object time.Duration // time until a false report is refuted
+	Late   float64 // fraction of updates that are delayed by LateBy
 	LateBy time.Duration
 }
 
-// DefaultGossip returns the figures of rpc/gossip.DefaultConfig, memberlist and chordd, where no report is wrong or
-// late.
+// DefaultGossip returns the parameters that chordd uses by default, with no false or delayed reports. On is false.
 func DefaultGossip() Gossip { return PacedGossip(1500 * time.Millisecond) }
 
-// PacedGossip is DefaultGossip at the pace of rpc/gossip.PacedConfig.
+// PacedGossip returns the parameters that match rpc/gossip.PacedConfig(pace). On is false.
 func PacedGossip(pace time.Duration) Gossip {
 	g := Gossip{Probe: pace, Suspicion: 1, Spread: pace / 2, Fanout: 3, News: 10, Retransmit: 4, Rejoin: time.Minute, Missed: 0.15, Sync: 30 * pace, Object: 5 * pace}
 	switch {
@@ -52,16 +53,17 @@ func PacedGossip(pace time.Duration) Gossip {
 	return g
 }
 
-// Detection draws how long after a crash the first of those among n members who probe takes it for certain.
+// Detection draws the time from a crash until the first server declares it, in a cluster of n servers of which probers
+// can probe.
 func (g Gossip) Detection(n, probers int, r *Rand) time.Duration {
 	probed := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe) * float64(n) / float64(max(probers, 1)))
 	objects := float64(g.Suspicion) * max(1, math.Log10(float64(max(n, 1))))
 	return probed + g.Probe + time.Duration(objects*float64(g.Probe))
 }
 
-// Reach draws how long one of so many changes that come together takes to one of n other processes: logistic growth of
-// those who know, each of whom tells Fanout others every Spread, not all at the same time, as much as a message has
-// room for.
+// Reach draws the time that an update takes to reach a given one of n servers, when it competes with changes
+// simultaneous updates. The number of informed servers grows logistically: each sends to Fanout others every Spread,
+// and a message carries at most News updates.
 func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	const edge = 1e-3 // the very first and last are drawn from a curve that has no end
 	u := min(max(r.Float64(), edge), 1-edge)
@@ -70,14 +72,14 @@ func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	return time.Duration(max(rounds, 0) * backlog * float64(g.Spread))
 }
 
-// Reunion draws how long after the end of a partition the first of n processes looks for those it has lost.
+// Reunion draws the time from the end of a partition until the first of n servers searches for lost members.
 func (g Gossip) Reunion(n int, r *Rand) time.Duration {
 	return time.Duration(rand.New(r).ExpFloat64() * float64(g.Rejoin) / float64(max(n, 1)))
 }
 
-// Return draws how long it takes then until one of n processes hears that one of so many is not dead. That one first
-// has to hear itself what is said, by news or by a probe, and to object; of so much news some is missed, until the next
-// exchange of everything.
+// Return draws the time from a reunion until a given one of n servers learns that a member is alive, when changes
+// members return at once. The member must first learn, from gossip or a probe, that it was declared dead, and refute
+// that. Some of these updates are missed and arrive with the next full state sync.
 func (g Gossip) Return(n, changes int, r *Rand) time.Duration {
 	told := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe))
 	took := g.Reach(n, changes, r) + told + g.Reach(n, changes, r)
@@ -87,8 +89,8 @@ func (g Gossip) Return(n, changes int, r *Rand) time.Duration {
 	return took
 }
 
-// Misses returns the share of n members whom a change never reaches as news: the final size of an epidemic where each
-// who knows tells so many others, Fanout different ones at a time. They hear of it by an exchange of everything.
+// Misses returns the fraction of n servers that an update never reaches by gossip, computed as the final size of an
+// epidemic. Those servers learn of the update from a full state sync.
 func (g Gossip) Misses(n int) float64 {
 	others := float64(n - 1)
 	if others <= float64(g.Fanout) {
@@ -157,7 +159,7 @@ func (g *gossiping) init(w *World) {
 	g.latest = make(map[int32]*member)
 }
 
-// indexOf returns where a member, or the one that the same process was before, is among those alive, or would be.
+// indexOf returns the index in alive of m or of an earlier incarnation of m, or else the index at which to insert it.
 func (g *gossiping) indexOf(m *member) (at int, found bool) {
 	return slices.BinarySearchFunc(g.alive, m.nodes[0].ID, func(m *member, id ring.ID) int { return m.nodes[0].ID.Compare(id) })
 }
@@ -303,7 +305,7 @@ func (g *gossiping) lost(h *Host, noticed time.Duration, tell func(m *member, ho
 	g.falseAlarm(m)
 }
 
-// falseAlarm has somebody else who is well be said to be dead, if chance wants it.
+// falseAlarm reports another, healthy member as dead, with probability Wrong.
 func (g *gossiping) falseAlarm(but *member) {
 	if !g.rand.chance(g.Wrong) {
 		return
@@ -346,7 +348,7 @@ func (g *gossiping) tellOne(o, m *member, after time.Duration, hear hearing, hol
 	})
 }
 
-// connected reports whether two members were on the same side when it was last looked at.
+// connected reports whether two members were on the same side of all partitions at the last update.
 func (g *gossiping) connected(a, b *member) bool { return sameSide(g.groups, a, b) }
 
 // sameSide reports whether two members are in the same of the groups, which are those of Net.

@@ -4,16 +4,16 @@ import (
 	"math"
 )
 
-// GossipCost is what a member of gossip sends, in bytes a second by the model of p2psim: 20 for a message, and 4 for
-// each process that is named in it.
+// GossipCost is the gossip traffic that one server sends, in bytes per second. It uses p2psim's cost model: 20 bytes
+// per message plus 4 for each server named in it.
 type GossipCost struct {
-	Probes    float64 // and the answers to them
-	News      float64
-	Exchanges float64 // of everything
-	Sightings float64 // with these: where others are
+	Probes    float64 // probes and their responses
+	News      float64 // membership updates
+	Exchanges float64 // full state syncs
+	Sightings float64 // network coordinates sent with the state syncs
 }
 
-// Total returns the sum.
+// Total returns the sum of all fields.
 func (c GossipCost) Total() float64 { return c.Probes + c.News + c.Exchanges + c.Sightings }
 
 const (
@@ -23,12 +23,13 @@ const (
 	lingers         = 30  // times Probe: how long memberlist remembers the dead, and then until it has probed everybody once more
 )
 
-// Cost returns what gossip among n members costs each, where so many join and die a second. A newcomer is one piece of
-// news, which names him; a death is two, a suspicion and a certainty, which name who says so too. Each member passes
-// each on Retransmit times the decimal logarithm of all that it knows, the dead that it remembers among them, or as
-// often as messages have room for, with probes and their answers and, while it has any, with messages of its own. In
-// exchanges go the members and those dead. A newcomer is introduced to one member. Probes that others are asked for are
-// left out: there are few.
+// Cost estimates the gossip traffic per server in a cluster of n servers with the given joins and deaths per second.
+//
+// A join is one update, which names the new server. A death is two updates, a suspicion and a confirmation, and each
+// also names its reporter. Every server retransmits each update Retransmit × log10(known members) times, where known
+// members include the recently dead, or as often as message capacity allows. Updates ride on probes and their
+// responses, and on dedicated messages while any are queued. A full state sync lists the live and the recently dead
+// members. A new server syncs with one member. Indirect probes are rare and are ignored.
 func (g Gossip) Cost(n int, joins, deaths float64) GossipCost {
 	size := float64(n)
 	dead := deaths * (lingers + size/2) * g.Probe.Seconds()

@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Host is one simulated machine: an address, a clock, a disk, and at most one process at a time.
+// Host is one simulated machine. It has an address, a clock and a disk, and runs at most one server at a time.
 type Host struct {
 	w       *World
 	process *node.Process // nil unless state is running
@@ -64,8 +64,8 @@ type traits struct {
 	remembers bool           // the process keeps what the disk knows of others up to date itself
 }
 
-// ErrEnded says that the process that a task belonged to was killed, has crashed, or left before the task was done.
-var ErrEnded = errors.New("sim: the process has ended")
+// ErrEnded means that a server was killed, crashed or left the ring before its task finished.
+var ErrEnded = errors.New("sim: the server has stopped")
 
 // addrOf returns the address of the host with a number.
 func addrOf(number int) string { return "n" + strconv.Itoa(number) }
@@ -106,13 +106,13 @@ func (h *Host) trait() *traits {
 	return h.traits
 }
 
-// Number returns the host's number: 0 for the first of its world, then 1.
+// Number returns the host's index in its world, starting at 0.
 func (h *Host) Number() int { return int(h.number) }
 
-// Addr returns the address of the host's process: "n" and the number.
+// Addr returns the address of the host's server: "n" followed by the host's number.
 func (h *Host) Addr() string { return h.addr }
 
-// Identity returns who the host's process is, or was when it ran last.
+// Identity returns the identity of the host's current or most recent server.
 func (h *Host) Identity() node.Identity {
 	id := node.Identity{Process: h.id, VNodes: h.w.options.VNodes, Incarnation: uint64(h.incarnation)}
 	if h.traits != nil {
@@ -124,20 +124,20 @@ func (h *Host) Identity() node.Identity {
 	return id
 }
 
-// Process returns the process that runs on the host, nil if none does. Its methods that wait for other processes (Do,
-// Lookup, Join, Leave) may be called only inside Go or Call.
+// Process returns the server that runs on the host, or nil. Its blocking methods (Do, Lookup, Join, Leave) may be
+// called only inside Go or Call.
 func (h *Host) Process() *node.Process { return h.process }
 
-// Running reports whether a process runs on the host, paused or not.
+// Running reports whether a server runs on the host. A paused server counts as running.
 func (h *Host) Running() bool { return h.state == running }
 
-// Ready reports whether the host's process runs and is a member of a ring.
+// Ready reports whether the host's server is running and has joined a ring.
 func (h *Host) Ready() bool { return h.process != nil && h.process.Ready() }
 
-// Store returns the store of the host as the process sees it, to look at: writing to it is for the process.
+// Store returns the host's store for inspection. Only the server should write to it.
 func (h *Host) Store() node.Store { return disk{h} }
 
-// Now returns what the host's clock shows.
+// Now returns the time on the host's wall clock.
 func (h *Host) Now() time.Time {
 	now := h.w.now
 	if t := h.traits; t != nil {
@@ -154,14 +154,14 @@ func (h *Host) truly(d time.Duration) time.Duration {
 	return time.Duration(float64(d) / (1 + h.traits.drift))
 }
 
-// SetClock makes the host's clock show, from now on, the true time plus offset, and run fast by drift: 0.01 gains a
-// second in a hundred. Timers run by it too, those that are set afterwards. The drift must be more than -1.
+// SetClock sets the host's clock to the true time plus offset, and makes it run fast by drift: 0.01 gains one second in
+// 100. The drift also applies to timers that are set afterwards. It must be greater than -1.
 func (h *Host) SetClock(offset time.Duration, drift float64) {
 	t := h.trait()
 	t.offset, t.since, t.drift = offset, h.w.now, drift
 }
 
-// SetSlow makes every message from and to the host take factor times as long, at least 1; 1 is normal.
+// SetSlow multiplies the latency of every message to or from the host by factor, which must be at least 1.
 func (h *Host) SetSlow(factor float64) { h.trait().slow = factor }
 
 func (h *Host) slowness() float64 {
@@ -171,11 +171,11 @@ func (h *Host) slowness() float64 {
 	return h.traits.slow
 }
 
-// SetSlowDisk makes every synced write of the host take factor times as long, at least 1; 1 is normal.
+// SetSlowDisk multiplies the host's sync latency by factor, which must be at least 1.
 func (h *Host) SetSlowDisk(factor float64) { h.trait().slowDisk = factor }
 
-// SetFullDisk says whether the host's disk is full: it has room for nothing but deletes, and for what other processes
-// have decided.
+// SetFullDisk marks the host's disk as full or not. A full disk accepts only deletes and writes that other servers have
+// already decided.
 func (h *Host) SetFullDisk(full bool) { h.trait().fullDisk = full }
 
 // syncLatency returns how long a synced write takes now.
@@ -186,7 +186,7 @@ func (h *Host) syncLatency() time.Duration {
 	return time.Duration(float64(h.w.options.SyncLatency) * h.traits.slowDisk)
 }
 
-// SetBandwidth sets how many bytes per second the host can send: messages queue up. 0: no limit.
+// SetBandwidth limits the bytes per second that the host can send. Excess messages are queued. 0 disables the limit.
 func (h *Host) SetBandwidth(bytesPerSecond int) { h.trait().bandwidth = bytesPerSecond }
 
 // sends returns when a message that is sent now has left the host.

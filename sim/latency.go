@@ -32,7 +32,7 @@ type Constant time.Duration
 // OneWay implements Latency.
 func (c Constant) OneWay(int, int, *Rand) time.Duration { return time.Duration(c) }
 
-// UniformLatency draws the latency of each message from an interval, the ends included.
+// UniformLatency draws the latency of each message uniformly from Min to Max, inclusive.
 type UniformLatency struct{ Min, Max time.Duration }
 
 // OneWay implements Latency.
@@ -40,8 +40,8 @@ func (u UniformLatency) OneWay(_, _ int, r *Rand) time.Duration {
 	return u.Min + time.Duration(r.Float64()*float64(u.Max-u.Min+1))
 }
 
-// Exponential draws the latency of each message from the exponential distribution with that mean, the model of [ToN]
-// section V-A (mean 50 ms).
+// Exponential draws the latency of each message from an exponential distribution with this mean. The Chord paper (ToN
+// 2003, section V-A) uses this model with a mean of 50 ms.
 type Exponential time.Duration
 
 // OneWay implements Latency.

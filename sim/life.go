@@ -15,7 +15,7 @@ import (
 // start starts a process that is not a member of a ring yet.
 func (h *Host) start() *node.Process {
 	if h.state == running {
-		panic("sim: a process runs on " + h.addr + " already")
+		panic("sim: a server is already running on " + h.addr)
 	}
 	w := h.w
 	h.incarnation++
@@ -85,8 +85,7 @@ func (h *Host) remember() {
 	}
 }
 
-// Kill ends the process at once, as kill -9 does: the machine stays up, refuses calls, and its disk has everything that
-// was written.
+// Kill stops the server immediately, like kill -9. The machine stays up and refuses connections, and no write is lost.
 func (h *Host) Kill() {
 	if h.state == running {
 		h.syncAll()
@@ -94,16 +93,17 @@ func (h *Host) Kill() {
 	}
 }
 
-// Crash takes the whole machine down: calls to it are never answered, and its disk loses what was not synced.
+// Crash takes the whole machine down. RPCs to it time out, and its disk loses all unsynced writes.
 func (h *Host) Crash() {
 	h.end(down)
 	h.loseTail()
 }
 
-// Replace gives a host whose process has ended a new identity and an empty disk: the next Join is that of a newcomer.
+// Replace gives a stopped host a new identity and an empty disk, so that it next joins as a new server. It panics if
+// the server is running.
 func (h *Host) Replace() {
 	if h.state == running {
-		panic("sim: Replace of " + h.addr + ", whose process runs")
+		panic("sim: Replace of " + h.addr + ", whose server is running")
 	}
 	h.generation++
 	h.draw()
@@ -114,11 +114,10 @@ func (h *Host) Replace() {
 	}
 }
 
-// Pause stops the process, as SIGSTOP does: it neither acts nor answers, and everything that is due for it waits until
-// Resume.
+// Pause suspends the server, like SIGSTOP. Its messages and timers are queued until Resume.
 func (h *Host) Pause() { h.paused = h.state == running }
 
-// Paused reports whether the process is paused.
+// Paused reports whether the server is paused.
 func (h *Host) Paused() bool { return h.paused }
 
 // Resume ends a Pause.
@@ -145,8 +144,8 @@ func (h *Host) hold(e event) {
 	}
 }
 
-// Go starts f as a task of the host's process. It does nothing if none runs. If the process ends while f waits, f ends
-// there: its deferred functions run, the rest does not.
+// Go starts f as a task of the host's server. It does nothing if no server is running. If the server stops while f is
+// blocked, f is unwound: only its deferred functions run.
 func (h *Host) Go(f func()) { hostRuntime{h}.Go(f) }
 
 // visit is a task of the harness that waits for one of a host's process.
@@ -157,8 +156,8 @@ type visit struct {
 
 func (v *visit) wake() { v.task.w.wakeAt(v.task.w.now, v.task) }
 
-// Call runs f as a task of the host's process and waits until it has ended. It must be called on a task of the harness.
-// Errors: ErrEnded, also if no process runs.
+// Call runs f as a task of the host's server and waits for it to return. It must be called from a harness task. It
+// returns ErrEnded if the server is not running or stops first.
 func (h *Host) Call(f func()) error {
 	h.w.inHarness("Host.Call")
 	if h.state != running {
@@ -182,14 +181,14 @@ func (h *Host) Call(f func()) error {
 	return nil
 }
 
-// Join starts a process and makes it a member of the ring that it finds through the seeds, which are tried, with the
-// peers that its disk remembers, until one works, with growing pauses, as chordd does. On a host that had a process
-// before this is a restart: same identity, same disk, next incarnation. It must be called on a task of the harness and
-// waits until the process is a member. Errors: ErrEnded. It panics if a process runs.
+// Join starts a server and waits until it has joined a ring. Like chordd, the server tries the seeds and the peers
+// saved on its disk, with backoff. If the host has run a server before, Join restarts it with the same identity and
+// disk. Join must be called from a harness task. It returns ErrEnded if the server stops first, and panics if a server
+// is already running.
 func (h *Host) Join(seeds ...*Host) error { return h.Found(0, seeds...) }
 
-// Found is Join for a process that starts a ring together with others, unless there is one: it waits until as many as
-// are expected, itself among them, have found each other through their seeds.
+// Found is like Join, but bootstraps a new ring if none exists. The server waits until expect servers, including
+// itself, have found each other through their seeds.
 func (h *Host) Found(expect int, seeds ...*Host) error {
 	t := h.trait()
 	t.seeds, t.expect, t.named = nil, expect, nil
@@ -201,8 +200,8 @@ func (h *Host) Found(expect int, seeds ...*Host) error {
 	return h.Restart()
 }
 
-// Restart is Join, or Found, through the seeds of the last one and the peers that the disk remembers. A process of a
-// ring in which nobody runs any more takes up its place alone.
+// Restart repeats the last Join or Found, using its seeds and the peers saved on disk. If no other server of its ring
+// is running, the server resumes the ring alone.
 func (h *Host) Restart() error {
 	h.w.inHarness("Host.Join")
 	h.start().Recall(h.trait().known)
@@ -215,8 +214,8 @@ func (h *Host) Restart() error {
 	return errors.Join(err, entered)
 }
 
-// Leave hands the data of the process over and ends it. It must be called on a task of the harness. Errors: ErrEnded,
-// and those of node.Process.Leave, after which the process has ended all the same.
+// Leave hands the server's data over and stops the server. It must be called from a harness task. It returns ErrEnded
+// or the error of node.Process.Leave; the server is stopped in either case.
 func (h *Host) Leave() error {
 	var left error
 	if err := h.Call(func() { left = h.process.Leave(context.Background()) }); err != nil {

@@ -12,17 +12,17 @@ import (
 // maxRoundTrip is the largest value that a matrix file may have: more than any network takes, and far from overflow.
 const maxRoundTrip = time.Hour
 
-// Matrix is measured latencies between sites. Process i is at site i modulo the number of sites.
+// Matrix is a Latency based on measured round-trip times between sites. Host i is at site i modulo the number of sites.
 type Matrix struct {
-	Sites  []string        // their names; empty if the file has none
+	Sites  []string // site names; empty if the file has none
 	n      int             // how many there are
 	oneWay []time.Duration // from site i to site j at i*n+j
 }
 
-// ReadMatrix reads round-trip times in milliseconds, one row a sender, in either of two forms: numbers alone, or with a
-// row of names above them, and a column of the same names before them or none. White space, commas, semicolons or tabs
-// separate them. An asymmetric matrix is taken as it is. What is not a square of numbers from 0 to an hour is an error
-// with file and line.
+// ReadMatrix reads a square matrix of round-trip times in milliseconds, with one row per sender. The file may have a
+// header row of site names, and then also a first column with the same names. Cells are separated by white space,
+// commas, semicolons or tabs. The matrix need not be symmetric. Values must be between 0 and one hour. Errors include
+// the file name and line.
 func ReadMatrix(name string) (*Matrix, error) {
 	t, err := readTable(name)
 	if err != nil {
@@ -38,7 +38,7 @@ func ReadMatrix(name string) (*Matrix, error) {
 // Len returns the number of sites.
 func (m *Matrix) Len() int { return m.n }
 
-// RTT returns the round trip between two sites, half of either direction's.
+// RTT returns the round-trip time between sites i and j: the mean of the matrix entries for the two directions.
 func (m *Matrix) RTT(i, j int) time.Duration { return m.oneWay[i*m.n+j] + m.oneWay[j*m.n+i] }
 
 func (t *table) matrix() (*Matrix, error) {
@@ -53,13 +53,13 @@ func (t *table) matrix() (*Matrix, error) {
 			m.n, named = m.n-1, 1
 		}
 		if m.Sites = head.cells[named:]; m.n == 0 {
-			return nil, t.errorf(head, "a header without names")
+			return nil, t.errorf(head, "the header has no site names")
 		}
 	}
 	for i, row := range t.rows {
 		switch n := len(row.cells) - named; {
 		case named > 0 && i < m.n && n == m.n && !strings.EqualFold(row.cells[0], m.Sites[i]):
-			return nil, t.errorf(row, "row %q where the header has %q as number %d", row.cells[0], m.Sites[i], i+1)
+			return nil, t.errorf(row, "row is named %q, but the header has %q in position %d", row.cells[0], m.Sites[i], i+1)
 		case n != m.n:
 			return nil, t.errorf(row, "%d values, want %d as in the first row, separated by %s", n, m.n, t.separatedBy())
 		case i == m.n:

@@ -7,9 +7,9 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// This file is what a simulated machine has around a process that finds its ring, which node.Joiner does.
+// This file provides the environment that a server needs to find its ring.
 
-// surroundings is the node.Surroundings of the processes of a host.
+// surroundings implements node.Surroundings for the servers of a host.
 type surroundings struct{ h *Host }
 
 var _ node.Surroundings = surroundings{}
@@ -64,7 +64,7 @@ func (a surroundings) SetPeers(addrs []string) {
 	}
 }
 
-// joiner is how the host's process finds its ring.
+// joiner returns the procedure by which the host's server finds its ring.
 func (h *Host) joiner() *node.Joiner {
 	t := h.trait()
 	return &node.Joiner{Process: h.process, Around: surroundings{h}, Seeds: t.seeds, Expect: t.expect, Interval: h.w.options.Reunite}

@@ -18,8 +18,7 @@ const (
 	perRecord    = 400  // for each stored record, besides its value
 )
 
-// EstimateMemory returns about how many bytes a run of the scenario takes at least: its processes and the records that
-// they store.
+// EstimateMemory returns a low estimate of the bytes that a run needs for its servers and their records.
 func (s Scenario) EstimateMemory() int {
 	processes, process := s.Nodes, perProcess+s.VNodes*(perRingNode+s.Node.Successors*perSuccessor)
 	if s.Node.FingerCandidates > 1 {
@@ -48,7 +47,7 @@ func (s Scenario) memoryProblems(available func() (bytes int, ok bool)) []Proble
 		return nil
 	}
 	var v validator
-	v.bad("nodes", "%d processes with %d ring nodes each need at least %s of memory, and there are %s; memory: BYTES says that there are more",
+	v.bad("nodes", "%d servers with %d virtual nodes each need at least %s of memory, but only %s is available; set memory: BYTES to override the limit",
 		s.Nodes, s.VNodes, readable(need), readable(limit))
 	return v.problems
 }

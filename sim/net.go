@@ -2,16 +2,15 @@ package sim
 
 import "time"
 
-// Latency is a model of the distances between hosts. It must not keep state that depends on the order of calls: what is
-// random comes from r.
+// Latency models the network delay between hosts. Its results must not depend on the order of calls, except through r.
 type Latency interface {
-	// OneWay returns how long a message takes from one host to another, both given by number, at least 0. r is the
-	// network's stream.
+	// OneWay returns the delay, at least 0, of a message between two hosts, given by number. r is the network's random
+	// stream.
 	OneWay(from, to int, r *Rand) time.Duration
 }
 
-// Net is what is wrong with the network of a World at the moment. A message that is lost, or cut off by a partition, a
-// block or a mute, does not arrive, and its sender learns of it by its deadline.
+// Net controls the network faults of a World. A message that is lost, or dropped by a partition, block or mute,
+// disappears silently, and the RPC times out.
 type Net struct {
 	w         *World
 	latency   Latency
@@ -34,25 +33,25 @@ func (n *Net) init(w *World) {
 	n.distances, n.lost, n.duplicated = stream(w.options.Seed, "latency", 0), stream(w.options.Seed, "loss", 0), stream(w.options.Seed, "duplicate", 0)
 }
 
-// SetLatency changes the model of the distances, from the next message on.
+// SetLatency changes the latency model for all later messages.
 func (n *Net) SetLatency(l Latency) { n.latency = l }
 
 // SetLoss sets the probability that a message is lost.
 func (n *Net) SetLoss(p float64) { n.loss = p }
 
-// SetDuplicate sets the probability that a request arrives twice. It is executed twice then, but for an operation that
-// has been answered.
+// SetDuplicate sets the probability that a request arrives twice. The duplicate is executed too, unless it is a client
+// operation that has already been answered.
 func (n *Net) SetDuplicate(p float64) { n.duplicate = p }
 
-// Partition puts a host into a group, a small number from 0 on. Hosts of different groups do not reach each other; all
-// begin in group 0. A message under way when a partition comes up is lost.
+// Partition assigns a host to a group, a small non-negative number. Hosts in different groups cannot reach each other,
+// and messages in flight between them are lost. All hosts start in group 0.
 func (n *Net) Partition(h *Host, group int) {
 	n.groups = set(n.groups, h.number, int32(group))
 	n.cut = true
 	n.w.gossip.repart()
 }
 
-// Block makes messages from one host to another vanish, or arrive again. The other direction is not concerned.
+// Block starts or stops dropping the messages from one host to another. The opposite direction is not affected.
 func (n *Net) Block(from, to *Host, blocked bool) {
 	if n.blocks == nil {
 		n.blocks = make(map[[2]int32]bool)
@@ -65,20 +64,20 @@ func (n *Net) Block(from, to *Host, blocked bool) {
 	n.cut = true
 }
 
-// Mute makes all messages of a host vanish, or arrive again. Those to it arrive.
+// Mute starts or stops dropping all messages that a host sends. The host still receives messages.
 func (n *Net) Mute(h *Host, muted bool) {
 	n.muted = set(n.muted, h.number, muted)
 	n.cut = true
 }
 
-// Heal ends all partitions, blocks and mutes. Loss, duplication and slowness stay.
+// Heal removes all partitions, blocks and mutes. It does not change loss, duplication or slowness.
 func (n *Net) Heal() {
 	n.groups, n.muted, n.blocks, n.cut = nil, nil, nil, false
 	n.w.gossip.repart()
 }
 
-// Reaches reports whether no partition, no block and no mute stands between two hosts in that direction. It says
-// nothing about whether they run.
+// Reaches reports whether messages from one host to another are free of partitions, blocks and mutes. It does not check
+// that the hosts are running.
 func (n *Net) Reaches(from, to *Host) bool { return n.reaches(from.number, to.number) }
 
 func (n *Net) reaches(from, to int32) bool {

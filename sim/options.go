@@ -9,81 +9,79 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Options is everything that is decided about a World before it begins.
+// Options configures a World.
 type Options struct {
 	Seed   uint64
-	Config node.Config // of every process
-	VNodes int         // ring nodes per process
-	Zones  int         // host i is in zone i modulo Zones, and its process knows that; 0: in none
+	Config node.Config // settings of every server
+	VNodes int // virtual nodes per server
+	Zones  int // host i is in zone i modulo Zones; 0 disables zones
 	Tasks  TaskKind
 
-	Latency   Latency // nil: every message takes 50 ms
+	Latency   Latency // nil means 50 ms for every message
 	Loss      float64 // probability that a message is lost; Net.SetLoss changes it later
 	Duplicate float64 // probability that a request arrives twice; Net.SetDuplicate changes it later
-	Bandwidth int     // bytes per second that a host can send; 0: no limit. Host.SetBandwidth sets another for one host
+	Bandwidth int // bytes per second that a host can send; 0 disables the limit; see Host.SetBandwidth
 
-	// SyncInterval is between two syncs of a disk: a write that is acknowledged in between is lost if the machine crashes
-	// (chordd's --sync interval). 0: every write is synced before it is acknowledged.
+	// SyncInterval is the time between periodic disk syncs (chordd --sync interval). A machine crash loses the writes
+	// since the last sync, even if they were acknowledged. With 0, every write is synced before it is acknowledged.
 	SyncInterval time.Duration
-	// SyncLatency is what a synced write takes. 0: no time at all.
+	// SyncLatency is how long a synced write takes.
 	SyncLatency time.Duration
 
-	// Bare: processes keep no records, and so own nothing: for very many that only look for one another.
+	// Bare runs servers without a store, which saves memory in large worlds that only route lookups.
 	Bare bool
 
-	// Reunite is between two looks of a process for members that its ring has lost, whoever it knew when it joined. 0: 15
-	// s, as in chordd.
+	// Reunite is the interval at which a server searches for known members that its ring has lost. 0 means 15 seconds,
+	// as in chordd.
 	Reunite time.Duration
 
-	Gossip Gossip // what processes hear about each other besides; the zero value: nothing
+	Gossip Gossip // the gossip model; the zero value disables gossip
 
-	// Wire converts messages as the network of a live process does, and says how many bytes they have there. nil: slices
-	// are copied, and Stats counts no wire bytes.
+	// Wire converts messages to their network encoding and back, and reports their size. If it is nil, slices are
+	// copied and Stats counts no wire bytes.
 	Wire Wire
-	// WireShare is the share of the messages that goes through Wire, drawn at random: 1 for a test, less for a large run.
+	// WireShare is the fraction of messages, chosen at random, that pass through Wire. Lower it to speed up large runs.
 	WireShare float64
 
-	// Events returns what is to be told about a process that is about to start on h. Nobody changes that, so that many may
-	// have it in common. nil: nothing.
+	// Events, if set, returns the event hooks for a server that is about to start on h. The hooks are not modified, so
+	// servers may share them.
 	Events func(h *Host) *node.Events
 
-	// Choose picks the next step: it returns an index into the pending steps, which are in the order in which they are
-	// due, at least one. nil: always the first. The steps are its own only until it returns. What is picked before its
-	// time takes the clock along, and what is left behind is late. It is for small worlds: each step costs time in
-	// proportion to the number of pending ones.
+	// Choose, if set, selects the next step by returning an index into pending, which is not empty and is sorted by due
+	// time. It must not retain the slice. Choosing a later step advances the clock, so the skipped steps run late. Use
+	// Choose only in small worlds: each step costs time proportional to the number of pending steps.
 	Choose func(pending []Step) int
-	// Sections makes the sections of a node's code between two accesses to its shared state separate steps, so that Choose
-	// can interleave them: handlers of calls then run as tasks.
+	// Sections makes the code between two accesses to a node's shared state a separate step, so that Choose can
+	// interleave critical sections. RPC handlers then run as tasks.
 	Sections bool
-	// Heeded is called when a process has stored records, or read them, for who owns their places by a title, or has
-	// refused to.
+	// Heeded, if set, is called after a replica has handled an owner's request to store or read records under the
+	// ballot by. err is not nil if the replica refused.
 	Heeded func(h *Host, by node.Ballot, records []node.Record, wants []node.Want, err error)
-	// Deeded is called when the deeds that the store of a host has are others.
+	// Deeded, if set, is called when the promises in a host's store change.
 	Deeded func(h *Host)
-	// AfterStep is called after each step, with the world at rest: it may look at everything, call World.Fail, and do to
-	// hosts and network what a harness may do between two calls of Run. nil: nothing.
+	// AfterStep, if set, is called after each step, while no task is running. It may inspect the world, call
+	// World.Fail, and do anything that a harness may do between two calls of Run.
 	AfterStep func(Step)
 
 	spare *spare // nil: the world makes what it needs, and leaves nothing
 }
 
-// defaultConfig returns the settings of a production node, but for fingers that are the first of their intervals: runs
-// are to be compared with the papers, whose Chord has those unless they say otherwise, and what is measured by round
-// trips would hide what is not. And copies are made again at once, so that what a fault leaves behind can be judged
-// when it is over, and not ten minutes later.
+// defaultConfig returns chordd's settings with two changes. Each finger is the first node of its interval, as in the
+// papers that runs are compared with. And lost replicas are replaced without a grace period, so that the effect of a
+// fault can be checked as soon as it ends.
 func defaultConfig() node.Config {
 	c := node.DefaultConfig()
 	c.FingerCandidates, c.Grace, c.CatchUp = 1, 0, 0
 	return c
 }
 
-// DefaultOptions returns the options of a world with the settings of a production node that leaves distances alone, one
-// ring node per process and a perfect network.
+// DefaultOptions returns options with one virtual node per server and a fault-free network. Servers have chordd's
+// settings, except that fingers are not chosen by proximity and Config.Grace is 0.
 func DefaultOptions() Options {
 	return Options{Seed: 1, Config: defaultConfig(), VNodes: 1, WireShare: 1}
 }
 
-// Validate reports every problem at once.
+// Validate returns an error that lists all invalid options, or nil.
 func (o *Options) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }

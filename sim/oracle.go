@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Oracle knows what no node of a ring can know: all nodes that serve at the moment, and who came and went a short while
-// ago. It says at which node a lookup should end, in O(log N).
+// Oracle is a global view of the ring, which no real node has: all serving nodes, and the recent joins and departures.
+// It finds the correct owner of an identifier in O(log N).
 type Oracle struct {
 	nodes   *btree.BTreeG[ring.Ref]
 	changes []change // in the order of time; those older than horizon may be missing
@@ -25,8 +25,8 @@ type change struct {
 	came bool
 }
 
-// NewOracle returns an oracle that knows of no node. It forgets changes that are older than the horizon, which is to be
-// longer than any lookup takes. reach is the length of the nodes' successor lists, from which they choose the replicas.
+// NewOracle returns an empty oracle. It forgets changes older than horizon, which must exceed the duration of any
+// lookup. reach is the length of the successor lists, from which nodes choose their replicas.
 func NewOracle(horizon time.Duration, reach int) *Oracle {
 	return &Oracle{
 		nodes:   btree.NewG(32, func(a, b ring.Ref) bool { return a.ID.Less(b.ID) }),
@@ -34,7 +34,7 @@ func NewOracle(horizon time.Duration, reach int) *Oracle {
 	}
 }
 
-// Add tells that a node serves from now on.
+// Add records that a node has started serving.
 func (o *Oracle) Add(now time.Duration, n ring.Ref) {
 	if old, ok := o.nodes.ReplaceOrInsert(n); ok {
 		if old == n {
@@ -45,7 +45,7 @@ func (o *Oracle) Add(now time.Duration, n ring.Ref) {
 	o.record(change{now, n, true})
 }
 
-// Remove tells that a node has ended. It does nothing if the node is not known under that address.
+// Remove records that a node has stopped. It does nothing unless the node is known under the same address.
 func (o *Oracle) Remove(now time.Duration, n ring.Ref) {
 	if old, ok := o.nodes.Get(n); !ok || old != n {
 		return
@@ -65,16 +65,16 @@ func (o *Oracle) record(c change) {
 	o.changes = append(o.changes, c)
 }
 
-// Len returns how many nodes serve.
+// Len returns the number of serving nodes.
 func (o *Oracle) Len() int { return o.nodes.Len() }
 
-// Serves reports whether a node serves.
+// Serves reports whether a node is serving.
 func (o *Oracle) Serves(n ring.Ref) bool {
 	got, ok := o.nodes.Get(n)
 	return ok && got == n
 }
 
-// Owner returns the node that owns an identifier: the first from there on, clockwise. ok is false if no node serves.
+// Owner returns the first node at or after id, clockwise. ok is false if no node is serving.
 func (o *Oracle) Owner(id ring.ID) (owner ring.Ref, ok bool) {
 	o.from(id, func(n ring.Ref) bool {
 		owner, ok = n, true
@@ -83,7 +83,7 @@ func (o *Oracle) Owner(id ring.ID) (owner ring.Ref, ok bool) {
 	return owner, ok
 }
 
-// Group returns the replica group of an identifier, as its owner will choose it when its successor list is right.
+// Group returns the replica set of size n that the owner of id chooses when its successor list is correct.
 func (o *Oracle) Group(id ring.ID, n int) []ring.Ref {
 	nodes := make([]ring.Ref, 0, 1+o.reach)
 	o.from(id, func(r ring.Ref) bool {
@@ -108,8 +108,8 @@ func (o *Oracle) from(id ring.ID, f func(n ring.Ref) bool) {
 	}
 }
 
-// OwnedSince reports whether a node was the owner of an identifier at any moment from began until now: while it served,
-// and nobody between the identifier and it did. That is what a lookup which took that long may answer.
+// OwnedSince reports whether n owned id at any time between began and now. A lookup that started at began may return
+// any such node.
 func (o *Oracle) OwnedSince(began time.Duration, id ring.ID, n ring.Ref) bool {
 	between := 0 // nodes that serve from id on and before n
 	o.from(id, func(r ring.Ref) bool {

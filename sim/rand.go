@@ -2,14 +2,14 @@ package sim
 
 import "math/rand/v2"
 
-// Rand is a stream of random numbers: splitmix64 (Steele, Lea, Flood, OOPSLA 2014), whose whole state is one word, so
-// that a million hosts can have one each. It is a rand.Source: rand.New(r) has distributions and shuffles.
+// Rand is a splitmix64 random stream (Steele, Lea and Flood, OOPSLA 2014). Its state is a single word, so each of a
+// million hosts can have its own. It implements rand.Source; use rand.New(r) for distributions and shuffles.
 type Rand struct{ state uint64 }
 
 var _ rand.Source = (*Rand)(nil)
 
-// NewRand returns a stream from its beginning. Streams that differ in seed, purpose or number are independent of each
-// other, so that drawing more for one purpose changes nothing for another.
+// NewRand returns a new stream. Streams that differ in seed, purpose or number are independent, so drawing more numbers
+// for one purpose does not affect another.
 func NewRand(seed uint64, purpose string, number int) *Rand {
 	r := stream(seed, purpose, number)
 	return &r

@@ -9,25 +9,25 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Result is what a run of a scenario has shown. What is under Totals leaves the scenario's warm-up and heal out.
+// Result is the outcome of running a scenario. Totals excludes the warm-up and the healing phase.
 type Result struct {
 	Scenario Scenario
 	Rows     []Row
 	Totals   Totals
-	Stats    Stats         // of the whole run
+	Stats    Stats // counters for the whole run
 	End      time.Duration // virtual time when the run ended
-	Healed   time.Duration // from the end of the faults until everything was as it should be, if Scenario.Heal asked for it
-	Checksum uint64        // of all steps: two runs of a scenario have the same
-	Checked  []Coverage    // how much of the run the checks that the scenario asks for were active, until Duration
+	Healed   time.Duration // time from the end of the faults until recovery, if Scenario.Heal is set
+	Checksum uint64 // hash of all steps; equal for two runs of the same scenario
+	Checked  []Coverage // how long each enabled check was active during Scenario.Duration
 
-	Violation *Violation // what a check found; it is the error of Run too
+	Violation *Violation // the failed check, which Run also returns as its error
 }
 
-// Totals are the counts of the measured part of a run.
+// Totals are the counters for the measured part of a run.
 type Totals struct {
-	Measured    time.Duration // how long it is
-	NodeSeconds float64       // live processes, summed up over it
-	Sent        Count         // messages and bytes of all processes
+	Measured    time.Duration // length of the measured part
+	NodeSeconds float64 // number of live servers, integrated over that time
+	Sent        Count // messages and bytes sent by all servers
 
 	Joins, Leaves, Crashes int
 
@@ -35,13 +35,13 @@ type Totals struct {
 	Puts    OpTotals
 	Gets    OpTotals
 	Deletes OpTotals
-	Changes OpTotals // cas and incr
+	Changes OpTotals // cas, incr and touch
 }
 
-// MessagesPerNode returns the messages that a live process sent per second.
+// MessagesPerNode returns the messages sent per live server and second.
 func (t *Totals) MessagesPerNode() float64 { return perNode(t.Sent.Messages, t.NodeSeconds) }
 
-// BytesPerNode returns the bytes that a live process sent per second, by the model of p2psim.
+// BytesPerNode returns the bytes sent per live server and second, in p2psim's cost model.
 func (t *Totals) BytesPerNode() float64 { return perNode(t.Sent.Bytes, t.NodeSeconds) }
 
 func perNode(n uint64, nodeSeconds float64) float64 {
@@ -51,34 +51,35 @@ func perNode(n uint64, nodeSeconds float64) float64 {
 	return float64(n) / nodeSeconds
 }
 
-// LookupTotals counts lookups. Aborted ones, whose process ended before they did, are in no other number.
+// LookupTotals counts lookups. A lookup whose server stopped before it finished is counted only in Aborted.
 type LookupTotals struct {
-	Right   int // ended at the node that was the owner
-	Late    int // of Right: it was the owner when the lookup was under way, but not any more when it ended
-	Wrong   int // ended at a node that was not the owner at any time during the lookup
-	Failed  int // found none
+	Right   int // returned the correct owner
+	Late    int // subset of Right: the node was the owner during the lookup, but no longer at its end
+	Wrong   int // returned a node that was not the owner at any time during the lookup
+	Failed  int // returned no owner
 	Aborted int
 
 	Retries  int                     // attempts after the first
-	Hops     Tally                   // calls answered, by lookup that found an owner
-	Timeouts Tally                   // calls that ended by node.ErrUnreachable, the same; of all attempts
-	Latency  *hdrhistogram.Histogram // microseconds, the same; of all attempts
+	Hops     Tally // successful RPCs per lookup that returned an owner, over all attempts
+	Timeouts Tally // RPCs that failed with node.ErrUnreachable, counted like Hops
+	Latency  *hdrhistogram.Histogram // in microseconds, counted like Hops
 }
 
-// Done returns how many lookups ended, right, wrong or failed.
+// Done returns the number of finished lookups: right, wrong or failed.
 func (t *LookupTotals) Done() int { return t.Right + t.Wrong + t.Failed }
 
-// OpTotals counts operations of one kind. Aborted ones, whose process ended before they did, are in no other number.
+// OpTotals counts operations of one kind. An operation whose server stopped before it finished is counted only in
+// Aborted.
 type OpTotals struct {
 	Done    int
-	Missing int // of Done: the key was not there
-	Unknown int // of a write: it may or may not have taken effect
-	Failed  int // it had no effect
+	Missing int // subset of Done: the key did not exist
+	Unknown int // writes that may or may not have taken effect
+	Failed  int // operations that had no effect
 	Aborted int
 	Retries int
-	Judged  int                     // of Done: the gets
-	Stale   int                     // of Judged, as Operation.Stale
-	Latency *hdrhistogram.Histogram // of Done, in microseconds
+	Judged  int // subset of Done: gets that were checked for staleness
+	Stale   int // subset of Judged: see Operation.Stale
+	Latency *hdrhistogram.Histogram // latency of successful operations, in microseconds
 }
 
 // Outcome is how an operation of the workload ended.
@@ -86,11 +87,11 @@ type Outcome uint8
 
 // The outcomes.
 const (
-	Done    Outcome = iota + 1 // it succeeded; a lookup: with the right owner
-	Wrong                      // a lookup found a node that was not the owner at any time during the lookup
-	Failed                     // it had no effect
-	Unknown                    // of a write: it may or may not take effect, now or later
-	Aborted                    // its process ended before it did; a write: as Unknown
+	Done    Outcome = iota + 1 // succeeded; for a lookup, returned the correct owner
+	Wrong // a lookup returned a node that was not the owner at any time during the lookup
+	Failed // had no effect
+	Unknown // a write that may or may not take effect, now or later
+	Aborted // the server stopped first; the outcome of a write is unknown
 )
 
 func (o Outcome) String() string {
@@ -99,32 +100,32 @@ func (o Outcome) String() string {
 
 // Operation is one operation of the workload.
 type Operation struct {
-	Number   int    // in the order in which they began, from 0 on
+	Number   int // sequence number by start time, from 0
 	Workload int    // index into Scenario.Workload
 	Kind     string // OpLookup, OpPut, OpGet, OpDelete, OpCas, OpIncr or OpTouch
-	From     int    // number of the host whose process issues it
-	Key      []byte // nil: a lookup of a random identifier
+	From     int // number of the host that issues it
+	Key      []byte // nil for a lookup of a random identifier
 	ID       ring.ID
-	Value    []byte // of a put or cas; no two are the same
+	Value    []byte // the unique value of a put or cas
 	TTL      time.Duration
 	Level    node.Level
 	Begin    time.Duration
 
-	// Set when it has ended.
+	// The remaining fields are set when the operation ends.
 	End      time.Duration
 	Outcome  Outcome
-	Late     bool // of a lookup that is Done: its owner is not any more
-	Judged   bool // whether Stale says anything: of a get that is Done
-	Stale    bool // something newer had been acknowledged before it began, by whatever owner, and is lost or not found yet
+	Late     bool // a successful lookup returned a node that is no longer the owner
+	Judged   bool // the operation is a successful get, so Stale is meaningful
+	Stale    bool // a newer write, acknowledged before the get started, was lost or not found
 	Attempts int
-	If       node.Condition // of a cas, when it has read the key
-	Expected node.Result    // that it has read
-	Err      error          // of the last attempt
+	If       node.Condition // the condition of a cas, once it has read the key
+	Expected node.Result // what the cas read
+	Err      error // error of the last attempt
 	Owner    ring.Ref
-	Hops     int         // of a lookup: calls answered, in all attempts
-	Timeouts int         // of a lookup: calls that ended by node.ErrUnreachable, in all attempts
-	Result   node.Result // of all but a lookup
-	owed     ackedWrite  // of a get, when it began
+	Hops     int // successful RPCs of a lookup, over all attempts
+	Timeouts int // RPCs of a lookup that failed with node.ErrUnreachable, over all attempts
+	Result   node.Result // unset for a lookup
+	owed     ackedWrite // for a get: the newest acknowledged write at its start
 }
 
 // puts reports whether the operation stores Value.
@@ -136,22 +137,21 @@ func (o *Operation) ends() bool { return o.Kind == OpDelete || o.TTL > 0 }
 // Latency returns how long the operation took.
 func (o *Operation) Latency() time.Duration { return o.End - o.Begin }
 
-// Observer is told about a run while it goes on. Every field may be nil. The functions are called with the world at
-// rest and must not wait.
+// Observer receives callbacks during a run. Any field may be nil. The callbacks must not block.
 type Observer struct {
-	Prepare func(o *Options)                 // before the world is made: how tasks run, conversion of messages, order of steps
-	Start   func(w *World)                   // the hosts of the start exist, and with start: ideal the ring; no time has passed
+	Prepare func(o *Options) // before the world is created; may modify its options
+	Start   func(w *World) // at time 0, when the initial hosts exist
 	Row     func(Row)                        // after each interval of the series
-	Event   func(Event)                      // something happened to processes or network
-	Begin   func(op *Operation)              // an operation begins
-	End     func(op *Operation)              // an operation has ended
-	Tick    func(now time.Duration, s Stats) // some times a second of real time
+	Event   func(Event) // on each churn or fault event
+	Begin   func(op *Operation) // when an operation starts
+	End     func(op *Operation) // when an operation ends
+	Tick    func(now time.Duration, s Stats) // several times per second of real time
 }
 
-// Event is something that churn or a fault did.
+// Event is a churn or fault event.
 type Event struct {
 	At   time.Duration
-	Kind string // join, restart, leave, crash, or a kind of Fault, followed by "-end" when it is over
-	Node int    // number of the host; -1 if it concerns several or the network
-	Note string // more about it
+	Kind string // join, restart, leave, crash, group, or a Fault kind, with the suffix "-end" when it ends
+	Node int // number of the host, or -1 for several hosts or the network
+	Note string // details
 }

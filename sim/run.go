@@ -10,9 +10,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Run executes a scenario. When ctx ends before it does, Run returns what there is so far together with the error of
-// ctx. Other errors: a *ScenarioError before anything has run; with a Result, a *Violation or a *PanicError. The
-// observer hears about the run while it goes on.
+// Run executes a scenario and reports its progress to observer. If the scenario is invalid, Run returns a
+// *ScenarioError and no Result. If a check fails or the simulated code panics, Run returns the partial Result with a
+// *Violation or *PanicError. If ctx ends, Run returns the partial Result with ctx's error.
 func Run(ctx context.Context, s Scenario, observer Observer) (*Result, error) {
 	if problems := append(s.problems(), s.outsideProblems()...); len(problems) > 0 {
 		return nil, &ScenarioError{Problems: problems}

@@ -6,30 +6,32 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Scenario is a whole simulation as a value: the network, the nodes, what happens to them and what is asked of them.
-// Its text form is one YAML file, in which a field's name is the Go name in small letters with hyphens
-// (StabilizeInterval: stabilize-interval), durations have a unit (30s, 1h30m), and what is left out has its default. A
-// scenario and the version of the program determine every step of the run.
+// Scenario describes a whole simulation: the network, the servers, churn, faults and workload. The scenario and the
+// program version determine every step of the run.
+//
+// Its text form is a YAML file. Keys are the Go field names in lower case with hyphens (StabilizeInterval becomes
+// stabilize-interval), durations need a unit (30s, 1h30m), and omitted fields keep their defaults. The format is
+// documented at https://github.com/chordkv/chord/blob/main/sim/scenarios/README.md.
 type Scenario struct {
 	Name        string
 	Description string
 
-	Seed     uint64        // of all streams of chance; default 1
-	Nodes    int           // processes that are members, or join, at the start
-	Memory   int           // bytes that the run may take by an estimate; default: what the machine has available
-	VNodes   int           `yaml:"vnodes"` // ring nodes that each process hosts; default 1
-	Groups   int           // racks or regions: process i is in group i modulo Groups; default 1
-	Zones    bool          // each group is a zone, over which replicas are spread
+	Seed     uint64 // seeds all random streams; default 1
+	Nodes    int // initial number of servers
+	Memory   int // limit on the estimated memory use, in bytes; default: the available memory
+	VNodes   int           `yaml:"vnodes"` // virtual nodes per server; default 1
+	Groups   int // racks or regions, assigned to servers round-robin; default 1
+	Zones    bool // treat groups as zones and spread replicas across them
 	Duration time.Duration // virtual time with churn, faults and workload
-	Warmup   time.Duration // the first part of Duration, which the totals leave out; the series shows it
-	Heal     time.Duration // after Duration, faults end and the dead come back; within Heal the ring must be ideal and all data complete; 0: no such demand
-	Series   time.Duration // between two rows of the series; default 10s
+	Warmup   time.Duration // initial part of Duration that is excluded from the totals, but not from the series
+	Heal     time.Duration // time allowed for the ring and its data to recover after Duration; 0 disables the check
+	Series   time.Duration // interval between rows of the series; default 10s
 
-	Start        string        // ideal: the ring is there at time 0 (default); join: one process founds it and the others join
-	JoinInterval time.Duration // between two joins of start: join; default 100ms
-	Crash        string        // machine: it falls silent and loses what was not synced (default); process: calls are refused, the disk has all
+	Start        string // ideal (default): the ring exists at time 0; join: servers join one by one
+	JoinInterval time.Duration // interval between joins with StartJoin; default 100ms
+	Crash        string // machine (default): see Host.Crash; process: see Host.Kill
 
-	Node     node.Config // default: that of chordd, but FingerCandidates is 1
+	Node     node.Config // default: chordd's settings, but FingerCandidates is 1 and Grace is 0
 	Network  Network
 	Disk     Disk
 	Gossip   Gossip
@@ -47,27 +49,27 @@ const (
 	CrashProcess = "process"
 )
 
-// Network describes the links between processes.
+// Network describes the links between servers.
 type Network struct {
 	Latency   LatencySpec
 	Loss      float64 // probability that a message is lost, 0 to 1
 	Duplicate float64 // probability that a request arrives twice, 0 to 1
-	Bandwidth int     // bytes per second that a process can send; 0: no limit
+	Bandwidth int // bytes per second that a server can send; 0 disables the limit
 }
 
 // Disk describes the disk of each machine.
 type Disk struct {
-	SyncInterval time.Duration // a crash of the machine loses what was written in the last such interval; 0: nothing that was acknowledged
-	SyncLatency  time.Duration // of a write that is synced before it is acknowledged
+	SyncInterval time.Duration // time between periodic syncs; 0 syncs every write before it is acknowledged
+	SyncLatency  time.Duration // how long a synced write takes
 }
 
-// LatencySpec names a latency model. All times are one way; only matrix files hold round trips.
+// LatencySpec selects a latency model. All times are one-way, except that matrix files contain round-trip times.
 type LatencySpec struct {
 	Model string        // constant, uniform, exponential, space, internet or matrix; default internet
-	Mean  time.Duration // of constant, exponential and space; default 50ms
-	Min   time.Duration // of uniform
-	Max   time.Duration // of uniform
-	File  string        // of matrix, relative to the scenario file: round trips in ms, see ReadMatrix
+	Mean  time.Duration // for constant, exponential and space; default 50ms
+	Min   time.Duration // for uniform
+	Max   time.Duration // for uniform
+	File  string // for matrix: path relative to the scenario file; see ReadMatrix
 }
 
 // The latency models.
@@ -80,41 +82,41 @@ const (
 	LatencyMatrix      = "matrix"
 )
 
-// Churn makes processes come and go. Several kinds may act at once; a process that one has taken down is left alone by
-// the others.
+// Churn makes servers join, leave and crash. Several entries can be active at once. While one entry keeps a server
+// down, the others skip that server.
 type Churn struct {
 	Kind  string        // sessions, poisson, flash-crowd, trace or groups
-	From  time.Duration // when it begins
-	Until time.Duration // when it ends; default: at Duration
+	From  time.Duration // start time
+	Until time.Duration // end time; default Scenario.Duration
 
-	// sessions: every process is a member for a time drawn from On, then away for one drawn from Off, and so on.
+	// For sessions: each server alternates between an uptime drawn from On and a downtime drawn from Off.
 	On     Distribution
-	Off    Distribution // default: replaced at once. Of poisson and groups: how long a process stays down; default: for ever
-	Absent float64      // fraction of the processes that begin away
+	Off    Distribution // default: no downtime; for poisson and groups, the default is never to return
+	Absent float64 // fraction of servers that are down at the start
 
-	// sessions, poisson with Off, groups: who comes back.
-	Return string // same: the same process with its disk (default); new: another one with an empty disk
+	// For sessions, groups, and poisson with Off.
+	Return string // same (default): the server restarts with its disk; new: an empty server replaces it
 
-	// sessions, flash-crowd: how a process ends.
-	Leave float64 // probability that it leaves gracefully instead of crashing
+	// For sessions and flash-crowd.
+	Leave float64 // probability that a server leaves gracefully instead of crashing
 
-	// poisson: events per second over the whole network.
+	// For poisson: events per second across the whole ring.
 	Joins   float64
 	Leaves  float64
 	Crashes float64
-	Floor   int // no leave or crash if not more than this many processes are up; also of groups; default: Node.Successors + 1
+	Floor   int // minimum number of servers kept up, also for groups; default Node.Successors + 1
 
-	// flash-crowd: Count new processes join at From, spread evenly over Within.
+	// For flash-crowd: Count new servers join, evenly spaced over Within, starting at From.
 	Count  int
 	Within time.Duration
-	Stay   Distribution // how long each stays; default: until the end
+	Stay   Distribution // how long each server stays; default: until the end
 
-	// trace: File has lines "time,node,event", see ReadTrace.
+	// For trace: a file of "time,node,event" rows; see ReadTrace.
 	File string
 
-	// groups: correlated failures. One group of Scenario.Groups crashes at exponential intervals of this mean.
+	// For groups, which models correlated failures: the mean of the exponential interval between group failures.
 	Interval time.Duration
-	Share    float64 // of the members of the group that crash; default 1
+	Share    float64 // fraction of the group's servers that crash; default 1
 }
 
 // The kinds of churn, and the values of Churn.Return.
@@ -128,13 +130,13 @@ const (
 	ReturnNew       = "new"
 )
 
-// Distribution is one of times. Of Mean, Median and Scale exactly one is given.
+// Distribution is a probability distribution of durations. Exactly one of Mean, Median and Scale must be set.
 type Distribution struct {
 	Kind   string        // exponential (default), pareto, weibull or constant
-	Mean   time.Duration // of constant: the value
+	Mean   time.Duration // for constant: the value
 	Median time.Duration
-	Scale  time.Duration // of pareto: the least value; of weibull: lambda
-	Shape  float64       // of pareto: alpha; of weibull: k
+	Scale  time.Duration // for pareto: the minimum; for weibull: lambda
+	Shape  float64 // for pareto: alpha; for weibull: k
 }
 
 // The kinds of Distribution.
@@ -145,25 +147,24 @@ const (
 	DistConstant    = "constant"
 )
 
-// Workload issues operations of one kind, as a Poisson process. A mix is several of them: their sum is a Poisson
-// process too.
+// Workload issues one kind of operation as a Poisson process. Use several entries for a mixed workload.
 type Workload struct {
 	Op    string        // lookup, put, get, delete, cas, incr or touch
-	Style string        // of lookup: iterative (default) or recursive
+	Style string // for lookup: iterative (default) or recursive
 	Rate  float64       // operations per second
-	Per   string        // global: over the whole network, each from a member chosen uniformly (default); node: from each member
-	From  time.Duration // when it begins
-	Until time.Duration // when it ends; default: at Duration
+	Per   string // global (default): Rate is the total, issued by random servers; node: Rate is per server
+	From  time.Duration // start time
+	Until time.Duration // end time; default Scenario.Duration
 
-	Keys         int           // how many keys there are, key-0 to key-(Keys-1), of incr count-0 and so on; of lookup, 0 (default) means random identifiers
-	Distribution string        // of the keys: uniform (default) or zipf
-	Exponent     float64       // of zipf, over 0: key-i is chosen in proportion to 1/(i+1)^Exponent; default 0.99
-	ValueBytes   int           // of put and cas; default 100
-	Level        string        // of all but lookup: one, quorum (default) or all
-	Retries      int           // how often a failed operation is begun anew by the same process
-	Timeout      time.Duration // for all attempts together; default 10s
-	TTL          time.Duration `yaml:"ttl"` // of put and touch: how long the value is there; 0: for ever
-	Preload      time.Duration // of put: first every key is written once, evenly over this time from From on; then the Poisson process begins
+	Keys         int // number of keys: key-0, key-1, ... (count-0, ... for incr); lookups use random identifiers if 0
+	Distribution string // key popularity: uniform (default) or zipf
+	Exponent     float64 // for zipf: key-i is chosen in proportion to 1/(i+1)^Exponent; default 0.99
+	ValueBytes   int // for put and cas; default 100
+	Level        string // consistency level, except for lookup: one, quorum (default) or all
+	Retries      int // how often the same server retries a failed operation
+	Timeout      time.Duration // total time for all attempts; default 10s
+	TTL          time.Duration `yaml:"ttl"` // for put and touch; 0 means no expiry
+	Preload      time.Duration // for put: initial period, starting at From, in which every key is written once
 }
 
 // The values of Workload.Op, Per and Distribution.
@@ -172,62 +173,62 @@ const (
 	OpPut     = "put"
 	OpGet     = "get"
 	OpDelete  = "delete"
-	OpCas     = "cas"   // read a key and put a value if that is still its version, or if it still has none
+	OpCas     = "cas" // read a key, then put a value if the key has not changed
 	OpIncr    = "incr"  // add 1 to a counter
-	OpTouch   = "touch" // set when a key expires
+	OpTouch   = "touch" // set a key's TTL
 	PerGlobal = "global"
 	PerNode   = "node"
 	Uniform   = "uniform"
 	Zipf      = "zipf"
 )
 
-// Fault is something that goes wrong, once or again and again.
+// Fault is a fault to inject, once or repeatedly.
 type Fault struct {
-	Kind  string        // partition, oneway, loss, duplicate, slow, disk, pause, crash or clock
-	At    time.Duration // when
-	For   time.Duration // how long; 0: to the end of Duration
-	Every time.Duration // mean of the exponential intervals at which it occurs again from At on; 0: once
-	Until time.Duration // when repeating ends; default: at Duration
+	Kind  string // one of the Fault constants
+	At    time.Duration // start time
+	For   time.Duration // duration; 0 means until the end of Scenario.Duration
+	Every time.Duration // mean of the exponential interval between repetitions, starting at At; 0 means once
+	Until time.Duration // when repetitions stop; default Scenario.Duration
 
-	// Who is hit by oneway, slow, disk, pause, crash and clock: exactly one of these. Random choices are drawn anew at
-	// each occurrence.
-	Nodes []int   // processes by number
-	Count int     // so many, at random
-	Share float64 // this fraction of the processes, at random
-	Group int     // the group with this number, from 1 on
+	// The servers that the fault affects. Set at most one of these fields. Random choices are drawn again for each
+	// repetition.
+	Nodes []int // these servers, by number
+	Count int // this many random servers
+	Share float64 // this fraction of the servers, chosen at random
+	Group int // this group, numbered from 1
 
-	Shares      []float64     // of partition, instead of who (who: these are cut off from the rest): the sizes of the parts
-	Probability float64       // of loss and duplicate, for all messages, instead of what Network says
-	Factor      float64       // of slow and disk: their messages, or synced writes, take so many times as long
-	Offset      time.Duration // of clock: added to the wall clock
-	Drift       float64       // of clock: the wall clock gains so many seconds a second
-	Return      string        // of crash: same (default) or new
+	Shares      []float64 // for partition: relative sizes of random sides, instead of isolating the affected servers
+	Probability float64 // for loss and duplicate: overrides the value in Network for all messages
+	Factor      float64 // for slow and disk: multiplies the message or sync latency
+	Offset      time.Duration // for clock: added to the wall clock
+	Drift       float64 // for clock: seconds that the wall clock gains per second
+	Return      string // for crash: same (default) or new; see Churn.Return
 }
 
 // The kinds of Fault.
 const (
-	FaultPartition = "partition" // messages pass only within a part
-	FaultOneWay    = "oneway"    // messages of those hit are lost; those to them arrive
+	FaultPartition = "partition" // messages pass only within each side
+	FaultOneWay    = "oneway" // the affected servers can receive but not send
 	FaultLoss      = "loss"
 	FaultDuplicate = "duplicate"
 	FaultSlow      = "slow"
 	FaultDisk      = "disk"  // synced writes take longer
-	FaultFull      = "full"  // only deletes have room
-	FaultPause     = "pause" // everything about them stands still, as by SIGSTOP
-	FaultCrash     = "crash" // down for For, then restarted; what was not synced is lost
-	FaultClock     = "clock" // offset and drift of the wall clock
+	FaultFull      = "full" // disks are full; deletes still succeed
+	FaultPause     = "pause" // servers are paused, as by SIGSTOP
+	FaultCrash     = "crash" // servers crash, and restart after For
+	FaultClock     = "clock" // wall clocks get an offset or drift
 )
 
-// Checks says what is verified during the run. What a check finds is in Result.Violations; it ends the run.
+// Checks selects what is verified during a run. A failed check ends the run and is reported in Result.Violation.
 type Checks struct {
-	Every   time.Duration // between two checks of the ring; 0: only after Heal
-	Ring    bool          // Zave's invariant and what follows from it
-	Lookups bool          // every lookup ends at the right node; otherwise wrong ones are only counted
-	Data    bool          // acknowledged writes are readable, deleted keys stay deleted, histories are what a register allows
-	Answers bool          // what processes answer by quorum fits together, if quorums are majorities and no disk forgets; default true
+	Every   time.Duration // interval between checks of the whole ring; with 0, it is checked only at the start and during Heal
+	Ring    bool // Zave's invariant and the properties that follow from it
+	Lookups bool // every lookup returns the correct owner; if false, wrong lookups are only counted
+	Data    bool // acknowledged writes stay readable, deleted keys stay deleted, reads return written values
+	Answers bool // quorum operations are linearizable, if the settings guarantee that; default true
 }
 
-// DefaultScenario returns what a file without a line means: an idle ring of 100 processes for 10 minutes.
+// DefaultScenario returns the defaults for omitted fields: an idle ring of 100 servers that runs for 10 minutes.
 func DefaultScenario() Scenario {
 	return Scenario{
 		Seed: 1, Nodes: 100, VNodes: 1, Groups: 1, Duration: 10 * time.Minute, Series: 10 * time.Second,

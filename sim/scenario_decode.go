@@ -21,22 +21,22 @@ import (
 	"github.com/chordkv/chord/internal/typed"
 )
 
-// Problem is something wrong with a scenario.
+// Problem is one error in a scenario.
 type Problem struct {
-	Path    string // of the field, for example churn[0].on.mean; empty: the whole
+	Path    string // the field, for example churn[0].on.mean; empty for the whole scenario
 	Message string
-	Line    int // in the file, from 1 on; 0 if the scenario does not come from a file
+	Line    int // starts at 1; 0 if the scenario was not read from a file
 	Column  int
 }
 
-// ScenarioError is everything that is wrong with a scenario.
+// ScenarioError lists all the problems of an invalid scenario.
 type ScenarioError struct {
-	File     string // empty if the scenario does not come from a file
+	File     string // empty if the scenario was not read from a file
 	Problems []Problem
 	text     []byte
 }
 
-// Error shows each problem as compilers do: file:line:column, what, and an excerpt of the text.
+// Error formats each problem like a compiler error: file:line:column, the message, and an excerpt of the file.
 func (e *ScenarioError) Error() string {
 	var b strings.Builder
 	for i, p := range e.Problems {
@@ -95,7 +95,7 @@ func decodeYAML(text []byte, v any) *decoder {
 		if errors.As(err, &at) && at.GetToken() != nil {
 			message := at.GetMessage()
 			if lines := strings.Split(string(text), "\n"); strings.ContainsRune(lines[min(positionOf(at.GetToken()).line, len(lines))-1], '\u00a0') {
-				message += "; the line has a no-break space, as web pages do: type a plain one"
+				message += "; the line contains a no-break space, perhaps pasted from a web page: replace it with a plain space"
 			}
 			d.problem("", at.GetToken(), "%s", message)
 		} else {
@@ -110,7 +110,7 @@ func decodeYAML(text []byte, v any) *decoder {
 		}
 	}
 	if len(bodies) > 1 {
-		d.problem("", bodies[1].GetToken(), "a second document, want one")
+		d.problem("", bodies[1].GetToken(), "the file contains a second YAML document, want one")
 	} else if len(bodies) == 1 {
 		d.decode(bodies[0], reflect.ValueOf(v).Elem(), "")
 	}

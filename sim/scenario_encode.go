@@ -8,7 +8,7 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// YAML returns the text of a file that means the scenario: the fields that differ from their defaults, and the seed.
+// YAML returns the scenario as a YAML file, with the seed and all fields that differ from their defaults.
 func (s Scenario) YAML() []byte {
 	items := encodeStruct(reflect.ValueOf(s), reflect.ValueOf(DefaultScenario()))
 	if s.Seed == DefaultScenario().Seed {

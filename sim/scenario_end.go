@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// Notes says what the scenario asks for that the end of the run cuts off. What would begin after it is no note but an
-// error.
+// Notes returns one warning for each part of the scenario that the end of the run cuts short. A part that would only
+// start after the end is a validation error instead.
 func (s Scenario) Notes() []string {
 	var v validator
 	end := func(path string, at time.Duration) {
 		if at > s.Duration {
-			v.bad(path, "until %v, but the run ends at %v", at, s.Duration)
+			v.bad(path, "lasts until %v, but the run ends at %v", at, s.Duration)
 		}
 	}
 	if last := time.Duration(s.Nodes-1) * s.JoinInterval; s.Start == StartJoin && last >= s.Duration {
-		v.bad("join-interval", "%d of %d processes join after the run has ended at %v", s.Nodes-1-int((s.Duration-1)/s.JoinInterval), s.Nodes, s.Duration)
+		v.bad("join-interval", "%d of %d servers would join after the run ends at %v", s.Nodes-1-int((s.Duration-1)/s.JoinInterval), s.Nodes, s.Duration)
 	}
 	for i, c := range s.Churn {
 		path := fmt.Sprintf("churn[%d]", i)
@@ -30,7 +30,7 @@ func (s Scenario) Notes() []string {
 				continue // Run says so
 			}
 			if late := t.after(s.Duration - c.From); len(late) > 0 {
-				v.bad(path+".file", "%s:%d: %d of %d events come after the run has ended at %v", t.File, late[0].Line, len(late), len(t.Events), s.Duration)
+				v.bad(path+".file", "%s:%d: %d of %d events come after the run ends at %v", t.File, late[0].Line, len(late), len(t.Events), s.Duration)
 			}
 		}
 	}
@@ -65,6 +65,6 @@ func (t *Trace) checkEnd(from, end time.Duration) error {
 		return nil
 	}
 	first := t.Events[0]
-	return fmt.Errorf("trace: %s:%d: the first event is %.0f s after the start, and nothing happens after %.0f s: times count from the start of the run", t.File,
+	return fmt.Errorf("trace: %s:%d: the first event is at %.0f s, but churn ends at %.0f s; times must be relative to the start of the run", t.File,
 		first.Line, (from + first.At).Seconds(), end.Seconds())
 }

@@ -19,7 +19,7 @@ var shipped embed.FS
 // shippedPrefix marks the names of files that come with the program instead of the file system.
 const shippedPrefix = "shipped:"
 
-// Shipped returns the names of the scenarios that come with the program; ReadScenario reads them as shipped:NAME.yaml.
+// Shipped returns the names of the built-in scenarios. ReadScenario reads them as "shipped:NAME.yaml".
 func Shipped() []string {
 	entries, err := shipped.ReadDir("scenarios")
 	if err != nil {
@@ -34,9 +34,9 @@ func Shipped() []string {
 	return names
 }
 
-// ReadScenario reads a scenario from a file, or one that comes with the program, and checks all of it, the files that
-// it names included. Those are made absolute, so that the scenario can be written elsewhere. Errors of the content are
-// a *ScenarioError.
+// ReadScenario reads and validates a scenario file or a built-in scenario, including the files that it refers to. Their
+// paths are made absolute, so the scenario can be saved in another directory. Invalid content results in a
+// *ScenarioError.
 func ReadScenario(name string) (Scenario, error) {
 	text, err := readFile(name)
 	var unreadable *plaintext.Error
@@ -49,7 +49,7 @@ func ReadScenario(name string) (Scenario, error) {
 	return ParseScenario(name, text)
 }
 
-// ParseScenario is ReadScenario for a text at hand. name stands in errors, and relative names of files are taken from
+// ParseScenario is like ReadScenario, but parses text. name appears in errors, and relative paths are resolved against
 // its directory.
 func ParseScenario(name string, text []byte) (Scenario, error) {
 	s := DefaultScenario()
@@ -124,7 +124,7 @@ func readFile(name string) ([]byte, error) {
 	if rest, ok := strings.CutPrefix(name, shippedPrefix); ok {
 		text, err := fs.ReadFile(shipped, "scenarios/"+rest)
 		if err != nil {
-			return nil, fmt.Errorf("%s: no such file comes with the program; its scenarios are %s", name, strings.Join(Shipped(), ", "))
+			return nil, fmt.Errorf("%s: no such built-in file; the built-in scenarios are %s", name, strings.Join(Shipped(), ", "))
 		}
 		return text, nil
 	}

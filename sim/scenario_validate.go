@@ -16,8 +16,8 @@ const (
 	maxKeys   = 100_000_000
 )
 
-// Validate reports every problem of the scenario at once, as a *ScenarioError, but for those that show only when its
-// files are read and its processes counted against the memory of the machine: Run and ReadScenario look at these too.
+// Validate returns a *ScenarioError that lists all problems of the scenario, or nil. It does not read referenced files
+// or check the available memory; Run and ReadScenario do that as well.
 func (s Scenario) Validate() error {
 	if problems := s.problems(); len(problems) > 0 {
 		return &ScenarioError{Problems: problems}
@@ -33,7 +33,7 @@ func (s Scenario) problems() []Problem {
 	v.count("vnodes", s.VNodes, 1, maxVNodes)
 	v.count("groups", s.Groups, 1, maxNodes)
 	if s.Zones && s.Groups < 2 {
-		v.bad("zones", "of one group, want groups: 2 or more")
+		v.bad("zones", "needs groups: 2 or more")
 	}
 	v.duration("duration", s.Duration, time.Millisecond)
 	v.duration("warmup", s.Warmup, 0)
@@ -43,12 +43,12 @@ func (s Scenario) problems() []Problem {
 	v.duration("heal", s.Heal, 0)
 	v.duration("series", s.Series, time.Millisecond)
 	if s.Series > 0 && s.Duration/s.Series > 1_000_000 {
-		v.bad("series", "%v would make more than a million rows in %v", s.Series, s.Duration)
+		v.bad("series", "%v would produce more than a million rows in %v", s.Series, s.Duration)
 	}
 	v.oneOf("start", s.Start, StartIdeal, StartJoin)
 	v.duration("join-interval", s.JoinInterval, 0)
 	if s.Start == StartJoin && s.Nodes > 1 && s.JoinInterval >= s.Duration {
-		v.bad("join-interval", "%v, want less than the duration %v, or nobody joins", s.JoinInterval, s.Duration)
+		v.bad("join-interval", "%v, want less than the duration %v, or no server would join", s.JoinInterval, s.Duration)
 	}
 	v.oneOf("crash", s.Crash, CrashMachine, CrashProcess)
 	v.nodeConfig(s.Node)
@@ -108,7 +108,7 @@ func (v *validator) network(n Network) {
 		v.bad(path+".max", "%v, want more than 0 and at least min = %v", l.Max, l.Min)
 	}
 	if l.Model == LatencyMatrix && l.File == "" {
-		v.bad(path+".file", "missing: model: matrix reads its round trips from a file")
+		v.bad(path+".file", "missing: model: matrix needs a file of round-trip times")
 	}
 	v.fraction("network.loss", n.Loss)
 	v.fraction("network.duplicate", n.Duplicate)
@@ -146,13 +146,13 @@ func (v *validator) churn(path string, c Churn, s Scenario) {
 	case c.Kind == ChurnPoisson && c.Joins+c.Leaves+c.Crashes == 0:
 		v.bad(path, "want joins, leaves or crashes, in events per second")
 	case c.Kind == ChurnFlashCrowd && c.Count == 0:
-		v.bad(path, "want count, how many processes join")
+		v.bad(path, "want count, the number of servers that join")
 	case c.Kind == ChurnTrace && c.File == "":
 		v.bad(path, "want file, with lines time,node,event")
 	case c.Kind == ChurnGroups && c.Interval == 0:
-		v.bad(path, "want interval, the mean time between two failures")
+		v.bad(path, "want interval, the mean time between group failures")
 	case c.Kind == ChurnGroups && s.Groups < 2:
-		v.bad(path, "want groups: N at the top of the scenario, at least 2")
+		v.bad(path, "want groups: 2 or more at the top level of the scenario")
 	}
 }
 
@@ -190,7 +190,7 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	} else {
 		fields = append(fields, "level")
 		if w.Keys < 1 {
-			v.bad(path+".keys", "%d, want how many keys there are, at least 1", w.Keys)
+			v.bad(path+".keys", "%d, want the number of keys, at least 1", w.Keys)
 		}
 	}
 	switch w.Op {
@@ -207,7 +207,7 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	v.only(path, "op: "+w.Op, w, fields...)
 	v.window(path, w.From, w.Until, s)
 	if v.positive(path+".rate", w.Rate); w.Per == PerNode && w.Rate*float64(s.Nodes) > 1e9 {
-		v.bad(path+".rate", "%v per node and second is too much for %d nodes", w.Rate, s.Nodes)
+		v.bad(path+".rate", "%v per node per second is too high for %d nodes", w.Rate, s.Nodes)
 	}
 	v.oneOf(path+".per", w.Per, PerGlobal, PerNode, "")
 	v.count(path+".keys", w.Keys, 0, maxKeys)
@@ -215,11 +215,11 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	if w.Exponent != 0 {
 		v.positive(path+".exponent", w.Exponent)
 		if w.Distribution != Zipf {
-			v.bad(path+".exponent", "means nothing without distribution: zipf")
+			v.bad(path+".exponent", "has no effect without distribution: zipf")
 		}
 	}
 	if w.Distribution == Zipf && w.Keys < 1 {
-		v.bad(path+".keys", "want how many keys there are for distribution: zipf")
+		v.bad(path+".keys", "want the number of keys for distribution: zipf")
 	}
 	v.count(path+".value-bytes", w.ValueBytes, 0, s.Node.MaxValueBytes)
 	if _, err := node.ParseLevel(w.Level); w.Level != "" && err != nil {
@@ -266,10 +266,10 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		v.bad(path+".every", "%v, want at least 1ms", f.Every)
 	}
 	if f.Every > 0 && f.For == 0 {
-		v.bad(path+".for", "missing: what occurs again and again must end")
+		v.bad(path+".for", "missing: a repeating fault needs a duration")
 	}
 	if f.Until != 0 && (f.Every == 0 || f.Until <= f.At) {
-		v.bad(path+".until", "%v, want more than at = %v, and every", f.Until, f.At)
+		v.bad(path+".until", "%v, want a time after at = %v, and a value for every", f.Until, f.At)
 	}
 	v.victims(path, f, s)
 	v.fraction(path+".probability", f.Probability)
@@ -285,14 +285,14 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 			v.bad(path+".factor", "%v, want at least 1", f.Factor)
 		}
 		if f.Kind == FaultDisk && s.Disk.SyncLatency == 0 {
-			v.bad(path, "means nothing without disk.sync-latency")
+			v.bad(path, "has no effect without disk.sync-latency")
 		}
 	case FaultClock:
 		if f.Offset == 0 && f.Drift == 0 {
 			v.bad(path, "want offset or drift")
 		}
 		if !(f.Drift > -1 && f.Drift < 1) {
-			v.bad(path+".drift", "%v, want more than -1 and less than 1 second a second", f.Drift)
+			v.bad(path+".drift", "%v, want more than -1 and less than 1 (seconds per second)", f.Drift)
 		}
 		if f.Offset < -maxDuration || f.Offset > maxDuration {
 			v.bad(path+".offset", "%v, want %v to %v", f.Offset, -maxDuration, maxDuration)
@@ -309,10 +309,10 @@ func (v *validator) victims(path string, f Fault, s Scenario) {
 		}
 	}
 	if ways > 1 {
-		v.bad(path, "more than one of nodes, count, share, group and shares: want one way to say who is hit")
+		v.bad(path, "set only one of nodes, count, share, group and shares")
 	}
 	if ways == 0 && (f.Kind == FaultCrash || f.Kind == FaultPause || f.Kind == FaultOneWay || f.Kind == FaultFull) {
-		v.bad(path, "want who is hit: nodes, count, share or group")
+		v.bad(path, "want the affected servers: nodes, count, share or group")
 	}
 	for i, n := range f.Nodes {
 		v.count(fmt.Sprintf("%s.nodes[%d]", path, i), n, 0, maxNodes)
@@ -335,7 +335,7 @@ func (v *validator) shares(path string, shares []float64) {
 		sum += x
 	}
 	if len(shares) < 2 || sum < 0.999 || sum > 1.001 {
-		v.bad(path, "want two or more parts that sum up to 1")
+		v.bad(path, "want two or more fractions that add up to 1")
 	}
 }
 

@@ -2,47 +2,48 @@ package sim
 
 import "time"
 
-// Row is an interval of a run. Rates and means are over the interval, everything else is as it ends.
+// Row describes one interval of a run. Counts, rates and means cover the interval; the other fields are sampled at its
+// end.
 type Row struct {
 	At   time.Duration // virtual time at the end of the interval
-	Live int           // processes that are members
+	Live int // servers in the ring
 
-	Joins, Leaves, Crashes int // in the interval; a restart is a join
+	Joins, Leaves, Crashes int // a restart counts as a join
 
 	LookupsRight  int
 	LookupsWrong  int
 	LookupsFailed int
-	MeanHops      float64       // calls answered, of the lookups that found an owner
-	MeanTimeouts  float64       // calls not answered, of the same
-	LookupP50     time.Duration // latency of the same
+	MeanHops      float64 // successful RPCs per lookup that returned an owner
+	MeanTimeouts  float64 // unanswered RPCs per lookup that returned an owner
+	LookupP50     time.Duration // latency of lookups that returned an owner
 	LookupP90     time.Duration
 	LookupP99     time.Duration
 
 	OpsDone    int // operations other than lookups that succeeded
-	OpsUnknown int // writes of which nobody can say whether they took effect
+	OpsUnknown int // writes that may or may not have taken effect
 	OpsFailed  int
-	OpP50      time.Duration // latency of those that succeeded
+	OpP50      time.Duration // latency of successful operations
 	OpP90      time.Duration
 	OpP99      time.Duration
 
-	Messages  float64 // sent per live process and second
-	Bytes     float64 // the same by p2psim's model
-	WireBytes float64 // the same as protobuf, without the framing of gRPC; 0 if messages are not converted
+	Messages  float64 // messages sent per live server and second
+	Bytes     float64 // bytes sent per live server and second, in p2psim's cost model
+	WireBytes float64 // Bytes as protobuf, without gRPC framing; 0 unless Options.Wire is set
 
-	Steps   float64 // executed per second of virtual time
+	Steps   float64 // steps executed per second of virtual time
 	Pending int     // events in the queue
-	Tasks   int     // suspended
+	Tasks   int // suspended tasks
 }
 
 // Column is a column of the series.
 type Column struct {
-	Name string // as in CSV and JSON
+	Name string // name in CSV and JSON files
 	Unit string // s, 1/s, B/s or empty
 	Doc  string
 	Of   func(Row) float64
 }
 
-// Columns returns the columns of the series in their order.
+// Columns returns the columns of the series, in order.
 func Columns() []Column {
 	seconds := func(f func(Row) time.Duration) func(Row) float64 {
 		return func(r Row) float64 { return f(r).Seconds() }
@@ -52,27 +53,27 @@ func Columns() []Column {
 	}
 	return []Column{
 		{"time", "s", "virtual time at the end of the interval", seconds(func(r Row) time.Duration { return r.At })},
-		{"live", "", "processes that are members", count(func(r Row) int { return r.Live })},
-		{"joins", "", "processes that became members, restarts included", count(func(r Row) int { return r.Joins })},
-		{"leaves", "", "processes that left gracefully", count(func(r Row) int { return r.Leaves })},
-		{"crashes", "", "processes that crashed", count(func(r Row) int { return r.Crashes })},
-		{"lookups_right", "", "lookups that ended at the owner", count(func(r Row) int { return r.LookupsRight })},
-		{"lookups_wrong", "", "lookups that ended at another node", count(func(r Row) int { return r.LookupsWrong })},
-		{"lookups_failed", "", "lookups that found no owner", count(func(r Row) int { return r.LookupsFailed })},
-		{"mean_hops", "", "answered calls per lookup that found an owner", func(r Row) float64 { return r.MeanHops }},
-		{"mean_timeouts", "", "unanswered calls per lookup that found an owner", func(r Row) float64 { return r.MeanTimeouts }},
-		{"lookup_p50", "s", "latency of lookups, median", seconds(func(r Row) time.Duration { return r.LookupP50 })},
-		{"lookup_p90", "s", "latency of lookups, 90th percentile", seconds(func(r Row) time.Duration { return r.LookupP90 })},
-		{"lookup_p99", "s", "latency of lookups, 99th percentile", seconds(func(r Row) time.Duration { return r.LookupP99 })},
-		{"ops_done", "", "operations other than lookups that succeeded", count(func(r Row) int { return r.OpsDone })},
-		{"ops_unknown", "", "writes with unknown outcome", count(func(r Row) int { return r.OpsUnknown })},
-		{"ops_failed", "", "those that failed, conditional ones whose condition did not hold among them", count(func(r Row) int { return r.OpsFailed })},
-		{"op_p50", "s", "latency of successful operations, median", seconds(func(r Row) time.Duration { return r.OpP50 })},
-		{"op_p90", "s", "latency of successful operations, 90th percentile", seconds(func(r Row) time.Duration { return r.OpP90 })},
-		{"op_p99", "s", "latency of successful operations, 99th percentile", seconds(func(r Row) time.Duration { return r.OpP99 })},
-		{"messages", "1/s", "messages sent per live process", func(r Row) float64 { return r.Messages }},
-		{"bytes", "B/s", "bytes sent per live process, by the model of p2psim", func(r Row) float64 { return r.Bytes }},
-		{"wire_bytes", "B/s", "bytes sent per live process as protobuf", func(r Row) float64 { return r.WireBytes }},
+		{"live", "", "servers in the ring", count(func(r Row) int { return r.Live })},
+		{"joins", "", "servers that joined or restarted", count(func(r Row) int { return r.Joins })},
+		{"leaves", "", "servers that left gracefully", count(func(r Row) int { return r.Leaves })},
+		{"crashes", "", "servers that crashed", count(func(r Row) int { return r.Crashes })},
+		{"lookups_right", "", "lookups that returned the correct owner", count(func(r Row) int { return r.LookupsRight })},
+		{"lookups_wrong", "", "lookups that returned a wrong node", count(func(r Row) int { return r.LookupsWrong })},
+		{"lookups_failed", "", "lookups that returned no owner", count(func(r Row) int { return r.LookupsFailed })},
+		{"mean_hops", "", "successful RPCs per lookup that returned an owner", func(r Row) float64 { return r.MeanHops }},
+		{"mean_timeouts", "", "unanswered RPCs per lookup that returned an owner", func(r Row) float64 { return r.MeanTimeouts }},
+		{"lookup_p50", "s", "median lookup latency", seconds(func(r Row) time.Duration { return r.LookupP50 })},
+		{"lookup_p90", "s", "90th percentile of lookup latency", seconds(func(r Row) time.Duration { return r.LookupP90 })},
+		{"lookup_p99", "s", "99th percentile of lookup latency", seconds(func(r Row) time.Duration { return r.LookupP99 })},
+		{"ops_done", "", "successful operations, excluding lookups", count(func(r Row) int { return r.OpsDone })},
+		{"ops_unknown", "", "writes with an unknown outcome", count(func(r Row) int { return r.OpsUnknown })},
+		{"ops_failed", "", "failed operations, including those whose condition was false", count(func(r Row) int { return r.OpsFailed })},
+		{"op_p50", "s", "median latency of successful operations", seconds(func(r Row) time.Duration { return r.OpP50 })},
+		{"op_p90", "s", "90th percentile of that latency", seconds(func(r Row) time.Duration { return r.OpP90 })},
+		{"op_p99", "s", "99th percentile of that latency", seconds(func(r Row) time.Duration { return r.OpP99 })},
+		{"messages", "1/s", "messages sent per live server", func(r Row) float64 { return r.Messages }},
+		{"bytes", "B/s", "bytes sent per live server, in p2psim's cost model", func(r Row) float64 { return r.Bytes }},
+		{"wire_bytes", "B/s", "bytes sent per live server, as protobuf", func(r Row) float64 { return r.WireBytes }},
 		{"steps", "1/s", "events executed per virtual second", func(r Row) float64 { return r.Steps }},
 		{"pending", "", "events in the queue", count(func(r Row) int { return r.Pending })},
 		{"tasks", "", "suspended tasks", count(func(r Row) int { return r.Tasks })},

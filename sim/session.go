@@ -61,7 +61,7 @@ func (s sessions) checkShape(d Distribution) error {
 			return fmt.Errorf("%s has no shape", s.kind)
 		}
 		if s.kind == DistConstant && d.Mean == 0 {
-			return errors.New("constant: want mean, the value")
+			return errors.New("constant: set the value with mean")
 		}
 	default:
 		return fmt.Errorf("kind %q, want one of: %s, %s, %s, %s", s.kind, DistExponential, DistPareto, DistWeibull, DistConstant)

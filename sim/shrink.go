@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// ShrinkStats says how far a Shrink has come.
+// ShrinkStats is the progress of Shrink.
 type ShrinkStats struct {
-	Runs     int // of scenarios
-	Smaller  int // of them failed by the same check
+	Runs     int // scenarios run so far
+	Smaller  int // runs that failed the same check
 	Scenario Scenario
 }
 
-// Shrink looks for a smaller scenario that is failed by the same check as found: shorter, with fewer churn, faults and
-// workload, fewer keys and nodes. It tries what takes most away first, and ends when nothing more can be taken away, or
-// after so many runs. progress may be nil.
+// Shrink searches for a smaller scenario that fails the same check as the error found. It tries a shorter duration,
+// fewer faults, churn and workload entries, and fewer nodes and keys, the largest reductions first. It stops when no
+// reduction works or after the given number of runs. progress may be nil.
 //
-// Errors: that of ctx, with the smallest scenario until then.
+// Shrink returns the smallest failing scenario, that scenario's failure, and ctx's error if ctx ended the search.
 func Shrink(ctx context.Context, s Scenario, found error, runs int, progress func(ShrinkStats)) (Scenario, error, error) {
 	k := &shrinker{ctx: ctx, left: runs, check: checkOf(found), best: s, found: found, progress: progress}
 	for k.left > 0 && ctx.Err() == nil && k.pass() {

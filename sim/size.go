@@ -70,7 +70,7 @@ func (d *dataRequest) size() (size int) {
 	return size + 2*nodeBytes*len(d.arcs) + versionBytes*len(d.replaces) + len(d.op.Key) + len(d.op.Value)
 }
 
-// promiseSize counts its arc, up to three titles, and who is in its groups.
+// promiseSize counts the key range, three ballots, and the members of both replica sets.
 func promiseSize(d *node.Promise) int {
 	return 2*nodeBytes + 3*ballotBytes + nodeBytes*(len(d.Group)+len(d.Before))
 }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Space is a Latency by place, the 3-d space of [ToN] section V-F: hosts are points drawn uniformly from a cube, and a
-// message takes a time in proportion to the straight line between two of them. It is the same for every message between
-// the two, symmetric, and obeys the triangle inequality.
+// Space is the three-dimensional latency model of the Chord paper (ToN 2003, section V-F). Hosts are uniformly random
+// points in a cube, and latency is proportional to their distance. It is constant, symmetric and obeys the triangle
+// inequality.
 type Space struct {
 	seed  uint64
 	side  float64 // of the cube, in nanoseconds
@@ -20,8 +20,7 @@ type point [3]float64
 // cubeDistance is the mean distance between two random points of a unit cube (Robbins' constant).
 const cubeDistance = 0.661707
 
-// NewSpace returns the model with the hosts where the seed puts them, in a cube of such a size that a message takes the
-// given time in the mean.
+// NewSpace returns a Space with the given mean one-way latency. The seed determines the hosts' positions.
 func NewSpace(seed uint64, mean time.Duration) *Space {
 	return &Space{seed: seed, side: float64(mean) / cubeDistance}
 }

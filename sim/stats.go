@@ -1,32 +1,32 @@
 package sim
 
-// Stats are counters of a World since its beginning, but for those that say otherwise.
+// Stats holds the counters of a World. They are cumulative unless marked as current.
 type Stats struct {
-	Steps    uint64         // executed
-	Requests [Methods]Count // sent, by method
-	Answers  [Methods]Count // sent, by method
+	Steps    uint64 // steps executed
+	Requests [Methods]Count // requests sent, by method
+	Answers  [Methods]Count // responses sent, by method
 	Timeouts [Methods]uint64
-	Refused  uint64 // requests to a host whose process was not running
-	Lost     uint64 // messages lost by chance
-	Cut      uint64 // messages lost to partitions and blocks
+	Refused  uint64 // requests to a host whose server was not running
+	Lost     uint64 // messages lost at random
+	Cut      uint64 // messages dropped by partitions, blocks and mutes
 	Silent   uint64 // messages that arrived at a machine that was down
 	Repeated uint64 // requests that arrived twice
 
-	Pending  int // now: events in the queue
-	Tasks    int // now: tasks that wait
-	MaxTasks int // the most that existed at a time
-	Running  int // now: hosts whose process runs
+	Pending  int // current number of queued events
+	Tasks    int // current number of blocked tasks
+	MaxTasks int // peak number of tasks
+	Running  int // current number of running servers
 }
 
 // Count is a number of messages and their bytes.
 type Count struct {
 	Messages  uint64
-	Bytes     uint64 // by the model of p2psim: 20 bytes for the message and 4 for each node named in it; and the bytes of keys and values
-	Wired     uint64 // messages that went through Options.Wire
-	WireBytes uint64 // their bytes on a real network
+	Bytes     uint64 // p2psim's cost model: 20 per message plus 4 per node named in it, plus keys and values
+	Wired     uint64 // messages that passed through Options.Wire
+	WireBytes uint64 // encoded size of those messages
 }
 
-// Total returns the sum over all methods, requests and answers.
+// Total returns the sum of all requests and responses.
 func (s *Stats) Total() Count {
 	var sum Count
 	for i := range Methods {

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// Step is an executed, or in Options.Choose a pending, event of a World. It is a small value that refers to nothing.
+// Step is an executed event of a World or, in Options.Choose, a pending one. It contains no pointers.
 type Step struct {
-	Seq    uint64        // number of the event, in the order in which events came to be; unique in a run
-	At     time.Duration // virtual time: when it was executed, or is due
+	Seq    uint64 // unique number of the event, in order of creation
+	At     time.Duration // virtual time at which it ran or is due
 	Kind   StepKind
-	Method Method // of a call: what is called; else 0
-	From   int    // number of the host that sent the message; of the host itself for what is no message; Harness for the harness
-	To     int    // number of the host that the step happens at; Harness for the harness
+	Method Method // the RPC method, or 0 if the step is not part of an RPC
+	From   int // number of the sending host; equal to To if the step is not part of an RPC
+	To     int // number of the host that executes the step, or Harness
 }
 
-// Harness stands for the program around the world in place of a host's number.
+// Harness is used instead of a host number for steps of the code that drives the world.
 const Harness = -1
 
 // StepKind is what happens in a step.
@@ -23,19 +23,19 @@ type StepKind uint8
 
 // The kinds of step.
 const (
-	StepTimer    StepKind = iota + 1 // a timer of a process fires: Runtime.AfterFunc
-	StepTask                         // a task begins: Runtime.Go
-	StepWake                         // a task goes on after a wait that is no call: Sleep, Gather, a section, the disk
+	StepTimer    StepKind = iota + 1 // a timer fires (Runtime.AfterFunc)
+	StepTask // a task starts (Runtime.Go)
+	StepWake // a task resumes after Sleep, Gather, a critical section or a disk sync
 	StepRequest                      // a request arrives
-	StepResponse                     // an answer, or the refusal of a request, arrives
-	StepTimeout                      // the deadline of a call that nobody answers passes
+	StepResponse // a response or a connection error arrives
+	StepTimeout // an RPC times out
 )
 
 func (k StepKind) String() string {
 	return [...]string{"none", "timer", "task", "wake", "request", "response", "timeout", "invalid"}[min(k, StepTimeout+1)]
 }
 
-// String shows a step on one line.
+// String formats the step on one line.
 func (s Step) String() string {
 	if s.Method == 0 {
 		return fmt.Sprintf("%v %v at %s", s.At, s.Kind, hostName(s.To))
@@ -50,7 +50,7 @@ func hostName(number int) string {
 	return addrOf(number)
 }
 
-// Method is what a call asks for: a method of node.Peers, or of the handshake that processes find a ring with.
+// Method identifies an RPC: a method of node.Peers, or the handshake by which servers find a ring.
 type Method uint8
 
 // The methods.
@@ -64,7 +64,7 @@ const (
 	MethodDigest
 	MethodList
 	MethodDo
-	MethodHello // asks a process whether it is a member of a ring
+	MethodHello // asks a server whether it has joined a ring
 	MethodOutline
 	MethodName
 	MethodForward
@@ -73,8 +73,7 @@ const (
 	MethodSettle
 )
 
-// Methods is the number of methods and the length of an array with one element for each, indexed by Method, with
-// element 0 unused.
+// Methods is the length of an array indexed by Method. Element 0 is unused.
 const Methods = int(MethodSettle) + 1
 
 // waits reports whether the answer may have to wait for others: for replicas, or for what else the process is storing.

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// Swarm returns the scenario with a seed, and with its rates drawn from that seed as well: each kind of churn, fault
-// and workload may be missing, or be up to three times as frequent, long or likely, or as little. A bug that needs much
-// of one thing and nothing of another is found so and not by many seeds of one mixture (Groce et al., "Swarm testing",
-// ISSTA 2012). In most, fingers are chosen by proximity and have another base. The result is a scenario like any other:
-// its text says what was drawn.
+// Swarm returns a random variant of s, derived from seed. Each churn and fault entry may be omitted, and rates,
+// durations and probabilities are scaled up or down by a factor of up to three. Most variants also choose fingers by
+// proximity and with another base. This finds bugs that need a lot of one fault and none of another, which many seeds
+// of a fixed mix would miss (Groce et al., "Swarm testing", ISSTA 2012). The result is an ordinary scenario, so its
+// YAML shows what was drawn.
 func Swarm(s Scenario, seed uint64) Scenario {
 	r := NewRand(seed, "swarm", 0)
 	s.Seed = seed
@@ -74,7 +74,7 @@ func rounded(x float64) float64 {
 	return math.Round(x/unit) * unit
 }
 
-// Header says on one line what a scenario draws its bugs with.
+// Header summarizes the scenario's size, churn, faults and workload on one line.
 func (s Scenario) Header() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s seed %d: %d nodes, %v", s.Name, s.Seed, s.Nodes, s.Duration)

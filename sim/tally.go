@@ -1,6 +1,6 @@
 package sim
 
-// Tally counts small whole numbers exactly: element i is how often i occurred.
+// Tally is an exact histogram of small non-negative integers: element i is how often i occurred.
 type Tally []uint64
 
 // Add counts n, which must not be negative.
@@ -11,7 +11,7 @@ func (t *Tally) Add(n int) {
 	(*t)[n]++
 }
 
-// Count returns how many numbers were counted.
+// Count returns the number of values added.
 func (t Tally) Count() (n uint64) {
 	for _, c := range t {
 		n += c
@@ -19,7 +19,7 @@ func (t Tally) Count() (n uint64) {
 	return n
 }
 
-// Sum returns the sum of the numbers.
+// Sum returns the sum of the values.
 func (t Tally) Sum() (sum uint64) {
 	for i, c := range t {
 		sum += uint64(i) * c
@@ -27,7 +27,7 @@ func (t Tally) Sum() (sum uint64) {
 	return sum
 }
 
-// Mean returns the mean, 0 if nothing was counted.
+// Mean returns the mean, or 0 if the tally is empty.
 func (t Tally) Mean() float64 {
 	if n := t.Count(); n > 0 {
 		return float64(t.Sum()) / float64(n)
@@ -35,7 +35,7 @@ func (t Tally) Mean() float64 {
 	return 0
 }
 
-// Percentile returns the least number that at least p percent of those counted do not exceed, 0 if nothing was counted.
+// Percentile returns the nearest-rank p-th percentile, or 0 if the tally is empty.
 func (t Tally) Percentile(p float64) int {
 	need := p / 100 * float64(t.Count())
 	var seen uint64

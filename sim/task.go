@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// TaskKind is how tasks are suspended. It makes no difference to what happens in a world.
+// TaskKind selects how tasks are suspended. It affects only speed, not the results.
 type TaskKind uint8
 
 // The kinds of task.
 const (
-	Coroutines TaskKind = iota // iter.Pull: about five times as fast
-	Goroutines                 // hand-over by channels
+	Coroutines TaskKind = iota // uses iter.Pull, which is about five times as fast
+	Goroutines // uses goroutines and channels
 )
 
 // strand is a stack that can be suspended. Only one strand of a world runs at a time.
@@ -179,7 +179,7 @@ func (t *task) hostNumber() int {
 func (w *World) park(what string) {
 	t := w.current
 	if t == nil {
-		panic(fmt.Sprintf("sim: %s outside of a task; handlers of calls never wait (rule 8)", what))
+		panic(fmt.Sprintf("sim: %s blocks outside a task, but ring handlers must never block (design rule 8)", what))
 	}
 	if t.killed || !t.strand.suspend() || t.killed {
 		if t.inform {
@@ -208,14 +208,14 @@ func (w *World) kill(t *task) {
 // stuck reports whether the task waits for an answer that can never come.
 func (t *task) stuck() bool { return t.waits != nil && t.waits.open && t.waits.pending == 0 }
 
-// StuckError is a task that waits for what can never come: a call without a deadline that nobody will answer.
+// StuckError reports a task that is blocked forever on an RPC that has no deadline and will get no response.
 type StuckError struct {
-	Where string // whose task, and what it waits for
-	Stack []byte // where it waits
+	Where string // the task's host and its RPC
+	Stack []byte // stack of the blocked task
 }
 
 func (e *StuckError) Error() string {
-	return fmt.Sprintf("%s waits for what can never come:\n%s", e.Where, e.Stack)
+	return fmt.Sprintf("%s is blocked forever:\n%s", e.Where, e.Stack)
 }
 
 // endTasks ends all tasks and returns an error for each that was stuck.
@@ -244,12 +244,12 @@ func (w *World) endTasks() error {
 	return errors.Join(errs...)
 }
 
-// PanicError is a panic in the code that a world runs.
+// PanicError reports a panic in simulated code.
 type PanicError struct {
 	Value any
 	At    time.Duration // virtual time
 	Where string        // which task or handler, on which host
-	Stack []byte        // of the panic
+	Stack []byte // stack at the panic
 }
 
 func (e *PanicError) Error() string {

@@ -9,30 +9,31 @@ import (
 	"github.com/chordkv/chord/internal/typed"
 )
 
-// TraceEvent is a line of a trace: what happens to a process at a time.
+// TraceEvent is one row of a trace: a server joins, leaves or crashes.
 type TraceEvent struct {
 	At   time.Duration
-	Node string // "7" is process number 7 if that exists at the start; any other name is a process of its own
+	Node string // the number of an initial server, or any other name for a new server
 	Kind string // join, leave or crash
-	Line int    // in the file
+	Line int // line number in the file
 }
 
-// The kinds of TraceEvent. A process that joins again is the same with its disk.
+// The kinds of TraceEvent. A server that rejoins keeps its identity and disk.
 const (
 	TraceJoin  = "join"
 	TraceLeave = "leave"
 	TraceCrash = "crash"
 )
 
-// Trace is a recorded history of joins and ends, in order of time.
+// Trace is a recorded sequence of joins, leaves and crashes, sorted by time.
 type Trace struct {
 	File   string
 	Events []TraceEvent
 }
 
-// ReadTrace reads rows "time,node,event". The time is in seconds from the start, or has a unit (1m30s), and never goes
-// back. Commas, semicolons, tabs or white space separate them. Empty lines and those that begin with # are skipped, and
-// a first row with these three words says where they stand among others. Any other row is an error with file and line.
+// ReadTrace reads a file of "time,node,event" rows. Times are seconds since the start or durations such as 1m30s, and
+// must not decrease. Cells are separated by commas, semicolons, tabs or white space. Blank lines and lines that start
+// with # are skipped. An optional header row with those three names selects the columns from a wider table. Errors
+// include the file name and line.
 func ReadTrace(name string) (*Trace, error) {
 	table, err := readTable(name)
 	if err != nil {
@@ -44,7 +45,7 @@ func ReadTrace(name string) (*Trace, error) {
 	for _, row := range table.rows {
 		e, err := table.event(row, times)
 		if err == nil && len(t.Events) > 0 && e.At < t.Events[len(t.Events)-1].At {
-			err = fmt.Errorf("time %v is before that of the line above, %v", e.At, t.Events[len(t.Events)-1].At)
+			err = fmt.Errorf("time %v is earlier than the previous row's %v", e.At, t.Events[len(t.Events)-1].At)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("trace: %w", table.errorf(row, "%w", err))
@@ -102,7 +103,7 @@ func (t *Trace) check(nodes int) error {
 	}
 	for _, e := range t.Events {
 		if joins := e.Kind == TraceJoin; joins == member[e.Node] {
-			return fmt.Errorf("trace: %s:%d: %s of %s, which is %s then", t.File, e.Line, e.Kind, e.Node,
+			return fmt.Errorf("trace: %s:%d: %s of %s, which is %s at that time", t.File, e.Line, e.Kind, e.Node,
 				map[bool]string{true: "a member", false: "not a member"}[joins])
 		}
 		member[e.Node] = e.Kind == TraceJoin

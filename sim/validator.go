@@ -66,7 +66,7 @@ func (v *validator) only(path, kind string, value any, fields ...string) {
 	s := reflect.ValueOf(value)
 	for i, name := range fieldNames(s.Type()) {
 		if !s.Field(i).IsZero() && !slices.Contains(fields, name) {
-			v.bad(join(path, name), "means nothing for %s, which has: %s", kind, strings.Join(fields, ", "))
+			v.bad(join(path, name), "does not apply to %s, whose fields are: %s", kind, strings.Join(fields, ", "))
 		}
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Wire takes values to their form on a real network and back, one method per kind of message. Each returns what
-// arrives, which shares no memory with what was sent, and the encoded size in bytes. An error means that the value has
-// no form on the network, and fails the world: it is a bug in the conversion or in what was sent.
+// Wire converts values to their network encoding and back, with one method per message type. Each method returns the
+// decoded value, which shares no memory with the input, and the encoded size in bytes. An error fails the world,
+// because a value that cannot be encoded is a bug in the conversion or in the sender.
 type Wire interface {
 	NeighborsRequest(to ring.Ref) (ring.Ref, int, error)
 	NeighborsResponse(v ring.View) (ring.View, int, error)
@@ -27,7 +27,7 @@ type Wire interface {
 	GrantResponse(from string, g node.Granted) (node.Granted, int, error)
 	SettleRequest(to node.Member, promises []node.Promise) (gotTo node.Member, got []node.Promise, size int, err error)
 	SettleResponse() (int, error)
-	// Terms goes with ApplyRequest and FetchRequest.
+	// Terms converts the recipient and ballot that accompany ApplyRequest and FetchRequest.
 	Terms(to node.Member, by node.Ballot) (node.Member, node.Ballot, int, error)
 	ApplyRequest(records []node.Record, replaces []node.Version) (got []node.Record, gotReplaces []node.Version, size int, err error)
 	ApplyResponse(versions []node.Version) ([]node.Version, int, error)
@@ -43,7 +43,7 @@ type Wire interface {
 	ListResponse(entries []node.Entry) ([]node.Entry, int, error)
 	DoRequest(op node.Op) (node.Op, int, error)
 	DoResponse(r node.Result) (node.Result, int, error)
-	// Failure converts the error that a call was answered with.
+	// Failure converts an error response.
 	Failure(answer error) (got error, size int, err error)
 }
 
@@ -102,7 +102,7 @@ func (w *World) wireRequest(c *call) (size int) {
 func (w *World) wireTerms(q *dataRequest) (size int) {
 	var err error
 	if q.member, q.ballot, size, err = w.options.Wire.Terms(q.member, q.ballot); err != nil {
-		w.Fail(fmt.Errorf("convert the terms of a call: %w", err))
+		w.Fail(fmt.Errorf("convert the recipient and ballot of a request: %w", err))
 	}
 	return size
 }
@@ -146,7 +146,7 @@ func (w *World) wireAnswer(c *call) (size int) {
 		a.data.result, size, err = x.DoResponse(a.data.result)
 	}
 	if err != nil {
-		w.Fail(fmt.Errorf("convert the answer to %v: %w", c.method, err))
+		w.Fail(fmt.Errorf("convert the response to %v: %w", c.method, err))
 	}
 	return size
 }

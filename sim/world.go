@@ -43,10 +43,10 @@ type World struct {
 	err        error
 }
 
-// New returns a world without hosts, at time 0. Close it.
+// New returns a world at time 0 with no hosts. The caller must call Close.
 func New(o Options) (*World, error) {
 	if err := o.Validate(); err != nil {
-		return nil, fmt.Errorf("options of the simulation: %w", err)
+		return nil, fmt.Errorf("simulation options: %w", err)
 	}
 	w := &World{options: o, wired: stream(o.Seed, "wire", 0)}
 	w.net.init(w)
@@ -55,8 +55,8 @@ func New(o Options) (*World, error) {
 	return w, nil
 }
 
-// Close ends everything that still runs. It returns the error that the world failed with, or what it found to be wrong
-// at the end: a *StuckError for each task that waits for what can never come, with the stack where it does.
+// Close stops all tasks. It returns the error that the world failed with, if any, joined with a *StuckError for each
+// task that was blocked forever.
 func (w *World) Close() error {
 	failed := w.err
 	stuck := w.endTasks()
@@ -69,7 +69,7 @@ func (w *World) Close() error {
 
 var errClosed = errors.New("sim: the world is closed")
 
-// AddHost adds a machine on which no process runs yet.
+// AddHost adds a machine that does not run a server yet.
 func (w *World) AddHost() *Host {
 	h := &Host{}
 	h.init(w, len(w.hosts), addrOf(len(w.hosts)))
@@ -99,8 +99,8 @@ func (w *World) addHosts(n int) []*Host {
 // more.
 const timersPerNode = 5
 
-// Bootstrap adds n hosts and starts a process on each, all members of one ideal ring. The hosts are numbered in no
-// order of the ring.
+// Bootstrap adds n hosts and starts a server on each, already joined in one ideal ring. Host numbers are unrelated to
+// ring order.
 func (w *World) Bootstrap(n int) error {
 	hosts := slices.Clone(w.addHosts(n))
 	refs := make([]ring.Ref, 0, n*w.options.VNodes)
@@ -128,8 +128,8 @@ func (w *World) Bootstrap(n int) error {
 	return nil
 }
 
-// Acquaint lets the processes, which must be one ideal ring, know of each other's distance what they would find out in
-// the end: see node.Process.Acquaint. The latency must be one that leaves nothing to chance.
+// Acquaint gives all servers the round-trip times that they would eventually measure; see node.Process.Acquaint. The
+// ring must be ideal, and the latency model must be deterministic.
 func (w *World) Acquaint() error {
 	var refs []ring.Ref
 	for _, h := range w.hosts {
@@ -158,24 +158,24 @@ func (w *World) Hosts() []*Host { return w.hosts }
 // Net returns the network.
 func (w *World) Net() *Net { return &w.net }
 
-// Now returns the virtual time since the world's beginning.
+// Now returns the virtual time since the world was created.
 func (w *World) Now() time.Duration { return w.now }
 
-// Seed returns the seed of the options.
+// Seed returns Options.Seed.
 func (w *World) Seed() uint64 { return w.options.Seed }
 
-// Rand returns the stream of chance for a purpose of the harness, from its beginning: see NewRand. The engine's own
-// purposes are named after what they are for ("node", "latency"); those of a harness should not be.
+// Rand returns a new random stream for the harness, derived from the seed and purpose; see NewRand. It is independent
+// of the simulator's own streams.
 func (w *World) Rand(purpose string) *Rand { return NewRand(w.options.Seed, "harness "+purpose, 0) }
 
 // Checksum returns the checksum of all steps so far.
 func (w *World) Checksum() uint64 { return uint64(w.sum) }
 
-// Go starts f as a task of the harness, which may wait.
+// Go starts f as a harness task, which may block.
 func (w *World) Go(f func()) { w.schedule(nil, StepTask, 0, f) }
 
-// At starts f as a task of the harness at a virtual time, now if that is over. The returned function cancels it if it
-// has not started.
+// At starts f as a harness task at virtual time t, or immediately if t has passed. The returned function cancels the
+// task if it has not started.
 func (w *World) At(t time.Duration, f func()) (stop func()) {
 	return w.stopper(w.schedule(nil, StepTimer, t-w.now, f))
 }
@@ -183,19 +183,19 @@ func (w *World) At(t time.Duration, f func()) (stop func()) {
 // inHarness panics unless the current task is one of the harness.
 func (w *World) inHarness(what string) {
 	if w.current == nil || w.current.host != nil {
-		panic("sim: " + what + " outside of a task of the harness: use World.Go, World.At or World.Exec")
+		panic("sim: " + what + " was called outside a harness task: use World.Go, World.At or World.Exec")
 	}
 }
 
-// Sleep suspends the task of the harness that it is called on.
+// Sleep blocks the calling harness task for the virtual duration d.
 func (w *World) Sleep(d time.Duration) {
 	w.inHarness("World.Sleep")
 	w.wakeAt(w.now+max(d, 0), w.current)
 	w.park("World.Sleep")
 }
 
-// WaitFor suspends the task of the harness that it is called on until cond holds, which is asked now and after each
-// interval, or a time has passed. It reports whether cond held.
+// WaitFor blocks the calling harness task until cond is true or the time within has passed, and reports whether cond
+// became true. It evaluates cond immediately and then at the interval every.
 func (w *World) WaitFor(cond func() bool, every, within time.Duration) bool {
 	for end := w.now + within; ; w.Sleep(min(every, end-w.now)) {
 		if cond() {
@@ -207,7 +207,7 @@ func (w *World) WaitFor(cond func() bool, every, within time.Duration) bool {
 	}
 }
 
-// Gather runs f(0) to f(n-1) as tasks of the harness and suspends the one that it is called on until all have ended.
+// Gather runs f(0) to f(n-1) as harness tasks, and blocks the calling harness task until all have returned.
 func (w *World) Gather(n int, f func(i int)) {
 	w.inHarness("World.Gather")
 	w.gather(nil, n, func(i int) error {
@@ -216,7 +216,7 @@ func (w *World) Gather(n int, f func(i int)) {
 	}, nil, func(int, error) bool { return false })
 }
 
-// WithTimeout returns a context that ends by the world's clock. Its Done must not be called.
+// WithTimeout returns a context that expires after the virtual duration d. Its Done method panics; use Err.
 func (w *World) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return w.withTimeout(ctx, d)
 }

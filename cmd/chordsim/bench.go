@@ -16,9 +16,9 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const benchLong = `Measure the simulator: events per second and bytes of memory per node, over the sizes of a ring. Each ring
-is maintained every 30 seconds, as in the papers, with one lookup a second for every 100 nodes. One world
-runs at a time, on one core; a million nodes take minutes and some GiB.`
+const benchLong = `Measure the simulator's speed (events per second) and memory use (bytes per node) at several ring sizes.
+Nodes stabilize every 30 seconds, as in the Chord papers, and there is one lookup per second for every 100 nodes.
+Rings run one at a time on one core. A million nodes take several minutes and several GiB.`
 
 type benchFlags struct {
 	nodes    []int
@@ -30,7 +30,7 @@ func newBench(a *app) *cobra.Command {
 	var f benchFlags
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure the simulator: events per second, bytes per node",
+		Short: "Measure the simulator's speed and memory use",
 		Long:  benchLong,
 		Example: `  chordsim bench
   chordsim bench --nodes 10000 --duration 5m --cpuprofile cpu.prof
@@ -48,11 +48,11 @@ func newBench(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.SortFlags = false
-	fl.IntSliceVar(&f.nodes, "nodes", []int{1_000, 10_000, 100_000, 1_000_000}, "`sizes` of the ring, with commas between")
+	fl.IntSliceVar(&f.nodes, "nodes", []int{1_000, 10_000, 100_000, 1_000_000}, "comma-separated ring `sizes`")
 	nodes := fl.Lookup("nodes")
 	nodes.Value = cli.SpacedNumbers{Value: nodes.Value, SliceValue: nodes.Value.(pflag.SliceValue)}
 	fl.DurationVar(&f.duration, "duration", time.Minute, "virtual time to simulate")
-	fl.Uint64Var(&f.seed, "seed", 1, "root of all chance")
+	fl.Uint64Var(&f.seed, "seed", 1, "random seed")
 	return cmd
 }
 
@@ -71,7 +71,7 @@ type benched struct {
 
 func (a *app) bench(ctx context.Context, f benchFlags) error {
 	t := &experiment.Table{
-		Name: "bench", Title: fmt.Sprintf("The simulator, %v of virtual time, seed %d, %s", f.duration, f.seed, a.build.Go),
+		Name: "bench", Title: fmt.Sprintf("Simulator speed, %v of virtual time, seed %d, %s", f.duration, f.seed, a.build.Go),
 		Columns: []experiment.Column{
 			{Name: "nodes"},
 			{Name: "events"},
@@ -91,7 +91,7 @@ func (a *app) bench(ctx context.Context, f benchFlags) error {
 				a.printTable(t)
 			}
 			if errors.Is(err, context.Canceled) {
-				return &interrupted{left: fmt.Sprintf("%s before %s nodes", plural(len(t.Rows), "size"), cli.GroupDigits(int64(n)))}
+				return &interrupted{left: fmt.Sprintf("measured %s, stopped at %s nodes", plural(len(t.Rows), "size"), cli.GroupDigits(int64(n)))}
 			}
 			return fmt.Errorf("bench of %d nodes: %w", n, err)
 		}

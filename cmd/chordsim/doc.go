@@ -1,9 +1,8 @@
-// Command chordsim is the laboratory: it runs the code of chordd under virtual time, from scenarios, experiments of the
-// papers and sweeps to the search for schedules and seeds that break a promise.
+// Command chordsim runs chordd's protocol code in virtual time. It runs scenarios, parameter sweeps and experiments
+// from the literature, and searches for seeds and event orders that violate a guarantee.
 //
-// The package is thin over sim and sim/experiment. main.go is the process, app.go what a command may use of it, root.go
-// the command tree; one file per command; results.go the directories that they leave, text.go the tables for people,
-// progress.go how far it is, failure.go what every error means. What it has in common with the other commands is in
-// internal/cli. It is the one place that knows both the simulator and rpc, whose conversions it lends to worlds
-// (--wire).
+// The command is a thin layer over packages sim and sim/experiment. root.go builds the command tree, and each
+// subcommand has its own file. results.go manages result directories, text.go prints tables, progress.go shows
+// progress, and failure.go maps errors to exit codes and hints. Code shared with the other commands is in internal/cli.
+// This is the only package that imports both the simulator and rpc, whose message conversions it uses for --wire.
 package main

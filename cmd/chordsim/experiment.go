@@ -13,15 +13,13 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const experimentLong = `Repeat a figure or table of the papers on the code of chordd, and show theirs beside ours. Without
---quick it has the paper's size, which may take hours; --quick takes seconds and shows the same at a
-smaller one.
+const experimentLong = `Reproduce a figure or table from a paper with chordd's code, and compare the results with the paper's.
+By default an experiment has the paper's size and may take hours. With --quick it runs a smaller version in seconds.
 
-Finished points are kept, so that an interrupted experiment goes on where it stopped, and one that is
-finished is not run again unless --fresh asks for it or the program has changed. The exit code is 9 if a
-figure is not as demanded.
+Finished data points are saved, so an interrupted experiment resumes where it stopped. A finished experiment runs
+again only with --fresh or when the program has changed. The exit code is 9 if a result is outside its tolerance.
 
-"chordsim experiment NAME --params" lists what can be set.`
+"chordsim experiment NAME --params" lists an experiment's parameters.`
 
 type experimentFlags struct {
 	results resultFlags
@@ -36,7 +34,7 @@ func newExperiment(a *app) *cobra.Command {
 	var f experimentFlags
 	cmd := &cobra.Command{
 		Use:   "experiment NAME... | --all",
-		Short: "Repeat a figure or table of the papers",
+		Short: "Reproduce a figure or table from a paper",
 		Long:  experimentLong,
 		Example: `  chordsim experiment path-length --quick
   chordsim experiment path-length --set nodes=1024,4096
@@ -62,10 +60,10 @@ func newExperiment(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.SortFlags = false
-	fl.BoolVar(&f.quick, "quick", false, "a small size, for a first look and for tests")
-	fl.Uint64Var(&f.seed, "seed", 1, "root of all chance; experiments with several runs take this seed and those that follow")
-	fl.StringArrayVar(&f.set, "set", nil, "change a parameter, `NAME=VALUE` or NAME=VALUE,VALUE,...; may be repeated")
-	fl.BoolVar(&f.all, "all", false, "all experiments, one after the other, each in a directory of its name below --out")
+	fl.BoolVar(&f.quick, "quick", false, "run a small version, for a first look or a test")
+	fl.Uint64Var(&f.seed, "seed", 1, "random seed; experiments with several runs use consecutive seeds")
+	fl.StringArrayVar(&f.set, "set", nil, "set a parameter, as `NAME=VALUE` or NAME=VALUE,VALUE,...; repeatable")
+	fl.BoolVar(&f.all, "all", false, "run all experiments in turn, each in its own subdirectory of --out")
 	fl.BoolVar(&f.params, "params", false, "list the parameters instead of running")
 	f.results.add(cmd, defaultOut+"/NAME-SEED")
 	return cmd
@@ -80,9 +78,9 @@ func (f *experimentFlags) choose(names []string) ([]*experiment.Experiment, erro
 	case f.all:
 		return all, nil
 	case len(names) == 0:
-		return nil, cli.Usagef("experiment: which one? Give a name or --all").WithHint(`"chordsim list experiments" shows them.`)
+		return nil, cli.Usagef("experiment: give the name of an experiment, or --all").WithHint(`"chordsim list experiments" lists them.`)
 	case len(names) > 1 && (f.results.out != "" || len(f.set) > 0):
-		return nil, cli.Usagef("experiment: --out and --set are for one experiment")
+		return nil, cli.Usagef("experiment: --out and --set need a single experiment")
 	}
 	var known []string
 	for _, e := range all {
@@ -102,7 +100,7 @@ func (f *experimentFlags) choose(names []string) ([]*experiment.Experiment, erro
 func (a *app) listParams(list []*experiment.Experiment, quick bool) error {
 	for _, e := range list {
 		t := &experiment.Table{Name: e.Name, Title: e.Name + ": " + e.Title, Columns: []experiment.Column{
-			{Name: "parameter", Doc: "its name"}, {Name: "value", Doc: "without --set"}, {Name: "meaning", Doc: "what it is"},
+			{Name: "parameter", Doc: "name for --set"}, {Name: "value", Doc: "default value"}, {Name: "meaning", Doc: "description"},
 		}}
 		for _, s := range e.Defaults(quick).Settings() {
 			t.Add(s.Name, s.Value, s.Doc)
@@ -143,7 +141,7 @@ func (a *app) experiment(cmd *cobra.Command, e *experiment.Experiment, f experim
 		}
 		var err error
 		if p, err = p.With(name, value); err != nil {
-			return cli.Usagef("--set: %v", err).WithHint("%q lists them.", "chordsim experiment "+e.Name+" --params")
+			return cli.Usagef("--set: %v", err).WithHint("%q lists the parameters.", "chordsim experiment "+e.Name+" --params")
 		}
 	}
 	m := a.describe(cmd, []string{e.Name}, experiment.Meta{
@@ -166,7 +164,7 @@ func (a *app) experiment(cmd *cobra.Command, e *experiment.Experiment, f experim
 		}
 	}
 	if err != nil {
-		return ended(fmt.Errorf("%s: %w", e.Name, err), d, "The same command goes on where it stopped.")
+		return ended(fmt.Errorf("%s: %w", e.Name, err), d, "Run the same command to resume.")
 	}
 	if err := a.show(m, d, r, ""); err != nil {
 		return err

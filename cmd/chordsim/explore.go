@@ -20,13 +20,12 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const exploreLong = `Try every schedule of a drill: a few nodes, a few things that happen to them, and all the orders in which
-messages, timers and tasks may then come, up to a number of departures from first-in-first-out order. The
-code is that of chordd; every check that fits runs after every step. DRILL is a file, or the name of one
-that comes with the program; without any it is all of these.
+const exploreLong = `Run a drill under many event orders. A drill is a ring of a few nodes with a few joins, kills or leaves.
+A schedule is one order of its messages, timers and tasks. explore runs every schedule that departs from first-in,
+first-out order at most --departures times, and applies the checks after every step. DRILL is a file or the name of a
+built-in drill. The default is all built-in drills.
 
-A schedule that breaks a promise is made as small as it gets and written as a script, which "chordsim
-replay" executes. The exit code is then 9.`
+If a schedule fails a check, explore minimizes it, saves it as a script for "chordsim replay", and exits with code 9.`
 
 // The grains of --grain.
 const (
@@ -47,7 +46,7 @@ func newExplore(a *app) *cobra.Command {
 	var f exploreFlags
 	cmd := &cobra.Command{
 		Use:   "explore [DRILL...]",
-		Short: "Try every schedule of a few nodes",
+		Short: "Run a few nodes under many event orders",
 		Long:  exploreLong,
 		Example: `  chordsim explore
   chordsim explore two-joins --departures 3 --grain sections
@@ -64,11 +63,11 @@ func newExplore(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.SortFlags = false
-	fl.IntVar(&f.departures, "departures", 4, "most departures from first-in-first-out order in a schedule")
-	fl.StringVar(&f.grain, "grain", grainBoth, "what is one step: deliveries of messages, critical sections of the node's code, or both in turn")
-	fl.DurationVar(&f.window, "window", 0, "departures begin within this time after the first action (default 400ms)")
-	fl.IntVar(&f.hold, "hold", 0, "most steps of its host that a step is held back for (default 2)")
-	fl.StringVar(&f.out, "out", defaultOut, "`directory` for the scripts of what was found")
+	fl.IntVar(&f.departures, "departures", 4, "maximum departures from first-in, first-out order per schedule")
+	fl.StringVar(&f.grain, "grain", grainBoth, "what counts as a step: deliveries (of messages), sections (critical sections of the code), or both in turn")
+	fl.DurationVar(&f.window, "window", 0, "latest start of a departure, from the start of the drill (default: the drill's window)")
+	fl.IntVar(&f.hold, "hold", 0, "maximum steps of its own host for which a step is delayed (default 1)")
+	fl.StringVar(&f.out, "out", defaultOut, "`directory` for the scripts of failing schedules")
 	cli.CompleteWith(cmd, "grain", grainDeliveries, grainSections, grainBoth)
 	return cmd
 }
@@ -114,7 +113,7 @@ func readDrill(name string) (*sim.Drill, error) {
 	if !strings.ContainsAny(name, `/\.`) {
 		if !slices.Contains(sim.Drills(), name) {
 			f := cli.Usagef("no drill %q", name)
-			f.Hint = fmt.Sprintf("Those that come with the program: %s.", strings.Join(sim.Drills(), ", "))
+			f.Hint = fmt.Sprintf("The built-in drills are %s.", strings.Join(sim.Drills(), ", "))
 			if near := cli.Nearest(name, sim.Drills()); near != "" {
 				f.Hint = fmt.Sprintf("Did you mean %q? %s", near, f.Hint)
 			}
@@ -150,7 +149,7 @@ func (a *app) explore(ctx context.Context, names []string, f exploreFlags) error
 	if err != nil {
 		return err
 	}
-	t := &experiment.Table{Name: "explore", Title: fmt.Sprintf("Every schedule with up to %s", plural(f.departures, "departure")), Columns: []experiment.Column{
+	t := &experiment.Table{Name: "explore", Title: fmt.Sprintf("All schedules with up to %s", plural(f.departures, "departure")), Columns: []experiment.Column{
 		{Name: "drill"}, {Name: "grain"}, {Name: "schedules"}, {Name: "states"}, {Name: "events"}, {Name: "time", Unit: "s", Digits: 1}, {Name: "verdict"},
 	}}
 	var found []*cli.Failure

@@ -19,13 +19,13 @@ var rules = []struct {
 }{
 	{
 		experiment.ErrForeign, cli.ExitPrecondition, "NOT_RESULTS",
-		"Name an empty or new directory with --out: chordsim touches nothing that it did not make.",
+		"Use --out with an empty or new directory. chordsim never overwrites files that it did not create.",
 	},
 	{
 		experiment.ErrOther, cli.ExitPrecondition, "OTHER_RESULTS",
-		"Name another directory with --out, or replace the results there with --fresh.",
+		"Use --out with another directory, or --fresh to replace these results.",
 	},
-	{experiment.ErrParts, cli.ExitPrecondition, "INCOMPLETE", "All shards of one sweep, or seeds that follow one another, finished and made by the same program, make a whole."},
+	{experiment.ErrParts, cli.ExitPrecondition, "INCOMPLETE", "merge needs all shards of one sweep, or consecutive seed ranges, finished and produced by the same build."},
 	{fs.ErrPermission, cli.ExitPermission, "PERMISSION", ""},
 	{fs.ErrNotExist, cli.ExitUsage, "NO_FILE", ""},
 }
@@ -54,14 +54,14 @@ func explain(err error) *cli.Failure {
 	case errors.As(err, &scenario):
 		return &cli.Failure{
 			Exit: cli.ExitUsage, Code: "SCENARIO", Message: err.Error(), Err: err,
-			Hint: "sim/scenarios/README.md explains every field of a scenario.",
+			Hint: "Scenario fields are documented at " + scenarioDocs,
 		}
 	case errors.As(err, &broken), errors.As(err, &panicked):
 		return &cli.Failure{Exit: cli.ExitUnhealthy, Code: "CHECK_FAILED", Message: err.Error(), Err: err}
 	case errors.As(err, &never):
 		return &cli.Failure{
 			Exit: cli.ExitUnhealthy, Code: "NOT_CHECKED", Message: err.Error(), Err: err,
-			Hint: "They need an undisturbed ring to begin with: more processes than node.successors, no network.loss, and checks.every short enough to see it.",
+			Hint: "These checks start only in a healthy ring. They need more servers than node.successors, no network.loss, and a short enough checks.every.",
 		}
 	}
 	f := &cli.Failure{Exit: cli.ExitOther, Code: "OTHER", Message: err.Error(), Err: err}

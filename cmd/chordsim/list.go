@@ -22,7 +22,7 @@ type listedJSON struct {
 func newList(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list [experiments|scenarios]",
-		Short: "List the experiments and the scenarios that come with the program",
+		Short: "List the built-in experiments and scenarios",
 		Example: `  chordsim list
   chordsim list experiments -o json`,
 		ValidArgs: []string{"experiments", "scenarios"},
@@ -54,7 +54,7 @@ func listing() ([]listedJSON, error) {
 
 // outline says what a scenario is in a line: its description, and what there is in it.
 func outline(s sim.Scenario) string {
-	parts := []string{cli.GroupDigits(int64(s.Nodes)) + " processes", s.Duration.String()}
+	parts := []string{cli.GroupDigits(int64(s.Nodes)) + " servers", s.Duration.String()}
 	var kinds []string
 	for _, c := range s.Churn {
 		kinds = append(kinds, c.Kind)
@@ -113,7 +113,7 @@ func (a *app) list(listed []listedJSON, only []string) error {
 		}
 		fmt.Fprintf(a.Page(), "  %-*s  %s\n", width, l.Name, l.Title)
 		if l.Source != "" && l.Source != "none" {
-			fmt.Fprintf(a.Page(), "  %-*s  after %s\n", width, "", l.Source)
+			fmt.Fprintf(a.Page(), "  %-*s  source: %s\n", width, "", l.Source)
 		}
 	}
 	return nil

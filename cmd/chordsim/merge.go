@@ -9,16 +9,16 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const mergeLong = `Join the shards of a sweep, or sweeps of one grid over seeds that follow one another, into the directory
-that one machine would have made, byte by byte. PART is the directory of one, or one that holds several.
+const mergeLong = `Merge the shards of a sweep, or sweeps of the same grid over consecutive seed ranges. The result is
+byte-identical to a single run of the whole sweep. PART is a result directory, or a directory that contains several.
 
-Parts of different sweeps, unfinished ones, and a set in which one is missing are refused with exit code 4.`
+The exit code is 4 if a part is missing, unfinished, or belongs to a different sweep.`
 
 func newMerge(a *app) *cobra.Command {
 	var f resultFlags
 	cmd := &cobra.Command{
 		Use:   "merge PART...",
-		Short: "Join the parts of a sweep",
+		Short: "Merge the parts of a sweep",
 		Long:  mergeLong,
 		Example: `  chordsim merge /data/parts --out /data/result
   chordsim merge shard-00000-of-00002 shard-00001-of-00002

@@ -15,19 +15,19 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-const replayLong = `Run what "chordsim explore" or "chordsim seeds" has found: the script of one schedule of a drill, or the
-scenario of a seed. The exit code is 9 if a check fails again, and 0 if it does not any more.
+const replayLong = `Replay a failure that "chordsim explore" or "chordsim seeds" saved as a drill or scenario file. The exit
+code is 9 if a check still fails, and 0 otherwise.
 
-Of the history that a real ring has written because an answer was wrong, it judges the notes again, and
-shows which of them cannot both be right, and why. With --search, it looks for a simulated run in which
-such a thing happens, too: up to 300 seeds of a scenario with the same operations on one key, while
-processes die and join. That run can be repeated step by step, as the real one cannot.`
+FILE can also be a history file, which a real ring writes when its self-check detects a wrong response. replay checks
+the history again and explains which operations contradict each other. A real run cannot be repeated, so --search looks
+for a simulated run that also fails. It tries up to 300 seeds of a scenario that applies the same operations to one
+key while servers crash and join.`
 
 func newReplay(a *app) *cobra.Command {
 	wire, search := 0.0, false
 	cmd := &cobra.Command{
 		Use:   "replay FILE",
-		Short: "Run again what explore or seeds has found, or explain a wrong answer",
+		Short: "Replay a saved failure, or explain a wrong response from a real ring",
 		Long:  replayLong,
 		Example: `  chordsim replay chordsim-out/standard-faults-seed-4711.yaml
   chordsim replay chordsim-out/two-joins-sections.drill
@@ -41,7 +41,7 @@ func newReplay(a *app) *cobra.Command {
 		},
 	}
 	cmd.Flags().Float64Var(&wire, "verify-wire", 0, verifyUsage)
-	cmd.Flags().BoolVar(&search, "search", false, "of a history: look for a simulated run that goes wrong, too")
+	cmd.Flags().BoolVar(&search, "search", false, "for a history file: search for a simulated run that also fails")
 	return cmd
 }
 
@@ -66,7 +66,7 @@ func (a *app) replay(ctx context.Context, file string, wire float64, search bool
 		return a.replayHistory(ctx, file, text, wire, search)
 	}
 	if search {
-		return cli.Usagef("--search: %s is no history of a key", file)
+		return cli.Usagef("--search: %s is not a history file", file)
 	}
 	if isDrill(text) {
 		return a.replayDrill(file, string(text))
@@ -134,9 +134,9 @@ func (a *app) held(r replayedJSON) error {
 		return a.PrintJSON(r)
 	}
 	if r.Checksum != "" {
-		a.Printf("%s: all checks held, checksum %s\n", r.Name, r.Checksum)
+		a.Printf("%s: all checks passed, checksum %s\n", r.Name, r.Checksum)
 	} else {
-		a.Printf("%s: all checks held\n", r.Name)
+		a.Printf("%s: all checks passed\n", r.Name)
 	}
 	return nil
 }

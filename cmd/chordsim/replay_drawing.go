@@ -43,23 +43,23 @@ func draw(h *proof.History, wrong *proof.Wrong, style cli.Style) string {
 	notes := wrong.Evidence(h.Notes)
 	d := &drawing{history: h, wrong: wrong, notes: notes, versions: proof.Versions(notes), style: style}
 	lines, earlier := d.lines()
-	about := fmt.Sprintf("The key with the hash %s, from %s on. Letters name what was written, the oldest first.",
+	about := fmt.Sprintf("History of the key with hash %s, starting at %s. Letters stand for the versions written, oldest first.",
 		cut(readable(h.Key), 20), time.Unix(0, int64(notes[0].At)).UTC().Format("2006-01-02 15:04:05.000 MST"))
 	if others := len(h.Notes) - len(notes); others > 0 {
-		about += fmt.Sprintf(" Left out: %s.", plural(others, "other note"))
+		about += fmt.Sprintf(" Not shown: %s.", plural(others, "other operation"))
 	}
 	if earlier > 0 {
-		about += fmt.Sprintf(" Left out: %s.", plural(earlier, "earlier report"))
+		about += fmt.Sprintf(" Not shown: %s.", plural(earlier, "earlier event"))
 	}
 	if !slices.IsSortedFunc(lines, func(a, b line) int { return cmp.Compare(a.at, b.at) }) {
-		about += " The clocks of the processes differ: the lines are in the order in which it happened."
+		about += " The servers' clocks differ, so the lines are in causal order, not in timestamp order."
 	}
 	widest := 0
 	for _, l := range lines {
 		widest = max(widest, utf8.RuneCountInString(l.who))
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\n%s\n\n", style.Bold("Broken promise: "+guarantees[wrong.Rule]+"."), wrap(about, drawingWidth))
+	fmt.Fprintf(&b, "%s\n\n%s\n\n", style.Bold("Violated guarantee: "+guarantees[wrong.Rule]+"."), wrap(about, drawingWidth))
 	for _, l := range lines {
 		fmt.Fprintf(&b, "%s\n", d.show(l, min(widest, widestAddr)))
 	}
@@ -119,7 +119,7 @@ func (d *drawing) addr(process uint64) string {
 			return readable(p.Addr)
 		}
 	}
-	return fmt.Sprintf("process %x", process)
+	return fmt.Sprintf("server %x", process)
 }
 
 // readable returns a text from a file without what would steer a terminal.

@@ -51,11 +51,11 @@ func (a *app) judged(file string, h *proof.History, wrong *proof.Wrong) error {
 	case wrong != nil:
 		a.Printf("%s\n", draw(h, wrong, a.StyleFor(a.StdoutTTY)))
 	default:
-		a.Printf("%s: all answers fit together (%s)\n", file, plural(len(h.Notes), "note"))
+		a.Printf("%s: the history is consistent (%s)\n", file, plural(len(h.Notes), "operation"))
 	}
 	if wrong == nil {
 		return nil
 	}
 	f := &cli.Failure{Exit: cli.ExitUnhealthy, Code: "CHECK_FAILED", Message: file + ": " + string(wrong.Rule)}
-	return f.WithHint("Look for a simulated run that goes wrong, too: %s", replayLine([]string{file, "--search"}))
+	return f.WithHint("To search for a simulated run that also fails: %s", replayLine([]string{file, "--search"}))
 }

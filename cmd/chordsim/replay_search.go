@@ -23,7 +23,7 @@ func (a *app) searchLike(ctx context.Context, h *proof.History, wire float64) er
 	if err := a.seeds(ctx, s, f); err != nil || a.JSON() {
 		return err
 	}
-	a.Printf("None of these runs went wrong. The same command tries other seeds.\n")
+	a.Printf("No run failed. Run the same command again to try other seeds.\n")
 	return nil
 }
 

@@ -7,12 +7,12 @@ import (
 	"github.com/chordkv/chord/internal/proof"
 )
 
-// promises say what a broken rule means to those who use the store.
+// guarantees describes each rule in terms of what clients can rely on.
 var guarantees = map[proof.Rule]string{
-	proof.Back:    "once somebody has got a value, nobody gets an older one",
-	proof.Between: "no write is lost because another one did not know of it",
-	proof.Nowhere: "nobody gets a value that was never written",
-	proof.Twice:   "a write takes effect once, however often its request arrives",
+	proof.Back:    "once a client has seen a value, no client sees an older one",
+	proof.Between: "a write is never lost because a concurrent write missed it",
+	proof.Nowhere: "a read returns only values that were written",
+	proof.Twice:   "a write takes effect once, however often it is retried",
 }
 
 // name returns the letter of a version.
@@ -34,7 +34,7 @@ func (d *drawing) what(n proof.Note) string {
 	case n.Kind == proof.Seen && deleted:
 		return "finds the key gone (" + name + ")" // deleted or expired
 	case n.Kind == proof.Seen && d.wrong.Rule == proof.Nowhere && n == d.wrong.B && n != d.wrong.A:
-		return "reads " + name + ", but with another value"
+		return "reads " + name + ", but with a different value"
 	case n.Kind == proof.Seen:
 		return "reads " + name
 	}
@@ -48,7 +48,7 @@ func (d *drawing) what(n proof.Note) string {
 	case n.Found == proof.Version{}:
 		return did + ", where it found nothing"
 	}
-	return did + ", in the place of " + d.name(n.Found)
+	return did + ", replacing " + d.name(n.Found)
 }
 
 // why says why the notes that are marked cannot both be right.
@@ -56,7 +56,7 @@ func (d *drawing) why() string {
 	a, b, nothing := d.wrong.A, d.wrong.B, proof.Version{}
 	if a == b {
 		if d.wrong.Rule == proof.Nowhere {
-			return fmt.Sprintf("(1) cannot be right: all that was written is known, and %s is not among it.", d.name(a.Version))
+			return fmt.Sprintf("(1) cannot be right: all writes are known, and %s is not among them.", d.name(a.Version))
 		}
 		return fmt.Sprintf("(1) cannot be right: %s has to be newer than what it replaces.", d.name(a.Version))
 	}
@@ -65,11 +65,11 @@ func (d *drawing) why() string {
 	case proof.Nowhere:
 		reason = fmt.Sprintf("%s was written once, so it has one value.", d.name(a.Version))
 	case proof.Twice:
-		reason = fmt.Sprintf("they are one request, which arrived twice, and both %s and %s took effect.", d.name(a.Version), d.name(b.Version))
+		reason = fmt.Sprintf("they are one request that arrived twice, and both %s and %s took effect.", d.name(a.Version), d.name(b.Version))
 	case proof.Between:
-		reason = fmt.Sprintf("(1) shows that %s was there, so (2) had to find it. %[1]s is lost.", d.name(a.Version))
+		reason = fmt.Sprintf("(1) shows that %s existed, so (2) had to see it. %[1]s was lost.", d.name(a.Version))
 	case proof.Back:
-		reason = "(1) was over before (2) began, "
+		reason = "(1) finished before (2) started, "
 		switch {
 		case a.Version == nothing && b.Kind == proof.Seen:
 			reason += fmt.Sprintf("so %s was gone by then.", d.name(b.Version))
@@ -78,7 +78,7 @@ func (d *drawing) why() string {
 		case a.Version == nothing:
 			reason += fmt.Sprintf("so %s had to be newer than the delete.", d.name(b.Version))
 		case b.Version == nothing:
-			reason += fmt.Sprintf("so %s was there, and nobody has deleted it since.", d.name(a.Version))
+			reason += fmt.Sprintf("so %s existed, and nothing has deleted it since.", d.name(a.Version))
 		case b.Kind != proof.Seen:
 			reason += fmt.Sprintf("so %s had to be newer than %s.", d.name(b.Version), d.name(a.Version))
 		default:

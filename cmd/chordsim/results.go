@@ -28,7 +28,7 @@ const defaultOut = "chordsim-out"
 func (f *resultFlags) add(cmd *cobra.Command, what string) {
 	fl := cmd.Flags()
 	fl.StringVar(&f.out, "out", "", "`directory` for the results (default: "+what+")")
-	fl.BoolVar(&f.fresh, "fresh", false, "begin anew, and replace what an earlier run has left in the directory")
+	fl.BoolVar(&f.fresh, "fresh", false, "start over, replacing earlier results in the directory")
 	if err := cmd.MarkFlagDirname("out"); err != nil {
 		panic(err) // no such flag
 	}
@@ -87,7 +87,7 @@ func (a *app) openDir(path string, m experiment.Meta, fresh bool) (*experiment.D
 // opened says what has become of an earlier run.
 func (a *app) opened(d *experiment.Dir, err error) (*experiment.Dir, error) {
 	if err == nil && d.Outdated != "" {
-		a.Note("%s: made by commit %s, begins anew", d.Path, d.Outdated)
+		a.Note("%s: the results are from commit %s; starting over", d.Path, d.Outdated)
 	}
 	return d, err
 }
@@ -134,7 +134,7 @@ func (a *app) earlier(m experiment.Meta, d *experiment.Dir) error {
 		}
 		return demanded(m.Name, d)
 	}
-	a.Printf("%s: finished by an earlier run, --fresh runs it again\n%s\n", m.Name, filepath.Join(d.Path, "report.html"))
+	a.Printf("%s: already finished; use --fresh to run it again\n%s\n", m.Name, filepath.Join(d.Path, "report.html"))
 	return demanded(m.Name, d)
 }
 
@@ -143,7 +143,7 @@ func ended(err error, d *experiment.Dir, hint string) error {
 	if !errors.Is(err, context.Canceled) {
 		return err
 	}
-	return &interrupted{left: "what there is so far is in " + d.Path, hint: hint}
+	return &interrupted{left: "partial results are in " + d.Path, hint: hint}
 }
 
 // demanded is the error of results that are not as they have to be, whether they were made now or by an earlier run.
@@ -152,6 +152,6 @@ func demanded(name string, d *experiment.Dir) error {
 		return nil
 	}
 	return &cli.Failure{
-		Exit: cli.ExitUnhealthy, Code: "NOT_AS_DEMANDED", Message: name + ": " + d.Shortfall, Hint: "The tables say which, and by how much.",
+		Exit: cli.ExitUnhealthy, Code: "NOT_AS_DEMANDED", Message: name + ": " + d.Shortfall, Hint: "The tables show which results failed, and by how much.",
 	}
 }

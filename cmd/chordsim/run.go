@@ -13,12 +13,14 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const runLong = `Run a scenario: a file, or one that comes with the program by its name. Without SCENARIO it is a ring of
-1,000 nodes that is maintained every 30 seconds, as in the papers, with lookups from random nodes.
+const runLong = `Run a scenario. SCENARIO is a file or the name of a built-in scenario. The default is a ring of 1,000
+nodes that stabilize every 30 seconds, as in the Chord papers, with lookups from random nodes.
 
-Flags and --set change fields of the scenario; sim/scenarios/README.md explains them all. The same scenario and
-seed give the same run, step by step: the checksum says so. The exit code is 9 if a check fails, or was
-never active. Ctrl-C writes what there is.`
+The same scenario and seed always give the same run, which the printed checksum confirms. The exit code is 9 if a
+check fails or was never active. Ctrl-C stops the run and writes the partial results.
+
+Flags and --set override fields of the scenario. The fields are documented at
+` + scenarioDocs
 
 type runFlags struct {
 	results  resultFlags
@@ -45,9 +47,9 @@ func newRun(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.SortFlags = false
-	fl.Uint64Var(&f.seed, "seed", 0, "root of all chance (default: the scenario's)")
-	f.scenario.add(cmd, "change any field of the scenario, `PATH=VALUE` such as network.loss=0.01 or churn[0].joins=2; may be repeated")
-	fl.BoolVar(&f.wire, "wire", false, "pass every message through its protobuf form, as on a real network, and count those bytes too")
+	fl.Uint64Var(&f.seed, "seed", 0, "random seed (default: the scenario's)")
+	f.scenario.add(cmd, "override a scenario field, as `PATH=VALUE`, e.g. network.loss=0.01 or churn[0].joins=2; repeatable")
+	fl.BoolVar(&f.wire, "wire", false, "encode and decode every message as protobuf, and count those bytes too")
 	f.results.add(cmd, defaultOut+"/NAME-SEED")
 	return cmd
 }
@@ -85,7 +87,7 @@ func (a *app) runScenario(cmd *cobra.Command, args []string, f runFlags) error {
 		return errors.Join(failed, err)
 	}
 	if canceled {
-		return ended(failed, d, "The same command runs it from its beginning.")
+		return ended(failed, d, "Run the same command to start over.")
 	}
 	if err := a.show(m, d, report, fmt.Sprintf("%016x", res.Checksum)); err != nil {
 		return err
@@ -102,9 +104,9 @@ func (f *runFlags) prepare() func(*sim.Options) {
 
 func runMeta(s sim.Scenario, wire bool) experiment.Meta {
 	m := experiment.Meta{Kind: experiment.KindRun, Name: s.Name, Title: "Run of " + s.Name, About: s.Description, Seed: s.Seed}
-	m.Settings = []experiment.Setting{{Name: "scenario", Value: string(s.YAML()), Doc: "what is run, all that differs from the defaults"}}
+	m.Settings = []experiment.Setting{{Name: "scenario", Value: string(s.YAML()), Doc: "the scenario's fields that differ from the defaults"}}
 	if wire {
-		m.Settings = append(m.Settings, experiment.Setting{Name: "wire", Value: "true", Doc: "every message passed through its protobuf form"})
+		m.Settings = append(m.Settings, experiment.Setting{Name: "wire", Value: "true", Doc: "every message was encoded and decoded as protobuf"})
 	}
 	return m
 }

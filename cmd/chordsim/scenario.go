@@ -23,7 +23,7 @@ var _ sim.Wire = rpc.Wire{}
 // plainRing is what runs without a scenario: a ring that is maintained as in the papers, and lookups. It holds no data.
 const plainRing = `
 name: ring
-description: A ring that is maintained every 30 seconds, as in the papers, and lookups from random nodes. It holds no data.
+description: A ring without data that stabilizes every 30 seconds, as in the Chord papers, with lookups from random nodes.
 nodes: 1000
 node:
   stabilize-interval: 30s
@@ -47,7 +47,7 @@ func readScenario(name string) (sim.Scenario, error) {
 	case strings.ContainsAny(name, `/\.`):
 		s, err := sim.ReadScenario(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			return s, cli.Usagef("no scenario file %s", name).WithHint(`"chordsim list scenarios" shows those that come with the program.`)
+			return s, cli.Usagef("no scenario file %s", name).WithHint(`"chordsim list scenarios" lists the built-in scenarios.`)
 		}
 		return s, err
 	}
@@ -58,7 +58,7 @@ func readScenario(name string) (sim.Scenario, error) {
 	}
 	f := unknown("scenario", name, sim.Shipped(), "chordsim list scenarios")
 	if _, err := os.Stat(name); err == nil {
-		f.Hint = fmt.Sprintf("There is a file of this name: say ./%s. %s", name, f.Hint)
+		f.Hint = fmt.Sprintf("To use the file with this name, write ./%s. %s", name, f.Hint)
 	}
 	return sim.Scenario{}, f
 }
@@ -80,14 +80,14 @@ type scenarioFlags struct {
 
 // fields are the flags that stand for a field of the scenario.
 var fields = []struct{ flag, path, usage string }{
-	{"nodes", "nodes", "`number` of processes"},
-	{"vnodes", "vnodes", "`number` of ring nodes of each process"},
+	{"nodes", "nodes", "`number` of servers"},
+	{"vnodes", "vnodes", "`number` of virtual nodes per server"},
 	{"duration", "duration", "virtual `time` to simulate, such as 90s or 6h"},
-	{"latency", "network.latency.model", "`model` of the network: constant, uniform, exponential, space, internet or matrix"},
+	{"latency", "network.latency.model", "latency `model`: constant, uniform, exponential, space, internet or matrix"},
 	{"loss", "network.loss", "`probability` that a message is lost"},
 	{"successors", "node.successors", "`length` of the successor lists"},
-	{"gossip", "gossip.on", "`true`: processes hear who is alive, and lookups take one call"},
-	{"stabilize", "node.stabilize-interval", "`time` between two rounds of stabilize of a node"},
+	{"gossip", "gossip.on", "`true` enables gossip, so that lookups take one hop"},
+	{"stabilize", "node.stabilize-interval", "`time` between stabilization rounds; backs off to node.stabilize-quiet while the ring is unchanged"},
 }
 
 // add adds the flags; set is what --set is for.
@@ -96,8 +96,8 @@ func (f *scenarioFlags) add(cmd *cobra.Command, set string) {
 	for _, field := range fields {
 		fl.String(field.flag, "", field.usage)
 	}
-	fl.StringVar(&f.lookups, "lookups", "", "`rate` of lookups per second over all nodes, where no SCENARIO says it (default 10)")
-	fl.StringVar(&f.style, "style", "", "`style` of all lookups: iterative, the one who asks calls each node, or recursive, each node calls the next")
+	fl.StringVar(&f.lookups, "lookups", "", "total `rate` of lookups per second, only without SCENARIO (default 10)")
+	fl.StringVar(&f.style, "style", "", "lookup `style`: iterative (the origin contacts each hop) or recursive (each hop forwards the query)")
 	fl.StringArrayVar(&f.set, "set", nil, set)
 	cli.Rare(fl, "vnodes", "latency", "loss", "successors", "gossip", "stabilize", "lookups", "style") // --set does that, too
 	cli.CompleteWith(cmd, "latency", sim.LatencyConstant, sim.LatencyUniform, sim.LatencyExponential, sim.LatencySpace, sim.LatencyInternet, sim.LatencyMatrix)
@@ -115,7 +115,7 @@ func (f *scenarioFlags) apply(cmd *cobra.Command, s sim.Scenario, named bool) (s
 	if f.lookups != "" {
 		switch {
 		case named:
-			return s, false, cli.Usagef("%s: --lookups is for a run without SCENARIO", cmd.Name()).WithHint("--set workload[0].rate=%s changes one.", f.lookups)
+			return s, false, cli.Usagef("%s: --lookups cannot be combined with SCENARIO", cmd.Name()).WithHint("Use --set workload[0].rate=%s instead.", f.lookups)
 		case f.lookups == "0":
 			changes = append(changes, "workload=[]")
 		default:
@@ -143,7 +143,7 @@ func (a *app) noteCut(scenarios ...sim.Scenario) {
 		for _, note := range s.Notes() {
 			if !slices.Contains(said, note) {
 				said = append(said, note)
-				a.Note("cut by the end: %s", note)
+				a.Note("cut short by the end of the run: %s", note)
 			}
 		}
 	}

@@ -21,19 +21,18 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const seedsLong = `Run a scenario with many seeds, one world to a core, and look for one in which a check fails. Without
-SCENARIO it is standard-faults: 50 processes, crashes, restarts, loss, partitions, puts and gets.
+const seedsLong = `Run a scenario with many seeds, in parallel, and report the seeds that fail a check. The default
+SCENARIO is standard-faults: 50 servers with crashes, restarts, message loss and partitions, under puts and gets.
 
-The seeds are fresh ones unless --first says otherwise. For each seed that fails, a scenario file is
-written that shows it again: "chordsim replay FILE". Of the first one, a smaller scenario is looked for
-that the same check fails: shorter, with fewer nodes and faults. The exit code is then 9, and also if a
-check was active with none of the seeds.`
+The first seed is random unless you set --first. Each failing seed is saved as a scenario file that "chordsim replay
+FILE" reproduces. The first failure is also shrunk to a shorter scenario with fewer nodes and faults that fails the
+same check. The exit code is 9 if a seed fails, or if a check was never active with any seed.`
 
 // standardScenario is what seeds runs without SCENARIO.
 const standardScenario = "standard-faults"
 
 // verifyUsage explains --verify-wire.
-const verifyUsage = "`share` of the messages, 0 to 1, that pass through their protobuf form"
+const verifyUsage = "`fraction` of messages, 0 to 1, to encode and decode as protobuf"
 
 type seedsFlags struct {
 	scenario scenarioFlags
@@ -50,7 +49,7 @@ func newSeeds(a *app) *cobra.Command {
 	var f seedsFlags
 	cmd := &cobra.Command{
 		Use:   "seeds [SCENARIO]",
-		Short: "Look for a seed that breaks a promise",
+		Short: "Search for a seed that fails a check",
 		Long:  seedsLong,
 		Example: `  chordsim seeds --count 1000
   chordsim seeds my.yaml --first 1 --count 20 --swarm
@@ -71,14 +70,14 @@ func newSeeds(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.SortFlags = false
-	fl.IntVar(&f.count, "count", 100, "how many seeds")
-	fl.Uint64Var(&f.first, "first", 0, "the first of them; the others follow (default: a random one)")
-	fl.IntVar(&f.most, "most", 3, "end when so many seeds have failed")
-	fl.BoolVar(&f.swarm, "swarm", false, "draw the rates of churn, faults and workload from each seed too, and leave some of them out")
+	fl.IntVar(&f.count, "count", 100, "number of seeds to run")
+	fl.Uint64Var(&f.first, "first", 0, "first of the consecutive seeds (default: random)")
+	fl.IntVar(&f.most, "most", 3, "stop after this many seeds have failed")
+	fl.BoolVar(&f.swarm, "swarm", false, "let each seed also vary the rates of churn, faults and workload, and omit some churn and faults")
 	fl.Float64Var(&f.verify, "verify-wire", 0, verifyUsage)
-	fl.IntVar(&f.shrink, "shrink", 200, "most `runs` to make the scenario of the first seed that fails smaller; 0: do not")
-	f.scenario.add(cmd, "change any field of the scenario, `PATH=VALUE` such as network.loss=0.01 or churn[0].joins=2; may be repeated")
-	fl.StringVar(&f.out, "out", defaultOut, "`directory` for the scenarios of the seeds that fail")
+	fl.IntVar(&f.shrink, "shrink", 200, "maximum `runs` spent shrinking the first failing scenario; 0 disables shrinking")
+	f.scenario.add(cmd, "override a scenario field, as `PATH=VALUE`, e.g. network.loss=0.01 or churn[0].joins=2; repeatable")
+	fl.StringVar(&f.out, "out", defaultOut, "`directory` for the scenarios of failing seeds")
 	return cmd
 }
 
@@ -178,7 +177,7 @@ func (a *app) shrinkSeed(ctx context.Context, s sim.Scenario, found error, runs 
 	stats.Store(&sim.ShrinkStats{Scenario: s})
 	bar := a.startProgress("shrink", "runs", func() cli.Gauge {
 		now := stats.Load()
-		where := fmt.Sprintf("%s processes, %v", cli.GroupDigits(int64(now.Scenario.Nodes)), now.Scenario.Duration)
+		where := fmt.Sprintf("%s servers, %v", cli.GroupDigits(int64(now.Scenario.Nodes)), now.Scenario.Duration)
 		return cli.Gauge{Done: float64(now.Runs) / float64(runs), Where: where, Count: int64(now.Runs)}
 	})
 	defer bar.Stop()

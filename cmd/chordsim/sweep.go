@@ -13,14 +13,13 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const sweepLong = `Run a scenario over a grid: every combination of the values that --set gives, each with every seed, one
-world to a core. Means over the seeds come with 95 % confidence intervals.
+const sweepLong = `Run a scenario with every combination of the values given by --set, once per seed, in parallel. The report
+shows the means over the seeds with 95% confidence intervals.
 
-Points that are finished are kept: after an interruption the same command goes on where it stopped, and with
-more --seeds it runs only those that are new. With --shard I/N it runs only the points of one of N machines,
-in a directory of its own below --out; "chordsim merge" makes of all shards, and of sweeps over seeds that
-follow one another, what one machine would have made. The exit code is 9 if a check failed, or was never
-active, in one of the runs.`
+Finished runs are saved. After an interruption the same command resumes, and with a wider --seeds range it runs only
+the new seeds. To split a sweep across N machines, run it with --shard I/N on each, which writes to a subdirectory of
+--out, and combine the results with "chordsim merge". The exit code is 9 if a check failed or was never active in any
+run.`
 
 type sweepFlags struct {
 	results  resultFlags
@@ -46,9 +45,9 @@ func newSweep(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.SortFlags = false
-	fl.StringVar(&f.seeds, "seeds", "1..3", "seeds that each setting runs with, `FIRST..LAST`")
-	fl.StringVar(&f.shard, "shard", "", "run only part `I/N` of the points, I from 0 to N-1")
-	f.scenario.add(cmd, "a field of the scenario and its values, `PATH=A,B,...`; repeat it for a grid")
+	fl.StringVar(&f.seeds, "seeds", "1..3", "seeds to run for each combination, as `FIRST..LAST`")
+	fl.StringVar(&f.shard, "shard", "", "run only shard `I/N` of the sweep, with I from 0 to N-1")
+	f.scenario.add(cmd, "a scenario field and its values, as `PATH=A,B,...`; repeat for a grid")
 	f.results.add(cmd, defaultOut+"/sweep-NAME")
 	return cmd
 }
@@ -92,7 +91,7 @@ func (a *app) sweep(cmd *cobra.Command, args []string, f sweepFlags) error {
 	report, err := s.Run(cmd.Context(), d, a.globals.workers, progress, nil)
 	bar.Stop()
 	if err != nil {
-		return ended(fmt.Errorf("sweep: %w", err), d, "The same command goes on where it stopped.")
+		return ended(fmt.Errorf("sweep: %w", err), d, "Run the same command to resume.")
 	}
 	if m.Shard.Of > 0 {
 		return a.showShard(m, d)
@@ -152,6 +151,6 @@ func (a *app) showShard(m experiment.Meta, d *experiment.Dir) error {
 	if a.JSON() {
 		return a.PrintJSON(resultJSON{Kind: m.Kind, Name: m.Name, Seed: m.Seed, Dir: d.Path, Complete: true, Tables: []experiment.TableJSON{}})
 	}
-	a.Printf("shard %s is finished: %s\nwhen all are, join them with\n  chordsim merge %s\n", m.Shard, d.Path, filepath.Dir(d.Path))
+	a.Printf("shard %s is finished: %s\nwhen all shards are finished, merge them with\n  chordsim merge %s\n", m.Shard, d.Path, filepath.Dir(d.Path))
 	return nil
 }

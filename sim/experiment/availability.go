@@ -10,23 +10,26 @@ import (
 func availability() *Experiment {
 	return &Experiment{
 		Name:   "availability",
-		Title:  "Is a key there when it is asked for, while processes come and go?",
+		Title:  "How often is a key unavailable under churn?",
 		Source: "Chun et al. (Carbonite), NSDI 2006, section 3",
-		About: "The ring of durability, with departures that all end with the same process coming back with its disk, after an absence of varying length. Processes at random read keys at random, " +
-			"in turn at level one and by a quorum of more than half of the replicas; and now and then all disks are looked at. A key is away when none of its copies is up. No key may be lost.\n\n" +
-			"Beside it: the share of a key that has N copies and no repair, the share of absent processes to the power of N; and the birth-death process of durability.",
+		About: "This uses the setup of the durability experiment, except that every server returns with its disk, and " +
+			"the mean downtime varies. Random servers read random keys, alternating between level one and a majority " +
+			"quorum, and all disks are inspected periodically. No key may be lost.\n\n" +
+			"The share of keys with no live replica is compared with two models: N replicas without repair (the " +
+			"fraction of servers that are down, to the power of N), and the birth-death process of the durability " +
+			"experiment.",
 		Params: []Param{
-			{"departures", "distributions of presence and absence: exponential, weibull (shape 0.5)", []string{"exponential", "weibull"}, []string{"exponential"}},
-			{"downs", "mean times that a process is away", []time.Duration{time.Hour, 4 * time.Hour, 12 * time.Hour}, []time.Duration{4 * time.Hour}},
-			{"replicas", "copies of a key, N: with two, it is closed whenever one is away", []int{3, 5}, []int{3}},
-			{"nodes", "processes, present or away", 1000, 40},
-			{"keys", "written at first", 100_000, 1600},
-			{"value", "bytes of each", 500, 500},
-			{"up", "mean time that a process is there", 24 * time.Hour, 12 * time.Hour},
-			{"refill", "time that a process takes to send as much as one holds", 6 * time.Hour, 2 * time.Hour},
-			{"look", "time between two looks at all disks", 3 * time.Hour, time.Hour},
-			{"reads", "per second over the whole network", 0.2, 0.02},
-			{"duration", "of departures", 7 * 24 * time.Hour, 48 * time.Hour},
+			{"departures", "distributions of uptime and downtime: exponential, weibull (shape 0.5)", []string{"exponential", "weibull"}, []string{"exponential"}},
+			{"downs", "mean downtimes of a server", []time.Duration{time.Hour, 4 * time.Hour, 12 * time.Hour}, []time.Duration{4 * time.Hour}},
+			{"replicas", "replicas per key, N; with two, a key is unavailable whenever one is down", []int{3, 5}, []int{3}},
+			{"nodes", "servers, up or down", 1000, 40},
+			{"keys", "keys written at the start", 100_000, 1600},
+			{"value", "value size in bytes", 500, 500},
+			{"up", "mean uptime of a server", 24 * time.Hour, 12 * time.Hour},
+			{"refill", "time that repair needs to send one server's worth of data", 6 * time.Hour, 2 * time.Hour},
+			{"look", "interval between inspections of all disks", 3 * time.Hour, time.Hour},
+			{"reads", "total reads per second", 0.2, 0.02},
+			{"duration", "virtual time with churn", 7 * 24 * time.Hour, 48 * time.Hour},
 		},
 		Run: runAvailability,
 	}
@@ -53,7 +56,7 @@ func runAvailability(ctx context.Context, p Params, progress *Progress) (*Report
 		present, changes := s.trace(p.Seed)
 		pt, err := s.run(ctx, at, p.Seed, present, changes)
 		if err != nil {
-			err = fmt.Errorf("%s, away for %v, %d replicas: %w", name, s.Down, s.Replicas, err)
+			err = fmt.Errorf("%s, downtime %v, %d replicas: %w", name, s.Down, s.Replicas, err)
 		}
 		return pt, err
 	})
@@ -62,8 +65,8 @@ func runAvailability(ctx context.Context, p Params, progress *Progress) (*Report
 	}
 	r := &Report{}
 	t := addAvailabilityTable(r)
-	f := r.AddFigure("away", "Keys of which no copy is up",
-		Axis{Label: "mean absence [h]", Log: true}, Axis{Label: "share of keys and time [%]", Log: true})
+	f := r.AddFigure("away", "Keys with no live replica",
+		Axis{Label: "mean downtime [h]", Log: true}, Axis{Label: "share of keys and time [%]", Log: true})
 	lines := map[string]*Line{}
 	for i, pt := range points {
 		if pt == nil {
@@ -91,23 +94,23 @@ func (of readsOf) share(part int) float64 { return 100 * float64(part) / float64
 func (of readsOf) sum() int { return of.Done + of.Missed + of.Failed }
 
 func addAvailabilityTable(r *Report) *Table {
-	return r.AddTable("availability", "Keys that are away",
+	return r.AddTable("availability", "Availability of keys",
 		Column{Name: "departures", Of: Given},
-		Column{Name: "down", Head: "mean absence", Unit: "h", Digits: 1, Of: Given},
+		Column{Name: "down", Head: "mean downtime", Unit: "h", Digits: 1, Of: Given},
 		Column{Name: "replicas", Head: "N", Of: Given},
-		Column{Name: "absent", Head: "processes away", Unit: "%", Digits: 1},
-		Column{Name: "restored", Unit: "min", Digits: 1, Doc: "until there is another copy for one that went, in the mean"},
-		Column{Name: "hidden", Head: "no copy up", Unit: "%", Digits: 4, Doc: "share of keys and looks"},
+		Column{Name: "absent", Head: "servers down", Unit: "%", Digits: 1},
+		Column{Name: "restored", Unit: "min", Digits: 1, Doc: "mean time to replace a missing replica"},
+		Column{Name: "hidden", Head: "no live replica", Unit: "%", Digits: 4, Doc: "share of keys, averaged over all inspections"},
 		Column{Name: "theory", Head: "birth-death", Of: Theory, Unit: "%", Digits: 4},
 		Column{Name: "static", Head: "without repair", Of: Theory, Unit: "%", Digits: 4},
 		Column{Name: "reads", Head: "reads at level one"},
 		Column{Name: "missed_one", Head: "not found", Unit: "%", Digits: 3},
-		Column{Name: "failed_one", Head: "no answer", Unit: "%", Digits: 3},
-		Column{Name: "quorum", Head: "reads by quorum"},
+		Column{Name: "failed_one", Head: "failed", Unit: "%", Digits: 3},
+		Column{Name: "quorum", Head: "quorum reads"},
 		Column{Name: "missed_quorum", Head: "not found", Unit: "%", Digits: 3},
-		Column{Name: "failed_quorum", Head: "no answer", Unit: "%", Digits: 3},
-		Column{Name: "lost", Doc: "keys, at the end"},
-		Column{Name: "verdict", Doc: "no key is lost, and repair is worth it: fewer keys are away than without"},
+		Column{Name: "failed_quorum", Head: "failed", Unit: "%", Digits: 3},
+		Column{Name: "lost", Doc: "keys lost by the end"},
+		Column{Name: "verdict", Doc: "no key is lost, and fewer keys lack a live replica than without repair"},
 	)
 }
 
@@ -116,5 +119,5 @@ func addAvailabilityRow(t *Table, name string, s storage, pt storagePoint) {
 	one, quorum := pt.Reads[0], pt.Reads[1]
 	t.Add(name, s.Down, s.Replicas, 100*pt.Absent, s.restored(pt).Minutes(), pt.hidden(), 100*s.theory(pt).Hidden, static,
 		one.sum(), one.share(one.Missed), one.share(one.Failed), quorum.sum(), quorum.share(quorum.Missed), quorum.share(quorum.Failed), pt.Lost,
-		Demand(pt.Lost == 0 && pt.Acked == s.Keys && pt.hidden() < static, "%d of %d keys lost, %.4f %% away, %.4f %% without repair", pt.Lost, s.Keys, pt.hidden(), static))
+		Demand(pt.Lost == 0 && pt.Acked == s.Keys && pt.hidden() < static, "%d of %d keys lost, %.4f%% with no live replica, %.4f%% without repair", pt.Lost, s.Keys, pt.hidden(), static))
 }

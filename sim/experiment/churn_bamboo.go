@@ -16,25 +16,27 @@ const (
 func churnBamboo() *Experiment {
 	return &Experiment{
 		Name:   "churn-bamboo",
-		Title:  "How short may sessions be?",
+		Title:  "How short can sessions be before lookups fail?",
 		Source: "Rhea, Geels, Roscoe, Kubiatowicz, USENIX 2004",
-		About: "1,000 nodes, each of which crashes after an exponential time and is replaced by another at once, so that the number stays the same while " +
-			"the median session falls from three hours to 1.4 minutes. Nodes have the settings of production: they stabilize every second. Each looks " +
-			"a random identifier up every 10 s in the mean.\n\n" +
-			"The paper ran real nodes in ModelNet: below sessions of 23 minutes FreePastry failed most lookups, and the Chord of MIT completed them, but " +
-			"in seconds; Bamboo went down to 1.4 minutes at less than 900 bytes per node and second.\n\n" +
-			"Differs from the paper: no queues and no loss; bytes by the model of p2psim, 20 for a message and 4 for each node named in it; the network is " +
-			"the Internet-like model, median round trip 140 ms.",
+		About: "Each of 1,000 nodes crashes after an exponentially distributed session and is replaced immediately, so " +
+			"the ring keeps its size. The median session varies from three hours down to 1.4 minutes. Nodes stabilize " +
+			"every second, without backoff. Each node looks up a random identifier every 10 s on average.\n\n" +
+			"The paper ran real nodes in ModelNet. With sessions below 23 minutes, FreePastry failed most lookups, " +
+			"and MIT's Chord completed them but took seconds. Bamboo handled sessions of 1.4 minutes with less than " +
+			"900 bytes per node per second.\n\n" +
+			"Differences from the paper: there are no queues and no message loss. Bytes follow p2psim's cost model, " +
+			"20 per message plus 4 per node named in it. The network is the Internet model, with a median round trip " +
+			"of 140 ms.",
 		Params: []Param{
 			{
-				"sessions", "median time that a node is a member",
+				"sessions", "median session lengths",
 				append([]time.Duration{bambooSession}, minutes(3, 6, 12, 23, 47, 94, 180)...),
 				[]time.Duration{bambooSession, 23 * time.Minute},
 			},
-			{"nodes", "in the ring", 1000, 150},
-			{"duration", "virtual time that is measured", 20 * time.Minute, 4 * time.Minute},
-			{"warmup", "virtual time before that", 10 * time.Minute, 3 * time.Minute},
-			{"lookups", "per node and second", 0.1, 0.1},
+			{"nodes", "nodes in the ring", 1000, 150},
+			{"duration", "measured virtual time", 20 * time.Minute, 4 * time.Minute},
+			{"warmup", "virtual time before the measurement", 10 * time.Minute, 3 * time.Minute},
+			{"lookups", "lookups per node per second", 0.1, 0.1},
 			{"seeds", "independent runs", 3, 1},
 		},
 		Run: runChurnBamboo,
@@ -63,26 +65,26 @@ func runChurnBamboo(ctx context.Context, p Params, progress *Progress) (*Report,
 }
 
 func reportChurnBamboo(r *Report, medians []time.Duration, runs [][]churnPoint) {
-	t := r.AddTable("churn", "Lookups by the median session",
+	t := r.AddTable("churn", "Lookups by median session length",
 		Column{Name: "session", Head: "median session", Unit: "min", Of: Given, Digits: 1},
-		Column{Name: "lookups", Doc: "in all runs"},
-		Column{Name: "right", Unit: "%", Digits: 3, Doc: "of lookups"},
-		Column{Name: "wrong", Doc: "in all runs: ended at a node that did not own the identifier"},
-		Column{Name: "failed", Doc: "in all runs: ended nowhere within 10 s"},
-		Column{Name: "mean", Unit: "ms", Doc: "latency of lookups that found an owner"},
+		Column{Name: "lookups", Doc: "total over all runs"},
+		Column{Name: "right", Unit: "%", Digits: 3, Doc: "lookups that returned the correct owner"},
+		Column{Name: "wrong", Doc: "lookups that returned a wrong node, over all runs"},
+		Column{Name: "failed", Doc: "lookups that returned no owner within 10 s, over all runs"},
+		Column{Name: "mean", Unit: "ms", Doc: "latency of lookups that returned an owner"},
 		Column{Name: "p50", Head: "median", Unit: "ms"},
 		Column{Name: "p99", Head: "99th percentile", Unit: "ms"},
 		Column{Name: "path", Unit: "calls", Digits: 2},
 		Column{Name: "timeouts", Digits: 2},
-		Column{Name: "bytes", Unit: "B/node/s", Digits: 0, Doc: "sent per live node, lookups included"},
-		Column{Name: "paper", Of: Paper, Doc: "Chord of MIT: completes lookups, in seconds; Bamboo: bytes"},
-		Column{Name: "verdict_right", Head: "right", Doc: "at least 99 %"},
-		Column{Name: "verdict", Doc: "median below a second; at 1.4 min, bytes below Bamboo's"},
+		Column{Name: "bytes", Unit: "B/node/s", Digits: 0, Doc: "sent per live node, including lookups"},
+		Column{Name: "paper", Of: Paper, Doc: "lookup latency of MIT's Chord; traffic of Bamboo"},
+		Column{Name: "verdict_right", Head: "right", Doc: "at least 99% correct"},
+		Column{Name: "verdict", Doc: "the median is below one second, and at 1.4 min the traffic is below Bamboo's"},
 	)
-	f := r.AddFigure("latency", "Latency of lookups by the median session",
+	f := r.AddFigure("latency", "Lookup latency by median session length",
 		Axis{Label: "median session [min]", Log: true}, Axis{Label: "latency [ms]", FromZero: true})
 	mean, p99 := f.AddLine("mean", Ours, Curve), f.AddLine("99th percentile", Ours, Curve)
-	g := r.AddFigure("right", "Lookups that end at the owner", Axis{Label: "median session [min]", Log: true}, Axis{Label: "right [%]"})
+	g := r.AddFigure("right", "Lookups that return the correct owner", Axis{Label: "median session [min]", Log: true}, Axis{Label: "correct [%]"})
 	right := g.AddLine("ours", Ours, Curve)
 	for i, session := range medians {
 		if len(runs[i]) == 0 {
@@ -106,7 +108,7 @@ func reportChurnBamboo(r *Report, medians []time.Duration, runs [][]churnPoint) 
 			average, median, high,
 			across(runs[i], func(pt churnPoint) float64 { return pt.Hops.Mean() }),
 			across(runs[i], func(pt churnPoint) float64 { return pt.Timeouts.Mean() }),
-			bytes, paper, Demand(ok.Mean >= 99, "%.3f %%", ok.Mean), verdict)
+			bytes, paper, Demand(ok.Mean >= 99, "%.3f%%", ok.Mean), verdict)
 		mean.AddEstimate(session.Minutes(), average)
 		p99.AddEstimate(session.Minutes(), high)
 		right.AddEstimate(session.Minutes(), ok)

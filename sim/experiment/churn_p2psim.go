@@ -22,24 +22,28 @@ func churnP2PSim() *Experiment {
 		Name:   "churn-p2psim",
 		Title:  "What do fast lookups cost under churn?",
 		Source: "Li, Stribling, Morris, Kaashoek, Gil, INFOCOM 2005",
-		About: "The recipe of p2psim. 1,024 nodes of which half are there: each is a member for an exponential time of an hour in the mean, crashes, and " +
-			"comes back after such a time under a new identity. Each node looks random identifiers up, one in 600 s in the mean; a lookup that " +
-			"does not succeed is tried again until 4 s have passed. Six hours, of which the second half counts. The cost is all bytes that a live node " +
-			"sends, 20 for a message and 4 for each node named in it; the performance is the median latency of successful lookups. The interval of " +
-			"stabilization and of looking up fingers is swept.\n\n" +
-			"Differs from the paper: the network is the Internet-like model (median round trip 140 ms; King's, which p2psim used, 156 ms); a " +
-			"call's time-out is the mean of the peer's round trips plus four deviations instead of three round trips. There, lookups are forwarded from node to node and fingers are chosen by " +
-			"proximity, as ours are the near way; the plain way is that of the other experiments, iterative lookups over fingers that are where the table says. Our nodes also greet strangers " +
-			"every 15 s, to find lost rings, which the cost contains. With gossip, whose messages the simulation does not send, the total has what they come to by the same model.",
+		About: "This is p2psim's benchmark. About half of 1,024 nodes are up at any time. Each stays for an " +
+			"exponentially distributed session with a mean of one hour, crashes, and returns with a new identity " +
+			"after a downtime from the same distribution. Each node looks up a random identifier every 600 s on " +
+			"average, and retries a failed lookup for up to 4 s. The run lasts six hours, and the second half is " +
+			"measured. Cost is all bytes sent by a live node, at 20 per message plus 4 per node named in it. " +
+			"Performance is the median latency of successful lookups. The experiment varies the interval of " +
+			"stabilization and finger updates.\n\n" +
+			"Differences from the paper: the network is the Internet model, with a median round trip of 140 ms (156 " +
+			"ms in the King data set that p2psim used). The RPC timeout is the peer's mean round-trip time plus four " +
+			"deviations, instead of three round trips. The paper uses recursive lookups and chooses fingers by " +
+			"proximity, like our near mode. Our plain mode uses iterative lookups and classic fingers, like the other " +
+			"experiments. Our nodes also contact known peers every 15 s to detect a split ring, and the cost includes " +
+			"that. Gossip messages are not simulated, so the total includes an estimate of their cost.",
 		Params: []Param{
-			{"ways", "plain: iterative lookups over the first nodes of finger intervals; near: recursive ones, each finger the nearest of 16", []string{wayPlain, wayNear}, []string{wayPlain, wayNear}},
-			{"intervals", "between two stabilizations, and two lookups of fingers", seconds(4, 9, 18, 36, 72, 144, 288, 576), seconds(18, 144)},
-			{"gossip", "paces of gossip, time between two probes by a node; 0: none", []time.Duration{0}, []time.Duration{0, 30 * time.Second}},
-			{"routing-peers", "RoutingPeers, members known by gossip that lookups go by; 0: they go by fingers", 0, 0},
-			{"nodes", "of which half are members at a time", 1024, 256},
-			{"session", "mean time that a node is a member, and that it is away", time.Hour, time.Hour},
-			{"duration", "virtual time, of which the second half counts", 6 * time.Hour, time.Hour},
-			{"lookups", "per node and second", 1.0 / 600, 1.0 / 600},
+			{"ways", "plain: iterative lookups, classic fingers; near: recursive lookups, each finger the nearest of 16 candidates", []string{wayPlain, wayNear}, []string{wayPlain, wayNear}},
+			{"intervals", "intervals between stabilization rounds and between finger updates", seconds(4, 9, 18, 36, 72, 144, 288, 576), seconds(18, 144)},
+			{"gossip", "gossip paces (the interval between probes); 0 disables gossip", []time.Duration{0}, []time.Duration{0, 30 * time.Second}},
+			{"routing-peers", "maximum number of gossip members used for routing; 0 routes by fingers only", 0, 0},
+			{"nodes", "total nodes, about half of which are up at a time", 1024, 256},
+			{"session", "mean uptime, and mean downtime, of a node", time.Hour, time.Hour},
+			{"duration", "virtual time; the second half is measured", 6 * time.Hour, time.Hour},
+			{"lookups", "lookups per node per second", 1.0 / 600, 1.0 / 600},
 			{"seeds", "independent runs", 3, 1},
 		},
 		Run: runChurnP2PSim,
@@ -122,27 +126,27 @@ func onOff(nodes int, d sim.Distribution, duration time.Duration) sim.Scenario {
 }
 
 func reportChurnP2PSim(r *Report, settings []p2psimSetting, runs [][]churnPoint) {
-	t := r.AddTable("churn", "Latency and cost by the interval of stabilization, session and absence exponential",
-		Column{Name: "way", Of: Given, Doc: "of lookups"},
-		Column{Name: "pace", Head: "gossip", Unit: "s", Of: Given, Doc: "its pace; 0: none"},
-		Column{Name: "interval", Unit: "s", Of: Given, Doc: "between two stabilizations, and two lookups of fingers"},
-		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "sent per live node, lookups included, gossip's own not"},
-		Column{Name: "spent", Head: "gossip", Of: Theory, Unit: "B/node/s", Digits: 1, Doc: "by the model of p2psim"},
+	t := r.AddTable("churn", "Latency and cost by stabilization interval",
+		Column{Name: "way", Of: Given, Doc: "lookup mode"},
+		Column{Name: "pace", Head: "gossip", Unit: "s", Of: Given, Doc: "gossip pace; 0 means no gossip"},
+		Column{Name: "interval", Unit: "s", Of: Given, Doc: "between stabilization rounds and between finger updates"},
+		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "sent per live node, including lookups but not gossip"},
+		Column{Name: "spent", Head: "gossip", Of: Theory, Unit: "B/node/s", Digits: 1, Doc: "estimated with p2psim's cost model"},
 		Column{Name: "total", Of: Theory, Unit: "B/node/s", Digits: 1},
-		Column{Name: "search", Unit: "B/node/s", Digits: 1, Doc: "of these, to find lost rings, about: measured over the whole run"},
-		Column{Name: "p50", Head: "median", Unit: "ms", Doc: "latency of lookups that found an owner"},
+		Column{Name: "search", Unit: "B/node/s", Digits: 1, Doc: "the part of bytes spent on detecting a split ring, estimated from the whole run"},
+		Column{Name: "p50", Head: "median", Unit: "ms", Doc: "latency of lookups that returned an owner"},
 		Column{Name: "mean", Unit: "ms"},
 		Column{Name: "p99", Head: "99th percentile", Unit: "ms"},
 		Column{Name: "path", Unit: "calls", Digits: 2},
 		Column{Name: "timeouts", Digits: 3},
-		Column{Name: "lookups", Doc: "in all runs"},
-		Column{Name: "wrong", Doc: "in all runs: ended at a node that did not own the identifier"},
-		Column{Name: "failed", Doc: "in all runs: not within 4 s"},
-		Column{Name: "failures", Head: "failed fraction", Digits: 5, Doc: "wrong and failed"},
-		Column{Name: "live", Head: "members", Doc: "in the mean"},
+		Column{Name: "lookups", Doc: "total over all runs"},
+		Column{Name: "wrong", Doc: "lookups that returned a wrong node, over all runs"},
+		Column{Name: "failed", Doc: "lookups that returned no owner within 4 s, over all runs"},
+		Column{Name: "failures", Head: "failed fraction", Digits: 5, Doc: "wrong or failed lookups"},
+		Column{Name: "live", Head: "members", Doc: "mean number of live nodes"},
 	)
 	f := r.AddFigure("cost", "Latency against cost",
-		Axis{Label: "bytes per node and second", Log: true}, Axis{Label: "median latency [ms]", FromZero: true})
+		Axis{Label: "bytes per node per second", Log: true}, Axis{Label: "median latency [ms]", FromZero: true})
 	lines := map[string]*Line{}
 	for _, x := range settings {
 		if lines[x.line()] == nil {
@@ -178,7 +182,7 @@ func reportChurnP2PSim(r *Report, settings []p2psimSetting, runs [][]churnPoint)
 
 // compareP2PSim sets the fastest setting that costs at most what the paper's does beside it.
 func compareP2PSim(r *Report, best, failed float64) {
-	t := r.AddTable("budget", "At most 40 bytes per node and second",
+	t := r.AddTable("budget", "Best result within 40 bytes per node per second",
 		Column{Name: "what"},
 		Column{Name: "ours", Digits: 5},
 		Column{Name: "paper", Of: Paper, Digits: 3},

@@ -15,19 +15,20 @@ func churnSIGCOMM() *Experiment {
 		Name:   "churn-sigcomm",
 		Title:  "Do lookups find the owner while nodes join and crash?",
 		Source: "SIGCOMM 2001, figure 12",
-		About: "A ring of 500 nodes, to which nodes join and in which others crash, both by Poisson processes of R events a second, for two hours; " +
-			"one lookup a second, of a random identifier from a random node. Nodes stabilize, and look all their fingers up, about every 30 s. A " +
-			"lookup is right if it ends at a node that owned the identifier at some moment of the lookup. Packets take an exponential time of " +
-			"50 ms in the mean, and a call times out after a second.\n\n" +
-			"Differs from the paper: there, a query that is sent to a dead node fails; our lookup goes round it, which is what the two curves " +
-			"compare. Nodes have 16 successors; a change of a neighbor makes a node stabilize at once; lookups through remembered nodes, to find lost " +
-			"rings, are off.",
+		About: "In a ring of 500 nodes, joins and crashes each follow a Poisson process with R events per second, for " +
+			"two hours. Once per second, a random node looks up a random identifier. Nodes stabilize and refresh all " +
+			"their fingers about every 30 s. A lookup is correct if it returns a node that owned the identifier at " +
+			"some point during the lookup. Message delays are exponential with a mean of 50 ms, and RPCs time out " +
+			"after one second.\n\n" +
+			"Differences from the paper: in the paper, a lookup fails if it reaches a dead node, whereas ours routes " +
+			"around the node. The two curves compare these cases. Our nodes have 16 successors and stabilize " +
+			"immediately when a neighbor changes. The periodic self-lookup that repairs a split ring is disabled.",
 		Params: []Param{
-			{"rates", "joins per second, and crashes per second", []float64{0.01, 0.02, 0.03, 0.04, 0.05, 0.06, 0.07, 0.08, 0.09, 0.10}, []float64{0.10}},
-			{"nodes", "in the ring", 500, 500},
+			{"rates", "joins per second, and also crashes per second", []float64{0.01, 0.02, 0.03, 0.04, 0.05, 0.06, 0.07, 0.08, 0.09, 0.10}, []float64{0.10}},
+			{"nodes", "nodes in the ring", 500, 500},
 			{"successors", "length of the successor list", 16, 16},
-			{"duration", "virtual time that is measured, with one lookup a second", 2 * time.Hour, 20 * time.Minute},
-			{"warmup", "virtual time before that", 10 * time.Minute, 5 * time.Minute},
+			{"duration", "measured virtual time, with one lookup per second", 2 * time.Hour, 20 * time.Minute},
+			{"warmup", "virtual time before the measurement", 10 * time.Minute, 5 * time.Minute},
 			{"seeds", "independent runs", 10, 1},
 		},
 		Run: runChurnSIGCOMM,
@@ -52,21 +53,21 @@ func runChurnSIGCOMM(ctx context.Context, p Params, progress *Progress) (*Report
 
 func reportChurnSIGCOMM(r *Report, rates []float64, runs [][]churnPoint) {
 	t := r.AddTable("churn", "Lookups while nodes join and crash (figure 12)",
-		Column{Name: "rate", Head: "R", Unit: "1/s", Of: Given, Digits: 2, Doc: "joins per second, and crashes per second"},
-		Column{Name: "lookups", Doc: "in all runs"},
-		Column{Name: "wrong", Doc: "in all runs: ended at a node that did not own the identifier"},
-		Column{Name: "failed", Doc: "in all runs: ended nowhere"},
-		Column{Name: "failures", Head: "failed fraction", Digits: 5, Doc: "wrong and failed, mean of the runs with 95 % confidence"},
-		Column{Name: "paper_failures", Head: "failed fraction", Of: Paper, Digits: 4, Doc: "without retries, read off the figure"},
-		Column{Name: "path", Unit: "calls", Digits: 2, Doc: "mean; answered calls"},
-		Column{Name: "timeouts", Digits: 3, Doc: "mean; calls to dead nodes"},
-		Column{Name: "late", Head: "met a dead node", Digits: 4, Doc: "fraction of lookups with a time-out: without retries they would have failed"},
+		Column{Name: "rate", Head: "R", Unit: "1/s", Of: Given, Digits: 2, Doc: "joins per second, and also crashes per second"},
+		Column{Name: "lookups", Doc: "total over all runs"},
+		Column{Name: "wrong", Doc: "lookups that returned a wrong node, over all runs"},
+		Column{Name: "failed", Doc: "lookups that returned no owner, over all runs"},
+		Column{Name: "failures", Head: "failed fraction", Digits: 5, Doc: "wrong or failed lookups: mean of the runs with its 95% confidence interval"},
+		Column{Name: "paper_failures", Head: "failed fraction", Of: Paper, Digits: 4, Doc: "without retries, read from the paper's figure"},
+		Column{Name: "path", Unit: "calls", Digits: 2, Doc: "mean number of successful RPCs"},
+		Column{Name: "timeouts", Digits: 3, Doc: "mean number of RPCs to dead nodes"},
+		Column{Name: "late", Head: "met a dead node", Digits: 4, Doc: "fraction of lookups with a timeout, which would have failed without retries"},
 		Column{Name: "p50", Head: "median", Unit: "ms"},
 		Column{Name: "p99", Head: "99th percentile", Unit: "ms"},
-		Column{Name: "verdict", Doc: "failed fraction at most the paper's"},
+		Column{Name: "verdict", Doc: "the failed fraction does not exceed the paper's"},
 	)
 	f := r.AddFigure("failures", "Failed lookups while nodes join and crash",
-		Axis{Label: "joins per second, and crashes per second"}, Axis{Label: "fraction of lookups", FromZero: true})
+		Axis{Label: "joins (and crashes) per second"}, Axis{Label: "fraction of lookups", FromZero: true})
 	ours, late, paper := f.AddLine("failed", Ours, Curve), f.AddLine("met a dead node", Ours, Curve), f.AddLine("failed, paper", Paper, Dots)
 	for i, rate := range rates {
 		if len(runs[i]) == 0 {

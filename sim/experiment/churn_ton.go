@@ -33,21 +33,23 @@ func churnToN() *Experiment {
 		Name:   "churn-ton",
 		Title:  "Do lookups find the owner while nodes join and leave?",
 		Source: "ToN 2003, table III",
-		About: "A ring of 1,000 nodes with 20 successors, to which nodes join and from which others leave, both by Poisson processes of R events a " +
-			"second, while one lookup a second, of a random identifier from a random node, is made. Nodes stabilize every 30 s. A lookup is right " +
-			"if it ends at a node that owned the identifier at some moment of the lookup. Packets take an exponential time of 50 ms in the mean, " +
-			"and a call times out after a second.\n\n" +
-			"Differs from the paper: our stabilization brings the whole successor list and comes after 22.5 to 37.5 s, theirs brings one entry, of " +
-			"successor list and fingers in turn, after 15 to 45 s; ours looks one finger up in 30 s, with a pause of 300 s when all are right. A node " +
-			"that leaves tells nobody: its neighbors find out by the next call, where theirs get a message. Ours join by the protocol of Zave: a node " +
-			"waits until its successor has accepted it, and a change of a neighbor makes a node stabilize at once. Of the two ways in which ours look " +
-			"for lost rings, lookups through remembered nodes are off, and greetings of strangers every 15 s are on.",
+		About: "In a ring of 1,000 nodes with 20 successors, joins and leaves each follow a Poisson process with R " +
+			"events per second. Once per second, a random node looks up a random identifier. Nodes stabilize every 30 " +
+			"s. A lookup is correct if it returns a node that owned the identifier at some point during the lookup. " +
+			"Message delays are exponential with a mean of 50 ms, and RPCs time out after one second.\n\n" +
+			"Differences from the paper: our stabilization runs every 22.5 to 37.5 s and fetches the whole successor " +
+			"list. The paper's runs every 15 to 45 s and updates one successor or finger at a time. We refresh one " +
+			"finger every 30 s, and pause for 300 s when all are correct. A leaving node does not notify its " +
+			"neighbors, as it does in the paper; they notice at their next RPC. Nodes join by Zave's protocol: a node " +
+			"waits until its successor has accepted it, and stabilizes immediately when a neighbor changes. Of the " +
+			"two mechanisms that detect a split ring, the periodic self-lookup is disabled, and contacting known " +
+			"peers every 15 s is enabled.",
 		Params: []Param{
-			{"rates", "joins per second, and leaves per second", []float64{0.05, 0.10, 0.15, 0.20, 0.25, 0.30, 0.35, 0.40}, []float64{0.40}},
-			{"nodes", "in the ring", 1000, 1000},
+			{"rates", "joins per second, and also leaves per second", []float64{0.05, 0.10, 0.15, 0.20, 0.25, 0.30, 0.35, 0.40}, []float64{0.40}},
+			{"nodes", "nodes in the ring", 1000, 1000},
 			{"successors", "length of the successor list", 20, 20},
-			{"duration", "virtual time that is measured, with one lookup a second", 10_000 * time.Second, 600 * time.Second},
-			{"warmup", "virtual time before that", 1200 * time.Second, 900 * time.Second},
+			{"duration", "measured virtual time, with one lookup per second", 10_000 * time.Second, 600 * time.Second},
+			{"warmup", "virtual time before the measurement", 1200 * time.Second, 900 * time.Second},
 			{"seeds", "independent runs", 10, 1},
 		},
 		Run: runChurnToN,
@@ -71,26 +73,26 @@ func tonScenario(p Params, rate float64) sim.Scenario {
 
 func reportChurnToN(r *Report, rates []float64, runs [][]churnPoint) {
 	t := r.AddTable("churn", "Lookups during stabilization (table III)",
-		Column{Name: "rate", Head: "R", Unit: "1/s", Of: Given, Digits: 2, Doc: "joins per second, and leaves per second"},
-		Column{Name: "lookups", Doc: "in all runs"},
-		Column{Name: "path", Unit: "calls", Digits: 2, Doc: "mean; answered calls"},
+		Column{Name: "rate", Head: "R", Unit: "1/s", Of: Given, Digits: 2, Doc: "joins per second, and also leaves per second"},
+		Column{Name: "lookups", Doc: "total over all runs"},
+		Column{Name: "path", Unit: "calls", Digits: 2, Doc: "mean number of successful RPCs"},
 		Column{Name: "path_p1_p99", Head: "(1st, 99th)"},
 		Column{Name: "paper_path", Of: Paper, Unit: "calls", Digits: 2},
 		Column{Name: "paper_path_p1_p99", Head: "(1st, 99th)", Of: Paper},
-		Column{Name: "timeouts", Digits: 3, Doc: "mean; calls to nodes that had left"},
+		Column{Name: "timeouts", Digits: 3, Doc: "mean number of RPCs to nodes that had left"},
 		Column{Name: "timeouts_p1_p99", Head: "(1st, 99th)"},
 		Column{Name: "paper_timeouts", Of: Paper, Digits: 2},
 		Column{Name: "paper_timeouts_p1_p99", Head: "(1st, 99th)", Of: Paper},
-		Column{Name: "wrong", Doc: "in all runs: ended at a node that did not own the identifier"},
-		Column{Name: "failed", Doc: "in all runs: ended nowhere"},
-		Column{Name: "failures", Head: "failures per 10,000", Digits: 2, Doc: "wrong and failed, mean of the runs with 95 % confidence"},
+		Column{Name: "wrong", Doc: "lookups that returned a wrong node, over all runs"},
+		Column{Name: "failed", Doc: "lookups that returned no owner, over all runs"},
+		Column{Name: "failures", Head: "failures per 10,000", Digits: 2, Doc: "wrong or failed lookups: mean of the runs with its 95% confidence interval"},
 		Column{Name: "paper_failures", Head: "failures per 10,000", Of: Paper},
-		Column{Name: "verdict_path", Doc: "path at most 5 % above the paper's"},
-		Column{Name: "verdict_timeouts", Doc: "time-outs at most the paper's"},
-		Column{Name: "verdict_failures", Doc: "mean failures at most the paper's"},
+		Column{Name: "verdict_path", Doc: "the path is at most 5% longer than the paper's"},
+		Column{Name: "verdict_timeouts", Doc: "timeouts do not exceed the paper's"},
+		Column{Name: "verdict_failures", Doc: "mean failures do not exceed the paper's"},
 	)
 	f := r.AddFigure("failures", "Failed lookups during stabilization",
-		Axis{Label: "joins per second, and leaves per second"}, Axis{Label: "failures per 10,000 lookups", FromZero: true})
+		Axis{Label: "joins (and leaves) per second"}, Axis{Label: "failures per 10,000 lookups", FromZero: true})
 	ours, paper := f.AddLine("ours", Ours, Curve), f.AddLine("paper", Paper, Dots)
 	for i, rate := range rates {
 		if len(runs[i]) == 0 {

@@ -70,7 +70,7 @@ type copying struct {
 	up      []bool   // by seat
 	counts  []bool   // by seat: its copies are relied on
 	absence []int    // by seat: how often it was left
-	token   []uint64 // by seat: where on the ring it is
+	token   []uint64 // by slot: its position on the ring
 	order   []int32  // seats, clockwise
 
 	keys    []uint64  // places, clockwise
@@ -80,7 +80,7 @@ type copying struct {
 	checks []check // in the order in which they are due, as the departures were
 }
 
-// settle gives a seat a new place on the ring.
+// settle gives a slot a new position on the ring.
 func (c *copying) settle(slot int) {
 	if i := slices.Index(c.order, int32(slot)); i >= 0 {
 		c.order = slices.Delete(c.order, i, i+1)
@@ -89,7 +89,7 @@ func (c *copying) settle(slot int) {
 	c.order = slices.Insert(c.order, c.from(c.token[slot]), int32(slot))
 }
 
-// from returns the index in order of the first seat from a place on.
+// from returns the index in order of the first slot at or after token.
 func (c *copying) from(token uint64) int {
 	i, _ := slices.BinarySearchFunc(c.order, token, func(s int32, at uint64) int {
 		if c.token[s] < at {
@@ -100,7 +100,7 @@ func (c *copying) from(token uint64) int {
 	return i
 }
 
-// next returns the first n of the seats clockwise from a place of which among holds, fewer if there are not so many.
+// next returns the first n slots, clockwise from token, for which among is true, or fewer if there are not enough.
 func (c *copying) next(token uint64, n int, among []bool) (slots []int) {
 	first := c.from(token)
 	for i := range c.order {

@@ -13,8 +13,8 @@ import (
 // departures is how the processes of a storage system come and go: each is there for a time, goes without a word, and
 // after a time comes back, with its disk or, if that is lost for good, as a new one without.
 type departures struct {
-	Slots     int           // places, each taken by one process or by nobody
-	Up, Down  time.Duration // means of the time that a seat is taken, and is not
+	Slots     int // each slot is occupied by one server or is empty
+	Up, Down  time.Duration // mean time that a slot is occupied, and empty
 	Shape     float64       // of both, as Weibull distributions; 1 is exponential
 	Permanent float64       // share of the departures that take the disk along
 	Duration  time.Duration
@@ -34,7 +34,7 @@ var shapes = map[string]float64{"exponential": 1, "weibull": 0.5}
 func shapeOf(name string) (float64, error) {
 	k, ok := shapes[name]
 	if !ok {
-		return 0, fmt.Errorf("no distribution %q: there are exponential and weibull", name)
+		return 0, fmt.Errorf("no distribution %q: want exponential or weibull", name)
 	}
 	return k, nil
 }

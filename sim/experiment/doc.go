@@ -1,19 +1,19 @@
-// Package experiment is the lab above the simulator: named experiments that repeat the figures and tables of the Chord
-// papers on the shipped code, and what every run leaves behind.
+// Package experiment runs studies on top of package sim and writes their reports. Its experiments reproduce figures
+// and tables from the Chord papers and later work with chordd's protocol code.
 //
-// An Experiment declares its Params, in full size and quick, and returns a Report: tables with the paper's figures
-// beside ours and a Verdict on each, series, figures and notes. Write turns a Report into a directory of CSV, JSONL,
-// PNG, SVG and one report.html that opens offline; a Sweep runs one scenario over a grid of settings and seeds,
-// resumable and in shards.
+// An [Experiment] declares its [Params], with a full and a quick value for each, and returns a [Report]. A report has
+// series, figures, notes, and tables that compare measured and published values with a [Verdict] on each. [Dir.Write]
+// saves a report as CSV, JSONL, PNG, SVG and a self-contained report.html. A [Sweep] runs one scenario over a grid of
+// settings and seeds, and can be resumed and sharded.
 //
-//	lab.go, params.go       what an experiment is and what can be set
-//	report*.go, html*.go    what it returns, and the directory that is made of it
-//	plot*.go                figures as PNG and SVG
-//	stats*.go               means with confidence intervals, quantiles, counts
-//	progress*.go, points.go independent points on all cores, resumed after an interruption
-//	sweep*.go               grids, shards, merging
-//	registry.go             the list; one file per experiment
+//	lab.go, params.go        experiments and their parameters
+//	report*.go, html.go      reports and result directories
+//	plot*.go                 figures as PNG and SVG
+//	stats.go                 means with confidence intervals, quantiles, counts
+//	progress.go, points.go   independent runs in parallel, resumable after an interruption
+//	sweep*.go                grids, shards and merging
+//	registry.go              the list of experiments, each of which has its own file
 //
-// The package knows nothing of terminals and command lines, which are cmd/chordsim's, nor of gRPC and protobuf. What it
-// writes depends on parameters, seed and code alone: no time of day, no host name, no random order.
+// Terminal output and flags belong to cmd/chordsim. The files that this package writes depend only on the parameters,
+// the seed and the code, except for the speed and memory measurements of the scale experiment.
 package experiment

@@ -9,29 +9,37 @@ import (
 func durability() *Experiment {
 	return &Experiment{
 		Name:   "durability",
-		Title:  "Which keys are lost in a month of departures, and what does it cost to keep the others?",
+		Title:  "How many keys are lost in a month of churn, and what does repair cost?",
 		Source: "Chun et al. (Carbonite), NSDI 2006; Ramabhadran, Pasquale, INFOCOM 2006",
-		About: "A ring holds keys while each of its processes is there for a time, a day in the mean, crashes, and is back after four hours in the mean: with its disk, or, one time in ten, as " +
-			"another without. What a process may send for repair is limited, so that it takes six hours to send as much as one holds. At the end a key is lost if no copy of it is on any disk.\n\n" +
-			"Beside it: a birth-death process of the copies of a key, with the given rates of departure and return and the measured one of repair; and, executed over the same departures without network or " +
-			"protocol, an oracle that makes copies only when a disk is gone for good, Carbonite, which makes one when fewer than N are up and counts those that come back, and the rule that this code follows: " +
-			"the copies of a key belong to the N processes that follow it on the ring. That one also with patience: a process counts as a member for so long after it went.\n\n" +
-			"Nodes have gossip, and the maintenance of production at a fraction of its pace, as fits processes that stay for a day: stabilize every minute, and every ten while nothing changes, sweep and fingers every ten " +
-			"minutes, repair of what did not change and a look for lost members every hour, a probe every 30 s, and repair 30 s after a change. Keys of which most copies are missed are opened with the others after six times the mean absence (--forget-dead).",
+		About: "Each server of a ring that stores keys is up for a day on average, crashes, and returns after four hours " +
+			"on average. One time in ten, its disk is lost and an empty server replaces it. Repair bandwidth is " +
+			"limited, so sending one server's worth of data takes six hours. A key is lost if no disk has a replica " +
+			"at the end.\n\n" +
+			"Losses are compared with a birth-death model of a key's replicas, which uses the configured failure and " +
+			"return rates and the measured repair rate. Repair traffic is compared with three policies, replayed on " +
+			"the same failures without a network or protocol. The oracle creates a replica only when a disk is " +
+			"permanently lost. Carbonite creates one when fewer than N are up, and reuses replicas that return. The " +
+			"ring policy, which chordd follows, keeps each key on the N servers that follow it on the ring. The ring " +
+			"policy is also replayed with several grace periods, during which a server that is down keeps its place.\n\n" +
+			"Servers use gossip. Maintenance is slowed down to suit sessions of a day: stabilization every minute " +
+			"(every ten minutes while nothing changes), sweeps and finger updates every ten minutes, background " +
+			"repair and the search for lost members every hour, a probe every 30 s, and repair 30 s after a change. A " +
+			"key range that has lost its quorum continues with the surviving replicas after six times the mean " +
+			"downtime (--forget-dead).",
 		Params: []Param{
-			{"departures", "distributions of presence and absence: exponential, weibull (shape 0.5)", []string{"exponential", "weibull"}, []string{"exponential"}},
-			{"replicas", "copies of a key, N: with two, it is closed whenever one is away", []int{3, 5}, []int{3}},
-			{"nodes", "processes, present or away", 1000, 40},
-			{"keys", "written at first", 100_000, 1600},
-			{"value", "bytes of each", 500, 500},
-			{"up", "mean time that a process is there", 24 * time.Hour, 12 * time.Hour},
-			{"down", "mean time that it is away", 4 * time.Hour, 2 * time.Hour},
-			{"permanent", "share of the departures that take the disk along", 0.1, 0.1},
-			{"refill", "time that a process takes to send as much as one holds", 6 * time.Hour, 2 * time.Hour},
-			{"grace", "time that the ring waits for who is away before it makes copies", time.Duration(0), time.Duration(0)},
-			{"patience", "of the rule of the ring, executed without network", patiences(), patiences()},
-			{"look", "time between two looks at all disks", 3 * time.Hour, time.Hour},
-			{"duration", "of departures", 30 * 24 * time.Hour, 48 * time.Hour},
+			{"departures", "distributions of uptime and downtime: exponential, weibull (shape 0.5)", []string{"exponential", "weibull"}, []string{"exponential"}},
+			{"replicas", "replicas per key, N; with two, a key is unavailable whenever one is down", []int{3, 5}, []int{3}},
+			{"nodes", "servers, up or down", 1000, 40},
+			{"keys", "keys written at the start", 100_000, 1600},
+			{"value", "value size in bytes", 500, 500},
+			{"up", "mean uptime of a server", 24 * time.Hour, 12 * time.Hour},
+			{"down", "mean downtime of a server", 4 * time.Hour, 2 * time.Hour},
+			{"permanent", "fraction of failures that destroy the disk", 0.1, 0.1},
+			{"refill", "time that repair needs to send one server's worth of data", 6 * time.Hour, 2 * time.Hour},
+			{"grace", "how long the ring waits for a down server before replacing its replicas", time.Duration(0), time.Duration(0)},
+			{"patience", "grace periods for the replayed ring policy", patiences(), patiences()},
+			{"look", "interval between inspections of all disks", 3 * time.Hour, time.Hour},
+			{"duration", "virtual time with churn", 30 * 24 * time.Hour, 48 * time.Hour},
 			{"seeds", "independent runs", 1, 1},
 		},
 		Run: runDurability,
@@ -89,7 +97,7 @@ func runDurability(ctx context.Context, p Params, progress *Progress) (*Report, 
 	}
 	r := &Report{}
 	t, costs := addDurabilityTable(r), addCostTable(r, p.Durations("patience"))
-	f := r.AddFigure("cost", "Copies made, over those of the oracle", Axis{Label: "patience with who is away [h]", Log: true}, Axis{Label: "copies over the oracle's", FromZero: true})
+	f := r.AddFigure("cost", "Repair traffic relative to the oracle", Axis{Label: "grace period [h]", Log: true}, Axis{Label: "replicas created / oracle", FromZero: true})
 	for i := 0; i < len(points); i += seeds {
 		name, s, _ := setting(i)
 		if runs := finished(points[i : i+seeds]); len(runs) > 0 {
@@ -133,19 +141,19 @@ func measureDurability(ctx context.Context, s storage, patience []time.Duration,
 }
 
 func addDurabilityTable(r *Report) *Table {
-	return r.AddTable("keys", "What is lost",
+	return r.AddTable("keys", "Data loss",
 		Column{Name: "departures", Of: Given},
 		Column{Name: "replicas", Head: "N", Of: Given},
-		Column{Name: "gone", Head: "crashes", Doc: "in all runs"},
-		Column{Name: "permanent", Head: "disks lost", Doc: "of these"},
-		Column{Name: "keys", Doc: "acknowledged, in all runs"},
-		Column{Name: "restored", Unit: "min", Digits: 1, Doc: "until there is another copy for one that went, in the mean"},
-		Column{Name: "hidden", Head: "no copy up", Unit: "%", Digits: 4, Doc: "share of keys and time in which all copies are away, lost keys not counted"},
+		Column{Name: "gone", Head: "crashes", Doc: "total over all runs"},
+		Column{Name: "permanent", Head: "disks lost", Doc: "crashes that destroyed the disk"},
+		Column{Name: "keys", Doc: "acknowledged keys, over all runs"},
+		Column{Name: "restored", Unit: "min", Digits: 1, Doc: "mean time to replace a missing replica"},
+		Column{Name: "hidden", Head: "no live replica", Unit: "%", Digits: 4, Doc: "share of keys and time in which all replicas are down, excluding lost keys"},
 		Column{Name: "theory_hidden", Head: "birth-death", Of: Theory, Unit: "%", Digits: 4},
-		Column{Name: "lost", Doc: "keys of which no copy is left on any disk"},
-		Column{Name: "theory_lost", Head: "birth-death", Of: Theory, Digits: 2, Doc: "expected; keys are lost by arcs, so that the number varies by some such"},
-		Column{Name: "arc", Head: "keys in an arc", Of: Given, Digits: 0},
-		Column{Name: "verdict", Doc: "no key is lost unless a disk with a copy of it was, since it was seen last"},
+		Column{Name: "lost", Doc: "keys with no replica left on any disk"},
+		Column{Name: "theory_lost", Head: "birth-death", Of: Theory, Digits: 2, Doc: "expected value; whole key ranges are lost at once, so single runs vary widely"},
+		Column{Name: "arc", Head: "keys per range", Of: Given, Digits: 0},
+		Column{Name: "verdict", Doc: "a key is lost only if a disk with a replica was destroyed since the key was last seen"},
 	)
 }
 
@@ -168,23 +176,23 @@ func addCostTable(r *Report, patience []time.Duration) *Table {
 	columns := []Column{
 		{Name: "departures", Of: Given},
 		{Name: "replicas", Head: "N", Of: Given},
-		{Name: "moved", Digits: 1, Doc: "copies that repair and sweep made, of each key"},
-		{Name: "bytes", Head: "repair", Unit: "B/process/s", Digits: 2, Doc: "of these copies"},
-		{Name: "compared", Head: "to find out which", Unit: "B/process/s", Digits: 2, Doc: "digests, outlines and lists, by the model of p2psim"},
-		{Name: "rule", Head: "the ring's rule, as late", Of: Theory, Digits: 1, Doc: "copies of each key by a replay, made as late as here unless who went is back by then"},
-		{Name: "at_once", Head: "the ring's rule, at once", Of: Theory, Digits: 1, Doc: "the same for every departure, with no delay"},
-		{Name: "oracle", Of: Theory, Digits: 1, Doc: "copies of each key, made when a disk is lost for good"},
-		{Name: "ratio", Head: "over the oracle", Digits: 2},
-		{Name: "carbonite", Head: "Carbonite over it", Of: Theory, Digits: 2, Doc: "on the same departures; in the paper 1.44, on a year of PlanetLab with one departure in 98 for good"},
-		{Name: "foreknowing", Head: "the ring's rule, foreknowing", Of: Theory, Digits: 2, Doc: "over the oracle, if only departures for good counted: what places cost"},
+		{Name: "moved", Digits: 1, Doc: "replicas created per key by repair and sweeps"},
+		{Name: "bytes", Head: "repair", Unit: "B/process/s", Digits: 2, Doc: "traffic for those replicas"},
+		{Name: "compared", Head: "comparison", Unit: "B/process/s", Digits: 2, Doc: "traffic for finding differences between replicas, in p2psim's cost model"},
+		{Name: "rule", Head: "ring policy, same delay", Of: Theory, Digits: 1, Doc: "replicas created per key in a replay with the measured repair delay"},
+		{Name: "at_once", Head: "ring policy, no delay", Of: Theory, Digits: 1, Doc: "replicas created per key in a replay that repairs every failure immediately"},
+		{Name: "oracle", Of: Theory, Digits: 1, Doc: "replicas created per key if only permanent disk losses are repaired"},
+		{Name: "ratio", Head: "ours / oracle", Digits: 2},
+		{Name: "carbonite", Head: "Carbonite / oracle", Of: Theory, Digits: 2, Doc: "on the same failures; the paper has 1.44 for a year of PlanetLab, where 1 failure in 98 was permanent"},
+		{Name: "foreknowing", Head: "ring oracle / oracle", Of: Theory, Digits: 2, Doc: "the ring policy if it repaired only permanent losses, which isolates the cost of ring placement"},
 	}
 	for _, d := range patience {
 		columns = append(columns, Column{
-			Name: fmt.Sprintf("patience_%dmin", int(d.Minutes())), Head: "patience of " + d.String(), Of: Theory, Digits: 2, Doc: "over the oracle",
+			Name: fmt.Sprintf("patience_%dmin", int(d.Minutes())), Head: "grace " + d.String(), Of: Theory, Digits: 2, Doc: "the ring policy with this grace period, relative to the oracle",
 		})
 	}
-	return r.AddTable("costs", "What keeping them costs", append(columns,
-		Column{Name: "verdict", Doc: "no more copies than the ring's rule asks for at once, give or take a tenth, and no fewer than the oracle's"})...)
+	return r.AddTable("costs", "Repair cost", append(columns,
+		Column{Name: "verdict", Doc: "more replicas than the oracle creates, and at most 10% more than the ring policy with no delay"})...)
 }
 
 func addCostRow(t *Table, f *Figure, name string, s storage, patience []time.Duration, runs []durabilityPoint) {
@@ -202,7 +210,7 @@ func addCostRow(t *Table, f *Figure, name string, s storage, patience []time.Dur
 		perProcess(mean(func(pt durabilityPoint) float64 { return float64(pt.Compared) })), rule, atOnce, oracle, moved / oracle, carbonite / oracle,
 		mean(func(pt durabilityPoint) float64 { return pt.Foreknowing }) / oracle,
 	}
-	line := f.AddLine(fmt.Sprintf("the ring's rule, %s, N = %d", name, s.Replicas), Theory, Curve)
+	line := f.AddLine(fmt.Sprintf("ring policy, %s, N = %d", name, s.Replicas), Theory, Curve)
 	for i, d := range patience {
 		ratio := mean(func(pt durabilityPoint) float64 { return pt.Patient[i] }) / oracle
 		cells = append(cells, ratio)

@@ -26,19 +26,19 @@ func oneAbsence(ctx context.Context, p Params, progress *Progress, replicas []in
 		}
 		pt, err := s.run(ctx, at, p.Seed, present, changes)
 		if err != nil {
-			err = fmt.Errorf("one absence, %d replicas: %w", s.Replicas, err)
+			err = fmt.Errorf("single outage, %d replicas: %w", s.Replicas, err)
 		}
 		return pt, err
 	})
 }
 
 func reportAbsence(r *Report, replicas []int, runs []storagePoint) {
-	t := r.AddTable("absence", "Of 24 processes, twelve are away for an hour, one after the other",
+	t := r.AddTable("absence", "Twelve of 24 servers are down for an hour, one at a time",
 		Column{Name: "replicas", Head: "N", Of: Given},
 		Column{Name: "held", Head: "records on their disks"},
-		Column{Name: "moved", Head: "moved while one was away", Doc: "to those who take its place"},
-		Column{Name: "back", Head: "moved when it was back, and all were there"},
-		Column{Name: "verdict", Doc: "what it held is copied when it goes, once; when it is back, with nothing written meanwhile, nothing is"},
+		Column{Name: "moved", Head: "moved during the outages", Doc: "records copied to the replacement replicas"},
+		Column{Name: "back", Head: "moved after the returns"},
+		Column{Name: "verdict", Doc: "a server's records are copied at most once when it goes down, and none are copied when it returns, because nothing was written"},
 	)
 	for i, pt := range runs {
 		away := pt.Moved - pt.MovedWhole

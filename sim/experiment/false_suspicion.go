@@ -10,20 +10,22 @@ import (
 func falseSuspicion() *Experiment {
 	return &Experiment{
 		Name:   "false-suspicion",
-		Title:  "What does it cost when gossip is wrong about who is alive?",
+		Title:  "What do false and late gossip reports cost?",
 		Source: "none",
-		About: "The ring of one-hop, in which a lookup asks at once whom gossip names as the owner, with gossip that is wrong: with every change of a member, with some " +
-			"probability, another one who is well is said to be dead, until that is corrected five seconds later; and of all that is heard, some is heard half a minute " +
-			"late. What gossip says is never believed, so that no lookup may end at a wrong node; being wrong may only cost calls. The last row is the ring without gossip.",
+		About: "This uses the ring of the one-hop experiment, where a lookup goes directly to the owner that gossip " +
+			"names. With a given probability, each membership change also causes a healthy node to be reported dead " +
+			"until the report is refuted 7.5 seconds later. In addition, a given share of all updates arrives 30 " +
+			"seconds late. Gossip is only a hint, so no lookup may return a wrong node; bad reports may only cost " +
+			"extra RPCs. The last row is the same ring without gossip.",
 		Params: []Param{
-			{"nodes", "members at a time", 1024, 128},
-			{"session", "mean time that a node is a member", 20 * time.Minute, 10 * time.Minute},
-			{"wrong", "probability that with a change another one is said to be dead", []float64{0, 0.01, 0.1, 0.5, 1}, []float64{0, 1}},
-			{"late", "shares of what is heard that come late", []float64{0, 0.1, 0.5}, []float64{0, 0.1}},
-			{"late-by", "how late", 30 * time.Second, 30 * time.Second},
-			{"matrix", "file of round trips in place of the Internet-like model", "", ""},
-			{"duration", "virtual time that is measured", 20 * time.Minute, 4 * time.Minute},
-			{"lookups", "per node and second", 1.0 / 60, 1.0 / 10},
+			{"nodes", "nodes in the ring", 1024, 128},
+			{"session", "mean session length", 20 * time.Minute, 10 * time.Minute},
+			{"wrong", "probabilities that a change also causes a false report", []float64{0, 0.01, 0.1, 0.5, 1}, []float64{0, 1}},
+			{"late", "fractions of updates that arrive late", []float64{0, 0.1, 0.5}, []float64{0, 0.1}},
+			{"late-by", "delay of a late update", 30 * time.Second, 30 * time.Second},
+			{"matrix", "file of round-trip times to use instead of the Internet model", "", ""},
+			{"duration", "measured virtual time", 20 * time.Minute, 4 * time.Minute},
+			{"lookups", "lookups per node per second", 1.0 / 60, 1.0 / 10},
 		},
 		Run: runFalseSuspicion,
 	}
@@ -47,20 +49,20 @@ func runFalseSuspicion(ctx context.Context, p Params, progress *Progress) (*Repo
 		return nil, err
 	}
 	r := &Report{}
-	t := r.AddTable("lookups", "Lookups by gossip that is wrong",
+	t := r.AddTable("lookups", "Lookups with faulty gossip",
 		Column{Name: "gossip", Of: Given},
-		Column{Name: "wrong_reports", Head: "false alarms", Unit: "%", Of: Given, Doc: "with that share of the changes, another one is said to be dead"},
-		Column{Name: "late", Unit: "%", Of: Given, Doc: "share of what is heard"},
+		Column{Name: "wrong_reports", Head: "false alarms", Unit: "%", Of: Given, Doc: "share of membership changes that also cause a false report"},
+		Column{Name: "late", Unit: "%", Of: Given, Doc: "share of updates that arrive late"},
 		Column{Name: "lookups"},
 		Column{Name: "failed"},
-		Column{Name: "once", Head: "in one call", Unit: "%", Digits: 2, Doc: "share of the right lookups"},
+		Column{Name: "once", Head: "one hop", Unit: "%", Digits: 2, Doc: "share of correct lookups that took one RPC"},
 		Column{Name: "hops", Head: "calls", Digits: 3},
 		Column{Name: "timeouts", Digits: 4},
 		Column{Name: "p50", Head: "median", Unit: "ms"},
 		Column{Name: "p95", Head: "95th percentile", Unit: "ms"},
-		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "without gossip's own"},
-		Column{Name: "wrong", Head: "ended at a wrong node"},
-		Column{Name: "verdict", Doc: "no lookup ended at a wrong node"},
+		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "excluding gossip traffic"},
+		Column{Name: "wrong", Head: "wrong node"},
+		Column{Name: "verdict", Doc: "no lookup returned a wrong node"},
 	)
 	for _, pt := range done {
 		t.Add(yesNo(pt.Gossip.On), 100*pt.Gossip.Wrong, 100*pt.Gossip.Late, pt.Right+pt.Wrong+pt.Failed, pt.Failed, 100*pt.AtOnce, pt.Hops, pt.Timeouts,

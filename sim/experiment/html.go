@@ -96,7 +96,7 @@ func pageTableOf(t *Table) pageTable {
 			case Verdict:
 				cells[i] = verdictCell(v)
 			case Estimate:
-				cells[i].Hint = fmt.Sprintf("mean of %d runs with its 95 %% confidence interval", v.N)
+				cells[i].Hint = fmt.Sprintf("mean of %d runs with its 95%% confidence interval", v.N)
 			}
 		}
 		out.Rows = append(out.Rows, cells)
@@ -134,7 +134,7 @@ func paragraphs(text string) []string {
 	return out
 }
 
-// ShellLine writes words as a line that a POSIX shell reads as the same words.
+// ShellLine quotes and joins words so that a POSIX shell parses the line back into the same words.
 func ShellLine(words []string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {

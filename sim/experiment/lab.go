@@ -2,23 +2,23 @@ package experiment
 
 import "context"
 
-// Experiment is a study that anybody can repeat from its name.
+// Experiment is a named, reproducible study.
 type Experiment struct {
-	Name   string // on the command line: lower-case words with dashes
-	Title  string // one line: what is measured
-	Source string // the paper and its figure or table; empty or "none" if nobody has published it
-	About  string // the set-up, how it is measured and where it differs from the paper; blank lines part paragraphs
+	Name   string // name on the command line: lower-case words with hyphens
+	Title  string // one line that says what is measured
+	Source string // the paper and its figure or table; empty or "none" if there is no paper
+	About  string // setup, method and differences from the paper; blank lines separate paragraphs
 
-	Params []Param // everything that can be set, in the order of the report
+	Params []Param // all parameters, in report order
 
-	// Run measures. When ctx ends it returns what it has so far, which may be nil, together with the error of ctx; any
-	// other error means that the experiment could not be carried out. A figure that misses the paper's is no error but a
-	// Verdict. Progress may be nil.
+	// Run executes the experiment. If ctx ends, it returns the partial report, which may be nil, and ctx's error. Any
+	// other error means that the experiment could not run. A result that disagrees with the paper is a failed Verdict,
+	// not an error. progress may be nil.
 	Run func(ctx context.Context, p Params, progress *Progress) (*Report, error)
 }
 
-// Defaults returns the parameters of the experiment in full size, or in the size that ends within seconds. The seed is
-// 1.
+// Defaults returns the experiment's default parameters with seed 1: the full size or, if quick is set, a size that
+// finishes in seconds.
 func (e *Experiment) Defaults(quick bool) Params {
 	p := Params{Seed: 1, Quick: quick, Workers: 1, declared: e.Params, values: make([]any, len(e.Params))}
 	for i, d := range e.Params {

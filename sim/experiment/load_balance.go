@@ -48,19 +48,20 @@ var sigcommFigure9 = []struct {
 func loadBalance() *Experiment {
 	return &Experiment{
 		Name:   "load-balance",
-		Title:  "How evenly do hashes spread the keys over the nodes?",
+		Title:  "How evenly does hashing spread keys over servers?",
 		Source: "SIGCOMM 2001, figures 8 and 9",
-		About: "Places nodes and keys on the ring as the shipped code does: the identifiers of a process's nodes are hashes of its random " +
-			"identity and their numbers (node.Identity), a key's place is the hash of its bytes (ring.Hash), and a node has the keys of the " +
-			"arc that ends with it. Nothing moves, so there is no network and no time.\n\n" +
-			"Theory: the arcs of a process with v nodes add up to a gamma distribution of shape v, so its keys are negative binomial; at " +
-			"v = 1 the 99th percentile is ln 100 = 4.6 times the mean.\n\n" +
-			"Differs from the paper: SHA-256 cut to 160 bits instead of SHA-1.",
+		About: "This places nodes and keys on the ring with chordd's own functions. A server's virtual nodes get their " +
+			"identifiers by hashing its random identity (node.Identity), a key's position is given by ring.Hash, and " +
+			"each node owns the key range that ends at its identifier. The ring is static, so no network is " +
+			"simulated.\n\n" +
+			"In theory, the key ranges of a server with v virtual nodes add up to a gamma distribution with shape v, " +
+			"so its key count is negative binomial. For v = 1, the 99th percentile is ln 100 = 4.6 times the mean.\n\n" +
+			"Difference from the paper: identifiers are SHA-256 truncated to 160 bits, instead of SHA-1.",
 		Params: []Param{
-			{"nodes", "processes", 10_000, 10_000},
-			{"keys", "numbers of keys, with one node a process", rangeOf(100_000, 1_000_000, 100_000), []int{500_000}},
-			{"vnodes", "numbers of nodes a process", []int{1, 2, 5, 10, 20}, []int{1, 20}},
-			{"vnode-keys", "keys, with several nodes a process", 1_000_000, 500_000},
+			{"nodes", "servers in the ring", 10_000, 10_000},
+			{"keys", "key counts to test with one virtual node per server", rangeOf(100_000, 1_000_000, 100_000), []int{500_000}},
+			{"vnodes", "virtual nodes per server", []int{1, 2, 5, 10, 20}, []int{1, 20}},
+			{"vnode-keys", "key count when the number of virtual nodes varies", 1_000_000, 500_000},
 			{"seeds", "independent rings", 20, 1},
 		},
 		Run: runLoadBalance,
@@ -161,14 +162,14 @@ func randomIdentities(n int, rng *rand.Rand) []node.Identity {
 	return ids
 }
 
-// tokens are the nodes of a ring, clockwise, each with the number of its process.
+// tokens are the virtual nodes of a ring in clockwise order, each with the index of its server.
 type tokens struct {
 	ids     []ring.ID
 	process []int
 	keys    []float64 // by process: how many it has
 }
 
-// tokensOf returns the ring in which each process has v nodes.
+// tokensOf returns the ring in which each server has v virtual nodes.
 func tokensOf(processes []node.Identity, v int) tokens {
 	type token struct {
 		id      ring.ID
@@ -212,19 +213,19 @@ func (pl tokens) load() load {
 }
 
 func reportKeys(r *Report, p Params, done []loadPoint) {
-	t := r.AddTable("keys", "Keys per node, one node a process (figure 8)",
-		Column{Name: "keys", Of: Given, Doc: "in the whole ring"},
+	t := r.AddTable("keys", "Keys per server with one virtual node (figure 8)",
+		Column{Name: "keys", Of: Given, Doc: "total keys in the ring"},
 		Column{Name: "mean", Of: Given, Unit: "keys/node"},
 		Column{Name: "p1", Head: "1st percentile", Digits: 1},
 		Column{Name: "paper_p1", Of: Paper},
 		Column{Name: "p99", Head: "99th percentile", Digits: 1},
-		Column{Name: "theory_p99", Of: Theory, Doc: "of the geometric distribution"},
-		Column{Name: "paper_p99", Of: Paper, Doc: "read off the figure; printed for 500,000 keys"},
+		Column{Name: "theory_p99", Of: Theory, Doc: "from the geometric distribution"},
+		Column{Name: "paper_p99", Of: Paper, Doc: "read from the paper's figure; stated in its text for 500,000 keys"},
 		Column{Name: "p99_by_mean", Head: "99th / mean", Digits: 2},
 		Column{Name: "max_by_mean", Head: "max / mean", Digits: 1},
 		Column{Name: "theory_max_by_mean", Of: Theory, Digits: 1, Doc: "the harmonic number of the number of nodes"},
 		Column{Name: "paper_max_by_mean", Of: Paper, Digits: 1},
-		Column{Name: "verdict", Doc: "99th percentile within 5 % of the printed 4.6 times the mean at 500,000 keys, else of theory"},
+		Column{Name: "verdict", Doc: "the 99th percentile is within 5% of the paper's 4.6 times the mean at 500,000 keys, and of theory elsewhere"},
 	)
 	f := r.AddFigure("keys", "Keys per node", Axis{Label: "keys in the ring"}, Axis{Label: "keys per node", FromZero: true})
 	p99 := f.AddLine("99th percentile", Ours, Curve)
@@ -261,18 +262,18 @@ func reportKeys(r *Report, p Params, done []loadPoint) {
 
 func reportVNodes(r *Report, p Params, done []loadPoint) {
 	mean := float64(p.Int("vnode-keys")) / float64(p.Int("nodes"))
-	t := r.AddTable("vnodes", fmt.Sprintf("Keys per process as multiples of the mean, %s keys (figure 9)", groupDigits(int64(p.Int("vnode-keys")))),
-		Column{Name: "vnodes", Of: Given, Doc: "nodes a process"},
+	t := r.AddTable("vnodes", fmt.Sprintf("Keys per server relative to the mean, %s keys (figure 9)", groupDigits(int64(p.Int("vnode-keys")))),
+		Column{Name: "vnodes", Of: Given, Doc: "virtual nodes per server"},
 		Column{Name: "p1", Head: "1st percentile", Digits: 2},
 		Column{Name: "theory_p1", Of: Theory, Digits: 2},
 		Column{Name: "paper_p1", Of: Paper, Digits: 2},
 		Column{Name: "p99", Head: "99th percentile", Digits: 2},
-		Column{Name: "theory_p99", Of: Theory, Digits: 2, Doc: "of the negative binomial distribution"},
-		Column{Name: "paper_p99", Of: Paper, Digits: 2, Doc: "read off the figure; printed for 1 and 20"},
-		Column{Name: "arc_p99", Head: "99th percentile of the arc", Digits: 2, Doc: "the part of the ring that a process has"},
-		Column{Name: "verdict", Doc: "99th percentile within 10 % of the paper's, of theory's where the paper has none"},
+		Column{Name: "theory_p99", Of: Theory, Digits: 2, Doc: "from the negative binomial distribution"},
+		Column{Name: "paper_p99", Of: Paper, Digits: 2, Doc: "read from the paper's figure; stated in its text for 1 and 20"},
+		Column{Name: "arc_p99", Head: "99th percentile of ring share", Digits: 2, Doc: "fraction of the ring that a server owns, relative to the mean"},
+		Column{Name: "verdict", Doc: "the 99th percentile is within 10% of the paper's, or of theory where the paper has no value"},
 	)
-	f := r.AddFigure("vnodes", "Keys per process", Axis{Label: "nodes per process"}, Axis{Label: "keys per process / mean", FromZero: true})
+	f := r.AddFigure("vnodes", "Keys per server", Axis{Label: "virtual nodes per server"}, Axis{Label: "keys per server / mean", FromZero: true})
 	high, paperHigh := f.AddLine("99th percentile", Ours, Curve), f.AddLine("99th percentile, paper", Paper, Dots)
 	low, paperLow := f.AddLine("1st percentile", Ours, Curve), f.AddLine("1st percentile, paper", Paper, Dots)
 	for i, v := range p.Ints("vnodes") {

@@ -12,20 +12,20 @@ import (
 func nearReads() *Experiment {
 	return &Experiment{
 		Name:   "near-reads",
-		Title:  "What is a replica nearby worth to a read?",
+		Title:  "How much faster is a read from a nearby replica?",
 		Source: "none",
-		About: "Every key has three replicas, somewhere on the Internet-like model. Processes at random read keys at random that were written before, in a ring with gossip, where whoever " +
-			"reads knows the replicas and asks them itself, and in the same ring without, where the owner is looked for and reads for him. With level one the nearest replica is asked alone, " +
-			"with a quorum the owner and the one that would take over from it.\n\n" +
-			"A process knows how far those are who have answered its calls or probes. Gossip probes one process a second, so that after the warm-up nearly all are " +
-			"known that answer within half a second. Nodes have the settings of production: two of three replicas are a quorum.",
+		About: "Every key has three replicas on the Internet model, and random servers read random existing keys. With " +
+			"gossip, the reading server knows the replicas and contacts them directly: the nearest one at level one, " +
+			"and a majority at level quorum. Without gossip, it looks up the owner, which performs the read.\n\n" +
+			"A server learns its distance to the peers that have answered its RPCs or gossip probes, so it knows most " +
+			"distances after the warm-up. A quorum is two of three replicas.",
 		Params: []Param{
-			{"nodes", "members at a time", 1024, 256},
-			{"sessions", "mean time that a node is a member; 0: for ever", []time.Duration{0}, []time.Duration{0}},
-			{"keys", "written before", 20_000, 2000},
-			{"warmup", "virtual time before it is measured", 25 * time.Minute, 6 * time.Minute},
-			{"duration", "virtual time that is measured", 2 * time.Minute, time.Minute},
-			{"gets", "per node and second, while it is measured", 1.0 / 5, 1.0 / 5},
+			{"nodes", "servers in the ring", 1024, 256},
+			{"sessions", "mean session lengths; 0 disables churn", []time.Duration{0}, []time.Duration{0}},
+			{"keys", "keys written during the warm-up", 20_000, 2000},
+			{"warmup", "virtual time before the measurement", 25 * time.Minute, 6 * time.Minute},
+			{"duration", "measured virtual time", 2 * time.Minute, time.Minute},
+			{"gets", "gets per server per second during the measurement", 1.0 / 5, 1.0 / 5},
 		},
 		Run: runNearReads,
 	}
@@ -129,20 +129,20 @@ func medianRoundTrip(l sim.Latency, processes int) time.Duration {
 }
 
 func reportReads(r *Report, done []readPoint) {
-	t := r.AddTable("gets", "Reads with gossip and without",
-		Column{Name: "session", Unit: "min", Of: Given, Doc: "mean; 0: for ever"},
+	t := r.AddTable("gets", "Reads with and without gossip",
+		Column{Name: "session", Unit: "min", Of: Given, Doc: "mean session length; 0 means no churn"},
 		Column{Name: "level", Of: Given},
 		Column{Name: "gossip", Of: Given},
 		Column{Name: "gets"},
 		Column{Name: "failed"},
-		Column{Name: "missed", Doc: "did not find what was written"},
+		Column{Name: "missed", Doc: "gets that did not find an existing key"},
 		Column{Name: "p50", Head: "median", Unit: "ms"},
 		Column{Name: "p95", Head: "95th percentile", Unit: "ms"},
 		Column{Name: "p99", Head: "99th percentile", Unit: "ms"},
-		Column{Name: "rtt", Head: "median round trip", Unit: "ms", Of: Given, Doc: "between two processes"},
-		Column{Name: "ratio", Digits: 2, Doc: "of the two medians"},
-		Column{Name: "calls", Digits: 2, Doc: "about records, a get"},
-		Column{Name: "verdict", Doc: "with gossip: nothing missed, and the median below the median round trip at level one, below 1.4 of it with a quorum, that of the slower of two"},
+		Column{Name: "rtt", Head: "median round trip", Unit: "ms", Of: Given, Doc: "between two servers"},
+		Column{Name: "ratio", Digits: 2, Doc: "median latency / median round trip"},
+		Column{Name: "calls", Digits: 2, Doc: "data RPCs per get"},
+		Column{Name: "verdict", Doc: "with gossip: no get misses, and the ratio is below 1 at level one and below 1.4 at level quorum"},
 	)
 	limits := map[node.Level]float64{node.LevelOne: 1, node.LevelQuorum: 1.4}
 	for _, pt := range done {

@@ -23,23 +23,26 @@ const (
 func oneHop() *Experiment {
 	return &Experiment{
 		Name:   "one-hop",
-		Title:  "What is a lookup worth that knows everybody?",
+		Title:  "How fast are lookups when every node knows all others?",
 		Source: "Gupta, Liskov, Rodrigues, NSDI 2004; Li et al., INFOCOM 2005",
-		About: "Nodes hear by gossip who is a member, and a lookup asks the owner at once, beside the same ring where lookups go by fingers. A node is a member for " +
-			"an exponential time, crashes, and is replaced at once by another. Each looks random identifiers up, one a minute in the mean. The stretch of a lookup is " +
-			"its latency over the round trip between the asker and the owner.\n\n" +
-			"Differs from the papers: there, news travels down a hierarchy of slices, once; here, memberlist's gossip, whose messages the simulation does not send. The " +
-			"table has what they come to by the model of p2psim, 20 bytes for a message and 4 for each node named in it: probes, their answers, news, which each member " +
-			"passes on a dozen times, and exchanges of everything. A slower pace costs less, and news is older.",
+		About: "With gossip, every node knows all members, and a lookup goes directly to the owner. This is compared " +
+			"with the same ring routing by fingers. Each node crashes after an exponentially distributed session and " +
+			"is replaced immediately. Each looks up a random identifier once a minute on average. The stretch of a " +
+			"lookup is its latency divided by the round-trip time between its origin and the owner.\n\n" +
+			"Differences from the papers: OneHop sends each update once down a hierarchy of slices, whereas " +
+			"memberlist's gossip retransmits it about a dozen times per member. Gossip messages are not simulated. " +
+			"The table estimates the cost of probes, responses, updates and full state syncs with p2psim's model, 20 " +
+			"bytes per message plus 4 per node named in it. A slower gossip pace costs less but spreads updates " +
+			"later.",
 		Params: []Param{
-			{"nodes", "members at a time", []int{1024, 4096}, []int{256}},
-			{"sessions", "mean time that a node is a member", []time.Duration{20 * time.Minute, time.Hour, 3 * time.Hour}, []time.Duration{time.Hour}},
-			{"paces", "of gossip, time between two probes by a node", []time.Duration{time.Second}, []time.Duration{time.Second, 5 * time.Second}},
-			{"quiet", "StabilizeQuiet, time between two looks at a successor that stays what it is", paperNode(16).StabilizeQuiet, paperNode(16).StabilizeQuiet},
-			{"routing-peers", "RoutingPeers, members known by gossip that lookups go by; 0: they go by fingers", paperNode(16).RoutingPeers, paperNode(16).RoutingPeers},
-			{"matrix", "file of round trips in place of the Internet-like model", "", ""},
-			{"duration", "virtual time that is measured", 20 * time.Minute, 4 * time.Minute},
-			{"lookups", "per node and second", 1.0 / 60, 1.0 / 10},
+			{"nodes", "ring sizes", []int{1024, 4096}, []int{256}},
+			{"sessions", "mean session lengths", []time.Duration{20 * time.Minute, time.Hour, 3 * time.Hour}, []time.Duration{time.Hour}},
+			{"paces", "gossip paces (the interval between probes)", []time.Duration{time.Second}, []time.Duration{time.Second, 5 * time.Second}},
+			{"quiet", "stabilization interval while the ring is unchanged; 0 disables the backoff", paperNode(16).StabilizeQuiet, paperNode(16).StabilizeQuiet},
+			{"routing-peers", "maximum number of gossip members used for routing; 0 routes by fingers only", paperNode(16).RoutingPeers, paperNode(16).RoutingPeers},
+			{"matrix", "file of round-trip times to use instead of the Internet model", "", ""},
+			{"duration", "measured virtual time", 20 * time.Minute, 4 * time.Minute},
+			{"lookups", "lookups per node per second", 1.0 / 60, 1.0 / 10},
 		},
 		Run: runOneHop,
 	}
@@ -152,28 +155,28 @@ func hostOf(n ring.Ref) int {
 }
 
 func reportHops(r *Report, p Params, done []hopPoint) {
-	t := r.AddTable("lookups", "Lookups with gossip and without",
+	t := r.AddTable("lookups", "Lookups with and without gossip",
 		Column{Name: "nodes", Of: Given},
-		Column{Name: "session", Unit: "min", Of: Given, Doc: "mean"},
-		Column{Name: "gossip", Of: Given, Doc: "its pace"},
+		Column{Name: "session", Unit: "min", Of: Given, Doc: "mean session length"},
+		Column{Name: "gossip", Of: Given, Doc: "gossip pace"},
 		Column{Name: "lookups"},
-		Column{Name: "wrong", Doc: "ended at a node that did not own the identifier"},
+		Column{Name: "wrong", Doc: "lookups that returned a wrong node"},
 		Column{Name: "failed"},
-		Column{Name: "once", Head: "in one call", Unit: "%", Digits: 2, Doc: "share of the right lookups"},
+		Column{Name: "once", Head: "one hop", Unit: "%", Digits: 2, Doc: "share of correct lookups that took one RPC"},
 		Column{Name: "hops", Head: "calls", Digits: 2},
 		Column{Name: "timeouts", Digits: 4},
 		Column{Name: "p50", Head: "median", Unit: "ms"},
 		Column{Name: "p95", Head: "95th percentile", Unit: "ms"},
 		Column{Name: "p99", Head: "99th percentile", Unit: "ms"},
-		Column{Name: "stretch50", Head: "median stretch", Digits: 3, Doc: "latency over the round trip to the owner"},
+		Column{Name: "stretch50", Head: "median stretch", Digits: 3, Doc: "latency / round-trip time to the owner"},
 		Column{Name: "stretch95", Head: "95th percentile of stretch", Digits: 3},
-		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "without gossip's own"},
-		Column{Name: "spent", Head: "gossip", Of: Theory, Unit: "B/node/s", Digits: 1, Doc: "by the model of p2psim"},
+		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "excluding gossip traffic"},
+		Column{Name: "spent", Head: "gossip", Of: Theory, Unit: "B/node/s", Digits: 1, Doc: "estimated with p2psim's cost model"},
 		Column{Name: "total", Of: Theory, Unit: "B/node/s", Digits: 1},
-		Column{Name: "verdict", Doc: "with gossip at a pace of a second or less: median stretch at most 1.05, 95th percentile at most 1.5, and no lookup wrong, except where round trips come from a file: some " +
-			"are longer than the last time-out, and a live node that far away counts as dead"},
+		Column{Name: "verdict", Doc: "with a gossip pace of 1 s or less: median stretch at most 1.05, 95th percentile at most 1.5, and no wrong lookup. " +
+			"Wrong lookups are allowed with a matrix file, where a live node beyond the RPC timeout counts as dead"},
 	)
-	f := r.AddFigure("latency", "Median latency of lookups", Axis{Label: "nodes", Log2: true}, Axis{Label: "ms", FromZero: true})
+	f := r.AddFigure("latency", "Median lookup latency", Axis{Label: "nodes", Log2: true}, Axis{Label: "ms", FromZero: true})
 	lines := map[bool]*Line{true: f.AddLine("by gossip", Ours, Curve), false: f.AddLine("by fingers", Ours, Curve)}
 	if p.Text("matrix") == "" {
 		f.AddLine("OneHop in p2psim", Paper, Dots).Add(oneHopNodes, milli(oneHopMedian))

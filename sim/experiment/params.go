@@ -11,33 +11,33 @@ import (
 	"github.com/chordkv/chord/internal/typed"
 )
 
-// Param is one thing that can be set in an experiment.
+// Param declares one parameter of an experiment.
 type Param struct {
-	Name string // lower-case words with dashes
-	Doc  string // what it is, with its unit
+	Name string // lower-case words with hyphens
+	Doc  string // description, including the unit
 
-	// Full and Quick are its values in full size and in the size for tests, of one type: int, float64, time.Duration,
-	// string, or a slice of these, over which the experiment runs.
+	// Full and Quick are the defaults for the full and the quick size. They have the same type: int, float64,
+	// time.Duration, string, or a slice of one of these, whose values the experiment iterates over.
 	Full, Quick any
 }
 
-// Params are the settings of one run. The zero Params has none; Experiment.Defaults makes one.
+// Params holds the parameter values for one run of an experiment. Create it with Experiment.Defaults.
 type Params struct {
-	Seed    uint64 // the root of all chance; runs with seeds of their own take Seed, Seed+1, ...
-	Quick   bool   // the small size; the values say the same, this is for the report
-	Workers int    // points that may run at once; results do not depend on it
+	Seed    uint64 // random seed; independent runs use Seed, Seed+1, ...
+	Quick   bool // whether the values started from the quick defaults; informational
+	Workers int // points to run in parallel; does not affect results
 
 	declared []Param
 	values   []any // one for each declared
 	store    *pointStore
 }
 
-// Setting is the value of a parameter as text, as With reads it.
+// Setting is a parameter with its value as text, in the format that Params.With accepts.
 type Setting struct {
 	Name, Value, Doc string
 }
 
-// Settings returns all values in the order in which they are declared.
+// Settings returns all parameters in declaration order.
 func (p Params) Settings() []Setting {
 	out := make([]Setting, len(p.declared))
 	for i, d := range p.declared {
@@ -46,12 +46,12 @@ func (p Params) Settings() []Setting {
 	return out
 }
 
-// With returns the parameters with one of them changed. The text is a number, a duration such as 30s, or words, with
-// commas between the elements of a list.
+// With returns a copy of p with one parameter changed. text is a number, a duration such as 30s, a string, or a
+// comma-separated list of these.
 func (p Params) With(name, text string) (Params, error) {
 	i := p.index(name)
 	if i < 0 {
-		return p, fmt.Errorf("no parameter %q: it has %s", name, strings.Join(p.names(), ", "))
+		return p, fmt.Errorf("no parameter %q; the parameters are %s", name, strings.Join(p.names(), ", "))
 	}
 	v, err := parseValue(p.values[i], text)
 	if err != nil {
@@ -62,28 +62,28 @@ func (p Params) With(name, text string) (Params, error) {
 	return p, nil
 }
 
-// Int returns a parameter that is declared as an int. It panics if there is none, like all of its kind.
+// Int returns the value of an int parameter. Like the other getters, it panics if no such parameter is declared.
 func (p Params) Int(name string) int { return paramValue[int](p, name) }
 
-// Ints returns a parameter that is declared as an []int.
+// Ints returns the value of a []int parameter.
 func (p Params) Ints(name string) []int { return paramValue[[]int](p, name) }
 
-// Float returns a parameter that is declared as a float64.
+// Float returns the value of a float64 parameter.
 func (p Params) Float(name string) float64 { return paramValue[float64](p, name) }
 
-// Floats returns a parameter that is declared as a []float64.
+// Floats returns the value of a []float64 parameter.
 func (p Params) Floats(name string) []float64 { return paramValue[[]float64](p, name) }
 
-// Duration returns a parameter that is declared as a time.Duration.
+// Duration returns the value of a time.Duration parameter.
 func (p Params) Duration(name string) time.Duration { return paramValue[time.Duration](p, name) }
 
-// Durations returns a parameter that is declared as a []time.Duration.
+// Durations returns the value of a []time.Duration parameter.
 func (p Params) Durations(name string) []time.Duration { return paramValue[[]time.Duration](p, name) }
 
-// Text returns a parameter that is declared as a string.
+// Text returns the value of a string parameter.
 func (p Params) Text(name string) string { return paramValue[string](p, name) }
 
-// Texts returns a parameter that is declared as a []string.
+// Texts returns the value of a []string parameter.
 func (p Params) Texts(name string) []string { return paramValue[[]string](p, name) }
 
 func paramValue[T any](p Params, name string) T {

@@ -16,24 +16,25 @@ import (
 func partitionHeal() *Experiment {
 	return &Experiment{
 		Name:   "partition-heal",
-		Title:  "Do the rings merge after a partition, and what becomes of what was written?",
+		Title:  "Does the ring merge after a partition, and are writes preserved?",
 		Source: "none",
-		About: "Cuts a ring that holds data into parts of the given sizes, in percent, for ten minutes, during which all sides write new keys " +
-			"and old ones; then the network heals. Measured is the time until there is one ideal ring again, every predecessor and every successor " +
-			"list right, and what a read from a random node then finds of what was acknowledged. A write is lost if the read finds neither it nor a " +
-			"newer one of the same key. Nodes have the settings of production: three replicas, of " +
-			"which two must have a write.\n\n" +
-			"The nodes of a part take those of the others for dead, and become a ring of their own. Keys are written only where most of their copies are. No paper " +
-			"has this experiment: Chord as published does not find back from two rings to one.",
+		About: "A ring that stores data is partitioned for ten minutes into sides of the given sizes, while clients on " +
+			"all sides write new and existing keys. Then the network heals. The experiment measures the time until " +
+			"there is one ideal ring again, with every predecessor and successor list correct. It then reads all " +
+			"acknowledged writes from random nodes. A write is lost if the read returns neither it nor a newer write " +
+			"of the same key. Each key has three replicas, and a write needs two.\n\n" +
+			"Each side declares the other sides dead and forms its own ring. A key accepts writes only on the side " +
+			"that has a majority of its replicas. The papers have no such experiment, because the published Chord " +
+			"protocol cannot merge two rings.",
 		Params: []Param{
-			{"splits", "sizes of the parts in percent", []string{"50/50", "90/10", "34/33/33"}, []string{"50/50", "90/10"}},
-			{"gossip", "whether processes hear who is alive", []string{"no", "yes"}, []string{"no", "yes"}},
-			{"nodes", "in the ring", 1000, 60},
-			{"cut", "how long the network is cut", 10 * time.Minute, 40 * time.Second},
-			{"limit", "within which there must be one ideal ring", 10 * time.Minute, 5 * time.Minute},
-			{"repair", "from then to the last reading of all keys", 5 * time.Minute, 2 * time.Minute},
-			{"keys", "written before the cut", 2000, 200},
-			{"writes", "per second during the cut, half of them to old keys", 10, 10},
+			{"splits", "sizes of the sides, in percent", []string{"50/50", "90/10", "34/33/33"}, []string{"50/50", "90/10"}},
+			{"gossip", "whether gossip is enabled", []string{"no", "yes"}, []string{"no", "yes"}},
+			{"nodes", "nodes in the ring", 1000, 60},
+			{"cut", "duration of the partition", 10 * time.Minute, 40 * time.Second},
+			{"limit", "time allowed for merging into one ideal ring", 10 * time.Minute, 5 * time.Minute},
+			{"repair", "time from the merge to the final read of all keys", 5 * time.Minute, 2 * time.Minute},
+			{"keys", "keys written before the partition", 2000, 200},
+			{"writes", "writes per second during the partition, half of them to existing keys", 10, 10},
 			{"seeds", "independent runs", 3, 1},
 		},
 		Run: runPartitionHeal,
@@ -93,13 +94,13 @@ func parseSplit(text string) (shares []float64, err error) {
 	for part := range strings.SplitSeq(text, "/") {
 		percent, err := strconv.ParseFloat(part, 64)
 		if err != nil || !(percent > 0) {
-			return nil, fmt.Errorf("split %q: want sizes in percent with / between, such as 90/10", text)
+			return nil, fmt.Errorf("split %q: want percentages separated by /, such as 90/10", text)
 		}
 		shares = append(shares, percent/100)
 		sum += percent
 	}
 	if len(shares) < 2 || sum < 99.9 || sum > 100.1 {
-		return nil, fmt.Errorf("split %q: want two sizes or more that sum up to 100", text)
+		return nil, fmt.Errorf("split %q: want two or more percentages that add up to 100", text)
 	}
 	return shares, nil
 }
@@ -239,26 +240,26 @@ func (h *healing) readAll(lost func(s *healSide)) {
 }
 
 func reportHealing(r *Report, p Params, parts [][]float64, points []*healPoint) {
-	t := r.AddTable("rings", "From one ring to several and back",
+	t := r.AddTable("rings", "Time to split and to merge",
 		Column{Name: "split", Unit: "%", Of: Given},
 		Column{Name: "gossip", Of: Given},
 		Column{Name: "runs"},
-		Column{Name: "parted", Head: "runs with ideal parts", Doc: "in which each part became an ideal ring of its own during the cut"},
-		Column{Name: "parting", Head: "each part ideal", Unit: "s", Digits: 1, Doc: "from the cut until it had, in these"},
-		Column{Name: "merged", Head: "one ideal ring", Unit: "s", Digits: 1, Doc: "from the healing of the network until all nodes are one ideal ring; mean"},
+		Column{Name: "parted", Head: "runs with ideal sides", Doc: "runs in which each side formed its own ideal ring during the partition"},
+		Column{Name: "parting", Head: "each side ideal", Unit: "s", Digits: 1, Doc: "time from the start of the partition until then, in those runs"},
+		Column{Name: "merged", Head: "one ideal ring", Unit: "s", Digits: 1, Doc: "mean time from the end of the partition until all nodes form one ideal ring"},
 		Column{Name: "merged_max", Head: "slowest", Unit: "s", Digits: 1},
-		Column{Name: "verdict", Doc: "one ideal ring within the limit in every run; with gossip, within a minute"},
+		Column{Name: "verdict", Doc: "every run merges within the limit, and within one minute with gossip"},
 	)
-	u := r.AddTable("writes", "What became of acknowledged writes",
+	u := r.AddTable("writes", "Outcome of writes",
 		Column{Name: "split", Unit: "%", Of: Given},
 		Column{Name: "gossip", Of: Given},
-		Column{Name: "side", Of: Given, Doc: "the part on which they were written, by its size; all: before the cut"},
-		Column{Name: "acknowledged", Doc: "in all runs"},
-		Column{Name: "refused", Doc: "in all runs: writes that had no effect"},
-		Column{Name: "unknown", Doc: "in all runs: writes that may have had an effect"},
-		Column{Name: "lost_at_once", Head: "not found at once", Doc: "of those acknowledged, by a read as soon as the ring was ideal again"},
-		Column{Name: "lost", Doc: "of those acknowledged, when repair had had its time"},
-		Column{Name: "verdict", Doc: "nothing lost"},
+		Column{Name: "side", Of: Given, Doc: "size of the side that received the writes; all means before the partition"},
+		Column{Name: "acknowledged", Doc: "total over all runs"},
+		Column{Name: "refused", Doc: "writes that had no effect, over all runs"},
+		Column{Name: "unknown", Doc: "writes that may have taken effect, over all runs"},
+		Column{Name: "lost_at_once", Head: "missing after the merge", Doc: "acknowledged writes not found immediately after the merge"},
+		Column{Name: "lost", Doc: "acknowledged writes not found after repair"},
+		Column{Name: "verdict", Doc: "no acknowledged write is lost"},
 	)
 	splits, gossip, seeds := p.Texts("splits"), p.Texts("gossip"), p.Int("seeds")
 	for i := range len(points) / seeds {

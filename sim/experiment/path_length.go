@@ -40,20 +40,22 @@ const pdfNodes = 1 << 12
 func pathLengths() *Experiment {
 	return &Experiment{
 		Name:   "path-length",
-		Title:  "How many calls does a lookup take in an ideal ring?",
+		Title:  "How many hops does a lookup take in an ideal ring?",
 		Source: "SIGCOMM 2001 and ToN 2003, figure 10; ToN 2003, section V-D",
-		About: "Builds ideal rings, all tables right and all maintenance off, and looks random identifiers up from random nodes. A call is a " +
-			"question to another node: one for each node on the way, and one to the owner, which confirms that it is it. Small rings differ " +
-			"from each other, so there are several of them; the lookups are shared among them.\n\n" +
-			"Figure 10 counts up to the predecessor of the key, with successor lists of one entry: our calls but the last. Section V-D counts the " +
-			"owner too: 1/2 log2 N - 1/2 log2 r + 1. That formula is a limit, 14 % of a hop off for lists of one entry and worse for small rings, so " +
-			"the verdict is against the model: greedy routing over random points of a circle, which shares no code with the protocol.",
+		About: "Random nodes look up random identifiers in ideal rings, with all routing tables correct and maintenance " +
+			"disabled. A lookup makes one call (RPC) to each node on its path, and one to the owner, which confirms " +
+			"that it owns the identifier. Small rings vary a lot, so their lookups are spread over several rings.\n\n" +
+			"Figure 10 uses successor lists of one entry and counts hops up to the key's predecessor, which is one " +
+			"call less than we make. Section V-D includes the owner: 1/2 log2 N - 1/2 log2 r + 1. That formula is " +
+			"asymptotic. It is off by 0.14 hops for lists of one entry and by more for small rings, so the verdict " +
+			"compares with a model instead: greedy routing over random points on a circle, which shares no code with " +
+			"the protocol.",
 		Params: []Param{
-			{"nodes", "sizes of the ring", powersOfTwo(3, 14, 17, 20), []int{8, 128, 4096}},
+			{"nodes", "ring sizes", powersOfTwo(3, 14, 17, 20), []int{8, 128, 4096}},
 			{"successors", "lengths of the successor list", []int{1, 16}, []int{1, 16}},
-			{"lookups-per-node", "in rings between the next two", 100, 5},
-			{"least-lookups", "in rings where that makes less", 100_000, 10_000},
-			{"most-lookups", "in rings where that makes more", 1_638_400, 20_000},
+			{"lookups-per-node", "lookups per node, limited by least-lookups and most-lookups", 100, 5},
+			{"least-lookups", "minimum lookups per ring size", 100_000, 10_000},
+			{"most-lookups", "maximum lookups per ring size", 1_638_400, 20_000},
 		},
 		Run: runPathLength,
 	}
@@ -160,21 +162,21 @@ func inWorld(o sim.Options, f func(w *sim.World) error) error {
 }
 
 func reportPaths(r *Report, done []pathPoint) {
-	t := r.AddTable("paths", "Calls of a lookup (figure 10a; section V-D)",
+	t := r.AddTable("paths", "Calls per lookup (figure 10a; section V-D)",
 		Column{Name: "successors", Of: Given, Doc: "length of the successor list, r"},
 		Column{Name: "nodes", Of: Given},
 		Column{Name: "lookups"},
-		Column{Name: "wrong", Doc: "lookups that failed or ended at another node than the owner"},
-		Column{Name: "mean", Unit: "calls", Digits: 3, Doc: "with the call to the owner; none if the asker owns the key"},
+		Column{Name: "wrong", Doc: "lookups that failed or returned a wrong node"},
+		Column{Name: "mean", Unit: "calls", Digits: 3, Doc: "including the call to the owner; 0 if the origin owns the key"},
 		Column{Name: "p1", Head: "1st percentile", Unit: "calls"},
 		Column{Name: "p99", Head: "99th percentile", Unit: "calls"},
 		Column{Name: "model", Of: Theory, Unit: "calls", Digits: 3, Doc: "greedy routing over random points"},
-		Column{Name: "formula", Of: Theory, Unit: "calls", Digits: 2, Doc: "1/2 log2 N - 1/2 log2 r + 1, where N is more than r"},
+		Column{Name: "formula", Of: Theory, Unit: "calls", Digits: 2, Doc: "1/2 log2 N - 1/2 log2 r + 1, for N > r"},
 		Column{Name: "to_predecessor", Unit: "calls", Digits: 2, Doc: "mean without the call to the owner"},
-		Column{Name: "paper", Of: Paper, Unit: "calls", Digits: 2, Doc: "mean to the predecessor, read off figure 10, successor lists of one entry"},
-		Column{Name: "verdict", Doc: "every lookup right, and the mean within 3 % of the model"},
+		Column{Name: "paper", Of: Paper, Unit: "calls", Digits: 2, Doc: "mean hops to the predecessor with one successor, read from figure 10"},
+		Column{Name: "verdict", Doc: "every lookup is correct, and the mean is within 3% of the model"},
 	)
-	f := r.AddFigure("paths", "Calls of a lookup to the predecessor of the key", Axis{Label: "nodes", Log2: true}, Axis{Label: "calls", FromZero: true})
+	f := r.AddFigure("paths", "Calls per lookup, up to the key's predecessor", Axis{Label: "nodes", Log2: true}, Axis{Label: "calls", FromZero: true})
 	lines := map[int]*Line{}
 	paper := f.AddLine("paper, 1 successor", Paper, Dots)
 	for _, pt := range done {
@@ -217,10 +219,10 @@ func reportPathPDF(r *Report, done []pathPoint) {
 			continue
 		}
 		t := r.AddTable("pdf", fmt.Sprintf("Share of lookups by path length, %s nodes, lists of one entry (figure 10b)", groupDigits(pdfNodes)),
-			Column{Name: "calls", Of: Given, Doc: "to the predecessor of the key"},
+			Column{Name: "calls", Of: Given, Doc: "calls up to the key's predecessor"},
 			Column{Name: "share", Digits: 4},
 			Column{Name: "model", Of: Theory, Digits: 4},
-			Column{Name: "paper", Of: Paper, Digits: 3, Doc: "read off the figure"},
+			Column{Name: "paper", Of: Paper, Digits: 3, Doc: "read from the paper's figure"},
 			Column{Name: "verdict", Doc: "within 0.01 of the model"},
 		)
 		f := r.AddFigure("pdf", "Share of lookups by path length", Axis{Label: "calls to the predecessor"}, Axis{Label: "share", FromZero: true})

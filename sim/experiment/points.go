@@ -13,13 +13,13 @@ import (
 	"github.com/chordkv/chord/internal/outfile"
 )
 
-// Points runs n independent points of an experiment, Params.Workers at once, and returns their results by index: nil
-// where a point did not finish. label names the group among others of the same experiment, in progress and on disk.
+// Points runs n independent points of an experiment, p.Workers at a time, and returns their results by index. The
+// result of an unfinished point is nil. label distinguishes this group of points from others of the same experiment, in
+// the progress display and on disk.
 //
-// After the first error no further point starts, and that error is returned with what there is; so it is with the end
-// of ctx, which run itself must watch too. Where the lab keeps finished points, a run that is repeated after an
-// interruption takes them from disk: T must come back from JSON as it was (exported fields, no NaN), and a point must
-// depend on nothing but Params and i.
+// After the first error, or when ctx ends, no new point starts, and Points returns the results so far with that error.
+// run must also watch ctx. If p came from Dir.Resumable, finished points are saved and reused after an interruption. T
+// must therefore survive a JSON round trip (exported fields, no NaN), and a point must depend only on p and i.
 func Points[T any](ctx context.Context, p Params, progress *Progress, label string, n int,
 	run func(ctx context.Context, i int, at *Point) (T, error),
 ) ([]*T, error) {
@@ -117,10 +117,10 @@ func (s *pointStore) save(name string, result any) error {
 	}
 	data, err := json.Marshal(result)
 	if err != nil {
-		return fmt.Errorf("keep a finished point: %w", err)
+		return fmt.Errorf("save a finished point: %w", err)
 	}
 	if err := outfile.WriteFile(filepath.Join(s.dir, name), append(data, '\n')); err != nil {
-		return fmt.Errorf("keep a finished point: %w", err)
+		return fmt.Errorf("save a finished point: %w", err)
 	}
 	return nil
 }

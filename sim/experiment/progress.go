@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// Progress collects how far a run is, for whoever wants to show it. It is safe for concurrent use. A nil *Progress
-// hears everything and says nothing.
+// Progress tracks how far a run has come. It is safe for concurrent use. A nil *Progress ignores all updates.
 type Progress struct {
 	mu       sync.Mutex
 	expected int
@@ -16,7 +15,7 @@ type Progress struct {
 	running  []*Point
 }
 
-// Point is one simulation under way: one setting, one seed. A nil *Point is of a nil *Progress.
+// Point tracks one running simulation, with one setting and one seed. A nil *Point ignores all updates.
 type Point struct {
 	of     *Progress
 	label  string
@@ -25,16 +24,16 @@ type Point struct {
 	events uint64
 }
 
-// Standing is where a run stands.
+// Standing is a snapshot of a Progress.
 type Standing struct {
-	Share              float64 // of the whole that is done, 0 to 1; negative if the whole is not known
-	Finished, Expected int     // points
-	Events             uint64  // simulated so far, in all points
-	Label              string  // of the point that runs longest, "" if none does
+	Share              float64 // fraction done, 0 to 1; negative if the total is unknown
+	Finished, Expected int // numbers of points
+	Events             uint64 // events simulated so far, over all points
+	Label              string // label of the oldest running point, or ""
 	Now, Until         time.Duration
 }
 
-// Expect adds n points to those that the run will have.
+// Expect adds n to the expected number of points.
 func (p *Progress) Expect(n int) {
 	if p == nil {
 		return
@@ -44,7 +43,7 @@ func (p *Progress) Expect(n int) {
 	p.expected += n
 }
 
-// Begin says that a point starts which will simulate the time until; 0 if that is not known.
+// Begin registers a point that will simulate the virtual duration until, which is 0 if unknown.
 func (p *Progress) Begin(label string, until time.Duration) *Point {
 	if p == nil {
 		return nil
@@ -66,7 +65,7 @@ func (p *Progress) skip() {
 	p.finished++
 }
 
-// Span corrects the time that the point will simulate.
+// Span updates the virtual duration that the point will simulate.
 func (pt *Point) Span(until time.Duration) {
 	if pt == nil {
 		return
@@ -76,7 +75,7 @@ func (pt *Point) Span(until time.Duration) {
 	pt.until = until
 }
 
-// At says how far the point is in virtual time and how many events it took.
+// At reports the point's current virtual time and event count.
 func (pt *Point) At(now time.Duration, events uint64) {
 	if pt == nil {
 		return
@@ -86,7 +85,7 @@ func (pt *Point) At(now time.Duration, events uint64) {
 	pt.now, pt.events = now, events
 }
 
-// End says that the point is finished. It may be called more than once.
+// End marks the point as finished. It may be called more than once.
 func (pt *Point) End() {
 	if pt == nil {
 		return
@@ -103,7 +102,7 @@ func (pt *Point) End() {
 	p.events += pt.events
 }
 
-// Standing returns where the run stands.
+// Standing returns the current progress.
 func (p *Progress) Standing() Standing {
 	if p == nil {
 		return Standing{Share: -1}

@@ -2,8 +2,7 @@ package experiment
 
 import "fmt"
 
-// All returns the experiments in the order in which one reads about them: an ideal ring, failures, churn, what nobody
-// else has measured.
+// All returns all experiments in reading order: ideal rings, failures, churn, then storage and scale.
 func All() []*Experiment {
 	return []*Experiment{
 		loadBalance(),
@@ -26,7 +25,7 @@ func All() []*Experiment {
 	}
 }
 
-// Find returns the experiment with the given name; nil if there is none.
+// Find returns the experiment with the given name, or nil.
 func Find(name string) *Experiment {
 	for _, e := range All() {
 		if e.Name == name {
@@ -40,7 +39,7 @@ func Find(name string) *Experiment {
 func summarize(r *Report) string {
 	ok, missed := r.Verdicts()
 	if missed == 0 {
-		return fmt.Sprintf("All %d comparisons agree within the tolerance.", ok)
+		return fmt.Sprintf("All %d comparisons are within tolerance.", ok)
 	}
-	return fmt.Sprintf("%d of %d comparisons agree within the tolerance, %d do not.", ok, ok+missed, missed)
+	return fmt.Sprintf("%d of %d comparisons are within tolerance; %d are not.", ok, ok+missed, missed)
 }

@@ -2,46 +2,47 @@ package experiment
 
 import "fmt"
 
-// Report is what an experiment or a run of the simulator has found. Names of tables, series and figures become file
-// names: lower-case words with dashes, each one once among the tables and series, and once among the figures.
+// Report holds the results of an experiment or a simulator run. The names of tables, series and figures become file
+// names, so they must be lower-case words with hyphens. Names must be unique among the tables and series, and among the
+// figures.
 type Report struct {
-	Summary string // one or two sentences: what came out
+	Summary string // the outcome in one or two sentences
 	Tables  []*Table
 	Series  []*Series
 	Figures []*Figure
-	Notes   []string // what a reader must know to judge the figures, a paragraph each
-	Failed  int      // runs of a sweep in which a check failed, or was never active
+	Notes   []string // caveats for interpreting the results, one paragraph each
+	Failed  int // runs of a sweep in which a check failed or was never active
 }
 
-// Origin says whose a figure is.
+// Origin says where a value comes from.
 type Origin int
 
-// The origins of figures.
+// The values of Origin.
 const (
 	Ours   Origin = iota // measured in this run
-	Given                // set before it: the parameter that a row or an axis stands for
-	Paper                // printed in the paper that is repeated
+	Given // an input parameter
+	Paper // published in the paper
 	Theory               // computed from a formula
 )
 
 // Column describes a column of a Table or Series.
 type Column struct {
-	Name   string // in CSV and JSONL: lower-case words with underscores; it never changes
-	Head   string // for people; if empty, Name with blanks
-	Unit   string // such as "hops", "s", "B/node/s"; empty for numbers without one and for text
-	Doc    string // what exactly is counted
+	Name   string // stable name in CSV and JSONL: lower-case words with underscores
+	Head   string // heading for display; if empty, Name with spaces
+	Unit   string // such as "hops", "s" or "B/node/s"; empty for plain numbers and text
+	Doc    string // what the column measures
 	Of     Origin
-	Digits int // decimals shown to people; the files have all that there are
+	Digits int // decimals to display, or significant digits if negative; files keep full precision
 }
 
-// Table is a result to be read: few rows, each column explained, the paper's figures beside ours.
+// Table is a small result table for display, often with published values next to measured ones.
 type Table struct {
 	Name    string
 	Title   string
 	Columns []Column
-	Rows    [][]any // a cell for each column, see Add
+	Rows    [][]any // one cell per column; see Add
 
-	FileOnly bool // too long to be read: it is written to files and left out of report.html
+	FileOnly bool // written to data files but not displayed
 }
 
 // AddTable appends an empty table to the report.
@@ -51,12 +52,12 @@ func (r *Report) AddTable(name, title string, columns ...Column) *Table {
 	return t
 }
 
-// Add appends a row. Cells are int, int64, uint64, float64 (NaN for none), string, bool, time.Duration (shown in the
-// column's unit: s if it names no other), Estimate (a second column NAME_ci95 in the files), Verdict, or nil for an
-// empty cell. It panics if the cells do not fit the columns.
+// Add appends a row. A cell is an int, int64, uint64, float64 (NaN for no value), string, bool, time.Duration (shown in
+// the column's unit, by default seconds), Estimate (files get an extra column NAME_ci95), Verdict, or nil for an empty
+// cell. Add panics on any other type or on a wrong number of cells.
 func (t *Table) Add(cells ...any) {
 	if len(cells) != len(t.Columns) {
-		panic("experiment: table " + t.Name + ": the row does not fit the columns")
+		panic("experiment: table " + t.Name + ": wrong number of cells")
 	}
 	for _, c := range cells {
 		checkCell(c)
@@ -64,7 +65,7 @@ func (t *Table) Add(cells ...any) {
 	t.Rows = append(t.Rows, cells)
 }
 
-// Numeric reports whether a column has nothing but numbers in it, which are set flush right.
+// Numeric reports whether a column contains only numbers, and should therefore be right-aligned.
 func (t *Table) Numeric(column int) bool {
 	for _, row := range t.Rows {
 		switch row[column].(type) {
@@ -75,13 +76,13 @@ func (t *Table) Numeric(column int) bool {
 	return true
 }
 
-// Series is a result to be plotted or processed: many rows of numbers, the first column being what the others depend
-// on. It is written to files and not shown as a table.
+// Series is a long table of numbers whose first column is the independent variable. It is written to data files but not
+// displayed.
 type Series struct {
 	Name    string
 	Title   string
 	Columns []Column
-	Rows    [][]float64 // NaN for none
+	Rows    [][]float64 // NaN means no value
 }
 
 // AddSeries appends an empty series to the report.
@@ -91,19 +92,19 @@ func (r *Report) AddSeries(name, title string, columns ...Column) *Series {
 	return s
 }
 
-// Add appends a row, which the series keeps. It panics if the values do not fit the columns.
+// Add appends a row and retains the slice. It panics on a wrong number of values.
 func (s *Series) Add(values ...float64) {
 	if len(values) != len(s.Columns) {
-		panic("experiment: series " + s.Name + ": the row does not fit the columns")
+		panic("experiment: series " + s.Name + ": wrong number of values")
 	}
 	s.Rows = append(s.Rows, values)
 }
 
-// Figure is a picture of lines or bars. Its points are written to files as well.
+// Figure is a line or bar chart. Its points are also written to data files.
 type Figure struct {
 	Name    string
 	Title   string
-	Caption string // below it; may be empty
+	Caption string // shown below the chart; may be empty
 	X, Y    Axis
 	Lines   []*Line
 }
@@ -113,9 +114,9 @@ type Axis struct {
 	Label    string // with the unit in brackets
 	Log      bool   // logarithmic; points at or below 0 are left out
 	Log2     bool   // logarithmic with ticks at powers of two
-	FromZero bool   // show 0 although no point is near it
-	Ticks    []Tick // where marks are, in order; nil for round numbers
-	Words    bool   // the labels of Ticks are words, and the numbers only their places
+	FromZero bool // always include 0
+	Ticks    []Tick // tick positions in ascending order; nil selects round numbers
+	Words    bool // the axis is categorical: tick labels are names, and the numbers only position them
 }
 
 // Tick is a mark on an axis.
@@ -129,15 +130,15 @@ type Mark int
 
 // The marks.
 const (
-	Curve Mark = iota // joined by a line, each point marked if there are few
-	Dots              // marks alone
-	Steps             // a line that keeps its height until the next point, as of a distribution function
-	Bars              // an upright bar each, as of a histogram
+	Curve Mark = iota // a line, with markers if there are few points
+	Dots // markers only
+	Steps // a step function, as for a CDF
+	Bars // vertical bars, as for a histogram
 )
 
-// Line is one set of points in a Figure. Its color follows from its place, its dashes from whose it is.
+// Line is one data series in a Figure. Lines with the same name share a color, and Of selects the dash pattern.
 type Line struct {
-	Name   string // in the legend
+	Name   string // label in the legend
 	Of     Origin
 	Mark   Mark
 	Points []XY
@@ -166,7 +167,7 @@ func (f *Figure) AddLine(name string, of Origin, mark Mark) *Line {
 // Add appends a point.
 func (l *Line) Add(x, y float64) { l.Points = append(l.Points, XY{X: x, Y: y}) }
 
-// AddEstimate appends a point with its confidence interval as error bar.
+// AddEstimate appends a point with its confidence interval as an error bar.
 func (l *Line) AddEstimate(x float64, y Estimate) {
 	p := XY{X: x, Y: y.Mean}
 	if y.Half > 0 {
@@ -178,19 +179,19 @@ func (l *Line) AddEstimate(x float64, y Estimate) {
 // AddNote appends a paragraph to the notes.
 func (r *Report) AddNote(text string) { r.Notes = append(r.Notes, text) }
 
-// Shortfall says what in the report is not as it has to be; it is empty if all is.
+// Shortfall summarizes the report's failed verdicts or failed runs. It is empty if there are none.
 func (r *Report) Shortfall() string {
 	ok, missed := r.Verdicts()
 	switch {
 	case missed > 0:
-		return fmt.Sprintf("%s of %s comparisons not as demanded", groupDigits(int64(missed)), groupDigits(int64(ok+missed)))
+		return fmt.Sprintf("%s of %s comparisons are outside the tolerance", groupDigits(int64(missed)), groupDigits(int64(ok+missed)))
 	case r.Failed > 0:
-		return fmt.Sprintf("a check failed, or was never active, in %s of the runs", groupDigits(int64(r.Failed)))
+		return fmt.Sprintf("a check failed or was never active in %s of the runs", groupDigits(int64(r.Failed)))
 	}
 	return ""
 }
 
-// Verdicts counts the verdicts in all tables of the report.
+// Verdicts counts the passed and failed verdicts in all tables of the report.
 func (r *Report) Verdicts() (ok, missed int) {
 	for _, t := range r.Tables {
 		for _, row := range t.Rows {

@@ -16,7 +16,7 @@ func checkCell(c any) {
 	}
 }
 
-// Title is the heading of a column for people, without its unit.
+// Title returns the column's heading for display, without the unit.
 func (c Column) Title() string {
 	if c.Head != "" {
 		return c.Head
@@ -42,7 +42,7 @@ func (c Column) inUnit(d time.Duration) float64 {
 	return float64(d) / float64(unit)
 }
 
-// Text is a cell of the column for people.
+// Text formats a cell of the column for display.
 func (c Column) Text(cell any) string {
 	switch v := cell.(type) {
 	case nil:

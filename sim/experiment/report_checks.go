@@ -12,9 +12,9 @@ import (
 // coverageMetrics say of each check of a scenario how much of the run it was active.
 func coverageMetrics(checked []sim.Coverage) []Metric {
 	metrics := []Metric{
-		{sim.CoverRing + "_checked", "", "share of the duration in which checks.ring was active", 5, math.NaN()},
-		{sim.CoverLookups + "_checked", "", "share of the duration in which checks.lookups was active", 5, math.NaN()},
-		{sim.CoverReads + "_checked", "", "share of the duration in which checks.data demanded of each read the newest value", 5, math.NaN()},
+		{sim.CoverRing + "_checked", "", "share of the run in which checks.ring was active", 5, math.NaN()},
+		{sim.CoverLookups + "_checked", "", "share of the run in which checks.lookups was active", 5, math.NaN()},
+		{sim.CoverReads + "_checked", "", "share of the run in which checks.data forbade stale reads", 5, math.NaN()},
 	}
 	for i := range metrics {
 		for _, c := range checked {
@@ -26,7 +26,7 @@ func coverageMetrics(checked []sim.Coverage) []Metric {
 	return metrics
 }
 
-// CoverageText says in a sentence for how long each check was active; it is empty if there was none.
+// CoverageText returns a sentence that says how long each check was active, or "" if there were no checks.
 func CoverageText(checked []sim.Coverage) string {
 	if len(checked) == 0 {
 		return ""
@@ -35,10 +35,10 @@ func CoverageText(checked []sim.Coverage) string {
 	for i, c := range checked {
 		parts[i] = fmt.Sprintf("%s %v", c.Check, c.Active.Round(time.Millisecond))
 	}
-	return fmt.Sprintf("Of %v, the checks were active: %s.", checked[0].Of.Round(time.Millisecond), strings.Join(parts, ", "))
+	return fmt.Sprintf("Time that each check was active, out of %v: %s.", checked[0].Of.Round(time.Millisecond), strings.Join(parts, ", "))
 }
 
-// Answers counts what clients were answered, by one run or several.
+// Answers counts the responses that clients received in one or more runs.
 type Answers struct {
 	Lookups       int `json:"lookups"`
 	LookupsWrong  int `json:"lookups_wrong"`
@@ -46,7 +46,7 @@ type Answers struct {
 	Writes        int `json:"writes_done"`
 	Gets          int `json:"gets"`
 	GetsFailed    int `json:"gets_failed"`
-	GetsStale     int `json:"gets_stale"` // that missed what had been acknowledged before they began
+	GetsStale     int `json:"gets_stale"` // gets that missed a write acknowledged before they started
 }
 
 // AnswersOf returns the counts of a run.
@@ -64,17 +64,17 @@ func (a *Answers) Add(b Answers) {
 	}
 }
 
-// String says in sentences how many answers were not as they should be; it is empty if nobody asked for anything.
+// String reports the wrong, failed and stale responses in sentences. It is empty if there were no operations.
 func (a Answers) String() string {
 	number := func(n int) string { return groupDigits(int64(n)) }
 	var parts []string
 	if a.Lookups > 0 {
-		parts = append(parts, fmt.Sprintf("Of %s lookups, %s ended at the wrong node and %s at none.", number(a.Lookups), number(a.LookupsWrong), number(a.LookupsFailed)))
+		parts = append(parts, fmt.Sprintf("Of %s lookups, %s returned a wrong node and %s failed.", number(a.Lookups), number(a.LookupsWrong), number(a.LookupsFailed)))
 	}
 	if a.Gets > 0 {
-		parts = append(parts, fmt.Sprintf("Of %s gets, %s failed and %s missed what had been acknowledged.", number(a.Gets), number(a.GetsFailed), number(a.GetsStale)))
+		parts = append(parts, fmt.Sprintf("Of %s gets, %s failed and %s missed an acknowledged write.", number(a.Gets), number(a.GetsFailed), number(a.GetsStale)))
 	} else if a.Writes > 0 {
-		parts = append(parts, "No get was made to see whether what was stored is still there.")
+		parts = append(parts, "The workload has no gets, so it did not read the writes back.")
 	}
 	return strings.Join(parts, " ")
 }

@@ -10,28 +10,29 @@ import (
 	"slices"
 )
 
-// Errors of a directory for results. Both leave it as it was.
+// Errors from opening a result directory. In both cases the directory is left unchanged.
 var (
-	// ErrForeign: the directory has something in it that this package did not make. Choose another.
-	ErrForeign = errors.New("not a directory of results")
-	// ErrOther: the directory has the results of another run. Choose another, or open it with fresh to replace them.
+	// ErrForeign means that the directory contains files that this package did not write. Choose another directory.
+	ErrForeign = errors.New("not a result directory")
+	// ErrOther means that the directory contains the results of a different run. Choose another directory, or open it
+	// with fresh to replace them.
 	ErrOther = errors.New("results of another run")
 )
 
-// Meta says how results came about, so that anybody can have them again. It names neither host nor time of day.
+// Meta records how results were produced, so that they can be reproduced. It contains no host name or timestamp.
 type Meta struct {
 	Kind     string    // KindExperiment, KindRun or KindSweep
-	Name     string    // of the experiment or scenario
+	Name     string // name of the experiment or scenario
 	Title    string    // one line
 	Source   string    // the paper; may be empty
 	About    string    // paragraphs; may be empty
-	Command  []string  // what repeats it, word by word
-	Seed     uint64    //
+	Command  []string // the command line that reproduces the results
+	Seed     uint64 // the random seed
 	Settings []Setting // everything else that the result depends on
-	Version  string    // of the program
-	Commit   string    // names the code exactly
-	Go       string    // version of Go
-	Shard    Shard     // of a sweep; zero for the whole
+	Version  string // program version
+	Commit   string // identifies the exact code
+	Go       string // Go version
+	Shard    Shard // the shard of a sweep; zero for a whole sweep
 }
 
 // The kinds of results.
@@ -96,26 +97,26 @@ func (p paramsJSON) sameCode(q paramsJSON) bool {
 	return p.Version == q.Version && p.Commit == q.Commit && p.Go == q.Go
 }
 
-// Dir is a directory for the results of one run.
+// Dir is a directory that holds the results of one run.
 type Dir struct {
-	// Path is where it is.
+	// Path is the directory's path.
 	Path string
-	// Complete says that an earlier run of the same settings and code has finished here.
+	// Complete reports whether a run with the same settings and code has finished here.
 	Complete bool
-	// Outdated is the commit of an earlier run of the same settings, whose results are replaced because the code is
-	// another; else empty.
+	// Outdated is the commit of earlier results with the same settings, which are being replaced because the code has
+	// changed. Otherwise it is empty.
 	Outdated string
-	// Shortfall is that of the report that is there: see Report.Shortfall.
+	// Shortfall is the Report.Shortfall of the saved report.
 	Shortfall string
 
 	meta  Meta
 	files []string // of the earlier run
 }
 
-// OpenDir makes a directory for results, or takes one that it made before: what an interrupted run of the same settings
-// and code has finished is used again, and what another program has made of the same settings is replaced. With fresh
-// it begins anew and replaces whatever run's results are there. It never touches a directory that has something else in
-// it (ErrForeign).
+// OpenDir creates or reopens a result directory. It keeps the finished points of an interrupted run with the same
+// settings and code, and discards results that a different build produced with the same settings. Results with other
+// settings cause ErrOther, unless fresh is set, which discards any earlier results. OpenDir never modifies a directory
+// that it did not create (ErrForeign).
 func OpenDir(path string, meta Meta, fresh bool) (*Dir, error) {
 	d := &Dir{Path: path, meta: meta}
 	old, err := readParams(path)
@@ -146,7 +147,7 @@ func OpenDir(path string, meta Meta, fresh bool) (*Dir, error) {
 	return d, d.mark(false)
 }
 
-// Meta returns what the directory's results are of.
+// Meta returns the description of the directory's results.
 func (d *Dir) Meta() Meta { return d.meta }
 
 // difference says in what another run's results differ, the first thing.
@@ -161,7 +162,7 @@ func difference(old, now paramsJSON) string {
 	}
 	for i, s := range now.Settings {
 		if i >= len(old.Settings) || old.Settings[i] != s {
-			return "with another " + s.Name
+			return "with a different " + s.Name
 		}
 	}
 	return "with more settings"
@@ -174,7 +175,7 @@ func readParams(path string) (paramsJSON, error) {
 	}
 	var p paramsJSON
 	if err := json.Unmarshal(data, &p); err != nil || p.MadeBy != madeBy {
-		return paramsJSON{}, fmt.Errorf("%s: %w: its %s is not ours", path, ErrForeign, paramsFile)
+		return paramsJSON{}, fmt.Errorf("%s: %w: its %s was not written by chordsim", path, ErrForeign, paramsFile)
 	}
 	return p, nil
 }
@@ -188,7 +189,7 @@ func refuseForeign(path string) error {
 	case err != nil:
 		return err
 	case len(entries) > 0:
-		return fmt.Errorf("%s: %w: it has %s in it", path, ErrForeign, entries[0].Name())
+		return fmt.Errorf("%s: %w: it contains %s", path, ErrForeign, entries[0].Name())
 	}
 	return nil
 }
@@ -220,8 +221,8 @@ func (d *Dir) clearStale(replaced []string) error {
 	return nil
 }
 
-// Resumable returns the parameters with the directory as the place where Points keeps what is finished, and where it
-// finds what an interrupted run has left.
+// Resumable returns a copy of p that makes Points save finished points in the directory, and reuse those of an
+// interrupted run.
 func (d *Dir) Resumable(p Params) (Params, error) {
 	p.store = &pointStore{filepath.Join(d.Path, pointsDir)}
 	return p, os.MkdirAll(p.store.dir, 0o755)

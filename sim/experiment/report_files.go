@@ -49,7 +49,7 @@ func tableData(t *Table) datafile {
 		d.columns = append(d.columns, c)
 		if estimated[i] {
 			ci := c
-			ci.Name, ci.Doc = c.Name+"_ci95", "half-width of the 95 % confidence interval of "+c.Name
+			ci.Name, ci.Doc = c.Name+"_ci95", "half-width of the 95% confidence interval of "+c.Name
 			d.columns = append(d.columns, ci)
 		}
 	}
@@ -91,7 +91,7 @@ func figureData(f *Figure) datafile {
 	}
 	columns := []Column{
 		{Name: "line", Doc: "name of the line"},
-		{Name: "of", Doc: "whose it is: ours, given, paper or theory"},
+		{Name: "of", Doc: "origin of the values: ours, given, paper or theory"},
 		{Name: "x", Doc: f.X.doc()},
 		{Name: "y", Doc: f.Y.Label},
 		{Name: "low", Doc: "lower end of the error bar"},
@@ -184,7 +184,7 @@ type schemaJSON struct {
 	Columns []ColumnJSON `json:"columns"`
 }
 
-// ColumnJSON describes a column for programs.
+// ColumnJSON is the JSON form of a Column.
 type ColumnJSON struct {
 	Name string `json:"name"`
 	Unit string `json:"unit,omitempty"`
@@ -203,7 +203,7 @@ func schemaOf(files []datafile) []schemaJSON {
 	return schema
 }
 
-// String is the origin's name in files.
+// String returns the origin's name as used in data files.
 func (o Origin) String() string {
 	switch o {
 	case Given:
@@ -216,15 +216,15 @@ func (o Origin) String() string {
 	return "ours"
 }
 
-// TableJSON is a table for programs.
+// TableJSON is the JSON form of a Table.
 type TableJSON struct {
 	Name    string            `json:"name"`
 	Title   string            `json:"title"`
 	Columns []ColumnJSON      `json:"columns"`
-	Rows    []json.RawMessage `json:"rows"` // an object each, as in the JSONL file
+	Rows    []json.RawMessage `json:"rows"` // one object per row, as in the JSONL file
 }
 
-// JSON returns the tables that a person would read, for programs.
+// JSON returns the JSON form of all tables that are not FileOnly.
 func (r *Report) JSON() []TableJSON {
 	tables := []TableJSON{}
 	for _, t := range r.Tables {

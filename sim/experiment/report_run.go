@@ -13,8 +13,8 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// Simulate is sim.Run as a point of an experiment. prepare may change how the world is made; nil leaves it. A check
-// that was never active is an error as one that failed: a *sim.UncheckedError.
+// Simulate calls sim.Run and reports progress to at. prepare, if not nil, may modify the world's options. If a check
+// was never active, Simulate returns the result with a *sim.UncheckedError.
 func Simulate(ctx context.Context, s sim.Scenario, at *Point, prepare func(*sim.Options)) (*sim.Result, error) {
 	at.Span(s.Duration + s.Heal)
 	res, err := sim.Run(ctx, s, sim.Observer{
@@ -30,13 +30,13 @@ func Simulate(ctx context.Context, s sim.Scenario, at *Point, prepare func(*sim.
 	return res, err
 }
 
-// Metric is one figure about a whole run of a scenario.
+// Metric is one summary value of a scenario run.
 type Metric struct {
 	Name   string // lower-case words with underscores
 	Unit   string
 	Doc    string
 	Digits int
-	Value  float64 // NaN if the run has none
+	Value  float64 // NaN if the run has no such value
 }
 
 // plotted are the metrics that sweeps draw: what one looks at first. The others are in their tables.
@@ -47,18 +47,18 @@ var plotted = []string{
 // failures are the metrics of what went wrong, which sweeps draw too.
 var failures = []string{"lookups_wrong", "lookups_failed", "puts_failed", "puts_unknown", "gets_failed", "gets_stale"}
 
-// MetricsOf returns the figures of a run that sweeps compare, always the same ones in the same order. They are of the
-// measured part of the run, but for those that say otherwise.
+// MetricsOf returns the metrics of a run, always the same ones in the same order. They cover the measured part of the
+// run unless their Doc says otherwise. Shares are fractions from 0 to 1.
 func MetricsOf(res *sim.Result) []Metric {
 	t := &res.Totals
 	lookups := float64(t.Lookups.Done())
 	m := []Metric{
-		{"lookups", "", "lookups that ended: right, wrong or failed", 0, lookups},
-		{"lookups_right", "", "share of them that ended at the owner", 5, float64(t.Lookups.Right) / lookups},
-		{"lookups_wrong", "", "share of them that ended at another node", 5, float64(t.Lookups.Wrong) / lookups},
-		{"lookups_failed", "", "share of them that found no owner", 5, float64(t.Lookups.Failed) / lookups},
-		{"hops", "calls", "mean of the answered calls of a lookup", 3, t.Lookups.Hops.Mean()},
-		{"timeouts", "calls", "mean of the unanswered calls of a lookup", 3, t.Lookups.Timeouts.Mean()},
+		{"lookups", "", "finished lookups", 0, lookups},
+		{"lookups_right", "", "share that returned the correct owner", 5, float64(t.Lookups.Right) / lookups},
+		{"lookups_wrong", "", "share that returned a wrong node", 5, float64(t.Lookups.Wrong) / lookups},
+		{"lookups_failed", "", "share that returned no owner", 5, float64(t.Lookups.Failed) / lookups},
+		{"hops", "calls", "mean successful RPCs per lookup", 3, t.Lookups.Hops.Mean()},
+		{"timeouts", "calls", "mean unanswered RPCs per lookup", 3, t.Lookups.Timeouts.Mean()},
 	}
 	m = append(m, latencyMetrics("lookup", t.Lookups.Latency)...)
 	for _, op := range []struct {
@@ -67,24 +67,24 @@ func MetricsOf(res *sim.Result) []Metric {
 	}{{"put", &t.Puts}, {"get", &t.Gets}, {"delete", &t.Deletes}, {"change", &t.Changes}} {
 		all := float64(op.of.Done + op.of.Unknown + op.of.Failed)
 		m = append(m,
-			Metric{op.name + "s", "", op.name + "s that ended", 0, all},
-			Metric{op.name + "s_done", "", "share of them that succeeded", 5, float64(op.of.Done) / all},
-			Metric{op.name + "s_failed", "", "share of them that failed", 5, float64(op.of.Failed) / all},
-			Metric{op.name + "s_unknown", "", "share of them with unknown outcome", 5, float64(op.of.Unknown) / all},
+			Metric{op.name + "s", "", "finished " + op.name + "s", 0, all},
+			Metric{op.name + "s_done", "", "share that succeeded", 5, float64(op.of.Done) / all},
+			Metric{op.name + "s_failed", "", "share that failed", 5, float64(op.of.Failed) / all},
+			Metric{op.name + "s_unknown", "", "share with an unknown outcome", 5, float64(op.of.Unknown) / all},
 		)
 		if op.name == "get" {
-			m = append(m, Metric{"gets_stale", "", "share of those that succeeded which missed what had been acknowledged before they began: it was lost, or not found", 7, float64(op.of.Stale) / float64(op.of.Judged)})
+			m = append(m, Metric{"gets_stale", "", "share of successful gets that were stale", 7, float64(op.of.Stale) / float64(op.of.Judged)})
 		}
 		m = append(m, latencyMetrics(op.name, op.of.Latency)...)
 	}
 	m = append(m,
-		Metric{"messages", "1/s", "messages sent per live process", 3, t.MessagesPerNode()},
-		Metric{"bytes", "B/s", "bytes sent per live process, by the model of p2psim", 2, t.BytesPerNode()},
-		Metric{"live", "", "mean number of live processes", 1, t.NodeSeconds / t.Measured.Seconds()},
-		Metric{"joins", "", "processes that became members, restarts included", 0, float64(t.Joins)},
-		Metric{"leaves", "", "processes that left gracefully", 0, float64(t.Leaves)},
-		Metric{"crashes", "", "processes that crashed", 0, float64(t.Crashes)},
-		Metric{"healed", "s", "from the end of the faults to the ideal ring", 1, healedSeconds(res)},
+		Metric{"messages", "1/s", "messages sent per live server", 3, t.MessagesPerNode()},
+		Metric{"bytes", "B/s", "bytes sent per live server (p2psim's model)", 2, t.BytesPerNode()},
+		Metric{"live", "", "mean number of live servers", 1, t.NodeSeconds / t.Measured.Seconds()},
+		Metric{"joins", "", "servers that joined or restarted", 0, float64(t.Joins)},
+		Metric{"leaves", "", "servers that left gracefully", 0, float64(t.Leaves)},
+		Metric{"crashes", "", "servers that crashed", 0, float64(t.Crashes)},
+		Metric{"healed", "s", "time to recover after the faults ended", 1, healedSeconds(res)},
 		Metric{"steps", "", "events executed in the whole run", 0, float64(res.Stats.Steps)},
 	)
 	return append(m, coverageMetrics(res.Checked)...)
@@ -98,9 +98,9 @@ func latencyMetrics(op string, h *hdrhistogram.Histogram) []Metric {
 		return float64(h.ValueAtQuantile(q)) / 1000 // microseconds
 	}
 	return []Metric{
-		{op + "_p50", "ms", "latency of a " + op + ", median", 1, quantile(50)},
-		{op + "_p90", "ms", "latency of a " + op + ", 90th percentile", 1, quantile(90)},
-		{op + "_p99", "ms", "latency of a " + op + ", 99th percentile", 1, quantile(99)},
+		{op + "_p50", "ms", op + " latency, median", 1, quantile(50)},
+		{op + "_p90", "ms", op + " latency, 90th percentile", 1, quantile(90)},
+		{op + "_p99", "ms", op + " latency, 99th percentile", 1, quantile(99)},
 	}
 }
 
@@ -111,14 +111,14 @@ func healedSeconds(res *sim.Result) float64 {
 	return res.Healed.Seconds()
 }
 
-// OfRun makes a report of a run of the simulator. failed is what the run ended with, nil if all checks held.
+// OfRun builds the report for a simulator run. failed is the run's error, or nil if all checks passed.
 func OfRun(res *sim.Result, failed error) *Report {
 	r := &Report{Summary: runSummary(res, failed)}
 	t := r.AddTable("totals", "Totals",
-		Column{Name: "metric", Of: Given, Doc: "what is counted"},
-		Column{Name: "value", Digits: -5, Doc: "in the measured part of the run"},
+		Column{Name: "metric", Of: Given, Doc: "name of the metric"},
+		Column{Name: "value", Digits: -5, Doc: "value over the measured part of the run"},
 		Column{Name: "unit", Doc: "unit of the value"},
-		Column{Name: "meaning", Doc: "what exactly it is"},
+		Column{Name: "meaning", Doc: "what the metric measures"},
 	)
 	for _, m := range MetricsOf(res) {
 		if !math.IsNaN(m.Value) && (m.Value != 0 || m.Digits != 0) {
@@ -126,7 +126,7 @@ func OfRun(res *sim.Result, failed error) *Report {
 		}
 	}
 	for _, note := range res.Scenario.Notes() {
-		r.AddNote("Cut by the end: " + note + ".")
+		r.AddNote("Cut short by the end of the run: " + note + ".")
 	}
 	addMessages(r, res)
 	addRows(r, res)
@@ -144,16 +144,16 @@ func shownValue(m Metric) any {
 func addMessages(r *Report, res *sim.Result) {
 	wired := res.Stats.Total().Wired > 0
 	columns := []Column{
-		{Name: "method", Of: Given, Doc: "what is called"},
+		{Name: "method", Of: Given, Doc: "RPC method"},
 		{Name: "requests", Doc: "sent in the whole run"},
-		{Name: "answers", Doc: "sent in the whole run"},
-		{Name: "timeouts", Doc: "calls whose deadline passed"},
-		{Name: "bytes", Unit: "B", Doc: "of requests and answers, by the model of p2psim: 20 for a message, 4 for each node in it, and keys and values"},
+		{Name: "answers", Head: "responses", Doc: "sent in the whole run"},
+		{Name: "timeouts", Doc: "RPCs that timed out"},
+		{Name: "bytes", Unit: "B", Doc: "requests and responses in p2psim's cost model: 20 per message plus 4 per node named in it, plus keys and values"},
 	}
 	if wired {
 		columns = append(columns,
-			Column{Name: "wired", Doc: "messages that went through their protobuf form"},
-			Column{Name: "wire_bytes", Unit: "B", Doc: "their encoded size, without the framing of gRPC"})
+			Column{Name: "wired", Doc: "messages that were encoded as protobuf"},
+			Column{Name: "wire_bytes", Unit: "B", Doc: "their encoded size, without gRPC framing"})
 	}
 	t := r.AddTable("messages", "Messages", columns...)
 	for m := range sim.Methods {
@@ -176,7 +176,7 @@ func addRows(r *Report, res *sim.Result) {
 		columns = append(columns, Column{Name: c.Name, Unit: c.Unit, Doc: c.Doc})
 	}
 	columns[0].Of = Given
-	s := r.AddSeries("series", "The run, interval by interval", columns...)
+	s := r.AddSeries("series", "Time series of the run", columns...)
 	for _, row := range res.Rows {
 		values := make([]float64, 0, len(columns))
 		for _, c := range sim.Columns() {
@@ -189,13 +189,13 @@ func addRows(r *Report, res *sim.Result) {
 		columns            []string
 		scale              float64
 	}{
-		{"processes", "Live processes", "processes", []string{"live"}, 1},
+		{"processes", "Live servers", "servers", []string{"live"}, 1},
 		{"churn", "Joins, leaves and crashes", "per interval", []string{"joins", "leaves", "crashes"}, 1},
 		{"lookups", "Lookups", "per interval", []string{"lookups_right", "lookups_wrong", "lookups_failed"}, 1},
-		{"lookup-latency", "Latency of lookups", "ms", []string{"lookup_p50", "lookup_p90", "lookup_p99"}, 1000},
+		{"lookup-latency", "Lookup latency", "ms", []string{"lookup_p50", "lookup_p90", "lookup_p99"}, 1000},
 		{"operations", "Puts, gets and deletes", "per interval", []string{"ops_done", "ops_unknown", "ops_failed"}, 1},
-		{"operation-latency", "Latency of operations on keys", "ms", []string{"op_p50", "op_p90", "op_p99"}, 1000},
-		{"traffic", "Traffic of a live process", "B/s", []string{"bytes", "wire_bytes"}, 1},
+		{"operation-latency", "Latency of key operations", "ms", []string{"op_p50", "op_p90", "op_p99"}, 1000},
+		{"traffic", "Traffic per live server", "B/s", []string{"bytes", "wire_bytes"}, 1},
 	} {
 		addTimeline(r, s, f.name, f.title, f.label, f.columns, f.scale)
 	}
@@ -255,7 +255,7 @@ func runSummary(res *sim.Result, failed error) string {
 	case failed != nil:
 		parts = append(parts, "A check failed: "+failed.Error()+".")
 	case res.Scenario.Heal > 0:
-		parts = append(parts, fmt.Sprintf("All checks held, the ring was ideal %s after the faults.", res.Healed.Round(time.Millisecond)))
+		parts = append(parts, fmt.Sprintf("All checks passed. The ring recovered %s after the faults ended.", res.Healed.Round(time.Millisecond)))
 	}
 	for _, text := range []string{CoverageText(res.Checked), AnswersOf(&res.Totals).String()} {
 		if text != "" {

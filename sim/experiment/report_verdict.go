@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Verdict says whether a figure of ours agrees with the paper's, within the tolerance that was set beforehand.
+// Verdict says whether a measured value meets its target within a tolerance that was fixed in advance.
 type Verdict struct {
 	OK   bool   `json:"ok"`
-	Text string `json:"text"` // what was demanded and what came: "1.2 % above, at most 3 %"
+	Text string `json:"text"` // the deviation and the tolerance, such as "+1.2%, allowed at most +3%"
 }
 
-// String is "ok" or "not", with the reason.
+// String returns "ok" or "not ok", followed by the reason.
 func (v Verdict) String() string {
 	word := "not ok"
 	if v.OK {
@@ -24,28 +24,28 @@ func (v Verdict) String() string {
 	return word + ": " + v.Text
 }
 
-// Tolerance is how far a figure may be from its target. The zero Tolerance allows none.
+// Tolerance is how far a value may deviate from its target. The zero Tolerance allows no deviation.
 type Tolerance struct {
 	above, below float64 // relative; +Inf for any
 	slack        float64 // absolute, on both sides
 }
 
-// Within allows a share of the target to either side: Within(0.03) is 3 %.
+// Within allows a relative deviation in both directions: Within(0.03) is ±3%.
 func Within(share float64) Tolerance { return Tolerance{above: share, below: share} }
 
-// AtMost allows everything below the target and a share of it above.
+// AtMost allows any value below the target, and a relative deviation of share above it.
 func AtMost(share float64) Tolerance { return Tolerance{above: share, below: math.Inf(1)} }
 
-// AtLeast allows everything above the target and a share of it below.
+// AtLeast allows any value above the target, and a relative deviation of share below it.
 func AtLeast(share float64) Tolerance { return Tolerance{above: math.Inf(1), below: share} }
 
-// Slack adds an absolute amount to what is allowed on each side, for targets near 0.
+// Slack widens the tolerance by an absolute amount in both directions, which is useful for targets near 0.
 func (t Tolerance) Slack(amount float64) Tolerance {
 	t.slack += amount
 	return t
 }
 
-// Judge compares a figure with its target. A figure that is NaN is not ok: it was to be measured and was not.
+// Judge compares a value with its target. NaN fails, because it means that the measurement is missing.
 func (t Tolerance) Judge(got, target float64) Verdict {
 	diff := got - target
 	ok := diff <= t.limit(t.above, target) && -diff <= t.limit(t.below, target)
@@ -61,7 +61,7 @@ func (t Tolerance) limit(share, target float64) float64 {
 	return share*size + t.slack + 1e-12*(size+t.slack)
 }
 
-// Demand is the verdict on a condition that holds or not.
+// Demand returns the verdict for a boolean condition, with a formatted explanation.
 func Demand(ok bool, format string, args ...any) Verdict {
 	return Verdict{OK: ok, Text: fmt.Sprintf(format, args...)}
 }
@@ -77,7 +77,7 @@ func (t Tolerance) explain(got, target float64) string {
 	case target == 0:
 		fmt.Fprintf(&b, "%+.3g", diff)
 	default:
-		fmt.Fprintf(&b, "%+.2g %%", 100*diff/math.Abs(target))
+		fmt.Fprintf(&b, "%+.2g%%", 100*diff/math.Abs(target))
 	}
 	b.WriteString(", allowed ")
 	switch {
@@ -93,13 +93,13 @@ func (t Tolerance) explain(got, target float64) string {
 	return b.String()
 }
 
-// signed is "+3 %", "+3 % and 0.5" or "+0.5".
+// signed returns "+3%", "+3% and 0.5" or "+0.5".
 func signed(sign string, share, slack float64) string {
 	switch {
 	case slack == 0:
-		return fmt.Sprintf("%s%.3g %%", sign, 100*share)
+		return fmt.Sprintf("%s%.3g%%", sign, 100*share)
 	case share == 0:
 		return fmt.Sprintf("%s%.3g", sign, slack)
 	}
-	return fmt.Sprintf("%s%.3g %% and %.3g", sign, 100*share, slack)
+	return fmt.Sprintf("%s%.3g%% and %.3g", sign, 100*share, slack)
 }

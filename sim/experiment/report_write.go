@@ -9,9 +9,9 @@ import (
 	"github.com/chordkv/chord/internal/outfile"
 )
 
-// Write fills the directory: params.json, schema.json with the meaning of every column, CSV and JSONL of all tables,
-// series and figures, PNG and SVG of the figures, report.html. A report that is not complete says so, and keeps the
-// finished points beside it; with nil there is nothing to write but this. extra are more files, by name.
+// Write saves a report in the directory: report.html, params.json, schema.json (which documents every column), CSV and
+// JSONL files for all tables, series and figures, PNG and SVG files for the figures, and any extra files. If complete
+// is false, the report is marked as unfinished and the saved points are kept. r may be nil.
 func (d *Dir) Write(r *Report, complete bool, extra ...File) error {
 	if r == nil {
 		r = &Report{}
@@ -25,7 +25,7 @@ func (d *Dir) Write(r *Report, complete bool, extra ...File) error {
 	var list []string
 	for _, f := range files {
 		if names[f.Name] || f.Name == paramsFile {
-			return fmt.Errorf("report: two files of the name %s", f.Name)
+			return fmt.Errorf("report: two files are named %s", f.Name)
 		}
 		names[f.Name] = true
 		list = append(list, f.Name)
@@ -45,7 +45,7 @@ func (d *Dir) Write(r *Report, complete bool, extra ...File) error {
 	return d.clearPoints()
 }
 
-// File is a file of a directory of results.
+// File is an extra file for a result directory.
 type File struct {
 	Name string
 	Data []byte

@@ -12,17 +12,17 @@ import (
 func scale() *Experiment {
 	return &Experiment{
 		Name:   "scale",
-		Title:  "How many nodes does one program simulate?",
+		Title:  "How many nodes can the simulator handle?",
 		Source: "none",
-		About: "Ideal rings of a thousand to a million nodes that run the whole protocol for a minute of virtual time: each stabilizes every 30 s " +
-			"and looks a finger up every 30 s, and random identifiers are looked up, a thousand a second in the whole ring. Measured are events per " +
-			"second of real time, which depend on the machine, the heap that the nodes and their world take, and the path of the lookups beside the " +
-			"formula of ToN 2003, section V-D.",
+		About: "Ideal rings of a thousand to a million nodes run the full protocol for one minute of virtual time. Each " +
+			"node stabilizes and refreshes one finger every 30 s, and the ring serves 1,000 lookups of random " +
+			"identifiers per second. The experiment measures events per second of real time, which depends on the " +
+			"machine, and heap usage. It compares the lookup path length with the formula of ToN 2003, section V-D.",
 		Params: []Param{
-			{"nodes", "in the ring", []int{1000, 10_000, 100_000, 1_000_000}, []int{1000, 5000}},
+			{"nodes", "ring sizes", []int{1000, 10_000, 100_000, 1_000_000}, []int{1000, 5000}},
 			{"successors", "length of the successor list", 16, 16},
 			{"duration", "virtual time", time.Minute, 20 * time.Second},
-			{"lookups", "per second in the whole ring", 1000.0, 200.0},
+			{"lookups", "total lookups per second", 1000.0, 200.0},
 		},
 		Run: runScale,
 	}
@@ -101,17 +101,17 @@ func reportScale(r *Report, p Params, done []scalePoint) {
 	t := r.AddTable("scale", fmt.Sprintf("%v of virtual time", p.Duration("duration")),
 		Column{Name: "nodes", Of: Given},
 		Column{Name: "steps", Doc: "events executed"},
-		Column{Name: "steps_per_s", Head: "events/s", Doc: "of real time"},
+		Column{Name: "steps_per_s", Head: "events/s", Doc: "events per second of real time"},
 		Column{Name: "speed", Head: "virtual / real time", Digits: 2},
-		Column{Name: "build", Unit: "s", Digits: 2, Doc: "real time to make the ring"},
+		Column{Name: "build", Unit: "s", Digits: 2, Doc: "real time to build the ring"},
 		Column{Name: "run", Unit: "s", Digits: 2, Doc: "real time of the run"},
-		Column{Name: "bytes_per_node", Head: "heap", Unit: "B/node", Doc: "when the ring has been made"},
+		Column{Name: "bytes_per_node", Head: "heap", Unit: "B/node", Doc: "heap usage after building the ring"},
 		Column{Name: "memory", Unit: "MiB", Doc: "obtained from the operating system by the end"},
-		Column{Name: "tasks", Doc: "the most at a time"},
-		Column{Name: "path", Unit: "calls", Digits: 2, Doc: "mean"},
+		Column{Name: "tasks", Doc: "peak number of tasks"},
+		Column{Name: "path", Unit: "calls", Digits: 2, Doc: "mean calls per lookup"},
 		Column{Name: "formula", Of: Theory, Unit: "calls", Digits: 2, Doc: "1/2 log2 N - 1/2 log2 r + 1"},
-		Column{Name: "traffic", Unit: "B/node/s", Digits: 1, Doc: "sent, by the model of p2psim"},
-		Column{Name: "verdict", Doc: "every lookup right, path within 3 % of the formula"},
+		Column{Name: "traffic", Unit: "B/node/s", Digits: 1, Doc: "bytes sent, in p2psim's cost model"},
+		Column{Name: "verdict", Doc: "every lookup is correct, and the path length is within 3% of the formula"},
 	)
 	nodes := Axis{Label: "nodes", Log: true}
 	speed := r.AddFigure("speed", "Events per second", nodes, Axis{Label: "events per second", FromZero: true}).AddLine("ours", Ours, Curve)
@@ -120,7 +120,7 @@ func reportScale(r *Report, p Params, done []scalePoint) {
 		formula := pathLength(pt.Nodes, p.Int("successors"))
 		verdict := Within(0.03).Judge(pt.Hops.Mean(), formula)
 		if pt.Right != pt.Lookups {
-			verdict = Demand(false, "%d of %d lookups not right", pt.Lookups-pt.Right, pt.Lookups)
+			verdict = Demand(false, "%d of %d lookups were wrong or failed", pt.Lookups-pt.Right, pt.Lookups)
 		}
 		perSecond, perNode := float64(pt.Steps)/pt.Took.Seconds(), float64(pt.Heap)/float64(pt.Nodes)
 		t.Add(pt.Nodes, pt.Steps, perSecond, p.Duration("duration").Seconds()/pt.Took.Seconds(), pt.Build, pt.Took,

@@ -19,8 +19,8 @@ type sessionModel struct {
 func sessionModels() []sessionModel {
 	return []sessionModel{
 		{"exponential-1h", "mean 1 h, the classic benchmark", sim.Distribution{Kind: sim.DistExponential, Mean: time.Hour}, 0.9999},
-		{"exponential-40min", "median 40 min, that of weibull", sim.Distribution{Kind: sim.DistExponential, Median: 40 * time.Minute}, 0},
-		{"pareto", "alpha 1, least 30 min, median 1 h (p2psim)", sim.Distribution{Kind: sim.DistPareto, Shape: 1, Scale: 30 * time.Minute}, 0},
+		{"exponential-40min", "median 40 min, the same as weibull", sim.Distribution{Kind: sim.DistExponential, Median: 40 * time.Minute}, 0},
+		{"pareto", "alpha 1, minimum 30 min, median 1 h (p2psim)", sim.Distribution{Kind: sim.DistPareto, Shape: 1, Scale: 30 * time.Minute}, 0},
 		{"weibull", "k 0.5, lambda 5,000 s, median 40 min (KAD)", sim.Distribution{Kind: sim.DistWeibull, Shape: 0.5, Scale: 5000 * time.Second}, 0.999},
 		{"weibull-debian", "k 0.38, lambda 42.4 min, median 16 min (BitTorrent)", sim.Distribution{Kind: sim.DistWeibull, Shape: 0.38, Scale: 2544 * time.Second}, 0},
 	}
@@ -29,19 +29,21 @@ func sessionModels() []sessionModel {
 func sessions() *Experiment {
 	return &Experiment{
 		Name:   "sessions",
-		Title:  "Does it matter how sessions are distributed?",
+		Title:  "Does the distribution of session lengths matter?",
 		Source: "Stutzbach and Rejaie, IMC 2006; Steiner, En-Najjary, Biersack, ToN 2009",
-		About: "Most experiments draw sessions from an exponential distribution; measured ones have many more short and a few very long ones, like " +
-			"a Weibull distribution with shape 0.3 to 0.6. Here 1,024 nodes are members for a time of the distribution, crash, stay away for another " +
-			"such time, and come back under a new identity, for six hours of which the second half counts; each looks a random identifier up " +
-			"every 10 s in the mean, without a second try. Nodes have the settings of production but stabilize every 5 s.\n\n" +
-			"The papers measured sessions and no lookups, so the targets are ours: 99.99 % right at an exponential hour, 99.9 % for the sessions of KAD.",
+		About: "Most experiments draw session lengths from an exponential distribution. Measured sessions include many " +
+			"more short ones and a few very long ones, like a Weibull distribution with shape 0.3 to 0.6. Here each " +
+			"of 1,024 nodes is up for a time drawn from the distribution, crashes, is down for another such time, and " +
+			"returns with a new identity. The run lasts six hours, and the second half is measured. Nodes stabilize " +
+			"every 5 s, and each looks up a random identifier every 10 s on average, without retries.\n\n" +
+			"The papers measured sessions but not lookups, so the targets are our own: 99.99% correct lookups with " +
+			"exponential one-hour sessions, and 99.9% with KAD's sessions.",
 		Params: []Param{
-			{"models", "distributions", modelNames(), []string{"exponential-1h", "weibull"}},
-			{"interval", "between two stabilizations, and two lookups of fingers", 5 * time.Second, 5 * time.Second},
-			{"nodes", "of which some half are members at a time", 1024, 200},
-			{"duration", "virtual time, of which the second half counts", 6 * time.Hour, 30 * time.Minute},
-			{"lookups", "per node and second", 0.1, 0.1},
+			{"models", "session length distributions", modelNames(), []string{"exponential-1h", "weibull"}},
+			{"interval", "interval between stabilization rounds and between finger updates", 5 * time.Second, 5 * time.Second},
+			{"nodes", "total nodes, about half of which are up at a time", 1024, 200},
+			{"duration", "virtual time; the second half is measured", 6 * time.Hour, 30 * time.Minute},
+			{"lookups", "lookups per node per second", 0.1, 0.1},
 			{"seeds", "independent runs", 3, 1},
 		},
 		Run: runSessions,
@@ -80,27 +82,27 @@ func findModel(name string) (sessionModel, error) {
 			return m, nil
 		}
 	}
-	return sessionModel{}, fmt.Errorf("no session model %q: there are %s", name, strings.Join(modelNames(), ", "))
+	return sessionModel{}, fmt.Errorf("no session model %q; the models are %s", name, strings.Join(modelNames(), ", "))
 }
 
 func reportSessions(r *Report, models []sessionModel, runs [][]churnPoint) {
-	t := r.AddTable("sessions", "Lookups by the distribution of sessions",
+	t := r.AddTable("sessions", "Lookups by session length distribution",
 		Column{Name: "model", Of: Given},
-		Column{Name: "source", Head: "what it is", Of: Given},
-		Column{Name: "live", Head: "members", Doc: "in the mean"},
-		Column{Name: "crashes", Head: "crashes per member and hour", Digits: 2},
-		Column{Name: "lookups", Doc: "in all runs"},
-		Column{Name: "wrong", Doc: "in all runs: ended at a node that did not own the identifier"},
-		Column{Name: "failed", Doc: "in all runs: ended nowhere within 10 s"},
-		Column{Name: "right", Unit: "%", Digits: 4, Doc: "of lookups"},
-		Column{Name: "p50", Head: "median", Unit: "ms", Doc: "latency of lookups that found an owner"},
+		Column{Name: "source", Head: "description", Of: Given},
+		Column{Name: "live", Head: "members", Doc: "mean number of live nodes"},
+		Column{Name: "crashes", Head: "crashes per node per hour", Digits: 2},
+		Column{Name: "lookups", Doc: "total over all runs"},
+		Column{Name: "wrong", Doc: "lookups that returned a wrong node, over all runs"},
+		Column{Name: "failed", Doc: "lookups that returned no owner within 10 s, over all runs"},
+		Column{Name: "right", Unit: "%", Digits: 4, Doc: "lookups that returned the correct owner"},
+		Column{Name: "p50", Head: "median", Unit: "ms", Doc: "latency of lookups that returned an owner"},
 		Column{Name: "p99", Head: "99th percentile", Unit: "ms"},
 		Column{Name: "timeouts", Digits: 4},
 		Column{Name: "bytes", Unit: "B/node/s", Digits: 0},
-		Column{Name: "verdict", Doc: "our target for the fraction of right lookups"},
+		Column{Name: "verdict", Doc: "the share of correct lookups meets our target"},
 	)
-	f := r.AddFigure("timeouts", "Calls to dead nodes by how often nodes crash",
-		Axis{Label: "crashes per member and hour", FromZero: true}, Axis{Label: "time-outs per lookup", FromZero: true})
+	f := r.AddFigure("timeouts", "RPCs to dead nodes by crash rate",
+		Axis{Label: "crashes per node per hour", FromZero: true}, Axis{Label: "timeouts per lookup", FromZero: true})
 	for i, m := range models {
 		if len(runs[i]) == 0 {
 			continue
@@ -110,7 +112,7 @@ func reportSessions(r *Report, models []sessionModel, runs [][]churnPoint) {
 		silent := across(runs[i], func(pt churnPoint) float64 { return pt.Timeouts.Mean() })
 		verdict := any(nil)
 		if m.target > 0 {
-			verdict = Demand(right.Mean >= 100*m.target, "%.4f %%, at least %.5g %%", right.Mean, 100*m.target)
+			verdict = Demand(right.Mean >= 100*m.target, "%.4f%%, at least %.5g%%", right.Mean, 100*m.target)
 		}
 		t.Add(m.name, m.source, across(runs[i], func(pt churnPoint) float64 { return pt.Live }), crashes, total(runs[i], churnPoint.lookups),
 			total(runs[i], func(pt churnPoint) int { return pt.Wrong }), total(runs[i], func(pt churnPoint) int { return pt.Failed }),

@@ -34,21 +34,25 @@ var tonTable2 = []failureFigure{
 func simultaneousFailures() *Experiment {
 	return &Experiment{
 		Name:   "simultaneous-failures",
-		Title:  "Do lookups survive when many nodes fail at once and nobody repairs?",
+		Title:  "Do lookups survive mass failures without repair?",
 		Source: "ToN 2003, table II",
-		About: "Builds an ideal ring with maintenance off, takes the machine of each process down with probability p, and then looks random " +
-			"identifiers up from live nodes. A lookup is right if it ends at the first live node from the identifier on. The path is the nodes that " +
-			"answered, time-outs are calls to the dead. Packets take an exponential time of 50 ms in the mean, as in section V-A.\n\n" +
-			"Differs from the paper: our nodes learn from a time-out (the asker forgets a dead finger, and a node that hears from an asker that its " +
-			"first successor is dead repairs its list), which cannot be switched off. So that it helps nobody, each live node makes at most one lookup, " +
-			"all begin at the same moment, and there are several rings. A node names four ways on; if all four are dead it is asked again, and when the owner has " +
-			"answered whose predecessor is dead, the node before that one is asked to make sure. The table counts both apart. A call times out after a second instead of half of one, because half a second would make a dead node of one live one in 2,000.",
+		About: "In an ideal ring with maintenance disabled, each machine crashes with probability p. Live nodes then " +
+			"look up random identifiers. A lookup is correct if it returns the first live node at or after the " +
+			"identifier. The path counts the nodes that responded, and timeouts count the RPCs to dead nodes. Message " +
+			"delays are exponential with a mean of 50 ms, as in section V-A.\n\n" +
+			"Differences from the paper: our nodes always learn from timeouts. The origin drops a dead finger, and a " +
+			"node that is told that its first successor is dead repairs its list. To keep this from helping, each " +
+			"live node makes at most one lookup, all lookups start at the same time, and several rings are used. A " +
+			"node returns four candidates for the next hop, and is asked again if all four are dead. If the owner's " +
+			"predecessor is dead, the node before it is asked for confirmation. The table counts these repeat calls " +
+			"separately. RPCs time out after one second instead of 500 ms, because 500 ms would mistake one live node " +
+			"in 2,000 for dead.",
 		Params: []Param{
-			{"nodes", "in the ring", 1000, 1000},
+			{"nodes", "nodes in the ring", 1000, 1000},
 			{"successors", "length of the successor list", 20, 20},
-			{"failures", "probability that a node fails", []float64{0, 0.1, 0.2, 0.3, 0.4, 0.5}, []float64{0, 0.2, 0.5}},
-			{"lookups", "in all rings together", 10_000, 4000},
-			{"rings", "per probability", 40, 10},
+			{"failures", "probabilities that a node fails", []float64{0, 0.1, 0.2, 0.3, 0.4, 0.5}, []float64{0, 0.2, 0.5}},
+			{"lookups", "total lookups over all rings", 10_000, 4000},
+			{"rings", "rings per probability", 40, 10},
 		},
 		Run: runSimultaneousFailures,
 	}
@@ -147,26 +151,26 @@ func reportFailures(r *Report, p Params, done []failurePoint) {
 	t := r.AddTable("failures", "Lookups after simultaneous failures (table II)",
 		Column{Name: "p", Of: Given, Digits: 1, Doc: "probability that a node fails"},
 		Column{Name: "lookups"},
-		Column{Name: "wrong", Doc: "lookups that failed or ended at another node than the first live one"},
-		Column{Name: "path", Unit: "nodes", Digits: 2, Doc: "mean; nodes that answered"},
+		Column{Name: "wrong", Doc: "lookups that failed or did not return the first live node"},
+		Column{Name: "path", Unit: "nodes", Digits: 2, Doc: "mean number of nodes that responded"},
 		Column{Name: "path_p1_p99", Head: "(1st, 99th)"},
 		Column{Name: "paper_path", Of: Paper, Unit: "nodes", Digits: 2},
 		Column{Name: "paper_path_p1_p99", Head: "(1st, 99th)", Of: Paper},
 		Column{Name: "theory_path", Of: Theory, Unit: "nodes", Digits: 2, Doc: "1/2 log_d N - 1/2 log_d r + 1 with d = 2 - p"},
-		Column{Name: "timeouts", Digits: 2, Doc: "mean; calls to dead nodes"},
+		Column{Name: "timeouts", Digits: 2, Doc: "mean number of RPCs to dead nodes"},
 		Column{Name: "timeouts_p1_p99", Head: "(1st, 99th)"},
 		Column{Name: "paper_timeouts", Of: Paper, Digits: 2},
 		Column{Name: "paper_timeouts_p1_p99", Head: "(1st, 99th)", Of: Paper},
-		Column{Name: "theory_timeouts", Of: Theory, Digits: 2, Doc: "path p / (1 - p), for our path"},
-		Column{Name: "again", Head: "asked again", Unit: "calls", Digits: 2, Doc: "mean; calls to nodes that had answered before, or when the owner had, to make sure"},
-		Column{Name: "verdict_wrong", Head: "right", Doc: "every lookup is right"},
-		Column{Name: "verdict_path", Doc: "path at most 5 % above the paper's"},
-		Column{Name: "verdict_timeouts", Doc: "time-outs at most 5 % above the paper's"},
+		Column{Name: "theory_timeouts", Of: Theory, Digits: 2, Doc: "path × p / (1 - p), using our path length"},
+		Column{Name: "again", Head: "asked again", Unit: "calls", Digits: 2, Doc: "mean number of repeat and confirmation RPCs"},
+		Column{Name: "verdict_wrong", Head: "right", Doc: "every lookup is correct"},
+		Column{Name: "verdict_path", Doc: "the path is at most 5% longer than the paper's"},
+		Column{Name: "verdict_timeouts", Doc: "timeouts are at most 5% above the paper's"},
 	)
-	f := r.AddFigure("failures", "Path and time-outs after simultaneous failures",
+	f := r.AddFigure("failures", "Path length and timeouts after simultaneous failures",
 		Axis{Label: "fraction of nodes that failed"}, Axis{Label: "calls per lookup", FromZero: true})
 	path, paperPath := f.AddLine("path", Ours, Curve), f.AddLine("path, paper", Paper, Dots)
-	timeo, paperTimeo := f.AddLine("time-outs", Ours, Curve), f.AddLine("time-outs, paper", Paper, Dots)
+	timeo, paperTimeo := f.AddLine("timeouts", Ours, Curve), f.AddLine("timeouts, paper", Paper, Dots)
 	for _, pt := range done {
 		mean, silent := pt.Path.Mean(), pt.Timeouts.Mean()
 		row := []any{

@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// Estimate is the mean of independent runs with the half-width of its 95 % confidence interval.
+// Estimate is the mean of independent runs, with the half-width of its 95% confidence interval.
 type Estimate struct {
 	Mean float64
 	Half float64 // NaN if there are fewer than two runs
 	N    int
 }
 
-// EstimateOf estimates the mean of what independent runs gave, one value each, by Student's t distribution. Without
-// values, the mean is NaN.
+// EstimateOf estimates the mean from one value per independent run, using Student's t distribution. The mean of no
+// values is NaN.
 func EstimateOf(values []float64) Estimate {
 	n := len(values)
 	e := Estimate{Mean: Mean(values), Half: math.NaN(), N: n}
@@ -29,7 +29,7 @@ func EstimateOf(values []float64) Estimate {
 	return e
 }
 
-// String is "mean ± half".
+// String returns "mean ± half".
 func (e Estimate) String() string {
 	if math.IsNaN(e.Half) {
 		return fmt.Sprintf("%.4g", e.Mean)
@@ -37,7 +37,7 @@ func (e Estimate) String() string {
 	return fmt.Sprintf("%.4g ± %.2g", e.Mean, e.Half)
 }
 
-// Mean returns the arithmetic mean, NaN of nothing.
+// Mean returns the arithmetic mean, or NaN if values is empty.
 func Mean(values []float64) float64 {
 	sum := 0.0
 	for _, x := range values {
@@ -46,8 +46,8 @@ func Mean(values []float64) float64 {
 	return sum / float64(len(values))
 }
 
-// Quantile returns the smallest value that at least a share q of all values does not exceed (the nearest-rank
-// definition), NaN of nothing. The values need not be sorted and stay as they are.
+// Quantile returns the nearest-rank q-quantile, or NaN if values is empty. values need not be sorted and is not
+// modified.
 func Quantile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()
@@ -77,14 +77,14 @@ func student95(freedom int) float64 {
 	return z + (z*z*z+z)/(4*n) + (5*z*z*z*z*z+16*z*z*z+3*z)/(96*n*n)
 }
 
-// Counts is a distribution over small whole numbers, such as hops or time-outs: Counts[v] is how often v was seen. Its
-// zero value is empty.
+// Counts is a histogram of small non-negative integers, such as hops or timeouts: Counts[v] is how often v occurred.
+// The zero value is empty.
 type Counts []int64
 
-// Add counts v once more. It panics if v is negative.
+// Add records one occurrence of v. It panics if v is negative.
 func (c *Counts) Add(v int) { c.AddN(v, 1) }
 
-// AddN counts v n times more.
+// AddN records n occurrences of v.
 func (c *Counts) AddN(v int, n int64) {
 	for len(*c) <= v {
 		*c = append(*c, 0)
@@ -107,7 +107,7 @@ func (c Counts) Total() (n int64) {
 	return n
 }
 
-// Mean returns the mean of the values, NaN of nothing.
+// Mean returns the mean, or NaN if c is empty.
 func (c Counts) Mean() float64 {
 	sum := 0.0
 	for v, n := range c {
@@ -116,7 +116,7 @@ func (c Counts) Mean() float64 {
 	return sum / float64(c.Total())
 }
 
-// Quantile returns the nearest-rank quantile, -1 of nothing.
+// Quantile returns the nearest-rank q-quantile, or -1 if c is empty.
 func (c Counts) Quantile(q float64) int {
 	total := c.Total()
 	if total == 0 {
@@ -132,7 +132,7 @@ func (c Counts) Quantile(q float64) int {
 	return len(c) - 1
 }
 
-// Share returns the part of the values that are v, from 0 to 1; NaN of nothing.
+// Share returns the fraction of values that equal v, or NaN if c is empty.
 func (c Counts) Share(v int) float64 {
 	if v < 0 || v >= len(c) {
 		return 0 / float64(c.Total())

@@ -38,23 +38,27 @@ const (
 func stretch() *Experiment {
 	return &Experiment{
 		Name:   "stretch",
-		Title:  "How far from the speed of light is a lookup?",
+		Title:  "How much slower is a lookup than a direct round trip?",
 		Source: "ToN 2003, section V-F and table IV",
-		About: "Builds ideal rings with all maintenance off, in which each finger is the nearest of s candidates and each node knows the round trips to its fingers and " +
-			"successors, as after enough passes of fix_fingers, and looks random identifiers up from random nodes, iteratively and recursively. The stretch of a lookup " +
-			"is its latency over the round trip between the asker and the owner. Nodes are points of a cube (space, as in the paper), hosts of our model of the Internet, or the hosts " +
-			"of a matrix of measured round trips, of which each then has many.\n\n" +
-			"Our lookups end when the owner has answered the asker. In the paper they end, by the pseudo-code of its figure 5, when the predecessor of the identifier has told the asker who " +
-			"that is: that is the time till the owner is named, which the comparison is with. Recursively, that answer goes from the predecessor to the asker at once.\n\n" +
-			"Differs from the paper: successor lists of 16 entries shorten all ways, and with s of more than 1 a hop goes where the way takes least, over a finger or a successor, while the paper " +
-			"goes to the closest preceding finger.",
+		About: "Random nodes look up random identifiers, iteratively and recursively, in ideal rings with maintenance " +
+			"disabled. Each finger is the nearest of s candidates, and each node knows the round-trip times to its " +
+			"fingers and successors, as it would after enough finger updates. The stretch of a lookup is its latency " +
+			"divided by the round-trip time between its origin and the owner. The network is the paper's " +
+			"three-dimensional space, our Internet model, or a matrix of measured round-trip times with many nodes " +
+			"per site.\n\n" +
+			"Our lookups end when the owner responds. In the paper (figure 5), a lookup ends when the identifier's " +
+			"predecessor tells the origin who the owner is, so the comparison uses the time until the owner is named. " +
+			"In a recursive lookup, the predecessor sends that response directly to the origin.\n\n" +
+			"Differences from the paper: successor lists of 16 entries shorten all paths. With s > 1, each hop takes " +
+			"the finger or successor with the lowest expected total latency, whereas the paper takes the closest " +
+			"preceding finger.",
 		Params: []Param{
-			{"nodes", "in the ring", stretchNodes, 1 << 10},
-			{"candidates", "nodes among which each finger is chosen, at base 2", []int{1, 2, 4, 8, 16}, []int{1, 16}},
-			{"bases", "other bases of the fingers, with the most candidates", []int{4, 16}, []int{16}},
+			{"nodes", "nodes in the ring", stretchNodes, 1 << 10},
+			{"candidates", "candidates per finger, with finger base 2", []int{1, 2, 4, 8, 16}, []int{1, 16}},
+			{"bases", "other finger bases, tested with the highest candidate count", []int{4, 16}, []int{16}},
 			{"networks", "space, internet or matrix", []string{netSpace, netInternet, netMatrix}, []string{netSpace, netInternet, netMatrix}},
-			{"matrix", "file of round trips, of the network matrix; empty: that network is left out", "", ""},
-			{"lookups", "in each style in each ring", 20_000, 1000},
+			{"matrix", "file of round-trip times for the matrix network; if empty, that network is skipped", "", ""},
+			{"lookups", "lookups per style and ring", 20_000, 1000},
 		},
 		Run: runStretch,
 	}
@@ -82,7 +86,7 @@ func runStretch(ctx context.Context, p Params, progress *Progress) (*Report, err
 		case netSpace, netInternet:
 		case netMatrix:
 			if p.Text("matrix") == "" {
-				r.AddNote("The network matrix is left out: it needs a file of round trips, matrix=FILE.")
+				r.AddNote("The matrix network was skipped, because it needs a file of round-trip times (--set matrix=FILE).")
 				continue
 			}
 		default:

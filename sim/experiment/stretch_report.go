@@ -7,23 +7,23 @@ import (
 )
 
 func reportStretch(r *Report, p Params, done []stretchPoint) {
-	t := r.AddTable("stretch", fmt.Sprintf("Stretch of lookups among %s nodes (table IV)", groupDigits(int64(p.Int("nodes")))),
+	t := r.AddTable("stretch", fmt.Sprintf("Lookup stretch with %s nodes (table IV)", groupDigits(int64(p.Int("nodes")))),
 		Column{Name: "network", Of: Given},
-		Column{Name: "base", Of: Given, Doc: "of the fingers"},
-		Column{Name: "candidates", Head: "s", Of: Given, Doc: "candidates for each finger"},
-		Column{Name: "wrong", Doc: "lookups that failed or ended at another node than the owner"},
+		Column{Name: "base", Of: Given, Doc: "finger base"},
+		Column{Name: "candidates", Head: "s", Of: Given, Doc: "candidates per finger"},
+		Column{Name: "wrong", Doc: "lookups that failed or returned a wrong node"},
 		Column{Name: "style", Of: Given},
-		Column{Name: "calls", Digits: 2, Doc: "mean, that to the owner included"},
-		Column{Name: "answered", Digits: 2, Doc: "median, until the owner has answered"},
-		Column{Name: "answered_p10", Head: "10th", Digits: 2, Doc: "percentile of that"},
-		Column{Name: "answered_p90", Head: "90th", Digits: 2, Doc: "percentile of that"},
-		Column{Name: "named", Digits: 2, Doc: "median, until the asker is told who the owner is"},
-		Column{Name: "named_p10", Head: "10th", Digits: 2, Doc: "percentile of that"},
-		Column{Name: "named_p90", Head: "90th", Digits: 2, Doc: "percentile of that"},
-		Column{Name: "paper", Of: Paper, Digits: 1, Doc: "median, until the asker is told"},
+		Column{Name: "calls", Digits: 2, Doc: "mean RPCs per lookup, including the one to the owner"},
+		Column{Name: "answered", Digits: 2, Doc: "median stretch until the owner responds"},
+		Column{Name: "answered_p10", Head: "10th", Digits: 2, Doc: "10th percentile of the stretch until the owner responds"},
+		Column{Name: "answered_p90", Head: "90th", Digits: 2, Doc: "90th percentile of the stretch until the owner responds"},
+		Column{Name: "named", Digits: 2, Doc: "median stretch until the origin learns who the owner is"},
+		Column{Name: "named_p10", Head: "10th", Digits: 2, Doc: "10th percentile of the stretch until the owner is named"},
+		Column{Name: "named_p90", Head: "90th", Digits: 2, Doc: "90th percentile of the stretch until the owner is named"},
+		Column{Name: "paper", Of: Paper, Digits: 1, Doc: "median stretch until the owner is named"},
 		Column{Name: "paper_p10", Head: "10th", Of: Paper, Digits: 1},
 		Column{Name: "paper_p90", Head: "90th", Of: Paper, Digits: 1},
-		Column{Name: "verdict", Doc: "every lookup right; in the paper's space the median until the owner is named at most the paper's, and with 16 candidates at most 3.4 iteratively and 1.5 recursively"},
+		Column{Name: "verdict", Doc: "every lookup is correct; in the paper's space, the median until the owner is named does not exceed the paper's, nor 1.5 for recursive lookups with 16 candidates"},
 	)
 	f := r.AddFigure("stretch", "Median stretch until the owner is named, base 2", Axis{Label: "candidates for each finger", Log2: true}, Axis{Label: "stretch", FromZero: true})
 	lines := map[string]*Line{}

@@ -18,21 +18,21 @@ const (
 	settingSeeds    = "seeds"
 )
 
-// Sweep is a grid of runs of one scenario: every combination of the values of its axes, each with every seed.
+// Sweep runs one scenario with every combination of its axes' values, once per seed.
 type Sweep struct {
 	Base  sim.Scenario
 	Axes  []Sweeping
-	First uint64 // seed
-	Last  uint64 // seed, at least First
+	First uint64 // first seed
+	Last  uint64 // last seed, at least First
 }
 
-// Sweeping is an axis of a Sweep: a field of the scenario and the values that it takes.
+// Sweeping is one axis of a Sweep: a scenario field and the values to try.
 type Sweeping struct {
-	Path   string // as in a scenario file, with dots and indices: network.loss, churn[0].joins
+	Path   string // path of the field, such as network.loss or churn[0].joins
 	Values []string
 }
 
-// ParseSweeping reads PATH=VALUE,VALUE,...
+// ParseSweeping parses an axis in the form PATH=VALUE,VALUE,...
 func ParseSweeping(text string) (Sweeping, error) {
 	path, values, ok := strings.Cut(text, "=")
 	if !ok || path == "" || values == "" {
@@ -41,7 +41,7 @@ func ParseSweeping(text string) (Sweeping, error) {
 	a := Sweeping{Path: strings.TrimSpace(path)}
 	for _, v := range splitValues(values) {
 		if v == "" || slices.Contains(a.Values, v) {
-			return Sweeping{}, fmt.Errorf("%q: a value is empty or there twice", text)
+			return Sweeping{}, fmt.Errorf("%q: a value is empty or repeated", text)
 		}
 		a.Values = append(a.Values, v)
 	}
@@ -77,7 +77,7 @@ func (s Sweep) settings() int {
 	return n
 }
 
-// Points returns how many runs the sweep has. Point i has setting i / seeds and seed First + i % seeds.
+// Points returns the number of runs in the sweep. With n seeds, point i has setting i/n and seed First + i%n.
 func (s Sweep) Points() int { return s.settings() * s.seeds() }
 
 // values returns the values of a setting, one for each axis; the last axis changes fastest.
@@ -90,7 +90,7 @@ func (s Sweep) values(setting int) []string {
 	return values
 }
 
-// Scenario returns the scenario of a point. Its errors are those of sim.ParseScenario.
+// Scenario returns the scenario of a point. It returns the same errors as sim.ParseScenario.
 func (s Sweep) Scenario(point int) (sim.Scenario, error) {
 	var changes []string
 	for i, v := range s.values(point / s.seeds()) {
@@ -103,7 +103,7 @@ func (s Sweep) Scenario(point int) (sim.Scenario, error) {
 // maxPoints bounds a sweep, against grids that nobody meant.
 const maxPoints = 1_000_000
 
-// Validate checks every setting of the grid, so that a mistake in the last is found before the first has run.
+// Validate checks every setting of the grid, so that a mistake is found before any point runs.
 func (s Sweep) Validate() error {
 	if err := s.checkGrid(); err != nil {
 		return err
@@ -121,7 +121,7 @@ func (s Sweep) checkGrid() error {
 	n := s.seeds()
 	for i, a := range s.Axes {
 		if a.Path == "seed" {
-			return errors.New("seed is swept by its own flag")
+			return errors.New("use --seeds to sweep over seeds")
 		}
 		if slices.ContainsFunc(s.Axes[:i], func(b Sweeping) bool { return a.Path == b.Path }) {
 			return fmt.Errorf("%s is swept twice", a.Path)
@@ -133,7 +133,7 @@ func (s Sweep) checkGrid() error {
 	return nil
 }
 
-// Meta describes the sweep for its directory. The caller adds what it knows: command, version, commit, Go, shard.
+// Meta describes the sweep for its result directory. The caller fills in Command, Version, Commit, Go and Shard.
 func (s Sweep) Meta() Meta {
 	list := []Setting{
 		{Name: settingScenario, Value: string(s.Base.YAML())},
@@ -149,7 +149,7 @@ func seedsText(first, last uint64) string { return fmt.Sprintf("%d..%d", first, 
 
 func sweepTitle(name string) string { return "Sweep over " + name }
 
-// ParseSeeds reads FIRST..LAST or a single seed.
+// ParseSeeds parses FIRST..LAST or a single seed.
 func ParseSeeds(text string) (first, last uint64, err error) {
 	from, to, isRange := strings.Cut(text, "..")
 	if !isRange {
@@ -163,8 +163,8 @@ func ParseSeeds(text string) (first, last uint64, err error) {
 	return first, last, nil
 }
 
-// With returns a scenario with some fields changed, each by PATH=VALUE where the value is YAML. Errors of the result
-// are those of sim.ParseScenario.
+// With returns a copy of s with changes applied. Each change is PATH=VALUE, where VALUE is YAML. If the result is
+// invalid, With returns the error of sim.ParseScenario.
 func With(s sim.Scenario, changes ...string) (sim.Scenario, error) {
 	if len(changes) == 0 {
 		return s, nil
@@ -180,7 +180,7 @@ func With(s sim.Scenario, changes ...string) (sim.Scenario, error) {
 		}
 		var value any
 		if err := yaml.UnmarshalWithOptions([]byte(text), &value, yaml.UseOrderedMap()); err != nil {
-			return s, fmt.Errorf("%s: %q is no YAML", path, text)
+			return s, fmt.Errorf("%s: %q is not valid YAML", path, text)
 		}
 		var err error
 		if tree, err = setPath(tree, path, value); err != nil {
@@ -239,7 +239,7 @@ func setElement(list any, index string, set func(any) (any, error)) (any, error)
 	elements, _ := list.([]any)
 	i, err := strconv.Atoi(index)
 	if err != nil || i < 0 || i > len(elements) {
-		return nil, fmt.Errorf("[%s] is not in a list of %d", index, len(elements))
+		return nil, fmt.Errorf("index [%s] is out of range for a list of %d", index, len(elements))
 	}
 	if i == len(elements) {
 		elements = append(elements, nil)

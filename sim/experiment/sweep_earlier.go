@@ -16,8 +16,8 @@ import (
 // runsTable is the table of a sweep that has all of every run, in the order of the points.
 const runsTable = "runs"
 
-// Open is OpenDir for a sweep, which takes over the runs that an earlier sweep over the same grid by the same program
-// has finished: one over fewer seeds in the directory itself, or over other seeds in one of the directories earlier.
+// Open is like OpenDir, but reuses the finished runs of earlier sweeps over the same grid by the same build. It looks
+// for a sweep over fewer seeds in path, and for sweeps over any seeds in the directories listed in earlier.
 func (s Sweep) Open(path string, m Meta, fresh bool, earlier ...string) (*Dir, error) {
 	if fresh || m.Shard.Of > 0 {
 		return OpenDir(path, m, fresh)
@@ -75,9 +75,9 @@ func (s Sweep) extend(path string, m Meta) error {
 		return err
 	}
 	if all := seedsText(min(s.First, before.First), max(s.Last, before.Last)); all == seedsText(before.First, before.Last) {
-		return fmt.Errorf("%s: %w: over the seeds %s, these among them", path, ErrOther, all)
+		return fmt.Errorf("%s: %w: it covers seeds %s, which include the requested ones", path, ErrOther, all)
 	} else if all != seedsText(s.First, s.Last) {
-		return fmt.Errorf("%s: %w: over the seeds %s; --seeds %s adds to them", path, ErrOther, seedsText(before.First, before.Last), all)
+		return fmt.Errorf("%s: %w: it covers seeds %s; use --seeds %s to extend it", path, ErrOther, seedsText(before.First, before.Last), all)
 	}
 	known, err := s.known(path, old)
 	if err != nil {
@@ -201,5 +201,5 @@ func readSchema(path, file string) ([]ColumnJSON, error) {
 			return f.Columns, nil
 		}
 	}
-	return nil, fmt.Errorf("%s: %s knows no %s", path, schemaFile, file)
+	return nil, fmt.Errorf("%s: %s does not describe %s", path, schemaFile, file)
 }

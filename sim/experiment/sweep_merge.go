@@ -11,8 +11,9 @@ import (
 	"strings"
 )
 
-// ErrParts says that the parts of a sweep do not make a whole; its text names what is missing or does not belong.
-var ErrParts = errors.New("the parts do not make a whole")
+// ErrParts means that the given parts do not form a complete sweep. The wrapping error names the missing or unrelated
+// part.
+var ErrParts = errors.New("cannot merge the parts")
 
 // part is the directory of a sweep over some of the seeds, or of a shard of one.
 type part struct {
@@ -25,7 +26,7 @@ type part struct {
 // what names the part in an error.
 func (p part) what() string {
 	if p.params.Shard == "" {
-		return "the sweep over the seeds " + setting(p.params, settingSeeds)
+		return "the sweep over seeds " + setting(p.params, settingSeeds)
 	}
 	return "shard " + p.params.Shard
 }
@@ -80,10 +81,10 @@ func readParts(paths []string) ([]part, error) {
 		}
 		switch {
 		case p.params.Kind != KindSweep || err != nil:
-			bad.add(path, "not a part of a sweep")
+			bad.add(path, "not part of a sweep")
 			continue
 		case !p.params.Complete:
-			bad.add(path, "not finished: run %s again, it goes on where it stopped", p.what())
+			bad.add(path, "not finished: run %s again to resume it", p.what())
 			continue
 		}
 		if p.sweep, err = sweepOf(p.params); err != nil {
@@ -95,7 +96,7 @@ func readParts(paths []string) ([]part, error) {
 	case bad != nil:
 		return nil, errors.Join(bad...)
 	case len(parts) == 0:
-		return nil, fmt.Errorf("%w: there is none", ErrParts)
+		return nil, fmt.Errorf("%w: no part was found", ErrParts)
 	}
 	slices.SortStableFunc(parts, func(a, b part) int {
 		return cmp.Or(cmp.Compare(a.sweep.First, b.sweep.First), cmp.Compare(a.sweep.Last, b.sweep.Last))
@@ -113,9 +114,9 @@ func checkParts(parts []part) error {
 		like.Shard = first.params.Shard
 		switch {
 		case !first.params.same(like):
-			bad.add(p.path, "of another sweep than %s: %s", first.path, difference(first.params, like))
+			bad.add(p.path, "belongs to a different sweep than %s: %s", first.path, difference(first.params, like))
 		case !first.params.sameCode(like):
-			bad.add(p.path, "made by commit %s, and %s by %s", like.Commit, first.path, first.params.Commit)
+			bad.add(p.path, "produced by commit %s, but %s by %s", like.Commit, first.path, first.params.Commit)
 		}
 	}
 	if bad != nil {
@@ -130,7 +131,7 @@ func checkParts(parts []part) error {
 		}
 		bad = append(bad, checkShards(parts[from:to])...)
 		if one.First > next {
-			bad = append(bad, fmt.Errorf("%w: the seeds %s are missing", ErrParts, seedsText(next, one.First-1)))
+			bad = append(bad, fmt.Errorf("%w: seeds %s are missing", ErrParts, seedsText(next, one.First-1)))
 		}
 		from, next = to, max(next, one.Last+1)
 	}
@@ -147,7 +148,7 @@ func checkShards(parts []part) (bad partErrors) {
 		case p.shard.Of != first.shard.Of:
 			bad.add(p.path, "one of %d shards, while %s is one of %d", max(1, p.shard.Of), first.path, len(seen))
 		case seen[p.shard.Index] != "":
-			bad.add(p.path, "%s is also %s", p.what(), seen[p.shard.Index])
+			bad.add(p.path, "%s is also in %s", p.what(), seen[p.shard.Index])
 		default:
 			seen[p.shard.Index] = p.path
 		}
@@ -160,8 +161,8 @@ func checkShards(parts []part) (bad partErrors) {
 	return bad
 }
 
-// Merge joins the shards of a sweep, and sweeps over seeds that follow one another, into the directory that one run of
-// all of it would have made, byte by byte. It returns that directory. Errors: ErrParts, and those of OpenDir.
+// Merge combines the shards of a sweep, or sweeps over consecutive seed ranges, in the directory out. The files are
+// byte-identical to those of a single run of the whole sweep. It returns ErrParts or the errors of OpenDir.
 func Merge(out string, fresh bool, paths ...string) (*Dir, *Report, error) {
 	parts, err := readParts(paths)
 	if err != nil {
@@ -182,7 +183,7 @@ func Merge(out string, fresh bool, paths ...string) (*Dir, *Report, error) {
 		}
 		for _, i := range p.shard.points(len(finished)) {
 			if finished[i] == nil {
-				return nil, nil, fmt.Errorf("%w: %s has no %s that is whole", ErrParts, p.path, pointName(sweepLabel, i))
+				return nil, nil, fmt.Errorf("%w: %s has no intact %s", ErrParts, p.path, pointName(sweepLabel, i))
 			}
 			at, _ := s.pointOf(p.sweep, i)
 			results[at] = finished[i]

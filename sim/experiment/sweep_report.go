@@ -17,15 +17,15 @@ func (s Sweep) report(results []*Outcome) (*Report, error) {
 	shape := results[first].Metrics
 	for i, o := range results {
 		if o != nil && !slices.EqualFunc(o.Metrics, shape, func(a, b Value) bool { return a.Name == b.Name }) {
-			return nil, fmt.Errorf("points %d and %d have different metrics: they were made by different programs", first, i)
+			return nil, fmt.Errorf("points %d and %d have different metrics, so they were produced by different builds", first, i)
 		}
 	}
 	r := &Report{}
 	r.Failed = s.addRuns(r, results, shape)
 	done := s.addMeans(r, results, shape)
-	r.Summary = fmt.Sprintf("%s of %s points.", groupDigits(int64(done)), groupDigits(int64(len(results))))
+	r.Summary = fmt.Sprintf("Finished %s of %s runs.", groupDigits(int64(done)), groupDigits(int64(len(results))))
 	if r.Failed > 0 {
-		r.Summary += fmt.Sprintf(" In %s a check failed, or was never active: the table of runs has their seeds.", groupDigits(int64(r.Failed)))
+		r.Summary += fmt.Sprintf(" In %s of them a check failed or was never active; the table of failed runs lists their seeds.", groupDigits(int64(r.Failed)))
 	}
 	return r, nil
 }
@@ -34,7 +34,7 @@ func (s Sweep) report(results []*Outcome) (*Report, error) {
 func (s Sweep) axisColumns() []Column {
 	var columns []Column
 	for _, a := range s.Axes {
-		columns = append(columns, Column{Name: columnName(a.Path), Head: a.Path, Of: Given, Doc: "the field " + a.Path + " of the scenario"})
+		columns = append(columns, Column{Name: columnName(a.Path), Head: a.Path, Of: Given, Doc: "value of the scenario field " + a.Path})
 	}
 	return columns
 }
@@ -63,13 +63,13 @@ func cellsOf(values []string) []any {
 
 // addRuns adds the table of the single runs that failed a check, and all of them as a file.
 func (s Sweep) addRuns(r *Report, results []*Outcome, shape []Value) (failed int) {
-	columns := append(s.axisColumns(), Column{Name: "seed", Of: Given, Doc: "of the run"})
-	bad := &Table{Name: "failed", Title: "Runs in which a check failed, or was never active", Columns: append(slices.Clone(columns), Column{Name: "check", Doc: "what it found"})}
+	columns := append(s.axisColumns(), Column{Name: "seed", Of: Given, Doc: "seed of the run"})
+	bad := &Table{Name: "failed", Title: "Runs in which a check failed or was never active", Columns: append(slices.Clone(columns), Column{Name: "check", Doc: "what the check found"})}
 	all := &Table{Name: "runs", Title: "All runs", FileOnly: true, Columns: slices.Clone(columns)}
 	for _, m := range shape {
 		all.Columns = append(all.Columns, Column{Name: m.Name, Unit: m.Unit, Doc: m.Doc, Digits: m.Digits})
 	}
-	all.Columns = append(all.Columns, Column{Name: "checksum", Doc: "of all steps"}, Column{Name: "check", Doc: "what a check found, or which was never active; empty if all held"})
+	all.Columns = append(all.Columns, Column{Name: "checksum", Doc: "hash of all steps"}, Column{Name: "check", Doc: "the check that failed or was never active; empty if all passed"})
 	for i, o := range results {
 		if o == nil {
 			continue
@@ -97,7 +97,7 @@ func (s Sweep) addRuns(r *Report, results []*Outcome, shape []Value) (failed int
 
 // addMeans adds the means over the seeds, with figures of the main ones.
 func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) (done int) {
-	columns := append(s.axisColumns(), Column{Name: "runs", Doc: "seeds that the means are of"})
+	columns := append(s.axisColumns(), Column{Name: "runs", Doc: "number of seeds averaged"})
 	estimates := make([][]Estimate, len(shape)) // by metric and setting
 	runs := make([]int, s.settings())
 	for m, v := range shape {
@@ -117,7 +117,7 @@ func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) (done int)
 			estimates[m] = append(estimates[m], EstimateOf(values))
 		}
 	}
-	t := &Table{Name: "means", Title: "Means over the seeds, with 95 % confidence intervals", Columns: columns}
+	t := &Table{Name: "means", Title: "Means over the seeds, with 95% confidence intervals", Columns: columns}
 	for setting, n := range runs {
 		if done += n; n == 0 {
 			continue

@@ -10,12 +10,13 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// Outcome is what a point of a sweep gave.
+// Outcome is the result of one point of a sweep.
 type Outcome struct {
 	Metrics []Value
-	// Failed is what a check found, or which was never active; empty if all held. The metrics are of what ran until then.
+	// Failed describes the check that failed or was never active, and is empty if all passed. After a failure, the
+	// metrics cover the run up to that point.
 	Failed   string `json:",omitempty"`
-	Checksum string // of all steps
+	Checksum string // hash of all steps
 }
 
 // Value is a metric of an Outcome.
@@ -24,10 +25,10 @@ type Value struct {
 	Unit   string `json:",omitempty"`
 	Doc    string
 	Digits int      `json:",omitempty"`
-	Value  *float64 `json:",omitempty"` // nil for none
+	Value  *float64 `json:",omitempty"` // nil if the run has no such value
 }
 
-// Values makes metrics fit to be kept on disk.
+// Values converts metrics to a form that can be saved as JSON.
 func Values(metrics []Metric) []Value {
 	out := make([]Value, len(metrics))
 	for i, m := range metrics {
@@ -39,12 +40,13 @@ func Values(metrics []Metric) []Value {
 	return out
 }
 
-// Shard is a part of a sweep that one machine runs: the points i with i % Of == Index. The zero Shard is the whole.
+// Shard is the part of a sweep that one machine runs: the points i with i % Of == Index. The zero Shard is the whole
+// sweep.
 type Shard struct {
 	Index, Of int
 }
 
-// ParseShard reads I/N, with I from 0 to N-1.
+// ParseShard parses I/N, with I from 0 to N-1.
 func ParseShard(text string) (Shard, error) {
 	i, n, ok := strings.Cut(text, "/")
 	index, err1 := strconv.Atoi(i)
@@ -55,7 +57,7 @@ func ParseShard(text string) (Shard, error) {
 	return Shard{index, of}, nil
 }
 
-// String is I/N, or nothing for the whole.
+// String returns I/N, or "" for the whole sweep.
 func (s Shard) String() string {
 	if s.Of == 0 {
 		return ""
@@ -63,7 +65,7 @@ func (s Shard) String() string {
 	return fmt.Sprintf("%d/%d", s.Index, s.Of)
 }
 
-// DirName is the name of the shard's directory among those of the other shards.
+// DirName returns the name of the shard's subdirectory.
 func (s Shard) DirName() string { return fmt.Sprintf("shard-%05d-of-%05d", s.Index, s.Of) }
 
 // points returns the points of the shard.
@@ -78,10 +80,9 @@ func (s Shard) points(of int) []int {
 // sweepLabel names the points of a sweep on disk.
 const sweepLabel = "point"
 
-// Run runs the points of a shard, workers at once, and keeps each in the directory as it finishes; those that an
-// earlier run has finished there are taken from it. When ctx ends, what there is stays in the directory for the next
-// run, and the error of ctx is returned. The report is nil for a shard, which Merge makes one of. prepare may change
-// how worlds are made; nil leaves it.
+// Run runs the points of dir's shard, workers at a time. It saves each finished point in dir and skips points that are
+// already there. If ctx ends, Run returns ctx's error, and a later call resumes. For a shard the report is nil; use
+// Merge to build it. prepare, if not nil, may modify each world's options.
 func (s Sweep) Run(ctx context.Context, dir *Dir, workers int, progress *Progress, prepare func(*sim.Options)) (*Report, error) {
 	p, err := dir.Resumable(Params{Workers: workers})
 	if err != nil {

@@ -15,20 +15,21 @@ import (
 func zoneLoss() *Experiment {
 	return &Experiment{
 		Name:   "zone-loss",
-		Title:  "What is lost with a whole zone, for ever?",
+		Title:  "What happens when a whole zone is lost permanently?",
 		Source: "none",
-		About: "A ring of processes in several zones of one size holds data; then all processes of one zone crash at the same moment, with their disks, for ever. Once with " +
-			"replicas in the order of the ring, which knows of no zones, and once spread over them (chordd --zone). Measured is what a read of every key " +
-			"finds in the first moments, how long it takes until there is one ideal ring again, what is lost when repair has had its time, and how many live " +
-			"copies a key has then.\n\n" +
-			"In the order of the ring a key is lost when all its N replicas happen to be in the zone: of a random ring, the hypergeometric probability of that. " +
-			"Nodes have the settings of production: three replicas, of which two must have a write; latencies are those of the Internet-like model. Keys of which the zone had most copies " +
-			"are closed until somebody gives it up, which the others do after ten seconds (chordd --forget-dead).",
+		About: "A ring stores data in several zones of equal size. Then all servers of one zone crash at once and never " +
+			"return. The experiment runs once with replicas in plain ring order, and once with replicas spread across " +
+			"zones (chordd --zone). It reads every key immediately, measures the time until the ring is ideal again, " +
+			"and after repair counts the lost keys and the live replicas per key.\n\n" +
+			"In ring order, a key is lost if all N replicas happen to be in the failed zone, which has a " +
+			"hypergeometric probability. Each key has three replicas, a write needs two, and the network is the " +
+			"Internet model. Keys that had a majority of their replicas in the zone are unavailable for ten seconds, " +
+			"and then continue with the surviving replicas (chordd --forget-dead).",
 		Params: []Param{
-			{"zones", "of one size", []int{3, 5}, []int{3}},
-			{"nodes", "in the ring, one a process", 300, 60},
-			{"keys", "written before", 10_000, 600},
-			{"repair", "from the loss to the last reading of all keys", 2 * time.Minute, time.Minute},
+			{"zones", "numbers of equally sized zones", []int{3, 5}, []int{3}},
+			{"nodes", "servers in the ring", 300, 60},
+			{"keys", "keys written before the failure", 10_000, 600},
+			{"repair", "time from the failure to the final read of all keys", 2 * time.Minute, time.Minute},
 			{"seeds", "independent runs", 3, 1},
 		},
 		Run: runZoneLoss,
@@ -181,19 +182,19 @@ func allIn(processes, zones, n int) float64 {
 }
 
 func addZoneTable(r *Report) *Table {
-	return r.AddTable("zones", "The loss of one zone",
+	return r.AddTable("zones", "Loss of one zone",
 		Column{Name: "zones", Of: Given},
 		Column{Name: "spread", Head: "replicas spread over zones", Of: Given},
-		Column{Name: "keys", Doc: "acknowledged, in all runs"},
-		Column{Name: "failed", Head: "no answer at first", Unit: "%", Digits: 2, Doc: "of reads that began as soon as the zone was lost"},
-		Column{Name: "denied", Head: "not found at first", Unit: "%", Digits: 2, Doc: "of these reads, or found in an older version"},
-		Column{Name: "closed", Head: "one ideal ring", Unit: "s", Digits: 1, Doc: "from the loss until the others are one; mean"},
-		Column{Name: "lost", Unit: "%", Digits: 2, Doc: "of the keys, when repair had had its time"},
-		Column{Name: "theory", Head: "all in the zone", Of: Theory, Unit: "%", Digits: 2, Doc: "share of the keys of which all replicas were in it"},
-		Column{Name: "copies", Head: "live copies", Digits: 2, Doc: "of a key that is not lost, at the end"},
-		Column{Name: "thin", Head: "keys with fewer than N", Doc: "at the end, in all runs"},
-		Column{Name: "one_zone", Head: "keys in one zone", Unit: "%", Digits: 2, Doc: "at the end: the next zone would take them all"},
-		Column{Name: "verdict", Doc: "nothing lost where replicas are spread, as much as chance says where they are not; every key has N copies again"},
+		Column{Name: "keys", Doc: "acknowledged keys, over all runs"},
+		Column{Name: "failed", Head: "failed at first", Unit: "%", Digits: 2, Doc: "reads that failed immediately after the zone was lost"},
+		Column{Name: "denied", Head: "not found at first", Unit: "%", Digits: 2, Doc: "immediate reads that found nothing or an older version"},
+		Column{Name: "closed", Head: "one ideal ring", Unit: "s", Digits: 1, Doc: "mean time from the failure until the survivors form an ideal ring"},
+		Column{Name: "lost", Unit: "%", Digits: 2, Doc: "keys lost after repair"},
+		Column{Name: "theory", Head: "all in the zone", Of: Theory, Unit: "%", Digits: 2, Doc: "expected share of keys with all replicas in the failed zone"},
+		Column{Name: "copies", Head: "live replicas", Digits: 2, Doc: "mean per surviving key, at the end"},
+		Column{Name: "thin", Head: "keys with fewer than N", Doc: "under-replicated keys at the end, over all runs"},
+		Column{Name: "one_zone", Head: "keys in one zone", Unit: "%", Digits: 2, Doc: "keys whose replicas are all in one zone at the end"},
+		Column{Name: "verdict", Doc: "with spread replicas, no key is lost and every key has N replicas again; otherwise the loss matches the expected share"},
 	)
 }
 
@@ -216,7 +217,7 @@ func addZoneRow(t *Table, p Params, runs []lossPoint) {
 	if !spread {
 		expect = 100 * allIn(p.Int("nodes"), zones, node.DefaultConfig().Replicas)
 	}
-	verdict := Demand(lost == 0 && thin == 0 && slices.Min(closed) >= 0, "%d of %d lost, %d have fewer than N copies", lost, keys, thin)
+	verdict := Demand(lost == 0 && thin == 0 && slices.Min(closed) >= 0, "%d of %d lost, %d have fewer than N replicas", lost, keys, thin)
 	if !spread {
 		verdict = Within(0.6).Slack(2).Judge(percent(lost), expect)
 	}

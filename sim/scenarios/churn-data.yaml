@@ -1,12 +1,12 @@
-# What clients see of churn: 100 processes of a network like the Internet crash after twenty minutes on average, and are
-# back with their disks five minutes later. A quorum of two reads and writes. gets_stale among the totals is the share
-# of the reads that missed what had been acknowledged before they began.
+# How churn affects clients. Each of 100 servers on an Internet-like network crashes after 20 minutes on average, and
+# restarts with its disk after five minutes on average. Reads and writes use a quorum of two. In the totals, gets_stale
+# is the share of reads that missed a write acknowledged before they started.
 name: churn-data
 nodes: 100
 duration: 1h
 warmup: 5m
 series: 1m
-node: {grace: 10m} # as chordd
+node: {grace: 10m} # longer than the mean downtime
 network: {latency: {model: internet}}
 gossip: {on: true}
 churn:

@@ -1,6 +1,6 @@
-# The classic benchmark of DHTs under churn (Li et al., INFOCOM 2005): 1,024 processes that are members for an hour on
-# average and away for another, both exponentially distributed. They crash; whoever comes back has its old place.
-# Lookups start after the first hour.
+# The classic benchmark for DHTs under churn (Li et al., INFOCOM 2005). Each of 1,024 servers alternates between uptime
+# and downtime, both exponentially distributed with a mean of one hour. Servers crash, and restart at the same ring
+# position. Lookups start after the first hour.
 name: churn-exponential
 nodes: 1024
 duration: 6h
@@ -18,7 +18,7 @@ churn:
   - kind: sessions
     on: {mean: 1h}
     off: {mean: 1h}
-    absent: 0.5 # half of them begin away: as many as are away on average
+    absent: 0.5 # half start down, as in the steady state
 workload:
-  # Each process looks something up every 10 minutes.
+  # Each server makes one lookup every 10 minutes on average.
   - {op: lookup, rate: 0.00167, per: node, from: 1h}

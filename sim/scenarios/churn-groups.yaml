@@ -1,7 +1,7 @@
-# Failures that are not independent: 240 processes in 12 racks. About every ten minutes a rack loses power, with it nine
-# in ten of its processes, and they are back within minutes. Keys have three replicas in the ring's order, which knows
-# nothing of racks (zones: true would spread them), so that now and then two copies go at once; with write-quorum: 3 a
-# write is acknowledged only when it is on three disks.
+# Correlated failures among 240 servers in 12 racks. About every ten minutes a rack loses power, which crashes 90% of
+# its servers for a few minutes. Replicas are placed in ring order, ignoring racks (zones: true would spread them), so
+# two of three replicas sometimes fail together. With write-quorum: 3, a write is acknowledged only when it is on three
+# disks.
 name: churn-groups
 nodes: 240
 groups: 12

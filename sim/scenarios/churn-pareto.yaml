@@ -1,5 +1,6 @@
-# Heavy-tailed sessions: Pareto with shape 1 and at least 30 minutes, so that the median is one hour and there is no
-# mean (p2psim's second benchmark). Whoever ends is replaced at once by a newcomer with an empty disk.
+# Heavy-tailed sessions, p2psim's second benchmark. Session lengths are Pareto-distributed with shape 1 and a minimum of
+# 30 minutes, so the median is one hour and the mean is infinite. A crashed server is replaced immediately by a new one
+# with an empty disk.
 name: churn-pareto
 nodes: 500
 duration: 4h

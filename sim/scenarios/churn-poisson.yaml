@@ -1,6 +1,6 @@
-# Table III of Stoica et al., IEEE/ACM Transactions on Networking 2003, at R = 0.2: a ring of 1,000 processes that
-# others join and leave gracefully, 0.2 a second each. Every process stabilizes every 15 to 45 seconds. The paper counts
-# 5 failed lookups of 10,000.
+# Table III of Stoica et al., IEEE/ACM Transactions on Networking 2003, at R = 0.2. In a ring of 1,000 servers, 0.2
+# servers join and 0.2 leave gracefully per second. Servers stabilize about every 30 seconds. The paper reports 5 failed
+# lookups in 10,000.
 name: churn-poisson
 nodes: 1000
 duration: 1h

@@ -1,6 +1,6 @@
-# Sessions as they were measured in the KAD network (Steiner et al. 2009, Stutzbach and Rejaie 2006): Weibull with shape
-# 0.5, so that most are short and few are very long. The mean is 10,000 seconds, the median 40 minutes. Three in ten
-# processes leave gracefully.
+# Session lengths as measured in the KAD network (Steiner et al. 2009, Stutzbach and Rejaie 2006). They are
+# Weibull-distributed with shape 0.5, so most are short and a few are very long: the mean is 10,000 seconds and the
+# median is 40 minutes. 30% of the sessions end with a graceful leave.
 name: churn-weibull
 nodes: 500
 duration: 2h

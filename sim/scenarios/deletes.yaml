@@ -1,8 +1,8 @@
-# Deletes are forgotten after eight minutes. Processes are down for less than half of that, and come back with what they
-# had, or for more, and begin anew; some are cut off for so long that they find out when they meet the others. No key
-# that was deleted comes back, and in the end no delete is remembered.
+# Tombstones are purged after eight minutes. Servers that are down for less than half of that time return with their
+# data, and those that are down for longer start empty. Some servers are partitioned for that long, and find out when
+# they reconnect. No deleted key may reappear, and no tombstone may remain at the end.
 name: deletes
-description: deletes that are forgotten, while processes are away for less and for more than half the grace
+description: Tombstones are purged while servers are down for short and long periods.
 nodes: 16
 duration: 45m
 heal: 25m

@@ -1,8 +1,8 @@
-# Keys expire, some within seconds and some after processes were away for longer than they last, while clocks differ by
-# up to half a second. What was overwritten by something that has expired does not come back, no key is there longer
-# than it may be or gone before, and in the end nothing that has expired is remembered.
+# Keys expire after seconds or minutes, while servers are down past their TTLs and clocks differ by 400 ms. A value that
+# was overwritten by an expired one must not reappear, no key may expire too early or too late, and no expired record
+# may remain at the end.
 name: expiry
-description: keys that expire, while processes are away across their times and clocks differ
+description: Keys expire while servers are down and clocks are skewed.
 nodes: 16
 duration: 40m
 heal: 25m

@@ -1,4 +1,4 @@
-# A ring of 100 processes that 200 others join within ten seconds, to leave it again a few minutes later.
+# 200 servers join a ring of 100 within ten seconds, and leave or crash a few minutes later.
 name: flash-crowd
 nodes: 100
 duration: 15m

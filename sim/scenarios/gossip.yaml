@@ -1,7 +1,8 @@
-# Processes that hear by gossip who is alive: a lookup takes one call. A tenth of what they hear is wrong, and a tenth
-# comes half a minute late; that costs calls, and no lookup ends at a wrong node.
+# With gossip, every server knows the members of the ring, so a lookup takes one hop. One membership change in ten also
+# causes a false report, and one update in ten arrives 30 seconds late. That costs extra RPCs, but no lookup may return
+# a wrong node.
 name: gossip
-description: one-hop lookups by gossip that is partly wrong and late, while processes come and go
+description: One-hop lookups under churn, with false and late gossip.
 nodes: 200
 duration: 30m
 warmup: 1m

@@ -1,6 +1,6 @@
-# Measured distances: five-regions.csv has the round trips between five places. Process i is in the i-th of them, and so
-# on in turn; groups: 5 makes each place a group that can fail or be cut off as a whole. Here the last one is, for two
-# minutes.
+# Latencies from a file: five-regions.csv has the round-trip times between five sites. Servers are assigned to sites and
+# to groups round-robin, so groups: 5 makes each site a group that can fail as a whole. Here the last site is
+# partitioned from the others for two minutes.
 name: matrix
 nodes: 60
 groups: 5

@@ -1,12 +1,11 @@
-# The recipe of p2psim (Li et al., INFOCOM 2005), to measure this simulator against theirs: 1,024 processes of which
-# half are there. Each is a member for an exponential time of an hour in the mean, crashes, and comes back after such a
-# time under a new identity. Each looks a random identifier up every 10 minutes in the mean. Stabilization and fingers
-# at 36 s, in the middle of the 18 s to 19 min that the paper sweeps. What theirs does not do is left on: the search for
-# lost rings.
+# p2psim's benchmark (Li et al., INFOCOM 2005), for comparing the two simulators. About half of 1,024 servers are up at
+# a time. Uptime and downtime are exponentially distributed with a mean of one hour, and a crashed server returns with a
+# new identity. Each server looks up a random identifier every 10 minutes on average. Stabilization and finger updates
+# run every 36 s; the paper tests 18 s to 19 min. Detection of split rings, which p2psim lacks, stays enabled.
 name: p2psim
 nodes: 1024
 duration: 6h
-warmup: 3h # the second half counts
+warmup: 3h # only the second half is measured
 series: 5m
 node:
   stabilize-interval: 36s
@@ -20,7 +19,7 @@ churn:
   - kind: sessions
     on: {mean: 1h}
     off: {mean: 1h}
-    absent: 0.5 # half of them begin away: as many as are away on average
+    absent: 0.5 # half start down, as in the steady state
     return: new
 workload:
   - {op: lookup, rate: 0.00167, per: node, timeout: 4s, retries: 100}

@@ -1,5 +1,5 @@
-# The network is cut in two halves for five minutes, and later in three parts. Both sides close their rings and go on.
-# When the cut is over, the rings have to become one again.
+# The network is split into two halves for five minutes, and later into three parts. Each side forms its own ring. When
+# the partition ends, the rings must merge.
 name: partition
 nodes: 100
 duration: 20m

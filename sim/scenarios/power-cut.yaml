@@ -1,9 +1,9 @@
-# All processes crash at once and are back ten seconds later, each looking for the others, while a message in thirty is
-# lost, so that many a write was with two of its three replicas only. gets_stale among the totals is the share of the
-# reads that missed what had been acknowledged before they began: none, though those that have it may come back last.
+# All servers crash at once, five times, and restart ten seconds later. 3% of the messages are lost, so many writes are
+# on only two of their three replicas. No read may miss an acknowledged write (gets_stale in the totals), even if the
+# servers that have the write rejoin last.
 name: power-cut
 nodes: 12
-node: {grace: 10m} # as chordd
+node: {grace: 10m} # longer than any outage here
 gossip: {on: true}
 duration: 12m
 heal: 5m

@@ -1,8 +1,7 @@
-# Rings of one to a few processes, below the r + 1 members that the proof of the protocol begins with: they join and
-# crash at will, most come back, and while half of the network cannot reach the other half for a time, both halves go
-# on. In the end there is one ideal ring.
+# Rings smaller than the r + 1 nodes that the protocol's proof requires. Servers join and crash at random, crashed
+# servers restart, and a partition splits the ring for two minutes. In the end there must be one ideal ring.
 name: small-rings
-description: rings smaller than a successor list, joins and crashes at will, a partition
+description: Rings smaller than a successor list, with churn and a partition.
 nodes: 3
 start: join
 duration: 10m

@@ -1,36 +1,36 @@
-# What the shipped code has to survive: half an hour in which machines crash and come back, hang, slow down and lose
-# messages, and the network is cut in two now and then, while clients write and read. Then faults end, and within five
-# minutes the ring has to be ideal, every key on exactly its replicas, and everything that was acknowledged readable. A
-# thousand seeds of this pass: chordsim seeds --count 1000.
+# The standard fault test. For 30 minutes, servers crash, restart, hang and slow down, messages are lost, and the
+# network is partitioned, while clients read and write. Within five minutes after the faults end, the ring must be
+# ideal, every key must be on exactly its replicas, and every acknowledged write must be readable. To run it with many
+# seeds: chordsim seeds --count 1000.
 name: standard-faults
 nodes: 50
 groups: 5
-node: {grace: 1m, catch-up: 10}
+node: {grace: 1m}
 duration: 30m
 heal: 5m
 series: 1m
 
 churn:
-  # Machines come and go for good.
+  # Permanent joins, leaves and crashes.
   - {kind: poisson, joins: 0.005, leaves: 0.003, crashes: 0.002, floor: 30}
 
 faults:
-  # One machine crashes about every minute, and is back with its disk after 20 seconds, within the grace, or after two
-  # minutes.
+  # About once a minute a machine crashes. It restarts with its disk after 20 seconds (within the grace period) or
+  # after two minutes.
   - {kind: crash, every: 90s, for: 20s, count: 1}
   - {kind: crash, every: 3m, for: 2m, count: 1}
-  # Processes stand still for less or longer than it takes the others to notice.
+  # Pauses that are shorter and longer than failure detection takes.
   - {kind: pause, every: 2m, for: 800ms, count: 2}
   - {kind: pause, every: 5m, for: 15s, count: 1}
-  # The network is cut, evenly, unevenly, and in one direction.
+  # Even, uneven and one-way partitions.
   - {kind: partition, every: 10m, for: 30s, shares: [0.5, 0.5]}
   - {kind: partition, every: 8m, for: 20s, share: 0.1}
   - {kind: oneway, every: 8m, for: 15s, count: 1}
-  # It gets worse for a while.
+  # Periods of message loss, duplication and high latency.
   - {kind: loss, every: 6m, for: 30s, probability: 0.05}
   - {kind: duplicate, every: 6m, for: 1m, probability: 0.1}
   - {kind: slow, every: 5m, for: 30s, share: 0.2, factor: 5}
-  # A clock is wrong by less than is refused.
+  # Clock skew within the tolerated limit.
   - {kind: clock, every: 10m, for: 2m, count: 3, offset: 200ms, drift: 0.0001}
 
 workload:

@@ -1,4 +1,4 @@
-# Churn as it was recorded: trace.csv says when which process joined, left and crashed.
+# Recorded churn: trace.csv lists when each server joins, leaves or crashes.
 name: trace
 nodes: 24
 duration: 10m
