@@ -9,7 +9,7 @@ import (
 // ackedWrite is the newest acknowledged write of a key. A get that starts later must not return anything older.
 type ackedWrite struct {
 	version node.Version
-	gone    bool // the write was a delete, or an unacknowledged delete may have followed it
+	gone    bool  // the write was a delete, or an unacknowledged delete may have followed it
 	expires int64 // Unix milliseconds; 0 means no expiry
 }
 

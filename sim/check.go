@@ -11,11 +11,11 @@ import (
 
 // Violation is the error that a failed check produces.
 type Violation struct {
-	Check  string // the name of the check: a ring.Property or one of the Check constants
+	Check  string        // the name of the check: a ring.Property or one of the Check constants
 	At     time.Duration // virtual time
-	Step   uint64 // number of steps executed so far
-	Detail string // what the check observed
-	Nodes  []string // the state of the nodes involved, one line each
+	Step   uint64        // number of steps executed so far
+	Detail string        // what the check observed
+	Nodes  []string      // the state of the nodes involved, one line each
 }
 
 // The names of the checks, in addition to those of ring.CheckRing. The terms "armed" and "stable" are defined at
@@ -27,62 +27,62 @@ const (
 	// CheckSuccession (armed): a node replaces a neighbor with a more distant node only if the neighbor is down.
 	CheckSuccession = "Succession"
 	// CheckOwners (armed): no two nodes serve the same identifier.
-	CheckOwners     = "Owners"
+	CheckOwners = "Owners"
 	// CheckLookup (armed): a lookup finds a route, and ends at a node that was the owner at some point during the
 	// lookup.
-	CheckLookup     = "Lookup"
+	CheckLookup = "Lookup"
 	// CheckAck (always): an acknowledged write is on as many disks as its consistency level requires. One of them is
 	// the owner's, unless N other servers have the write.
-	CheckAck        = "Ack"
+	CheckAck = "Ack"
 	// CheckTitle (always): at most one ballot has a majority of a key's replica set, and no server accepts a request
 	// under an older ballot after it has accepted one under a newer ballot.
-	CheckTitle      = "Title"
+	CheckTitle = "Title"
 	// CheckCopies (always): an acknowledged write loses a replica only when a disk is lost or after other servers have
 	// taken the write over.
-	CheckCopies     = "Copies"
+	CheckCopies = "Copies"
 	// CheckHandOver (stable): when a server has left, N other servers have its records.
-	CheckHandOver   = "HandOver"
+	CheckHandOver = "HandOver"
 	// CheckValue (always): a read returns a value that was written to the key, with the version of that write.
-	CheckValue      = "Value"
+	CheckValue = "Value"
 	// CheckOnce (armed): a write has one version, however often it is retried.
-	CheckOnce       = "Once"
+	CheckOnce = "Once"
 	// CheckCount (always): a counter does not exceed the number of increments started. In a stable ring, each
 	// acknowledged increment also returns a unique number, higher than all numbers returned before it began.
-	CheckCount      = "Count"
+	CheckCount = "Count"
 	// CheckSwap (stable): at most one of two conditional writes that expect the same version succeeds.
-	CheckSwap       = "Swap"
+	CheckSwap = "Swap"
 	// CheckExpiry (always): a value expires neither late nor early by more than the allowed clock skew, and all servers
 	// report the same expiry time.
-	CheckExpiry     = "Expiry"
+	CheckExpiry = "Expiry"
 	// CheckClock (always): the versions that one server assigns increase, even if its clock is set back.
-	CheckClock      = "Clock"
+	CheckClock = "Clock"
 	// CheckOrder (armed): a write gets a newer version than all writes that were acknowledged before it began.
-	CheckOrder      = "Order"
+	CheckOrder = "Order"
 	// CheckRefused (always): a write that was reported as not applied is never read.
-	CheckRefused    = "Refused"
+	CheckRefused = "Refused"
 	// CheckStale (stable): a read returns nothing older than what was acknowledged or read before it began.
-	CheckStale      = "Stale"
+	CheckStale = "Stale"
 	// CheckDeleted (stable): CheckStale for the case that a deleted value reappears.
-	CheckDeleted    = "Deleted"
+	CheckDeleted = "Deleted"
 	// CheckSpread (stable): when a read returns a value, enough replicas have it that no later read can miss it.
-	CheckSpread     = "Spread"
+	CheckSpread = "Spread"
 	// CheckDenied (armed, or after a total outage while fewer than N servers are back): a read does not report an
 	// acknowledged key as missing.
-	CheckDenied     = "Denied"
+	CheckDenied = "Denied"
 	// CheckAnswers (always, if quorums are majorities): the responses to all quorum operations are consistent with a
 	// linearizable register per key.
-	CheckAnswers    = "Answers"
+	CheckAnswers = "Answers"
 	// CheckHeal (after the faults): within the allowed time, the ring is ideal, all replicas are in sync, and every key
 	// is on exactly its N servers.
-	CheckHeal       = "Heal"
+	CheckHeal = "Heal"
 	// CheckReadBack (after healing): every key can be read back.
-	CheckReadBack   = "ReadBack"
+	CheckReadBack = "ReadBack"
 )
 
 // Error describes the violation, followed by one line per node involved.
 func (v *Violation) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s violated at %v, step %d: %s", v.Check, v.At, v.Step, v.Detail)
+	fmt.Fprintf(&b, "%s broken at %v, step %d: %s", v.Check, v.At, v.Step, v.Detail)
 	for _, n := range v.Nodes {
 		b.WriteString("\n    ")
 		b.WriteString(n)

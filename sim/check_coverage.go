@@ -8,17 +8,17 @@ import (
 
 // Coverage is how long one of the scenario's checks was active. A passing run proves nothing about the remaining time.
 type Coverage struct {
-	Check  string // one of the Cover constants
+	Check  string        // one of the Cover constants
 	Active time.Duration // virtual time
 	Of     time.Duration // the part of Scenario.Duration that has elapsed
 }
 
 // The values of Coverage.Check.
 const (
-	CoverRing    = "ring" // Checks.Ring, active while the checker is armed
+	CoverRing    = "ring"    // Checks.Ring, active while the checker is armed
 	CoverLookups = "lookups" // Checks.Lookups, active while the checker is armed
-	CoverData    = "data" // Checks.Data, always active
-	CoverReads   = "reads" // the part of Checks.Data that forbids stale reads, active in a stable ring
+	CoverData    = "data"    // Checks.Data, always active
+	CoverReads   = "reads"   // the part of Checks.Data that forbids stale reads, active in a stable ring
 	CoverAnswers = "answers" // Checks.Answers, always active if the settings guarantee linearizability
 )
 

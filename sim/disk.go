@@ -19,9 +19,9 @@ var _ node.Store = disk{}
 // undo describes how to roll back a write that is not synced yet.
 type undo struct {
 	synced   time.Duration // virtual time at which the write becomes durable
-	now      node.Entry // the result of the write; the version is zero if it removed the record
-	before   node.Record // the record that it replaced; the version is zero if there was none
-	promises *metadata // the metadata that it replaced, if it was a metadata write
+	now      node.Entry    // the result of the write; the version is zero if it removed the record
+	before   node.Record   // the record that it replaced; the version is zero if there was none
+	promises *metadata     // the metadata that it replaced, if it was a metadata write
 }
 
 // metadata is what a disk stores about the server itself.

@@ -45,7 +45,7 @@ type waiting struct {
 type taken struct {
 	seq   uint64
 	made  uint64 // the number of the first step that it made
-	maker int // index of the step that created it, or -1
+	maker int    // index of the step that created it, or -1
 	host  int
 	at    time.Duration
 
@@ -76,7 +76,7 @@ func reads(s Step) bool {
 type reached struct {
 	state state
 	step  int   // number of the choice that comes next
-	index int // index in order of the step that came next
+	index int   // index in order of the step that came next
 	holds []int // for how many steps that one may be held back
 }
 

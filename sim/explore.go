@@ -12,19 +12,19 @@ import (
 
 // ExploreOptions limits an exploration.
 type ExploreOptions struct {
-	Departures int // maximum departures from first-in, first-out order per schedule
-	MaxHold    int // maximum steps of its own host for which a step is delayed; default 1
+	Departures int           // maximum departures from first-in, first-out order per schedule
+	MaxHold    int           // maximum steps of its own host for which a step is delayed; default 1
 	Window     time.Duration // latest start of a departure; default Drill.Until
-	Workers    int // worlds to run in parallel; default GOMAXPROCS
+	Workers    int           // worlds to run in parallel; default GOMAXPROCS
 	Progress   func(ExploreStats)
 }
 
 // ExploreStats is the progress of an exploration.
 type ExploreStats struct {
-	Departures int // departures per schedule at the current depth
-	Schedules  int // schedules executed
-	Waiting    int // schedules still to execute at the current depth
-	States     int // distinct states reached within the window
+	Departures int    // departures per schedule at the current depth
+	Schedules  int    // schedules executed
+	Waiting    int    // schedules still to execute at the current depth
+	States     int    // distinct states reached within the window
 	Steps      uint64 // steps executed
 }
 
@@ -33,7 +33,7 @@ type Explored struct {
 	ExploreStats
 	Took  time.Duration
 	Found *Drill // the minimized schedule that fails a check, or nil
-	Err   error // the error of that check
+	Err   error  // the error of that check
 }
 
 // Explore runs every schedule of a drill that has at most o.Departures departures from first-in, first-out order, each

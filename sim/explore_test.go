@@ -149,7 +149,7 @@ func TestExploreStopsWithItsContext(t *testing.T) {
 // Mistakes in a script are errors that name the line.
 func TestParseDrillRefuses(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
-		{"nodes 4", `line 1: a drill begins with the line "drill NAME"`},
+		{"nodes 4", `line 1: a drill must begin with the line "drill NAME"`},
 		{"drill x\nnodes", "line 2: nodes"},
 		{"drill x\nnodes 4 5", "line 2: nodes"},
 		{"drill x\nnodes 4\nfly 3", "line 3: fly: unknown"},

@@ -23,18 +23,18 @@ import (
 type Gossip struct {
 	On         bool
 	Probe      time.Duration // interval between probes by one server; each server is also probed this often on average
-	Suspicion  int // suspicion timeout, in units of Probe × log10(servers)
+	Suspicion  int           // suspicion timeout, in units of Probe × log10(servers)
 	Spread     time.Duration // interval between gossip messages
-	Fanout     int // recipients of each gossip message
-	News       int // updates that fit in one message
-	Retransmit int // retransmissions of each update per server, in units of ceil(log10(servers))
+	Fanout     int           // recipients of each gossip message
+	News       int           // updates that fit in one message
+	Retransmit int           // retransmissions of each update per server, in units of ceil(log10(servers))
 	Rejoin     time.Duration // interval between a server's searches for lost members
-	Missed     float64 // fraction of updates that a server misses after a partition
+	Missed     float64       // fraction of updates that a server misses after a partition
 	Sync       time.Duration // interval between full state syncs, which deliver missed updates
 
-	Wrong  float64 // probability that a membership change also causes a false report of a healthy server's death
+	Wrong  float64       // probability that a membership change also causes a false report of a healthy server's death
 	Object time.Duration // time until a false report is refuted
-	Late   float64 // fraction of updates that are delayed by LateBy
+	Late   float64       // fraction of updates that are delayed by LateBy
 	LateBy time.Duration
 }
 

@@ -179,8 +179,7 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// TestConcurrentLeaves: all who keep some keys leave at once, while messages are lost, and who owns these keys by the ring
-// then may never have heard of them.
+// All replicas of some keys leave at once while messages are lost, so the new owner may never have heard of those keys.
 func TestConcurrentLeaves(t *testing.T) {
 	skipUnderQuickRace(t)
 	for seed := range testtier.Pick[uint64](8, 40) {

@@ -14,7 +14,7 @@ const maxRoundTrip = time.Hour
 
 // Matrix is a Latency based on measured round-trip times between sites. Host i is at site i modulo the number of sites.
 type Matrix struct {
-	Sites  []string // site names; empty if the file has none
+	Sites  []string        // site names; empty if the file has none
 	n      int             // how many there are
 	oneWay []time.Duration // from site i to site j at i*n+j
 }

@@ -78,7 +78,7 @@ func TestMatrixErrors(t *testing.T) {
 		{"0 1 2\n1 0 2\n", ":2: ends after 2 rows of 3 values"},
 		{"0 1\n1 0\n2 2\n", ":3: more than 2 rows"},
 		{"from,a,b\na,0,1\nb,,0\n", ":3: value 1: missing"},
-		{"from,a,b\na,0,1\nc,1,0\n", `:3: row "c" where the header has "b"`},
+		{"from,a,b\na,0,1\nc,1,0\n", `:3: row is named "c", but the header has "b"`},
 		{"from,a,b\na,0,1\n", ":2: ends after 1 rows"},
 		{"from,a,b\na 0 1\n", ":2: 0 values, want 2 as in the first row, separated by commas"},
 		{"0 1\n1,0\n", ":2: 2 values, want 1 as in the first row, separated by commas"},

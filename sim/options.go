@@ -13,14 +13,14 @@ import (
 type Options struct {
 	Seed   uint64
 	Config node.Config // settings of every server
-	VNodes int // virtual nodes per server
-	Zones  int // host i is in zone i modulo Zones; 0 disables zones
+	VNodes int         // virtual nodes per server
+	Zones  int         // host i is in zone i modulo Zones; 0 disables zones
 	Tasks  TaskKind
 
 	Latency   Latency // nil means 50 ms for every message
 	Loss      float64 // probability that a message is lost; Net.SetLoss changes it later
 	Duplicate float64 // probability that a request arrives twice; Net.SetDuplicate changes it later
-	Bandwidth int // bytes per second that a host can send; 0 disables the limit; see Host.SetBandwidth
+	Bandwidth int     // bytes per second that a host can send; 0 disables the limit; see Host.SetBandwidth
 
 	// SyncInterval is the time between periodic disk syncs (chordd --sync interval). A machine crash loses the writes
 	// since the last sync, even if they were acknowledged. With 0, every write is synced before it is acknowledged.

@@ -14,11 +14,11 @@ type Result struct {
 	Scenario Scenario
 	Rows     []Row
 	Totals   Totals
-	Stats    Stats // counters for the whole run
+	Stats    Stats         // counters for the whole run
 	End      time.Duration // virtual time when the run ended
 	Healed   time.Duration // time from the end of the faults until recovery, if Scenario.Heal is set
-	Checksum uint64 // hash of all steps; equal for two runs of the same scenario
-	Checked  []Coverage // how long each enabled check was active during Scenario.Duration
+	Checksum uint64        // hash of all steps; equal for two runs of the same scenario
+	Checked  []Coverage    // how long each enabled check was active during Scenario.Duration
 
 	Violation *Violation // the failed check, which Run also returns as its error
 }
@@ -26,8 +26,8 @@ type Result struct {
 // Totals are the counters for the measured part of a run.
 type Totals struct {
 	Measured    time.Duration // length of the measured part
-	NodeSeconds float64 // number of live servers, integrated over that time
-	Sent        Count // messages and bytes sent by all servers
+	NodeSeconds float64       // number of live servers, integrated over that time
+	Sent        Count         // messages and bytes sent by all servers
 
 	Joins, Leaves, Crashes int
 
@@ -60,8 +60,8 @@ type LookupTotals struct {
 	Aborted int
 
 	Retries  int                     // attempts after the first
-	Hops     Tally // successful RPCs per lookup that returned an owner, over all attempts
-	Timeouts Tally // RPCs that failed with node.ErrUnreachable, counted like Hops
+	Hops     Tally                   // successful RPCs per lookup that returned an owner, over all attempts
+	Timeouts Tally                   // RPCs that failed with node.ErrUnreachable, counted like Hops
 	Latency  *hdrhistogram.Histogram // in microseconds, counted like Hops
 }
 
@@ -77,8 +77,8 @@ type OpTotals struct {
 	Failed  int // operations that had no effect
 	Aborted int
 	Retries int
-	Judged  int // subset of Done: gets that were checked for staleness
-	Stale   int // subset of Judged: see Operation.Stale
+	Judged  int                     // subset of Done: gets that were checked for staleness
+	Stale   int                     // subset of Judged: see Operation.Stale
 	Latency *hdrhistogram.Histogram // latency of successful operations, in microseconds
 }
 
@@ -88,10 +88,10 @@ type Outcome uint8
 // The outcomes.
 const (
 	Done    Outcome = iota + 1 // succeeded; for a lookup, returned the correct owner
-	Wrong // a lookup returned a node that was not the owner at any time during the lookup
-	Failed // had no effect
-	Unknown // a write that may or may not take effect, now or later
-	Aborted // the server stopped first; the outcome of a write is unknown
+	Wrong                      // a lookup returned a node that was not the owner at any time during the lookup
+	Failed                     // had no effect
+	Unknown                    // a write that may or may not take effect, now or later
+	Aborted                    // the server stopped first; the outcome of a write is unknown
 )
 
 func (o Outcome) String() string {
@@ -100,10 +100,10 @@ func (o Outcome) String() string {
 
 // Operation is one operation of the workload.
 type Operation struct {
-	Number   int // sequence number by start time, from 0
+	Number   int    // sequence number by start time, from 0
 	Workload int    // index into Scenario.Workload
 	Kind     string // OpLookup, OpPut, OpGet, OpDelete, OpCas, OpIncr or OpTouch
-	From     int // number of the host that issues it
+	From     int    // number of the host that issues it
 	Key      []byte // nil for a lookup of a random identifier
 	ID       ring.ID
 	Value    []byte // the unique value of a put or cas
@@ -119,13 +119,13 @@ type Operation struct {
 	Stale    bool // a newer write, acknowledged before the get started, was lost or not found
 	Attempts int
 	If       node.Condition // the condition of a cas, once it has read the key
-	Expected node.Result // what the cas read
-	Err      error // error of the last attempt
+	Expected node.Result    // what the cas read
+	Err      error          // error of the last attempt
 	Owner    ring.Ref
-	Hops     int // successful RPCs of a lookup, over all attempts
-	Timeouts int // RPCs of a lookup that failed with node.ErrUnreachable, over all attempts
+	Hops     int         // successful RPCs of a lookup, over all attempts
+	Timeouts int         // RPCs of a lookup that failed with node.ErrUnreachable, over all attempts
 	Result   node.Result // unset for a lookup
-	owed     ackedWrite // for a get: the newest acknowledged write at its start
+	owed     ackedWrite  // for a get: the newest acknowledged write at its start
 }
 
 // puts reports whether the operation stores Value.
@@ -139,12 +139,12 @@ func (o *Operation) Latency() time.Duration { return o.End - o.Begin }
 
 // Observer receives callbacks during a run. Any field may be nil. The callbacks must not block.
 type Observer struct {
-	Prepare func(o *Options) // before the world is created; may modify its options
-	Start   func(w *World) // at time 0, when the initial hosts exist
+	Prepare func(o *Options)                 // before the world is created; may modify its options
+	Start   func(w *World)                   // at time 0, when the initial hosts exist
 	Row     func(Row)                        // after each interval of the series
-	Event   func(Event) // on each churn or fault event
-	Begin   func(op *Operation) // when an operation starts
-	End     func(op *Operation) // when an operation ends
+	Event   func(Event)                      // on each churn or fault event
+	Begin   func(op *Operation)              // when an operation starts
+	End     func(op *Operation)              // when an operation ends
 	Tick    func(now time.Duration, s Stats) // several times per second of real time
 }
 
@@ -152,6 +152,6 @@ type Observer struct {
 type Event struct {
 	At   time.Duration
 	Kind string // join, restart, leave, crash, group, or a Fault kind, with the suffix "-end" when it ends
-	Node int // number of the host, or -1 for several hosts or the network
+	Node int    // number of the host, or -1 for several hosts or the network
 	Note string // details
 }

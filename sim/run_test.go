@@ -44,6 +44,9 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"flash-crowd": func(s *sim.Scenario) {
 		s.Nodes, s.Churn[0].Count, s.Churn[0].From, s.Duration = 30, 60, 40*time.Second, 2*time.Minute
 	},
+	"churn-storm": func(s *sim.Scenario) {
+		s.Nodes, s.Churn[0].Joins, s.Churn[0].Crashes, s.Workload[0].Rate = 100, 0.6, 0.6, 10
+	},
 	"trace":         func(*sim.Scenario) {},
 	"matrix":        func(s *sim.Scenario) { s.Nodes, s.Duration = 25, 6*time.Minute },
 	"churn-groups":  func(s *sim.Scenario) { s.Nodes, s.Churn[0].Interval, s.Duration = 36, 40*time.Second, 2*time.Minute },
@@ -390,7 +393,7 @@ func TestRunRefuses(t *testing.T) {
 		want   string
 	}{
 		{func(s *sim.Scenario) { s.Nodes = -1 }, "nodes: -1"},
-		{func(s *sim.Scenario) { s.Nodes, s.Memory = 1000, 1000 }, "nodes: 1000 processes"},
+		{func(s *sim.Scenario) { s.Nodes, s.Memory = 1000, 1000 }, "nodes: 1000 servers"},
 		{func(s *sim.Scenario) { s.Network.Latency = sim.LatencySpec{Model: "matrix", File: "none.txt"} }, "no such file"},
 	} {
 		s := sim.DefaultScenario()

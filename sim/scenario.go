@@ -16,20 +16,20 @@ type Scenario struct {
 	Name        string
 	Description string
 
-	Seed     uint64 // seeds all random streams; default 1
-	Nodes    int // initial number of servers
-	Memory   int // limit on the estimated memory use, in bytes; default: the available memory
+	Seed     uint64        // seeds all random streams; default 1
+	Nodes    int           // initial number of servers
+	Memory   int           // limit on the estimated memory use, in bytes; default: the available memory
 	VNodes   int           `yaml:"vnodes"` // virtual nodes per server; default 1
-	Groups   int // racks or regions, assigned to servers round-robin; default 1
-	Zones    bool // treat groups as zones and spread replicas across them
+	Groups   int           // racks or regions, assigned to servers round-robin; default 1
+	Zones    bool          // treat groups as zones and spread replicas across them
 	Duration time.Duration // virtual time with churn, faults and workload
 	Warmup   time.Duration // initial part of Duration that is excluded from the totals, but not from the series
 	Heal     time.Duration // time allowed for the ring and its data to recover after Duration; 0 disables the check
 	Series   time.Duration // interval between rows of the series; default 10s
 
-	Start        string // ideal (default): the ring exists at time 0; join: servers join one by one
+	Start        string        // ideal (default): the ring exists at time 0; join: servers join one by one
 	JoinInterval time.Duration // interval between joins with StartJoin; default 100ms
-	Crash        string // machine (default): see Host.Crash; process: see Host.Kill
+	Crash        string        // machine (default): see Host.Crash; process: see Host.Kill
 
 	Node     node.Config // default: chordd's settings, but FingerCandidates is 1 and Grace is 0
 	Network  Network
@@ -54,7 +54,7 @@ type Network struct {
 	Latency   LatencySpec
 	Loss      float64 // probability that a message is lost, 0 to 1
 	Duplicate float64 // probability that a request arrives twice, 0 to 1
-	Bandwidth int // bytes per second that a server can send; 0 disables the limit
+	Bandwidth int     // bytes per second that a server can send; 0 disables the limit
 }
 
 // Disk describes the disk of each machine.
@@ -69,7 +69,7 @@ type LatencySpec struct {
 	Mean  time.Duration // for constant, exponential and space; default 50ms
 	Min   time.Duration // for uniform
 	Max   time.Duration // for uniform
-	File  string // for matrix: path relative to the scenario file; see ReadMatrix
+	File  string        // for matrix: path relative to the scenario file; see ReadMatrix
 }
 
 // The latency models.
@@ -92,7 +92,7 @@ type Churn struct {
 	// For sessions: each server alternates between an uptime drawn from On and a downtime drawn from Off.
 	On     Distribution
 	Off    Distribution // default: no downtime; for poisson and groups, the default is never to return
-	Absent float64 // fraction of servers that are down at the start
+	Absent float64      // fraction of servers that are down at the start
 
 	// For sessions, groups, and poisson with Off.
 	Return string // same (default): the server restarts with its disk; new: an empty server replaces it
@@ -136,7 +136,7 @@ type Distribution struct {
 	Mean   time.Duration // for constant: the value
 	Median time.Duration
 	Scale  time.Duration // for pareto: the minimum; for weibull: lambda
-	Shape  float64 // for pareto: alpha; for weibull: k
+	Shape  float64       // for pareto: alpha; for weibull: k
 }
 
 // The kinds of Distribution.
@@ -150,18 +150,18 @@ const (
 // Workload issues one kind of operation as a Poisson process. Use several entries for a mixed workload.
 type Workload struct {
 	Op    string        // lookup, put, get, delete, cas, incr or touch
-	Style string // for lookup: iterative (default) or recursive
+	Style string        // for lookup: iterative (default) or recursive
 	Rate  float64       // operations per second
-	Per   string // global (default): Rate is the total, issued by random servers; node: Rate is per server
+	Per   string        // global (default): Rate is the total, issued by random servers; node: Rate is per server
 	From  time.Duration // start time
 	Until time.Duration // end time; default Scenario.Duration
 
-	Keys         int // number of keys: key-0, key-1, ... (count-0, ... for incr); lookups use random identifiers if 0
-	Distribution string // key popularity: uniform (default) or zipf
-	Exponent     float64 // for zipf: key-i is chosen in proportion to 1/(i+1)^Exponent; default 0.99
-	ValueBytes   int // for put and cas; default 100
-	Level        string // consistency level, except for lookup: one, quorum (default) or all
-	Retries      int // how often the same server retries a failed operation
+	Keys         int           // number of keys: key-0, key-1, ... (count-0, ... for incr); lookups use random identifiers if 0
+	Distribution string        // key popularity: uniform (default) or zipf
+	Exponent     float64       // for zipf: key-i is chosen in proportion to 1/(i+1)^Exponent; default 0.99
+	ValueBytes   int           // for put and cas; default 100
+	Level        string        // consistency level, except for lookup: one, quorum (default) or all
+	Retries      int           // how often the same server retries a failed operation
 	Timeout      time.Duration // total time for all attempts; default 10s
 	TTL          time.Duration `yaml:"ttl"` // for put and touch; 0 means no expiry
 	Preload      time.Duration // for put: initial period, starting at From, in which every key is written once
@@ -173,7 +173,7 @@ const (
 	OpPut     = "put"
 	OpGet     = "get"
 	OpDelete  = "delete"
-	OpCas     = "cas" // read a key, then put a value if the key has not changed
+	OpCas     = "cas"   // read a key, then put a value if the key has not changed
 	OpIncr    = "incr"  // add 1 to a counter
 	OpTouch   = "touch" // set a key's TTL
 	PerGlobal = "global"
@@ -184,7 +184,7 @@ const (
 
 // Fault is a fault to inject, once or repeatedly.
 type Fault struct {
-	Kind  string // one of the Fault constants
+	Kind  string        // one of the Fault constants
 	At    time.Duration // start time
 	For   time.Duration // duration; 0 means until the end of Scenario.Duration
 	Every time.Duration // mean of the exponential interval between repetitions, starting at At; 0 means once
@@ -192,28 +192,28 @@ type Fault struct {
 
 	// The servers that the fault affects. Set at most one of these fields. Random choices are drawn again for each
 	// repetition.
-	Nodes []int // these servers, by number
-	Count int // this many random servers
+	Nodes []int   // these servers, by number
+	Count int     // this many random servers
 	Share float64 // this fraction of the servers, chosen at random
-	Group int // this group, numbered from 1
+	Group int     // this group, numbered from 1
 
-	Shares      []float64 // for partition: relative sizes of random sides, instead of isolating the affected servers
-	Probability float64 // for loss and duplicate: overrides the value in Network for all messages
-	Factor      float64 // for slow and disk: multiplies the message or sync latency
+	Shares      []float64     // for partition: relative sizes of random sides, instead of isolating the affected servers
+	Probability float64       // for loss and duplicate: overrides the value in Network for all messages
+	Factor      float64       // for slow and disk: multiplies the message or sync latency
 	Offset      time.Duration // for clock: added to the wall clock
-	Drift       float64 // for clock: seconds that the wall clock gains per second
-	Return      string // for crash: same (default) or new; see Churn.Return
+	Drift       float64       // for clock: seconds that the wall clock gains per second
+	Return      string        // for crash: same (default) or new; see Churn.Return
 }
 
 // The kinds of Fault.
 const (
 	FaultPartition = "partition" // messages pass only within each side
-	FaultOneWay    = "oneway" // the affected servers can receive but not send
+	FaultOneWay    = "oneway"    // the affected servers can receive but not send
 	FaultLoss      = "loss"
 	FaultDuplicate = "duplicate"
 	FaultSlow      = "slow"
 	FaultDisk      = "disk"  // synced writes take longer
-	FaultFull      = "full" // disks are full; deletes still succeed
+	FaultFull      = "full"  // disks are full; deletes still succeed
 	FaultPause     = "pause" // servers are paused, as by SIGSTOP
 	FaultCrash     = "crash" // servers crash, and restart after For
 	FaultClock     = "clock" // wall clocks get an offset or drift
@@ -222,10 +222,10 @@ const (
 // Checks selects what is verified during a run. A failed check ends the run and is reported in Result.Violation.
 type Checks struct {
 	Every   time.Duration // interval between checks of the whole ring; with 0, it is checked only at the start and during Heal
-	Ring    bool // Zave's invariant and the properties that follow from it
-	Lookups bool // every lookup returns the correct owner; if false, wrong lookups are only counted
-	Data    bool // acknowledged writes stay readable, deleted keys stay deleted, reads return written values
-	Answers bool // quorum operations are linearizable, if the settings guarantee that; default true
+	Ring    bool          // Zave's invariant and the properties that follow from it
+	Lookups bool          // every lookup returns the correct owner; if false, wrong lookups are only counted
+	Data    bool          // acknowledged writes stay readable, deleted keys stay deleted, reads return written values
+	Answers bool          // quorum operations are linearizable, if the settings guarantee that; default true
 }
 
 // DefaultScenario returns the defaults for omitted fields: an idle ring of 100 servers that runs for 10 minutes.

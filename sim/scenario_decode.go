@@ -93,10 +93,8 @@ func decodeYAML(text []byte, v any) *decoder {
 	if err != nil {
 		var at yaml.Error
 		if errors.As(err, &at) && at.GetToken() != nil {
-			message := at.GetMessage()
-			if lines := strings.Split(string(text), "\n"); strings.ContainsRune(lines[min(positionOf(at.GetToken()).line, len(lines))-1], '\u00a0') {
-				message += "; the line contains a no-break space, perhaps pasted from a web page: replace it with a plain space"
-			}
+			lines := strings.Split(string(text), "\n")
+			message := explainSyntax(at.GetMessage(), lines[min(positionOf(at.GetToken()).line, len(lines))-1])
 			d.problem("", at.GetToken(), "%s", message)
 		} else {
 			d.problem("", nil, "%v", err)
@@ -109,13 +107,32 @@ func decodeYAML(text []byte, v any) *decoder {
 			bodies = append(bodies, doc.Body)
 		}
 	}
-	if len(bodies) > 1 {
-		d.problem("", bodies[1].GetToken(), "the file contains a second YAML document, want one")
-	} else if len(bodies) == 1 {
+	switch len(bodies) {
+	case 0:
+		d.problems = append(d.problems, Problem{Message: "the scenario is empty: want at least one field, such as nodes: 100"})
+	case 1:
 		d.decode(bodies[0], reflect.ValueOf(v).Elem(), "")
+	default:
+		d.problem("", bodies[1].GetToken(), "the file contains a second YAML document, want one")
 	}
 	return d
 }
+
+// explainSyntax improves the parser's message if the offending line contains white space that YAML does not accept,
+// because the user cannot see that in an editor.
+func explainSyntax(message, line string) string {
+	switch {
+	case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
+		return "the line is indented with a tab, which YAML does not allow: use spaces"
+	case strings.ContainsRune(line, '\u00a0'):
+		return message + "; the line contains a no-break space, perhaps pasted from a web page: replace it with a plain space"
+	}
+	return message
+}
+
+// ignoredSettings are fields of node.Config that have no effect. Scenarios may still set them, but errors do not
+// suggest them.
+var ignoredSettings = []string{"pin-time", "serve-minority", "catch-up"}
 
 func (d *decoder) decode(n ast.Node, v reflect.Value, path string) {
 	if path != "" {
@@ -157,7 +174,8 @@ func (d *decoder) decodeStruct(n ast.Node, v reflect.Value, path string) {
 		key := it.Key().GetToken()
 		field, ok := fieldByName(v, key.Value)
 		if !ok {
-			d.problem(path, key, "unknown field %q, want one of: %s", key.Value, strings.Join(fieldNames(v.Type()), ", "))
+			names := slices.DeleteFunc(fieldNames(v.Type()), func(name string) bool { return slices.Contains(ignoredSettings, name) })
+			d.problem(path, key, "unknown field %q, want one of: %s", key.Value, strings.Join(names, ", "))
 			continue
 		}
 		if it.Value().Type() == ast.NullType {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -53,6 +54,29 @@ func TestScenarioNoBreakSpace(t *testing.T) {
 	_, err := sim.ParseScenario("web.yaml", []byte("nodes: 5\nduration:\u00a05m\n"))
 	if err == nil || !strings.Contains(err.Error(), "no-break space") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestScenarioIndentedWithTab(t *testing.T) {
+	for _, text := range []string{
+		"node:\n\tsuccessors: 4\n",
+		"churn:\n\t- kind: poisson\n\t  joins: 1\n",
+		"churn:\n  - kind: poisson\n  \tjoins: 1\n",
+		"node:\r\n  successors: 4\r\n\treplicas: 3\r\n",
+	} {
+		if _, err := sim.ParseScenario("tab.yaml", []byte(text)); err == nil || !strings.Contains(err.Error(), "use spaces") {
+			t.Errorf("%q: got %v, want the advice to use spaces", text, err)
+		}
+	}
+}
+
+// A file without fields is more likely unsaved or truncated than a request for the default scenario.
+func TestEmptyScenarioIsRefused(t *testing.T) {
+	for _, text := range []string{"", "\n  \n", "\uFEFF", "# nodes: 5\n", "---\n"} {
+		_, err := sim.ParseScenario("empty.yaml", []byte(text))
+		if invalid := new(sim.ScenarioError); !errors.As(err, &invalid) || !strings.HasPrefix(err.Error(), "empty.yaml: the scenario is empty") {
+			t.Errorf("%q: got %v, want a refusal", text, err)
+		}
 	}
 }
 
@@ -180,7 +204,7 @@ func TestEveryFieldIsDescribed(t *testing.T) {
 		t.Fatalf("only %d fields in %s", len(names), s.YAML())
 	}
 	for _, n := range names {
-		if !bytes.Contains(text, []byte("`"+string(n[1])+"`")) {
+		if !bytes.Contains(text, []byte("`"+string(n[1])+"`")) && !slices.Contains(sim.IgnoredSettings, string(n[1])) {
 			t.Errorf("scenarios/README.md says nothing about %s", n[1])
 		}
 	}

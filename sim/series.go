@@ -6,15 +6,15 @@ import "time"
 // end.
 type Row struct {
 	At   time.Duration // virtual time at the end of the interval
-	Live int // servers in the ring
+	Live int           // servers in the ring
 
 	Joins, Leaves, Crashes int // a restart counts as a join
 
 	LookupsRight  int
 	LookupsWrong  int
 	LookupsFailed int
-	MeanHops      float64 // successful RPCs per lookup that returned an owner
-	MeanTimeouts  float64 // unanswered RPCs per lookup that returned an owner
+	MeanHops      float64       // successful RPCs per lookup that returned an owner
+	MeanTimeouts  float64       // unanswered RPCs per lookup that returned an owner
 	LookupP50     time.Duration // latency of lookups that returned an owner
 	LookupP90     time.Duration
 	LookupP99     time.Duration
@@ -32,7 +32,7 @@ type Row struct {
 
 	Steps   float64 // steps executed per second of virtual time
 	Pending int     // events in the queue
-	Tasks   int // suspended tasks
+	Tasks   int     // suspended tasks
 }
 
 // Column is a column of the series.

@@ -2,7 +2,7 @@ package sim
 
 // Stats holds the counters of a World. They are cumulative unless marked as current.
 type Stats struct {
-	Steps    uint64 // steps executed
+	Steps    uint64         // steps executed
 	Requests [Methods]Count // requests sent, by method
 	Answers  [Methods]Count // responses sent, by method
 	Timeouts [Methods]uint64

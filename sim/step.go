@@ -7,12 +7,12 @@ import (
 
 // Step is an executed event of a World or, in Options.Choose, a pending one. It contains no pointers.
 type Step struct {
-	Seq    uint64 // unique number of the event, in order of creation
+	Seq    uint64        // unique number of the event, in order of creation
 	At     time.Duration // virtual time at which it ran or is due
 	Kind   StepKind
 	Method Method // the RPC method, or 0 if the step is not part of an RPC
-	From   int // number of the sending host; equal to To if the step is not part of an RPC
-	To     int // number of the host that executes the step, or Harness
+	From   int    // number of the sending host; equal to To if the step is not part of an RPC
+	To     int    // number of the host that executes the step, or Harness
 }
 
 // Harness is used instead of a host number for steps of the code that drives the world.
@@ -24,11 +24,11 @@ type StepKind uint8
 // The kinds of step.
 const (
 	StepTimer    StepKind = iota + 1 // a timer fires (Runtime.AfterFunc)
-	StepTask // a task starts (Runtime.Go)
-	StepWake // a task resumes after Sleep, Gather, a critical section or a disk sync
+	StepTask                         // a task starts (Runtime.Go)
+	StepWake                         // a task resumes after Sleep, Gather, a critical section or a disk sync
 	StepRequest                      // a request arrives
-	StepResponse // a response or a connection error arrives
-	StepTimeout // an RPC times out
+	StepResponse                     // a response or a connection error arrives
+	StepTimeout                      // an RPC times out
 )
 
 func (k StepKind) String() string {

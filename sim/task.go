@@ -14,7 +14,7 @@ type TaskKind uint8
 // The kinds of task.
 const (
 	Coroutines TaskKind = iota // uses iter.Pull, which is about five times as fast
-	Goroutines // uses goroutines and channels
+	Goroutines                 // uses goroutines and channels
 )
 
 // strand is a stack that can be suspended. Only one strand of a world runs at a time.
@@ -249,7 +249,7 @@ type PanicError struct {
 	Value any
 	At    time.Duration // virtual time
 	Where string        // which task or handler, on which host
-	Stack []byte // stack at the panic
+	Stack []byte        // stack at the panic
 }
 
 func (e *PanicError) Error() string {

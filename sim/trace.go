@@ -14,7 +14,7 @@ type TraceEvent struct {
 	At   time.Duration
 	Node string // the number of an initial server, or any other name for a new server
 	Kind string // join, leave or crash
-	Line int // line number in the file
+	Line int    // line number in the file
 }
 
 // The kinds of TraceEvent. A server that rejoins keeps its identity and disk.

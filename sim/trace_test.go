@@ -65,7 +65,7 @@ func TestTraceErrors(t *testing.T) {
 		{"1;a;join\n#NV;b;join\n", `:2: time "#NV", want seconds`},
 		{"1,M\xfcller,join\n", ": line 1: "},
 		{"1,2,joins\n", `:1: event "joins", want join, leave or crash`},
-		{"2,a,join\n\n1,b,join\n", ":3: time 1s is before that of the line above, 2s"},
+		{"2,a,join\n\n1,b,join\n", ":3: time 1s is earlier than the previous row's 2s"},
 	} {
 		name := writeFile(t, test.text)
 		_, err := sim.ReadTrace(name)

@@ -91,7 +91,7 @@ func (a *app) bench(ctx context.Context, f benchFlags) error {
 				a.printTable(t)
 			}
 			if errors.Is(err, context.Canceled) {
-				return &interrupted{left: fmt.Sprintf("measured %s, stopped at %s nodes", plural(len(t.Rows), "size"), cli.GroupDigits(int64(n)))}
+				return &interrupted{left: fmt.Sprintf("measured %s, stopped at %s nodes", cli.Plural(int64(len(t.Rows)), "size"), cli.GroupDigits(int64(n)))}
 			}
 			return fmt.Errorf("bench of %d nodes: %w", n, err)
 		}

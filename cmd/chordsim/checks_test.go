@@ -24,7 +24,7 @@ func TestUncheckedIsNoSuccess(t *testing.T) {
 		}
 	}
 	out := w.must(t, cli.ExitOK, "seeds", "lossy.yaml", "--count", "2", "--set", "network.loss=0")
-	if !strings.Contains(out, "Of 40s, the checks were active: ring 40s.") || !strings.Contains(out, " lookups, 0 ended at the wrong node") {
+	if !strings.Contains(out, "out of 40s: ring 40s.") || !strings.Contains(out, " lookups, 0 returned a wrong node") {
 		t.Errorf("got %s", out)
 	}
 	w.must(t, cli.ExitOK, "seeds", "lossy.yaml", "--count", "2", "--set", "network.loss=0", "-o", "json")
@@ -40,7 +40,7 @@ func TestSummaryCountsLostData(t *testing.T) {
 	write(t, "small.yaml", small+data)
 	w := newWorld()
 	out := w.must(t, cli.ExitOK, "run", "small.yaml")
-	for _, want := range []string{"gets_stale", "gets_failed", " gets, 0 failed and 0 missed what had been acknowledged."} {
+	for _, want := range []string{"gets_stale", "gets_failed", " gets, 0 failed and 0 missed an acknowledged write."} {
 		if !strings.Contains(strings.ReplaceAll(out, "\n", " "), want) {
 			t.Errorf("stdout has no %q:\n%s", want, out)
 		}

@@ -149,7 +149,7 @@ func (a *app) explore(ctx context.Context, names []string, f exploreFlags) error
 	if err != nil {
 		return err
 	}
-	t := &experiment.Table{Name: "explore", Title: fmt.Sprintf("All schedules with up to %s", plural(f.departures, "departure")), Columns: []experiment.Column{
+	t := &experiment.Table{Name: "explore", Title: fmt.Sprintf("All schedules with up to %s", cli.Plural(int64(f.departures), "departure")), Columns: []experiment.Column{
 		{Name: "drill"}, {Name: "grain"}, {Name: "schedules"}, {Name: "states"}, {Name: "events"}, {Name: "time", Unit: "s", Digits: 1}, {Name: "verdict"},
 	}}
 	var found []*cli.Failure
@@ -197,7 +197,7 @@ func (a *app) exploreOne(ctx context.Context, d *sim.Drill, f exploreFlags) (*si
 		s := stats.Load()
 		return cli.Gauge{
 			Done: -1, Count: int64(s.Schedules),
-			Where:  plural(s.Departures, "departure"),
+			Where:  cli.Plural(int64(s.Departures), "departure"),
 			Suffix: fmt.Sprintf(", %s states", cli.GroupDigits(int64(s.States))),
 		}
 	})
@@ -210,7 +210,7 @@ func (a *app) exploreOne(ctx context.Context, d *sim.Drill, f exploreFlags) (*si
 
 func exploreEnded(err error, d *sim.Drill, out *sim.Explored) error {
 	if errors.Is(err, context.Canceled) && out != nil {
-		return &interrupted{left: fmt.Sprintf("no violation in the first %s of %s", plural(out.Schedules, "schedule"), d.Name)}
+		return &interrupted{left: fmt.Sprintf("no violation in the first %s of %s", cli.Plural(int64(out.Schedules), "schedule"), d.Name)}
 	}
 	return fmt.Errorf("explore %s: %w", d.Name, err)
 }

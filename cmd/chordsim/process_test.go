@@ -117,7 +117,7 @@ func interruptRun(t *testing.T, sig os.Signal) {
 	dir := t.TempDir()
 	out := filepath.Join(dir, "out")
 	said := interrupt(t, sig, dir, filepath.Join(out, "params.json"), "run", "--nodes", "500", "--duration", "2000h", "--out", "out")
-	if !strings.Contains(said, "interrupted: what there is so far is in out") {
+	if !strings.Contains(said, "interrupted: partial results are in out") {
 		t.Errorf("stderr: %s", said)
 	}
 	if page := read(t, out, "report.html"); !strings.Contains(page, "Not finished") {
@@ -225,7 +225,7 @@ func TestExperiment(t *testing.T) {
 	if code := w.chordsim(t.Context(), run...); code != cli.ExitOK && code != cli.ExitUnhealthy {
 		t.Fatalf("exit code %d: %s", code, w.err.String())
 	}
-	if third := w.result(t); third.Earlier || !strings.Contains(w.err.String(), "made by commit abc, begins anew") {
+	if third := w.result(t); third.Earlier || !strings.Contains(w.err.String(), "from commit abc; starting over") {
 		t.Errorf("with another commit: %+v, %s", third, w.err.String())
 	}
 	if got := read(t, first.Dir, "paths.csv"); got != before["paths.csv"] {
@@ -303,7 +303,7 @@ func TestErrorsNameTheField(t *testing.T) {
 		{"run bad.yaml", "bad.yaml:4:28: churn[0].joins"},
 		{"run --set nods=7", `unknown field "nods"`},
 		{"sweep --set nods=7,8", `unknown field "nods"`},
-		{"experiment path-length --set size=5", `no parameter "size": it has nodes, `},
+		{"experiment path-length --set size=5", `no parameter "size"; the parameters are nodes, `},
 	} {
 		w.must(t, cli.ExitUsage, strings.Fields(tc.line)...)
 		if got := w.err.String(); !strings.Contains(got, tc.want) {
@@ -362,7 +362,7 @@ func TestSeedsAndReplay(t *testing.T) {
 		t.Errorf("replay says %s, want %s", said, got.Failed[1].Violation)
 	}
 	w.must(t, cli.ExitOK, "seeds", "small.yaml", "--set", "heal=5m", "--count", "3", "--verify-wire", "0.5", "--out", "none")
-	if !strings.Contains(w.out.String(), "3 seeds from") || !strings.Contains(w.out.String(), "0 failed") {
+	if !strings.Contains(w.out.String(), "3 seeds starting at") || !strings.Contains(w.out.String(), "0 failed") {
 		t.Errorf("got %s", w.out.String())
 	}
 	if _, err := os.Stat("none"); err == nil {

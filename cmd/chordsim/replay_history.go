@@ -51,7 +51,7 @@ func (a *app) judged(file string, h *proof.History, wrong *proof.Wrong) error {
 	case wrong != nil:
 		a.Printf("%s\n", draw(h, wrong, a.StyleFor(a.StdoutTTY)))
 	default:
-		a.Printf("%s: the history is consistent (%s)\n", file, plural(len(h.Notes), "operation"))
+		a.Printf("%s: the history is consistent (%s)\n", file, cli.Plural(int64(len(h.Notes)), "operation"))
 	}
 	if wrong == nil {
 		return nil

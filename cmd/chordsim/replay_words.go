@@ -69,7 +69,7 @@ func (d *drawing) why() string {
 	case proof.Between:
 		reason = fmt.Sprintf("(1) shows that %s existed, so (2) had to see it. %[1]s was lost.", d.name(a.Version))
 	case proof.Back:
-		reason = "(1) finished before (2) started, "
+		reason = "(1) ended before (2) began, "
 		switch {
 		case a.Version == nothing && b.Kind == proof.Seen:
 			reason += fmt.Sprintf("so %s was gone by then.", d.name(b.Version))

@@ -38,7 +38,8 @@ func newRun(a *app) *cobra.Command {
 		Example: `  chordsim run first
   chordsim run my.yaml --seed 7
   chordsim run --nodes 1000000 --duration 60s
-  chordsim run first --set churn[0].crashes=0.5 --set checks.every=10s --set checks.ring=true`,
+  chordsim run first --set churn[0].crashes=0.5
+  chordsim run first --set checks.every=10s --set checks.ring=true`,
 		ValidArgsFunction: completeScenarios,
 		Args:              cli.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {

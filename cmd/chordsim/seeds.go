@@ -131,7 +131,7 @@ func (a *app) seeds(ctx context.Context, s sim.Scenario, f seedsFlags) error {
 	}
 	switch {
 	case errors.Is(err, context.Canceled):
-		return &interrupted{left: fmt.Sprintf("%s of %s were run", cli.GroupDigits(int64(found.done)), plural(f.count, "seed"))}
+		return &interrupted{left: fmt.Sprintf("%s of %s were run", cli.GroupDigits(int64(found.done)), cli.Plural(int64(f.count), "seed"))}
 	case err != nil && !errors.Is(err, errEnough):
 		return err
 	case len(found.failed) > 0:

@@ -104,7 +104,7 @@ func (a *app) showSeeds(s sim.Scenario, f seedsFlags, found *findings) error {
 			a.Printf("  %s\n", replayLine(f.again(r.Smaller)))
 		}
 	}
-	a.Printf("%s: %s starting at %d, %d failed, %s events\n", s.Name, plural(found.done, "seed"), f.first, len(found.failed),
+	a.Printf("%s: %s starting at %d, %d failed, %s events\n", s.Name, cli.Plural(int64(found.done), "seed"), f.first, len(found.failed),
 		cli.GroupDigits(int64(found.events)))
 	for _, text := range []string{experiment.CoverageText(found.checked), found.answers.String()} {
 		if text != "" {

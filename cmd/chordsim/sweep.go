@@ -35,8 +35,8 @@ func newSweep(a *app) *cobra.Command {
 		Short: "Run a scenario over a grid of settings and seeds",
 		Long:  sweepLong,
 		Example: `  chordsim sweep --set nodes=100,1000,10000 --seeds 1..5
-  chordsim sweep first --set network.loss=0,0.01,0.05 --set churn[0].crashes=0.05,0.5
-  chordsim sweep my.yaml --set node.stabilize-interval=1s,10s,60s --seeds 1..20 --shard 0/4 --out /data/parts`,
+  chordsim sweep first --set network.loss=0,0.01 --set node.successors=4,16
+  chordsim sweep my.yaml --seeds 1..20 --shard 0/4 --out /data/parts`,
 		ValidArgsFunction: completeScenarios,
 		Args:              cli.Args(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {

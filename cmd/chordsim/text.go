@@ -1,7 +1,7 @@
 package main
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -9,54 +9,106 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-// printTable shows a table for people: columns aligned, units below the headings, verdicts in color.
+const (
+	columnGap = 2  // spaces before each column
+	minWrap   = 24 // narrowest width to which a column of text is wrapped
+)
+
+// textColumn is a table column, formatted for the terminal.
+type textColumn struct {
+	index int
+	cells []string // the heading, the unit if any column has one, and then the rows
+	width int
+	right bool
+}
+
+// printTable prints a table with aligned columns and colored verdicts. A table that is wider than the terminal is
+// printed as several blocks of columns.
 func (a *app) printTable(t *experiment.Table) {
 	st := a.StyleFor(a.StdoutTTY)
-	cells := [][]string{make([]string, len(t.Columns)), make([]string, len(t.Columns))}
-	right := make([]bool, len(t.Columns))
-	units := false
+	a.Printf("\n%s\n", st.Bold(wrap(t.Title, a.Width())))
+	for _, block := range splitColumns(t, formatColumns(t), a.Width()) {
+		a.Printf("\n")
+		for n := range block[0].cells {
+			a.Printf("%s\n", formatLine(t, block, n, a.Width(), st))
+		}
+	}
+}
+
+func formatColumns(t *experiment.Table) []textColumn {
+	units := slices.ContainsFunc(t.Columns, func(c experiment.Column) bool { return c.Unit != "" })
+	columns := make([]textColumn, len(t.Columns))
 	for i, c := range t.Columns {
-		cells[0][i], cells[1][i] = c.Title(), c.Unit
-		units = units || c.Unit != ""
-		right[i] = t.Numeric(i)
-	}
-	if !units {
-		cells = cells[:1]
-	}
-	heads := len(cells)
-	for _, row := range t.Rows {
-		line := make([]string, len(row))
-		for i, cell := range row {
-			line[i] = t.Columns[i].Text(cell)
-			if v, ok := cell.(experiment.Verdict); ok && v.OK {
-				line[i] = "ok"
-			}
+		cells := []string{c.Title()}
+		if units {
+			cells = append(cells, c.Unit)
 		}
-		cells = append(cells, line)
-	}
-	widths := make([]int, len(t.Columns))
-	for _, line := range cells {
-		for i, text := range line {
-			widths[i] = max(widths[i], utf8.RuneCountInString(text))
+		for n, row := range t.Rows {
+			text := t.Text(n, i)
+			if v, ok := row[i].(experiment.Verdict); ok && v.OK {
+				text = "ok"
+			}
+			cells = append(cells, text)
+		}
+		columns[i] = textColumn{index: i, cells: cells, right: t.Numeric(i)}
+		for _, text := range cells {
+			columns[i].width = max(columns[i].width, utf8.RuneCountInString(text))
 		}
 	}
-	a.Printf("\n%s\n\n", st.Bold(t.Title))
-	for n, line := range cells {
-		var b strings.Builder
-		for i, text := range line {
-			b.WriteString("  ")
-			pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text))
-			if n >= heads {
-				text = verdictStyle(st, t.Rows[n-heads][i], text)
-			}
-			if right[i] {
-				b.WriteString(pad + text)
-			} else {
-				b.WriteString(text + pad)
-			}
+	return columns
+}
+
+// splitColumns groups the columns into blocks that fit the width. Every block starts with the columns that identify a
+// row, which are the first one and the parameters that follow it, and has at least one other column. The last column
+// of a block may exceed the width if it is text, because formatLine wraps it.
+func splitColumns(t *experiment.Table, columns []textColumn, width int) [][]textColumn {
+	keys, keyWidth := 0, 0
+	for keys < len(columns) && (keys == 0 || t.Columns[keys].Of == experiment.Given) {
+		next := keyWidth + columnGap + columns[keys].width
+		if keys > 0 && next > width-minWrap {
+			break
 		}
-		a.Printf("%s\n", strings.TrimRight(b.String(), " "))
+		keys, keyWidth = keys+1, next
 	}
+	var blocks [][]textColumn
+	block, used := slices.Clone(columns[:keys]), keyWidth
+	for _, c := range columns[keys:] {
+		need := c.width
+		if !c.right {
+			need = min(need, minWrap)
+		}
+		if len(block) > keys && used+columnGap+need > width {
+			blocks = append(blocks, block)
+			block, used = slices.Clone(columns[:keys]), keyWidth
+		}
+		block, used = append(block, c), used+columnGap+c.width
+	}
+	return append(blocks, block)
+}
+
+// formatLine returns line n of a block, counting the headings.
+func formatLine(t *experiment.Table, block []textColumn, n, width int, st cli.Style) string {
+	var b strings.Builder
+	indent := 0
+	for i, c := range block {
+		indent += columnGap
+		text := c.cells[n]
+		pad := strings.Repeat(" ", c.width-utf8.RuneCountInString(text))
+		if i == len(block)-1 && !c.right {
+			text = strings.ReplaceAll(wrap(text, max(width-indent, minWrap)), "\n", "\n"+strings.Repeat(" ", indent))
+		}
+		if row := n - (len(c.cells) - len(t.Rows)); row >= 0 {
+			text = verdictStyle(st, t.Rows[row][c.index], text)
+		}
+		b.WriteString(strings.Repeat(" ", columnGap))
+		if c.right {
+			b.WriteString(pad + text)
+		} else {
+			b.WriteString(text + pad)
+		}
+		indent += c.width
+	}
+	return strings.TrimRight(b.String(), " ")
 }
 
 func verdictStyle(st cli.Style, cell any, text string) string {
@@ -77,10 +129,11 @@ func (a *app) printReport(r *experiment.Report) {
 			a.printTable(t)
 		}
 	}
+	width := min(a.Width(), 100)
 	for _, n := range r.Notes {
-		a.Printf("\n%s\n", wrap(n, 100))
+		a.Printf("\n%s\n", wrap(n, width))
 	}
-	a.Printf("\n%s\n", wrap(r.Summary, 100))
+	a.Printf("\n%s\n", wrap(r.Summary, width))
 }
 
 // wrap breaks text into lines of at most width columns, between words.
@@ -110,12 +163,4 @@ func firstSentence(text string) string {
 		return text[:i+1]
 	}
 	return text
-}
-
-// plural writes "1 run" and "2 runs".
-func plural(n int, one string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%s %ss", cli.GroupDigits(int64(n)), one)
 }

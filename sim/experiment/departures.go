@@ -13,7 +13,7 @@ import (
 // departures is how the processes of a storage system come and go: each is there for a time, goes without a word, and
 // after a time comes back, with its disk or, if that is lost for good, as a new one without.
 type departures struct {
-	Slots     int // each slot is occupied by one server or is empty
+	Slots     int           // each slot is occupied by one server or is empty
 	Up, Down  time.Duration // mean time that a slot is occupied, and empty
 	Shape     float64       // of both, as Weibull distributions; 1 is exponential
 	Permanent float64       // share of the departures that take the disk along

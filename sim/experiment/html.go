@@ -88,10 +88,10 @@ func pageTableOf(t *Table) pageTable {
 		}
 		out.Columns = append(out.Columns, pageColumn{c.Title(), c.Unit, c.Doc, class})
 	}
-	for _, row := range t.Rows {
+	for n, row := range t.Rows {
 		cells := make([]pageCell, len(row))
 		for i, cell := range row {
-			cells[i] = pageCell{Text: t.Columns[i].Text(cell), Class: out.Columns[i].Class}
+			cells[i] = pageCell{Text: t.Text(n, i), Class: out.Columns[i].Class}
 			switch v := cell.(type) {
 			case Verdict:
 				cells[i] = verdictCell(v)

@@ -24,8 +24,8 @@ type Param struct {
 // Params holds the parameter values for one run of an experiment. Create it with Experiment.Defaults.
 type Params struct {
 	Seed    uint64 // random seed; independent runs use Seed, Seed+1, ...
-	Quick   bool // whether the values started from the quick defaults; informational
-	Workers int // points to run in parallel; does not affect results
+	Quick   bool   // whether the values started from the quick defaults; informational
+	Workers int    // points to run in parallel; does not affect results
 
 	declared []Param
 	values   []any // one for each declared

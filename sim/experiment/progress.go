@@ -27,9 +27,9 @@ type Point struct {
 // Standing is a snapshot of a Progress.
 type Standing struct {
 	Share              float64 // fraction done, 0 to 1; negative if the total is unknown
-	Finished, Expected int // numbers of points
-	Events             uint64 // events simulated so far, over all points
-	Label              string // label of the oldest running point, or ""
+	Finished, Expected int     // numbers of points
+	Events             uint64  // events simulated so far, over all points
+	Label              string  // label of the oldest running point, or ""
 	Now, Until         time.Duration
 }
 

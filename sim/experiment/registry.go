@@ -41,5 +41,5 @@ func summarize(r *Report) string {
 	if missed == 0 {
 		return fmt.Sprintf("All %d comparisons are within tolerance.", ok)
 	}
-	return fmt.Sprintf("%d of %d comparisons are within tolerance; %d are not.", ok, ok+missed, missed)
+	return fmt.Sprintf("Comparisons outside the tolerance: %d of %d.", missed, ok+missed)
 }

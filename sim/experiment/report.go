@@ -11,7 +11,7 @@ type Report struct {
 	Series  []*Series
 	Figures []*Figure
 	Notes   []string // caveats for interpreting the results, one paragraph each
-	Failed  int // runs of a sweep in which a check failed or was never active
+	Failed  int      // runs of a sweep in which a check failed or was never active
 }
 
 // Origin says where a value comes from.
@@ -20,8 +20,8 @@ type Origin int
 // The values of Origin.
 const (
 	Ours   Origin = iota // measured in this run
-	Given // an input parameter
-	Paper // published in the paper
+	Given                // an input parameter
+	Paper                // published in the paper
 	Theory               // computed from a formula
 )
 
@@ -43,6 +43,8 @@ type Table struct {
 	Rows    [][]any // one cell per column; see Add
 
 	FileOnly bool // written to data files but not displayed
+
+	metrics bool // the columns, or else the rows, are named after the metrics of a run
 }
 
 // AddTable appends an empty table to the report.
@@ -114,9 +116,9 @@ type Axis struct {
 	Label    string // with the unit in brackets
 	Log      bool   // logarithmic; points at or below 0 are left out
 	Log2     bool   // logarithmic with ticks at powers of two
-	FromZero bool // always include 0
+	FromZero bool   // always include 0
 	Ticks    []Tick // tick positions in ascending order; nil selects round numbers
-	Words    bool // the axis is categorical: tick labels are names, and the numbers only position them
+	Words    bool   // the axis is categorical: tick labels are names, and the numbers only position them
 }
 
 // Tick is a mark on an axis.
@@ -131,9 +133,9 @@ type Mark int
 // The marks.
 const (
 	Curve Mark = iota // a line, with markers if there are few points
-	Dots // markers only
-	Steps // a step function, as for a CDF
-	Bars // vertical bars, as for a histogram
+	Dots              // markers only
+	Steps             // a step function, as for a CDF
+	Bars              // vertical bars, as for a histogram
 )
 
 // Line is one data series in a Figure. Lines with the same name share a color, and Of selects the dash pattern.

@@ -3,6 +3,7 @@ package experiment
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -40,6 +41,44 @@ func (c Column) inUnit(d time.Duration) float64 {
 		unit = time.Hour
 	}
 	return float64(d) / float64(unit)
+}
+
+// Text formats a cell for display. It differs from Column.Text only for the shares among a run's metrics, which it
+// shows as percentages: a share of "1" below a count of "3,021" would read as a count.
+func (t *Table) Text(row, column int) string {
+	c, cell := t.Columns[column], t.Rows[row][column]
+	if rowName, _ := t.Rows[row][0].(string); t.metrics && (isShare(c.Name) || c.Name == "value" && isShare(rowName)) {
+		switch v := cell.(type) {
+		case float64:
+			return percent(v)
+		case Estimate:
+			if v.Half > 0 {
+				return percent(v.Mean) + " ± " + percent(v.Half)
+			}
+			return percent(v.Mean)
+		}
+	}
+	return c.Text(cell)
+}
+
+// isShare reports whether the metric with this name is a fraction from 0 to 1.
+func isShare(metric string) bool {
+	_, suffix, _ := strings.Cut(metric, "_")
+	return slices.Contains([]string{"right", "wrong", "done", "failed", "unknown", "stale", "checked"}, suffix)
+}
+
+// percent formats a fraction with up to two decimals. It uses more where rounding would turn a rare failure into 0% or
+// 100%.
+func percent(share float64) string {
+	if math.IsNaN(share) {
+		return ""
+	}
+	decimals := 2
+	if rest := 100 * min(share, 1-share); rest > 0 {
+		decimals = max(decimals, int(math.Ceil(-math.Log10(rest))))
+	}
+	text := strconv.FormatFloat(100*share, 'f', decimals, 64)
+	return strings.TrimSuffix(strings.TrimRight(text, "0"), ".") + "%"
 }
 
 // Text formats a cell of the column for display.

@@ -22,17 +22,17 @@ var (
 // Meta records how results were produced, so that they can be reproduced. It contains no host name or timestamp.
 type Meta struct {
 	Kind     string    // KindExperiment, KindRun or KindSweep
-	Name     string // name of the experiment or scenario
+	Name     string    // name of the experiment or scenario
 	Title    string    // one line
 	Source   string    // the paper; may be empty
 	About    string    // paragraphs; may be empty
-	Command  []string // the command line that reproduces the results
-	Seed     uint64 // the random seed
+	Command  []string  // the command line that reproduces the results
+	Seed     uint64    // the random seed
 	Settings []Setting // everything else that the result depends on
-	Version  string // program version
-	Commit   string // identifies the exact code
-	Go       string // Go version
-	Shard    Shard // the shard of a sweep; zero for a whole sweep
+	Version  string    // program version
+	Commit   string    // identifies the exact code
+	Go       string    // Go version
+	Shard    Shard     // the shard of a sweep; zero for a whole sweep
 }
 
 // The kinds of results.

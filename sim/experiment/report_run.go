@@ -120,6 +120,7 @@ func OfRun(res *sim.Result, failed error) *Report {
 		Column{Name: "unit", Doc: "unit of the value"},
 		Column{Name: "meaning", Doc: "what the metric measures"},
 	)
+	t.metrics = true
 	for _, m := range MetricsOf(res) {
 		if !math.IsNaN(m.Value) && (m.Value != 0 || m.Digits != 0) {
 			t.Add(m.Name, shownValue(m), m.Unit, m.Doc)

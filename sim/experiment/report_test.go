@@ -29,14 +29,14 @@ func sample() *experiment.Report {
 		experiment.Column{Name: "paper", Of: experiment.Paper, Unit: "calls", Digits: 2, Doc: "read off the figure"},
 		experiment.Column{Name: "latency", Unit: "ms", Digits: 1, Doc: "median"},
 		experiment.Column{Name: "remark", Doc: "what to know"},
-		experiment.Column{Name: "verdict", Doc: "within 3 %"},
+		experiment.Column{Name: "verdict", Doc: "within 3%"},
 	)
 	t.Add(8, experiment.Estimate{Mean: 1.7123, Half: 0.02, N: 10}, 1.7, 1500*time.Microsecond, "a, \"b\" & <c>", experiment.Within(0.03).Judge(1.7123, 1.7))
 	t.Add(1024, experiment.Estimate{Mean: 5.5, Half: math.NaN(), N: 1}, 4.9, time.Second, "", experiment.Within(0.03).Judge(5.5, 4.9))
 	t.Add(1048576, math.NaN(), nil, 250*time.Millisecond, "no figure", experiment.Demand(true, ""))
 	s := r.AddSeries("series", "The run", experiment.Column{Name: "time", Unit: "s", Doc: "virtual"}, experiment.Column{Name: "live", Doc: "processes"})
 	f := r.AddFigure("lengths", "Calls to the predecessor", experiment.Axis{Label: "nodes", Log2: true}, experiment.Axis{Label: "calls", FromZero: true})
-	f.Caption = "Bars are 95 % confidence intervals."
+	f.Caption = "Bars are 95% confidence intervals."
 	ours, theirs, theory := f.AddLine("16 successors", experiment.Ours, experiment.Curve), f.AddLine("16 successors", experiment.Paper, experiment.Curve),
 		f.AddLine("1/2 log2 N", experiment.Theory, experiment.Curve)
 	for k := 3.0; k <= 20; k++ {
@@ -96,14 +96,14 @@ func TestDirHasEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantCSV := `nodes,mean,mean_ci95,paper,latency,remark,verdict
-8,1.7123,0.02,1.7,1.5,"a, ""b"" & <c>","ok: +0.72 %, allowed ±3 %"
-1024,5.5,,4.9,1000,,"not ok: +12 %, allowed ±3 %"
+8,1.7123,0.02,1.7,1.5,"a, ""b"" & <c>","ok: +0.72%, allowed ±3%"
+1024,5.5,,4.9,1000,,"not ok: +12%, allowed ±3%"
 1048576,,,,250,no figure,ok
 `
 	if got := read(t, dir, "paths.csv"); got != wantCSV {
 		t.Errorf("paths.csv:\n%s\nwant\n%s", got, wantCSV)
 	}
-	wantLine := `{"nodes":1024,"mean":5.5,"mean_ci95":null,"paper":4.9,"latency":1000,"remark":"","verdict":"not ok: +12 %, allowed ±3 %"}`
+	wantLine := `{"nodes":1024,"mean":5.5,"mean_ci95":null,"paper":4.9,"latency":1000,"remark":"","verdict":"not ok: +12%, allowed ±3%"}`
 	if got := strings.Split(read(t, dir, "paths.jsonl"), "\n")[1]; got != wantLine {
 		t.Errorf("paths.jsonl: got %s, want %s", got, wantLine)
 	}
@@ -202,8 +202,8 @@ func TestPageStandsAlone(t *testing.T) {
 	page := read(t, dir, "report.html")
 	for _, want := range []string{
 		"How long is a &lt;sample&gt;?", "Calls of a lookup &lt;by size&gt;", "1.71 ± 0.02", "1,048,576", "<small>calls</small>",
-		"✗ not ok: &#43;12 %, allowed ±3 %", "chordsim experiment sample --set &#39;note=it", "prefers-color-scheme: dark", "2 as demanded", "1 not as demanded",
-		"One paragraph in two lines.", "One thing to know.", "with the call to the owner", "Bars are 95 % confidence intervals.", "var(--c0)",
+		"✗ not ok: &#43;12%, allowed ±3%", "chordsim experiment sample --set &#39;note=it", "prefers-color-scheme: dark", "2 passed", "1 failed",
+		"One paragraph in two lines.", "One thing to know.", "with the call to the owner", "Bars are 95% confidence intervals.", "var(--c0)",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("report.html has no %q", want)

@@ -117,7 +117,7 @@ func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) (done int)
 			estimates[m] = append(estimates[m], EstimateOf(values))
 		}
 	}
-	t := &Table{Name: "means", Title: "Means over the seeds, with 95% confidence intervals", Columns: columns}
+	t := &Table{Name: "means", Title: "Means over the seeds, with 95% confidence intervals", Columns: columns, metrics: true}
 	for setting, n := range runs {
 		if done += n; n == 0 {
 			continue
@@ -164,7 +164,7 @@ func (s Sweep) addFigure(r *Report, v Value, estimates []Estimate) {
 	}
 	title := Column{Name: v.Name}.Title()
 	f := &Figure{Name: "by-" + strings.ReplaceAll(v.Name, "_", "-"), Title: title, Caption: v.Doc, X: s.axisOf(axis, positions, numeric)}
-	f.Y = Axis{Label: title + " [" + cmp.Or(v.Unit, "share") + "]", FromZero: true}
+	f.Y = Axis{Label: title + " [" + cmp.Or(v.Unit, "fraction") + "]", FromZero: true}
 	drawn, mark := false, Curve
 	if !numeric {
 		mark = Dots // there is nothing between two words

@@ -82,10 +82,10 @@ func TestSweepRefuses(t *testing.T) {
 	for _, tc := range []struct{ axes, want string }{
 		{"nodes=5,0", "nodes"},
 		{"nods=5", "unknown field"},
-		{"seed=1,2", "its own flag"},
+		{"seed=1,2", "use --seeds"},
 		{"nodes=5;nodes=6", "twice"},
 		{"network.loss=0,2", "loss"},
-		{"churn[1].kind=poisson", "not in a list of 0"},
+		{"churn[1].kind=poisson", "out of range for a list of 0"},
 		{"nodes.x=1", "no such field"},
 	} {
 		s := smallSweep(t)
@@ -268,7 +268,7 @@ func TestSweepIsExtended(t *testing.T) {
 	if !strings.Contains(strings.Join(strings.Fields(got["params.json"]), " "), `"small.yaml", "--seeds", "3..5" ]`) {
 		t.Errorf("merged: params.json is %s", got["params.json"])
 	}
-	for seed, want := range map[uint64]string{9: "--seeds 3..9 adds to them", 4: "over the seeds 3..5, these among them"} {
+	for seed, want := range map[uint64]string{9: "--seeds 3..9 to extend it", 4: "covers seeds 3..5, which include"} {
 		other := all
 		other.First, other.Last = seed, seed
 		if _, err := other.Open(whole, sweepMeta(other, ""), false); !errors.Is(err, experiment.ErrOther) || !strings.Contains(err.Error(), want) {
@@ -343,17 +343,17 @@ func TestMergeRefuses(t *testing.T) {
 		parts []string
 		want  string
 	}{
-		"none":           {nil, "there is none"},
+		"none":           {nil, "no part was found"},
 		"one missing":    {[]string{a}, "shard 1/2 is missing"},
 		"one twice":      {[]string{a, b, part("again", "1/2", s, nil)}, "shard 1/2 is also"},
 		"other seeds":    {[]string{a, part("other", "1/2", other, nil)}, "shard 1/2 is missing"},
-		"other code":     {[]string{a, part("code", "1/2", s, func(m *experiment.Meta) { m.Commit = "def" })}, "made by commit def"},
+		"other code":     {[]string{a, part("code", "1/2", s, func(m *experiment.Meta) { m.Commit = "def" })}, "produced by commit def"},
 		"other shards":   {[]string{a, part("thirds", "1/3", s, nil)}, "one of 3 shards"},
 		"whole and part": {[]string{a, part("whole", "", s, nil)}, "one of 1 shards"},
-		"a gap":          {[]string{a, b, part("later", "", other, nil)}, "the seeds 5..6 are missing"},
-		"other grid":     {[]string{a, part("grid", "1/2", grid, nil)}, "of another sweep than " + a + ": with another scenario"},
+		"a gap":          {[]string{a, b, part("later", "", other, nil)}, "seeds 5..6 are missing"},
+		"other grid":     {[]string{a, part("grid", "1/2", grid, nil)}, "belongs to a different sweep than " + a + ": with a different scenario"},
 		"unfinished":     {[]string{a, unfinished}, "not finished: run shard 1/2 again"},
-		"a hole":         {[]string{a, holed}, "has no point-000001.json"},
+		"a hole":         {[]string{a, holed}, "has no intact point-000001.json"},
 	} {
 		_, _, err := experiment.Merge(filepath.Join(dir, "out"), false, tc.parts...)
 		if !errors.Is(err, experiment.ErrParts) || !strings.Contains(err.Error(), tc.want) {
@@ -383,7 +383,7 @@ func TestSweepKeepsViolations(t *testing.T) {
 	if got := read(t, dir, "failed.csv"); !strings.Contains(got, "Heal") || !strings.HasPrefix(got, "seed,check\n3,") {
 		t.Errorf("failed.csv: %s", got)
 	}
-	if page := read(t, dir, "report.html"); !strings.Contains(page, "In 1 a check failed") {
+	if page := read(t, dir, "report.html"); !strings.Contains(page, "In 1 of them a check failed") {
 		t.Error("report.html does not say that a check failed")
 	}
 }

@@ -1,0 +1,27 @@
+package experiment
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chordkv/chord/sim"
+)
+
+func TestPercent(t *testing.T) {
+	for share, want := range map[float64]string{
+		0: "0%", 1: "100%", 0.5: "50%", 0.1: "10%", 0.98766: "98.77%", 0.999997: "99.9997%", 0.000003: "0.0003%",
+	} {
+		if got := percent(share); got != want {
+			t.Errorf("percent(%v): got %s, want %s", share, got, want)
+		}
+	}
+}
+
+// isShare goes by a metric's name, so it must agree with the metric's description.
+func TestSharesAreRecognized(t *testing.T) {
+	for _, m := range MetricsOf(&sim.Result{}) {
+		if got, want := isShare(m.Name), strings.HasPrefix(m.Doc, "share "); got != want {
+			t.Errorf("isShare(%s): got %v, want %v", m.Name, got, want)
+		}
+	}
+}

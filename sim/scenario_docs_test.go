@@ -1,0 +1,32 @@
+package sim
+
+import (
+	"os"
+	"reflect"
+	"regexp"
+	"slices"
+	"testing"
+)
+
+// The scenario reference lists every protocol parameter with its actual default, and none that has no effect.
+func TestProtocolParametersAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("scenarios/README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defaults := reflect.ValueOf(DefaultScenario().Node)
+	for i, name := range fieldNames(defaults.Type()) {
+		row := regexp.MustCompile("(?m)^\\| `" + name + "` \\| (\\S+) \\|").FindSubmatch(page)
+		if ignored := slices.Contains(ignoredSettings, name); ignored || row == nil {
+			if ignored != (row == nil) {
+				t.Errorf("%s: documented: %v, has an effect: %v", name, row != nil, !ignored)
+			}
+			continue
+		}
+		want := defaults.Field(i)
+		got := reflect.New(want.Type()).Elem()
+		if err := setScalar(got, string(row[1]), name); err != nil || !got.Equal(want) {
+			t.Errorf("%s: the documented default is %s (%v), want %v", name, row[1], err, want)
+		}
+	}
+}
