@@ -147,7 +147,7 @@ func TestRevoke(t *testing.T) {
 			_, err := chordv1.NewKVServiceClient(r.connect(1, pass)).Get(t.Context(), &chordv1.GetRequest{Key: []byte("k")})
 			return err
 		}
-		want := `127.0.0.1:1 refuses client "web": its token was made before it was revoked on 2000-01-01 at 01:00:00 UTC`
+		want := `127.0.0.1:1 refuses client "web": its token was revoked on 2000-01-01 at 01:00:00 UTC`
 		if err := get(token.Pass()); status.Code(err) != codes.Unauthenticated || status.Convert(err).Message() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
@@ -214,7 +214,7 @@ func TestTokenEnds(t *testing.T) {
 		if lasted := time.Since(token.Made); lasted < time.Minute || lasted > 70*time.Second {
 			t.Errorf("the watch ended after %v", lasted)
 		}
-		if _, err := kv.Get(t.Context(), &chordv1.GetRequest{Key: []byte("k")}); !strings.Contains(status.Convert(err).Message(), "the token ended") {
+		if _, err := kv.Get(t.Context(), &chordv1.GetRequest{Key: []byte("k")}); !strings.Contains(status.Convert(err).Message(), "the token expired") {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -58,7 +58,7 @@ func TestOwnNodesOnly(t *testing.T) {
 			t.Errorf("a client says who is to begin a ring: %v", err)
 		}
 		_, err = newPeers(t, rpc.WithPeerAccess(certificates(ringKeys, 3))).Hello(t.Context(), s.addr)
-		want := fmt.Sprintf("certificate of process %v, but it says that it is %v", newLocal(3, "").Identity, newLocal(2, "").Identity)
+		want := fmt.Sprintf("the certificate belongs to server %v, but the caller claims to be %v", newLocal(3, "").Identity, newLocal(2, "").Identity)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("hello as another: got %v, want %s", err, want)
 		}

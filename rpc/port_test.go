@@ -100,13 +100,13 @@ func TestWrongClock(t *testing.T) {
 		})
 		s := serveSecure(t, &stub{})
 		_, err := newPeers(t, rpc.WithPeerAccess(ahead)).Hello(t.Context(), s.addr)
-		want := s.addr + " refuses this process's certificate as expired: it is " + time.Now().Format(time.DateOnly) + " here. One of the two clocks is wrong."
+		want := s.addr + " rejects this server's certificate as expired: the local date is " + time.Now().Format(time.DateOnly) + ". One of the two clocks is wrong."
 		if !errors.Is(err, node.ErrUnreachable) || rpc.MaybeApplied(err) || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 		wrong := serve(t, &stub{}, rpc.ServerOptions{Access: access.NewGuard(ahead)})
 		_, err = newPeers(t, rpc.WithPeerAccess(certificates(ringKeys, 2))).Hello(t.Context(), wrong.addr)
-		if want := wrong.addr + " has a certificate that counts here as expired: "; !errors.Is(err, node.ErrUnreachable) || !strings.HasPrefix(err.Error(), want) {
+		if want := wrong.addr + " has a certificate that is rejected here as expired: "; !errors.Is(err, node.ErrUnreachable) || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	})
@@ -142,7 +142,7 @@ func TestPlaintextClient(t *testing.T) {
 		}
 		defer conn.Close()
 		_, err = chordv1.NewKVServiceClient(conn).Put(t.Context(), &chordv1.PutRequest{Key: []byte("treasure"), Value: []byte("treasure")})
-		want := s.addr + ` speaks TLS only, and this client plaintext: run "chord login ` + s.addr + `"`
+		want := s.addr + ` requires TLS, but this client uses plaintext: run "chord login ` + s.addr + `"`
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
@@ -182,7 +182,7 @@ func TestNobody(t *testing.T) {
 		})
 		request := &chordv1.PutRequest{Key: []byte("k"), Value: make([]byte, 20<<20)}
 		_, err := chordv1.NewKVServiceClient(connect(token.TLS("h2"), record)).Put(t.Context(), request)
-		want := s.addr + ` knows its clients by tokens. Run "chord login ` + s.addr + `" with one from "chordd token" on one of its machines.`
+		want := s.addr + ` requires a token. Create one with "chordd token" on a server, then run "chord login ` + s.addr + `".`
 		if status.Code(err) != codes.Unauthenticated || status.Convert(err).Message() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}

@@ -66,14 +66,14 @@ func TestOlderProcesses(t *testing.T) {
 		s := serve(t, &stub{}, rpc.ServerOptions{})
 		for newest := range uint32(3) {
 			_, err := chordv1.NewRingServiceClient(dial(t, s.addr)).Hello(t.Context(), &chordv1.HelloRequest{Protocol: 1, Self: self, Newest: newest})
-			if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "stop all processes of the ring") {
+			if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "stop all servers of the ring") {
 				t.Errorf("a process that knows up to version %d calls: %v", newest, err)
 			}
 		}
 		old := newFakeRing(t, 1)
 		old.set(func() { old.protocol = 1 })
 		_, err := newPeers(t).Hello(t.Context(), old.members[0].self.Addr)
-		if !errors.Is(err, node.ErrInvalid) || !strings.Contains(err.Error(), "stop all processes of the ring") {
+		if !errors.Is(err, node.ErrInvalid) || !strings.Contains(err.Error(), "stop all servers of the ring") {
 			t.Errorf("such a process is called: %v", err)
 		}
 		err = old.client(nil).Scan(t.Context(), ring.FullArc(), node.Cursor{}, rpc.ScanOptions{}, nil)

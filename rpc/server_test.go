@@ -324,7 +324,7 @@ func TestForgedMessages(t *testing.T) {
 				return err
 			},
 			"cluster: want 16": func() error { _, err := nodes.Hello(ctx, &chordv1.HelloRequest{Protocol: 1, Cluster: id}); return err },
-			"is nobody": func() error {
+			"is not a valid replica": func() error {
 				_, err := replicas.Settle(ctx, &chordv1.SettleRequest{Deeds: []*chordv1.Deed{{Arc: &chordv1.Arc{After: id, Through: id}, Group: []*chordv1.Member{{}}}}})
 				return err
 			},

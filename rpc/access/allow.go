@@ -40,7 +40,7 @@ func (g *Grant) AllowRead(key []byte) error {
 func (g *Grant) AllowWrite(key []byte) error {
 	switch {
 	case g.Role != Process && strings.HasPrefix(string(key), Reserved):
-		return &Refusal{"who has access is changed by chord revoke only", ErrDenied}
+		return &Refusal{"the revocation list can only be changed with \"chord revoke\"", ErrDenied}
 	case g.MayWrite(key):
 		return nil
 	}

@@ -23,14 +23,14 @@ func RingOf(cert *x509.Certificate) string {
 // Who is at the other end is not of the ring that is meant, or cannot prove it. It got nothing but a greeting.
 var (
 	// ErrStranger is any of them. Another address is needed, or another token.
-	ErrStranger = errors.New("not a process of the ring")
+	ErrStranger = errors.New("not a server of this ring")
 	// ErrPlaintext is an ErrStranger that speaks no TLS.
 	ErrPlaintext error = plaintextError{}
 )
 
 type plaintextError struct{}
 
-func (plaintextError) Error() string { return "the server speaks no TLS" }
+func (plaintextError) Error() string { return "the server does not use TLS" }
 func (plaintextError) Unwrap() error { return ErrStranger }
 
 // OtherRingError is an ErrStranger that belongs to another ring, or to this one with another secret.
@@ -45,7 +45,7 @@ func (e *OtherRingError) Error() string {
 		text = "the server belongs to ring " + e.Ring
 	}
 	if !e.Replaced.IsZero() {
-		text += ", which has another secret since " + Moment(e.Replaced)
+		text += ", whose secret was replaced on " + Moment(e.Replaced)
 	}
 	return text
 }

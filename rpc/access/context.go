@@ -148,9 +148,9 @@ func ofDirectory(dir string) (*Context, error) {
 	case err != nil:
 		return nil, err
 	case len(kept.Secrets) == 0 && len(kept.Names) > 0:
-		return nil, fmt.Errorf("%s: its process has the secrets of the ring from a file: name that", dir)
+		return nil, fmt.Errorf("%s: this server reads the ring's secrets from a file: specify that file instead", dir)
 	case len(kept.Secrets) == 0:
-		return nil, fmt.Errorf("%s has no secret: want the data directory of a process of an encrypted ring", dir)
+		return nil, fmt.Errorf("%s has no secret: want the data directory of a server in an encrypted ring", dir)
 	}
 	c, err := ofSecrets(dir, kept.Secrets)
 	if err != nil {

@@ -49,9 +49,9 @@ func UserContexts() Contexts {
 func (c Contexts) Hidden() error { return c.hidden }
 
 // ErrContextGone is for a context that is in use, and whose file somebody has removed.
-var ErrContextGone = errors.New("its file is gone")
+var ErrContextGone = errors.New("its file is missing")
 
-var errNoPlace = errors.New("no place for settings: set HOME to a directory of this user")
+var errNoPlace = errors.New("no configuration directory: set HOME to a directory that this user owns")
 
 // Dir returns where the contexts are.
 func (c Contexts) Dir() string { return filepath.Join(c.dir, "contexts") }
@@ -61,7 +61,7 @@ func (c Contexts) file(name string) string { return filepath.Join(c.Dir(), name+
 // checkContextName returns what is wrong with a name. The names of files are no others.
 func checkContextName(name string) error {
 	if err := checkName(name); err != nil || strings.HasPrefix(name, ".") {
-		return fmt.Errorf("context %q: want 1 to %d letters, digits and any of . _ - @, and no dot at the front", name, maxName)
+		return fmt.Errorf("context %q: want 1 to %d letters, digits and any of . _ - @, not starting with a dot", name, maxName)
 	}
 	return nil
 }
@@ -194,13 +194,13 @@ func (c Contexts) named(name string) (*Context, error) {
 func (c Contexts) unknown(name string) error {
 	all, _ := c.List() // what cannot be read is not what is looked for
 	if len(all) == 0 {
-		return fmt.Errorf(`no context %q: "chord login" makes one`, name)
+		return fmt.Errorf(`no context %q: create one with "chord login"`, name)
 	}
 	names := make([]string, len(all))
 	for i, one := range all {
 		names[i] = one.Name
 	}
-	return fmt.Errorf("no context %q: there are %s", name, strings.Join(names, ", "))
+	return fmt.Errorf("no context %q (available: %s)", name, strings.Join(names, ", "))
 }
 
 // Save keeps a context under its name. One of another ring, or of somebody else, stays, and is an error.
@@ -213,7 +213,7 @@ func (c Contexts) Save(s *Context) error {
 	}
 	old, err := c.read(s.Name)
 	if err == nil && (old.Ring != s.Ring || old.Token.Grant.ID() != s.Token.Grant.ID()) {
-		return fmt.Errorf("context %q is there already, for %s of ring %s: remove it, or choose another name", s.Name, old.Token.Grant.Who(), old.Ring)
+		return fmt.Errorf("context %q already exists for %s of ring %s: remove it, or choose another name", s.Name, old.Token.Grant.Who(), old.Ring)
 	}
 	return c.save(s)
 }

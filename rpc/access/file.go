@@ -57,7 +57,7 @@ func (w file) marshal() []byte {
 func DecodeFile(raw []byte) (f File, err error) {
 	var w file
 	if err := json.Unmarshal(raw, &w); err != nil {
-		return File{}, damagedFile(errors.New("it cannot be read")) // the cause may quote a secret
+		return File{}, damagedFile(errors.New("invalid JSON")) // the cause may quote a secret
 	}
 	f = File{Names: w.Names, Replaced: w.Replaced, Revoked: w.Revoked, Listen: w.Listen}
 	if len(w.Secrets) > 0 {
@@ -79,7 +79,7 @@ func joinLines(lines []string) (text []byte) {
 }
 
 func damagedFile(err error) error {
-	return fmt.Errorf("%s is damaged (%w): remove it, and let the process in with a token of the ring or a secret file", FileName, err)
+	return fmt.Errorf("%s is corrupt (%w): remove it, then start the server with a join token or a secret file", FileName, err)
 }
 
 // ReadFile returns what the data directory of a process has, which may run; nothing if that has no such file.

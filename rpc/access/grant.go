@@ -54,7 +54,7 @@ func (g *Grant) Check() error {
 	switch {
 	case g.Role == Process:
 		if g.Name != "" || g.Login || limited {
-			return errors.New("a process has neither name nor keys")
+			return errors.New("a process token takes neither a name nor key prefixes")
 		}
 		return nil
 	case g.Role != Client && g.Role != Operator:
@@ -62,13 +62,13 @@ func (g *Grant) Check() error {
 	case checkName(g.Name) != nil:
 		return checkName(g.Name)
 	case g.Role == Operator && limited:
-		return errors.New("an operator may use all keys")
+		return errors.New("an operator may use all keys, so key prefixes do not apply")
 	case g.Role == Client && !limited:
-		return errors.New("a client needs to be told which keys it may read or write, or that it is all")
+		return errors.New("a client needs key prefixes to read or write, or access to all keys")
 	case slices.Contains(g.Read, "") || slices.Contains(g.Write, ""):
-		return errors.New("an empty prefix is every key: say so, if that is meant")
+		return errors.New("an empty prefix matches every key: grant access to all keys explicitly instead")
 	case slices.ContainsFunc(g.Read, internal) || slices.ContainsFunc(g.Write, internal):
-		return fmt.Errorf("keys that begin with %q are the ring's own: only who may use all keys has a use for them", ringKeys)
+		return fmt.Errorf("keys that begin with %q are reserved, and cannot be granted by prefix", ringKeys)
 	}
 	return nil
 }
@@ -146,14 +146,14 @@ func parseGrant(s string) (g Grant, err error) {
 				g.Write = append(g.Write, prefix)
 			}
 		default:
-			return Grant{}, fmt.Errorf("%q means nothing here", word)
+			return Grant{}, fmt.Errorf("unknown permission %q", word)
 		}
 	}
 	if err := g.Check(); err != nil {
 		return Grant{}, err
 	}
 	if g.String() != s {
-		return Grant{}, fmt.Errorf("%q is not how it is written", s)
+		return Grant{}, fmt.Errorf("%q is not in canonical form", s)
 	}
 	return g, nil
 }

@@ -73,9 +73,9 @@ func (g *Guard) VerifyClient(text string) (Token, error) {
 	case err != nil:
 		return Token{}, err
 	case t.Grant.Role == Process:
-		return Token{}, &Refusal{"this token lets a process into the ring, and does nothing else", ErrDenied}
+		return Token{}, &Refusal{"this token can only be used to join a server to the ring", ErrDenied}
 	case t.Grant.Login:
-		return Token{}, &Refusal{`this token is for "chord login" only; a program needs one made with --ttl`, ErrDenied}
+		return Token{}, &Refusal{`this token is for "chord login" only; a program needs one created with --ttl`, ErrDenied}
 	}
 	return t, nil
 }

@@ -78,12 +78,12 @@ func (k *Keys) Verify(text string, now time.Time) (Token, error) {
 		}
 		signed := len(b) - macSize
 		if !hmac.Equal(b[signed:], macOf(k.secrets[i], b[:signed])) {
-			return Token{}, fmt.Errorf("%w: some of it was changed", ErrDamaged)
+			return Token{}, fmt.Errorf("%w: it was modified", ErrDamaged)
 		}
 		return t, t.over(now)
 	}
 	if !k.replaced.IsZero() {
-		return Token{}, fmt.Errorf("%w, or older than the secret of this one, which was replaced on %s: it takes a new one", ErrOtherRing, Moment(k.replaced))
+		return Token{}, fmt.Errorf("%w, or predates this ring's secret, which was replaced on %s: create a new token", ErrOtherRing, Moment(k.replaced))
 	}
 	return Token{}, ErrOtherRing
 }

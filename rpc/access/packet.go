@@ -30,7 +30,7 @@ const PacketOverhead = 2 + 12 + 16
 const packetMark = 0xe1
 
 // errForged is a packet of somebody who does not have the secret, or an old one.
-var errForged = errors.New("not encrypted by a process of the ring")
+var errForged = errors.New("not encrypted by a server of this ring")
 
 // NewPackets returns the keys of the secrets, one at least. now is the clock.
 func NewPackets(secrets []Secret, now func() time.Time) *Packets {

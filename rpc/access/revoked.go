@@ -30,7 +30,7 @@ type RevokedError struct {
 
 // Error implements error.
 func (e *RevokedError) Error() string {
-	return fmt.Sprintf("%s: its token was made before it was revoked on %s", e.Who, Moment(e.At))
+	return fmt.Sprintf("%s: its token was revoked on %s", e.Who, Moment(e.At))
 }
 
 // Unwrap returns ErrLogin.

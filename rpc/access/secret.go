@@ -33,7 +33,7 @@ func ParseSecrets(text []byte) ([]Secret, error) {
 		_, _ = hex.Decode(s[:], line) // it went well just now
 		for _, other := range secrets {
 			if s == other {
-				return nil, fmt.Errorf("line %d: the secret is there twice", i+1)
+				return nil, fmt.Errorf("line %d: duplicate secret", i+1)
 			}
 		}
 		secrets = append(secrets, s)

@@ -37,13 +37,13 @@ var tokenDigits = base32.StdEncoding.WithPadding(base32.NoPadding)
 // What is wrong with a token.
 var (
 	// ErrDamaged: some of it is missing or changed. Copy it once more.
-	ErrDamaged = errors.New("the token is damaged")
+	ErrDamaged = errors.New("the token is corrupt")
 	// ErrShort is an ErrDamaged of a token whose end is missing.
-	ErrShort = errors.New("its end is missing")
+	ErrShort = errors.New("it is truncated")
 	// ErrOver: its time is over. "chordd token" makes a new one.
-	ErrOver = errors.New("the token ended")
+	ErrOver = errors.New("the token expired")
 	// ErrOtherRing: another ring has made it, or this one before its secret was replaced.
-	ErrOtherRing = errors.New("the token is of another ring")
+	ErrOtherRing = errors.New("the token belongs to another ring")
 )
 
 // newToken makes a token that ends after ttl, or never if that is 0.
@@ -53,7 +53,7 @@ func newToken(s Secret, a *authority, g Grant, now time.Time, ttl time.Duration)
 	}
 	grant := g.String()
 	if len(grant) > maxGrant {
-		return Token{}, fmt.Errorf("the rights take %d characters, at most %d fit into a token: use fewer or shorter prefixes", len(grant), maxGrant)
+		return Token{}, fmt.Errorf("the permissions need %d characters, but a token holds at most %d: use fewer or shorter prefixes", len(grant), maxGrant)
 	}
 	t := Token{Made: now.Truncate(time.Second), Ring: a.fingerprint(), Grant: g}
 	b := binary.BigEndian.AppendUint32(nil, uint32(t.Made.Unix()))
@@ -62,7 +62,7 @@ func newToken(s Secret, a *authority, g Grant, now time.Time, ttl time.Duration)
 	} else {
 		t.Ends = now.Add(ttl).Truncate(time.Second)
 		if t.Ends.Unix() > math.MaxUint32 {
-			return Token{}, fmt.Errorf("a token can end until %s, or never", time.Unix(math.MaxUint32, 0).UTC().Format(time.DateOnly))
+			return Token{}, fmt.Errorf("a token must expire by %s, or never", time.Unix(math.MaxUint32, 0).UTC().Format(time.DateOnly))
 		}
 		b = binary.BigEndian.AppendUint32(b, uint32(t.Ends.Unix()))
 	}
@@ -96,7 +96,7 @@ func parseToken(text string) (t Token, b []byte, err error) {
 			err = shortError(err.Error())
 		}
 	case strings.ToLower(tokenDigits.EncodeToString(b)) != digits: // upper case, line breaks, bits that mean nothing
-		err = errors.New("some of it was changed")
+		err = errors.New("it was modified")
 	}
 	if err != nil {
 		return Token{}, nil, fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -128,7 +128,7 @@ func (t *Token) over(now time.Time) error {
 	if t.Ends.IsZero() || now.Before(t.Ends) {
 		return nil
 	}
-	return fmt.Errorf(`%w %v ago: "chordd token" makes a new one`, ErrOver, now.Sub(t.Ends).Round(time.Second))
+	return fmt.Errorf(`%w %v ago: create a new one with "chordd token"`, ErrOver, now.Sub(t.Ends).Round(time.Second))
 }
 
 func macOf(s Secret, b []byte) []byte {

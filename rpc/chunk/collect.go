@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // Scanner is a Ring that can be searched. *rpc.Client has it.

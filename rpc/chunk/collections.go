@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // This file is for programs that read and write collections as a whole, also those that the ring has in pages.
@@ -34,7 +34,7 @@ func Whole(ctx context.Context, ring Ring, key []byte, r node.Result) (node.Resu
 // maxTries is how often a collection is read that has changed meanwhile, before it is read in pieces.
 const maxTries = 5
 
-var errKeepsChanging = errors.New("the collection changes all the time")
+var errKeepsChanging = errors.New("the collection keeps changing")
 
 func wholeOf(ask collection.Ring, key []byte, r node.Result) (node.Result, error) {
 	tries := 1

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // spread puts a large set.

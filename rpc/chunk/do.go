@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
-	"github.com/chordkv/chord/rpc/collection"
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
@@ -23,7 +23,7 @@ var _ Ring = (*rpc.Client)(nil)
 
 var (
 	// ErrReplaced: the value was overwritten or deleted while it was read, and its blocks were freed. Read the key anew.
-	ErrReplaced = errors.New("the value was replaced while it was read")
+	ErrReplaced = errors.New("the value was replaced while it was being read")
 	// ErrTakenOver: another client goes on with this upload, or has begun one to the same key. Nothing was stored under
 	// the key by this one.
 	ErrTakenOver = errors.New("another client is uploading to this key")
@@ -139,7 +139,7 @@ func sameUpload(op node.Op, replaced []byte) bool {
 }
 
 // errTooFew: a write that only its owner has may be lost, and then what it replaced is there again.
-var errTooFew = errors.New("the write that replaced it is not on a quorum yet")
+var errTooFew = errors.New("the overwrite has not reached a quorum yet")
 
 // free frees the blocks of a manifest that a write with result r has replaced, or the pages of a collection.
 func free(ctx context.Context, ring Ring, key []byte, level node.Level, r node.Result, manifest []byte) error {

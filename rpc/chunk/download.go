@@ -157,9 +157,9 @@ func (v *Value) fetch(ctx context.Context, h hash, size int) ([]byte, error) {
 		return nil, err
 	}
 	if !r.Found {
-		return nil, fmt.Errorf("%w: a block of it is not there: %x", node.ErrCorrupt, h[:8])
+		return nil, fmt.Errorf("%w: a block of the value is missing: %x", node.ErrCorrupt, h[:8])
 	}
-	return nil, fmt.Errorf("%w: a block of it is not what was uploaded: %x", node.ErrCorrupt, h[:8])
+	return nil, fmt.Errorf("%w: a block of the value fails its checksum: %x", node.ErrCorrupt, h[:8])
 }
 
 func good(r node.Result, h hash, size int) bool {

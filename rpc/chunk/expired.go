@@ -6,10 +6,10 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // Orphans deletes the pages of large collections whose time is over.

@@ -168,7 +168,7 @@ func parseUpload(id ring.ID, b []byte) (*uploadRecord, error) {
 	var r uploadRecord
 	err := json.Unmarshal(b, &r)
 	if err == nil && (ring.Hash(r.Key) != id || len(r.Upload) != 2*len(UploadID{})) {
-		err = errors.New("it is about something else")
+		err = errors.New("wrong key or upload ID")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: upload record: %w", node.ErrCorrupt, err)

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // Uploaded is what became of an upload.
@@ -77,9 +77,9 @@ func (u *upload) begin(ctx context.Context, src io.Reader, size int64) error {
 	case len(u.key) == 0 || len(u.key) > hello.MaxKeyBytes:
 		return fmt.Errorf("%w: the key has %d bytes, the limit is %d", node.ErrInvalid, len(u.key), hello.MaxKeyBytes)
 	case keyBytes > hello.MaxKeyBytes || m.BlockBytes == 0:
-		return fmt.Errorf("%w: the ring takes no keys of %d bytes, which blocks have, or no values", node.ErrInvalid, keyBytes)
+		return fmt.Errorf("%w: the ring's size limits are too small for blocks, which need keys of %d bytes", node.ErrInvalid, keyBytes)
 	case m.encodedBytes() > int64(u.maxValue):
-		return fmt.Errorf("%w: %d bytes are too many even in blocks: the limit is %d for the manifest", node.ErrInvalid, size, u.maxValue)
+		return fmt.Errorf("%w: a value of %d bytes is too large: its manifest would exceed the value size limit of %d", node.ErrInvalid, size, u.maxValue)
 	}
 	head := make([]byte, m.BlockBytes)
 	n, err := io.ReadFull(src, head)
@@ -108,7 +108,7 @@ func (u *upload) claim(ctx context.Context) error {
 				return err
 			}
 			if !bytes.Equal(old.Key, u.key) {
-				return fmt.Errorf("%w: another key has the same place on the ring", node.ErrInvalid)
+				return fmt.Errorf("%w: another key has the same hash", node.ErrInvalid)
 			}
 		}
 		if u.resumed = old != nil && !old.Sealed && old.Size == u.record.Size && old.BlockBytes == u.record.BlockBytes && old.Head == u.record.Head; u.resumed {
@@ -162,11 +162,11 @@ func (u *upload) transfer(ctx context.Context) error {
 		}
 		u.manifest.index = append(u.manifest.index, h)
 		if u.manifest.encodedBytes() > int64(u.maxValue) {
-			return fmt.Errorf("%w: %d bytes are too many even in blocks", node.ErrInvalid, u.manifest.Size)
+			return fmt.Errorf("%w: a value of %d bytes is too large: its manifest would exceed the value size limit", node.ErrInvalid, u.manifest.Size)
 		}
 	}
 	if u.record.Size >= 0 && u.manifest.Size != u.record.Size {
-		return fmt.Errorf("%w: there were %d bytes to read, not %d", node.ErrInvalid, u.manifest.Size, u.record.Size)
+		return fmt.Errorf("%w: the input has %d bytes, not the declared %d", node.ErrInvalid, u.manifest.Size, u.record.Size)
 	}
 	return nil
 }
@@ -277,5 +277,5 @@ func (u *upload) commit(ctx context.Context) (node.Result, error) {
 		}
 		return r, nil
 	}
-	return node.Result{}, fmt.Errorf("%w: the key is written all the time", node.ErrCondition)
+	return node.Result{}, fmt.Errorf("%w: too many concurrent writes to the key", node.ErrCondition)
 }

@@ -339,7 +339,7 @@ func (d *dialed) Read(b []byte) (int, error) {
 			d.err = err
 		case label != "":
 			d.l.refuse(d.m, d.addr, label)
-			d.err = fmt.Errorf("%s belongs to cluster %s, this process to %s", d.addr, label, d.m.label)
+			d.err = fmt.Errorf("%s belongs to cluster %s, but this server belongs to %s", d.addr, label, d.m.label)
 		default:
 			d.in = stream
 		}

@@ -101,7 +101,7 @@ func (m Member) meta() ([]byte, error) {
 
 func (m Member) validate() error {
 	if m.Identity.VNodes < 1 || m.Identity.VNodes > maxVNodes {
-		return fmt.Errorf("%w: %d nodes, want 1 to %d", errMeta, m.Identity.VNodes, maxVNodes)
+		return fmt.Errorf("%w: %d virtual nodes, want 1 to %d", errMeta, m.Identity.VNodes, maxVNodes)
 	}
 	if m.Addr == "" {
 		return fmt.Errorf("%w: no address", errMeta)
@@ -109,7 +109,7 @@ func (m Member) validate() error {
 	for _, f := range []struct {
 		name, text string
 		most       int
-	}{{"address", m.Addr, maxAddrBytes}, {"zone", m.Zone, MaxZoneBytes}, {"version", m.Version, maxVersionBytes}, {"address for clients", m.Door.Addr, MaxDoorBytes}} {
+	}{{"address", m.Addr, maxAddrBytes}, {"zone", m.Zone, MaxZoneBytes}, {"version", m.Version, maxVersionBytes}, {"Redis address", m.Door.Addr, MaxDoorBytes}} {
 		if len(f.text) > f.most {
 			return fmt.Errorf("%w: the %s has %d bytes, want at most %d", errMeta, f.name, len(f.text), f.most)
 		}
@@ -130,7 +130,7 @@ func memberOf(n *memberlist.Node) (m Member, err error) {
 	}
 	r := metaReader{rest: n.Meta}
 	if format := r.byte(); r.err == nil && format != metaFormat {
-		return Member{}, fmt.Errorf("%w: format %d, this program knows %d", errMeta, format, metaFormat)
+		return Member{}, fmt.Errorf("%w: format %d, but this program supports only %d", errMeta, format, metaFormat)
 	}
 	m.Identity.VNodes = int(min(r.uvarint(), maxVNodes+1)) // validate refuses what was cut
 	m.Identity.Incarnation = r.uvarint()
@@ -162,7 +162,7 @@ type metaReader struct {
 
 func (r *metaReader) take(n uint64) []byte {
 	if n > uint64(len(r.rest)) {
-		r.rest, r.err = nil, fmt.Errorf("%w: cut off", errMeta)
+		r.rest, r.err = nil, fmt.Errorf("%w: truncated", errMeta)
 		return nil
 	}
 	taken := r.rest[:n]
@@ -180,7 +180,7 @@ func (r *metaReader) byte() byte {
 func (r *metaReader) uvarint() uint64 {
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 {
-		r.rest, r.err = nil, fmt.Errorf("%w: cut off", errMeta)
+		r.rest, r.err = nil, fmt.Errorf("%w: truncated", errMeta)
 		return 0
 	}
 	r.take(uint64(n))

@@ -33,7 +33,7 @@ func secureBy(c *access.Certificates) *secure {
 	return &secure{c.Packets(), c.Server(protocol), c.Peer(protocol)}
 }
 
-var errPlain = errors.New("not a process of this ring, or one without encryption")
+var errPlain = errors.New("the peer is not a server of this ring, or does not use encryption")
 
 // seal encrypts a packet behind its label.
 func (s *secure) seal(packet []byte) ([]byte, error) {

@@ -203,7 +203,7 @@ func (c *Client) Hello(ctx context.Context) (node.Hello, error) {
 	case <-g.done:
 		return g.hello, g.err
 	case <-ctx.Done():
-		e := &OpError{Op: "hello", Elapsed: time.Since(start), Retryable: true, Err: fmt.Errorf("no answer in time: %w", ctx.Err())}
+		e := &OpError{Op: "hello", Elapsed: time.Since(start), Retryable: true, Err: fmt.Errorf("no response in time: %w", ctx.Err())}
 		for _, s := range c.servers.some(maxGreeted) {
 			e.attempt(s.addr)
 		}

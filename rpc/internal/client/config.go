@@ -65,7 +65,7 @@ func (c ClientConfig) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if len(c.Servers) == 0 {
-		bad("servers: none, want the host:port of at least one process of the ring")
+		bad("servers: none given, want the host:port of at least one server")
 	}
 	for _, addr := range c.Servers {
 		if host, port, err := net.SplitHostPort(addr); err != nil || host == "" || port == "" {
@@ -76,7 +76,7 @@ func (c ClientConfig) Validate() error {
 		name string
 		d    time.Duration
 	}{
-		{"timeout", c.Timeout}, {"attempt timeout", c.AttemptTimeout}, {"back-off min", c.BackoffMin}, {"back-off max", c.BackoffMax},
+		{"timeout", c.Timeout}, {"attempt timeout", c.AttemptTimeout}, {"backoff min", c.BackoffMin}, {"backoff max", c.BackoffMax},
 	} {
 		if d.d <= 0 {
 			bad("%s: %v, want more than 0", d.name, d.d)
@@ -86,13 +86,13 @@ func (c ClientConfig) Validate() error {
 		bad("attempt timeout: %v, want at most timeout = %v", c.AttemptTimeout, c.Timeout)
 	}
 	if c.BackoffMin > c.BackoffMax {
-		bad("back-off min: %v, want at most back-off max = %v", c.BackoffMin, c.BackoffMax)
+		bad("backoff min: %v, want at most backoff max = %v", c.BackoffMin, c.BackoffMax)
 	}
 	if !(c.RetryRatio >= 0 && c.RetryRatio <= 1) {
 		bad("retry ratio: %v, want 0 to 1", c.RetryRatio)
 	}
 	if !(c.RetryFloor >= 0 && c.RetryFloor <= maxRetryFloor) {
-		bad("retry floor: %v a second, want 0 to %d", c.RetryFloor, maxRetryFloor)
+		bad("retry floor: %v per second, want 0 to %d", c.RetryFloor, maxRetryFloor)
 	}
 	if c.RetryBurst < 0 {
 		bad("retry burst: %d, want at least 0", c.RetryBurst)

@@ -207,7 +207,7 @@ func (a *attempts) wait(ctx context.Context, cause error) error {
 
 // ErrRetryBudget says that an operation was not repeated because too many of the client's operations were failing at
 // the time.
-var ErrRetryBudget = errors.New("retry budget used up")
+var ErrRetryBudget = errors.New("retry budget exhausted")
 
 func outOfBudget(cause error) error {
 	if errors.Is(cause, ErrRetryBudget) {

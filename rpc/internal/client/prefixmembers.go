@@ -171,7 +171,7 @@ func (m *members) listed(spare int) bool {
 // full is the error when there are more processes than the client knows at a time, nil if there are not.
 func (m *members) full() error {
 	if n, limit := len(m.byAddr), m.c.cfg.MaxServers; n > limit {
-		return fmt.Errorf("%w: %d processes, and the client knows at most %d at a time", node.ErrInvalid, n, limit)
+		return fmt.Errorf("%w: the ring has at least %d servers, but the client's MaxServers is %d", node.ErrInvalid, n, limit)
 	}
 	return nil
 }

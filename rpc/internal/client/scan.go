@@ -61,14 +61,14 @@ func (c *Client) Scan(
 		return s.failed(fmt.Errorf("%s: %w", hello.Addr, node.ErrNotReady))
 	}
 	if hello.Protocol < wire.BallotProtocol {
-		return s.failed(fmt.Errorf("%w: %s is of an older version (%s), whose keys only programs of that version can list",
+		return s.failed(fmt.Errorf("%w: %s runs an older version (%s); use a client of that version to list its keys",
 			node.ErrInvalid, hello.Addr, hello.Version))
 	}
 	s.replicas = hello.Replicas
 	if after.Key != nil {
 		id := s.rule.Of(after.Key)
 		if !arc.Contains(id) {
-			return s.failed(fmt.Errorf("%w: the cursor is not in the arc %v", node.ErrInvalid, arc))
+			return s.failed(fmt.Errorf("%w: the cursor is outside the key range %v", node.ErrInvalid, arc))
 		}
 		s.after, s.pos = after.Key, id.Prev()
 	}
@@ -225,7 +225,7 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error)
 			ask(m.Addr)
 		}
 	}
-	return nil, fmt.Errorf("%w: %d of %d processes listed what is behind %v, too few of those who keep it: %w",
+	return nil, fmt.Errorf("%w: only %d of %d servers listed the keys after %v, which is not a quorum of their replicas: %w",
 		node.ErrConsistency, len(heard), len(asked), piece.After.Short(), errors.Join(errs...))
 }
 

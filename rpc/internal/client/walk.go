@@ -66,7 +66,7 @@ type walker struct {
 func (w *walker) run(ctx context.Context) (ring.View, error) {
 	for ctx.Err() == nil {
 		if len(w.trace.Hops) >= w.c.cfg.MaxHops {
-			return ring.View{}, fmt.Errorf("%w: gave up after %d calls", node.ErrNoRoute, len(w.trace.Hops))
+			return ring.View{}, fmt.Errorf("%w: gave up after %d RPCs", node.ErrNoRoute, len(w.trace.Hops))
 		}
 		at, ok := w.next(ctx)
 		if !ok {
@@ -252,7 +252,7 @@ func (c *Client) Ring(ctx context.Context, progress func(asked, known int)) ([]M
 	}
 	err = ctx.Err()
 	if err == nil && len(known) > maxRingMembers {
-		err = fmt.Errorf("more than %d nodes", maxRingMembers)
+		err = fmt.Errorf("more than %d virtual nodes", maxRingMembers)
 	}
 	if err != nil {
 		return members, &OpError{Op: "walk the ring", Elapsed: time.Since(start), Retryable: true, Err: err}

@@ -71,7 +71,7 @@ func Accept(conn net.Conn, auth credentials.AuthInfo, longest int, count Traffic
 	}
 	if request.Header.Get("Upgrade") != Protocol {
 		_, _ = io.WriteString(conn, "HTTP/1.1 426 Upgrade Required\r\nUpgrade: h2c\r\nConnection: Upgrade, close\r\nContent-Type: text/plain\r\n\r\n"+
-			"This port of a chordd speaks gRPC. Its page is at the port for operators.\n")
+			"This chordd port speaks gRPC. The dashboard is on the admin port (--admin).\n")
 		return nil, fmt.Errorf("%s %s: a request without an upgrade to %s", request.Method, request.URL.Path, Protocol)
 	}
 	carried := make(metadata.MD, len(request.Header))

@@ -119,10 +119,10 @@ func (s *Stream) read(m any) (flags byte, err error) {
 		end = new(spb.Status)
 		m = end
 	} else if flags != 0 {
-		return flags, status.Errorf(codes.Internal, "a frame with flags %x", flags)
+		return flags, status.Errorf(codes.Internal, "unsupported frame flags %x", flags)
 	}
 	if size > s.longest {
-		return flags, status.Errorf(codes.ResourceExhausted, "a message of %d bytes, the limit is %d", size, s.longest)
+		return flags, status.Errorf(codes.ResourceExhausted, "the message has %d bytes, the limit is %d", size, s.longest)
 	}
 	if err := s.decode(size, m); err != nil {
 		return flags, err
@@ -222,4 +222,4 @@ func (s *Stream) SendHeader(metadata.MD) error { return errNoHeaders }
 // SetTrailer implements grpc.ServerStream.
 func (s *Stream) SetTrailer(metadata.MD) {}
 
-var errNoHeaders = errors.New("a stream of frames has no headers")
+var errNoHeaders = errors.New("a frames stream has no headers")

@@ -53,7 +53,7 @@ func (a *auditor) refused(ctx context.Context, by *access.Token, method string, 
 	skipped := a.skipped
 	a.next, a.skipped = now.Add(refusalPause), 0
 	a.mu.Unlock()
-	a.line(ctx, by, method, err).Int("others", skipped).Msg("refused somebody")
+	a.line(ctx, by, method, err).Int("others", skipped).Msg("request denied")
 }
 
 func (a *auditor) line(ctx context.Context, by *access.Token, method string, err error) *zerolog.Event {

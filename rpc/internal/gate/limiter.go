@@ -201,7 +201,7 @@ func (cc *clientConn) begin(ctx context.Context, method string) (end func(), err
 	if sessionOf(ctx) == nil && isPeer(ctx) { // an encrypted ring knows processes by their certificates
 		cc.limiter.leave(cc)
 	} else if !cc.client.Load() && strings.Contains(method, ".KVService/") && !cc.limiter.admitClient(cc) {
-		return nil, &access.Refusal{Text: fmt.Sprintf("this process has %d clients, as many as it may", cc.limiter.most), Err: access.ErrCrowded}
+		return nil, &access.Refusal{Text: fmt.Sprintf("this server has reached its limit of %d clients", cc.limiter.most), Err: access.ErrCrowded}
 	}
 	if strings.HasSuffix(method, "/Batch") {
 		return func() {}, nil

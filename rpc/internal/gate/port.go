@@ -41,8 +41,8 @@ const handshakeRecord = 0x16
 
 // Why a connection is closed without a word.
 var (
-	errStopped           = errors.New("the server stops")
-	errTooManyHandshakes = fmt.Errorf("more than %d handshakes with this address are under way", maxHandshakes)
+	errStopped           = errors.New("the server is shutting down")
+	errTooManyHandshakes = fmt.Errorf("more than %d concurrent handshakes from this address", maxHandshakes)
 )
 
 func newPort(addr string, guard *access.Guard, most int, log zerolog.Logger) *port {
@@ -64,7 +64,7 @@ func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, er
 		return nil, nil, err
 	}
 	if first[0] != handshakeRecord {
-		refusePlain(conn, p.addr+` speaks TLS only, and this client plaintext: run "chord login `+p.addr+`"`)
+		refusePlain(conn, p.addr+` requires TLS, but this client uses plaintext: run "chord login `+p.addr+`"`)
 		_ = raw.Close()
 		return nil, nil, credentials.ErrConnDispatched
 	}

@@ -106,13 +106,13 @@ func allowed(method string, who roles, by *access.Grant) error {
 	var text string
 	switch {
 	case who == joiners:
-		text = "this token lets a process into the ring, and does nothing else"
+		text = "this token can only be used to join a server to the ring"
 	case who == logins:
-		text = `this token is for "chord login" only; a program needs one made with --ttl`
+		text = `this token is for "chord login" only; a program needs one created with --ttl`
 	case may&operators != nobody:
-		text = by.Who() + " may not do this: it takes an operator"
+		text = by.Who() + " may not do this: it requires an operator token"
 	case may&(processes|joiners) != nobody:
-		text = by.Who() + " may not do this: it takes a process"
+		text = by.Who() + " may not do this: it is reserved for servers"
 	default:
 		text = fmt.Sprintf("%s may not call %s", by.Who(), method)
 	}

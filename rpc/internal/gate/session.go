@@ -115,7 +115,7 @@ func (g *session) identify(shown []string) (*access.Token, roles, error) {
 	}
 	if len(shown) == 0 {
 		return &access.Token{}, nobody, &access.Refusal{
-			Text: g.port.addr + ` knows its clients by tokens. Run "chord login ` + g.port.addr + `" with one from "chordd token" on one of its machines.`,
+			Text: g.port.addr + ` requires a token. Create one with "chordd token" on a server, then run "chord login ` + g.port.addr + `".`,
 			Err:  access.ErrLogin,
 		}
 	}
@@ -130,7 +130,7 @@ func (g *session) identify(shown []string) (*access.Token, roles, error) {
 // introduces returns an access.ErrDenied unless the caller is the server that it claims to be.
 func (g *session) introduces(by *access.Grant, self *chordv1.Process) error {
 	if g.hosted == nil {
-		return &access.Refusal{Text: by.Who() + " is no process of the ring", Err: access.ErrDenied}
+		return &access.Refusal{Text: by.Who() + " is not a server of the ring", Err: access.ErrDenied}
 	}
 	said, _, err := wire.IdentityFromProto("self", self)
 	if err != nil {
@@ -154,7 +154,7 @@ func (g *session) show(token string) (*access.Token, error) {
 		return &t, err
 	}
 	if g.left || len(g.visits) == maxShownTokens {
-		return &t, fmt.Errorf("%w: on this one there were %d tokens", access.ErrCrowded, maxShownTokens)
+		return &t, fmt.Errorf("%w: this connection has already presented %d tokens", access.ErrCrowded, maxShownTokens)
 	}
 	v, err := guard.Enter(t, g.conn.RemoteAddr().String(), func() { _ = g.conn.Close() })
 	if err == nil {
@@ -169,7 +169,7 @@ func SpeaksFor(ctx context.Context, id ring.ID) error {
 	if g == nil || g.hosted != nil && g.hosted.Has(id) {
 		return nil
 	}
-	return &access.Refusal{Text: fmt.Sprintf("node %v is not one of the caller's", id), Err: access.ErrDenied}
+	return &access.Refusal{Text: fmt.Sprintf("virtual node %v does not belong to the caller", id), Err: access.ErrDenied}
 }
 
 // SpeaksBy is SpeaksFor for the owner of a ballot. The zero ballot is always allowed.

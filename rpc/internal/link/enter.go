@@ -37,12 +37,12 @@ func Enter(ctx context.Context, addr string, token access.Token) (secrets []acce
 	}
 	for _, b := range m.GetSecrets() {
 		if len(b) != len(access.Secret{}) {
-			return nil, "", fmt.Errorf("%s: a secret of %d bytes", addr, len(b))
+			return nil, "", fmt.Errorf("%s: the server sent an invalid secret of %d bytes", addr, len(b))
 		}
 		secrets = append(secrets, access.Secret(b))
 	}
 	if !slices.ContainsFunc(secrets, func(s access.Secret) bool { return s.Fingerprint() == token.Ring }) {
-		return nil, "", fmt.Errorf("%s: its secrets are not those of the ring that the token is for", addr)
+		return nil, "", fmt.Errorf("%s: the server's secrets do not match the token's ring", addr)
 	}
 	if info, ok := there.AuthInfo.(credentials.TLSInfo); ok {
 		ring = access.RingOf(info.State.PeerCertificates[0])

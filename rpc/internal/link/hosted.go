@@ -50,7 +50,7 @@ func (h *Hosted) Has(id ring.ID) bool {
 // Is returns an access.ErrDenied unless it is the process that it says that it is.
 func (h *Hosted) Is(said node.Identity) error {
 	if certified := (node.Identity{Process: h.Process}); certified.Process != said.Process {
-		return &access.Refusal{Text: fmt.Sprintf("certificate of process %v, but it says that it is %v", certified, said), Err: access.ErrDenied}
+		return &access.Refusal{Text: fmt.Sprintf("the certificate belongs to server %v, but the caller claims to be %v", certified, said), Err: access.ErrDenied}
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func (c peerCreds) ClientHandshake(ctx context.Context, authority string, raw ne
 	process, ok := access.ProcessOf(&state)
 	if !ok {
 		_ = conn.Close()
-		return nil, nil, errors.New("the certificate is not that of a process")
+		return nil, nil, errors.New("the peer's certificate is not a server certificate")
 	}
 	return alertedConn{conn}, &Hosted{Process: process}, nil
 }
@@ -115,7 +115,7 @@ type destinationKey struct{}
 // credentials when a call has a connection, and nothing of it was sent.
 type destinationCheck struct{}
 
-var errElsewhere = errors.New("another process is at this address")
+var errElsewhere = errors.New("a different server now has this address")
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
 func (destinationCheck) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {

@@ -40,34 +40,34 @@ type Metrics struct {
 func NewMetrics() *Metrics {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "chord_rpc_requests_total", Help: "Calls that other processes and clients made, by method and gRPC code; a stream counts when it ends.",
+			Name: "chord_rpc_requests_total", Help: "RPCs received from servers and clients, by method and gRPC code. A stream is counted when it ends.",
 		}, []string{"method", "code"}),
 		opSeconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "chord_rpc_op_seconds", Help: "Time that client operations took here, by kind; direct ones are not forwarded.",
+			Name: "chord_rpc_op_seconds", Help: "Latency of client operations on this server, by operation. direct is true if the sender ruled out forwarding.",
 			NativeHistogramBucketFactor: 1.1, Buckets: prometheus.ExponentialBuckets(100e-6, 4, 9),
 		}, []string{"op", "direct"}),
 		opErrors: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "chord_rpc_op_errors_total", Help: "Client operations that failed, by kind and gRPC code.",
+			Name: "chord_rpc_op_errors_total", Help: "Failed client operations, by operation and gRPC code.",
 		}, []string{"op", "code"}),
 		batch: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "chord_rpc_batch_calls", Help: "Calls in one message of a stream, by service and direction.",
+			Name: "chord_rpc_batch_calls", Help: "Calls per message of a Batch stream, by service and direction.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 11),
 		}, []string{"service", "direction"}),
 		sent: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "chord_rpc_sent_bytes_total", Help: "Bytes of messages and headers that were sent, by side of the connection.",
+			Name: "chord_rpc_sent_bytes_total", Help: "RPC bytes sent, on incoming (side=server) and outgoing (side=peer) connections.",
 		}, []string{"side"}),
 		received: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "chord_rpc_received_bytes_total", Help: "Bytes of messages and headers that were received, by side of the connection.",
+			Name: "chord_rpc_received_bytes_total", Help: "RPC bytes received, on incoming (side=server) and outgoing (side=peer) connections.",
 		}, []string{"side"}),
 		conns: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "chord_rpc_connections", Help: "Open connections, by side.",
+			Name: "chord_rpc_connections", Help: "Open RPC connections, incoming (side=server) and outgoing (side=peer).",
 		}, []string{"side"}),
 		panics: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "chord_rpc_panics_total", Help: "Calls that panicked. Every one is a bug.",
+			Name: "chord_rpc_panics_total", Help: "RPCs that panicked. Each one is a bug.",
 		}),
 	}
 	m.inFlight = prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "chord_rpc_ops_in_flight", Help: "Client operations under way.",
+		Name: "chord_rpc_ops_in_flight", Help: "Client operations in flight.",
 	})
 	for kind := node.OpGet; kind <= node.OpTxn; kind++ {
 		m.ops[kind] = [2]prometheus.Observer{
@@ -75,10 +75,10 @@ func NewMetrics() *Metrics {
 		}
 	}
 	m.unread = prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "chord_rpc_unread_bytes", Help: "Bytes held for answers that clients and other processes have not read yet, and for those that are being made.",
+		Name: "chord_rpc_unread_bytes", Help: "Bytes reserved for responses that are being prepared or that clients and other servers have not read yet.",
 	})
 	m.slow = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "chord_rpc_slow_readers_total", Help: "Calls that had to wait, and watches that were ended, because the caller had not read earlier answers.",
+		Name: "chord_rpc_slow_readers_total", Help: "RPCs delayed and watches canceled because the caller had not read earlier responses.",
 	})
 	m.collectors = []prometheus.Collector{
 		m.requests, m.opSeconds, m.opErrors, m.inFlight, m.batch, m.sent, m.received, m.conns, m.panics, m.unread, m.slow,

@@ -105,7 +105,7 @@ func Admit(ctx context.Context, l *Local) error {
 // sameCluster refuses a process of another cluster. One that belongs to none yet may meet anyone.
 func sameCluster(l *Local, theirs node.ClusterID) error {
 	if ours, ok := l.Cluster(); ok && ours != theirs {
-		return fmt.Errorf("%w: %s belongs to cluster %v, the caller to %v", wire.ErrWrongCluster, l.Addr, ours, theirs)
+		return fmt.Errorf("%w: %s belongs to cluster %v, but the caller belongs to %v", wire.ErrWrongCluster, l.Addr, ours, theirs)
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func (a accessService) Revoke(ctx context.Context, m *chordv1.RevokeRequest) (*c
 	case m.GetRevocation().GetBefore() == 0:
 		r.Before = now.Truncate(time.Second)
 	case r.Before.After(now):
-		return nil, wire.Invalid(wire.BadField("before", "%v is not over yet", r.Before.UTC()))
+		return nil, wire.Invalid(wire.BadField("before", "%v is in the future", r.Before.UTC()))
 	}
 	if err := access.CheckID(r.Name); err != nil {
 		return nil, wire.Invalid(err)

@@ -157,7 +157,7 @@ func (a adminService) Ring(ctx context.Context, _ *chordv1.RingRequest) (*chordv
 	defer client.Close()
 	hello, err := client.Hello(ctx)
 	if err == nil && hello.Process.Process != a.s.local.Identity.Process {
-		err = fmt.Errorf("%w: %s leads from here to %v", wire.ErrWrongProcess, a.s.local.Addr, hello.Process)
+		err = fmt.Errorf("%w: from this server, its own address %s reaches server %v", wire.ErrWrongProcess, a.s.local.Addr, hello.Process)
 	}
 	if err != nil {
 		return nil, wire.ErrorToStatus(err)
@@ -327,7 +327,7 @@ func (a adminService) Backup(ctx context.Context, request *chordv1.BackupRequest
 		return nil, wire.ErrorToStatus(err)
 	}
 	if a.opts.Backup == nil {
-		return nil, status.Error(codes.FailedPrecondition, "this process keeps everything in memory: there is no data directory to back up")
+		return nil, status.Error(codes.FailedPrecondition, "this server stores data in memory only, so it has no data directory to back up")
 	}
 	if err := a.opts.Backup(ctx, request.GetDir()); err != nil {
 		return nil, status.Error(codes.FailedPrecondition, wire.Clip(err.Error()))
@@ -338,7 +338,7 @@ func (a adminService) Backup(ctx context.Context, request *chordv1.BackupRequest
 // Dashboard returns where a browser sees the ring.
 func (a adminService) Dashboard(ctx context.Context, _ *chordv1.DashboardRequest) (*chordv1.DashboardResponse, error) {
 	if a.opts.Dashboard == nil {
-		return nil, status.Error(codes.FailedPrecondition, "this process has no page: start it with --admin 127.0.0.1:7402")
+		return nil, status.Error(codes.FailedPrecondition, "this server has no dashboard: start it with --admin 127.0.0.1:7402")
 	}
 	still := func() error { return nil }
 	if by := gate.TokenOf(ctx); by != nil {
@@ -356,7 +356,7 @@ func (a adminService) Dashboard(ctx context.Context, _ *chordv1.DashboardRequest
 func (a adminService) Leave(ctx context.Context, request *chordv1.LeaveRequest) (*chordv1.LeaveResponse, error) {
 	if request.GetUndo() {
 		if a.opts.LetIn == nil {
-			return nil, status.Error(codes.Unimplemented, "this program does not stay outside the ring")
+			return nil, status.Error(codes.Unimplemented, "this server does not support undoing a leave")
 		}
 		if err := a.opts.LetIn(); err != nil {
 			return nil, status.Error(codes.FailedPrecondition, wire.Clip(err.Error()))
@@ -364,7 +364,7 @@ func (a adminService) Leave(ctx context.Context, request *chordv1.LeaveRequest) 
 		return &chordv1.LeaveResponse{}, nil
 	}
 	if a.opts.Leave == nil {
-		return nil, status.Error(codes.Unimplemented, "this program cannot be made to leave")
+		return nil, status.Error(codes.Unimplemented, "this server does not support leaving the ring on request")
 	}
 	if err := a.opts.Leave(ctx); err != nil {
 		return nil, wire.ErrorToStatus(err)

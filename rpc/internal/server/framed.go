@@ -93,7 +93,7 @@ func (f *framed) serve(stream *frames.Stream) error {
 			return service.(replicaService).Batch(&grpc.GenericServerStream[chordv1.ReplicaBatch, chordv1.ReplicaBatchReply]{ServerStream: stream})
 		})
 	}
-	return wire.ErrorToStatus(wire.Invalid(wire.BadField("method", "%s is none that goes without HTTP/2", stream.Method)))
+	return wire.ErrorToStatus(wire.Invalid(wire.BadField("method", "%s is available only over HTTP/2", stream.Method)))
 }
 
 // calledStream is a stream whose context has what is known of the caller.

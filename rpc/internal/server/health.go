@@ -55,7 +55,7 @@ func (h healthService) Watch(m *healthv1.HealthCheckRequest, stream grpc.ServerS
 		select {
 		case <-tick.C:
 		case <-h.s.stopping:
-			return status.Error(codes.Unavailable, "the server stops")
+			return status.Error(codes.Unavailable, "the server is shutting down")
 		case <-stream.Context().Done():
 			return stream.Context().Err()
 		}

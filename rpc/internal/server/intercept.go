@@ -100,6 +100,6 @@ func (s *Server) bounded(ctx context.Context, millis uint32) (context.Context, c
 // it.
 func (s *Server) panicked(where string, cause any) error {
 	s.count.Panicked()
-	s.opts.Logger.Error().Str("call", where).Interface("panic", cause).Bytes("stack", debug.Stack()).Msg("a call panicked")
+	s.opts.Logger.Error().Str("call", where).Interface("panic", cause).Bytes("stack", debug.Stack()).Msg("RPC handler panicked")
 	return fmt.Errorf("internal error in %s", where)
 }

@@ -126,7 +126,7 @@ func (k kvService) Watch(m *chordv1.WatchRequest, stream chordv1.KVService_Watch
 	return k.s.watch(stream, func(ctx context.Context, p Processor) error {
 		return p.Watch(ctx, m.GetKey(), wire.VersionFromProto(m.GetAfter()), func(r node.Result) error {
 			if !unread.reserve(len(r.Value)) {
-				return fmt.Errorf("%w: this client has not read what it was told", node.ErrTooManyWatches) // it may go on from there
+				return fmt.Errorf("%w: this client is too slow to read the watch's updates", node.ErrTooManyWatches) // it may go on from there
 			}
 			return stream.SendMsg(countedAnswer{wire.GetToProto(r, true), unread, len(r.Value)})
 		})
@@ -157,7 +157,7 @@ func (k kvService) WatchPrefix(m *chordv1.WatchPrefixRequest, stream chordv1.KVS
 func (s *Server) watch(stream grpc.ServerStream, run func(ctx context.Context, p Processor) error) error {
 	defer s.watches.Add(-1)
 	if s.watches.Add(1) > maxServedWatches {
-		return fmt.Errorf("%w: this process has %d", node.ErrTooManyWatches, maxServedWatches)
+		return fmt.Errorf("%w: this server already has %d", node.ErrTooManyWatches, maxServedWatches)
 	}
 	p, err := s.process()
 	if err != nil {

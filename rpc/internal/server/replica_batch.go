@@ -143,7 +143,7 @@ func (s *Server) confirm(ctx context.Context, call *wire.ReplicaCall) (refused [
 		Confirm(ctx context.Context, to node.Member, ranges []node.OwnedRange) (refused []bool, err error)
 	})
 	if !ok { // Processor was published without it
-		return nil, wire.Invalid(errors.New("nobody here confirms ranges"))
+		return nil, wire.Invalid(errors.New("this server does not support confirming key ranges"))
 	}
 	return confirmer.Confirm(ctx, call.Terms.To, call.Ranges)
 }
@@ -301,7 +301,7 @@ func (b *replicaBatch) fetchRecords(ctx context.Context, t wire.Terms, wants []n
 	}
 	found, err := p.Fetch(ctx, t.To, t.By, wants)
 	if err == nil && len(found) == 0 {
-		err = errors.New("fetch: no answer to the first want")
+		err = errors.New("fetch: no result for the first key")
 	}
 	return found, err
 }

@@ -65,7 +65,7 @@ func (s *Server) readRevocations(ctx context.Context, p Processor) (list []acces
 	}
 	// While the ring was plaintext, everybody could write there.
 	if err := json.Unmarshal(r.Value, &list); err != nil {
-		s.opts.Logger.Warn().Err(err).Msg("the list of who was revoked makes no sense; the next chord revoke begins a new one")
+		s.opts.Logger.Warn().Err(err).Msg("the revocation list is corrupt; the next \"chord revoke\" will start a new list")
 		return nil, r, nil
 	}
 	late := s.opts.Access.Now().Add(24 * time.Hour)
@@ -102,5 +102,5 @@ func (s *Server) revoke(ctx context.Context, added access.Revocation) ([]access.
 			return nil, err
 		}
 	}
-	return nil, fmt.Errorf("%w: others revoke at the same time", node.ErrConsistency)
+	return nil, fmt.Errorf("%w: too many concurrent revocations", node.ErrConsistency)
 }

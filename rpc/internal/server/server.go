@@ -235,7 +235,7 @@ func (s *Server) GracefulStop(ctx context.Context) {
 	select {
 	case <-done:
 	case <-ctx.Done():
-		s.opts.Logger.Warn().Msg("calls were still under way when the time to stop was up")
+		s.opts.Logger.Warn().Msg("shutdown timed out with RPCs still in flight")
 		s.framed.stop()
 		s.grpc.Stop()
 		<-done

@@ -28,7 +28,7 @@ func (s *Server) checkTarget(ctx context.Context) error {
 	l := s.local
 	for _, process := range metadata.ValueFromIncomingContext(ctx, processKey) {
 		if own := l.Identity.String(); process != own {
-			return fmt.Errorf("%w: this is %s at %s, and the call is for %s", wire.ErrWrongProcess, own, l.Addr, process)
+			return fmt.Errorf("%w: this is server %s at %s, but the request is for server %s", wire.ErrWrongProcess, own, l.Addr, process)
 		}
 	}
 	return nil

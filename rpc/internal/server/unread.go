@@ -65,7 +65,7 @@ func (b *backlog) enter(ctx context.Context, calls int, reads func(i int) bool) 
 	}
 	b.fewer.Signal()
 	if admitted == 0 {
-		return 0, 0, fmt.Errorf("wait until earlier answers have been read: %w", ctx.Err())
+		return 0, 0, fmt.Errorf("wait for the caller to read earlier responses: %w", ctx.Err())
 	}
 	return admitted, b.expected, nil
 }

@@ -324,7 +324,7 @@ func StyleFromProto(m chordv1.LookupStyle) (node.Style, error) {
 	case chordv1.LookupStyle_LOOKUP_STYLE_RECURSIVE:
 		return node.Recursive, nil
 	}
-	return 0, BadField("style", "%d is none that this process knows", m)
+	return 0, BadField("style", "%d is not a known lookup style", m)
 }
 
 // IdentityToProto describes a process and where it listens.

@@ -42,10 +42,10 @@ func changeRequest(op node.Op, direct bool) *chordv1.ChangeRequest {
 // ChangeFromProto reads a conditional operation, or one with an expiry.
 func ChangeFromProto(m *chordv1.ChangeRequest) (node.Op, error) {
 	if k := m.GetKind(); k < chordv1.ChangeKind_CHANGE_KIND_PUT || int(k) >= len(changeKinds) {
-		return node.Op{}, BadField("kind", "%d is no kind of change", int32(k))
+		return node.Op{}, BadField("kind", "%d is not a known kind of change", int32(k))
 	}
 	if c := m.GetCondition(); c < chordv1.Condition_CONDITION_ALWAYS || c > chordv1.Condition_CONDITION_IF_VERSION {
-		return node.Op{}, BadField("condition", "%d is no condition", int32(c))
+		return node.Op{}, BadField("condition", "%d is not a known condition", int32(c))
 	}
 	level, err := levelFromProto(m.GetLevel())
 	if err != nil {

@@ -127,7 +127,7 @@ func ErrorFromStatus(ctx context.Context, addr string, err error, sent bool) err
 	case codes.Unauthenticated: // that is how a port of an encrypted ring refuses plaintext
 		return &RemoteError{Addr: addr, Message: st.Message(), causes: []error{access.ErrLogin, node.ErrUnreachable}}
 	case codes.Unimplemented:
-		return Unreachable(addr, "not a chord process, or of another version: "+st.Message(), false)
+		return Unreachable(addr, "not a Chord server, or an incompatible version: "+st.Message(), false)
 	case codes.DeadlineExceeded:
 		return Late(ctx, addr, sent)
 	case codes.Canceled:
@@ -144,13 +144,13 @@ func ErrorFromStatus(ctx context.Context, addr string, err error, sent bool) err
 // clockText says what it means that a certificate counts as expired, here or there: they are renewed each day. It
 // returns nothing of other failures.
 func clockText(text string) string {
-	const what = " as expired: it is %s here. One of the two clocks is wrong."
+	const what = " as expired: the local date is %s. One of the two clocks is wrong."
 	today := time.Now().Format(time.DateOnly)
 	switch {
 	case strings.Contains(text, "remote error: tls: expired certificate"):
-		return fmt.Sprintf("refuses this process's certificate"+what, today)
+		return fmt.Sprintf("rejects this server's certificate"+what, today)
 	case strings.Contains(text, "x509: certificate has expired or is not yet valid"):
-		return fmt.Sprintf("has a certificate that counts here"+what, today)
+		return fmt.Sprintf("has a certificate that is rejected here"+what, today)
 	}
 	return ""
 }

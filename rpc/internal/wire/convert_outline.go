@@ -37,7 +37,7 @@ func blocksFromProto(blocks []uint64, rest []*chordv1.Arc) ([]ring.Arc, error) {
 		case number == 0 && len(others) > 0:
 			arcs[i], others = others[0], others[1:]
 		default:
-			return nil, BadField("blocks", "%d is none, and there are %d more arcs", number, len(others))
+			return nil, BadField("blocks", "%d is not a valid block number (%d explicit ranges remain)", number, len(others))
 		}
 	}
 	if len(others) > 0 {

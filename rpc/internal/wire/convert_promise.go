@@ -133,7 +133,7 @@ func groupFromProto(field string, list []*chordv1.Member) ([]node.Member, error)
 			return nil, err
 		}
 		if group[i].Process.IsZero() || group[i].IsZero() || group[i].Addr == "" {
-			return nil, BadField(field, "%v of birth %d at %q is nobody", group[i].Process, group[i].Birth, group[i].Addr)
+			return nil, BadField(field, "%v with birth %d at %q is not a valid replica", group[i].Process, group[i].Birth, group[i].Addr)
 		}
 	}
 	return group, nil

@@ -21,7 +21,7 @@ var (
 	ErrWrongCluster = node.ErrWrongCluster
 	// ErrWrongProcess: an operator's call reached another process than it is meant for (ForProcess). Nothing was done. Ask
 	// who is at the address, and decide again.
-	ErrWrongProcess = errors.New("wrong process")
+	ErrWrongProcess = errors.New("wrong server")
 	// ErrRestored ends the watch of a prefix: the ring was restored from a backup, and keys that were told may be gone, or
 	// older. Forget what was told, and begin anew.
 	ErrRestored = errors.New("the ring was restored from a backup")
@@ -200,7 +200,7 @@ func Late(ctx context.Context, addr string, sent bool) error {
 	if !sent {
 		return fmt.Errorf("%s: %w: %w in time: %w", addr, node.ErrUnreachable, ErrNotSent, context.DeadlineExceeded)
 	}
-	return fmt.Errorf("%s: %w: no answer in time: %w", addr, node.ErrUnreachable, context.DeadlineExceeded)
+	return fmt.Errorf("%s: %w: no response in time: %w", addr, node.ErrUnreachable, context.DeadlineExceeded)
 }
 
 // Unreachable is the error of a call that found nobody, or no answer. sent: the request may have left this process.
@@ -224,5 +224,5 @@ func Invalid(err error) error { return fmt.Errorf("%w: %w", node.ErrInvalid, err
 
 // Malformed is the error of an answer that makes no sense: whoever sends it is not to be talked to.
 func Malformed(addr string, err error) error {
-	return fmt.Errorf("%s: %w: malformed answer: %w", addr, node.ErrUnreachable, err)
+	return fmt.Errorf("%s: %w: malformed response: %w", addr, node.ErrUnreachable, err)
 }

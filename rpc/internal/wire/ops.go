@@ -369,7 +369,7 @@ func ResultOf(addr string, op *node.Op, reply *OpReply) (node.Result, error) {
 	case reply.Error != nil:
 		return node.Result{}, ItemErrorFromProto(addr, reply.Error)
 	case reply.field != resultField(op):
-		return node.Result{}, Malformed(addr, BadField("reply", "not to a %v", op.Kind))
+		return node.Result{}, Malformed(addr, BadField("reply", "does not match a %v request", op.Kind))
 	case op.Kind == node.OpGet:
 		r.Value = valueFromProto(r.Value, r.Found && !op.Bare)
 	}

@@ -35,7 +35,7 @@ func SetPlacement(answer *chordv1.HelloResponse, rule ring.Placement, newest uin
 // placementFromProto reads what SetPlacement has filled in.
 func placementFromProto(m *chordv1.HelloResponse) (ring.Placement, error) {
 	if m.GetPlacement() > uint32(ring.Unplaced) {
-		return 0, BadField("placement", "%d is none", m.GetPlacement())
+		return 0, BadField("placement", "%d is not a known placement", m.GetPlacement())
 	}
 	return ring.Placement(m.GetPlacement()), nil
 }
@@ -45,7 +45,7 @@ func CheckCaller(m *chordv1.HelloRequest) error {
 	if m.GetSelf() == nil || m.GetNewest() >= BallotProtocol {
 		return nil
 	}
-	return fmt.Errorf("%w: the process that calls is of an older version, which cannot be in one ring with this one: %s", node.ErrInvalid, allAtOnce)
+	return fmt.Errorf("%w: the calling server runs an older version that cannot share a ring with this server: %s", node.ErrInvalid, allAtOnce)
 }
 
 // CheckMember refuses to be in a ring with such a process.
@@ -53,21 +53,21 @@ func CheckMember(h node.Hello) error {
 	if h.Protocol >= BallotProtocol {
 		return nil
 	}
-	return fmt.Errorf("%w: %s is of an older version (%s), which cannot be in one ring with this one: %s", node.ErrInvalid, h.Addr, h.Version, allAtOnce)
+	return fmt.Errorf("%w: %s runs an older version (%s) that cannot share a ring with this server: %s", node.ErrInvalid, h.Addr, h.Version, allAtOnce)
 }
 
-const allAtOnce = "stop all processes of the ring, then start all with the new version"
+const allAtOnce = "stop all servers of the ring, then start them all with the new version"
 
 // CheckLookup refuses a caller who looks for keys where they do not lie.
 func CheckLookup(newest uint32, rule ring.Placement) error {
 	if newest >= slotProtocol || rule != ring.BySlot {
 		return nil
 	}
-	return fmt.Errorf("%w: the keys of this ring lie by slot, which this client is too old to know: it can read and write, "+
-		"but to look up, scan, export or watch keys it has to be as new as the ring", node.ErrInvalid)
+	return fmt.Errorf("%w: this ring places keys by hash slot, which this client is too old to support: it can read and write, "+
+		"but it must be upgraded to look up, scan, export or watch keys", node.ErrInvalid)
 }
 
 // OtherProtocol is the error of a process that speaks a version of the protocol which this one does not know.
 func OtherProtocol(theirs uint32) error {
-	return fmt.Errorf("%w: it speaks version %d of the protocol, this process up to version %d", node.ErrInvalid, theirs, BallotProtocol)
+	return fmt.Errorf("%w: the peer uses protocol version %d, but this program supports only up to version %d", node.ErrInvalid, theirs, BallotProtocol)
 }

@@ -71,7 +71,7 @@ func readRecord(message []byte, r *node.Record, mayBeKey bool) (err error) {
 func checkRecord(r *node.Record) error {
 	switch {
 	case r.Tombstone && r.Manifest:
-		return BadField("record.manifest", "a tombstone")
+		return BadField("record.manifest", "set on a tombstone")
 	case r.Tombstone && len(r.Value) > 0:
 		return BadField("record.value", "%d bytes in a tombstone", len(r.Value))
 	case r.Expires < 0 || r.Expires > maxWireTime:
