@@ -1,9 +1,11 @@
-// Package rpc is the network of Chord, and the only place that knows both Go types and protobuf: [Peers] makes the
-// calls of a [node.Process] to other processes, [Server] takes theirs and those of clients, and [Client] is the Go
-// client.
+// Package rpc is Chord's network layer. [Client] is the low-level Go client, [Server] handles RPCs from clients and
+// other servers, and [Peers] sends the RPCs of a [node.Process] to other servers. Most applications should use package
+// chord, which is built on Client.
 //
-// The work is done in packages below internal, each of which stands on those after it: server and the gate before it,
-// client and peers; link, which connects to other processes; frames, for streams without HTTP/2; self and metrics; and
-// wire, where every message is checked and converted, and errors are carried by one table in both directions, so that
-// errors.Is holds on the other side.
+// Errors keep their identity across the network: errors.Is matches the same sentinel errors for the caller as on the
+// server. After a failed write, [MaybeApplied] reports whether the write may have taken effect.
+//
+// Most types here are aliases of types in internal packages, where their fields and methods are documented. Packages
+// server and gate accept RPCs, client and peers send them, link and frames manage connections, self holds the server's
+// identity, metrics counts traffic, and wire validates and converts messages.
 package rpc

@@ -20,242 +20,249 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// What this package offers is defined in the packages below internal, where its documentation is. The names here are
-// those by which programs know it.
+// This file exports the parts of the internal packages that form the public API.
 
-// Hello is how a process introduces itself.
+// Hello is a server's description of itself: its identity, cluster, protocol version and limits.
 type Hello = node.Hello
 
-// ClusterID names a ring for ever: it is drawn when the ring is started, and every process that joins it keeps it.
+// ClusterID identifies a ring. It is chosen when the ring is created, and every server that joins stores it.
 type ClusterID = node.ClusterID
 
-// Candidate is a process that is about to bootstrap a ring.
+// Candidate is a server that is waiting to bootstrap a ring.
 type Candidate = node.Candidate
 
-// RingExistsError is an ErrRingExists that says whose ring to join.
+// RingExistsError is an ErrRingExists that names the ring to join instead.
 type RingExistsError = node.RingExistsError
 
-// Local is what a process says about itself to others. It is shared by its Peers and its Server; the exported fields
-// must not change once either of them exists.
+// Local describes a server to other servers and to clients. The server's Peers and Server share it, and its exported
+// fields must not change once either exists.
 type Local = self.Local
 
-// Metrics counts what goes over the network. It is a prometheus.Collector; one Metrics serves the Server and the Peers
-// of a process. A nil *Metrics counts nothing.
+// Metrics is a prometheus.Collector of RPC and traffic metrics. A server's Server and Peers share one Metrics. A nil
+// *Metrics counts nothing.
 type Metrics = metrics.Metrics
 
-// RemoteError is an error that another process returned. It wraps the sentinels that the original wrapped.
+// RemoteError is an error returned by another server. It wraps the same sentinel errors as the original.
 type RemoteError = wire.RemoteError
 
-// Wire takes the values of node.Peers through their messages and back, by the same conversions and checks as Peers and
-// Server, for a simulator that has no connections.
+// Wire round-trips the arguments and results of node.Peers through their protobuf messages, with the same conversions
+// and validation as Peers and Server. It is meant for a simulator that has no connections.
+//
+// Each method returns the values as the receiver would see them, and the encoded size in bytes. The size excludes gRPC
+// and HTTP/2 framing, which adds a few bytes on an open connection. A call that Peers would batch counts as a batch of
+// one. A Neighbors response is always counted in full, although a real server omits an unchanged one.
+//
+// The zero Wire is ready to use and safe for concurrent use.
 type Wire = wire.Wire
 
-// Client is the way into a ring from outside. It enters at any process, learns from the answers who owns what, and then
-// goes to the owners directly; it survives the death of the servers that it was configured with. All methods are safe
-// for any number of concurrent goroutines, whose operations share one stream per process. Errors of its methods are of
-// type *OpError.
+// Client is a client of a ring. It connects to any server, learns from the responses which server owns which key range,
+// and then sends operations directly to the owners. It keeps working if the servers in its configuration fail. A Client
+// is safe for concurrent use, and concurrent operations share one stream per server. Its methods return errors of type
+// *OpError.
 type Client = client.Client
 
-// ClientConfig is everything that can be set about a Client.
+// ClientConfig configures a Client. Start from DefaultClientConfig.
 type ClientConfig = client.ClientConfig
 
-// ErrRetryBudget says that an operation was not repeated because too many of the client's operations were failing at
-// the time.
+// ErrRetryBudget means that an operation was not retried because too many of the client's operations were failing.
 var ErrRetryBudget = client.ErrRetryBudget
 
-// Here is a process in the same program as a client, by which that enters the ring without a connection: operations are
-// given to the process, and calls to its address go through memory. While it is not ready, the client turns to others.
+// Here connects a Client to a server in the same program. The client passes operations directly to that server, and
+// RPCs to its address travel through memory. While that server is not ready, the client uses others.
 type Here = client.Here
 
-// Hop is one call of a lookup, as the client saw it.
+// Hop is one RPC of a lookup, as the client observed it.
 type Hop = client.Hop
 
-// Member is a node that a walk round the ring found.
+// Member is a virtual node found by Client.Ring.
 type Member = client.Member
 
-// OpError is how every operation of a Client fails. errors.Is sees through it to what went wrong last; errors.Is(err,
-// node.ErrUnknown) holds exactly if Outcome is OutcomeUnknown.
+// OpError is the error type of Client operations. It wraps the error of the last attempt. errors.Is(err,
+// node.ErrUnknown) is true exactly when Outcome is OutcomeUnknown.
 type OpError = client.OpError
 
-// Outcome is what is certain about a write that failed.
+// Outcome is what is known about the effect of a failed write.
 type Outcome = client.Outcome
 
-// Pair is a key and a value for it.
+// Pair is a key and its value.
 type Pair = client.Pair
 
-// PrefixOptions are the settings of a watch of a prefix. The zero value of a field means its default.
+// PrefixOptions configures Client.WatchPrefix. A zero field selects the default.
 type PrefixOptions = client.PrefixOptions
 
-// ScanOptions are the settings of a scan. The zero value of a field means its default.
+// ScanOptions configures Client.Scan. A zero field selects the default.
 type ScanOptions = client.ScanOptions
 
-// Trace is a lookup and the way it took.
+// Trace is the result of a lookup and the path that it took.
 type Trace = client.Trace
 
-// Peers makes the calls of a process to others. It connects to an address with the first call, and closes what has not
-// been used for a while. Calls about the ring are unary; those about records and operations are gathered. It is safe
-// for concurrent use.
+// Peers sends a server's RPCs to other servers. It connects to an address on first use and closes idle connections.
+// Ring maintenance uses unary RPCs; calls on records and client operations are batched. Peers is safe for concurrent
+// use.
 type Peers = peers.Peers
 
-// PeersOption changes how NewPeers makes connections.
+// PeersOption configures NewPeers.
 type PeersOption = peers.PeersOption
 
-// What is certain about a write that failed. A read, which changes nothing, is always not applied.
+// The outcomes of a failed operation. A failed read is always NotApplied.
 const (
-	NotApplied     = client.NotApplied     // nothing was changed, on any process
-	OutcomeUnknown = client.OutcomeUnknown // it may or may not take effect, now or later; repeating it with the same request id is safe
+	NotApplied     = client.NotApplied     // the operation changed nothing on any server
+	OutcomeUnknown = client.OutcomeUnknown // the write may take effect, now or later; a retry with the same request ID is safe
 )
 
-// AdminOptions are what the program around a Server contributes to AdminService.
+// AdminOptions supplies the parts of AdminService that depend on the program that hosts the Server. Every function may
+// be nil if the program does not support the feature.
 type AdminOptions = server.AdminOptions
 
-// Observer answers those who watch a ring. It must not block.
+// Observer handles ObserveService requests. It must not block.
 type Observer = server.Observer
 
-// Processor is what a Server needs of a node.Process, whose documentation applies.
+// Processor is the part of a node.Process that a Server uses. See node.Process for the methods.
 type Processor = server.Processor
 
-// Server takes the calls of other processes, of clients and, if it is to, of operators: RingService, ReplicaService,
-// KVService, AdminService, ObserveService, health and reflection. Before it has a process that is ready, peers and
-// clients get node.ErrNotReady for everything but Hello.
+// Server handles RPCs from other servers, clients and operators. It always serves RingService, ReplicaService,
+// KVService, gRPC health and reflection, and ServerOptions enables the other services. Until it has a Processor, it
+// fails every ring, replica and key RPC except Hello with node.ErrNotReady. It fails operations that need forwarding in
+// the same way until that Processor is ready.
 type Server = server.Server
 
-// Listener takes what another process has noted of its answers. It must not block.
+// Listener receives self-check notes from another server. It must not block.
 type Listener = server.Listener
 
-// ServerOptions are what a Server can be given. The zero value works.
+// ServerOptions configures a Server. The zero value is valid.
 type ServerOptions = server.ServerOptions
 
 var (
-	// ErrRingExists means that a process that was asked while a ring was being bootstrapped belongs to one already. Join
-	// that instead.
+	// ErrRingExists means that a server contacted during bootstrap already belongs to a ring. Join that ring instead.
 	ErrRingExists = node.ErrRingExists
-	// ErrNotSent marks a failed call of which the peer has certainly seen nothing: it may be repeated, there or elsewhere.
+	// ErrNotSent marks a failed RPC that definitely did not reach the peer. It is safe to retry on any server.
 	ErrNotSent = wire.ErrNotSent
-	// ErrWrongCluster: the process that was called belongs to another cluster. Nothing was applied. An operator has
-	// pointed a process at the wrong address; repeating does not help.
+	// ErrWrongCluster means that the server belongs to a different cluster. Nothing was applied. The address is
+	// misconfigured, so retrying does not help.
 	ErrWrongCluster = wire.ErrWrongCluster
-	// ErrWrongProcess: an operator's call reached another process than it is meant for (ForProcess). Nothing was done. Ask
-	// who is at the address, and decide again.
+	// ErrWrongProcess means that an admin RPC reached a server other than the one named with ForProcess. Nothing was done.
+	// Check which server has the address before trying again.
 	ErrWrongProcess = wire.ErrWrongProcess
-	// ErrRestored ends the watch of a prefix: the ring was restored from a backup, and keys that were told may be gone, or
-	// older. Forget what was told, and begin anew.
+	// ErrRestored ends a prefix watch when the ring has been restored from a backup. Keys that were reported may be gone
+	// or have older values, so discard them and start a new watch.
 	ErrRestored = wire.ErrRestored
-	// ErrClosed: the call was made on, or interrupted by, the closing of the own Peers or Client.
+	// ErrClosed means that the Peers or Client was closed before or during the call.
 	ErrClosed = wire.ErrClosed
 )
 
-// MaybeApplied reports whether a call that returned err may have taken effect all the same. If it reports false, the
-// call may be repeated anywhere; if it reports true, a write may be repeated only with the same request id.
+// MaybeApplied reports whether a call that returned err may still have taken effect. If not, the call is safe to retry
+// on any server. If so, a write is safe to retry only with the same request ID.
 func MaybeApplied(err error) bool { return wire.MaybeApplied(err) }
 
-// Answered returns the error with which the process at addr itself answered a gRPC call that failed with err; nil if
-// the error was made in between, and perhaps nobody was reached.
+// Answered returns the error that the server at addr itself returned for a gRPC call that failed with err. It returns
+// nil if err came from the transport or a proxy, in which case the call may not have reached the server.
 func Answered(addr string, err error) *RemoteError { return wire.Answered(addr, err) }
 
-// ParseClusterID reads what String writes.
+// ParseClusterID parses the output of ClusterID.String.
 func ParseClusterID(s string) (ClusterID, error) { return self.ParseClusterID(s) }
 
-// NewMetrics returns metrics that start at 0. Register them once.
+// NewMetrics returns a new set of metrics. Register it once.
 func NewMetrics() *Metrics { return metrics.NewMetrics() }
 
-// NewConn returns a connection to whoever listens at addr, any host:port that a listener can have, which is made when
-// it is first used. Each attempt to make it looks the name up anew and tries all addresses that it has then, so that a
-// process that has moved is found. It speaks plaintext and takes no proxy, unless options say otherwise.
+// NewConn returns a gRPC connection to addr, which may be any host:port. It connects on first use. Every connection
+// attempt resolves the host name again and tries all its addresses, so the connection follows a server that has moved.
+// Unless opts say otherwise, it uses plaintext and ignores proxy settings.
 func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return link.NewConn(addr, opts...)
 }
 
-// WithPass returns the options of a connection (NewConn) into an encrypted ring. Without a pass it is plaintext.
+// WithPass returns the NewConn options for connecting to an encrypted ring. A nil pass selects plaintext.
 func WithPass(p *access.Pass) []grpc.DialOption { return link.WithPass(p) }
 
-// Enter asks the process at an address, HOST:PORT, for the secrets of its ring, by a token that lets processes in. The
-// first is the one that is used. It also returns the name of the ring.
+// Enter uses a join token to fetch the ring's secrets from the server at addr (HOST:PORT). The first secret is the
+// active one. Enter also returns the name of the ring.
 func Enter(ctx context.Context, addr string, token access.Token) (secrets []access.Secret, ring string, err error) {
 	return link.Enter(ctx, addr, token)
 }
 
-// Greet says hello to a process, as who has the pass, and returns why that fails: an access.ErrStranger above all.
+// Greet sends a Hello to the server at addr with the given credentials and returns the error, if any. An error that
+// wraps access.ErrStranger means that the server does not belong to the ring of the credentials.
 func Greet(ctx context.Context, addr string, pass *access.Pass) error {
 	return link.Greet(ctx, addr, pass)
 }
 
-// SpeaksPlaintext reports whether a process at the address answers without encryption. It is told nothing.
+// SpeaksPlaintext reports whether the server at addr responds without TLS. It sends no credentials or data.
 func SpeaksPlaintext(ctx context.Context, addr string) bool { return link.SpeaksPlaintext(ctx, addr) }
 
-// DefaultClientConfig returns the settings of a client that enters the ring at the given servers.
+// DefaultClientConfig returns the default configuration for a client of the given servers.
 func DefaultClientConfig(servers ...string) ClientConfig {
 	return client.DefaultClientConfig(servers...)
 }
 
-// DoAll is Client.DoAll for whoever does operations as a client does. Those that wait for closed keys come last, or
-// they would keep the others from being sent.
+// DoAll is like Client.DoAll, but executes each operation with do. Operations on unavailable keys are deferred until
+// the end, so that they do not hold up the others.
 func DoAll(ctx context.Context, do func(context.Context, node.Op) (node.Result, error), ops []node.Op) []node.Answer {
 	return client.DoAll(ctx, do, ops)
 }
 
-// NewClient returns a client that connects when it is first used. Errors: those of cfg.Validate.
+// NewClient returns a client that connects on first use. It returns an error if cfg.Validate does.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	return client.NewClient(cfg)
 }
 
-// Assemble waits until expect processes have found one another, as the base of a new ring: see node.Assembly.Gather.
-// All of them call it with the same expect and with seeds, addresses of processes, that connect them. It returns to
-// each the same members, for node.Process.Bootstrap, and the same cluster id.
+// Assemble waits until expect servers have found each other to bootstrap a new ring; see node.Assembly.Gather. Every
+// server must call it with the same expect, and with seed addresses that together connect all of them. Each gets the
+// same cluster ID and the same members, to pass to node.Process.Bootstrap.
 //
-// The Server must be serving, because the others ask it. progress, which may be nil, is told how many processes are
-// known whenever that changes.
+// The Server must already be serving, because the other servers call it. If progress is not nil, it is called whenever
+// the number of known servers changes.
 func Assemble(
 	ctx context.Context, local *Local, calls *Peers, seeds func(context.Context) []string, expect int, progress func(known int),
 ) (members []ring.Ref, cluster ClusterID, err error) {
 	return peers.Assemble(ctx, local, calls, seeds, expect, progress)
 }
 
-// NewPeers returns Peers without a connection. Close them.
+// NewPeers returns a Peers with no connections yet. The caller must close it.
 func NewPeers(local *Local, opts ...PeersOption) *Peers {
 	return peers.NewPeers(local, opts...)
 }
 
-// WithConnectionLost calls lost when a connection to another process breaks that neither side has closed for want of
-// use. It must not block.
+// WithConnectionLost calls lost when a connection to another server breaks. A connection that is closed for being idle
+// does not count. lost must not block.
 func WithConnectionLost(lost func(addr string)) PeersOption {
 	return peers.WithConnectionLost(lost)
 }
 
-// WithIdleTimeout sets how long a connection stays open without a call. The default is a minute.
+// WithIdleTimeout sets how long an unused connection stays open. The default is one minute.
 func WithIdleTimeout(d time.Duration) PeersOption {
 	return peers.WithIdleTimeout(d)
 }
 
-// WithPeerAccess makes connections into an encrypted ring.
+// WithPeerAccess connects to the servers of an encrypted ring with the given certificates.
 func WithPeerAccess(c *access.Certificates) PeersOption {
 	return peers.WithPeerAccess(c)
 }
 
-// WithPeerCredentials makes connections with transport security. Without it they are plaintext.
+// WithPeerCredentials sets the transport credentials of outgoing connections. The default is plaintext.
 func WithPeerCredentials(creds credentials.TransportCredentials) PeersOption {
 	return peers.WithPeerCredentials(creds)
 }
 
-// WithPeerMetrics counts what is sent and received.
+// WithPeerMetrics counts the traffic of outgoing connections in m.
 func WithPeerMetrics(m *Metrics) PeersOption {
 	return peers.WithPeerMetrics(m)
 }
 
-// ForProcess returns a ctx whose calls of AdminService only the process with this id carries out, which is that of its
-// StatusResponse and Hello. Any other refuses them with ErrWrongProcess, unless its version does not know of this:
-// compare the id of its StatusResponse before anything is changed.
+// ForProcess returns a context that restricts AdminService RPCs to the server with the given ID, as reported in its
+// StatusResponse and Hello. Any other server refuses them with ErrWrongProcess. Older versions ignore the restriction,
+// so also compare the ID in StatusResponse before changing anything.
 func ForProcess(ctx context.Context, process []byte) context.Context {
 	return server.ForProcess(ctx, process)
 }
 
-// NewServer returns a Server for proc, which may be nil until SetProcess.
+// NewServer returns a Server for proc. proc may be nil and set later with SetProcess.
 func NewServer(local *Local, proc Processor, opts ServerOptions) *Server {
 	return server.NewServer(local, proc, opts)
 }
 
-// Allow returns an access.ErrDenied unless somebody may do an operation. Whoever carries out operations for others asks
-// it first, before anything is looked up, so that a refusal does not tell what is there.
+// Allow returns an error wrapping access.ErrDenied unless the grant permits the operation. Code that executes
+// operations for a client must call Allow before it reads anything, so that a refusal does not reveal whether a key
+// exists.
 func Allow(by *access.Grant, op *node.Op) error {
 	return gate.Allow(by, op)
 }

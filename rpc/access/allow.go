@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Reserved begins the keys in which the ring keeps who was revoked. Nobody but its processes writes there.
+// Reserved is the prefix of the keys that store the revocation list. Only servers may write them.
 const Reserved = ringKeys + "access."
 
-// ID returns how revocations name somebody: client:web.
+// ID returns the holder's name as used in revocations, such as client:web.
 func (g *Grant) ID() string {
 	if g.Name == "" {
 		return g.Role.String()
@@ -18,7 +18,7 @@ func (g *Grant) ID() string {
 	return g.Role.String() + ":" + g.Name
 }
 
-// Who returns how messages name somebody: client "web".
+// Who returns the holder's name as used in messages, such as client "web".
 func (g *Grant) Who() string {
 	if g.Name == "" {
 		return "a " + g.Role.String()
@@ -26,9 +26,9 @@ func (g *Grant) Who() string {
 	return fmt.Sprintf("%v %q", g.Role, g.Name)
 }
 
-// AllowRead returns an ErrDenied unless the key may be read. A prefix is allowed if all keys that begin with it are;
-// the empty one is every key. Whoever lets others at keys calls this before it looks anything up, so that a refusal
-// does not tell what is there.
+// AllowRead returns an error wrapping ErrDenied unless the grant permits reading key. The key may also be a prefix,
+// which is permitted if every key with that prefix is; an empty prefix stands for all keys. Call AllowRead before
+// reading anything, so that a refusal does not reveal whether a key exists.
 func (g *Grant) AllowRead(key []byte) error {
 	if g.MayRead(key) {
 		return nil
@@ -36,7 +36,7 @@ func (g *Grant) AllowRead(key []byte) error {
 	return g.denied("read", slices.Concat(g.Write, g.Read))
 }
 
-// AllowWrite returns an ErrDenied unless the key may be written.
+// AllowWrite returns an error wrapping ErrDenied unless the grant permits writing key.
 func (g *Grant) AllowWrite(key []byte) error {
 	switch {
 	case g.Role != Process && strings.HasPrefix(string(key), Reserved):

@@ -62,10 +62,11 @@ func (a *authority) signedBy(by *authority, name string) *x509.Certificate {
 	return template
 }
 
-// Fingerprint is the first half of the SHA-256 of an authority's public key: who has it can tell the ring from others.
+// Fingerprint identifies a ring's certificate authority. It is the first half of the SHA-256 hash of the authority's
+// public key.
 type Fingerprint [16]byte
 
-// Fingerprint returns that of the authority that the secret stands for.
+// Fingerprint returns the fingerprint of the certificate authority derived from the secret.
 func (s Secret) Fingerprint() Fingerprint { return authorityOf(s).fingerprint() }
 
 func (a *authority) fingerprint() Fingerprint { return fingerprintOf(a.cert) }

@@ -17,16 +17,17 @@ import (
 	"time"
 )
 
-// RingName is the name that every process has in its certificate, and that callers ask for: a process is its id, not
-// where it is.
+// RingName is the DNS name in every server's certificate, and the name that callers verify. Servers are identified by
+// their IDs, not by their addresses.
 const RingName = "ring.chord.invalid"
 
-// ProcessID names a process on all ports, as it does on the ring.
+// ProcessID is the ID of a server. It is the same on all ports and in the ring.
 type ProcessID [16]byte
 
 const processURI = "spiffe://chord/process/"
 
-// Certificates are those of a process. It signs them itself, and their key is only in memory.
+// Certificates issues and renews a server's TLS certificates. The server signs them itself, and their private keys
+// exist only in memory.
 type Certificates struct {
 	keys    *Keys
 	options CertificateOptions
@@ -36,19 +37,19 @@ type Certificates struct {
 	made    time.Time
 }
 
-// CertificateOptions says what is in the certificates of a process.
+// CertificateOptions specifies the contents of a server's certificates.
 type CertificateOptions struct {
 	Process ProcessID
-	Ring    func() string    // its name, as soon as it is known
-	Hosts   []string         // names and addresses by which clients in other languages may look for it
-	Now     func() time.Time // the clock
-	Renew   time.Duration    // after which a new one is made; 0: a day. It is good for eight times as long
+	Ring    func() string    // returns the name of the ring, once it is known
+	Hosts   []string         // additional host names and IP addresses, for clients that verify them
+	Now     func() time.Time // returns the current time
+	Renew   time.Duration    // age at which a certificate is replaced; default 24h. It expires at seven times this age
 }
 
 // slack is how long before it was made a certificate is good, so that clocks that differ are reported as that.
 const slack = 24 * time.Hour
 
-// NewCertificates returns the certificates of a process.
+// NewCertificates returns a certificate source for a server.
 func NewCertificates(keys *Keys, options CertificateOptions) *Certificates {
 	if options.Renew == 0 {
 		options.Renew = 24 * time.Hour
@@ -108,11 +109,11 @@ func (c *Certificates) sign(now time.Time) (*tls.Certificate, error) {
 	return &tls.Certificate{Certificate: append([][]byte{der}, c.keys.chain...), PrivateKey: key}, nil
 }
 
-// Packets returns what encrypts the packets that the process gossips.
+// Packets returns the cipher for the server's gossip packets.
 func (c *Certificates) Packets() *Packets { return NewPackets(c.keys.secrets, c.options.Now) }
 
-// Server returns how the process takes connections on the port for protocols, as ALPN names them: of others of the ring
-// with their certificates, and of clients without.
+// Server returns the TLS configuration for accepting connections with the given ALPN protocols. Other servers present a
+// client certificate; clients do not.
 func (c *Certificates) Server(protocols ...string) *tls.Config {
 	cfg := c.config(protocols)
 	cfg.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.get() }
@@ -120,7 +121,7 @@ func (c *Certificates) Server(protocols ...string) *tls.Config {
 	return cfg
 }
 
-// Peer returns how the process connects to others of the ring.
+// Peer returns the TLS configuration for connecting to other servers of the ring.
 func (c *Certificates) Peer(protocols ...string) *tls.Config {
 	cfg := c.config(protocols)
 	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return c.get() }
@@ -136,8 +137,8 @@ func (c *Certificates) config(protocols []string) *tls.Config {
 	}
 }
 
-// ProcessOf returns the process at the other end of a connection: false unless it has shown a certificate of the ring.
-// Only chains that were verified count, since anything may have been sent.
+// ProcessOf returns the ID of the server at the other end of a TLS connection, or false if the peer did not present a
+// certificate of the ring. It considers only verified chains.
 func ProcessOf(state *tls.ConnectionState) (ProcessID, bool) {
 	if len(state.VerifiedChains) == 0 {
 		return ProcessID{}, false

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// RingOf returns the name of the ring that a certificate of a process has, empty if it has none.
+// RingOf returns the ring name in a server's certificate, or "" if there is none.
 func RingOf(cert *x509.Certificate) string {
 	for _, o := range cert.Subject.Organization {
 		if name, ok := strings.CutPrefix(o, "chord ring "); ok {
@@ -20,11 +20,12 @@ func RingOf(cert *x509.Certificate) string {
 	return ""
 }
 
-// Who is at the other end is not of the ring that is meant, or cannot prove it. It got nothing but a greeting.
+// These errors mean that the server does not belong to the intended ring, or cannot prove that it does. The client has
+// sent it nothing but the start of a handshake.
 var (
-	// ErrStranger is any of them. Another address is needed, or another token.
+	// ErrStranger matches all of these errors. Use a different address or a different token.
 	ErrStranger = errors.New("not a server of this ring")
-	// ErrPlaintext is an ErrStranger that speaks no TLS.
+	// ErrPlaintext is an ErrStranger for a server that does not use TLS.
 	ErrPlaintext error = plaintextError{}
 )
 
@@ -33,10 +34,11 @@ type plaintextError struct{}
 func (plaintextError) Error() string { return "the server does not use TLS" }
 func (plaintextError) Unwrap() error { return ErrStranger }
 
-// OtherRingError is an ErrStranger that belongs to another ring, or to this one with another secret.
+// OtherRingError is an ErrStranger for a server that belongs to another ring, or to the same ring after its secret was
+// replaced.
 type OtherRingError struct {
-	Ring     string    // its name, empty if it does not say
-	Replaced time.Time // when its secret took the place of another; zero if it never did
+	Ring     string    // name of the server's ring; empty if unknown
+	Replaced time.Time // when that ring's secret was last replaced; zero if never
 }
 
 func (e *OtherRingError) Error() string {
@@ -53,7 +55,7 @@ func (e *OtherRingError) Error() string {
 // Unwrap returns ErrStranger.
 func (*OtherRingError) Unwrap() error { return ErrStranger }
 
-// Moment returns a time as messages have it.
+// Moment formats a time as this package's messages do.
 func Moment(t time.Time) string { return t.UTC().Format("2006-01-02 at 15:04:05 UTC") }
 
 // replacedUnit begins the unit by which certificates say when the ring's secret was replaced, in seconds since 1970.
@@ -70,10 +72,10 @@ func replacedOf(cert *x509.Certificate) time.Time {
 	return time.Time{}
 }
 
-// TLS returns how somebody connects who has a token and not the ring's secret.
+// TLS returns the TLS configuration for a client that holds the token.
 func (t *Token) TLS(protocols ...string) *tls.Config { return Trust(t.Ring, time.Now, protocols...) }
 
-// Trust returns how to connect to a ring of which only the fingerprint of an authority is known.
+// Trust returns a TLS configuration that accepts only servers certified by the authority with the given fingerprint.
 func Trust(ring Fingerprint, now func() time.Time, protocols ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: protocols, Time: now, DynamicRecordSizingDisabled: true,

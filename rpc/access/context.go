@@ -13,29 +13,29 @@ import (
 	"github.com/chordkv/chord/internal/plaintext"
 )
 
-// Context is somebody's way into an encrypted ring: who they are there, and where it is.
+// Context is a login to an encrypted ring: a token and the addresses of the ring's servers.
 type Context struct {
-	Name    string    // in Contexts; empty: it is not from there
-	Ring    string    // the name of the ring; empty if it is not known
-	Servers []string  // HOST:PORT of processes of the ring; none if none are known
-	Learned time.Time // when those were last looked for; zero if never
+	Name    string    // name in Contexts; empty if the context is not saved there
+	Ring    string    // name of the ring; empty if unknown
+	Servers []string  // known server addresses, as HOST:PORT
+	Learned time.Time // when Servers was last refreshed; zero if never
 	Token   Token
 
 	origin string // where it is from, in messages
 }
 
-// The variables of the environment that say who a program is.
+// Environment variables that select a program's credentials.
 const (
-	ContextVariable = "CHORD_CONTEXT" // what Find takes
+	ContextVariable = "CHORD_CONTEXT" // any value that Contexts.Find accepts
 	TokenVariable   = "CHORD_TOKEN"
 )
 
-// ErrNoContext says that nothing tells who the program is: log in, or give it a token.
+// ErrNoContext means that no credentials are configured. Log in, or supply a token.
 var ErrNoContext = errors.New(`no token and no context: set ` + TokenVariable + `, or run "chord login"`)
 
-// Load returns what gets a program into an encrypted ring, for rpc.ClientConfig.Access. who is what Find takes. If it
-// is empty, CHORD_CONTEXT in the environment says who, else CHORD_TOKEN, else it is the context in use. Errors:
-// ErrNoContext.
+// Load returns the credentials for an encrypted ring, for use as rpc.ClientConfig.Access. who is any value that
+// Contexts.Find accepts. If who is empty, Load tries CHORD_CONTEXT, then CHORD_TOKEN, then the current context. It
+// returns ErrNoContext if none is set.
 func Load(who string) (*Pass, error) {
 	c, err := Choose(who)
 	if err != nil {
@@ -44,8 +44,8 @@ func Load(who string) (*Pass, error) {
 	return c.Pass(), nil
 }
 
-// Choose is Load for who also wants to know where the ring is. Of several contexts, one that knows a server is taken
-// before the one in use.
+// Choose is like Load, but returns the whole context, including the server addresses. A saved context that lists one of
+// servers takes precedence over the current context.
 func Choose(who string, servers ...string) (*Context, error) {
 	if who == "" {
 		who = os.Getenv(ContextVariable)
@@ -67,10 +67,10 @@ func Choose(who string, servers ...string) (*Context, error) {
 	return c, err
 }
 
-// Pass gets whoever has the context into its ring.
+// Pass returns the credentials of the context.
 func (c *Context) Pass() *Pass { return c.Token.Pass() }
 
-// String returns how messages name the context: context "test".
+// String returns the name of the context as used in messages, such as context "test".
 func (c *Context) String() string {
 	if c.Name != "" {
 		return fmt.Sprintf("context %q", c.Name)
@@ -78,12 +78,12 @@ func (c *Context) String() string {
 	return c.origin
 }
 
-// Knows reports whether one of the servers is known to be of the ring.
+// Knows reports whether the context lists any of the servers.
 func (c *Context) Knows(servers []string) bool {
 	return slices.ContainsFunc(servers, func(s string) bool { return slices.Contains(c.Servers, s) })
 }
 
-// OfToken returns the context of who has a token. The error does not repeat it.
+// OfToken returns a context for a token. An error never contains the token.
 func OfToken(text string) (*Context, error) {
 	t, err := ParseToken(strings.TrimSpace(text))
 	if err != nil {
@@ -92,8 +92,8 @@ func OfToken(text string) (*Context, error) {
 	return &Context{Token: t, origin: "the token"}, nil
 }
 
-// Find returns the context of this name; or that of a token; or, so that whoever may read the secret of a ring needs no
-// login on its machines, that of the data directory of a process, or of a secret file.
+// Find returns the context for who, which is a token, the name of a saved context, a server's data directory or a
+// secret file. The last two yield an operator, so a user who can read the ring's secret does not need to log in.
 func (c Contexts) Find(who string) (*Context, error) {
 	if strings.HasPrefix(who, tokenPrefix) {
 		return OfToken(who)

@@ -14,10 +14,10 @@ import (
 	"github.com/chordkv/chord/internal/plaintext"
 )
 
-// Contexts is the directory in which somebody has a context for each ring, as "chord login" makes them:
+// Contexts is the directory in which "chord login" saves one context per ring:
 //
-//	contexts/NAME.json  one of them
-//	context             the name of the one in use
+//	contexts/NAME.json  a saved context
+//	context             the name of the current context
 type Contexts struct {
 	dir    string
 	hidden error // why this user may not read them
@@ -28,11 +28,11 @@ const (
 	inUseName     = "context"
 )
 
-// NewContexts returns those of a directory, which need not be there.
+// NewContexts returns the contexts in dir, which need not exist.
 func NewContexts(dir string) Contexts { return Contexts{dir: dir} }
 
-// UserContexts returns those of the user, who has none if there is no place for settings: services have no HOME, and
-// who has become another user may have that of the first.
+// UserContexts returns the current user's contexts. The result is empty if the user has no readable configuration
+// directory: a service may have no HOME, and after su, HOME may belong to another user.
 func UserContexts() Contexts {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -45,15 +45,15 @@ func UserContexts() Contexts {
 	return c
 }
 
-// Hidden returns why it is not known whether this user has contexts; nil if it is.
+// Hidden returns the error that prevented reading the user's contexts, or nil.
 func (c Contexts) Hidden() error { return c.hidden }
 
-// ErrContextGone is for a context that is in use, and whose file somebody has removed.
+// ErrContextGone means that the file of the current context has been removed.
 var ErrContextGone = errors.New("its file is missing")
 
 var errNoPlace = errors.New("no configuration directory: set HOME to a directory that this user owns")
 
-// Dir returns where the contexts are.
+// Dir returns the directory that contains the context files.
 func (c Contexts) Dir() string { return filepath.Join(c.dir, "contexts") }
 
 func (c Contexts) file(name string) string { return filepath.Join(c.Dir(), name+contextSuffix) }
@@ -96,7 +96,7 @@ func (c Contexts) read(name string) (*Context, error) {
 	return found, nil
 }
 
-// List returns all contexts by name. Those that cannot be read are left out, and the error says why.
+// List returns all contexts, sorted by name. It skips unreadable contexts and reports them in the error.
 func (c Contexts) List() ([]*Context, error) {
 	if c.dir == "" {
 		return nil, nil
@@ -122,7 +122,8 @@ func (c Contexts) List() ([]*Context, error) {
 	return all, errors.Join(errs...)
 }
 
-// Knowing returns a context that knows one of the servers, that in use before others; nil if there is none.
+// Knowing returns a context that lists one of the servers, preferring the current context. It returns nil if there is
+// none.
 func (c Contexts) Knowing(servers []string) (*Context, error) {
 	all, err := c.List()
 	all = slices.DeleteFunc(all, func(one *Context) bool { return !one.Knows(servers) })
@@ -136,7 +137,7 @@ func (c Contexts) Knowing(servers []string) (*Context, error) {
 	return all[0], nil
 }
 
-// InUse returns the context that counts where none is named; nil if there is none.
+// InUse returns the current context, which applies when no other is named. It returns nil if none is set.
 func (c Contexts) InUse() (*Context, error) {
 	name := c.nameInUse()
 	if name == "" {
@@ -161,7 +162,7 @@ func (c Contexts) nameInUse() string {
 	return name
 }
 
-// Use makes a context the one that counts where none is named. With an empty name there is no such context.
+// Use makes the named context the current one. An empty name unsets the current context.
 func (c Contexts) Use(name string) error {
 	if name == "" {
 		if c.dir == "" {
@@ -203,7 +204,8 @@ func (c Contexts) unknown(name string) error {
 	return fmt.Errorf("no context %q (available: %s)", name, strings.Join(names, ", "))
 }
 
-// Save keeps a context under its name. One of another ring, or of somebody else, stays, and is an error.
+// Save stores a context under its name. It refuses to overwrite a context for a different ring or a different token
+// holder.
 func (c Contexts) Save(s *Context) error {
 	if err := checkContextName(s.Name); err != nil {
 		return err
@@ -226,7 +228,7 @@ func (c Contexts) save(s *Context) error {
 	return c.write(c.file(s.Name), append(text, '\n'))
 }
 
-// Learn keeps where the ring of a context is now, unless it was removed or replaced meanwhile.
+// Learn updates the server addresses of a saved context, unless the context has since been removed or replaced.
 func (c Contexts) Learn(s *Context, servers []string) error {
 	now, err := c.read(s.Name)
 	if err != nil || now.Token.Text() != s.Token.Text() {
@@ -236,7 +238,7 @@ func (c Contexts) Learn(s *Context, servers []string) error {
 	return c.save(now)
 }
 
-// Remove forgets a context. Its token goes on working for whoever has a copy.
+// Remove deletes a saved context. It does not revoke the token, so other copies keep working.
 func (c Contexts) Remove(name string) error {
 	if err := checkContextName(name); err != nil {
 		return err

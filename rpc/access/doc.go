@@ -1,5 +1,7 @@
-// Package access says who may take part in a ring, and who may use it. All of it rests on one secret of the ring: each
-// process derives the certificate authority from it, and signs its own certificates, reads the tokens that clients
-// show, and encrypts gossip. Nothing has to be asked for, so nothing can be out of reach, or run out while a machine is
-// off.
+// Package access implements authentication and authorization for an encrypted ring. Everything derives from one shared
+// secret. Each server uses the secret to derive the ring's certificate authority, sign its own certificates, verify
+// client tokens and encrypt gossip. No external service is involved, so none can be unreachable, and a server's
+// credentials cannot expire while its machine is off.
+//
+// A client program needs only [Load] or [ParseToken] to obtain a [Pass].
 package access

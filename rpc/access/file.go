@@ -12,17 +12,17 @@ import (
 	"time"
 )
 
-// FileName is the file in which a process keeps, in its data directory, what it has to know of the ring's secrets when
-// it is started again. Backups do not have it.
+// FileName is the file in a server's data directory that stores its access state across restarts. Backups do not
+// include it.
 const FileName = "access.json"
 
-// File is the content of it.
+// File is the content of the file named FileName.
 type File struct {
-	Secrets  []Secret     // the one that is used first; none if the process is given them from elsewhere
-	Names    []string     // of the secrets that the process had last
-	Replaced time.Time    // when one of them was last given up, in whole seconds; zero if never
-	Revoked  []Revocation // as far as it had heard
-	Listen   string       // where the process listened last, HOST:PORT
+	Secrets  []Secret     // the active secret comes first; empty if the secrets are supplied separately
+	Names    []string     // names of the secrets that the server last used
+	Replaced time.Time    // when a secret was last retired, in whole seconds; zero if never
+	Revoked  []Revocation // revocations known to the server
+	Listen   string       // the server's last listen address, as HOST:PORT
 }
 
 // file is a File as it is written.
@@ -35,7 +35,7 @@ type file struct {
 	Checksum string       `json:"checksum"` // CRC-32C of the file with this field empty
 }
 
-// Encode returns the content.
+// Encode returns the file's contents as JSON with a checksum.
 func (f *File) Encode() []byte {
 	w := file{Names: f.Names, Replaced: f.Replaced, Revoked: f.Revoked, Listen: f.Listen}
 	for _, s := range f.Secrets {
@@ -53,7 +53,7 @@ func (w file) marshal() []byte {
 	return append(raw, '\n')
 }
 
-// DecodeFile reads what Encode wrote.
+// DecodeFile parses and verifies the output of Encode.
 func DecodeFile(raw []byte) (f File, err error) {
 	var w file
 	if err := json.Unmarshal(raw, &w); err != nil {
@@ -82,7 +82,8 @@ func damagedFile(err error) error {
 	return fmt.Errorf("%s is corrupt (%w): remove it, then start the server with a join token or a secret file", FileName, err)
 }
 
-// ReadFile returns what the data directory of a process has, which may run; nothing if that has no such file.
+// ReadFile reads the access file in a server's data directory. The server may be running. If the file does not exist,
+// ReadFile returns a zero File.
 func ReadFile(dir string) (File, error) {
 	raw, err := os.ReadFile(filepath.Join(dir, FileName))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -9,36 +9,36 @@ import (
 	"strings"
 )
 
-// Role is what somebody is to a ring.
+// Role is the kind of principal that holds a token or certificate.
 type Role uint8
 
 // The roles.
 const (
-	Nobody   Role = iota
-	Client        // reads and writes the keys that it may
-	Operator      // does everything but what processes do among themselves
-	Process       // is part of the ring; by a token: may become one
+	Nobody   Role = iota // no access
+	Client               // reads and writes the keys that its grant covers
+	Operator             // may do everything except the RPCs between servers
+	Process              // a server of the ring; a token with this role lets a server join
 )
 
 func (r Role) String() string {
 	return [...]string{"nobody", "client", "operator", "process"}[min(r, Process)]
 }
 
-// Grant is what somebody may do, and by which name. Only clients and operators have names, and only clients are limited
-// to keys.
+// Grant is a principal's name and permissions. Only clients and operators have names, and only clients can be limited
+// to key prefixes.
 type Grant struct {
 	Role  Role
 	Name  string
-	Login bool     // all that it is good for is to get another token with the same rights
-	Read  []string // prefixes of keys
-	Write []string // the same; who may write may read
-	All   Reach    // every key
+	Login bool     // the token can only be exchanged for a permanent one with the same permissions
+	Read  []string // key prefixes that may be read
+	Write []string // key prefixes that may be read and written
+	All   Reach    // permission on all keys
 }
 
-// Reach is what may be done to all keys.
+// Reach is a permission that applies to all keys.
 type Reach uint8
 
-// The reaches.
+// The permissions on all keys. WriteAll includes reading.
 const (
 	None Reach = iota
 	ReadAll
@@ -48,7 +48,7 @@ const (
 // maxName bounds the names of clients and operators, and with them tokens.
 const maxName = 64
 
-// Check returns what is wrong with a grant.
+// Check returns an error if the grant is invalid.
 func (g *Grant) Check() error {
 	limited := g.Read != nil || g.Write != nil || g.All != None
 	switch {
@@ -93,7 +93,7 @@ func unfit(r rune) bool {
 	return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && !strings.ContainsRune("._-@", r)
 }
 
-// String returns the grant as tokens have it: client:web write:app/.
+// String returns the grant as it is encoded in a token, such as "client:web write:app/".
 func (g Grant) String() string {
 	words := []string{g.Role.String()}
 	if g.Name != "" {
@@ -158,25 +158,25 @@ func parseGrant(s string) (g Grant, err error) {
 	return g, nil
 }
 
-// RoleOf returns the role of a name, Nobody if there is none.
+// RoleOf returns the role with the given name, or Nobody if the name is unknown.
 func RoleOf(name string) Role { return roles[name] }
 
 var roles = map[string]Role{"client": Client, "operator": Operator, "process": Process}
 
-// MayRead reports whether a key may be read.
+// MayRead reports whether the grant permits reading key.
 func (g *Grant) MayRead(key []byte) bool {
 	return g.ReadsAll() || g.Role == Client && (begins(key, g.Read) || begins(key, g.Write))
 }
 
-// MayWrite reports whether a key may be written.
+// MayWrite reports whether the grant permits writing key.
 func (g *Grant) MayWrite(key []byte) bool {
 	return g.WritesAll() || g.Role == Client && begins(key, g.Write)
 }
 
-// ReadsAll reports whether every key may be read: who may not may neither list nor count them.
+// ReadsAll reports whether the grant permits reading every key. Listing and counting keys require this.
 func (g *Grant) ReadsAll() bool { return g.Role >= Operator || g.Role == Client && g.All >= ReadAll }
 
-// WritesAll reports whether every key may be written.
+// WritesAll reports whether the grant permits writing every key.
 func (g *Grant) WritesAll() bool { return g.Role >= Operator || g.Role == Client && g.All == WriteAll }
 
 func begins(key []byte, prefixes []string) bool {

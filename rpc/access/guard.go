@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// Why somebody is refused.
+// Reasons for refusing a request.
 var (
-	// ErrLogin: no token was shown, or one that does not count. Log in, perhaps once more.
+	// ErrLogin means that the request had no token or an invalid one. Log in again.
 	ErrLogin = errors.New("not logged in")
-	// ErrDenied: the token does not go that far. Ask an operator for one that does.
+	// ErrDenied means that the token lacks the required permission. Ask an operator for a token that has it.
 	ErrDenied = errors.New("not allowed")
 )
 
-// Refusal is an ErrLogin or ErrDenied, in words for who is refused.
+// Refusal is an error with a message for the refused client.
 type Refusal struct {
 	Text string
 	Err  error
@@ -23,10 +23,10 @@ type Refusal struct {
 // Error implements error.
 func (r *Refusal) Error() string { return r.Text }
 
-// Unwrap returns ErrLogin or ErrDenied.
+// Unwrap returns Err, which is ErrLogin, ErrDenied or ErrCrowded.
 func (r *Refusal) Unwrap() error { return r.Err }
 
-// Guard decides who may come in at the ports of a process, and knows who is inside.
+// Guard authenticates the clients on all ports of a server and tracks their connections.
 type Guard struct {
 	certificates *Certificates
 
@@ -39,24 +39,24 @@ type Guard struct {
 	save   func([]Revocation)
 }
 
-// NewGuard returns one that lets in whom the process's own ring has given a certificate or a token.
+// NewGuard returns a Guard that accepts the certificates and tokens issued by the server's ring.
 func NewGuard(c *Certificates) *Guard {
 	return &Guard{certificates: c, visits: make(map[*Visit]struct{}), connections: make(map[string]int), save: func([]Revocation) {}}
 }
 
-// Certificates returns those of the process.
+// Certificates returns the server's certificates.
 func (g *Guard) Certificates() *Certificates { return g.certificates }
 
-// Keys returns those of the ring.
+// Keys returns the ring's keys.
 func (g *Guard) Keys() *Keys { return g.certificates.keys }
 
 // Ring returns the name of the ring.
 func (g *Guard) Ring() string { return g.certificates.options.Ring() }
 
-// Now is the time by which tokens end.
+// Now returns the time against which token expiry is checked.
 func (g *Guard) Now() time.Time { return g.certificates.options.Now() }
 
-// Verify reads a token that somebody shows. The error, an ErrLogin, says why it does not count.
+// Verify parses and validates a token. If the token is invalid, expired or revoked, the error wraps ErrLogin.
 func (g *Guard) Verify(text string) (Token, error) {
 	t, err := g.certificates.keys.Verify(text, g.Now())
 	if err != nil {
@@ -65,8 +65,7 @@ func (g *Guard) Verify(text string) (Token, error) {
 	return t, g.Check(&t)
 }
 
-// VerifyClient is Verify where keys are read and written. It refuses tokens that are good for one thing only: to let a
-// process in, or to log in with.
+// VerifyClient is Verify for ports that read and write keys. It also refuses join tokens and login tokens.
 func (g *Guard) VerifyClient(text string) (Token, error) {
 	t, err := g.Verify(text)
 	switch {
@@ -80,8 +79,8 @@ func (g *Guard) VerifyClient(text string) (Token, error) {
 	return t, nil
 }
 
-// Check returns why a token that was read before does not count any more: a *Refusal when its time is over, and a
-// *RevokedError.
+// Check reports whether a verified token is still valid. It returns a *Refusal if the token has expired, and a
+// *RevokedError if it has been revoked.
 func (g *Guard) Check(t *Token) error {
 	if err := t.over(g.Now()); err != nil {
 		return &Refusal{err.Error(), ErrLogin}

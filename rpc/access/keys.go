@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Keys is what a process of a ring can do because it has the ring's secrets: of several the first is used, and all are
-// accepted, so that one can take the place of another process by process.
+// Keys holds the key material derived from a ring's secrets. The first secret signs and encrypts, and all secrets are
+// accepted, so a secret can be rotated one server at a time.
 type Keys struct {
 	secrets     []Secret
 	authorities []*authority
@@ -19,7 +19,7 @@ type Keys struct {
 	replaced    time.Time
 }
 
-// NewKeys returns the keys of one secret or more.
+// NewKeys derives the keys of one or more secrets.
 func NewKeys(secrets []Secret) *Keys {
 	k := &Keys{secrets: slices.Clone(secrets), pool: x509.NewCertPool()}
 	for _, s := range secrets {
@@ -37,10 +37,11 @@ func NewKeys(secrets []Secret) *Keys {
 	return k
 }
 
-// ReplacedAt has those who come with an older token told since when the ring has other secrets. Call it first.
+// ReplacedAt records when the ring's secret was replaced, so that errors can explain why an older token fails. Call it
+// before any other method.
 func (k *Keys) ReplacedAt(t time.Time) { k.replaced = t }
 
-// Secrets returns the secrets, the one that is used first.
+// Secrets returns the secrets, starting with the active one.
 func (k *Keys) Secrets() []Secret { return slices.Clone(k.secrets) }
 
 // Names returns the names of the secrets.
@@ -52,8 +53,8 @@ func (k *Keys) Names() []string {
 	return names
 }
 
-// Authorities returns the certificates by which clients that take no token for this, those of Redis for example, know
-// the ring, as PEM.
+// Authorities returns the CA certificates in PEM format, for clients that cannot verify a server from a token, such as
+// Redis clients.
 func (k *Keys) Authorities() (text []byte) {
 	for _, a := range k.authorities {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw})...)
@@ -61,12 +62,12 @@ func (k *Keys) Authorities() (text []byte) {
 	return text
 }
 
-// NewToken makes a token that ends after ttl, or never if that is 0.
+// NewToken creates a token that expires after ttl, or never if ttl is 0.
 func (k *Keys) NewToken(g Grant, now time.Time, ttl time.Duration) (Token, error) {
 	return newToken(k.secrets[0], k.authorities[0], g, now, ttl)
 }
 
-// Verify reads a token that somebody shows. Errors: ErrDamaged, ErrOtherRing, ErrOver.
+// Verify parses a token and checks its signature and expiry. The error wraps ErrDamaged, ErrOtherRing or ErrOver.
 func (k *Keys) Verify(text string, now time.Time) (Token, error) {
 	t, b, err := parseToken(text)
 	if err != nil {

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// Packets encrypts what processes gossip over UDP, with another key each day. The keys of yesterday and tomorrow count
-// too, since clocks differ. Of several secrets the first encrypts, and all decrypt.
+// Packets encrypts UDP gossip packets with a key that changes daily. It also accepts the keys of the previous and the
+// next day, to tolerate clock skew. The first secret encrypts, and all secrets decrypt.
 //
-// A packet is packetMark, the low byte of the day, a random nonce (12 bytes) and what AES-256-GCM makes of the text,
-// with the label of the ring and the first two bytes as additional data.
+// A packet consists of the byte 0xe1, the low byte of the day number, a random 12-byte nonce and the AES-256-GCM
+// ciphertext. The ring's label and the first two bytes are authenticated as additional data.
 type Packets struct {
 	secrets []Secret
 	now     func() time.Time
@@ -23,7 +23,7 @@ type Packets struct {
 	keys [][3]cipher.AEAD // of each secret: yesterday's, today's, tomorrow's
 }
 
-// PacketOverhead is how much longer a packet becomes.
+// PacketOverhead is the number of bytes that encryption adds to a packet.
 const PacketOverhead = 2 + 12 + 16
 
 // packetMark begins an encrypted packet. Those of memberlist begin with small numbers.
@@ -32,7 +32,7 @@ const packetMark = 0xe1
 // errForged is a packet of somebody who does not have the secret, or an old one.
 var errForged = errors.New("not encrypted by a server of this ring")
 
-// NewPackets returns the keys of the secrets, one at least. now is the clock.
+// NewPackets returns a cipher for one or more secrets. now returns the current time.
 func NewPackets(secrets []Secret, now func() time.Time) *Packets {
 	return &Packets{secrets: secrets, now: now}
 }
@@ -44,7 +44,7 @@ func (p *Packets) Seal(dst []byte, label string, text []byte) []byte {
 	return keys[0][1].Seal(append(dst, head...), nil, text, additional(head, label))
 }
 
-// Open returns the text of a packet.
+// Open authenticates and decrypts a packet.
 func (p *Packets) Open(label string, packet []byte) ([]byte, error) {
 	if len(packet) < PacketOverhead || packet[0] != packetMark {
 		return nil, errForged

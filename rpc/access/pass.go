@@ -2,20 +2,21 @@ package access
 
 import "crypto/tls"
 
-// Pass gets a program into an encrypted ring: a process by its certificates, everybody else by a token.
+// Pass holds the credentials for connecting to an encrypted ring: certificates for a server, or a token for anyone
+// else.
 type Pass struct {
 	connect func(protocols ...string) *tls.Config
 	token   string
 }
 
-// Pass gets the process in.
+// Pass returns the server's credentials.
 func (c *Certificates) Pass() *Pass { return &Pass{connect: c.Peer} }
 
-// Pass gets whoever has the token into the ring that has made it, and into no other.
+// Pass returns credentials that connect only to the ring that issued the token.
 func (t Token) Pass() *Pass { return &Pass{connect: t.TLS, token: t.text} }
 
-// TLS returns how to connect, for protocols as ALPN names them.
+// TLS returns the client TLS configuration for the given ALPN protocols.
 func (p *Pass) TLS(protocols ...string) *tls.Config { return p.connect(protocols...) }
 
-// Token returns what is shown with each call; empty if certificates are enough.
+// Token returns the token to send with each RPC, or "" if the pass uses certificates.
 func (p *Pass) Token() string { return p.token }

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// Revocation refuses the tokens of somebody that were made until then.
+// Revocation invalidates a principal's tokens that were issued up to a given time.
 type Revocation struct {
-	Name   string    `json:"name,omitempty"` // client:NAME or operator:NAME; empty: everybody
-	Before time.Time `json:"before"`         // in whole seconds, as tokens have them
+	Name   string    `json:"name,omitempty"` // client:NAME or operator:NAME; empty matches everyone
+	Before time.Time `json:"before"`         // inclusive, in whole seconds like the times in tokens
 }
 
-// CheckID returns what is wrong with the name of a revocation.
+// CheckID returns an error if id is not a valid Revocation.Name.
 func CheckID(id string) error {
 	role, name, _ := strings.Cut(id, ":")
 	if id == "" || (role == Client.String() || role == Operator.String()) && checkName(name) == nil {
@@ -22,7 +22,7 @@ func CheckID(id string) error {
 	return fmt.Errorf("%q: want client:NAME or operator:NAME", id)
 }
 
-// RevokedError is an ErrLogin of somebody who was revoked.
+// RevokedError is an ErrLogin for a revoked token.
 type RevokedError struct {
 	Who string // client "web"
 	At  time.Time
@@ -42,7 +42,7 @@ func (r *Revocation) ends(t *Token) bool {
 	return (r.Name == "" || r.Name == t.Grant.ID()) && !t.Made.After(r.Before)
 }
 
-// MergeRevocations returns the newest revocation of each name, in the order of the names.
+// MergeRevocations returns the newest revocation for each name, sorted by name.
 func MergeRevocations(a, b []Revocation) []Revocation {
 	all := slices.Concat(a, b)
 	slices.SortFunc(all, func(a, b Revocation) int {
@@ -54,8 +54,8 @@ func MergeRevocations(a, b []Revocation) []Revocation {
 	return slices.CompactFunc(all, func(a, b Revocation) bool { return a.Name == b.Name })
 }
 
-// Recall takes over what was revoked when the process stopped last. From now on save is called with the whole list
-// whenever it has changed.
+// Recall loads the revocations that were saved before a restart. From then on, the Guard calls save with the complete
+// list whenever the list changes.
 func (g *Guard) Recall(revoked []Revocation, save func([]Revocation)) {
 	g.Revoke(revoked)
 	g.saving.Lock()
@@ -63,14 +63,14 @@ func (g *Guard) Recall(revoked []Revocation, save func([]Revocation)) {
 	g.save = save
 }
 
-// Revoked returns all revocations that the process has heard of, the newest of each name.
+// Revoked returns the newest known revocation for each name.
 func (g *Guard) Revoked() []Revocation {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.revoked)
 }
 
-// Revoke adds revocations to those that are known. Whoever is concerned is turned out.
+// Revoke adds revocations and disconnects the affected clients.
 func (g *Guard) Revoke(revoked []Revocation) {
 	g.saving.Lock()
 	defer g.saving.Unlock()

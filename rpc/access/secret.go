@@ -9,16 +9,17 @@ import (
 	"fmt"
 )
 
-// Secret is what makes a process one of the ring, and whoever else has it, too.
+// Secret is a ring's shared secret. Anyone who has it can act as a server of the ring.
 type Secret [32]byte
 
-// NewSecret draws one.
+// NewSecret returns a random secret.
 func NewSecret() (s Secret) {
 	rand.Read(s[:]) // never fails
 	return s
 }
 
-// ParseSecrets reads a secret file: a secret a line, as 64 hexadecimal digits. The first is used, all are accepted.
+// ParseSecrets parses a secret file, which has one secret per line as 64 hexadecimal digits. The first secret is the
+// active one, and all are accepted.
 func ParseSecrets(text []byte) ([]Secret, error) {
 	var secrets []Secret
 	for i, line := range bytes.Split(text, []byte("\n")) {
@@ -44,16 +45,17 @@ func ParseSecrets(text []byte) ([]Secret, error) {
 	return secrets, nil
 }
 
-// Hex returns the secret itself, as a secret file has it. Secrets have no String, lest one ends in a log.
+// Hex returns the secret as it appears in a secret file. Secret has no String method, so that it is not logged by
+// accident.
 func (s Secret) Hex() string { return hex.EncodeToString(s[:]) }
 
-// Format keeps a secret out of whatever prints values.
+// Format prints the secret's name instead of the secret.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "secret %s", s.Name()) }
 
-// Name returns 8 hexadecimal digits that tell secrets apart and betray nothing.
+// Name returns 8 hexadecimal digits that identify the secret without revealing it.
 func (s Secret) Name() string { return hex.EncodeToString(s.derive("chord name")[:4]) }
 
-// ForNotes returns what keys and values are hashed with in notes that processes check each other by.
+// ForNotes returns the key with which the self-check hashes keys and values.
 func (s Secret) ForNotes() []byte { return s.derive("chord notes") }
 
 // derive returns 32 bytes for one purpose.

@@ -12,15 +12,15 @@ import (
 	"time"
 )
 
-// Token is what somebody shows a process: the ring has made it, so no process has to remember it. It begins with
-// chordj1, has lower-case letters and digits only, and says
+// Token is a bearer credential. It is signed with the ring's secret, so servers do not need to store it. Its text is
+// "chordj1" followed by the lowercase base32 encoding of
 //
-//	made (4 bytes, seconds since 1970) | ends (4; 0: never) | fingerprint (16) | length of the grant (1) | grant | HMAC (16)
+//	issued (4 bytes) | expires (4; 0 for never) | fingerprint (16) | grant length (1) | grant | HMAC (16)
 //
-// where the HMAC is the first half of that of all before it, by the ring's secret.
+// The times are Unix seconds. The HMAC is the first half of an HMAC-SHA256 of the preceding bytes.
 type Token struct {
-	Made, Ends time.Time   // Ends is zero if it does not
-	Ring       Fingerprint // of the authority of whoever made it: by this the one who has it knows the ring
+	Made, Ends time.Time   // issue and expiry times; Ends is zero if the token never expires
+	Ring       Fingerprint // identifies the issuing ring, so that the holder can verify its servers
 	Grant      Grant
 	text       string
 }
@@ -34,15 +34,15 @@ const (
 
 var tokenDigits = base32.StdEncoding.WithPadding(base32.NoPadding)
 
-// What is wrong with a token.
+// Reasons why a token is invalid.
 var (
-	// ErrDamaged: some of it is missing or changed. Copy it once more.
+	// ErrDamaged means that the token is incomplete or was modified. Copy it again.
 	ErrDamaged = errors.New("the token is corrupt")
-	// ErrShort is an ErrDamaged of a token whose end is missing.
+	// ErrShort accompanies ErrDamaged if the token is truncated.
 	ErrShort = errors.New("it is truncated")
-	// ErrOver: its time is over. "chordd token" makes a new one.
+	// ErrOver means that the token has expired. Create a new one with "chordd token".
 	ErrOver = errors.New("the token expired")
-	// ErrOtherRing: another ring has made it, or this one before its secret was replaced.
+	// ErrOtherRing means that the token was issued by another ring, or by this ring before its secret was replaced.
 	ErrOtherRing = errors.New("the token belongs to another ring")
 )
 
@@ -71,8 +71,8 @@ func newToken(s Secret, a *authority, g Grant, now time.Time, ttl time.Duration)
 	return t, nil
 }
 
-// ParseToken reads a token as far as somebody can who does not have the ring's secret. It may have been copied with
-// spaces and line breaks.
+// ParseToken decodes a token without verifying its signature, which requires the ring's secret. It ignores spaces and
+// line breaks.
 func ParseToken(text string) (Token, error) {
 	t, _, err := parseToken(strings.Join(strings.Fields(text), ""))
 	return t, err
@@ -117,10 +117,10 @@ type shortError string
 func (e shortError) Error() string      { return string(e) }
 func (shortError) Is(target error) bool { return target == ErrShort }
 
-// Text is the token as it is shown to a process. Tokens have no String, lest one ends in a log.
+// Text returns the token as it is sent to a server. Token has no String method, so that it is not logged by accident.
 func (t Token) Text() string { return t.text }
 
-// Format keeps a token out of whatever prints values.
+// Format prints the token's grant instead of the token.
 func (t Token) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "token for %v", t.Grant) }
 
 // over returns ErrOver if the time of the token is.

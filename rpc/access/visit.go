@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Visit is a connection on which somebody has shown a token.
+// Visit is a connection that has authenticated with a token.
 type Visit struct {
 	Token Token
-	Addr  string // of the other end
+	Addr  string // remote address
 	Since time.Time
 	end   func()
 }
@@ -18,11 +18,13 @@ type Visit struct {
 // maxVisits is how many connections one name may have: those of 256 clients, each of which has two when it is busy.
 const maxVisits = 2 * 256
 
-// ErrCrowded says that the client has as many connections to the process as it may. Close some, or use other processes.
+// ErrCrowded means that a server has reached a limit on connections or load. Close some connections, or use another
+// server.
 var ErrCrowded = fmt.Errorf("more than %d connections", maxVisits)
 
-// Enter notes who is connected, until Leave. end is called, perhaps more than once, when the token does not count any
-// more, and has to close the connection. Errors: ErrCrowded.
+// Enter registers a connection until Leave is called. When the token becomes invalid, the Guard calls end, possibly
+// more than once, and end must close the connection. Enter returns ErrCrowded if the token's holder has too many
+// connections.
 func (g *Guard) Enter(t Token, addr string, end func()) (*Visit, error) {
 	v := &Visit{Token: t, Addr: addr, Since: g.Now(), end: end}
 	g.mu.Lock()
@@ -36,7 +38,7 @@ func (g *Guard) Enter(t Token, addr string, end func()) (*Visit, error) {
 	return v, nil
 }
 
-// Leave ends the note of Enter.
+// Leave unregisters a connection.
 func (g *Guard) Leave(v *Visit) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -50,14 +52,14 @@ func (g *Guard) Leave(v *Visit) {
 	}
 }
 
-// Visits returns who is connected, those who came first at the front.
+// Visits returns the registered connections, oldest first.
 func (g *Guard) Visits() []*Visit {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.SortedFunc(maps.Keys(g.visits), func(a, b *Visit) int { return a.Since.Compare(b.Since) })
 }
 
-// Sweep turns out whose tokens do not count any more. It is to be called every few seconds, as time ends tokens too.
+// Sweep closes the connections whose tokens have expired or been revoked. Call it every few seconds.
 func (g *Guard) Sweep() {
 	for _, v := range g.Visits() {
 		if g.Check(&v.Token) != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Scanner is a Ring that can be searched. *rpc.Client has it.
+// Scanner is a Ring that can also scan keys. *rpc.Client implements it.
 type Scanner interface {
 	Ring
 	Scan(ctx context.Context, arc ring.Arc, after node.Cursor, opts rpc.ScanOptions, fn func(r node.Record) error) error
@@ -22,26 +22,26 @@ type Scanner interface {
 
 var _ Scanner = (*rpc.Client)(nil)
 
-// Leftover is an upload that is of no use any more: it was broken off, or its value was replaced by a client that could
-// not free all of it. It may also be a large collection, with its pages as blocks.
+// Leftover is an upload that no key refers to, because the upload was interrupted or the client that replaced the value
+// could not free all its blocks. It can also be the orphaned pages of a large collection.
 type Leftover struct {
-	Key    []byte // nil if it is not known any more
+	Key    []byte // the user's key; nil if it is no longer known
 	Upload UploadID
-	Blocks int64 // that are there
-	Last   time.Time
+	Blocks int64     // number of blocks or pages still stored
+	Last   time.Time // time of the latest write
 
 	id   ring.ID
 	page []byte // of a collection: the key of one
 }
 
-// CollectOptions are the settings of a search for leftovers.
+// CollectOptions configures Leftovers and Collect.
 type CollectOptions struct {
-	OlderThan time.Duration                  // leave uploads alone that have stored anything since
-	Progress  func(done float64, keys int64) // called with the part of the ring that has been searched, and the keys of blocks that are there
+	OlderThan time.Duration                  // Leftovers ignores uploads that were written to more recently
+	Progress  func(done float64, keys int64) // called with the scanned fraction of the ring and the number of internal keys found
 }
 
-// Leftovers finds the uploads that are of no use any more. It asks for every key of the ring, but not for values. It
-// fails while somebody is missing who keeps one of the uploads.
+// Leftovers finds the uploads that no key refers to. It lists every key in the ring but reads no blocks. It fails while
+// any replica of an upload record or of the upload's key is down.
 func Leftovers(ctx context.Context, ringOf Scanner, opts CollectOptions) ([]Leftover, error) {
 	found := make(map[UploadID]*Leftover)
 	note := func(id ring.ID, u UploadID, v node.Version) *Leftover {
@@ -148,7 +148,7 @@ func (l *Leftover) used(ctx context.Context, c *caller) (bool, error) {
 	return err == nil && m.Upload == l.Upload, err
 }
 
-// Collect deletes leftovers, and returns how many blocks that were.
+// Collect deletes leftovers that are still unused, and returns the number of blocks deleted.
 func Collect(ctx context.Context, ringOf Scanner, left []Leftover, opts CollectOptions) (blocks int64, err error) {
 	c := caller{ringOf, Options{Level: node.LevelAll}.withDefaults()}
 	unused := make(map[UploadID]bool)

@@ -13,16 +13,16 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// This file is for programs that read and write collections as a whole, also those that the ring has in pages.
+// This file reads and writes collections as a whole, including those that are stored in pages.
 
 func pagesOf(ctx context.Context, ring Ring) collection.Ring {
 	return func(ops []node.Op) []node.Answer { return rpc.DoAll(ctx, ring.Do, ops) }
 }
 
-// Whole completes what a get or a scan has found: a large collection gets the value that it would have if it were a
-// small one, as it was at one moment. If it has changed since, the result is that of a get now. A hash, set or sorted
-// set that others change faster than it can be read has each element as that was at some moment. Other results stay as
-// they are.
+// Whole completes the result of a get or scan. For a large collection, it reads all pages and returns a consistent
+// snapshot, encoded like a small collection. If the collection has changed since r was read, Whole returns a newer
+// state. If a hash, set or sorted set changes faster than it can be read, the result is not a snapshot, but each
+// element had its returned value at some time. Whole returns other results unchanged.
 func Whole(ctx context.Context, ring Ring, key []byte, r node.Result) (node.Result, error) {
 	whole, err := wholeOf(pagesOf(ctx, ring), key, r)
 	if err != nil {
@@ -96,8 +96,8 @@ func inPieces(ask collection.Ring, key []byte, first node.Result) (node.Result, 
 // maxWhole is how many bytes of elements are in memory at most, as with collection.Whole.
 const maxWhole = 256 << 20
 
-// Spread makes a put of a whole collection one that the ring takes: if it is large, its pages are written before. Other
-// operations stay as they are.
+// Spread prepares the put of a whole collection. If the collection is large, Spread writes its pages and returns a put
+// that refers to them. It returns other operations unchanged.
 func Spread(ctx context.Context, ring Ring, op node.Op) (node.Op, error) {
 	if op.Kind != node.OpPut || op.Form == node.Plain || collection.Large(op.Value) {
 		return op, nil
@@ -113,8 +113,8 @@ func Spread(ctx context.Context, ring Ring, op node.Op) (node.Op, error) {
 	return spread, nil
 }
 
-// Changes is for a watch: it returns what to call with each change, so that tell gets whole collections. One may change
-// again while it is read. Then tell gets what it has become, and not a second time when the watch comes to that.
+// Changes wraps a watch callback so that tell receives whole collections. If a collection changes again while it is
+// being read, tell receives the newer state, and is not called again when the watch reaches that version.
 func Changes(ctx context.Context, ring Ring, tell func(key []byte, r node.Result) error) func(key []byte, r node.Result) error {
 	ahead := make(map[string]node.Version)
 	return func(key []byte, r node.Result) error {

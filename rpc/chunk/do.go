@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// Ring is what this package asks of a ring. *rpc.Client has it.
+// Ring is the client interface that this package needs. *rpc.Client implements it.
 type Ring interface {
 	Do(ctx context.Context, op node.Op) (node.Result, error)
 	Hello(ctx context.Context) (rpc.Hello, error)
@@ -22,19 +22,20 @@ type Ring interface {
 var _ Ring = (*rpc.Client)(nil)
 
 var (
-	// ErrReplaced: the value was overwritten or deleted while it was read, and its blocks were freed. Read the key anew.
+	// ErrReplaced means that the value was overwritten or deleted during the download, and its blocks were freed. Read the
+	// key again.
 	ErrReplaced = errors.New("the value was replaced while it was being read")
-	// ErrTakenOver: another client goes on with this upload, or has begun one to the same key. Nothing was stored under
-	// the key by this one.
+	// ErrTakenOver means that another client has resumed this upload or started a new one to the same key. This client has
+	// not changed the key.
 	ErrTakenOver = errors.New("another client is uploading to this key")
 )
 
-// Options are the settings of an upload or download. The zero value of a field means its default.
+// Options configures an upload or download. A zero field selects the default.
 type Options struct {
-	Level    node.Level                    // an upload takes one for quorum: what it finds, and what it seals, has to hold
-	Parallel int                           // blocks that are under way, and in memory, at a time; 16
-	Patience time.Duration                 // how long a block that fails is tried; a minute
-	Progress func(bytes int64, known bool) // called for each block that is done, from several goroutines; known: it was there already
+	Level    node.Level                    // consistency level; an upload raises node.LevelOne to node.LevelQuorum
+	Parallel int                           // blocks in flight and in memory at a time; default 16
+	Patience time.Duration                 // how long to retry a failing block; default 1m
+	Progress func(bytes int64, known bool) // called concurrently for each finished block; known means that it needed no transfer
 }
 
 func (o Options) withDefaults() Options {
@@ -108,9 +109,9 @@ func (c *caller) get(ctx context.Context, key []byte) (node.Result, error) {
 	return c.do(ctx, node.Op{Kind: node.OpGet, Key: key})
 }
 
-// Do is ring.Do, and frees the blocks of the large value that the operation took the place of, or the pages of a large
-// collection, if there was one.
-// Result.Replaced is set only if some may be left, for Collect to find: the operation itself has succeeded.
+// Do calls ring.Do and then frees the blocks or pages of the large value or collection that the operation replaced, if
+// any. A failure to free them is not an error, because the operation itself succeeded. In that case Result.Replaced
+// stays set, and Collect can delete the remains.
 func Do(ctx context.Context, ring Ring, op node.Op) (node.Result, error) {
 	r, err := ring.Do(ctx, op)
 	if err == nil {
@@ -119,7 +120,7 @@ func Do(ctx context.Context, ring Ring, op node.Op) (node.Result, error) {
 	return r, err
 }
 
-// Freed is the second half of Do, after the operation.
+// Freed is the second half of Do: it frees what op replaced, given the operation's result r.
 func Freed(ctx context.Context, ring Ring, op node.Op, r node.Result) node.Result {
 	if r.Replaced != nil && (op.Kind == node.OpManifest && sameUpload(op, r.Replaced) || free(ctx, ring, op.Key, op.Level, r, r.Replaced) == nil) {
 		r.Replaced = nil

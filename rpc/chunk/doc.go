@@ -1,11 +1,12 @@
-// Package chunk keeps values that are larger than a ring takes: in blocks of 256 KiB, each under a key of its own that
-// has the block's SHA-256 in it, and a manifest under the user's key, which says what blocks there are. It is a client
-// of the ring and no more; what the ring knows of it is that a manifest is not an ordinary value
-// (node.Record.Manifest), and that a write which takes the place of one says so (node.Result.Replaced).
+// Package chunk stores values that exceed a ring's value size limit. It splits a value into blocks of 256 KiB, stores
+// each block under its own key, which contains the block's SHA-256 hash, and stores a manifest of the blocks under the
+// user's key. The package runs in the client. Servers only mark a manifest as such (node.Record.Manifest), and return
+// it to the write that replaces it (node.Result.Replaced).
 //
-// Blocks belong to one upload, and an upload to one key, so that no block is ever shared: whoever takes a manifest away
-// frees its blocks. See docs/decisions/0012-chunked-values.md for what that promises and what not.
+// Every block belongs to one upload and every upload to one key. Blocks are therefore never shared, and the client that
+// replaces a manifest can free its blocks. For the guarantees and limits, see
+// https://github.com/chordkv/chord/blob/main/docs/decisions/0012-chunked-values.md.
 //
-// Large collections are kept in a like way, by package collection. Here is what programs do with a whole one, and who
-// frees its pages.
+// Large collections are split into pages in a similar way. This package also reads and writes such a collection as a
+// whole, and frees its pages.
 package chunk

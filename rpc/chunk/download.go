@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Value is a large value, as it was when its key was read.
+// Value is a handle for downloading one version of a large value.
 type Value struct {
 	Manifest
 	Key     []byte
@@ -25,7 +25,7 @@ type Value struct {
 	hashes []byte
 }
 
-// Open returns the value of a key that Get answered with r, whose Manifest is set.
+// Open returns the large value of key. r is the result of a get, and must have Manifest set.
 func Open(ring Ring, key []byte, r node.Result, opts Options) (*Value, error) {
 	m, err := ParseManifest(r.Value)
 	if err != nil {
@@ -38,7 +38,8 @@ func open(ringOf Ring, key []byte, m *Manifest, v node.Version, opts Options) *V
 	return &Value{Manifest: *m, Key: key, Version: v, caller: caller{ringOf, opts.withDefaults()}, id: ring.Hash(key), cached: -1}
 }
 
-// Have returns how many blocks, of the first ones, r begins with: so many do not have to be downloaded again.
+// Have returns the number of leading blocks of the value that r already contains. Pass it to Download to resume an
+// interrupted download.
 func (v *Value) Have(ctx context.Context, r io.Reader) (blocks int64, err error) {
 	buffer := make([]byte, v.BlockBytes)
 	for ; blocks < v.Blocks(); blocks++ {
@@ -60,8 +61,9 @@ func (v *Value) Have(ctx context.Context, r io.Reader) (blocks int64, err error)
 	return blocks, nil
 }
 
-// Download writes the value to w, from a block on. Every block is verified before it is written. Errors: ErrReplaced;
-// one that wraps node.ErrCorrupt if a block is not what was uploaded, or not there; those of w.
+// Download writes the value to w, starting at block number from. It verifies each block before writing it. It returns
+// ErrReplaced if the value was replaced meanwhile, an error wrapping node.ErrCorrupt if a block is missing or corrupt,
+// or an error from w.
 func (v *Value) Download(ctx context.Context, w io.Writer, from int64) error {
 	if err := v.write(ctx, w, from); err != nil {
 		return fmt.Errorf("get %.64q: %w", v.Key, err)

@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Orphans deletes the pages of large collections whose time is over.
+// Orphans deletes the pages of expired large collections in the background.
 type Orphans struct{ waits chan orphan }
 
 // orphan is a key whose time is over, and the name of the pages that its value had.
@@ -24,10 +24,11 @@ type orphan struct {
 // maxOrphans is how many wait. What comes then is left to "chord gc-chunks".
 const maxOrphans = 4096
 
-// NewOrphans returns an Orphans that has nothing to do yet.
+// NewOrphans returns an Orphans with an empty queue.
 func NewOrphans() *Orphans { return &Orphans{make(chan orphan, maxOrphans)} }
 
-// Add has the pages of a key deleted. It does not wait. See node.Events.Orphaned.
+// Add queues the pages of an expired key for deletion, without blocking. If the queue is full, they are left for "chord
+// gc-chunks". See node.Events.Orphaned.
 func (o *Orphans) Add(key []byte, pages uint64) {
 	one := orphan{key: bytes.Clone(key)}
 	binary.BigEndian.PutUint64(one.pages[:], pages)
@@ -37,8 +38,8 @@ func (o *Orphans) Add(key []byte, pages uint64) {
 	}
 }
 
-// Run deletes pages until ctx ends. client returns a client of the ring, which is closed when it is not needed any
-// more. failed is called when some pages may be left.
+// Run deletes queued pages until ctx ends. It calls client to obtain a client for each key, and closes that client
+// afterward. rule returns the ring's key placement. Run calls failed if some pages may remain.
 func (o *Orphans) Run(ctx context.Context, client func() (*rpc.Client, error), rule func() ring.Placement, failed func(error)) {
 	for {
 		select {

@@ -13,7 +13,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// BlockBytes is the size of a block, but for the last of a value, and where the ring takes no values of that size.
+// BlockBytes is the size of a block. The last block of a value may be shorter, and all blocks are smaller if the ring's
+// value size limit requires it.
 const BlockBytes = 256 << 10
 
 // Keys that begin with these belong to this package:
@@ -30,12 +31,12 @@ const (
 	keyBytes  = len(blockPrefix) + idBytes + len(UploadID{}) + hashBytes
 )
 
-// Internal reports whether a key is one of this package's own.
+// Internal reports whether key has the prefix that Chord reserves for blocks, pages and other internal data.
 func Internal(key []byte) bool { return strings.HasPrefix(string(key), prefix) }
 
 type hash [hashBytes]byte
 
-// UploadID names an upload. No two have the same.
+// UploadID is the unique ID of an upload.
 type UploadID [16]byte
 
 // String returns 32 hexadecimal digits.
@@ -69,11 +70,11 @@ func parseUploadKey(key []byte) (id ring.ID, ok bool) {
 	return id, true
 }
 
-// Manifest says where a large value is. The hashes of its blocks, in order, are in index blocks, which are stored as
-// blocks are; so a manifest is small, and whoever reads the value needs one index block at a time. As bytes, integers
-// big endian:
+// Manifest describes the blocks of a large value. The block hashes are stored, in order, in index blocks, which are
+// stored like data blocks. A manifest therefore stays small, and a reader needs only one index block at a time. Its
+// encoding, with big-endian integers, is
 //
-//	format 1 | upload (16) | size (8) | size of a block (4) | SHA-256 of each index block (32)
+//	format 1 | upload ID (16) | value size (8) | block size (4) | SHA-256 of each index block (32)
 type Manifest struct {
 	Upload     UploadID
 	Size       int64
@@ -87,7 +88,7 @@ const (
 	maxBlockBytes       = 64 << 20
 )
 
-// Blocks returns how many blocks the value has.
+// Blocks returns the number of data blocks.
 func (m *Manifest) Blocks() int64 {
 	return (m.Size + int64(m.BlockBytes) - 1) / int64(m.BlockBytes)
 }
@@ -119,7 +120,7 @@ func (m *Manifest) encode() []byte {
 	return b
 }
 
-// ParseManifest reads the value of a key with a manifest. The error wraps node.ErrCorrupt.
+// ParseManifest decodes a manifest. An error wraps node.ErrCorrupt.
 func ParseManifest(b []byte) (*Manifest, error) {
 	corrupt := func(format string, args ...any) (*Manifest, error) {
 		return nil, fmt.Errorf("%w: manifest: %s", node.ErrCorrupt, fmt.Sprintf(format, args...))

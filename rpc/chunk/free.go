@@ -12,9 +12,9 @@ import (
 // maxFreed is how many blocks are deleted at a time.
 const maxFreed = 64
 
-// Free deletes the blocks of a large value that is not, and never will be again, the value of the key: a write that is
-// on a quorum has taken its place. Repeating it does no harm. It frees what it can; if the error is not nil, some
-// blocks may be left, which Collect finds.
+// Free deletes the blocks of a large value. Call it only after the write that replaced the value has reached a quorum,
+// so that the value can never return. Free is idempotent and deletes as much as it can. If it returns an error, some
+// blocks may remain for Collect.
 func Free(ctx context.Context, ringOf Ring, key []byte, m *Manifest) error {
 	v := open(ringOf, key, m, node.Version{}, Options{})
 	var errs []error

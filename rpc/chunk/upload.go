@@ -17,19 +17,20 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Uploaded is what became of an upload.
+// Uploaded is the result of an upload.
 type Uploaded struct {
 	Manifest *Manifest
-	Result   node.Result // of the write of the manifest; Replaced is set if blocks of the value before may be left
-	Known    int64       // bytes that an earlier, unfinished upload had stored
+	Result   node.Result // result of writing the manifest; Replaced is set if blocks of the previous value may remain
+	Known    int64       // bytes that an earlier, interrupted upload had already stored
 }
 
-// Upload stores what src has under a key. size is how much that is, or -1. If an upload of the same data to this key
-// was broken off, it goes on with that: only blocks that are not there are sent. The key keeps its old value until all
-// is there, and then has the new one; whoever writes the key meanwhile is overwritten.
+// Upload stores the contents of src under key. size is the length of src, or -1 if it is unknown. If an earlier upload
+// of the same data to this key was interrupted, Upload resumes it and sends only the missing blocks. The key keeps its
+// old value until all blocks are stored, and then changes atomically. Writes to the key during the upload are
+// overwritten.
 //
-// If it fails, what was sent stays, for another Upload to go on with, or for Collect. The error wraps node.ErrUnknown
-// if the new value may be there.
+// If Upload fails, the stored blocks remain for a later Upload to resume or for Collect to delete. The error wraps
+// node.ErrUnknown if the new value may have been stored.
 func Upload(ctx context.Context, ring Ring, key []byte, src io.Reader, size int64, opts Options) (Uploaded, error) {
 	if opts.Level == node.LevelOne {
 		opts.Level = node.LevelQuorum

@@ -1,11 +1,11 @@
-// Package gossip tells a process which others of its cluster are alive. It wraps hashicorp/memberlist, an
-// implementation of SWIM with the extensions of Lifeguard: every process probes others at random, and what it finds
-// spreads by gossip.
+// Package gossip tells a server which other servers in its cluster are alive. It wraps hashicorp/memberlist, which
+// implements SWIM with the Lifeguard extensions: each server probes random members, and membership changes spread by
+// gossip.
 //
-// There is one member a process, named by the process id, with what others need to know about it as metadata
-// ([Member]). The id of the cluster is memberlist's label: packets and streams of other clusters are refused here, and
-// both sides are told why ([Listener]).
+// Each server is one member, named by its server ID and described by metadata ([Member]). The cluster ID is
+// memberlist's label. The [Listener] refuses packets and streams from other clusters, and reports the mismatch on both
+// sides.
 //
-// What gossip says is a hint: no member proves who it is, and a live process can be taken for dead. Package node asks
-// before it acts. This package knows nothing of the ring, nor how the first other process is found.
+// Gossip is only a hint: a member does not prove its identity, and a live server can be reported as dead. Package node
+// verifies a report before acting on it. This package knows nothing about the ring or about seed discovery.
 package gossip

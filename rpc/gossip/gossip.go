@@ -16,36 +16,37 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// Config is how a process gossips.
+// Config configures gossip for one server.
 type Config struct {
-	Self      Member
-	Cluster   string // its id, the same for all members
-	Advertise string // HOST:PORT where others reach the Listener
-	// Certificates encrypt all gossip, and keep out who has none of the ring. nil: neither is done.
+	Self      Member // this server
+	Cluster   string // cluster ID, the same for all members
+	Advertise string // HOST:PORT at which other members reach the Listener
+	// Certificates encrypt all gossip and exclude peers that have no certificate of the ring. nil disables both.
 	Certificates *access.Certificates
 
-	// ProbeInterval is between two probes of another member, and how long the answer to one may take, from others that are
-	// asked to probe it too. A shorter one finds the dead sooner, and costs traffic.
+	// ProbeInterval is the time between probes. It is also the deadline for a probe, including indirect probes through
+	// other members. A shorter interval detects failures sooner but causes more traffic.
 	ProbeInterval time.Duration
-	// ProbeTimeout is how long a probe is waited for before others are asked.
+	// ProbeTimeout is how long to wait for a direct probe before asking other members to probe indirectly.
 	ProbeTimeout time.Duration
-	// Suspicion is how many probe intervals, times the decimal logarithm of the number of members, a member that does not
-	// answer has to object. From 3 on it has six times that while only one other suspects it.
+	// Suspicion sets how long a suspected member has to refute the suspicion: Suspicion × log10(members) probe intervals.
+	// If Suspicion is 3 or more, that time is six times as long while only one member suspects it.
 	Suspicion int
-	// SpreadInterval is between two messages with news. Nothing is sent without news.
+	// SpreadInterval is the time between gossip messages. Nothing is sent while there are no updates.
 	SpreadInterval time.Duration
-	// Retransmit times the decimal logarithm of the number of members, rounded up, is how often each passes on what is
-	// news to it.
+	// Retransmit sets how often each member retransmits an update: Retransmit × log10(members) times, with the logarithm
+	// rounded up.
 	Retransmit int
-	// SyncInterval is between two exchanges of everything with some other member. It grows when there are more than 32.
+	// SyncInterval is the time between full state exchanges with a random member. It grows in clusters of more than 32
+	// members.
 	SyncInterval time.Duration
-	// Linger is how long a dead member is told so, in case it is not, and remembered.
+	// Linger is how long a dead member is remembered and still receives gossip, so that it can refute a false report.
 	Linger time.Duration
 }
 
-// DefaultPace is a pace for processes whose clocks are not compared and whose network answers within half a second. A
-// false alarm costs a few calls, so a suspect has less time to object than memberlist proposes: twenty processes agree
-// on a dead one after some 7 s.
+// DefaultPace is the default probe interval. It suits networks with round trips under half a second, and needs no
+// synchronized clocks. A false alarm costs only a few RPCs, so the suspicion timeout is shorter than memberlist's
+// default: 20 servers agree on a failure after about 7 seconds.
 const DefaultPace = 1500 * time.Millisecond
 
 // maxAwareness limits the factor by which a member that considers itself slow extends its probe timeout. memberlist
@@ -53,15 +54,16 @@ const DefaultPace = 1500 * time.Millisecond
 // that it is in the minority.
 const maxAwareness = 2
 
-// DefaultConfig returns the timing at the default pace.
+// DefaultConfig returns PacedConfig(DefaultPace).
 func DefaultConfig() Config { return PacedConfig(DefaultPace) }
 
-// PacedConfig returns the timing at a pace, the time between two probes, from which all else follows: it takes so many
-// times as long to agree on a dead member, to spread news and to exchange everything. News is passed on 4 times the
-// decimal logarithm of the number of members, rounded up, as memberlist proposes; half as often from 2 s on, which
-// misses one member in three thousand among a thousand, and one in fifty among twenty, until the next exchange of
-// everything; and once for each digit of that number at paces that are only for many members, which misses one in fifty
-// among a thousand and one in seventeen among some hundreds.
+// PacedConfig returns a Config whose timing derives from pace, the probe interval. The times to detect a failure,
+// spread an update and exchange full state are all proportional to it.
+//
+// Slower paces also retransmit less. Below 2 seconds, Retransmit is 4, as memberlist suggests. From 2 seconds it is 2,
+// and an update misses about 1 member in 3,000 in a cluster of 1,000, or 1 in 50 in a cluster of 20. From 20 seconds,
+// which is meant for large clusters, it is 1, and an update misses about 1 member in 50 in a cluster of 1,000, or 1 in
+// 17 in a cluster of a few hundred. A member that misses an update catches up in the next full state exchange.
 func PacedConfig(pace time.Duration) Config {
 	c := Config{
 		ProbeInterval: pace, ProbeTimeout: pace / 2, Suspicion: 1,
@@ -76,7 +78,7 @@ func PacedConfig(pace time.Duration) Config {
 	return c
 }
 
-// Validate reports every problem at once.
+// Validate returns an error that lists every invalid setting, or nil.
 func (c Config) Validate() error {
 	var errs []error
 	if _, err := c.Self.meta(); err != nil {
@@ -111,31 +113,33 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Events are what a Gossip reports. Every field may be nil. Alive, Dead and Left are called on goroutines of their own,
-// of which there is one at a time for a member, and may block; ctx ends with the Gossip. If a member changes often,
-// they are called with the newest only.
+// Events holds the callbacks of a Gossip. Any field may be nil. Alive, Dead and Left run on their own goroutines, one
+// at a time per member, and may block; their ctx ends when the Gossip is closed. If a member changes faster than its
+// callbacks return, only the newest change is reported.
 type Events struct {
-	// Alive: a member was heard of, came back, or has other data.
+	// Alive is called when a member is discovered, returns, or changes its metadata.
 	Alive func(ctx context.Context, m Member)
-	// Dead: a member does not answer.
+	// Dead is called when a member has stopped responding.
 	Dead func(ctx context.Context, m Member)
-	// Left: a member has said that it stops (Member.Stops, and Member.Left if it has left the ring).
+	// Left is called when a member announces its shutdown. Member.Stops is then set, and so is Member.Left if it has left
+	// the ring.
 	Left func(ctx context.Context, m Member)
-	// Probed: a member has answered a probe, after so long, and says where it is, zero if it does not. It must not block,
-	// nor call the Gossip.
+	// Probed is called when a member responds to a probe, with the round-trip time and the member's network coordinate,
+	// which is zero if it sent none. It must not block or call the Gossip.
 	Probed func(m Member, rtt time.Duration, at node.Coordinate)
-	// Place returns where the process is, which those that probe it are told. It must not block, nor call the Gossip.
+	// Place returns this server's network coordinate, which is sent in probe responses. It must not block or call the
+	// Gossip.
 	Place func() node.Coordinate
-	// Sightings returns what is to be told another member of where third ones are, in an exchange of everything. It must
-	// not block.
+	// Sightings returns the coordinates of other servers to send in a full state exchange. newcomer is true if the
+	// exchange is part of a join. It must not block.
 	Sightings func(newcomer bool) []node.Sighting
-	// Sighted: another member has told where third ones are. It must not block.
+	// Sighted receives the coordinates that another member sent in a full state exchange. It must not block.
 	Sighted func(sightings []node.Sighting)
-	// Foreign: a process of another cluster gossips with this one, or is gossiped with. It must not block.
+	// Foreign is called on contact with a server of another cluster, in either direction. It must not block.
 	Foreign func(addr, cluster string)
 }
 
-// Gossip is a process's membership in the gossip of its cluster.
+// Gossip is a server's membership in its cluster's gossip.
 type Gossip struct {
 	self      Member
 	listener  *Listener
@@ -149,8 +153,8 @@ type Gossip struct {
 // streamTimeout bounds what others can make an exchange last.
 const streamTimeout = 2 * time.Second
 
-// Start makes the process a member, known to nobody yet, on a listener that nobody else uses. The host of
-// Config.Advertise is resolved, which is why it takes a context.
+// Start begins gossiping on l, which must not be in use by another Gossip. No other member knows the server yet; call
+// Join. ctx limits the resolution of Config.Advertise.
 func Start(ctx context.Context, l *Listener, cfg Config, events Events, log zerolog.Logger) (*Gossip, error) {
 	return start(ctx, l, l, cfg, events, log)
 }
@@ -205,9 +209,8 @@ func (g *Gossip) settings(cfg Config, log zerolog.Logger) *memberlist.Config {
 	return c
 }
 
-// Join introduces the process to the members at the addresses, HOST:PORT, and to all that these know. It blocks for an
-// exchange with each. It returns nil if one of them answered as a member of the cluster, else what went wrong with
-// each.
+// Join exchanges full state with the members at addrs (HOST:PORT), one after another. It returns nil if at least one
+// responded as a member of this cluster. Otherwise it returns the error for each address.
 func (g *Gossip) Join(ctx context.Context, addrs []string) error {
 	var errs []error
 	joined := false
@@ -244,23 +247,22 @@ func resolve(ctx context.Context, addr string) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(ips[0].Unmap(), uint16(port)), nil
 }
 
-// Members returns the processes that are alive as far as this one knows, by process id, itself among them.
+// Members returns the members believed to be alive, including this server, sorted by server ID.
 func (g *Gossip) Members() []Member { return g.watch.members() }
 
-// Counts returns the counters of what gossip has said.
+// Counts returns the counters of membership events.
 func (g *Gossip) Counts() *Counts { return &g.watch.counts }
 
-// HealthScore is 0 while probes are answered in time, and 1 while this process, rather than those that it probes, seems
-// to be slow. It then gives the others twice the time.
+// HealthScore returns 0 while probes succeed in time, and 1 while this server itself appears to be slow. In that state
+// it doubles its probe timeout.
 func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 
-// Leave tells the others that the process stops, and whether it has left the ring or may come back with what it has, so
-// that they need not find out, nor take it for one that has died. All members hear it from the process itself, at once
-// and twice more, because messages get lost, before Leave returns: after the timeout at the latest. It returns an error
-// if one of them cannot be sent to.
+// Leave announces that the server is shutting down, so that other members do not report it as failed. left says whether
+// it has left the ring for good or may return with its data. Leave sends the notice directly to every member three
+// times, because packets can be lost, and returns within timeout. It returns an error if a notice could not be sent.
 //
-// Meanwhile memberlist spreads the news as far as it comes: to programs that do not know a farewell, and so that a
-// process that is back soon is not looked for where it was.
+// Meanwhile memberlist gossips the departure too. That reaches older versions that do not understand the notice, and
+// lets a server that restarts quickly be found at a new address.
 func (g *Gossip) Leave(left bool, timeout time.Duration) error {
 	self := g.self
 	self.Stops, self.Left = true, left
@@ -289,8 +291,8 @@ func (g *Gossip) send(others []memberlist.Address, notice leaveNotice) (err erro
 	return err
 }
 
-// Close ends everything, the Listener too; the others miss the process unless it has left. Events are not called any
-// more when it returns.
+// Close stops gossiping and closes the Listener. Unless Leave was called, other members will report the server as
+// failed. No callback runs after Close returns.
 func (g *Gossip) Close() {
 	g.stopped.Do(func() {
 		_ = g.list.Shutdown() // the Listener's never fails, and there is no other error

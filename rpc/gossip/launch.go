@@ -11,8 +11,9 @@ import (
 	"github.com/chordkv/chord/internal/shell"
 )
 
-// Launch says how a process was started, so that others can say how to start it again when it is gone. It is hearsay
-// that ends up in somebody's shell: so it is not a command, but the parts of one that starts a chordd and nothing else.
+// Launch records how a server was started, so that other servers can tell an operator how to restart it. The value
+// arrives by gossip and ends up in a shell, so it is not a command. It holds only the parts from which Command builds
+// one that starts chordd and nothing else.
 type Launch string
 
 // The first part says who starts the process.
@@ -25,15 +26,16 @@ const (
 	program      = "chordd"
 )
 
-// LaunchedBySystemd is a process that is a unit.
+// LaunchedBySystemd returns the Launch of a server that runs as a systemd unit.
 func LaunchedBySystemd(unit string) Launch { return launch(bySystemd, unit) }
 
-// LaunchedByKubernetes is a process in a pod.
+// LaunchedByKubernetes returns the Launch of a server that runs in a Kubernetes pod.
 func LaunchedByKubernetes(namespace, pod string) Launch {
 	return launch(byKubernetes, namespace, pod)
 }
 
-// LaunchedByHand is a process that somebody has started in a directory, with settings as NAME=VALUE and a command line.
+// LaunchedByHand returns the Launch of a server that was started directly in dir, with environment variables
+// (NAME=VALUE) in settings and the command line in args.
 func LaunchedByHand(pid int, dir string, settings, args []string) Launch {
 	return launch(append(append([]string{byHand, strconv.Itoa(pid), dir}, settings...), args...)...)
 }
@@ -46,8 +48,8 @@ var (
 	nameOfSetting = regexp.MustCompile(`^CHORDD_[A-Z_]+=`)
 )
 
-// Command returns what starts the process again, for a shell; empty if it did not say, or nonsense. If pid is not 0,
-// the process has that number, and has to end before.
+// Command returns a shell command that restarts the server, or "" if the Launch is empty or invalid. If pid is not 0,
+// the process with that ID must exit before the command is run.
 func (l Launch) Command() (command string, pid int) {
 	parts := strings.Split(string(l), betweenParts)
 	if !utf8.ValidString(string(l)) || strings.ContainsFunc(strings.Join(parts, ""), func(r rune) bool { return !unicode.IsPrint(r) }) {

@@ -16,9 +16,9 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Listener is the address where a process gossips: packets over UDP and streams over TCP, on one port. It is
-// memberlist's transport, and lets nothing through that is not of the own cluster. Until a Gossip is started on it, it
-// takes nothing at all: it only holds the address.
+// Listener is a server's gossip endpoint: UDP packets and TCP streams on one port. It implements memberlist's transport
+// and drops all traffic from other clusters. Until a Gossip is started on it, it only reserves the address and accepts
+// nothing.
 type Listener struct {
 	udp     *net.UDPConn
 	tcp     *net.TCPListener
@@ -45,10 +45,10 @@ type membership struct {
 
 var _ memberlist.NodeAwareTransport = (*Listener)(nil)
 
-// Traffic counts what a Listener has sent and received.
+// Traffic holds the traffic counters of a Listener.
 type Traffic struct {
-	SentBytes, ReceivedBytes atomic.Uint64 // in packets; streams are rare
-	Refused                  atomic.Uint64 // packets and streams that are not of the own cluster
+	SentBytes, ReceivedBytes atomic.Uint64 // UDP packets only; streams are rare
+	Refused                  atomic.Uint64 // packets and streams that did not come from this cluster
 }
 
 const (
@@ -59,8 +59,8 @@ const (
 	bindAttempts  = 10 // to find a port that is free for both protocols
 )
 
-// Listen binds an address, HOST:PORT, for UDP and TCP; port 0 takes one that is free for both. The errors are those of
-// net.Listen.
+// Listen binds addr (HOST:PORT) for UDP and TCP. Port 0 selects a port that is free for both. It returns the same
+// errors as net.Listen.
 func Listen(addr string) (*Listener, error) {
 	tcpAddr, err := net.ResolveTCPAddr("tcp", addr)
 	if err != nil {
@@ -87,14 +87,14 @@ func Listen(addr string) (*Listener, error) {
 	return nil, err
 }
 
-// Addr returns where the Listener listens, HOST:PORT.
+// Addr returns the bound address as HOST:PORT.
 func (l *Listener) Addr() string { return l.tcp.Addr().String() }
 
-// Traffic returns the counters.
+// Traffic returns the traffic counters.
 func (l *Listener) Traffic() *Traffic { return &l.traffic }
 
-// Shutdown implements memberlist.Transport: it closes everything and returns when no goroutine is left. It may be
-// called twice.
+// Shutdown implements memberlist.Transport. It closes all sockets and waits for the Listener's goroutines to exit. It
+// is safe to call more than once.
 func (l *Listener) Shutdown() error {
 	for _, conn := range l.end() {
 		_ = conn.Close() // whoever waits for it finds out

@@ -13,25 +13,26 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Member is a process, as it says itself.
+// Member is a server's description of itself.
 type Member struct {
-	Identity node.Identity // from which its nodes derive
-	Addr     string        // HOST:PORT where it listens for nodes and clients
-	Zone     string        // where it runs, at most MaxZoneBytes; empty if it was not told
-	Version  string        // of its program
-	Stops    bool          // it has said that it is about to stop
-	Left     bool          // and has handed over what it held: nobody needs to wait for it
-	Launch   Launch        // how it was started; empty if it does not say, or there is no room for it
-	Door     Door          // where clients of Redis find it
+	Identity node.Identity // determines the server's virtual nodes
+	Addr     string        // HOST:PORT for servers and clients
+	Zone     string        // failure zone, at most MaxZoneBytes; empty if none is configured
+	Version  string        // version of the program
+	Stops    bool          // the server has announced its shutdown
+	Left     bool          // the server has also handed over its data and will not return
+	Launch   Launch        // how the server was started; empty if unknown or too long for the metadata
+	Door     Door          // the server's Redis listener
 }
 
-// Door is where clients of Redis come in, as those of Redis Cluster are told. Zero: nowhere that others reach.
+// Door is a server's Redis listener, as advertised to Redis Cluster clients. The zero value means that other machines
+// cannot reach one.
 type Door struct {
-	Addr    string // HOST:PORT, or :PORT at the host of Member.Addr
-	Cluster bool   // it is for clients that go to the owners of keys themselves
+	Addr    string // HOST:PORT, or :PORT on the host of Member.Addr
+	Cluster bool   // whether the listener is for cluster-aware clients, which connect to each key's owner
 }
 
-// Limits of what a member says: together they stay under the 512 bytes that memberlist has for it.
+// Limits on a member's fields, which together keep its metadata within memberlist's 512 bytes.
 const (
 	MaxZoneBytes = 63
 	MaxDoorBytes = 96
@@ -61,7 +62,7 @@ const (
 
 var errMeta = errors.New("metadata")
 
-// Nodes returns the ring nodes that the process hosts.
+// Nodes returns the server's virtual nodes.
 func (m Member) Nodes() []ring.Ref { return m.Identity.Refs(m.Addr) }
 
 // name is what memberlist calls the member.

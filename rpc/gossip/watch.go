@@ -48,10 +48,10 @@ type presence struct {
 	at memberlist.Address
 }
 
-// Counts counts what gossip has said.
+// Counts holds counters of membership events.
 type Counts struct {
-	Joined, Changed, Dead, Left atomic.Uint64 // other members
-	Conflicts                   atomic.Uint64 // claims of a name by two addresses
+	Joined, Changed, Dead, Left atomic.Uint64 // events about other members
+	Conflicts                   atomic.Uint64 // times that two addresses claimed the same server ID
 }
 
 // change is the newest that is known of a member.

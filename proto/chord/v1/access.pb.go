@@ -59,7 +59,7 @@ func (*EnterRequest) Descriptor() ([]byte, []int) {
 
 type EnterResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Secrets       [][]byte               `protobuf:"bytes,1,rep,name=secrets,proto3" json:"secrets,omitempty"` // 32 bytes each; the first is used
+	Secrets       [][]byte               `protobuf:"bytes,1,rep,name=secrets,proto3" json:"secrets,omitempty"` // 32 bytes each; the first is the active one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -140,7 +140,7 @@ func (*LoginRequest) Descriptor() ([]byte, []int) {
 type LoginResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
-	Ring          string                 `protobuf:"bytes,2,opt,name=ring,proto3" json:"ring,omitempty"` // its name
+	Ring          string                 `protobuf:"bytes,2,opt,name=ring,proto3" json:"ring,omitempty"` // name of the ring
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -228,7 +228,7 @@ func (*AccessRequest) Descriptor() ([]byte, []int) {
 type AccessResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ring          string                 `protobuf:"bytes,1,opt,name=ring,proto3" json:"ring,omitempty"`
-	Secrets       []string               `protobuf:"bytes,2,rep,name=secrets,proto3" json:"secrets,omitempty"` // their names
+	Secrets       []string               `protobuf:"bytes,2,rep,name=secrets,proto3" json:"secrets,omitempty"` // names of the secrets
 	Visitors      []*Visitor             `protobuf:"bytes,3,rep,name=visitors,proto3" json:"visitors,omitempty"`
 	Revocations   []*Revocation          `protobuf:"bytes,4,rep,name=revocations,proto3" json:"revocations,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -293,13 +293,13 @@ func (x *AccessResponse) GetRevocations() []*Revocation {
 	return nil
 }
 
-// Visitor is somebody with a token who is connected.
+// Visitor is a connection that has authenticated with a token.
 type Visitor struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Grant         string                 `protobuf:"bytes,1,opt,name=grant,proto3" json:"grant,omitempty"` // as in the token
+	Grant         string                 `protobuf:"bytes,1,opt,name=grant,proto3" json:"grant,omitempty"` // name and permissions, as encoded in the token
 	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`
-	Made          int64                  `protobuf:"varint,3,opt,name=made,proto3" json:"made,omitempty"` // the token, in seconds since 1970
-	Since         int64                  `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"`
+	Made          int64                  `protobuf:"varint,3,opt,name=made,proto3" json:"made,omitempty"`   // when the token was issued, in Unix seconds
+	Since         int64                  `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"` // when the connection authenticated, in Unix seconds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -362,11 +362,11 @@ func (x *Visitor) GetSince() int64 {
 	return 0
 }
 
-// Revocation refuses the tokens of somebody, or of everybody, that were made before.
+// Revocation invalidates the tokens that were issued to a principal, or to everyone, up to a given time.
 type Revocation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`      // client:NAME or operator:NAME; empty: everybody's
-	Before        int64                  `protobuf:"varint,2,opt,name=before,proto3" json:"before,omitempty"` // seconds since 1970
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`      // client:NAME or operator:NAME; empty matches everyone
+	Before        int64                  `protobuf:"varint,2,opt,name=before,proto3" json:"before,omitempty"` // Unix seconds, inclusive
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,7 +417,7 @@ func (x *Revocation) GetBefore() int64 {
 
 type RevokeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revocation    *Revocation            `protobuf:"bytes,1,opt,name=revocation,proto3" json:"revocation,omitempty"` // before 0: now
+	Revocation    *Revocation            `protobuf:"bytes,1,opt,name=revocation,proto3" json:"revocation,omitempty"` // a before of 0 means now
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -461,7 +461,7 @@ func (x *RevokeRequest) GetRevocation() *Revocation {
 
 type RevokeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revocations   []*Revocation          `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"` // all that there are
+	Revocations   []*Revocation          `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"` // the complete list
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

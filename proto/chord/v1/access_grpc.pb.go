@@ -29,15 +29,16 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// AccessService lets machines and people into an encrypted ring, and out. It is never served in plaintext.
+// AccessService manages access to an encrypted ring. It is never served in plaintext.
 type AccessServiceClient interface {
-	// Enter gives the ring's secrets to a process that is to join. Needs a process token.
+	// Enter returns the ring's secrets to a joining server. It requires a join token (role "process").
 	Enter(ctx context.Context, in *EnterRequest, opts ...grpc.CallOption) (*EnterResponse, error)
-	// Login gives a token that lasts in exchange for one that was made for this, with the same rights.
+	// Login exchanges a login token for a permanent token with the same permissions.
 	Login(ctx context.Context, in *LoginRequest, opts ...grpc.CallOption) (*LoginResponse, error)
-	// Access says who has access: the secrets by name, who is connected to this process, and who was revoked.
+	// Access lists the names of the secrets, the clients connected to this server, and the revocations.
 	Access(ctx context.Context, in *AccessRequest, opts ...grpc.CallOption) (*AccessResponse, error)
-	// Revoke ends the tokens of a client or operator that were made until now, at all processes within 10 s.
+	// Revoke invalidates the tokens issued so far to a client or operator. It takes effect on all servers within 10
+	// seconds.
 	Revoke(ctx context.Context, in *RevokeRequest, opts ...grpc.CallOption) (*RevokeResponse, error)
 }
 
@@ -93,15 +94,16 @@ func (c *accessServiceClient) Revoke(ctx context.Context, in *RevokeRequest, opt
 // All implementations must embed UnimplementedAccessServiceServer
 // for forward compatibility.
 //
-// AccessService lets machines and people into an encrypted ring, and out. It is never served in plaintext.
+// AccessService manages access to an encrypted ring. It is never served in plaintext.
 type AccessServiceServer interface {
-	// Enter gives the ring's secrets to a process that is to join. Needs a process token.
+	// Enter returns the ring's secrets to a joining server. It requires a join token (role "process").
 	Enter(context.Context, *EnterRequest) (*EnterResponse, error)
-	// Login gives a token that lasts in exchange for one that was made for this, with the same rights.
+	// Login exchanges a login token for a permanent token with the same permissions.
 	Login(context.Context, *LoginRequest) (*LoginResponse, error)
-	// Access says who has access: the secrets by name, who is connected to this process, and who was revoked.
+	// Access lists the names of the secrets, the clients connected to this server, and the revocations.
 	Access(context.Context, *AccessRequest) (*AccessResponse, error)
-	// Revoke ends the tokens of a client or operator that were made until now, at all processes within 10 s.
+	// Revoke invalidates the tokens issued so far to a client or operator. It takes effect on all servers within 10
+	// seconds.
 	Revoke(context.Context, *RevokeRequest) (*RevokeResponse, error)
 	mustEmbedUnimplementedAccessServiceServer()
 }

@@ -24,8 +24,8 @@ const (
 type LookupStyle int32
 
 const (
-	LookupStyle_LOOKUP_STYLE_ITERATIVE LookupStyle = 0 // the process that asks calls one node after the other
-	LookupStyle_LOOKUP_STYLE_RECURSIVE LookupStyle = 1 // each node calls the next, and the owner the process that asked
+	LookupStyle_LOOKUP_STYLE_ITERATIVE LookupStyle = 0 // the originating server calls each node in turn
+	LookupStyle_LOOKUP_STYLE_RECURSIVE LookupStyle = 1 // each node calls the next, and the owner replies to the originator
 )
 
 // Enum value maps for LookupStyle.
@@ -109,10 +109,10 @@ type NodeStatus struct {
 	Predecessor   *Ref                   `protobuf:"bytes,2,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
 	Successors    []*Ref                 `protobuf:"bytes,3,rep,name=successors,proto3" json:"successors,omitempty"`
 	Fingers       []*Ref                 `protobuf:"bytes,4,rep,name=fingers,proto3" json:"fingers,omitempty"`
-	Serving       bool                   `protobuf:"varint,5,opt,name=serving,proto3" json:"serving,omitempty"` // it has its place in the ring
-	Settled       bool                   `protobuf:"varint,6,opt,name=settled,proto3" json:"settled,omitempty"` // it owns its arc, and all that the ring wants there have the records, but for copies that are held back
-	Group         []*Ref                 `protobuf:"bytes,7,rep,name=group,proto3" json:"group,omitempty"`
-	Share         float64                `protobuf:"fixed64,8,opt,name=share,proto3" json:"share,omitempty"` // of the ring that it owns
+	Serving       bool                   `protobuf:"varint,5,opt,name=serving,proto3" json:"serving,omitempty"` // the virtual node has joined the ring
+	Settled       bool                   `protobuf:"varint,6,opt,name=settled,proto3" json:"settled,omitempty"` // it owns its range and all intended replicas are in sync, apart from deferred ones
+	Group         []*Ref                 `protobuf:"bytes,7,rep,name=group,proto3" json:"group,omitempty"`      // replica set
+	Share         float64                `protobuf:"fixed64,8,opt,name=share,proto3" json:"share,omitempty"`    // fraction of the ring that it owns
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -205,7 +205,7 @@ func (x *NodeStatus) GetShare() float64 {
 
 type StatusResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"`
+	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"` // server ID
 	Cluster       []byte                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Addr          string                 `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`
 	Version       string                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
@@ -218,21 +218,21 @@ type StatusResponse struct {
 	DiskBytes     int64                  `protobuf:"varint,11,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
 	FreeBytes     int64                  `protobuf:"varint,12,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	Store         string                 `protobuf:"bytes,13,opt,name=store,proto3" json:"store,omitempty"`                             // "pebble" or "memory"
-	StoreError    string                 `protobuf:"bytes,14,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"` // why writes are refused, if they are
+	StoreError    string                 `protobuf:"bytes,14,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"` // why the store refuses writes; empty if it accepts them
 	Replicas      uint32                 `protobuf:"varint,15,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	WriteQuorum   uint32                 `protobuf:"varint,16,opt,name=write_quorum,json=writeQuorum,proto3" json:"write_quorum,omitempty"`
 	ReadQuorum    uint32                 `protobuf:"varint,17,opt,name=read_quorum,json=readQuorum,proto3" json:"read_quorum,omitempty"`
-	Gossip        *GossipStatus          `protobuf:"bytes,18,opt,name=gossip,proto3" json:"gossip,omitempty"`                               // unset without gossip
-	Repair        *RepairStatus          `protobuf:"bytes,19,opt,name=repair,proto3" json:"repair,omitempty"`                               // unset before the process has begun to join
-	ClockError    string                 `protobuf:"bytes,20,opt,name=clock_error,json=clockError,proto3" json:"clock_error,omitempty"`     // why writes are refused because of the clock, if they are
-	Alone         bool                   `protobuf:"varint,21,opt,name=alone,proto3" json:"alone,omitempty"`                                // nobody else keeps any of its records, so that one copy of a key is enough
-	MemoryBytes   int64                  `protobuf:"varint,22,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"` // that records take in memory, those of others in the program included that share the limit
-	MemoryLimit   int64                  `protobuf:"varint,23,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"` // from which on writes are refused; 0 on disk
-	Closed        []*ClosedArc           `protobuf:"bytes,24,rep,name=closed,proto3" json:"closed,omitempty"`                               // parts of its nodes' arcs that nobody can own at the moment
-	Outside       string                 `protobuf:"bytes,25,opt,name=outside,proto3" json:"outside,omitempty"`                             // why it is no member of the ring, if that is known
-	SlowStore     string                 `protobuf:"bytes,27,opt,name=slow_store,json=slowStore,proto3" json:"slow_store,omitempty"`        // how slow its disk is, if others are to own its keys because of that
-	Check         *CheckStatus           `protobuf:"bytes,28,opt,name=check,proto3" json:"check,omitempty"`                                 // what it has checked of the ring's answers; unset: it checks nothing, being of an earlier version
-	ClockOffMs    int64                  `protobuf:"varint,26,opt,name=clock_off_ms,json=clockOffMs,proto3" json:"clock_off_ms,omitempty"`  // how far the clock of its machine is ahead of the time that it goes by, which others have; 0 if it is right
+	Gossip        *GossipStatus          `protobuf:"bytes,18,opt,name=gossip,proto3" json:"gossip,omitempty"`                               // unset if gossip is disabled
+	Repair        *RepairStatus          `protobuf:"bytes,19,opt,name=repair,proto3" json:"repair,omitempty"`                               // unset until the server starts joining
+	ClockError    string                 `protobuf:"bytes,20,opt,name=clock_error,json=clockError,proto3" json:"clock_error,omitempty"`     // why clock skew makes the server refuse writes; empty if it does not
+	Alone         bool                   `protobuf:"varint,21,opt,name=alone,proto3" json:"alone,omitempty"`                                // no other server replicates its records, so one replica is enough
+	MemoryBytes   int64                  `protobuf:"varint,22,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"` // memory used by records, including other servers in the program that share the limit
+	MemoryLimit   int64                  `protobuf:"varint,23,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"` // memory use at which writes are refused; 0 for a disk store
+	Closed        []*ClosedArc           `protobuf:"bytes,24,rep,name=closed,proto3" json:"closed,omitempty"`                               // unavailable parts of its key ranges
+	Outside       string                 `protobuf:"bytes,25,opt,name=outside,proto3" json:"outside,omitempty"`                             // why the server is not a member of the ring, if known
+	SlowStore     string                 `protobuf:"bytes,27,opt,name=slow_store,json=slowStore,proto3" json:"slow_store,omitempty"`        // describes a disk so slow that other servers should take over ownership
+	Check         *CheckStatus           `protobuf:"bytes,28,opt,name=check,proto3" json:"check,omitempty"`                                 // self-check results; unset for older versions
+	ClockOffMs    int64                  `protobuf:"varint,26,opt,name=clock_off_ms,json=clockOffMs,proto3" json:"clock_off_ms,omitempty"`  // how far the system clock is ahead of the ring's time; 0 if it is correct
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -463,18 +463,18 @@ func (x *StatusResponse) GetClockOffMs() int64 {
 	return 0
 }
 
-// Where repair stands.
+// RepairStatus is the progress of replica repair.
 type RepairStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Behind        uint32                 `protobuf:"varint,1,opt,name=behind,proto3" json:"behind,omitempty"`               // arcs of which not all replicas agree since the last change, but for those held
-	Comparing     uint32                 `protobuf:"varint,2,opt,name=comparing,proto3" json:"comparing,omitempty"`         // arcs that are being compared with their replicas
-	Waiting       uint32                 `protobuf:"varint,3,opt,name=waiting,proto3" json:"waiting,omitempty"`             // arcs that wait for that
+	Behind        uint32                 `protobuf:"varint,1,opt,name=behind,proto3" json:"behind,omitempty"`               // key ranges not in sync since the last change, excluding held ones
+	Comparing     uint32                 `protobuf:"varint,2,opt,name=comparing,proto3" json:"comparing,omitempty"`         // key ranges being compared with their replicas
+	Waiting       uint32                 `protobuf:"varint,3,opt,name=waiting,proto3" json:"waiting,omitempty"`             // key ranges queued for comparison
 	Moved         int64                  `protobuf:"varint,4,opt,name=moved,proto3" json:"moved,omitempty"`                 // records sent and received by these comparisons
-	Bytes         int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`                 // of those records
-	Left          int64                  `protobuf:"varint,6,opt,name=left,proto3" json:"left,omitempty"`                   // records that have to be moved still, as far as is known: it may become more
-	LeftMs        int64                  `protobuf:"varint,7,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // for that, at the rate so far
-	Held          uint32                 `protobuf:"varint,8,opt,name=held,proto3" json:"held,omitempty"`                   // arcs of which some copies are not made again yet, because who has them may come back
-	HeldMs        int64                  `protobuf:"varint,9,opt,name=held_ms,json=heldMs,proto3" json:"held_ms,omitempty"` // for how long at most
+	Bytes         int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`                 // size of those records
+	Left          int64                  `protobuf:"varint,6,opt,name=left,proto3" json:"left,omitempty"`                   // records known to remain; the number can grow
+	LeftMs        int64                  `protobuf:"varint,7,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // estimated time remaining at the current rate
+	Held          uint32                 `protobuf:"varint,8,opt,name=held,proto3" json:"held,omitempty"`                   // key ranges whose re-replication is deferred because a down replica may return
+	HeldMs        int64                  `protobuf:"varint,9,opt,name=held_ms,json=heldMs,proto3" json:"held_ms,omitempty"` // longest remaining deferral
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -572,14 +572,14 @@ func (x *RepairStatus) GetHeldMs() int64 {
 	return 0
 }
 
-// What a process knows by gossip.
+// GossipStatus is the server's view of gossip membership.
 type GossipStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Addr          string                 `protobuf:"bytes,1,opt,name=addr,proto3" json:"addr,omitempty"`          // where it gossips, as others reach it
-	Zones         []*ZoneCount           `protobuf:"bytes,2,rep,name=zones,proto3" json:"zones,omitempty"`        // of the processes that are alive, itself among them, by the name of the zone
-	Zone          string                 `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`          // its own
-	Dead          uint32                 `protobuf:"varint,4,opt,name=dead,proto3" json:"dead,omitempty"`         // processes that are said to be dead, or have stopped and may come back, within the last hour
-	Minority      bool                   `protobuf:"varint,5,opt,name=minority,proto3" json:"minority,omitempty"` // for earlier clients: there are closed arcs
+	Addr          string                 `protobuf:"bytes,1,opt,name=addr,proto3" json:"addr,omitempty"`          // advertised gossip address
+	Zones         []*ZoneCount           `protobuf:"bytes,2,rep,name=zones,proto3" json:"zones,omitempty"`        // live servers per zone, including this server, sorted by zone name
+	Zone          string                 `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`          // this server's zone
+	Dead          uint32                 `protobuf:"varint,4,opt,name=dead,proto3" json:"dead,omitempty"`         // servers reported in the last hour as failed, or as stopped without leaving
+	Minority      bool                   `protobuf:"varint,5,opt,name=minority,proto3" json:"minority,omitempty"` // for older clients: some key ranges are unavailable
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -651,7 +651,7 @@ func (x *GossipStatus) GetMinority() bool {
 
 type ZoneCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Zone          string                 `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"` // empty: none was given
+	Zone          string                 `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"` // empty for servers without a zone
 	Members       uint32                 `protobuf:"varint,2,opt,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -742,7 +742,7 @@ type RingMember struct {
 	Self          *Ref                   `protobuf:"bytes,1,opt,name=self,proto3" json:"self,omitempty"`
 	Predecessor   *Ref                   `protobuf:"bytes,2,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
 	Successors    []*Ref                 `protobuf:"bytes,3,rep,name=successors,proto3" json:"successors,omitempty"`
-	Error         string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"` // why the node could not be asked
+	Error         string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"` // why the virtual node could not be queried
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -807,8 +807,8 @@ func (x *RingMember) GetError() string {
 
 type RingResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Members       []*RingMember          `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`   // clockwise from the lowest id
-	Problems      []string               `protobuf:"bytes,2,rep,name=problems,proto3" json:"problems,omitempty"` // broken properties, by the names of ring.CheckRing
+	Members       []*RingMember          `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`   // clockwise from the lowest ID
+	Problems      []string               `protobuf:"bytes,2,rep,name=problems,proto3" json:"problems,omitempty"` // violated ring invariants, as reported by ring.CheckRing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -912,10 +912,10 @@ func (x *TraceRequest) GetStyle() LookupStyle {
 type Hop struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          *Ref                   `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	RttNs         int64                  `protobuf:"varint,2,opt,name=rtt_ns,json=rttNs,proto3" json:"rtt_ns,omitempty"` // 0: another node made the call, and only that one knows
-	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`               // the node did not answer
-	Covered       bool                   `protobuf:"varint,4,opt,name=covered,proto3" json:"covered,omitempty"`          // its successor list covers the key
-	Arc           *Arc                   `protobuf:"bytes,5,opt,name=arc,proto3" json:"arc,omitempty"`                   // of the owner
+	RttNs         int64                  `protobuf:"varint,2,opt,name=rtt_ns,json=rttNs,proto3" json:"rtt_ns,omitempty"` // 0 if another node made the call
+	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`               // set if the node did not respond
+	Covered       bool                   `protobuf:"varint,4,opt,name=covered,proto3" json:"covered,omitempty"`          // the node's successor list covers the key
+	Arc           *Arc                   `protobuf:"bytes,5,opt,name=arc,proto3" json:"arc,omitempty"`                   // the node's key range; set only for the owner
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -986,14 +986,15 @@ func (x *Hop) GetArc() *Arc {
 }
 
 type TraceResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Owner         *Ref                   `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
-	Arc           *Arc                   `protobuf:"bytes,3,opt,name=arc,proto3" json:"arc,omitempty"`
-	Group         []*Ref                 `protobuf:"bytes,4,rep,name=group,proto3" json:"group,omitempty"`
-	Hops          []*Hop                 `protobuf:"bytes,5,rep,name=hops,proto3" json:"hops,omitempty"`
-	ElapsedNs     int64                  `protobuf:"varint,6,opt,name=elapsed_ns,json=elapsedNs,proto3" json:"elapsed_ns,omitempty"` // of the whole lookup
-	History       string                 `protobuf:"bytes,7,opt,name=history,proto3" json:"history,omitempty"`                       // name of the file that a wrong answer on the key leaves; empty: the process checks nothing
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Id        []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Owner     *Ref                   `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Arc       *Arc                   `protobuf:"bytes,3,opt,name=arc,proto3" json:"arc,omitempty"`
+	Group     []*Ref                 `protobuf:"bytes,4,rep,name=group,proto3" json:"group,omitempty"` // replica set
+	Hops      []*Hop                 `protobuf:"bytes,5,rep,name=hops,proto3" json:"hops,omitempty"`
+	ElapsedNs int64                  `protobuf:"varint,6,opt,name=elapsed_ns,json=elapsedNs,proto3" json:"elapsed_ns,omitempty"` // duration of the whole lookup
+	// File that the self-check writes if it finds a wrong response for the key; empty if the self-check is off.
+	History       string `protobuf:"bytes,7,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1079,7 +1080,7 @@ func (x *TraceResponse) GetHistory() string {
 
 type RepairRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Within        *Arc                   `protobuf:"bytes,1,opt,name=within,proto3" json:"within,omitempty"` // unset: all arcs of the process
+	Within        *Arc                   `protobuf:"bytes,1,opt,name=within,proto3" json:"within,omitempty"` // unset selects all key ranges of the server
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1123,7 +1124,7 @@ func (x *RepairRequest) GetWithin() *Arc {
 
 type RepairProgress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Repaired      *RepairedArc           `protobuf:"bytes,1,opt,name=repaired,proto3" json:"repaired,omitempty"` // unset: nothing new, but the status
+	Repaired      *RepairedArc           `protobuf:"bytes,1,opt,name=repaired,proto3" json:"repaired,omitempty"` // unset in a message that only reports progress
 	Status        *RepairStatus          `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1173,15 +1174,15 @@ func (x *RepairProgress) GetStatus() *RepairStatus {
 	return nil
 }
 
-// What came of a comparison with a replica.
+// RepairedArc is the result of comparing a key range with one replica.
 type RepairedArc struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          *Ref                   `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // whose arc it is
+	Node          *Ref                   `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // owner of the range
 	Peer          *Ref                   `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"`
-	Arc           *Arc                   `protobuf:"bytes,3,opt,name=arc,proto3" json:"arc,omitempty"`    // that was compared
-	Sent          int64                  `protobuf:"varint,4,opt,name=sent,proto3" json:"sent,omitempty"` // records
+	Arc           *Arc                   `protobuf:"bytes,3,opt,name=arc,proto3" json:"arc,omitempty"`    // the range that was compared
+	Sent          int64                  `protobuf:"varint,4,opt,name=sent,proto3" json:"sent,omitempty"` // number of records
 	Received      int64                  `protobuf:"varint,5,opt,name=received,proto3" json:"received,omitempty"`
-	Error         string                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"` // that ended it
+	Error         string                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"` // why the comparison failed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1260,7 +1261,7 @@ func (x *RepairedArc) GetError() string {
 
 type RecoverRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Within        *Arc                   `protobuf:"bytes,1,opt,name=within,proto3" json:"within,omitempty"` // unset: all that is closed
+	Within        *Arc                   `protobuf:"bytes,1,opt,name=within,proto3" json:"within,omitempty"` // unset selects all unavailable key ranges
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1340,7 +1341,7 @@ func (*RecoverResponse) Descriptor() ([]byte, []int) {
 
 type BackupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Dir           string                 `protobuf:"bytes,1,opt,name=dir,proto3" json:"dir,omitempty"` // absolute; must not be there yet
+	Dir           string                 `protobuf:"bytes,1,opt,name=dir,proto3" json:"dir,omitempty"` // absolute path; must not exist yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1384,7 +1385,7 @@ func (x *BackupRequest) GetDir() string {
 
 type BackupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Records       int64                  `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"` // about, tombstones included
+	Records       int64                  `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"` // approximate, including tombstones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1464,7 +1465,7 @@ func (*DashboardRequest) Descriptor() ([]byte, []int) {
 
 type DashboardResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"` // as it is on the machine of the process
+	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"` // valid on the server's machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1507,8 +1508,10 @@ func (x *DashboardResponse) GetUrl() string {
 }
 
 type LeaveRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Undo          bool                   `protobuf:"varint,1,opt,name=undo,proto3" json:"undo,omitempty"` // only for who has left, which StatusResponse.outside says: others do not know the field, and leave
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Rejoin the ring. Set it only if StatusResponse.outside shows that the server has left, because older versions
+	// ignore this field and leave.
+	Undo          bool `protobuf:"varint,1,opt,name=undo,proto3" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1588,7 +1591,7 @@ func (*LeaveResponse) Descriptor() ([]byte, []int) {
 
 type DrainRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Undo          bool                   `protobuf:"varint,1,opt,name=undo,proto3" json:"undo,omitempty"`
+	Undo          bool                   `protobuf:"varint,1,opt,name=undo,proto3" json:"undo,omitempty"` // stop draining
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

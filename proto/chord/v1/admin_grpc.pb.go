@@ -34,32 +34,33 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// AdminService is for operators. It is served where peers and clients call, so that the address of a process leads to
-// it and to no other, and on a listener of its own. A call whose metadata chord-process names another process, by the
-// id in its StatusResponse in hexadecimal digits, is refused.
+// AdminService is for operators. A server offers it on its main port, so that the server's ring address is enough to
+// reach it, and on a separate admin listener. If the metadata key chord-process is set, it must be the server's ID
+// (StatusResponse.process) in hexadecimal, or the RPC is refused.
 type AdminServiceClient interface {
-	// Status describes the process that answers.
+	// Status describes the server.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
-	// Ring walks the ring, node by node.
+	// Ring walks the ring and returns every virtual node.
 	Ring(ctx context.Context, in *RingRequest, opts ...grpc.CallOption) (*RingResponse, error)
-	// Trace looks a key up and shows every hop.
+	// Trace looks up a key and returns every hop.
 	Trace(ctx context.Context, in *TraceRequest, opts ...grpc.CallOption) (*TraceResponse, error)
-	// Repair compares arcs of the process with their replicas at once, which happens by itself after changes and every
-	// minute. Each comparison is reported, and several times a second how far it is.
+	// Repair compares the server's key ranges with their replicas immediately. Servers also do this automatically, after
+	// membership changes and every minute by default. The stream reports each comparison, and the overall progress
+	// several times per second.
 	Repair(ctx context.Context, in *RepairRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RepairProgress], error)
-	// Recover makes the process serve the keys of arcs that are closed, which StatusResponse names, with the newest
-	// records that are left: what only those have that are missed is lost.
+	// Recover makes unavailable key ranges (StatusResponse.closed) available again, using the newest surviving records.
+	// Writes that only the missing replicas have are lost.
 	Recover(ctx context.Context, in *RecoverRequest, opts ...grpc.CallOption) (*RecoverResponse, error)
-	// Backup writes a copy of the data directory to another directory of the same file system, on the machine of the
-	// process: as it would be if the process stopped now.
+	// Backup writes a point-in-time copy of the data directory to another directory on the same file system of the
+	// server's machine.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (*BackupResponse, error)
-	// Dashboard returns where a browser sees the ring, by a link that lets it in if the ring is encrypted.
+	// Dashboard returns the URL of the dashboard. In an encrypted ring, the URL includes a credential.
 	Dashboard(ctx context.Context, in *DashboardRequest, opts ...grpc.CallOption) (*DashboardResponse, error)
-	// Leave hands over all data, leaves the ring and stops the process. Started again, it stays out until undo lets it
-	// in.
+	// Leave hands over all data, leaves the ring and stops the server. If restarted, the server stays out of the ring
+	// until Leave is called with undo.
 	Leave(ctx context.Context, in *LeaveRequest, opts ...grpc.CallOption) (*LeaveResponse, error)
-	// Drain makes the process refuse new operations of clients, so that they go elsewhere, while it stays a member for
-	// its peers.
+	// Drain makes the server refuse new client operations, so that clients use other servers. It remains a member of the
+	// ring.
 	Drain(ctx context.Context, in *DrainRequest, opts ...grpc.CallOption) (*DrainResponse, error)
 }
 
@@ -174,32 +175,33 @@ func (c *adminServiceClient) Drain(ctx context.Context, in *DrainRequest, opts .
 // All implementations must embed UnimplementedAdminServiceServer
 // for forward compatibility.
 //
-// AdminService is for operators. It is served where peers and clients call, so that the address of a process leads to
-// it and to no other, and on a listener of its own. A call whose metadata chord-process names another process, by the
-// id in its StatusResponse in hexadecimal digits, is refused.
+// AdminService is for operators. A server offers it on its main port, so that the server's ring address is enough to
+// reach it, and on a separate admin listener. If the metadata key chord-process is set, it must be the server's ID
+// (StatusResponse.process) in hexadecimal, or the RPC is refused.
 type AdminServiceServer interface {
-	// Status describes the process that answers.
+	// Status describes the server.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
-	// Ring walks the ring, node by node.
+	// Ring walks the ring and returns every virtual node.
 	Ring(context.Context, *RingRequest) (*RingResponse, error)
-	// Trace looks a key up and shows every hop.
+	// Trace looks up a key and returns every hop.
 	Trace(context.Context, *TraceRequest) (*TraceResponse, error)
-	// Repair compares arcs of the process with their replicas at once, which happens by itself after changes and every
-	// minute. Each comparison is reported, and several times a second how far it is.
+	// Repair compares the server's key ranges with their replicas immediately. Servers also do this automatically, after
+	// membership changes and every minute by default. The stream reports each comparison, and the overall progress
+	// several times per second.
 	Repair(*RepairRequest, grpc.ServerStreamingServer[RepairProgress]) error
-	// Recover makes the process serve the keys of arcs that are closed, which StatusResponse names, with the newest
-	// records that are left: what only those have that are missed is lost.
+	// Recover makes unavailable key ranges (StatusResponse.closed) available again, using the newest surviving records.
+	// Writes that only the missing replicas have are lost.
 	Recover(context.Context, *RecoverRequest) (*RecoverResponse, error)
-	// Backup writes a copy of the data directory to another directory of the same file system, on the machine of the
-	// process: as it would be if the process stopped now.
+	// Backup writes a point-in-time copy of the data directory to another directory on the same file system of the
+	// server's machine.
 	Backup(context.Context, *BackupRequest) (*BackupResponse, error)
-	// Dashboard returns where a browser sees the ring, by a link that lets it in if the ring is encrypted.
+	// Dashboard returns the URL of the dashboard. In an encrypted ring, the URL includes a credential.
 	Dashboard(context.Context, *DashboardRequest) (*DashboardResponse, error)
-	// Leave hands over all data, leaves the ring and stops the process. Started again, it stays out until undo lets it
-	// in.
+	// Leave hands over all data, leaves the ring and stops the server. If restarted, the server stays out of the ring
+	// until Leave is called with undo.
 	Leave(context.Context, *LeaveRequest) (*LeaveResponse, error)
-	// Drain makes the process refuse new operations of clients, so that they go elsewhere, while it stays a member for
-	// its peers.
+	// Drain makes the server refuse new client operations, so that clients use other servers. It remains a member of the
+	// ring.
 	Drain(context.Context, *DrainRequest) (*DrainResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }

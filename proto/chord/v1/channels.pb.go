@@ -23,12 +23,12 @@ const (
 
 type RelayRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Addr          string                 `protobuf:"bytes,1,opt,name=addr,proto3" json:"addr,omitempty"`         // of the caller
-	Process       uint64                 `protobuf:"fixed64,2,opt,name=process,proto3" json:"process,omitempty"` // another number whenever the caller starts
-	Turn          uint64                 `protobuf:"varint,3,opt,name=turn,proto3" json:"turn,omitempty"`        // larger with each call: one that comes later than the next is void
-	Wants         *Wants                 `protobuf:"bytes,4,opt,name=wants,proto3" json:"wants,omitempty"`       // of the caller's clients
-	Ask           bool                   `protobuf:"varint,5,opt,name=ask,proto3" json:"ask,omitempty"`          // the caller wants to know who is around
-	Unaware       bool                   `protobuf:"varint,6,opt,name=unaware,proto3" json:"unaware,omitempty"`  // and what the clients of the other one want
+	Addr          string                 `protobuf:"bytes,1,opt,name=addr,proto3" json:"addr,omitempty"`         // address of the caller
+	Process       uint64                 `protobuf:"fixed64,2,opt,name=process,proto3" json:"process,omitempty"` // changes whenever the caller restarts
+	Turn          uint64                 `protobuf:"varint,3,opt,name=turn,proto3" json:"turn,omitempty"`        // increases with each call; a call that arrives after a later one is ignored
+	Wants         *Wants                 `protobuf:"bytes,4,opt,name=wants,proto3" json:"wants,omitempty"`       // subscriptions of the caller's clients
+	Ask           bool                   `protobuf:"varint,5,opt,name=ask,proto3" json:"ask,omitempty"`          // the caller requests the callee's neighbors
+	Unaware       bool                   `protobuf:"varint,6,opt,name=unaware,proto3" json:"unaware,omitempty"`  // the caller also requests the callee's subscriptions
 	Publications  []*Publication         `protobuf:"bytes,7,rep,name=publications,proto3" json:"publications,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -115,10 +115,10 @@ func (x *RelayRequest) GetPublications() []*Publication {
 
 type RelayResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Unaware       bool                   `protobuf:"varint,1,opt,name=unaware,proto3" json:"unaware,omitempty"`            // the changes in wants are to something that the process does not know
-	Wants         *Wants                 `protobuf:"bytes,2,opt,name=wants,proto3" json:"wants,omitempty"`                 // if the caller has asked: from nothing on
-	Around        []string               `protobuf:"bytes,3,rep,name=around,proto3" json:"around,omitempty"`               // if the caller has asked: addresses of processes next to this one
-	Receivers     []uint32               `protobuf:"varint,4,rep,packed,name=receivers,proto3" json:"receivers,omitempty"` // of each publication
+	Unaware       bool                   `protobuf:"varint,1,opt,name=unaware,proto3" json:"unaware,omitempty"`            // the request's wants was a delta from a version that the callee does not have
+	Wants         *Wants                 `protobuf:"bytes,2,opt,name=wants,proto3" json:"wants,omitempty"`                 // the callee's complete subscriptions, if requested
+	Around        []string               `protobuf:"bytes,3,rep,name=around,proto3" json:"around,omitempty"`               // addresses of the callee's neighbors, if requested
+	Receivers     []uint32               `protobuf:"varint,4,rep,packed,name=receivers,proto3" json:"receivers,omitempty"` // number of receivers of each publication
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -181,12 +181,12 @@ func (x *RelayResponse) GetReceivers() []uint32 {
 	return nil
 }
 
-// What clients want to hear, as the numbers of channels and of the beginnings of patterns.
+// Wants is a change to a server's subscriptions. Channels and pattern prefixes are represented by numbers.
 type Wants struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Since         uint64                 `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`            // the version to which this is a change; 0: to nothing
-	Until         uint64                 `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"`            // the version that it makes
-	Changed       []uint32               `protobuf:"varint,3,rep,packed,name=changed,proto3" json:"changed,omitempty"` // these were wanted and are not any more, or the other way round
+	Since         uint64                 `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`            // the version that this change applies to; 0 for the empty set
+	Until         uint64                 `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"`            // the resulting version
+	Changed       []uint32               `protobuf:"varint,3,rep,packed,name=changed,proto3" json:"changed,omitempty"` // numbers that were added or removed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,7 +246,7 @@ type Publication struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Channel       []byte                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
 	Message       []byte                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	Shard         bool                   `protobuf:"varint,3,opt,name=shard,proto3" json:"shard,omitempty"` // of SPUBLISH, which is another world
+	Shard         bool                   `protobuf:"varint,3,opt,name=shard,proto3" json:"shard,omitempty"` // published with SPUBLISH, whose channels are a separate namespace
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -304,9 +304,9 @@ func (x *Publication) GetShard() bool {
 
 type SubscriptionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`      // channels.Kind
-	Pattern       []byte                 `protobuf:"bytes,2,opt,name=pattern,proto3" json:"pattern,omitempty"` // of the names that are wanted; none: all
-	Names         [][]byte               `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`     // if there are some, only these are counted
+	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`      // 0 channels, 1 patterns, 2 shard channels
+	Pattern       []byte                 `protobuf:"bytes,2,opt,name=pattern,proto3" json:"pattern,omitempty"` // selects the names to list; empty matches all
+	Names         [][]byte               `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`     // if not empty, only these names are counted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -365,8 +365,8 @@ func (x *SubscriptionsRequest) GetNames() [][]byte {
 type SubscriptionsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Names         [][]byte               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
-	Clients       []uint32               `protobuf:"varint,2,rep,packed,name=clients,proto3" json:"clients,omitempty"` // of each name
-	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`              // the names take more than an answer may have
+	Clients       []uint32               `protobuf:"varint,2,rep,packed,name=clients,proto3" json:"clients,omitempty"` // number of subscribers for each name
+	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`              // the list was truncated to fit in the response
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -27,12 +27,12 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ChannelService carries messages from clients that publish to clients that subscribe, between any two processes.
+// ChannelService carries pub/sub messages between servers.
 type ChannelServiceClient interface {
-	// Relay tells another process what the clients of the caller want to hear, and what they have published that those
-	// of the other one want. A process makes one such call at a time to each other.
+	// Relay sends another server the caller's subscriptions, and the published messages that the other server's clients
+	// have subscribed to. A server has at most one Relay in flight to each other server.
 	Relay(ctx context.Context, in *RelayRequest, opts ...grpc.CallOption) (*RelayResponse, error)
-	// Subscriptions tells what the clients of the process have subscribed to.
+	// Subscriptions lists the subscriptions of the server's clients.
 	Subscriptions(ctx context.Context, in *SubscriptionsRequest, opts ...grpc.CallOption) (*SubscriptionsResponse, error)
 }
 
@@ -68,12 +68,12 @@ func (c *channelServiceClient) Subscriptions(ctx context.Context, in *Subscripti
 // All implementations must embed UnimplementedChannelServiceServer
 // for forward compatibility.
 //
-// ChannelService carries messages from clients that publish to clients that subscribe, between any two processes.
+// ChannelService carries pub/sub messages between servers.
 type ChannelServiceServer interface {
-	// Relay tells another process what the clients of the caller want to hear, and what they have published that those
-	// of the other one want. A process makes one such call at a time to each other.
+	// Relay sends another server the caller's subscriptions, and the published messages that the other server's clients
+	// have subscribed to. A server has at most one Relay in flight to each other server.
 	Relay(context.Context, *RelayRequest) (*RelayResponse, error)
-	// Subscriptions tells what the clients of the process have subscribed to.
+	// Subscriptions lists the subscriptions of the server's clients.
 	Subscriptions(context.Context, *SubscriptionsRequest) (*SubscriptionsResponse, error)
 	mustEmbedUnimplementedChannelServiceServer()
 }

@@ -23,14 +23,14 @@ const (
 
 type TellRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Process       uint64                 `protobuf:"varint,1,opt,name=process,proto3" json:"process,omitempty"`     // another number whenever the caller starts
-	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`            // of the caller
-	Origin        uint64                 `protobuf:"varint,3,opt,name=origin,proto3" json:"origin,omitempty"`       // what the versions that it gives say of it
-	Checker       uint64                 `protobuf:"varint,4,opt,name=checker,proto3" json:"checker,omitempty"`     // from the last answer, for the turns in the notes; 0: there was none
-	Recovered     uint64                 `protobuf:"varint,5,opt,name=recovered,proto3" json:"recovered,omitempty"` // how often the caller has given up lost copies since it started
+	Process       uint64                 `protobuf:"varint,1,opt,name=process,proto3" json:"process,omitempty"`     // changes whenever the caller restarts
+	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`            // address of the caller
+	Origin        uint64                 `protobuf:"varint,3,opt,name=origin,proto3" json:"origin,omitempty"`       // Version.origin of the versions that the caller assigns
+	Checker       uint64                 `protobuf:"varint,4,opt,name=checker,proto3" json:"checker,omitempty"`     // from the last response, and qualifies the checker's turns in the notes; 0 if none
+	Recovered     uint64                 `protobuf:"varint,5,opt,name=recovered,proto3" json:"recovered,omitempty"` // how often the caller has given up on lost replicas since it started
 	Lots          []*Lot                 `protobuf:"bytes,6,rep,name=lots,proto3" json:"lots,omitempty"`
-	Secret        uint32                 `protobuf:"fixed32,7,opt,name=secret,proto3" json:"secret,omitempty"` // name of that by which keys and values are hashed: while it is replaced, processes have two
-	Version       string                 `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"` // of the caller's program
+	Secret        uint32                 `protobuf:"fixed32,7,opt,name=secret,proto3" json:"secret,omitempty"` // identifies the secret used to hash keys and values; two exist during a rotation
+	Version       string                 `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"` // version of the caller's program
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -121,12 +121,12 @@ func (x *TellRequest) GetVersion() string {
 	return ""
 }
 
-// What a process tells about the keys of one number, 0 to 64.
+// Lot holds the notes for one bucket of keys, numbered 0 to 64.
 type Lot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	Since         uint64                 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"` // time in versions: of those that the caller has given from here
-	Until         uint64                 `protobuf:"varint,3,opt,name=until,proto3" json:"until,omitempty"` // to here, all notes are told
+	Since         uint64                 `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"` // start of the span of version times for which all of the caller's notes have been sent
+	Until         uint64                 `protobuf:"varint,3,opt,name=until,proto3" json:"until,omitempty"` // end of that span
 	Notes         []*AnswerNote          `protobuf:"bytes,4,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -190,15 +190,16 @@ func (x *Lot) GetNotes() []*AnswerNote {
 	return nil
 }
 
-// A note about a key: see proof.Note. Keys and values are hashes that nobody outside the ring can compute.
+// AnswerNote records one response; see proof.Note. Keys and values appear as hashes that cannot be computed outside the
+// ring.
 type AnswerNote struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           uint64                 `protobuf:"fixed64,1,opt,name=key,proto3" json:"key,omitempty"`
 	Kind          uint32                 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	Begin         uint64                 `protobuf:"varint,3,opt,name=begin,proto3" json:"begin,omitempty"` // turns of the caller
+	Begin         uint64                 `protobuf:"varint,3,opt,name=begin,proto3" json:"begin,omitempty"` // begin and end are turns (logical times) of the caller
 	End           uint64                 `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
-	After         uint64                 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"` // turn of the checker
-	Time          uint64                 `protobuf:"varint,6,opt,name=time,proto3" json:"time,omitempty"`   // version
+	After         uint64                 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"` // a turn of the checker
+	Time          uint64                 `protobuf:"varint,6,opt,name=time,proto3" json:"time,omitempty"`   // time and origin form the version
 	Origin        uint64                 `protobuf:"fixed64,7,opt,name=origin,proto3" json:"origin,omitempty"`
 	FoundTime     uint64                 `protobuf:"varint,8,opt,name=found_time,json=foundTime,proto3" json:"found_time,omitempty"`
 	FoundOrigin   uint64                 `protobuf:"fixed64,9,opt,name=found_origin,json=foundOrigin,proto3" json:"found_origin,omitempty"`
@@ -206,7 +207,7 @@ type AnswerNote struct {
 	Value         uint64                 `protobuf:"fixed64,11,opt,name=value,proto3" json:"value,omitempty"`
 	Request       uint64                 `protobuf:"fixed64,12,opt,name=request,proto3" json:"request,omitempty"`
 	AtMs          int64                  `protobuf:"varint,13,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	Drill         bool                   `protobuf:"varint,14,opt,name=drill,proto3" json:"drill,omitempty"` // made up, to see whether the checker is awake
+	Drill         bool                   `protobuf:"varint,14,opt,name=drill,proto3" json:"drill,omitempty"` // a deliberately wrong note that tests the checker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -341,9 +342,9 @@ func (x *AnswerNote) GetDrill() bool {
 
 type TellResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Checker       uint64                 `protobuf:"varint,1,opt,name=checker,proto3" json:"checker,omitempty"` // another number whenever the checker begins anew; 0: it takes no notes now
+	Checker       uint64                 `protobuf:"varint,1,opt,name=checker,proto3" json:"checker,omitempty"` // changes whenever the checker restarts; 0 if it accepts no notes at present
 	Turn          uint64                 `protobuf:"varint,2,opt,name=turn,proto3" json:"turn,omitempty"`
-	Found         uint64                 `protobuf:"varint,3,opt,name=found,proto3" json:"found,omitempty"` // wrong answers that the caller has made up, and that the checker has found
+	Found         uint64                 `protobuf:"varint,3,opt,name=found,proto3" json:"found,omitempty"` // number of the caller's drills that the checker has detected
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -399,15 +400,15 @@ func (x *TellResponse) GetFound() uint64 {
 	return 0
 }
 
-// What a process has checked since it was started: answers that it, and others, gave to clients.
+// CheckStatus summarizes the responses, its own and other servers', that a server has checked since it started.
 type CheckStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Answers       uint64                 `protobuf:"varint,1,opt,name=answers,proto3" json:"answers,omitempty"`
-	Keys          uint64                 `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`     // whose answers it checks now
-	Wrong         uint64                 `protobuf:"varint,3,opt,name=wrong,proto3" json:"wrong,omitempty"`   // answers that cannot be right
-	Latest        []*WrongAnswer         `protobuf:"bytes,4,rep,name=latest,proto3" json:"latest,omitempty"`  // the newest first, until their files are removed
-	Missed        uint32                 `protobuf:"varint,5,opt,name=missed,proto3" json:"missed,omitempty"` // wrong answers that the process made up, and that no checker has noticed: the last so many
-	Off           string                 `protobuf:"bytes,6,opt,name=off,proto3" json:"off,omitempty"`        // why its own answers are not checked; empty: they are
+	Keys          uint64                 `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`     // number of keys currently being checked
+	Wrong         uint64                 `protobuf:"varint,3,opt,name=wrong,proto3" json:"wrong,omitempty"`   // responses that cannot be correct
+	Latest        []*WrongAnswer         `protobuf:"bytes,4,rep,name=latest,proto3" json:"latest,omitempty"`  // newest first; listed until their files are removed
+	Missed        uint32                 `protobuf:"varint,5,opt,name=missed,proto3" json:"missed,omitempty"` // number of most recent drills that no checker detected
+	Off           string                 `protobuf:"bytes,6,opt,name=off,proto3" json:"off,omitempty"`        // why the server's own responses are not checked; empty if they are
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -487,9 +488,9 @@ func (x *CheckStatus) GetOff() string {
 type WrongAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AtMs          int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"` // process whose answer it was, or that gave the version
-	Rule          string                 `protobuf:"bytes,3,opt,name=rule,proto3" json:"rule,omitempty"` // back, between, nowhere or twice
-	File          string                 `protobuf:"bytes,4,opt,name=file,proto3" json:"file,omitempty"` // its history, on the machine of the process that has checked it
+	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"` // the server that sent the response or assigned the version
+	Rule          string                 `protobuf:"bytes,3,opt,name=rule,proto3" json:"rule,omitempty"` // the violated rule: back, between, nowhere or twice
+	File          string                 `protobuf:"bytes,4,opt,name=file,proto3" json:"file,omitempty"` // the history file, on the checker's machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -26,10 +26,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// CheckService is how a ring checks its own answers. Processes note what they answer on some keys, and bring the notes
-// of each of these together at one of them, which sees whether they contradict each other.
+// CheckService supports the ring's self-check. Servers record their responses for a sample of keys, and send the notes
+// for each key to one server, the checker, which looks for contradictions.
 type CheckServiceClient interface {
-	// Tell takes notes of another process.
+	// Tell delivers notes to the checker.
 	Tell(ctx context.Context, in *TellRequest, opts ...grpc.CallOption) (*TellResponse, error)
 }
 
@@ -55,10 +55,10 @@ func (c *checkServiceClient) Tell(ctx context.Context, in *TellRequest, opts ...
 // All implementations must embed UnimplementedCheckServiceServer
 // for forward compatibility.
 //
-// CheckService is how a ring checks its own answers. Processes note what they answer on some keys, and bring the notes
-// of each of these together at one of them, which sees whether they contradict each other.
+// CheckService supports the ring's self-check. Servers record their responses for a sample of keys, and send the notes
+// for each key to one server, the checker, which looks for contradictions.
 type CheckServiceServer interface {
-	// Tell takes notes of another process.
+	// Tell delivers notes to the checker.
 	Tell(context.Context, *TellRequest) (*TellResponse, error)
 	mustEmbedUnimplementedCheckServiceServer()
 }

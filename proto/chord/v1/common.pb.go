@@ -4,8 +4,12 @@
 // 	protoc        (unknown)
 // source: chord/v1/common.proto
 
-// The wire protocol of Chord. Identifiers are 20 bytes, big endian; times are milliseconds since 1970; errors are gRPC
-// status codes with a google.rpc.ErrorInfo of domain "chord" whose reason is listed in rpc/internal/wire/errors.go.
+// The wire protocol of Chord. Ring IDs are 20 bytes, big-endian. Times are Unix milliseconds unless noted otherwise. An
+// error is a gRPC status with a google.rpc.ErrorInfo in the domain "chord"; its reasons are listed in
+// https://github.com/chordkv/chord/blob/main/rpc/internal/wire/errors.go.
+//
+// In message and field names, a "process" is a server, a "node" is one of its virtual nodes, an "arc" is a key range, a
+// "group" is a replica set, a "title" is a Paxos ballot and a "deed" is a replica's promise.
 
 package chordv1
 
@@ -24,13 +28,12 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A node: its place on the ring, and of the process that hosts it, address and zone: the first 32 bits of the SHA-256
-// of the zone's name, 0 for none.
+// Ref identifies a virtual node and the server that hosts it.
 type Ref struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`
-	Zone          uint32                 `protobuf:"fixed32,3,opt,name=zone,proto3" json:"zone,omitempty"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`       // position on the ring
+	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`   // address of the server
+	Zone          uint32                 `protobuf:"fixed32,3,opt,name=zone,proto3" json:"zone,omitempty"` // first 32 bits of the SHA-256 hash of the zone name; 0 for no zone
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -86,7 +89,7 @@ func (x *Ref) GetZone() uint32 {
 	return 0
 }
 
-// A stretch (after, through] of the ring, clockwise; equal ends mean the whole ring.
+// Arc is the key range (after, through], clockwise. Equal ends mean the whole ring.
 type Arc struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         []byte                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
@@ -139,11 +142,11 @@ func (x *Arc) GetThrough() []byte {
 	return nil
 }
 
-// A hybrid logical clock (48 bits of milliseconds, 16 bits of counter) and the process that gave the version.
+// Version orders the writes of a key.
 type Version struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Time          uint64                 `protobuf:"fixed64,1,opt,name=time,proto3" json:"time,omitempty"`
-	Origin        uint64                 `protobuf:"fixed64,2,opt,name=origin,proto3" json:"origin,omitempty"`
+	Time          uint64                 `protobuf:"fixed64,1,opt,name=time,proto3" json:"time,omitempty"`     // hybrid logical clock: 48 bits of milliseconds, then a 16-bit counter
+	Origin        uint64                 `protobuf:"fixed64,2,opt,name=origin,proto3" json:"origin,omitempty"` // identifies the server that assigned the version
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -192,23 +195,22 @@ func (x *Version) GetOrigin() uint64 {
 	return 0
 }
 
-// A key's newest write as a replica stores it.
+// Record is the newest write of a key, as a replica stores it.
 type Record struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Key       []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Value     []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	Version   *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	Tombstone bool                   `protobuf:"varint,4,opt,name=tombstone,proto3" json:"tombstone,omitempty"`
-	Request   []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"` // 16 bytes or none
-	// Outcomes of the latest conditional operations on the key, none if there never was one: see node.History. A process
-	// that does not know the field drops it, so all of a ring must know it before any conditional operation is sent.
+	Request   []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"` // request ID of the write: 16 bytes or empty
+	// Outcomes of the latest conditional operations on the key, if any; see node.History. A server that does not know
+	// this field drops it, so every server must support it before clients send conditional operations.
 	History []byte `protobuf:"bytes,6,opt,name=history,proto3" json:"history,omitempty"`
-	// Milliseconds since 1970 from which on the record is as good as a tombstone, 0 for never. The same holds for
-	// processes that do not know the field.
+	// Time from which the record counts as a tombstone; 0 for never. Like history, it requires support from every server.
 	Expires       int64  `protobuf:"varint,7,opt,name=expires,proto3" json:"expires,omitempty"`
-	Manifest      bool   `protobuf:"varint,8,opt,name=manifest,proto3" json:"manifest,omitempty"` // the value says where the user's value is
-	Flags         uint64 `protobuf:"varint,9,opt,name=flags,proto3" json:"flags,omitempty"`       // that the put gave, for whoever reads the value
-	Form          uint32 `protobuf:"varint,10,opt,name=form,proto3" json:"form,omitempty"`        // of the value: node.Form
+	Manifest      bool   `protobuf:"varint,8,opt,name=manifest,proto3" json:"manifest,omitempty"` // the value is the manifest of a large value
+	Flags         uint64 `protobuf:"varint,9,opt,name=flags,proto3" json:"flags,omitempty"`       // opaque flags set by the put
+	Form          uint32 `protobuf:"varint,10,opt,name=form,proto3" json:"form,omitempty"`        // data type: 0 string, 1 hash, 2 list, 3 set, 4 sorted set
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -313,12 +315,14 @@ func (x *Record) GetForm() uint32 {
 	return 0
 }
 
-// Why a conditional operation was not carried out.
+// Conflict explains why a conditional operation was not applied.
 type Conflict struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`      // node.Conflict
-	Found         bool                   `protobuf:"varint,2,opt,name=found,proto3" json:"found,omitempty"`    // the key has a value
-	Version       *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"` // of the value, or of the delete; none if the key was never written
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 key exists, 2 key is missing, 3 version differs, 4 not an integer, 5 overflow, 6 the condition failed on the
+	// first attempt, 7 the value is stored in blocks, 8 wrong data type.
+	Kind          uint32   `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Found         bool     `protobuf:"varint,2,opt,name=found,proto3" json:"found,omitempty"`    // whether the key exists
+	Version       *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"` // of the value or the deletion; unset if the key was never written
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -374,15 +378,16 @@ func (x *Conflict) GetVersion() *Version {
 	return nil
 }
 
-// A stretch of the ring whose keys nobody can serve by quorum, because too few of those who keep them take part.
+// ClosedArc is a key range that is unavailable because its replicas have lost quorum.
 type ClosedArc struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Arc           *Arc                   `protobuf:"bytes,1,opt,name=arc,proto3" json:"arc,omitempty"`
-	Keep          []string               `protobuf:"bytes,2,rep,name=keep,proto3" json:"keep,omitempty"`                       // addresses of those who keep the keys; none: nobody who was asked knows
-	Missed        []string               `protobuf:"bytes,3,rep,name=missed,proto3" json:"missed,omitempty"`                   // of these
-	Error         string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`                     // why
-	Records       int64                  `protobuf:"varint,5,opt,name=records,proto3" json:"records,omitempty"`                // that the process has there
-	OpensMs       int64                  `protobuf:"varint,6,opt,name=opens_ms,json=opensMs,proto3" json:"opens_ms,omitempty"` // for how long still, if nobody comes back: then it is opened without them; 0: until somebody does
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Arc     *Arc                   `protobuf:"bytes,1,opt,name=arc,proto3" json:"arc,omitempty"`
+	Keep    []string               `protobuf:"bytes,2,rep,name=keep,proto3" json:"keep,omitempty"`        // addresses of the replicas; empty if no reachable server knows them
+	Missed  []string               `protobuf:"bytes,3,rep,name=missed,proto3" json:"missed,omitempty"`    // the replicas that are down
+	Error   string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`      // the cause
+	Records int64                  `protobuf:"varint,5,opt,name=records,proto3" json:"records,omitempty"` // number of records that the responding server has in the range
+	// Time until the range continues without the missing replicas; 0 if it waits for them indefinitely.
+	OpensMs       int64 `protobuf:"varint,6,opt,name=opens_ms,json=opensMs,proto3" json:"opens_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -459,17 +464,17 @@ func (x *ClosedArc) GetOpensMs() int64 {
 	return 0
 }
 
-// An error inside a batch, where one item can fail alone. The fields are those of a google.rpc.Status with ErrorInfo.
+// ItemError is the error of a single call in a batch. Its first fields match google.rpc.Status and ErrorInfo.
 type ItemError struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Code          int32                  `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Code          int32                  `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`    // gRPC status code
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // comma-separated reasons, the main one first
 	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	Hint          *Ref                   `protobuf:"bytes,4,opt,name=hint,proto3" json:"hint,omitempty"`         // of NOT_OWNER
-	Conflict      *Conflict              `protobuf:"bytes,5,opt,name=conflict,proto3" json:"conflict,omitempty"` // of CONDITION
-	Epoch         uint64                 `protobuf:"fixed64,6,opt,name=epoch,proto3" json:"epoch,omitempty"`     // of SUPERSEDED
-	Owner         []byte                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`       // of SUPERSEDED
-	Closed        *ClosedArc             `protobuf:"bytes,8,opt,name=closed,proto3" json:"closed,omitempty"`     // of CLOSED
+	Hint          *Ref                   `protobuf:"bytes,4,opt,name=hint,proto3" json:"hint,omitempty"`         // for NOT_OWNER: the likely owner
+	Conflict      *Conflict              `protobuf:"bytes,5,opt,name=conflict,proto3" json:"conflict,omitempty"` // for CONDITION
+	Epoch         uint64                 `protobuf:"fixed64,6,opt,name=epoch,proto3" json:"epoch,omitempty"`     // for SUPERSEDED: epoch of the newer ballot
+	Owner         []byte                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`       // for SUPERSEDED: owner of the newer ballot
+	Closed        *ClosedArc             `protobuf:"bytes,8,opt,name=closed,proto3" json:"closed,omitempty"`     // for CLOSED
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -1,6 +1,5 @@
-// Package chordv1 is the wire protocol: the messages and services of the .proto files beside it, and nothing but what
-// is generated from them. Only package rpc and the programs' admin calls turn its messages into the types of ring and
-// node and back.
+// Package chordv1 contains the generated Go code for Chord's wire protocol, which the .proto files in this directory
+// define. Most Go programs should use package chord or package rpc instead of these messages.
 //
-// After a change to a .proto file, run `go -C tools run ./protogen`.
+// After changing a .proto file, run `go -C tools run ./protogen`.
 package chordv1

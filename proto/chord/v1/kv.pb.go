@@ -21,12 +21,13 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Level is the consistency level of an operation.
 type Level int32
 
 const (
 	Level_LEVEL_QUORUM Level = 0 // the configured read or write quorum
-	Level_LEVEL_ONE    Level = 1
-	Level_LEVEL_ALL    Level = 2
+	Level_LEVEL_ONE    Level = 1 // one replica
+	Level_LEVEL_ALL    Level = 2 // every replica
 )
 
 // Enum value maps for Level.
@@ -76,12 +77,12 @@ const (
 	ChangeKind_CHANGE_KIND_UNSPECIFIED ChangeKind = 0
 	ChangeKind_CHANGE_KIND_PUT         ChangeKind = 1
 	ChangeKind_CHANGE_KIND_DELETE      ChangeKind = 2
-	ChangeKind_CHANGE_KIND_INCREMENT   ChangeKind = 3 // the value is a decimal integer of 64 bits
+	ChangeKind_CHANGE_KIND_INCREMENT   ChangeKind = 3 // the stored value must be a decimal 64-bit integer
 	ChangeKind_CHANGE_KIND_APPEND      ChangeKind = 4
 	ChangeKind_CHANGE_KIND_PREPEND     ChangeKind = 5
 	ChangeKind_CHANGE_KIND_MANIFEST    ChangeKind = 6 // a put whose value is a manifest
-	ChangeKind_CHANGE_KIND_TOUCH       ChangeKind = 7 // only the expiry changes
-	ChangeKind_CHANGE_KIND_SEVERAL     ChangeKind = 8 // several keys change together: the value has the operations, as kv.AppendParts writes them
+	ChangeKind_CHANGE_KIND_TOUCH       ChangeKind = 7 // changes only the expiry
+	ChangeKind_CHANGE_KIND_SEVERAL     ChangeKind = 8 // a transaction; value holds the operations, encoded by kv.AppendParts
 )
 
 // Enum value maps for ChangeKind.
@@ -137,7 +138,7 @@ func (ChangeKind) EnumDescriptor() ([]byte, []int) {
 	return file_chord_v1_kv_proto_rawDescGZIP(), []int{1}
 }
 
-// What must hold, or nothing changes, and the answer is CONDITION.
+// Condition must hold for a change to apply. Otherwise nothing changes, and the call fails with CONDITION.
 type Condition int32
 
 const (
@@ -194,8 +195,8 @@ type GetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Level         Level                  `protobuf:"varint,2,opt,name=level,proto3,enum=chord.v1.Level" json:"level,omitempty"`
-	Direct        bool                   `protobuf:"varint,3,opt,name=direct,proto3" json:"direct,omitempty"` // do not forward: NOT_OWNER with a hint if the key is not owned here
-	Bare          bool                   `protobuf:"varint,4,opt,name=bare,proto3" json:"bare,omitempty"`     // leave the value out
+	Direct        bool                   `protobuf:"varint,3,opt,name=direct,proto3" json:"direct,omitempty"` // do not forward; fail with NOT_OWNER and a hint if this server is not the owner
+	Bare          bool                   `protobuf:"varint,4,opt,name=bare,proto3" json:"bare,omitempty"`     // omit the value
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,7 +262,7 @@ func (x *GetRequest) GetBare() bool {
 type WatchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	After         *Version               `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"` // none: whatever is there is newer
+	After         *Version               `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"` // report only newer versions; if unset, report the current state
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -312,7 +313,7 @@ func (x *WatchRequest) GetAfter() *Version {
 
 type WatchPrefixRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefix        []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // none: all keys
+	Prefix        []byte                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // empty matches all keys
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -355,11 +356,12 @@ func (x *WatchPrefixRequest) GetPrefix() []byte {
 }
 
 type WatchPrefixResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Entries       []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // one without a version: its value has expired
-	Listed        bool                   `protobuf:"varint,2,opt,name=listed,proto3" json:"listed,omitempty"`  // all was told that was stored when the stream began, or when it had to begin anew because the caller was slow
-	Around        []string               `protobuf:"bytes,3,rep,name=around,proto3" json:"around,omitempty"`   // addresses of this process and of all next to it: first of all, and when they are others than before
-	Cluster       []byte                 `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"` // 16 bytes, with around: a ring that was restored from a backup has another one
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Entries []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // an entry without a version means that the value has expired
+	// The listing of existing keys is complete. The server lists them at the start, and again if the caller falls behind.
+	Listed        bool     `protobuf:"varint,2,opt,name=listed,proto3" json:"listed,omitempty"`
+	Around        []string `protobuf:"bytes,3,rep,name=around,proto3" json:"around,omitempty"`   // addresses of this server and its neighbors; sent first and after each change
+	Cluster       []byte   `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"` // 16 bytes, sent with around; it changes when the ring is restored from a backup
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,15 +429,15 @@ type GetResponse struct {
 	Found         bool                   `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
 	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	Version       *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	Acks          uint32                 `protobuf:"varint,4,opt,name=acks,proto3" json:"acks,omitempty"`
+	Acks          uint32                 `protobuf:"varint,4,opt,name=acks,proto3" json:"acks,omitempty"` // number of replicas that responded
 	Served        *Served                `protobuf:"bytes,5,opt,name=served,proto3" json:"served,omitempty"`
-	Expires       int64                  `protobuf:"varint,6,opt,name=expires,proto3" json:"expires,omitempty"`             // milliseconds since 1970, 0: never; without a value: when the one expired that was there
-	LeftMs        int64                  `protobuf:"varint,7,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // until then, by the clock of who answers
-	Manifest      bool                   `protobuf:"varint,8,opt,name=manifest,proto3" json:"manifest,omitempty"`           // the value says where the user's value is
-	Flags         uint64                 `protobuf:"varint,9,opt,name=flags,proto3" json:"flags,omitempty"`                 // of the value, as the put said
-	Form          uint32                 `protobuf:"varint,10,opt,name=form,proto3" json:"form,omitempty"`                  // of the value: node.Form
-	Size          uint64                 `protobuf:"varint,11,opt,name=size,proto3" json:"size,omitempty"`                  // bytes of the value, if that is left out
-	Undone        bool                   `protobuf:"varint,12,opt,name=undone,proto3" json:"undone,omitempty"`              // of a watch: the version that was told last is gone, and no newer one is there
+	Expires       int64                  `protobuf:"varint,6,opt,name=expires,proto3" json:"expires,omitempty"`             // expiry time, or 0 for never; if the key is not found, when its value expired
+	LeftMs        int64                  `protobuf:"varint,7,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // remaining TTL, by the server's clock
+	Manifest      bool                   `protobuf:"varint,8,opt,name=manifest,proto3" json:"manifest,omitempty"`           // the value is the manifest of a large value
+	Flags         uint64                 `protobuf:"varint,9,opt,name=flags,proto3" json:"flags,omitempty"`                 // flags set by the put
+	Form          uint32                 `protobuf:"varint,10,opt,name=form,proto3" json:"form,omitempty"`                  // data type, as in Record
+	Size          uint64                 `protobuf:"varint,11,opt,name=size,proto3" json:"size,omitempty"`                  // length of the value in bytes, if the value is omitted
+	Undone        bool                   `protobuf:"varint,12,opt,name=undone,proto3" json:"undone,omitempty"`              // in a watch: the last reported version was rolled back, and no newer version exists
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -559,12 +561,12 @@ type PutRequest struct {
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	Level         Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=chord.v1.Level" json:"level,omitempty"`
-	Direct        bool                   `protobuf:"varint,4,opt,name=direct,proto3" json:"direct,omitempty"`
-	Request       []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`           // 16 bytes, the same in every retry; none if the client will not retry
-	Retry         bool                   `protobuf:"varint,6,opt,name=retry,proto3" json:"retry,omitempty"`              // the request was sent before, and may have taken effect: look whether it did
-	Flags         uint64                 `protobuf:"varint,7,opt,name=flags,proto3" json:"flags,omitempty"`              // kept beside the value
-	Form          uint32                 `protobuf:"varint,8,opt,name=form,proto3" json:"form,omitempty"`                // of the value: node.Form
-	AgeMs         uint32                 `protobuf:"varint,9,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // of a retry: how long ago the request was sent first; 0: nobody knows
+	Direct        bool                   `protobuf:"varint,4,opt,name=direct,proto3" json:"direct,omitempty"`            // as in GetRequest
+	Request       []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`           // random 16-byte request ID, the same in every retry; empty if the client never retries
+	Retry         bool                   `protobuf:"varint,6,opt,name=retry,proto3" json:"retry,omitempty"`              // an earlier attempt may have taken effect, so the server must check for it
+	Flags         uint64                 `protobuf:"varint,7,opt,name=flags,proto3" json:"flags,omitempty"`              // opaque flags stored with the value
+	Form          uint32                 `protobuf:"varint,8,opt,name=form,proto3" json:"form,omitempty"`                // data type, as in Record
+	AgeMs         uint32                 `protobuf:"varint,9,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // for a retry: time since the first attempt; 0 if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -664,12 +666,12 @@ func (x *PutRequest) GetAgeMs() uint32 {
 
 type PutResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Existed       bool                   `protobuf:"varint,1,opt,name=existed,proto3" json:"existed,omitempty"`
+	Existed       bool                   `protobuf:"varint,1,opt,name=existed,proto3" json:"existed,omitempty"` // whether the key existed before the write
 	Version       *Version               `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	Acks          uint32                 `protobuf:"varint,3,opt,name=acks,proto3" json:"acks,omitempty"`
 	Served        *Served                `protobuf:"bytes,4,opt,name=served,proto3" json:"served,omitempty"`
-	Replaced      []byte                 `protobuf:"bytes,5,opt,name=replaced,proto3" json:"replaced,omitempty"` // the manifest that this took the place of
-	Fresh         bool                   `protobuf:"varint,6,opt,name=fresh,proto3" json:"fresh,omitempty"`      // this message took effect, not an earlier one of the request; processes of older versions never say so
+	Replaced      []byte                 `protobuf:"bytes,5,opt,name=replaced,proto3" json:"replaced,omitempty"` // the manifest that this write replaced, if any
+	Fresh         bool                   `protobuf:"varint,6,opt,name=fresh,proto3" json:"fresh,omitempty"`      // this attempt took effect, not an earlier one; older servers never set it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -746,6 +748,7 @@ func (x *PutResponse) GetFresh() bool {
 	return false
 }
 
+// The fields of a DeleteRequest have the same meaning as in PutRequest.
 type DeleteRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -830,13 +833,14 @@ func (x *DeleteRequest) GetAgeMs() uint32 {
 	return 0
 }
 
+// The fields of a DeleteResponse have the same meaning as in PutResponse.
 type DeleteResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Existed       bool                   `protobuf:"varint,1,opt,name=existed,proto3" json:"existed,omitempty"`
 	Version       *Version               `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	Acks          uint32                 `protobuf:"varint,3,opt,name=acks,proto3" json:"acks,omitempty"`
 	Served        *Served                `protobuf:"bytes,4,opt,name=served,proto3" json:"served,omitempty"`
-	Replaced      []byte                 `protobuf:"bytes,5,opt,name=replaced,proto3" json:"replaced,omitempty"` // the manifest that this took the place of
+	Replaced      []byte                 `protobuf:"bytes,5,opt,name=replaced,proto3" json:"replaced,omitempty"` // the manifest that this write replaced, if any
 	Fresh         bool                   `protobuf:"varint,6,opt,name=fresh,proto3" json:"fresh,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -914,25 +918,28 @@ func (x *DeleteResponse) GetFresh() bool {
 	return false
 }
 
+// The fields that a ChangeRequest shares with PutRequest have the same meaning.
 type ChangeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"` // of a put, append, prepend or manifest
-	Level         Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=chord.v1.Level" json:"level,omitempty"`
-	Direct        bool                   `protobuf:"varint,4,opt,name=direct,proto3" json:"direct,omitempty"`
-	Request       []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`
-	Retry         bool                   `protobuf:"varint,6,opt,name=retry,proto3" json:"retry,omitempty"`
-	Kind          ChangeKind             `protobuf:"varint,7,opt,name=kind,proto3,enum=chord.v1.ChangeKind" json:"kind,omitempty"`
-	Condition     Condition              `protobuf:"varint,8,opt,name=condition,proto3,enum=chord.v1.Condition" json:"condition,omitempty"`
-	Version       *Version               `protobuf:"bytes,9,opt,name=version,proto3" json:"version,omitempty"`              // of IF_VERSION
-	Add           int64                  `protobuf:"zigzag64,10,opt,name=add,proto3" json:"add,omitempty"`                  // of an increment
-	Initial       int64                  `protobuf:"zigzag64,11,opt,name=initial,proto3" json:"initial,omitempty"`          // of an increment: what a key without a value counts from
-	TtlNs         int64                  `protobuf:"zigzag64,12,opt,name=ttl_ns,json=ttlNs,proto3" json:"ttl_ns,omitempty"` // how long what it leaves is there; -1: for ever; 0: as expires says, else for ever, or as long as the old value, of which the new one is made
-	Expires       int64                  `protobuf:"varint,13,opt,name=expires,proto3" json:"expires,omitempty"`            // until when, in milliseconds since 1970; 0: as ttl_ns says
-	Flags         uint64                 `protobuf:"varint,14,opt,name=flags,proto3" json:"flags,omitempty"`                // of a put, kept beside the value
-	Form          uint32                 `protobuf:"varint,15,opt,name=form,proto3" json:"form,omitempty"`                  // of a put's value: node.Form
-	Strict        bool                   `protobuf:"varint,16,opt,name=strict,proto3" json:"strict,omitempty"`              // of an increment: only a number as Go prints it counts as one
-	AgeMs         uint32                 `protobuf:"varint,17,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Key       []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value     []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"` // for a put, append, prepend, manifest or transaction
+	Level     Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=chord.v1.Level" json:"level,omitempty"`
+	Direct    bool                   `protobuf:"varint,4,opt,name=direct,proto3" json:"direct,omitempty"`
+	Request   []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`
+	Retry     bool                   `protobuf:"varint,6,opt,name=retry,proto3" json:"retry,omitempty"`
+	Kind      ChangeKind             `protobuf:"varint,7,opt,name=kind,proto3,enum=chord.v1.ChangeKind" json:"kind,omitempty"`
+	Condition Condition              `protobuf:"varint,8,opt,name=condition,proto3,enum=chord.v1.Condition" json:"condition,omitempty"`
+	Version   *Version               `protobuf:"bytes,9,opt,name=version,proto3" json:"version,omitempty"`     // for CONDITION_IF_VERSION
+	Add       int64                  `protobuf:"zigzag64,10,opt,name=add,proto3" json:"add,omitempty"`         // for an increment: the amount
+	Initial   int64                  `protobuf:"zigzag64,11,opt,name=initial,proto3" json:"initial,omitempty"` // for an increment: the starting value of a missing key
+	// TTL of the result, or -1 for no expiry. If both ttl_ns and expires are 0, an increment, append, prepend or put with
+	// CONDITION_IF_VERSION keeps the expiry, and any other put clears it.
+	TtlNs         int64  `protobuf:"zigzag64,12,opt,name=ttl_ns,json=ttlNs,proto3" json:"ttl_ns,omitempty"`
+	Expires       int64  `protobuf:"varint,13,opt,name=expires,proto3" json:"expires,omitempty"` // absolute expiry time; 0 to use ttl_ns
+	Flags         uint64 `protobuf:"varint,14,opt,name=flags,proto3" json:"flags,omitempty"`     // for a put: opaque flags stored with the value
+	Form          uint32 `protobuf:"varint,15,opt,name=form,proto3" json:"form,omitempty"`       // for a put: data type, as in Record
+	Strict        bool   `protobuf:"varint,16,opt,name=strict,proto3" json:"strict,omitempty"`   // for an increment: accept only canonical integers, without "+" or leading zeros
+	AgeMs         uint32 `protobuf:"varint,17,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1092,8 +1099,8 @@ type ChangeResponse struct {
 	Version       *Version               `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
 	Acks          uint32                 `protobuf:"varint,3,opt,name=acks,proto3" json:"acks,omitempty"`
 	Served        *Served                `protobuf:"bytes,4,opt,name=served,proto3" json:"served,omitempty"`
-	Number        int64                  `protobuf:"zigzag64,5,opt,name=number,proto3" json:"number,omitempty"` // of an increment: the value afterwards; of an append or prepend: its length
-	Expires       int64                  `protobuf:"varint,6,opt,name=expires,proto3" json:"expires,omitempty"` // if the request says when, 0: never
+	Number        int64                  `protobuf:"zigzag64,5,opt,name=number,proto3" json:"number,omitempty"` // the new value after an increment, or the new length after an append or prepend
+	Expires       int64                  `protobuf:"varint,6,opt,name=expires,proto3" json:"expires,omitempty"` // the expiry time, if the request set one; 0 for never
 	Replaced      []byte                 `protobuf:"bytes,7,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	Fresh         bool                   `protobuf:"varint,8,opt,name=fresh,proto3" json:"fresh,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1186,8 +1193,8 @@ func (x *ChangeResponse) GetFresh() bool {
 	return false
 }
 
-// Who owns the key and what else it owns: left out of the answers to direct operations, whose sender knows, unless it
-// wants it.
+// Served names the key's owner and its key range, so that the client can route later operations directly. Responses to
+// direct operations omit it unless want_served is set.
 type Served struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Owner         *Ref                   `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -1242,8 +1249,8 @@ func (x *Served) GetArc() *Arc {
 
 type OpCall struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
-	Seq       uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
-	TimeoutMs uint32                 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // 0: the stream's deadline only
+	Seq       uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`                              // chosen by the caller, and returned in the reply
+	TimeoutMs uint32                 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // 0 selects the stream's deadline, or else the server's default
 	// Types that are valid to be assigned to Op:
 	//
 	//	*OpCall_Get
@@ -1251,7 +1258,7 @@ type OpCall struct {
 	//	*OpCall_Delete
 	//	*OpCall_Change
 	Op            isOpCall_Op `protobuf_oneof:"op"`
-	WantServed    bool        `protobuf:"varint,7,opt,name=want_served,json=wantServed,proto3" json:"want_served,omitempty"` // the answer says who owns the key, also to a direct operation: its sender passes it on to somebody who does not know
+	WantServed    bool        `protobuf:"varint,7,opt,name=want_served,json=wantServed,proto3" json:"want_served,omitempty"` // include served even in the reply to a direct operation, as a forwarding server needs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

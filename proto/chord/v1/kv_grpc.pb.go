@@ -32,23 +32,29 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// KVService is for clients. Any process takes any key and forwards it to the owner, unless the operation says direct.
+// KVService reads and writes keys. Any server accepts any key and forwards the operation to the key's owner, unless the
+// request sets direct.
 type KVServiceClient interface {
+	// Get reads a key.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
+	// Put sets the value of a key.
 	Put(ctx context.Context, in *PutRequest, opts ...grpc.CallOption) (*PutResponse, error)
+	// Delete removes a key. Deleting a missing key is not an error.
 	Delete(ctx context.Context, in *DeleteRequest, opts ...grpc.CallOption) (*DeleteResponse, error)
-	// Change is a write that depends on what is stored, a put or delete with a condition or one that makes the new value
-	// of the old one, or one that says when what it leaves expires.
+	// Change performs the other writes: conditional puts and deletes, read-modify-write operations such as increments,
+	// and writes that set an expiry.
 	Change(ctx context.Context, in *ChangeRequest, opts ...grpc.CallOption) (*ChangeResponse, error)
-	// Batch carries many concurrent operations in few messages. Answers come in any order, matched by sequence number.
+	// Batch carries many concurrent operations in few messages. Replies can arrive in any order and are matched by
+	// sequence number.
 	Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[OpBatch, OpBatchReply], error)
-	// Watch tells what a read of the key finds, by quorum: first if that is newer than the given version, then whenever
-	// it has become newer, until the caller ends it, the process stops, or the key is another's (NOT_OWNER). Of changes
-	// that follow each other closely only the last may be told. The headers of the stream say that it has begun.
+	// Watch streams the results of quorum reads of a key: first the current state, if it is newer than the given version,
+	// and then each change. Changes in quick succession may be coalesced into the last one. The response headers signal
+	// that the watch has started. The stream ends when the caller cancels it, the server stops, or the server does not
+	// own the key (NOT_OWNER).
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetResponse], error)
-	// WatchPrefix tells of the keys with a prefix that this process has stored, whether it owns them or not: those that
-	// are there, and each under which something is stored afterwards, without the value. Whoever wants to hear of all
-	// such keys of the ring asks all processes, and reads what is new to him.
+	// WatchPrefix streams the keys and versions, but not the values, that this server stores under a prefix, whether or
+	// not it owns them. It lists the existing keys and then reports each write. To watch a prefix across the ring, call
+	// WatchPrefix on every server and read each key whose version is new.
 	WatchPrefix(ctx context.Context, in *WatchPrefixRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchPrefixResponse], error)
 }
 
@@ -155,23 +161,29 @@ type KVService_WatchPrefixClient = grpc.ServerStreamingClient[WatchPrefixRespons
 // All implementations must embed UnimplementedKVServiceServer
 // for forward compatibility.
 //
-// KVService is for clients. Any process takes any key and forwards it to the owner, unless the operation says direct.
+// KVService reads and writes keys. Any server accepts any key and forwards the operation to the key's owner, unless the
+// request sets direct.
 type KVServiceServer interface {
+	// Get reads a key.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
+	// Put sets the value of a key.
 	Put(context.Context, *PutRequest) (*PutResponse, error)
+	// Delete removes a key. Deleting a missing key is not an error.
 	Delete(context.Context, *DeleteRequest) (*DeleteResponse, error)
-	// Change is a write that depends on what is stored, a put or delete with a condition or one that makes the new value
-	// of the old one, or one that says when what it leaves expires.
+	// Change performs the other writes: conditional puts and deletes, read-modify-write operations such as increments,
+	// and writes that set an expiry.
 	Change(context.Context, *ChangeRequest) (*ChangeResponse, error)
-	// Batch carries many concurrent operations in few messages. Answers come in any order, matched by sequence number.
+	// Batch carries many concurrent operations in few messages. Replies can arrive in any order and are matched by
+	// sequence number.
 	Batch(grpc.BidiStreamingServer[OpBatch, OpBatchReply]) error
-	// Watch tells what a read of the key finds, by quorum: first if that is newer than the given version, then whenever
-	// it has become newer, until the caller ends it, the process stops, or the key is another's (NOT_OWNER). Of changes
-	// that follow each other closely only the last may be told. The headers of the stream say that it has begun.
+	// Watch streams the results of quorum reads of a key: first the current state, if it is newer than the given version,
+	// and then each change. Changes in quick succession may be coalesced into the last one. The response headers signal
+	// that the watch has started. The stream ends when the caller cancels it, the server stops, or the server does not
+	// own the key (NOT_OWNER).
 	Watch(*WatchRequest, grpc.ServerStreamingServer[GetResponse]) error
-	// WatchPrefix tells of the keys with a prefix that this process has stored, whether it owns them or not: those that
-	// are there, and each under which something is stored afterwards, without the value. Whoever wants to hear of all
-	// such keys of the ring asks all processes, and reads what is new to him.
+	// WatchPrefix streams the keys and versions, but not the values, that this server stores under a prefix, whether or
+	// not it owns them. It lists the existing keys and then reports each write. To watch a prefix across the ring, call
+	// WatchPrefix on every server and read each key whose version is new.
 	WatchPrefix(*WatchPrefixRequest, grpc.ServerStreamingServer[WatchPrefixResponse]) error
 	mustEmbedUnimplementedKVServiceServer()
 }

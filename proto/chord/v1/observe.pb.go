@@ -23,10 +23,10 @@ const (
 
 type ObserveRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
-	After          uint64                 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`                                           // events behind this one; 0: all that are remembered
-	SamplesAfterMs int64                  `protobuf:"varint,2,opt,name=samples_after_ms,json=samplesAfterMs,proto3" json:"samples_after_ms,omitempty"` // samples of later times; 0: all of the last hour
-	Detail         bool                   `protobuf:"varint,3,opt,name=detail,proto3" json:"detail,omitempty"`                                         // successors, fingers and groups of the nodes, too
-	Everybody      bool                   `protobuf:"varint,4,opt,name=everybody,proto3" json:"everybody,omitempty"`                                   // all processes that are known, and not just those that are away
+	After          uint64                 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`                                           // return events after this sequence number; 0 for all retained events
+	SamplesAfterMs int64                  `protobuf:"varint,2,opt,name=samples_after_ms,json=samplesAfterMs,proto3" json:"samples_after_ms,omitempty"` // return samples after this time; 0 for the last hour
+	Detail         bool                   `protobuf:"varint,3,opt,name=detail,proto3" json:"detail,omitempty"`                                         // include the successors, fingers and replica set of each virtual node
+	Everybody      bool                   `protobuf:"varint,4,opt,name=everybody,proto3" json:"everybody,omitempty"`                                   // list all known servers, not only those that are down
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -94,18 +94,18 @@ type ObserveResponse struct {
 	Status           *StatusResponse        `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
 	MaxKeyBytes      uint32                 `protobuf:"varint,2,opt,name=max_key_bytes,json=maxKeyBytes,proto3" json:"max_key_bytes,omitempty"`
 	MaxValueBytes    uint32                 `protobuf:"varint,3,opt,name=max_value_bytes,json=maxValueBytes,proto3" json:"max_value_bytes,omitempty"`
-	Group            uint32                 `protobuf:"varint,4,opt,name=group,proto3" json:"group,omitempty"`                                                   // processes known for each key of the process, at least
-	RepairProgressMs int64                  `protobuf:"varint,5,opt,name=repair_progress_ms,json=repairProgressMs,proto3" json:"repair_progress_ms,omitempty"`   // when less was left to repair than before, or nothing at all
-	FreeBytesHourAgo int64                  `protobuf:"varint,6,opt,name=free_bytes_hour_ago,json=freeBytesHourAgo,proto3" json:"free_bytes_hour_ago,omitempty"` // or as long ago as is known; -1: not known
-	Panics           int64                  `protobuf:"varint,7,opt,name=panics,proto3" json:"panics,omitempty"`                                                 // since the start, as the next three
+	Group            uint32                 `protobuf:"varint,4,opt,name=group,proto3" json:"group,omitempty"`                                                   // size of the smallest replica set among the server's virtual nodes
+	RepairProgressMs int64                  `protobuf:"varint,5,opt,name=repair_progress_ms,json=repairProgressMs,proto3" json:"repair_progress_ms,omitempty"`   // when the repair backlog last shrank or was empty
+	FreeBytesHourAgo int64                  `protobuf:"varint,6,opt,name=free_bytes_hour_ago,json=freeBytesHourAgo,proto3" json:"free_bytes_hour_ago,omitempty"` // or at the oldest known time; -1 if unknown
+	Panics           int64                  `protobuf:"varint,7,opt,name=panics,proto3" json:"panics,omitempty"`                                                 // this and the next three counters are totals since the server started
 	CorruptReads     int64                  `protobuf:"varint,8,opt,name=corrupt_reads,json=corruptReads,proto3" json:"corrupt_reads,omitempty"`
 	TreeErrors       int64                  `protobuf:"varint,9,opt,name=tree_errors,json=treeErrors,proto3" json:"tree_errors,omitempty"`
 	RefusedByClock   int64                  `protobuf:"varint,10,opt,name=refused_by_clock,json=refusedByClock,proto3" json:"refused_by_clock,omitempty"`
-	LostStretches    int64                  `protobuf:"varint,11,opt,name=lost_stretches,json=lostStretches,proto3" json:"lost_stretches,omitempty"` // at present
-	Events           []*Happening           `protobuf:"bytes,12,rep,name=events,proto3" json:"events,omitempty"`                                     // the oldest first
-	Samples          []*Sample              `protobuf:"bytes,13,rep,name=samples,proto3" json:"samples,omitempty"`                                   // the oldest first
-	Troubles         []*Trouble             `protobuf:"bytes,14,rep,name=troubles,proto3" json:"troubles,omitempty"`                                 // of the last ten minutes, the newest first
-	Known            []*Acquaintance        `protobuf:"bytes,15,rep,name=known,proto3" json:"known,omitempty"`                                       // other processes
+	LostStretches    int64                  `protobuf:"varint,11,opt,name=lost_stretches,json=lostStretches,proto3" json:"lost_stretches,omitempty"` // key ranges currently discarded because of disk corruption
+	Events           []*Happening           `protobuf:"bytes,12,rep,name=events,proto3" json:"events,omitempty"`                                     // oldest first
+	Samples          []*Sample              `protobuf:"bytes,13,rep,name=samples,proto3" json:"samples,omitempty"`                                   // oldest first
+	Troubles         []*Trouble             `protobuf:"bytes,14,rep,name=troubles,proto3" json:"troubles,omitempty"`                                 // from the last ten minutes, newest first
+	Known            []*Acquaintance        `protobuf:"bytes,15,rep,name=known,proto3" json:"known,omitempty"`                                       // other servers
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -245,26 +245,26 @@ func (x *ObserveResponse) GetKnown() []*Acquaintance {
 	return nil
 }
 
-// What has happened at a process, as the dashboard's API has it: of the fields those are set that the kind has.
+// Happening is an event on a server, as in the dashboard's API. Which fields are set depends on kind.
 type Happening struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
 	AtMs          int64                  `protobuf:"varint,2,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
-	Node          []byte                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`       // own node
-	Peer          []byte                 `protobuf:"bytes,5,opt,name=peer,proto3" json:"peer,omitempty"`       // node of another process
-	Addr          string                 `protobuf:"bytes,6,opt,name=addr,proto3" json:"addr,omitempty"`       // of another process
-	Process       []byte                 `protobuf:"bytes,7,opt,name=process,proto3" json:"process,omitempty"` // another one
+	Node          []byte                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`       // a virtual node of this server
+	Peer          []byte                 `protobuf:"bytes,5,opt,name=peer,proto3" json:"peer,omitempty"`       // a virtual node of another server
+	Addr          string                 `protobuf:"bytes,6,opt,name=addr,proto3" json:"addr,omitempty"`       // address of another server
+	Process       []byte                 `protobuf:"bytes,7,opt,name=process,proto3" json:"process,omitempty"` // ID of another server
 	Zone          string                 `protobuf:"bytes,8,opt,name=zone,proto3" json:"zone,omitempty"`
 	Predecessor   []byte                 `protobuf:"bytes,9,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
 	Successor     []byte                 `protobuf:"bytes,10,opt,name=successor,proto3" json:"successor,omitempty"`
 	Error         string                 `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
-	Ms            int64                  `protobuf:"varint,12,opt,name=ms,proto3" json:"ms,omitempty"`     // how long it took, or lasts, or lies ahead
-	Sent          int64                  `protobuf:"varint,13,opt,name=sent,proto3" json:"sent,omitempty"` // records
+	Ms            int64                  `protobuf:"varint,12,opt,name=ms,proto3" json:"ms,omitempty"`     // a duration or clock offset, depending on kind
+	Sent          int64                  `protobuf:"varint,13,opt,name=sent,proto3" json:"sent,omitempty"` // number of records
 	Received      int64                  `protobuf:"varint,14,opt,name=received,proto3" json:"received,omitempty"`
 	Bytes         int64                  `protobuf:"varint,15,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Records       int64                  `protobuf:"varint,16,opt,name=records,proto3" json:"records,omitempty"`
-	Missed        []string               `protobuf:"bytes,17,rep,name=missed,proto3" json:"missed,omitempty"` // addresses of processes
+	Missed        []string               `protobuf:"bytes,17,rep,name=missed,proto3" json:"missed,omitempty"` // addresses of servers that are down
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -418,16 +418,16 @@ func (x *Happening) GetMissed() []string {
 	return nil
 }
 
-// What a process did in the ten seconds before a time.
+// Sample summarizes a server's activity in the ten seconds before at_ms.
 type Sample struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	AtMs          int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	Reads         float64                `protobuf:"fixed64,2,opt,name=reads,proto3" json:"reads,omitempty"` // a second, as the next two
+	Reads         float64                `protobuf:"fixed64,2,opt,name=reads,proto3" json:"reads,omitempty"` // reads, writes and errors are per second
 	Writes        float64                `protobuf:"fixed64,3,opt,name=writes,proto3" json:"writes,omitempty"`
 	Errors        float64                `protobuf:"fixed64,4,opt,name=errors,proto3" json:"errors,omitempty"`
 	P50Ms         float64                `protobuf:"fixed64,5,opt,name=p50_ms,json=p50Ms,proto3" json:"p50_ms,omitempty"`
 	P99Ms         float64                `protobuf:"fixed64,6,opt,name=p99_ms,json=p99Ms,proto3" json:"p99_ms,omitempty"`
-	RepairedBytes float64                `protobuf:"fixed64,7,opt,name=repaired_bytes,json=repairedBytes,proto3" json:"repaired_bytes,omitempty"` // a second
+	RepairedBytes float64                `protobuf:"fixed64,7,opt,name=repaired_bytes,json=repairedBytes,proto3" json:"repaired_bytes,omitempty"` // per second
 	Records       int64                  `protobuf:"varint,8,opt,name=records,proto3" json:"records,omitempty"`
 	FreeBytes     int64                  `protobuf:"varint,9,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -527,10 +527,10 @@ func (x *Sample) GetFreeBytes() int64 {
 	return 0
 }
 
-// What has failed at a process, of one kind and with one peer.
+// Trouble aggregates a server's failures of one kind with one peer.
 type Trouble struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // of the event
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // kind of the events
 	Addr          string                 `protobuf:"bytes,2,opt,name=addr,proto3" json:"addr,omitempty"`
 	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
 	Count         uint32                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
@@ -612,7 +612,7 @@ func (x *Trouble) GetLastMs() int64 {
 	return 0
 }
 
-// What a process has heard of another one.
+// Acquaintance is what a server knows about another server.
 type Acquaintance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"`
@@ -623,7 +623,7 @@ type Acquaintance struct {
 	Version       string                 `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
 	State         string                 `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"` // alive, dead, stopped or left
 	SinceMs       int64                  `protobuf:"varint,8,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
-	Launch        string                 `protobuf:"bytes,9,opt,name=launch,proto3" json:"launch,omitempty"` // how it was started, if it has said so
+	Launch        string                 `protobuf:"bytes,9,opt,name=launch,proto3" json:"launch,omitempty"` // how the server was started, if known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

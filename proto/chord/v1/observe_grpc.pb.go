@@ -26,10 +26,10 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ObserveService is for those who watch a whole ring: the dashboard of any process, and chord doctor. It changes
-// nothing, and is served where peers call.
+// ObserveService supplies the dashboard and chord doctor with data about each server. It is read-only and is served on
+// the main port.
 type ObserveServiceClient interface {
-	// Observe tells how the process is, and what has happened there since the last time.
+	// Observe returns the server's status, and its events since the previous call.
 	Observe(ctx context.Context, in *ObserveRequest, opts ...grpc.CallOption) (*ObserveResponse, error)
 }
 
@@ -55,10 +55,10 @@ func (c *observeServiceClient) Observe(ctx context.Context, in *ObserveRequest, 
 // All implementations must embed UnimplementedObserveServiceServer
 // for forward compatibility.
 //
-// ObserveService is for those who watch a whole ring: the dashboard of any process, and chord doctor. It changes
-// nothing, and is served where peers call.
+// ObserveService supplies the dashboard and chord doctor with data about each server. It is read-only and is served on
+// the main port.
 type ObserveServiceServer interface {
-	// Observe tells how the process is, and what has happened there since the last time.
+	// Observe returns the server's status, and its events since the previous call.
 	Observe(context.Context, *ObserveRequest) (*ObserveResponse, error)
 	mustEmbedUnimplementedObserveServiceServer()
 }

@@ -21,11 +21,11 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// The number of a claim. Epochs are below 2^63; without one there is no title.
+// Title is a Paxos ballot. Epochs are below 2^63, and epoch 0 means no ballot.
 type Title struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         uint64                 `protobuf:"fixed64,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Owner         []byte                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"` // the node that claims
+	Owner         []byte                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"` // the virtual node that claims ownership
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -74,12 +74,12 @@ func (x *Title) GetOwner() []byte {
 	return nil
 }
 
-// A process with its memory: see node.Member.
+// Member identifies a replica: a server and one lifetime of its data. See node.Member.
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"` // the lowest of its nodes; none: whoever is there
-	Birth         uint64                 `protobuf:"fixed64,2,opt,name=birth,proto3" json:"birth,omitempty"`   // 0: whatever it has forgotten
-	Addr          string                 `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`       // not in calls to the member
+	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"` // the server's lowest virtual node ID; empty matches any server
+	Birth         uint64                 `protobuf:"fixed64,2,opt,name=birth,proto3" json:"birth,omitempty"`   // changes when the server loses its data; 0 matches any
+	Addr          string                 `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`       // omitted in calls to the member itself
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -135,7 +135,7 @@ func (x *Member) GetAddr() string {
 	return ""
 }
 
-// What a process has on its disk about a stretch of the ring: see node.Deed.
+// Deed is a replica's durable promise for a key range. See node.Promise.
 type Deed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Arc           *Arc                   `protobuf:"bytes,1,opt,name=arc,proto3" json:"arc,omitempty"`
@@ -223,7 +223,7 @@ func (x *Deed) GetFilled() *Title {
 type GrantRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	To            *Member                `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
-	Title         *Title                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"` // none: promise nothing
+	Title         *Title                 `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"` // if unset, the replica reports its state and promises nothing
 	Arcs          []*Arc                 `protobuf:"bytes,3,rep,name=arcs,proto3" json:"arcs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -282,7 +282,7 @@ func (x *GrantRequest) GetArcs() []*Arc {
 
 type Holding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Deed          *Deed                  `protobuf:"bytes,1,opt,name=deed,proto3" json:"deed,omitempty"` // with an arc at least
+	Deed          *Deed                  `protobuf:"bytes,1,opt,name=deed,proto3" json:"deed,omitempty"` // has at least arc set
 	Summary       *Summary               `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -334,12 +334,12 @@ func (x *Holding) GetSummary() *Summary {
 
 type GrantResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Member        *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"` // who answers
-	Last          uint64                 `protobuf:"fixed64,2,opt,name=last,proto3" json:"last,omitempty"`   // time of the newest version that it has given or seen
+	Member        *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"` // the responding replica
+	Last          uint64                 `protobuf:"fixed64,2,opt,name=last,proto3" json:"last,omitempty"`   // time of the newest version that it has assigned or seen
 	Holdings      []*Holding             `protobuf:"bytes,3,rep,name=holdings,proto3" json:"holdings,omitempty"`
-	Leaving       bool                   `protobuf:"varint,4,opt,name=leaving,proto3" json:"leaving,omitempty"`   // it waits until others keep what it does
-	Joining       bool                   `protobuf:"varint,5,opt,name=joining,proto3" json:"joining,omitempty"`   // it is on its way into the ring
-	Strained      bool                   `protobuf:"varint,6,opt,name=strained,proto3" json:"strained,omitempty"` // its store serves worse than others could: it is full, or slow
+	Leaving       bool                   `protobuf:"varint,4,opt,name=leaving,proto3" json:"leaving,omitempty"`   // it is waiting for other servers to take over its data
+	Joining       bool                   `protobuf:"varint,5,opt,name=joining,proto3" json:"joining,omitempty"`   // it is still joining the ring
+	Strained      bool                   `protobuf:"varint,6,opt,name=strained,proto3" json:"strained,omitempty"` // its store is full or slow
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -507,11 +507,11 @@ func (*SettleResponse) Descriptor() ([]byte, []int) {
 type Want struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Have          *Version               `protobuf:"bytes,2,opt,name=have,proto3" json:"have,omitempty"`
-	Bare          bool                   `protobuf:"varint,3,opt,name=bare,proto3" json:"bare,omitempty"`                // the version is enough
-	Request       []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`           // of a write, 16 bytes or none, to be looked for
-	AgeMs         uint32                 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // of the request, if it may have come before: how long ago it was sent first
-	Clock         uint64                 `protobuf:"fixed64,7,opt,name=clock,proto3" json:"clock,omitempty"`             // time of a version by which an owner is about to say whether the record has expired, else 0
+	Have          *Version               `protobuf:"bytes,2,opt,name=have,proto3" json:"have,omitempty"`                 // the version that the caller already has
+	Bare          bool                   `protobuf:"varint,3,opt,name=bare,proto3" json:"bare,omitempty"`                // return only the version
+	Request       []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`           // request ID of a write to look for: 16 bytes or empty
+	AgeMs         uint32                 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // if that request is a retry, the time since its first attempt
+	Clock         uint64                 `protobuf:"fixed64,7,opt,name=clock,proto3" json:"clock,omitempty"`             // version time at which the owner will judge whether the record has expired, or 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -590,15 +590,16 @@ func (x *Want) GetClock() uint64 {
 
 type Found struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
-	Version *Version               `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"` // unset if the key is not there
-	Record  *Record                `protobuf:"bytes,2,opt,name=record,proto3" json:"record,omitempty"`   // unset if version equals the want's have, or the want is bare
-	Given   *Version               `protobuf:"bytes,5,opt,name=given,proto3" json:"given,omitempty"`     // that the want's request was given, unset if who answers does not know
-	// Of the owner whose records are here, if nobody newer was promised anything, and his group is settled: epoch (8) and
-	// node (20), big-endian; else none.
-	Title         []byte `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
-	Members       uint32 `protobuf:"varint,4,opt,name=members,proto3" json:"members,omitempty"` // with title: how many keep the records
-	Young         bool   `protobuf:"varint,6,opt,name=young,proto3" json:"young,omitempty"`     // who answers was started later than the request was sent first: that it does not know it says nothing
-	Busy          bool   `protobuf:"varint,8,opt,name=busy,proto3" json:"busy,omitempty"`       // of the first of an answer: who answers has clients to serve, so that large transfers should take their time
+	Version *Version               `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"` // unset if the key does not exist
+	Record  *Record                `protobuf:"bytes,2,opt,name=record,proto3" json:"record,omitempty"`   // unset if version equals Want.have, or if Want.bare is set
+	Given   *Version               `protobuf:"bytes,5,opt,name=given,proto3" json:"given,omitempty"`     // version assigned to Want.request; unset if the replica does not know it
+	// Ballot of the owner whose records the replica holds: epoch (8 bytes) and node (20), big-endian. Empty if a newer
+	// ballot was promised or the replica set is not settled.
+	Title   []byte `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
+	Members uint32 `protobuf:"varint,4,opt,name=members,proto3" json:"members,omitempty"` // with title: size of the replica set
+	Young   bool   `protobuf:"varint,6,opt,name=young,proto3" json:"young,omitempty"`     // the replica restarted after the request was first sent, so not knowing the request proves nothing
+	// Set on the first item of a reply: the replica is serving clients, so bulk transfers should slow down.
+	Busy          bool `protobuf:"varint,8,opt,name=busy,proto3" json:"busy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -824,12 +825,12 @@ func (x *DigestResponse) GetSummaries() []*Summary {
 
 type OutlineRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each arc: the number of a block of the binary tree over the circle, which is a one and then the bits that
-	// its identifiers begin with; or 0 for the next of arcs.
+	// One entry per key range: the number of a node in the binary tree over the ring, which is a 1 bit followed by the
+	// range's ID prefix, or 0 to take the next entry of arcs.
 	Blocks        []uint64 `protobuf:"varint,1,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`
 	Arcs          []*Arc   `protobuf:"bytes,2,rep,name=arcs,proto3" json:"arcs,omitempty"`
-	Bits          uint32   `protobuf:"varint,3,opt,name=bits,proto3" json:"bits,omitempty"`       // an arc is split at the blocks of a tree with 2^bits children a node: 2 or 4
-	Records       uint32   `protobuf:"varint,4,opt,name=records,proto3" json:"records,omitempty"` // an arc with more than this is split
+	Bits          uint32   `protobuf:"varint,3,opt,name=bits,proto3" json:"bits,omitempty"`       // a range is split along a tree with 2^bits children per node; 2 or 4
+	Records       uint32   `protobuf:"varint,4,opt,name=records,proto3" json:"records,omitempty"` // a range with more records than this is split
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -893,9 +894,10 @@ func (x *OutlineRequest) GetRecords() uint32 {
 }
 
 type OutlineResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Counts        []uint32               `protobuf:"varint,1,rep,packed,name=counts,proto3" json:"counts,omitempty"`  // of the hashes of each arc, times 2; plus 1 if they are of its parts and not of its records
-	Hashes        []uint64               `protobuf:"fixed64,2,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // of all arcs
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Per range: twice its number of hashes, plus 1 if they are subrange hashes rather than record hashes.
+	Counts        []uint32 `protobuf:"varint,1,rep,packed,name=counts,proto3" json:"counts,omitempty"`
+	Hashes        []uint64 `protobuf:"fixed64,2,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // the hashes of all ranges, concatenated
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -948,7 +950,7 @@ type NameRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Blocks        []uint64               `protobuf:"varint,1,rep,packed,name=blocks,proto3" json:"blocks,omitempty"` // as in OutlineRequest
 	Arcs          []*Arc                 `protobuf:"bytes,2,rep,name=arcs,proto3" json:"arcs,omitempty"`
-	Counts        []uint32               `protobuf:"varint,3,rep,packed,name=counts,proto3" json:"counts,omitempty"` // of the hashes of each arc
+	Counts        []uint32               `protobuf:"varint,3,rep,packed,name=counts,proto3" json:"counts,omitempty"` // number of hashes for each range
 	Hashes        []uint64               `protobuf:"fixed64,4,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1014,7 +1016,7 @@ func (x *NameRequest) GetHashes() []uint64 {
 
 type NameResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Entries       []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // of what is still there
+	Entries       []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // the records that still exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1059,7 +1061,7 @@ func (x *NameResponse) GetEntries() []*Entry {
 type ListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Arc           *Arc                   `protobuf:"bytes,1,opt,name=arc,proto3" json:"arc,omitempty"`
-	FromKey       []byte                 `protobuf:"bytes,2,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"` // behind this key; none: from the start of the arc
+	FromKey       []byte                 `protobuf:"bytes,2,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"` // list the keys after this one; empty starts at the beginning of the range
 	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1170,11 +1172,11 @@ func (x *Entry) GetVersion() *Version {
 
 type ListResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
-	Entries []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // fewer than limit: the arc ends here
-	// By which the process keeps the start of the arc, which is the first place of it up to deed.arc.through. Without
-	// filled nobody may rely on it that no entry is missing there.
+	Entries []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // fewer than limit means that the range is exhausted
+	// The replica's promise for the first part of the range, up to deed.arc.through. Unless deed.filled is set, entries
+	// may be missing there.
 	Deed          *Deed `protobuf:"bytes,2,opt,name=deed,proto3" json:"deed,omitempty"`
-	Owned         bool  `protobuf:"varint,3,opt,name=owned,proto3" json:"owned,omitempty"` // the title of the deed has come to own that
+	Owned         bool  `protobuf:"varint,3,opt,name=owned,proto3" json:"owned,omitempty"` // the promise's ballot is known to have won ownership of that part
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1230,20 +1232,20 @@ func (x *ListResponse) GetOwned() bool {
 	return false
 }
 
-// ReplicaCall stores records, if it has any, or reads what it wants.
+// ReplicaCall stores records, reads keys or confirms key ranges.
 type ReplicaCall struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Seq     uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
 	Records []*Record              `protobuf:"bytes,2,rep,name=records,proto3" json:"records,omitempty"`
 	Wants   []*Want                `protobuf:"bytes,3,rep,name=wants,proto3" json:"wants,omitempty"`
-	// Who is meant, and by which title the owner calls: process (20 bytes), birth (8), epoch (8), node (20), big-endian,
-	// as in Member and Title; none: whoever is there, and no title.
+	// The target replica and the owner's ballot, as in Member and Title: process (20 bytes), birth (8), epoch (8) and
+	// node (20), big-endian. Empty means any replica and no ballot.
 	Terms []byte `protobuf:"bytes,6,opt,name=terms,proto3" json:"terms,omitempty"`
-	// As many as records, if the owner fills a member: each record takes the place of this version, older or not, and one
-	// that has none itself only removes that.
+	// One version per record when the owner fills a new replica. Each record replaces that version, even a newer one, and
+	// a record without a version only removes it.
 	Replaces []*Version `protobuf:"bytes,5,rep,name=replaces,proto3" json:"replaces,omitempty"`
-	// In place of records and wants: whether who is asked accepts the owners of these ranges still. Each has the owner's
-	// epoch (8) and node (20), and the ends of the range (20 each), big-endian.
+	// Instead of records and wants: asks whether the replica still accepts the owners of these ranges. Each entry holds
+	// the owner's epoch (8 bytes) and node (20) and both ends of the range (20 each), big-endian.
 	Ranges        [][]byte `protobuf:"bytes,7,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1321,14 +1323,14 @@ func (x *ReplicaCall) GetRanges() [][]byte {
 	return nil
 }
 
-// ReplicaReply has what the call asked for, or an error.
+// ReplicaReply holds the result of a ReplicaCall, or an error.
 type ReplicaReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
 	Versions      []*Version             `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
 	Found         []*Found               `protobuf:"bytes,3,rep,name=found,proto3" json:"found,omitempty"`
 	Error         *ItemError             `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	Refused       []byte                 `protobuf:"bytes,5,opt,name=refused,proto3" json:"refused,omitempty"` // a byte for each of the ranges: 1 for one that was refused; none if all were accepted
+	Refused       []byte                 `protobuf:"bytes,5,opt,name=refused,proto3" json:"refused,omitempty"` // one byte per range, 1 if it was refused; empty if all were accepted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

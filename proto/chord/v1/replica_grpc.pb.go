@@ -32,23 +32,24 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ReplicaService is what the owners of arcs ask those who keep the records. No method waits for a third node.
+// ReplicaService is called by the owners of key ranges on their replicas. No method waits for a third server.
 type ReplicaServiceClient interface {
-	// Grant asks a process to heed nobody older than a claimant in some arcs, and what it has there.
+	// Grant asks a replica to promise to reject older ballots in the given key ranges, and returns its state there. It is
+	// the prepare phase of Paxos.
 	Grant(ctx context.Context, in *GrantRequest, opts ...grpc.CallOption) (*GrantResponse, error)
-	// Settle gives a process the deeds of an owner.
+	// Settle stores an owner's ballot and replica set on a replica.
 	Settle(ctx context.Context, in *SettleRequest, opts ...grpc.CallOption) (*SettleResponse, error)
-	// Digest summarizes what is stored in arcs.
+	// Digest returns the record count and hash of each key range.
 	Digest(ctx context.Context, in *DigestRequest, opts ...grpc.CallOption) (*DigestResponse, error)
-	// Outline summarizes what is stored in arcs in more detail: by the hash of each record, or of each part of the arc.
+	// Outline returns finer hashes of key ranges: one per record, or one per subrange.
 	Outline(ctx context.Context, in *OutlineRequest, opts ...grpc.CallOption) (*OutlineResponse, error)
-	// Name returns keys and versions of records of which the caller has the hashes.
+	// Name returns the keys and versions of the records with the given hashes.
 	Name(ctx context.Context, in *NameRequest, opts ...grpc.CallOption) (*NameResponse, error)
-	// List returns keys and versions of an arc in ring order, page by page: the cursor makes it resumable at either
-	// side's death.
+	// List returns one page of the keys and versions in a key range, in hash order. The cursor lets the caller resume
+	// after either side fails.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
-	// Batch carries many concurrent writes and reads of records in few messages. Answers come in any order, matched by
-	// sequence number.
+	// Batch carries many concurrent reads and writes of records in few messages. Replies can arrive in any order and are
+	// matched by sequence number.
 	Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ReplicaBatch, ReplicaBatchReply], error)
 }
 
@@ -137,23 +138,24 @@ type ReplicaService_BatchClient = grpc.BidiStreamingClient[ReplicaBatch, Replica
 // All implementations must embed UnimplementedReplicaServiceServer
 // for forward compatibility.
 //
-// ReplicaService is what the owners of arcs ask those who keep the records. No method waits for a third node.
+// ReplicaService is called by the owners of key ranges on their replicas. No method waits for a third server.
 type ReplicaServiceServer interface {
-	// Grant asks a process to heed nobody older than a claimant in some arcs, and what it has there.
+	// Grant asks a replica to promise to reject older ballots in the given key ranges, and returns its state there. It is
+	// the prepare phase of Paxos.
 	Grant(context.Context, *GrantRequest) (*GrantResponse, error)
-	// Settle gives a process the deeds of an owner.
+	// Settle stores an owner's ballot and replica set on a replica.
 	Settle(context.Context, *SettleRequest) (*SettleResponse, error)
-	// Digest summarizes what is stored in arcs.
+	// Digest returns the record count and hash of each key range.
 	Digest(context.Context, *DigestRequest) (*DigestResponse, error)
-	// Outline summarizes what is stored in arcs in more detail: by the hash of each record, or of each part of the arc.
+	// Outline returns finer hashes of key ranges: one per record, or one per subrange.
 	Outline(context.Context, *OutlineRequest) (*OutlineResponse, error)
-	// Name returns keys and versions of records of which the caller has the hashes.
+	// Name returns the keys and versions of the records with the given hashes.
 	Name(context.Context, *NameRequest) (*NameResponse, error)
-	// List returns keys and versions of an arc in ring order, page by page: the cursor makes it resumable at either
-	// side's death.
+	// List returns one page of the keys and versions in a key range, in hash order. The cursor lets the caller resume
+	// after either side fails.
 	List(context.Context, *ListRequest) (*ListResponse, error)
-	// Batch carries many concurrent writes and reads of records in few messages. Answers come in any order, matched by
-	// sequence number.
+	// Batch carries many concurrent reads and writes of records in few messages. Replies can arrive in any order and are
+	// matched by sequence number.
 	Batch(grpc.BidiStreamingServer[ReplicaBatch, ReplicaBatchReply]) error
 	mustEmbedUnimplementedReplicaServiceServer()
 }

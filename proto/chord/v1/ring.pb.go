@@ -21,16 +21,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A process: its identity (16 bytes), the number of its nodes, the address where it listens, and its zone.
+// Process describes a server.
 type Process struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Vnodes        uint32                 `protobuf:"varint,2,opt,name=vnodes,proto3" json:"vnodes,omitempty"`
+	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`          // server ID, 16 bytes
+	Vnodes        uint32                 `protobuf:"varint,2,opt,name=vnodes,proto3" json:"vnodes,omitempty"` // number of virtual nodes
 	Addr          string                 `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`
 	Incarnation   uint64                 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	Zone          uint32                 `protobuf:"fixed32,5,opt,name=zone,proto3" json:"zone,omitempty"`              // as in Ref
-	Agrees        uint64                 `protobuf:"fixed64,6,opt,name=agrees,proto3" json:"agrees,omitempty"`          // of one that is gathered: hash of the list of all that it waits for, once it knows them
-	WasAt         string                 `protobuf:"bytes,7,opt,name=was_at,json=wasAt,proto3" json:"was_at,omitempty"` // of one that is gathered: where it was as a member of the ring that they found anew, if that is known
+	Agrees        uint64                 `protobuf:"fixed64,6,opt,name=agrees,proto3" json:"agrees,omitempty"`          // during bootstrap: hash of the list of founding servers, once this server knows them all
+	WasAt         string                 `protobuf:"bytes,7,opt,name=was_at,json=wasAt,proto3" json:"was_at,omitempty"` // when a ring is re-created: the server's address in the old ring, if known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -116,14 +116,14 @@ func (x *Process) GetWasAt() string {
 
 type HelloRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Protocol      uint32                 `protobuf:"varint,1,opt,name=protocol,proto3" json:"protocol,omitempty"` // always 1, which all know: the caller does not know yet whom it asks
-	Cluster       []byte                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`    // 16 bytes; none if the caller belongs to no cluster yet, or is a client
+	Protocol      uint32                 `protobuf:"varint,1,opt,name=protocol,proto3" json:"protocol,omitempty"` // always 1, because the caller does not know the callee's version yet
+	Cluster       []byte                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`    // 16 bytes; empty from a client, or from a server that has no cluster yet
 	Self          *Process               `protobuf:"bytes,3,opt,name=self,proto3" json:"self,omitempty"`          // unset from a client
-	Gathered      []*Process             `protobuf:"bytes,4,rep,name=gathered,proto3" json:"gathered,omitempty"`  // of a caller that is bootstrapping a ring: all waiting processes that it knows, itself too
-	Expect        uint32                 `protobuf:"varint,5,opt,name=expect,proto3" json:"expect,omitempty"`     // how many it waits for; 0 if it is not bootstrapping
-	Newest        uint32                 `protobuf:"varint,6,opt,name=newest,proto3" json:"newest,omitempty"`     // the newest protocol version that the caller knows; 0 from those that know only 1
-	Was           []byte                 `protobuf:"bytes,7,opt,name=was,proto3" json:"was,omitempty"`            // of a caller that waits to found a ring anew: that ring, 16 bytes
-	Wanted        []string               `protobuf:"bytes,8,rep,name=wanted,proto3" json:"wanted,omitempty"`      // of that: addresses of members that any of them has remembered
+	Gathered      []*Process             `protobuf:"bytes,4,rep,name=gathered,proto3" json:"gathered,omitempty"`  // during bootstrap: all waiting servers that the caller knows, including itself
+	Expect        uint32                 `protobuf:"varint,5,opt,name=expect,proto3" json:"expect,omitempty"`     // number of servers that the caller waits for; 0 if it is not bootstrapping
+	Newest        uint32                 `protobuf:"varint,6,opt,name=newest,proto3" json:"newest,omitempty"`     // newest protocol version that the caller supports; 0 if it supports only 1
+	Was           []byte                 `protobuf:"bytes,7,opt,name=was,proto3" json:"was,omitempty"`            // when the caller waits to re-create a ring: that ring's cluster ID, 16 bytes
+	Wanted        []string               `protobuf:"bytes,8,rep,name=wanted,proto3" json:"wanted,omitempty"`      // with was: addresses of old members that any waiting server remembers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,28 +215,29 @@ func (x *HelloRequest) GetWanted() []string {
 }
 
 type HelloResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Protocol      uint32                 `protobuf:"varint,1,opt,name=protocol,proto3" json:"protocol,omitempty"` // of the ring; but 1 to clients that know only that
-	Cluster       []byte                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`    // none while the process belongs to no cluster
-	Self          *Process               `protobuf:"bytes,3,opt,name=self,proto3" json:"self,omitempty"`
-	Member        bool                   `protobuf:"varint,4,opt,name=member,proto3" json:"member,omitempty"`    // it has joined a ring and serves
-	Gathered      []*Process             `protobuf:"bytes,5,rep,name=gathered,proto3" json:"gathered,omitempty"` // as in the request, of a process that is bootstrapping; then, to a newcomer, with whom it has started its ring
-	Expect        uint32                 `protobuf:"varint,6,opt,name=expect,proto3" json:"expect,omitempty"`
-	Version       string                 `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`                      // of the program
-	AdminAddr     string                 `protobuf:"bytes,8,opt,name=admin_addr,json=adminAddr,proto3" json:"admin_addr,omitempty"` // the listener for operators alone, as seen from that machine
-	Replicas      uint32                 `protobuf:"varint,9,opt,name=replicas,proto3" json:"replicas,omitempty"`
-	WriteQuorum   uint32                 `protobuf:"varint,10,opt,name=write_quorum,json=writeQuorum,proto3" json:"write_quorum,omitempty"`
-	ReadQuorum    uint32                 `protobuf:"varint,11,opt,name=read_quorum,json=readQuorum,proto3" json:"read_quorum,omitempty"`
-	MaxKeyBytes   uint32                 `protobuf:"varint,12,opt,name=max_key_bytes,json=maxKeyBytes,proto3" json:"max_key_bytes,omitempty"`
-	MaxValueBytes uint32                 `protobuf:"varint,13,opt,name=max_value_bytes,json=maxValueBytes,proto3" json:"max_value_bytes,omitempty"`
-	Nodes         []*Ref                 `protobuf:"bytes,14,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	GossipAddr    string                 `protobuf:"bytes,15,opt,name=gossip_addr,json=gossipAddr,proto3" json:"gossip_addr,omitempty"` // where it gossips, as others reach it; none if it does not
-	ClockMs       uint64                 `protobuf:"varint,17,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`         // what its clock shows, since 1970
-	Forms         bool                   `protobuf:"varint,19,opt,name=forms,proto3" json:"forms,omitempty"`                            // it keeps flags and forms of records
-	Placement     uint32                 `protobuf:"varint,20,opt,name=placement,proto3" json:"placement,omitempty"`                    // how keys get their places: 0 by SHA-256, 1 by slot, which makes the protocol version 2
-	Was           []byte                 `protobuf:"bytes,21,opt,name=was,proto3" json:"was,omitempty"`                                 // the ring that it waits to found anew with others, or has; none if there is none
-	Wanted        []string               `protobuf:"bytes,22,rep,name=wanted,proto3" json:"wanted,omitempty"`                           // as in the request
-	Frames        bool                   `protobuf:"varint,23,opt,name=frames,proto3" json:"frames,omitempty"`                          // it takes streams without HTTP/2
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Protocol uint32                 `protobuf:"varint,1,opt,name=protocol,proto3" json:"protocol,omitempty"` // the ring's protocol version, or 1 for clients that support only 1
+	Cluster  []byte                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`    // empty while the server has no cluster
+	Self     *Process               `protobuf:"bytes,3,opt,name=self,proto3" json:"self,omitempty"`
+	Member   bool                   `protobuf:"varint,4,opt,name=member,proto3" json:"member,omitempty"` // the server has joined a ring and is serving
+	// During bootstrap, as in the request. Afterward, a joining server receives the ring's founding servers.
+	Gathered      []*Process `protobuf:"bytes,5,rep,name=gathered,proto3" json:"gathered,omitempty"`
+	Expect        uint32     `protobuf:"varint,6,opt,name=expect,proto3" json:"expect,omitempty"`
+	Version       string     `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`                      // version of the program
+	AdminAddr     string     `protobuf:"bytes,8,opt,name=admin_addr,json=adminAddr,proto3" json:"admin_addr,omitempty"` // address of the admin listener, as seen from the server's machine
+	Replicas      uint32     `protobuf:"varint,9,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	WriteQuorum   uint32     `protobuf:"varint,10,opt,name=write_quorum,json=writeQuorum,proto3" json:"write_quorum,omitempty"`
+	ReadQuorum    uint32     `protobuf:"varint,11,opt,name=read_quorum,json=readQuorum,proto3" json:"read_quorum,omitempty"`
+	MaxKeyBytes   uint32     `protobuf:"varint,12,opt,name=max_key_bytes,json=maxKeyBytes,proto3" json:"max_key_bytes,omitempty"`
+	MaxValueBytes uint32     `protobuf:"varint,13,opt,name=max_value_bytes,json=maxValueBytes,proto3" json:"max_value_bytes,omitempty"`
+	Nodes         []*Ref     `protobuf:"bytes,14,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	GossipAddr    string     `protobuf:"bytes,15,opt,name=gossip_addr,json=gossipAddr,proto3" json:"gossip_addr,omitempty"` // advertised gossip address; empty if gossip is disabled
+	ClockMs       uint64     `protobuf:"varint,17,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`         // the server's current time
+	Forms         bool       `protobuf:"varint,19,opt,name=forms,proto3" json:"forms,omitempty"`                            // the server stores the flags and data types of records
+	Placement     uint32     `protobuf:"varint,20,opt,name=placement,proto3" json:"placement,omitempty"`                    // key placement: 0 by SHA-256, 1 by hash slot (protocol 2 or later), 2 undecided
+	Was           []byte     `protobuf:"bytes,21,opt,name=was,proto3" json:"was,omitempty"`                                 // cluster ID of the ring that the server is re-creating or has re-created, if any
+	Wanted        []string   `protobuf:"bytes,22,rep,name=wanted,proto3" json:"wanted,omitempty"`                           // as in the request
+	Frames        bool       `protobuf:"varint,23,opt,name=frames,proto3" json:"frames,omitempty"`                          // the server accepts Batch streams without HTTP/2
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -421,7 +422,7 @@ func (x *HelloResponse) GetFrames() bool {
 type NeighborsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          []byte                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Known         uint64                 `protobuf:"fixed64,2,opt,name=known,proto3" json:"known,omitempty"` // hash of the last answer that the caller has; 0 if none
+	Known         uint64                 `protobuf:"fixed64,2,opt,name=known,proto3" json:"known,omitempty"` // hash from the caller's previous response; 0 if none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -472,11 +473,11 @@ func (x *NeighborsRequest) GetKnown() uint64 {
 
 type NeighborsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Hash          uint64                 `protobuf:"fixed64,1,opt,name=hash,proto3" json:"hash,omitempty"`          // of predecessor and successors
-	Unchanged     bool                   `protobuf:"varint,2,opt,name=unchanged,proto3" json:"unchanged,omitempty"` // hash equals known; the rest is left out
+	Hash          uint64                 `protobuf:"fixed64,1,opt,name=hash,proto3" json:"hash,omitempty"`          // hash of the predecessor and successors
+	Unchanged     bool                   `protobuf:"varint,2,opt,name=unchanged,proto3" json:"unchanged,omitempty"` // hash equals known, and the other fields are omitted
 	Predecessor   *Ref                   `protobuf:"bytes,3,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
 	Successors    []*Ref                 `protobuf:"bytes,4,rep,name=successors,proto3" json:"successors,omitempty"`
-	Addr          string                 `protobuf:"bytes,5,opt,name=addr,proto3" json:"addr,omitempty"` // of the node itself, as in Ref
+	Addr          string                 `protobuf:"bytes,5,opt,name=addr,proto3" json:"addr,omitempty"` // address of the virtual node itself, as in Ref
 	Zone          uint32                 `protobuf:"fixed32,6,opt,name=zone,proto3" json:"zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -555,10 +556,11 @@ func (x *NeighborsResponse) GetZone() uint32 {
 }
 
 type NotifyRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          []byte                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	From          *Ref                   `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	Changed       bool                   `protobuf:"varint,3,opt,name=changed,proto3" json:"changed,omitempty"` // from is no candidate for predecessor; it is the successor, as far as it knows, and its neighbors have changed
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  []byte                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	From  *Ref                   `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	// From is not a predecessor candidate, but the node's presumed successor, whose neighbors have changed.
+	Changed       bool `protobuf:"varint,3,opt,name=changed,proto3" json:"changed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -652,10 +654,10 @@ func (*NotifyResponse) Descriptor() ([]byte, []int) {
 
 type RouteRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          []byte                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // none: any node of the process
+	Node          []byte                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"` // empty selects any virtual node of the server
 	Id            []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	Avoid         [][]byte               `protobuf:"bytes,3,rep,name=avoid,proto3" json:"avoid,omitempty"`
-	Newest        uint32                 `protobuf:"varint,4,opt,name=newest,proto3" json:"newest,omitempty"` // as in HelloRequest: who does not know version 2 looks for keys where they do not lie
+	Newest        uint32                 `protobuf:"varint,4,opt,name=newest,proto3" json:"newest,omitempty"` // as in HelloRequest; a caller below version 2 would compute wrong key positions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -720,7 +722,7 @@ func (x *RouteRequest) GetNewest() uint32 {
 
 type RouteResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Covered       bool                   `protobuf:"varint,1,opt,name=covered,proto3" json:"covered,omitempty"` // nodes are successors of id, the owner first; otherwise they precede it, the closest first
+	Covered       bool                   `protobuf:"varint,1,opt,name=covered,proto3" json:"covered,omitempty"` // if true, nodes are the successors of id, owner first; otherwise they precede id, closest first
 	Nodes         []*Ref                 `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -770,13 +772,13 @@ func (x *RouteResponse) GetNodes() []*Ref {
 	return nil
 }
 
-// A call on the way of a recursive lookup.
+// PassedHop is one hop of a recursive lookup.
 type PassedHop struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          *Ref                   `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Covered       bool                   `protobuf:"varint,2,opt,name=covered,proto3" json:"covered,omitempty"`                   // the node's successor list covers the identifier, or it is the owner
-	Failed        bool                   `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`                     // the node did not take the lookup
-	WaitedNs      int64                  `protobuf:"varint,4,opt,name=waited_ns,json=waitedNs,proto3" json:"waited_ns,omitempty"` // of a failed call
+	Covered       bool                   `protobuf:"varint,2,opt,name=covered,proto3" json:"covered,omitempty"`                   // the node's successor list covers the ID, or the node is the owner
+	Failed        bool                   `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`                     // the node did not accept the lookup
+	WaitedNs      int64                  `protobuf:"varint,4,opt,name=waited_ns,json=waitedNs,proto3" json:"waited_ns,omitempty"` // duration of a failed call
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -842,11 +844,11 @@ func (x *PassedHop) GetWaitedNs() int64 {
 type ForwardRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          []byte                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Number        uint64                 `protobuf:"fixed64,2,opt,name=number,proto3" json:"number,omitempty"` // known to those on the way only
+	Number        uint64                 `protobuf:"fixed64,2,opt,name=number,proto3" json:"number,omitempty"` // lookup ID, known only to the servers on the path
 	Id            []byte                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
-	Asker         string                 `protobuf:"bytes,4,opt,name=asker,proto3" json:"asker,omitempty"` // address of the process that waits for the answer
-	Last          bool                   `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`  // node is the owner, as far as the sender knows
-	Hops          []*PassedHop           `protobuf:"bytes,6,rep,name=hops,proto3" json:"hops,omitempty"`   // calls so far, this one among them
+	Asker         string                 `protobuf:"bytes,4,opt,name=asker,proto3" json:"asker,omitempty"` // address of the server that waits for the result
+	Last          bool                   `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`  // the sender believes that node is the owner
+	Hops          []*PassedHop           `protobuf:"bytes,6,rep,name=hops,proto3" json:"hops,omitempty"`   // the hops so far, including this one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -963,7 +965,7 @@ type ArrivedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"fixed64,1,opt,name=number,proto3" json:"number,omitempty"`
 	Hops          []*PassedHop           `protobuf:"bytes,2,rep,name=hops,proto3" json:"hops,omitempty"`
-	Owner         *Ref                   `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // none, and neither are the next two, if no way was known
+	Owner         *Ref                   `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // unset, like the next two fields, if no route was found
 	Predecessor   *Ref                   `protobuf:"bytes,4,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
 	Successors    []*Ref                 `protobuf:"bytes,5,rep,name=successors,proto3" json:"successors,omitempty"`
 	unknownFields protoimpl.UnknownFields

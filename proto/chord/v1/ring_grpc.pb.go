@@ -31,20 +31,20 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RingService is what nodes ask one another about the ring. No method waits for a third node.
+// RingService maintains the ring and routes lookups. No method waits for a third server.
 type RingServiceClient interface {
-	// Hello introduces two processes: protocol version, cluster, nodes, limits; and while a ring is being bootstrapped,
-	// the processes that the caller knows of.
+	// Hello exchanges the protocol version, cluster ID, virtual nodes and limits. During bootstrap it also exchanges the
+	// servers found so far.
 	Hello(ctx context.Context, in *HelloRequest, opts ...grpc.CallOption) (*HelloResponse, error)
-	// Neighbors reads predecessor and successor list of a node in one atomic answer.
+	// Neighbors returns a virtual node's predecessor and successor list atomically.
 	Neighbors(ctx context.Context, in *NeighborsRequest, opts ...grpc.CallOption) (*NeighborsResponse, error)
-	// Notify tells a node that another may be its predecessor, or that its successor has changed.
+	// Notify tells a virtual node about a possible predecessor, or that its successor's neighbors have changed.
 	Notify(ctx context.Context, in *NotifyRequest, opts ...grpc.CallOption) (*NotifyResponse, error)
-	// Route asks a node for the way to an identifier.
+	// Route asks a virtual node for the next hops toward an ID.
 	Route(ctx context.Context, in *RouteRequest, opts ...grpc.CallOption) (*RouteResponse, error)
-	// Forward hands a recursive lookup over to a node, which answers at once that it has it.
+	// Forward passes a recursive lookup to a virtual node, which acknowledges it immediately.
 	Forward(ctx context.Context, in *ForwardRequest, opts ...grpc.CallOption) (*ForwardResponse, error)
-	// Arrived answers a recursive lookup at the process that asked.
+	// Arrived delivers the result of a recursive lookup to the server that started it.
 	Arrived(ctx context.Context, in *ArrivedRequest, opts ...grpc.CallOption) (*ArrivedResponse, error)
 }
 
@@ -120,20 +120,20 @@ func (c *ringServiceClient) Arrived(ctx context.Context, in *ArrivedRequest, opt
 // All implementations must embed UnimplementedRingServiceServer
 // for forward compatibility.
 //
-// RingService is what nodes ask one another about the ring. No method waits for a third node.
+// RingService maintains the ring and routes lookups. No method waits for a third server.
 type RingServiceServer interface {
-	// Hello introduces two processes: protocol version, cluster, nodes, limits; and while a ring is being bootstrapped,
-	// the processes that the caller knows of.
+	// Hello exchanges the protocol version, cluster ID, virtual nodes and limits. During bootstrap it also exchanges the
+	// servers found so far.
 	Hello(context.Context, *HelloRequest) (*HelloResponse, error)
-	// Neighbors reads predecessor and successor list of a node in one atomic answer.
+	// Neighbors returns a virtual node's predecessor and successor list atomically.
 	Neighbors(context.Context, *NeighborsRequest) (*NeighborsResponse, error)
-	// Notify tells a node that another may be its predecessor, or that its successor has changed.
+	// Notify tells a virtual node about a possible predecessor, or that its successor's neighbors have changed.
 	Notify(context.Context, *NotifyRequest) (*NotifyResponse, error)
-	// Route asks a node for the way to an identifier.
+	// Route asks a virtual node for the next hops toward an ID.
 	Route(context.Context, *RouteRequest) (*RouteResponse, error)
-	// Forward hands a recursive lookup over to a node, which answers at once that it has it.
+	// Forward passes a recursive lookup to a virtual node, which acknowledges it immediately.
 	Forward(context.Context, *ForwardRequest) (*ForwardResponse, error)
-	// Arrived answers a recursive lookup at the process that asked.
+	// Arrived delivers the result of a recursive lookup to the server that started it.
 	Arrived(context.Context, *ArrivedRequest) (*ArrivedResponse, error)
 	mustEmbedUnimplementedRingServiceServer()
 }

@@ -152,7 +152,8 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 	return l, err
 }
 
-// Observe asks the process at an address how it is. In an encrypted ring it takes an operator.
+// Observe returns the status and recent events of the server at addr. In an encrypted ring it requires an operator
+// token.
 func (c *Client) Observe(ctx context.Context, addr string, request *chordv1.ObserveRequest) (answer *chordv1.ObserveResponse, err error) {
 	err = c.on(ctx, addr, func(ctx context.Context, s *server) (err error) {
 		answer, err = link.Invoke(ctx, s.addr, chordv1.NewObserveServiceClient(s.conn).Observe, request)

@@ -14,10 +14,10 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Client is the way into a ring from outside. It enters at any process, learns from the answers who owns what, and then
-// goes to the owners directly; it survives the death of the servers that it was configured with. All methods are safe
-// for any number of concurrent goroutines, whose operations share one stream per process. Errors of its methods are of
-// type *OpError.
+// Client is a client of a ring. It connects to any server, learns from the responses which server owns which key range,
+// and then sends operations directly to the owners. It keeps working if the servers in its configuration fail. A Client
+// is safe for concurrent use, and concurrent operations share one stream per server. Its methods return errors of type
+// *OpError.
 type Client struct {
 	cfg     ClientConfig
 	servers *serverPool
@@ -36,7 +36,7 @@ type Client struct {
 	helloRound *helloRound // under way; nil if none is
 }
 
-// NewClient returns a client that connects when it is first used. Errors: those of cfg.Validate.
+// NewClient returns a client that connects on first use. It returns an error if cfg.Validate does.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
@@ -52,7 +52,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	return c, nil
 }
 
-// Close ends all operations under way, whose outcome is then unknown, and closes all connections.
+// Close closes all connections and fails the operations in flight. The outcome of an interrupted write is unknown.
 func (c *Client) Close() error {
 	c.closeOnce.Do(func() {
 		c.mu.Lock()
@@ -64,7 +64,7 @@ func (c *Client) Close() error {
 	return c.closeErr
 }
 
-// Silent returns those of ClientConfig.Servers that did not answer when they were last called.
+// Silent returns the addresses in ClientConfig.Servers that did not respond to their most recent RPC.
 func (c *Client) Silent() (addrs []string) {
 	list := c.servers.snap.Load()
 	for _, s := range list.all[:list.configured] {
@@ -75,48 +75,50 @@ func (c *Client) Silent() (addrs []string) {
 	return addrs
 }
 
-// Get reads a key. Result.Found tells whether it has a value.
+// Get reads a key. Result.Found reports whether the key exists.
 func (c *Client) Get(ctx context.Context, key []byte, level node.Level) (node.Result, error) {
 	return c.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Level: level})
 }
 
-// Put sets the value of a key. It is repeated, with one request id, until its outcome is certain or the time is up.
+// Put sets the value of a key. It retries with the same request ID until the outcome is known or the timeout expires.
 func (c *Client) Put(ctx context.Context, key, value []byte, level node.Level) (node.Result, error) {
 	return c.Do(ctx, node.Op{Kind: node.OpPut, Key: key, Value: value, Level: level, Request: NewRequestID()})
 }
 
-// PutFor is Put of a value that is there for as long as ttl. Other writes are given theirs by Do, in Op.TTL.
+// PutFor is like Put, but the key expires after ttl. To give other writes a TTL, set Op.TTL and call Do.
 func (c *Client) PutFor(ctx context.Context, key, value []byte, ttl time.Duration, level node.Level) (node.Result, error) {
 	return c.Do(ctx, node.Op{Kind: node.OpPut, Key: key, Value: value, TTL: ttl, Level: level, Request: NewRequestID()})
 }
 
-// Touch makes a key expire after ttl, whatever was said before; it never does with node.Forever. The value stays. A key
-// without one is a *node.ConditionError. It is repeated like Put, and the first attempt that took effect counts.
+// Touch sets the TTL of a key without changing its value. A ttl of node.Forever clears the expiry. If the key does not
+// exist, Touch returns a *node.ConditionError. It retries like Put, and the TTL starts at the first attempt that took
+// effect.
 func (c *Client) Touch(ctx context.Context, key []byte, ttl time.Duration, level node.Level) (node.Result, error) {
 	return c.Do(ctx, node.Op{Kind: node.OpTouch, Key: key, TTL: ttl, Level: level, Request: NewRequestID()})
 }
 
-// Delete removes a key, whether it has a value or not: Result.Found tells. It is repeated like Put.
+// Delete removes a key. A missing key is not an error: Result.Found reports whether the key existed. Delete retries
+// like Put.
 func (c *Client) Delete(ctx context.Context, key []byte, level node.Level) (node.Result, error) {
 	return c.Do(ctx, node.Op{Kind: node.OpDelete, Key: key, Level: level, Request: NewRequestID()})
 }
 
-// NewRequestID draws the id of a request, by which a write that is sent again takes effect once.
+// NewRequestID returns a random request ID. A write that is retried with the same ID takes effect at most once.
 func NewRequestID() (id node.RequestID) {
 	rand.Read(id[:]) // never fails
 	return id
 }
 
-// Do executes an operation. A write without a request id is not sent again once it may have been applied; of one with
-// an id, the answer is that of the attempt that took effect, whichever that was. A condition that does not hold is a
-// *node.ConditionError. Key and value may be changed as soon as Do has returned.
+// Do executes an operation. A write without a request ID is not retried once it may have been applied. A write with a
+// request ID is retried, and Do returns the result of whichever attempt took effect. If the operation's condition does
+// not hold, the error wraps a *node.ConditionError. The caller may reuse op.Key and op.Value once Do has returned.
 func (c *Client) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	a := attempts{c: c, op: op, age: op.Age, start: time.Now()}
 	a.expire(ctx, a.start)
 	if err := c.check(ctx, &a); err != nil {
 		return node.Result{}, err
 	}
-	// The gatherer may read the operation after the caller has given up waiting for it.
+	// The batcher may still read the operation after the caller has stopped waiting, so it gets a copy.
 	n := len(op.Key)
 	both := append(append(make([]byte, 0, n+len(op.Value)), op.Key...), op.Value...)
 	a.op.Key, a.op.Value = both[:n:n], both[n:]
@@ -163,7 +165,7 @@ func (c *Client) check(ctx context.Context, a *attempts) error {
 	return nil
 }
 
-// Place returns where a key lies, for Lookup.
+// Place returns the position of a key on the ring, for use with Lookup.
 func (c *Client) Place(ctx context.Context, key []byte) (ring.ID, error) {
 	hello, err := c.Hello(ctx)
 	if err == nil && hello.Placement == ring.Unplaced {
@@ -182,7 +184,8 @@ type helloRound struct {
 	err   error
 }
 
-// Hello asks who is there: the first server that answers. The answer is remembered for as long as the ring is the same.
+// Hello returns the description of the first server that responds. The result is cached until the client finds that the
+// ring has been replaced by another.
 func (c *Client) Hello(ctx context.Context) (node.Hello, error) {
 	if h := c.hello.Load(); h != nil {
 		return *h, nil

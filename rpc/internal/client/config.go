@@ -11,45 +11,49 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// ClientConfig is everything that can be set about a Client.
+// ClientConfig configures a Client. Start from DefaultClientConfig.
 type ClientConfig struct {
-	// Servers are listen addresses (host:port) of processes of the ring. One that works is enough: the client learns the
-	// others.
+	// Servers are the addresses (host:port) of servers in the ring. One reachable server is enough, because the client
+	// discovers the others.
 	Servers []string
 
-	Timeout        time.Duration // of an operation with all its attempts, and of each call of a walk or a scan
-	AttemptTimeout time.Duration // of an attempt that can be repeated, so that one process that hangs does not use up Timeout
+	// Timeout limits an operation including all its retries. It also limits each lookup or read within a scan.
+	Timeout time.Duration
+	// AttemptTimeout limits one attempt of an operation that can be retried, so that a hung server does not use up
+	// Timeout.
+	AttemptTimeout time.Duration
 
-	// WaitClosed is for how long an operation waits for closed keys, which nobody can serve because most copies are away.
-	// That time does not count for Timeout. 0: up to Timeout; less than 0: not at all, and the error says who is missed.
+	// WaitClosed is how long an operation waits for a key that is unavailable because its replicas have lost quorum. This
+	// wait does not count toward Timeout. Zero waits until Timeout. A negative value fails immediately, with an error that
+	// names the missing servers.
 	WaitClosed time.Duration
 
-	BackoffMin time.Duration // upper bound of the first wait between two attempts; it doubles with every further one
-	BackoffMax time.Duration // upper bound of every wait
+	BackoffMin time.Duration // upper bound of the first backoff between attempts; it doubles with each retry
+	BackoffMax time.Duration // upper bound of every backoff
 
-	// The retry budget keeps a client from multiplying the load of a ring in trouble: every operation earns RetryRatio of
-	// a retry, every second RetryFloor of them, and at most RetryBurst can be saved up. When it is used up, operations
-	// wait for it.
+	// The retry budget keeps a client from multiplying the load on a struggling ring. Each operation adds RetryRatio
+	// retries to the budget, each second adds RetryFloor, and the budget holds at most RetryBurst. When the budget is
+	// empty, retries wait for it to refill.
 	RetryRatio float64
 	RetryFloor float64
 	RetryBurst int
 
-	MaxArcs    int // arcs whose owners the client remembers
-	MaxServers int // processes that the client remembers besides Servers
-	MaxHops    int // calls that a lookup makes before it gives up
+	MaxArcs    int // number of key ranges whose owners the client caches
+	MaxServers int // number of discovered servers that the client remembers, in addition to Servers
+	MaxHops    int // number of RPCs after which a lookup gives up
 
-	// Here is a member of the ring in this program, which all operations go by. nil: there is none.
+	// Here is a server in the same program that handles all operations, or nil.
 	Here *Here
 
-	// Access gets the client into an encrypted ring. nil: that of Here, else the client speaks plaintext.
+	// Access holds the credentials for an encrypted ring. If it is nil, the client uses Here.Access, or else plaintext.
 	Access *access.Pass
 
-	// DialOptions are added to the client's own; among contradicting options the last one counts. With any, all calls
-	// go by gRPC.
+	// DialOptions are appended to the client's own options and override them. Setting any makes the client use gRPC for
+	// all traffic, instead of the faster plain connections for key operations.
 	DialOptions []grpc.DialOption
 }
 
-// DefaultClientConfig returns the settings of a client that enters the ring at the given servers.
+// DefaultClientConfig returns the default configuration for a client of the given servers.
 func DefaultClientConfig(servers ...string) ClientConfig {
 	return ClientConfig{
 		Servers: servers,
@@ -60,7 +64,7 @@ func DefaultClientConfig(servers ...string) ClientConfig {
 	}
 }
 
-// Validate reports every problem at once.
+// Validate returns an error that lists every invalid setting, or nil.
 func (c ClientConfig) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }

@@ -205,8 +205,7 @@ func (a *attempts) wait(ctx context.Context, cause error) error {
 	}
 }
 
-// ErrRetryBudget says that an operation was not repeated because too many of the client's operations were failing at
-// the time.
+// ErrRetryBudget means that an operation was not retried because too many of the client's operations were failing.
 var ErrRetryBudget = errors.New("retry budget exhausted")
 
 func outOfBudget(cause error) error {

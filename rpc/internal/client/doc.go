@@ -1,7 +1,8 @@
-// Package client is the Go client: the way into a ring from outside. A [Client] enters at any process, learns from the
-// answers who owns what, and then goes to the owners directly. What it does when an attempt fails is decided in one
-// place (diagnose in retry.go): give up, go elsewhere, or try again with the same request id, which takes effect once.
+// Package client implements the Go client. A [Client] connects to any server, learns from the responses which server
+// owns which key range, and then sends operations directly to the owners. One function, diagnose in retry.go, decides
+// what follows a failed attempt: giving up, trying another server, or retrying with the same request ID, which takes
+// effect at most once.
 //
-// It knows nothing of what a process does with a call, and keeps no key or value. Begin with Client.Do, whose attempts
-// are in do.go; watches are in watch.go and prefix.go, lookups in walk.go, scans in scan.go.
+// The client caches no keys or values. Start reading at Client.Do and do.go. Watches are in watch.go and prefix.go,
+// lookups in walk.go, and scans in scan.go.
 package client

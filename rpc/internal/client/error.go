@@ -9,35 +9,35 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Outcome is what is certain about a write that failed.
+// Outcome is what is known about the effect of a failed write.
 type Outcome uint8
 
-// The outcomes. A read, which changes nothing, is always not applied.
+// The outcomes of a failed operation. A failed read is always NotApplied.
 const (
-	NotApplied     Outcome = iota // nothing was changed, on any process
-	OutcomeUnknown                // it may or may not take effect, now or later; repeating it with the same request id is safe
+	NotApplied     Outcome = iota // the operation changed nothing on any server
+	OutcomeUnknown                // the write may take effect, now or later; a retry with the same request ID is safe
 )
 
 func (o Outcome) String() string {
 	return [...]string{"not applied", "outcome unknown", "invalid"}[min(o, OutcomeUnknown+1)]
 }
 
-// OpError is how every operation of a Client fails. errors.Is sees through it to what went wrong last; errors.Is(err,
-// node.ErrUnknown) holds exactly if Outcome is OutcomeUnknown.
+// OpError is the error type of Client operations. It wraps the error of the last attempt. errors.Is(err,
+// node.ErrUnknown) is true exactly when Outcome is OutcomeUnknown.
 type OpError struct {
-	Op        string        // what was attempted: `put "hello"`
-	Write     bool          // whether Outcome says anything
-	Outcome   Outcome       // of all attempts together
-	Attempted []string      // addresses, each once, in the order in which they were first tried; empty if nothing was sent
-	Attempts  int           // calls that were made
-	Elapsed   time.Duration // from the start of the operation
-	Retryable bool          // the same may work later
-	Err       error         // what went wrong last
+	Op        string        // the operation, such as `put "hello"`
+	Write     bool          // whether the operation is a write; Outcome is meaningful only for writes
+	Outcome   Outcome       // combined outcome of all attempts
+	Attempted []string      // distinct server addresses, in order of first attempt; empty if nothing was sent
+	Attempts  int           // number of RPCs made
+	Elapsed   time.Duration // time since the operation began
+	Retryable bool          // whether the same operation may succeed later
+	Err       error         // error of the last attempt
 
 	postponed bool // the key is closed, and the operation would have waited for it: see DoAll
 }
 
-// Error says what failed, what that means, why, where and after how long.
+// Error describes the operation, its outcome, the cause, the servers tried and the elapsed time.
 func (e *OpError) Error() string {
 	var b strings.Builder
 	b.WriteString(e.Op)
@@ -63,7 +63,7 @@ func (e *OpError) attempt(addr string) {
 	}
 }
 
-// Unwrap gives the cause and, for a write that may have been applied, node.ErrUnknown.
+// Unwrap returns the cause and, if the write may have been applied, node.ErrUnknown.
 func (e *OpError) Unwrap() []error {
 	if e.Outcome == OutcomeUnknown {
 		return []error{e.Err, node.ErrUnknown}

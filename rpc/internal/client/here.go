@@ -11,14 +11,14 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Here is a process in the same program as a client, by which that enters the ring without a connection: operations are
-// given to the process, and calls to its address go through memory. While it is not ready, the client turns to others.
+// Here connects a Client to a server in the same program. The client passes operations directly to that server, and
+// RPCs to its address travel through memory. While that server is not ready, the client uses others.
 type Here struct {
-	Addr string                                                     // where others reach the process
-	Do   func(ctx context.Context, op node.Op) (node.Result, error) // as node.Process.Do, but no later than ctx
-	Dial func(ctx context.Context) (net.Conn, error)                // to the Server of the process
+	Addr string                                                     // the server's advertised address
+	Do   func(ctx context.Context, op node.Op) (node.Result, error) // like node.Process.Do, but must return when ctx ends
+	Dial func(ctx context.Context) (net.Conn, error)                // connects to the server's rpc.Server
 
-	Access *access.Pass // of the process, if its ring is encrypted
+	Access *access.Pass // the server's credentials, if its ring is encrypted
 }
 
 // do carries out an operation as a server would.

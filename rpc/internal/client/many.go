@@ -12,13 +12,13 @@ import (
 // messages.
 const maxInFlight = 512
 
-// Pair is a key and a value for it.
+// Pair is a key and its value.
 type Pair struct {
 	Key, Value []byte
 }
 
-// GetMany reads keys. The answers are in the order of the keys: one that has no value is an answer without
-// Result.Found, one that could not be read is an answer with an error of its own.
+// GetMany reads keys and returns one answer per key, in order. For a missing key, Result.Found is false. For a key that
+// could not be read, Err is set.
 func (c *Client) GetMany(ctx context.Context, keys [][]byte, level node.Level) []node.Answer {
 	ops := make([]node.Op, len(keys))
 	for i, key := range keys {
@@ -27,7 +27,7 @@ func (c *Client) GetMany(ctx context.Context, keys [][]byte, level node.Level) [
 	return c.DoAll(ctx, ops)
 }
 
-// PutMany sets the values of keys, each as Put does; of a key that comes more than once, the last value stays.
+// PutMany writes each pair as Put does. If a key appears more than once, its last value wins.
 func (c *Client) PutMany(ctx context.Context, pairs []Pair, level node.Level) []node.Answer {
 	ops := make([]node.Op, len(pairs))
 	for i, p := range pairs {
@@ -36,7 +36,7 @@ func (c *Client) PutMany(ctx context.Context, pairs []Pair, level node.Level) []
 	return c.DoAll(ctx, ops)
 }
 
-// DeleteMany removes keys, each as Delete does.
+// DeleteMany deletes each key as Delete does.
 func (c *Client) DeleteMany(ctx context.Context, keys [][]byte, level node.Level) []node.Answer {
 	ops := make([]node.Op, len(keys))
 	for i, key := range keys {
@@ -45,16 +45,16 @@ func (c *Client) DeleteMany(ctx context.Context, keys [][]byte, level node.Level
 	return c.DoAll(ctx, ops)
 }
 
-// DoAll executes operations on any number of keys and returns what became of each, in their order. There is no more to
-// it than many calls of Do at the same time, which go to each owner in common messages: it is no transaction, one that
-// fails keeps no other from succeeding, and each has all of the client's Timeout from when it is first sent. Operations
-// on one key are carried out one after the other, in their order. Writes without a request id get one each.
+// DoAll executes operations concurrently and returns one answer per operation, in order. It is equivalent to concurrent
+// calls of Do, which are batched per owner. It is not a transaction: each operation succeeds or fails independently,
+// and has the full Timeout from when it is first sent. Operations on the same key run sequentially, in the order given.
+// A write without a request ID is assigned one.
 func (c *Client) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 	return DoAll(ctx, c.Do, ops)
 }
 
-// DoAll is Client.DoAll for whoever does operations as a client does. Those that wait for closed keys come last, or
-// they would keep the others from being sent.
+// DoAll is like Client.DoAll, but executes each operation with do. Operations on unavailable keys are deferred until
+// the end, so that they do not hold up the others.
 func DoAll(ctx context.Context, do func(context.Context, node.Op) (node.Result, error), ops []node.Op) []node.Answer {
 	answers := make([]node.Answer, len(ops))
 	closed := doChains(context.WithValue(ctx, postpones{}, true), do, ops, ChainsOf(ops), answers)

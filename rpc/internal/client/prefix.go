@@ -16,12 +16,12 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// PrefixOptions are the settings of a watch of a prefix. The zero value of a field means its default.
+// PrefixOptions configures Client.WatchPrefix. A zero field selects the default.
 type PrefixOptions struct {
-	Changes bool                  // do not tell what the keys have at first
-	Begun   func(processes int)   // called once, when what the keys had at first has been told, or looked at
-	Only    func(key []byte) bool // keys that are wanted; all
-	Keys    int                   // of which is remembered what was told, the ones told last; 2^20, which take some 130 MB
+	Changes bool                  // report only changes, not the initial values
+	Begun   func(processes int)   // called once, when the initial values have been reported or skipped, with the number of servers watched
+	Only    func(key []byte) bool // selects the keys to report; default all
+	Keys    int                   // number of recent keys whose reported version is remembered; default 2^20, about 130 MB
 }
 
 const (
@@ -31,17 +31,21 @@ const (
 	prefixCheck = time.Second
 )
 
-// WatchPrefix tells of all keys that begin with a prefix, every key if it is empty: what each that has a value has, in
-// no order, then of each what it has whenever that has changed, also that it was deleted or, with the version of the
-// value, that it has expired. What is told is what a read by quorum finds; for each key the versions grow, and the one
-// that it has in the end is told, whoever joins or dies. Of changes that follow each other closely only the last may be
-// told. Of more keys than Keys, those told longest ago may be told again. It returns fn's error as it is, or an
-// *OpError: when ctx ends, the client is closed, or for half a minute as many processes cannot be reached as may have a
-// write for themselves, or a key cannot be read; with ErrRestored if the ring was restored from a backup. fn must not
-// keep or change the slices; while it runs nothing else is told.
+// WatchPrefix calls fn for the keys that begin with prefix, or for all keys if prefix is empty. It first reports the
+// current value of each existing key, in no particular order, and then every change. A deletion is a change, and so is
+// an expiry, which is reported with the version of the expired value.
 //
-// How: every process tells which versions it stores, so that each write is heard of from several, whoever of them dies.
-// What is newer than what was told is read.
+// Each result comes from a quorum read. The versions reported for a key increase, and its final state is always
+// reported, even if servers join or fail. Changes in quick succession may be coalesced into the last one. If more than
+// opts.Keys keys match, the least recently reported may be reported again. fn is called for one key at a time, and must
+// not retain or modify the slices.
+//
+// WatchPrefix returns fn's error unchanged. Otherwise it returns an *OpError when ctx ends, when the client is closed,
+// when a key is unreadable for 30 seconds, or when so many servers are unreachable for 30 seconds that a write could be
+// missed. The error wraps ErrRestored if the ring was restored from a backup.
+//
+// The client streams the stored versions from every server, so it learns of each write from several replicas. It reads
+// a key whenever a version is newer than the one last reported.
 func (c *Client) WatchPrefix(ctx context.Context, prefix []byte, opts PrefixOptions, fn func(key []byte, r node.Result) error) error {
 	w := &prefixWatch{c: c, prefix: bytes.Clone(prefix), opts: opts, fn: fn, start: time.Now(), reading: make(map[string]*prefixRead)}
 	w.report.Op = "watch prefix " + quoteKey(prefix)

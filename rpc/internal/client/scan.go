@@ -15,15 +15,15 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// ScanOptions are the settings of a scan. The zero value of a field means its default.
+// ScanOptions configures Client.Scan. A zero field selects the default.
 type ScanOptions struct {
-	Level       node.Level            // at which the values are read; node.LevelQuorum
-	Page        int                   // keys that are listed at a time; 512, at most 1024
-	Concurrency int                   // values that are read at a time, and at most held in memory; 64
-	Patience    time.Duration         // without getting on, before the scan fails; 30 s
-	Bare        bool                  // leave the values out: they are not read
-	Only        func(key []byte) bool // keys that are wanted; all
-	Progress    func(done float64)    // called after each page with the part of the arc that is done, 0 to 1
+	Level       node.Level            // consistency level for reading values; default node.LevelQuorum
+	Page        int                   // keys listed per request; default 512, at most 1024
+	Concurrency int                   // values read concurrently and held in memory; default 64
+	Patience    time.Duration         // how long the scan may make no progress before it fails; default 30s
+	Bare        bool                  // omit the values
+	Only        func(key []byte) bool // selects the keys to return; default all
+	Progress    func(done float64)    // called after each page with the completed fraction of the range, from 0 to 1
 }
 
 func (o ScanOptions) withDefaults() ScanOptions {
@@ -39,15 +39,16 @@ func (o ScanOptions) withDefaults() ScanOptions {
 	return o
 }
 
-// Scan hands every key of an arc that has a value to fn, with that and what else a get says, exactly once and in ring
-// order, behind the cursor, while the ring may change. To go on after an error, call it again with the cursor of the
-// last key that fn took. Keys that are written or deleted during the scan may be seen or not; those that are there all
-// the time are seen. Of a record fn gets key, value, version and whether it is a manifest; it must not keep or change
-// the slices; its error ends the scan and is returned as it is.
+// Scan calls fn for each existing key in the key range arc, starting after the cursor. It visits each key exactly once,
+// in hash order, even while servers join or fail. A key that exists throughout the scan is always visited; a key
+// written or deleted during the scan may or may not be. To resume after an error, call Scan again with the cursor of
+// the last key that fn accepted.
 //
-// How: stretch by stretch. The keys behind the position are listed by those who keep them, and merged as soon as most
-// of these have answered by the same title: they have, together, every key that was acknowledged before. Then the
-// values are read as any Get does it.
+// The record holds the key's position, value, version, expiry, flags and form, and whether the value is a manifest. fn
+// must not retain or modify the slices. An error from fn stops the scan and is returned unchanged.
+//
+// Scan proceeds range by range. It merges the key lists of a majority of the replicas under the same ballot, which
+// together contain every acknowledged key, and then reads the values as Get does.
 func (c *Client) Scan(
 	ctx context.Context, arc ring.Arc, after node.Cursor, opts ScanOptions, fn func(r node.Record) error,
 ) error {

@@ -11,29 +11,29 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Hop is one call of a lookup, as the client saw it.
+// Hop is one RPC of a lookup, as the client observed it.
 type Hop struct {
-	Node    ring.Ref // without identifier if the process at the address could not even be asked for its nodes
-	Settled bool     // the node was asked for its neighbors, to find out whether it is the owner, and not for the way
-	Covered bool     // its successor list covers the identifier, or, of a settling call, its arc
-	Arc     ring.Arc // what the node owns; of settling calls only, because answers about the way do not say it
-	RTT     time.Duration
-	Err     error // it did not answer; the lookup went on without it
+	Node    ring.Ref      // the virtual node contacted; its ID is zero if the server did not even list its virtual nodes
+	Settled bool          // the RPC read the node's neighbors to confirm ownership, instead of asking for a route
+	Covered bool          // the node's successor list contains the target or, if Settled, its key range does
+	Arc     ring.Arc      // the key range that the node owns; set only if Settled
+	RTT     time.Duration // round-trip time
+	Err     error         // set if the node did not respond; the lookup continued without it
 }
 
-// Trace is a lookup and the way it took.
+// Trace is the result of a lookup and the path that it took.
 type Trace struct {
-	ID      ring.ID
-	Owner   ring.View // of the owner; its arc may lack ID while the ring heals round a dead predecessor
-	Group   []ring.Ref
-	Hops    []Hop // every call that was made, in order
+	ID      ring.ID    // the position that was looked up
+	Owner   ring.View  // the owner's view; its range may not contain ID while the ring repairs a failed predecessor
+	Group   []ring.Ref // the replica set according to the owner's view
+	Hops    []Hop      // every RPC, in order
 	Elapsed time.Duration
 }
 
-// Lookup finds the owner of an identifier, such as the Place of a key, from outside of the ring, hop by hop, as a node
-// does it (docs/design.md, "Lookup"): it asks nodes for the way, avoids those that do not answer, and ends at the node
-// that owns the identifier. visit, which may be nil, sees each hop as soon as it is made. The Trace is returned with an
-// error too: it shows how far the lookup came.
+// Lookup finds the owner of a position on the ring, such as the Place of a key. It performs Chord's iterative lookup
+// from outside the ring: it asks virtual nodes for the route, skips those that do not respond, and stops at the node
+// that owns the position. If visit is not nil, it is called after each hop. Even on error, the Trace shows how far the
+// lookup got.
 func (c *Client) Lookup(ctx context.Context, id ring.ID, visit func(Hop)) (Trace, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
@@ -191,12 +191,12 @@ func (w *walker) failed(err error) *OpError {
 	return e
 }
 
-// Member is a node that a walk round the ring found.
+// Member is a virtual node found by Client.Ring.
 type Member struct {
 	Node ring.Ref
-	View ring.View // unset if the node did not answer
-	RTT  time.Duration
-	Err  error // why it did not answer
+	View ring.View     // the node's neighbors; zero if it did not respond
+	RTT  time.Duration // round-trip time
+	Err  error         // why the node did not respond
 }
 
 const (
@@ -204,10 +204,10 @@ const (
 	maxRingMembers = 1 << 20 // nodes after which it gives up
 )
 
-// Ring walks the whole ring: it asks one node for its neighbors, those for theirs, and so on, each node once, until all
-// that were named have been asked: then it has come round. The members are sorted clockwise from the lowest identifier;
-// those that are named by others but do not answer are among them with their error. progress, which may be nil, is told
-// after each answer how many nodes have been asked and how many are known so far.
+// Ring lists the virtual nodes of the ring. It reads the neighbors of one node, then their neighbors, and so on, until
+// it has contacted every node once. The result is sorted clockwise from the lowest ID. A node that others list but that
+// does not respond is included, with its error. If progress is not nil, it is called after each response with the
+// numbers of nodes contacted and discovered so far.
 func (c *Client) Ring(ctx context.Context, progress func(asked, known int)) ([]Member, error) {
 	start := time.Now()
 	hello, err := c.enter(ctx)

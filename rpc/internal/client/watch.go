@@ -42,13 +42,15 @@ func (v *failureTimer) over(now time.Time) bool {
 	return v.spent > watchTimeout
 }
 
-// Watch tells of a key: what a read by quorum finds, first if that is newer than the version after, then whenever it
-// has become newer, in the order of the versions, also while the key changes hands. The zero Version is older than any.
-// That a value has expired is told with its version. If the ring was restored from a backup, what the key has there is
-// told as Result.Undone, and the versions begin anew with that. Of changes that follow each other closely, or happen
-// while the owner changes, only the last may be told. It returns fn's error as it is, or an *OpError: when ctx ends,
-// the client is closed, or nobody has watched the key for half a minute. To go on, call it again with the version told
-// last. A client takes 10,000 watches at a time; one more is node.ErrTooManyWatches at once.
+// Watch calls fn whenever a key changes. It first reports the current state if that is newer than the version after;
+// the zero Version is older than any other. Each result comes from a quorum read, and results arrive in version order,
+// even across a failover. Changes in quick succession or during a failover may be coalesced into the last one. An
+// expiry is reported with the version of the expired value. If the ring was restored from a backup, the restored state
+// is reported with Result.Undone set, and versions continue from there.
+//
+// Watch returns fn's error unchanged. Otherwise it returns an *OpError when ctx ends, when the client is closed, or
+// when no server has been able to watch the key for 30 seconds. To resume, call Watch with the last reported version. A
+// client supports 10,000 concurrent watches; one more fails immediately with node.ErrTooManyWatches.
 func (c *Client) Watch(ctx context.Context, key []byte, after node.Version, fn func(node.Result) error) error {
 	w := watcher{c: c, key: key, after: after, fn: fn, heard: time.Now()}
 	w.report = OpError{Op: fmt.Sprintf("watch %q", key)}

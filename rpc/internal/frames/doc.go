@@ -1,8 +1,8 @@
-// Package frames carries the messages of gRPC's streams without HTTP/2: each stream has a connection of its own, on
-// which its messages go one after the other, each behind its length. HTTP/2 costs several times what the messages of
-// small operations do, in processor time and goroutines that wait for each other.
+// Package frames carries gRPC stream messages without HTTP/2. Each stream has its own connection, on which messages are
+// sent in sequence with a length prefix. For small operations, HTTP/2 costs several times as much CPU time as the
+// messages themselves, and adds handoffs between goroutines.
 //
-// A connection begins like any other to the port, with TLS if the ring is encrypted. Then a request of HTTP/1.1 names
-// the method, carries the metadata and asks for an Upgrade. It knows nothing of what the messages say. Begin with
-// [Stream].
+// A connection starts like any other to the server's port, with a TLS handshake if the ring is encrypted. An HTTP/1.1
+// request then names the method, carries the metadata and asks for an Upgrade. The package does not interpret the
+// messages. Start reading at [Stream].
 package frames

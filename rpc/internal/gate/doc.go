@@ -1,6 +1,6 @@
-// Package gate lets callers come in to a server, and says who they are: in an encrypted ring by certificates and tokens
-// (port.go, guest.go), with the right to call some methods and not others (rights.go); else by what they say of
-// themselves. When there are too many clients, there is still room for processes and operators (crowd.go).
+// Package gate admits connections to a server and identifies callers. In an encrypted ring it authenticates them by
+// certificate or token (port.go, session.go) and authorizes each method (rights.go). In a plaintext ring it trusts what
+// callers claim. It limits the number of clients while keeping capacity for servers and operators (limiter.go).
 //
-// It knows nothing of what a call does. Begin with [Gate]; a call passes port.tap before its message is read.
+// Start reading at [Gate]. An RPC passes port.tap before its message is read.
 package gate

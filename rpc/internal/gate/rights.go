@@ -125,8 +125,9 @@ var Anybody, somePeer = access.Grant{Role: access.Process}, access.Grant{Role: a
 // IsClient reports whether somebody is no process.
 func IsClient(by *access.Grant) bool { return by == &Anybody || by.Role != access.Process }
 
-// Allow returns an access.ErrDenied unless somebody may do an operation. Whoever carries out operations for others asks
-// it first, before anything is looked up, so that a refusal does not tell what is there.
+// Allow returns an error wrapping access.ErrDenied unless the grant permits the operation. Code that executes
+// operations for a client must call Allow before it reads anything, so that a refusal does not reveal whether a key
+// exists.
 func Allow(by *access.Grant, op *node.Op) error {
 	switch {
 	case op.Kind == node.OpGet:

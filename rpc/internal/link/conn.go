@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// NewConn returns a connection to whoever listens at addr, any host:port that a listener can have, which is made when
-// it is first used. Each attempt to make it looks the name up anew and tries all addresses that it has then, so that a
-// process that has moved is found. It speaks plaintext and takes no proxy, unless options say otherwise.
+// NewConn returns a gRPC connection to addr, which may be any host:port. It connects on first use. Every connection
+// attempt resolves the host name again and tries all its addresses, so the connection follows a server that has moved.
+// Unless opts say otherwise, it uses plaintext and ignores proxy settings.
 func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	// gRPC reads a target as a URL and, without a scheme, looks the name up itself, at most every 30 s. So it gets a URL
 	// that says to leave the address alone, with escapes for what means something there, as the % of an IPv6 zone does.
@@ -54,7 +54,7 @@ func ReplaceNetwork(dial func(ctx context.Context, network, addr string) (net.Co
 	return func() { replacedDialer.Store(previous) }
 }
 
-// fallbackDelay is how long an address may be silent before the next one is tried as well.
+// fallbackDelay is how long a connection attempt may be pending before the next address is tried in parallel.
 const fallbackDelay = 250 * time.Millisecond
 
 // connect returns the first connection that any of the addresses of a host gives. It does not wait for one before it

@@ -1,9 +1,9 @@
-// Package link connects to other processes, for the calls of a process as for those of a client. A [Link] is the way to
-// one of them: a connection of gRPC, and streams beside it (frames.go). Concurrent calls about keys and records share
-// few messages on these (gather.go), because a unary call costs some 25 µs of CPU and an item of a batch less than one.
-// A process that stands still is noticed, and whoever waits for it is told (standstill.go). In an encrypted ring, no
-// call reaches another process than it is meant for (hosted.go).
+// Package link manages outgoing connections, for both servers and clients. A [Link] leads to one server and consists of
+// a gRPC connection and separate frames streams (frames.go). Concurrent calls on keys and records are batched into few
+// messages (batcher.go), because a unary RPC costs about 25 µs of CPU time and a batched call less than 1 µs. When a
+// server hangs, the calls that wait for it fail early (stall.go). In an encrypted ring, a call never reaches a server
+// other than the intended one (hosted.go).
 //
-// It knows nothing of rings, of who owns what, and of repetition: a call is made once, or its error says why not. Begin
-// with Dial in link.go, and go on with gatherer.Call.
+// The package knows nothing about rings or ownership, and never retries. Start reading at Dial in link.go, then
+// batcher.Call.
 package link

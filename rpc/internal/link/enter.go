@@ -17,8 +17,8 @@ import (
 
 const enterTimeout = 5 * time.Second
 
-// Enter asks the process at an address, HOST:PORT, for the secrets of its ring, by a token that lets processes in. The
-// first is the one that is used. It also returns the name of the ring.
+// Enter uses a join token to fetch the ring's secrets from the server at addr (HOST:PORT). The first secret is the
+// active one. Enter also returns the name of the ring.
 func Enter(ctx context.Context, addr string, token access.Token) (secrets []access.Secret, ring string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, enterTimeout)
 	defer cancel()
@@ -60,7 +60,8 @@ func greeting() *chordv1.HelloRequest {
 	return &chordv1.HelloRequest{Protocol: wire.ProtocolVersion, Newest: wire.BallotProtocol}
 }
 
-// Greet says hello to a process, as who has the pass, and returns why that fails: an access.ErrStranger above all.
+// Greet sends a Hello to the server at addr with the given credentials and returns the error, if any. An error that
+// wraps access.ErrStranger means that the server does not belong to the ring of the credentials.
 func Greet(ctx context.Context, addr string, pass *access.Pass) error {
 	conn, err := NewConn(addr, WithPass(pass)...)
 	if err != nil {
@@ -71,5 +72,5 @@ func Greet(ctx context.Context, addr string, pass *access.Pass) error {
 	return err
 }
 
-// SpeaksPlaintext reports whether a process at the address answers without encryption. It is told nothing.
+// SpeaksPlaintext reports whether the server at addr responds without TLS. It sends no credentials or data.
 func SpeaksPlaintext(ctx context.Context, addr string) bool { return Greet(ctx, addr, nil) == nil }

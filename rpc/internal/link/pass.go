@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// WithPass returns the options of a connection (NewConn) into an encrypted ring. Without a pass it is plaintext.
+// WithPass returns the NewConn options for connecting to an encrypted ring. A nil pass selects plaintext.
 func WithPass(p *access.Pass) []grpc.DialOption {
 	if p == nil {
 		return []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}

@@ -1,4 +1,3 @@
-// Package metrics counts what goes over the network: [Metrics] is what Prometheus reads, and [Counter] what the server
-// and the calls to other processes count with. It knows the kinds of operations and the codes of errors, and nothing of
-// who sends what. Begin with NewMetrics, which names and explains each metric.
+// Package metrics counts RPCs and network traffic. [Metrics] is the Prometheus collector, and [Counter] is how the
+// server and its outgoing connections update it. NewMetrics defines every metric.
 package metrics

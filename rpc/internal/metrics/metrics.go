@@ -15,8 +15,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Metrics counts what goes over the network. It is a prometheus.Collector; one Metrics serves the Server and the Peers
-// of a process. A nil *Metrics counts nothing.
+// Metrics is a prometheus.Collector of RPC and traffic metrics. A server's Server and Peers share one Metrics. A nil
+// *Metrics counts nothing.
 type Metrics struct {
 	requests  *prometheus.CounterVec   // unary calls and streams that ended, by method and code
 	opSeconds *prometheus.HistogramVec // client operations, by kind and whether they were forwarded to us
@@ -36,7 +36,7 @@ type Metrics struct {
 	held       atomic.Int64 // bytes for answers
 }
 
-// NewMetrics returns metrics that start at 0. Register them once.
+// NewMetrics returns a new set of metrics. Register it once.
 func NewMetrics() *Metrics {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -250,8 +250,8 @@ func (t *Traffic) HandleConn(_ context.Context, s stats.ConnStats) {
 	}
 }
 
-// Operations hands over what is known of the client operations of each kind, those that others have passed on among
-// them.
+// Operations calls each with the latency histograms of client operations, including operations forwarded by other
+// servers. Each kind has two histograms, one for direct operations and one for the rest.
 func (m *Metrics) Operations(each func(kind node.Kind, durations *dto.Histogram)) {
 	for kind := range m.ops {
 		for _, o := range m.ops[kind] {
@@ -263,7 +263,7 @@ func (m *Metrics) Operations(each func(kind node.Kind, durations *dto.Histogram)
 	}
 }
 
-// Failures returns how many client operations have failed, and how many calls have panicked.
+// Failures returns the numbers of failed client operations and of RPCs that panicked.
 func (m *Metrics) Failures() (ops, panics float64) {
 	return total(m.opErrors), total(m.panics)
 }

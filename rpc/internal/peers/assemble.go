@@ -8,12 +8,12 @@ import (
 	"github.com/chordkv/chord/rpc/internal/self"
 )
 
-// Assemble waits until expect processes have found one another, as the base of a new ring: see node.Assembly.Gather.
-// All of them call it with the same expect and with seeds, addresses of processes, that connect them. It returns to
-// each the same members, for node.Process.Bootstrap, and the same cluster id.
+// Assemble waits until expect servers have found each other to bootstrap a new ring; see node.Assembly.Gather. Every
+// server must call it with the same expect, and with seed addresses that together connect all of them. Each gets the
+// same cluster ID and the same members, to pass to node.Process.Bootstrap.
 //
-// The Server must be serving, because the others ask it. progress, which may be nil, is told how many processes are
-// known whenever that changes.
+// The Server must already be serving, because the other servers call it. If progress is not nil, it is called whenever
+// the number of known servers changes.
 func Assemble(
 	ctx context.Context, local *self.Local, peers *Peers, seeds func(context.Context) []string, expect int, progress func(known int),
 ) (members []ring.Ref, cluster node.ClusterID, err error) {

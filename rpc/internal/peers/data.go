@@ -52,7 +52,7 @@ func (p *Peers) Grant(ctx context.Context, to node.Member, ballot node.Ballot, a
 	return granted, nil
 }
 
-// Settle implements node.Peers. More deeds than a message may have go in several, one after the other.
+// Settle implements node.Peers. Promises that exceed one message are sent in several, sequentially.
 func (p *Peers) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {
 	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
 	defer cancel()
@@ -69,8 +69,8 @@ func (p *Peers) Settle(ctx context.Context, to node.Member, promises []node.Prom
 // refOf returns a node of a member, to call it.
 func refOf(m node.Member) ring.Ref { return ring.Ref{ID: m.Process, Addr: m.Addr} }
 
-// Apply implements node.Peers. Records that do not fit into one message go in several, one after the other; if one
-// fails, those before it have been applied.
+// Apply implements node.Peers. Records that exceed one message are sent in several, sequentially. If one message fails,
+// the earlier ones have been applied.
 func (p *Peers) Apply(ctx context.Context, to node.Member, by node.Ballot, records []node.Record, replaces []node.Version) ([]node.Version, error) {
 	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
 	defer cancel()
@@ -116,7 +116,8 @@ func versionsIn(reply *wire.ReplicaReply, from node.Member, n int) ([]node.Versi
 	return reply.Versions, nil
 }
 
-// Fetch implements node.Peers. It asks for no more than fits into a message; the answer says how far it came.
+// Fetch implements node.Peers. It requests only as many keys as fit in one message, so the result may cover only the
+// first of the wants.
 func (p *Peers) Fetch(ctx context.Context, to node.Member, by node.Ballot, wants []node.Want) ([]node.Found, error) {
 	if len(wants) == 0 {
 		return nil, nil
@@ -164,8 +165,8 @@ func (p *Peers) Confirm(ctx context.Context, to node.Member, ranges []node.Owned
 
 var _ node.Exchanger = (*Peers)(nil)
 
-// Exchange implements node.Exchanger. Each part is a call, as of Apply and Fetch, but they go together. Of records that
-// do not fit into one call, the rest follows.
+// Exchange implements node.Exchanger. Each part becomes an Apply or Fetch call, and the calls are sent as one batch.
+// Records that do not fit in a part's call are sent afterward.
 func (p *Peers) Exchange(ctx context.Context, to node.Member, parts []node.Part) []node.PartAnswer {
 	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
 	defer cancel()

@@ -24,9 +24,9 @@ import (
 // replicas. When they are that many, those without a call are closed at once.
 const maxConns = 4096
 
-// Peers makes the calls of a process to others. It connects to an address with the first call, and closes what has not
-// been used for a while. Calls about the ring are unary; those about records and operations are gathered. It is safe
-// for concurrent use.
+// Peers sends a server's RPCs to other servers. It connects to an address on first use and closes idle connections.
+// Ring maintenance uses unary RPCs; calls on records and client operations are batched. Peers is safe for concurrent
+// use.
 type Peers struct {
 	local   *self.Local
 	metrics *metrics.Metrics
@@ -57,38 +57,38 @@ type remote struct {
 	lastUsed atomic.Int64 // nanoseconds since 1970
 }
 
-// PeersOption changes how NewPeers makes connections.
+// PeersOption configures NewPeers.
 type PeersOption func(*Peers)
 
-// WithPeerCredentials makes connections with transport security. Without it they are plaintext.
+// WithPeerCredentials sets the transport credentials of outgoing connections. The default is plaintext.
 func WithPeerCredentials(creds credentials.TransportCredentials) PeersOption {
 	return func(p *Peers) { p.secure, p.frames = []grpc.DialOption{grpc.WithTransportCredentials(creds)}, nil }
 }
 
-// WithPeerAccess makes connections into an encrypted ring.
+// WithPeerAccess connects to the servers of an encrypted ring with the given certificates.
 func WithPeerAccess(c *access.Certificates) PeersOption {
 	return func(p *Peers) {
 		p.secure, p.frames = link.ProcessOptions(c), link.ProcessFrames(c, wire.MessageLimit(p.local.Config))
 	}
 }
 
-// WithPeerMetrics counts what is sent and received.
+// WithPeerMetrics counts the traffic of outgoing connections in m.
 func WithPeerMetrics(m *metrics.Metrics) PeersOption {
 	return func(p *Peers) { p.metrics = m }
 }
 
-// WithIdleTimeout sets how long a connection stays open without a call. The default is a minute.
+// WithIdleTimeout sets how long an unused connection stays open. The default is one minute.
 func WithIdleTimeout(d time.Duration) PeersOption {
 	return func(p *Peers) { p.idle = d }
 }
 
-// WithConnectionLost calls lost when a connection to another process breaks that neither side has closed for want of
-// use. It must not block.
+// WithConnectionLost calls lost when a connection to another server breaks. A connection that is closed for being idle
+// does not count. lost must not block.
 func WithConnectionLost(lost func(addr string)) PeersOption {
 	return func(p *Peers) { p.lost = lost }
 }
 
-// NewPeers returns Peers without a connection. Close them.
+// NewPeers returns a Peers with no connections yet. The caller must close it.
 func NewPeers(local *self.Local, opts ...PeersOption) *Peers {
 	longest := wire.MessageLimit(local.Config)
 	p := &Peers{
@@ -111,7 +111,7 @@ func NewPeers(local *self.Local, opts ...PeersOption) *Peers {
 	return p
 }
 
-// Connected reports whether there is a connection to the process at addr, so that a call does not have to open one.
+// Connected reports whether a connection to the server at addr is currently established.
 func (p *Peers) Connected(addr string) bool {
 	p.mu.Lock()
 	r := p.byAddr[addr]
@@ -237,7 +237,7 @@ func (p *Peers) takeIdle(since time.Time) (idle []*remote) {
 	return idle
 }
 
-// Close ends every call with ErrClosed and closes every connection. It returns when no goroutine is left.
+// Close fails all RPCs in flight with ErrClosed, closes all connections, and waits for its goroutines to exit.
 func (p *Peers) Close() {
 	p.mu.Lock()
 	closed := p.closed

@@ -43,7 +43,7 @@ func ask[S, Q, A any](
 	return answer, err
 }
 
-// Hello introduces the process to another.
+// Hello exchanges server descriptions with the server at addr.
 func (p *Peers) Hello(ctx context.Context, addr string) (node.Hello, error) {
 	m, err := ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewRingServiceClient, chordv1.RingServiceClient.Hello, self.HelloRequest(p.local))
 	if err != nil {
@@ -56,7 +56,7 @@ func (p *Peers) Hello(ctx context.Context, addr string) (node.Hello, error) {
 	return h, err
 }
 
-// Neighbors implements node.Peers. Only a hash crosses the wire as long as the node's neighbors stay what they were.
+// Neighbors implements node.Peers. While the node's neighbors are unchanged, only a hash is transferred.
 func (p *Peers) Neighbors(ctx context.Context, to ring.Ref) (ring.View, error) {
 	known, hash := p.views.get(to)
 	m, err := ask(ctx, p, to, chordv1.NewRingServiceClient, chordv1.RingServiceClient.Neighbors,
@@ -237,22 +237,22 @@ func (c *viewCache) put(of ring.Ref, view ring.View, hash uint64) {
 	c.views[of] = cachedView{view, hash}
 }
 
-// Observe asks the process at an address how it is.
+// Observe returns the status and recent events of the server at addr.
 func (p *Peers) Observe(ctx context.Context, addr string, request *chordv1.ObserveRequest) (*chordv1.ObserveResponse, error) {
 	return ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewObserveServiceClient, chordv1.ObserveServiceClient.Observe, request)
 }
 
-// Relay is ChannelService.Relay with the process at an address.
+// Relay calls ChannelService.Relay on the server at addr.
 func (p *Peers) Relay(ctx context.Context, addr string, request *chordv1.RelayRequest) (*chordv1.RelayResponse, error) {
 	return ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewChannelServiceClient, chordv1.ChannelServiceClient.Relay, request)
 }
 
-// Subscriptions asks the process at an address what its clients have subscribed to.
+// Subscriptions returns the pub/sub subscriptions of the clients of the server at addr.
 func (p *Peers) Subscriptions(ctx context.Context, addr string, request *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error) {
 	return ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewChannelServiceClient, chordv1.ChannelServiceClient.Subscriptions, request)
 }
 
-// Tell hands notes of answers to the process at an address, which checks them.
+// Tell sends self-check notes to the server at addr, which checks them.
 func (p *Peers) Tell(ctx context.Context, addr string, request *chordv1.TellRequest) (*chordv1.TellResponse, error) {
 	return ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewCheckServiceClient, chordv1.CheckServiceClient.Tell, request)
 }

@@ -1,6 +1,4 @@
-// Package self is what a process says about itself to others: [Local] has who it is and where it listens, hello.go puts
-// that into the messages of a Hello, and [Mark] puts the id of the own cluster on every call, so that processes of two
-// clusters never take each other for members of one.
-//
-// It knows nothing of connections and of what a process does for clients. Begin with Local.
+// Package self holds what a server tells others about itself. [Local] contains its identity and addresses, hello.go
+// converts them to Hello messages, and [Mark] attaches the cluster ID to every RPC so that two clusters can never merge
+// by accident. Start reading at Local.
 package self

@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ParseClusterID reads what String writes.
+// ParseClusterID parses the output of ClusterID.String.
 func ParseClusterID(s string) (node.ClusterID, error) {
 	var c node.ClusterID
 	if len(s) != hex.EncodedLen(len(c)) {
@@ -22,29 +22,28 @@ func ParseClusterID(s string) (node.ClusterID, error) {
 	return c, nil
 }
 
-// Local is what a process says about itself to others. It is shared by its Peers and its Server; the exported fields
-// must not change once either of them exists.
+// Local describes a server to other servers and to clients. The server's Peers and Server share it, and its exported
+// fields must not change once either exists.
 type Local struct {
 	Identity   node.Identity
-	Addr       string // where the process listens, as others reach it
-	AdminAddr  string // its listener for operators alone; empty if there is none
-	GossipAddr string // where it gossips, as others reach it; empty if it does not
-	Version    string // of the program
+	Addr       string // advertised address for servers and clients
+	AdminAddr  string // address of the admin listener; empty if there is none
+	GossipAddr string // advertised gossip address; empty if gossip is disabled
+	Version    string // version of the program
 	Config     node.Config
-	Now        func() time.Time // the clock that versions are given by; nil: that of the machine
+	Now        func() time.Time // clock used for record versions; nil selects the system clock
 
 	cluster  Mark
 	assembly atomic.Pointer[node.Assembly] // of who waits, or has waited, for others to bootstrap a ring
 }
 
-// Cluster returns the cluster that the process belongs to; false if it does not belong to one yet.
+// Cluster returns the ID of the server's cluster, or false if the server has not joined one yet.
 func (l *Local) Cluster() (node.ClusterID, bool) {
 	return l.cluster.Cluster()
 }
 
-// SetCluster makes the process a member of a cluster. From then on every call that it makes is marked with the
-// cluster's id, and the marked calls of other clusters are refused. Call it before the process joins a ring or starts
-// one.
+// SetCluster assigns the server to a cluster. From then on its RPCs carry the cluster ID, and it refuses RPCs that
+// carry a different one. Call SetCluster before the server joins or bootstraps a ring.
 func (l *Local) SetCluster(id node.ClusterID) {
 	l.cluster.Set(id)
 }
@@ -55,6 +54,6 @@ func (l *Local) nodes() []ring.Ref { return l.Identity.Refs(l.Addr) }
 // MarkOf returns what marks the calls that a process makes.
 func MarkOf(l *Local) *Mark { return &l.cluster }
 
-// Announce has the process say from now on, whenever it introduces itself, whom it has gathered to start a ring. It
-// stays with that: others may have to hear from it that this process agrees.
+// Announce makes the server include the state of a bootstrap in every Hello. It keeps doing so after the bootstrap,
+// because other servers may still need to learn that it agreed.
 func (l *Local) Announce(a *node.Assembly) { l.assembly.Store(a) }

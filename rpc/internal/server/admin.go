@@ -19,38 +19,37 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// AdminOptions are what the program around a Server contributes to AdminService.
+// AdminOptions supplies the parts of AdminService that depend on the program that hosts the Server. Every function may
+// be nil if the program does not support the feature.
 type AdminOptions struct {
-	Started time.Time // of the process
-	Store   string    // what kind of store it has: "pebble" or "memory"
-	// Leave hands over all data, leaves the ring and stops the process. It returns when the process has left. nil: not
-	// offered.
+	Started time.Time // when the server started
+	Store   string    // storage engine: "pebble" or "memory"
+	// Leave hands over all data, leaves the ring and stops the server. It returns once the server has left.
 	Leave func(ctx context.Context) error
-	// LetIn has a process join again that has left the ring, and stays out. nil: not offered.
+	// LetIn allows a server that has left the ring to join again.
 	LetIn func() error
-	// Outside returns why the process is no member of the ring; nil, or an error that is nil: that is not known.
+	// Outside returns why the server is not a member of the ring, or nil if no reason is known.
 	Outside func() error
-	// Backup writes a copy of the data directory to another one. nil: there is none, because everything is in memory.
+	// Backup copies the data directory to dir. It is nil for an in-memory store.
 	Backup func(ctx context.Context, dir string) error
-	// Dashboard returns the address of the page that shows the ring, for somebody who may see it as long as still returns
-	// nil. nil: there is none.
+	// Dashboard returns the URL of the dashboard. The URL grants access for as long as still returns nil.
 	Dashboard func(still func() error) (url string, err error)
-	// Zones counts the processes that are alive, by what gossip says, by zone. nil: there is no gossip.
+	// Zones returns the number of live servers per zone, according to gossip. It is nil if gossip is disabled.
 	Zones func() map[string]int
-	Zone  string // of this process
-	// Checked returns what the process has checked of the ring's answers. nil: nothing.
+	Zone  string // this server's zone
+	// Checked returns the results of the server's self-check.
 	Checked func() *chordv1.CheckStatus
-	// HistoryName returns the name of the file that a wrong answer on a key leaves. nil: there is none.
+	// HistoryName returns the name of the history file that the self-check writes when it finds a wrong response for key.
 	HistoryName func(key []byte) string
-	// Recovering is called before the process gives up lost copies, after which keys may have older values. nil: nobody
-	// has to know.
+	// Recovering is called before the server gives up on lost replicas, after which keys may revert to older values.
 	Recovering func(ctx context.Context)
-	// Away counts the processes that gossip says are dead, or have stopped and may come back. nil: there is no gossip.
+	// Away returns the number of servers that gossip reports as failed, or as stopped without leaving the ring. It is nil
+	// if gossip is disabled.
 	Away func() int
 }
 
-// RegisterAdmin offers AdminService on another gRPC server, for a listener of operators alone. ServerOptions.Admin
-// offers it where the Server itself listens.
+// RegisterAdmin registers AdminService on another gRPC server, such as a separate admin listener. To serve it on the
+// Server's own listener, set ServerOptions.Admin.
 func (s *Server) RegisterAdmin(reg grpc.ServiceRegistrar, opts AdminOptions) {
 	reg.RegisterService(refusing(chordv1.AdminService_ServiceDesc, s.checkTarget), adminService{s: s, opts: opts})
 }

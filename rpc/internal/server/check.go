@@ -6,7 +6,7 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// Listener takes what another process has noted of its answers. It must not block.
+// Listener receives self-check notes from another server. It must not block.
 type Listener func(*chordv1.TellRequest) *chordv1.TellResponse
 
 // checkService implements CheckService.

@@ -6,7 +6,7 @@ import (
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
 
-// Observer answers those who watch a ring. It must not block.
+// Observer handles ObserveService requests. It must not block.
 type Observer func(*chordv1.ObserveRequest) *chordv1.ObserveResponse
 
 // observeService implements ObserveService.
@@ -20,7 +20,7 @@ func (o observeService) Observe(_ context.Context, request *chordv1.ObserveReque
 	return o.observe(request), nil
 }
 
-// Status is what AdminService.Status answers, with the options of ServerOptions.Admin, which must be set.
+// Status returns the response of AdminService.Status. ServerOptions.Admin must be set.
 func (s *Server) Status() *chordv1.StatusResponse {
 	m, _ := adminService{s: s, opts: *s.opts.Admin}.Status(context.Background(), nil) // it never fails
 	return m

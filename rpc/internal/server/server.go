@@ -25,7 +25,7 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Processor is what a Server needs of a node.Process, whose documentation applies.
+// Processor is the part of a node.Process that a Server uses. See node.Process for the methods.
 type Processor interface {
 	Ready() bool
 	Neighbors(node ring.ID) (ring.View, error)
@@ -56,29 +56,30 @@ type Processor interface {
 
 var _ Processor = (*node.Process)(nil)
 
-// ServerOptions are what a Server can be given. The zero value works.
+// ServerOptions configures a Server. The zero value is valid.
 type ServerOptions struct {
-	Logger  zerolog.Logger   // of panics and of what ends a Server; the zero value is silent
-	Metrics *metrics.Metrics // nil: nothing is counted
-	Creds   credentials.TransportCredentials
-	Access  *access.Guard  // the ring is encrypted: TLS, for whom this lets in, in place of Creds; nil: it is not
-	Admin   *AdminOptions  // AdminService is served as well, to whoever reaches the listener; nil: it is not
-	Observe Observer       // ObserveService is served as well; nil: it is not
-	Tell    Listener       // CheckService is served as well; nil: it is not
-	Go      func(f func()) // runs f concurrently; nil: on a new goroutine. node.Live.Go keeps goroutines whose stacks have grown
+	Logger  zerolog.Logger                   // receives panics, shutdown problems and the audit log; the zero value discards them
+	Metrics *metrics.Metrics                 // nil disables metrics
+	Creds   credentials.TransportCredentials // transport credentials; nil selects plaintext
+	Access  *access.Guard                    // enables TLS and token authentication, and overrides Creds
+	Admin   *AdminOptions                    // enables AdminService on the main listener
+	Observe Observer                         // enables ObserveService
+	Tell    Listener                         // enables CheckService
+	Go      func(f func())                   // runs f concurrently; default a new goroutine. node.Live.Go reuses goroutines with grown stacks
 
-	Channels chordv1.ChannelServiceServer // is served as well; nil: it is not
+	Channels chordv1.ChannelServiceServer // enables ChannelService
 
-	DefaultTimeout time.Duration // of a call that comes without a deadline; 0: 10 s
-	MaxTimeout     time.Duration // that a caller may ask for; 0: a minute
-	MaxUnread      int           // bytes of answers that clients have not read, and as many that processes have not; 0: 256 MiB
-	MaxLoad        int           // bytes of the calls of clients that are carried out at a time; 0: 1 GiB
-	MaxClients     int           // with one or two connections each; processes always find room. 0: 10,000
+	DefaultTimeout time.Duration // timeout of an RPC that has no deadline; default 10s
+	MaxTimeout     time.Duration // longest timeout that a caller may request; default 1m
+	MaxUnread      int           // bytes of unread responses, for clients and again for servers; default 256 MiB
+	MaxLoad        int           // bytes of client requests executed concurrently; default 1 GiB
+	MaxClients     int           // clients, with one or two connections each; servers are exempt; default 10,000
 }
 
-// Server takes the calls of other processes, of clients and, if it is to, of operators: RingService, ReplicaService,
-// KVService, AdminService, ObserveService, health and reflection. Before it has a process that is ready, peers and
-// clients get node.ErrNotReady for everything but Hello.
+// Server handles RPCs from other servers, clients and operators. It always serves RingService, ReplicaService,
+// KVService, gRPC health and reflection, and ServerOptions enables the other services. Until it has a Processor, it
+// fails every ring, replica and key RPC except Hello with node.ErrNotReady. It fails operations that need forwarding in
+// the same way until that Processor is ready.
 type Server struct {
 	local    *self.Local
 	opts     ServerOptions
@@ -102,7 +103,7 @@ const (
 	handshakeTimeout  = 10 * time.Second
 )
 
-// NewServer returns a Server for proc, which may be nil until SetProcess.
+// NewServer returns a Server for proc. proc may be nil and set later with SetProcess.
 func NewServer(local *self.Local, proc Processor, opts ServerOptions) *Server {
 	if opts.DefaultTimeout == 0 {
 		opts.DefaultTimeout = 10 * time.Second
@@ -169,7 +170,7 @@ func NewServer(local *self.Local, proc Processor, opts ServerOptions) *Server {
 	return s
 }
 
-// SetProcess sets the process that serves, or takes it away with nil.
+// SetProcess sets the Processor that executes RPCs. nil removes it.
 func (s *Server) SetProcess(proc Processor) {
 	if p, ok := proc.(*node.Process); proc == nil || ok && p == nil {
 		s.proc.Store(nil)
@@ -186,7 +187,7 @@ func (s *Server) process() (Processor, error) {
 	return nil, node.ErrNotReady
 }
 
-// Ready reports whether clients are served: the process is a member of a ring and the server is not draining.
+// Ready reports whether the server accepts client operations: it is a member of a ring and is not draining.
 func (s *Server) Ready() bool {
 	p, err := s.process()
 	return err == nil && p.Ready() && !s.draining.Load()
@@ -202,14 +203,14 @@ func (s *Server) allUnavailable() bool {
 	return status.Shut()
 }
 
-// SetDraining makes the server refuse the operations of clients with node.ErrNotReady, so that they go elsewhere, or
-// serve them again. Other processes are served all the time.
+// SetDraining starts or stops draining. A draining server refuses client operations with node.ErrNotReady, so that
+// clients use other servers. It still serves other servers, and direct operations on the keys that it owns.
 func (s *Server) SetDraining(draining bool) { s.draining.Store(draining) }
 
-// Draining reports what SetDraining set.
+// Draining reports whether the server is draining.
 func (s *Server) Draining() bool { return s.draining.Load() }
 
-// Serve takes connections from lis, which it closes, until the server is stopped; then it returns nil.
+// Serve accepts connections on lis until the server is stopped, and then returns nil. It closes lis.
 func (s *Server) Serve(lis net.Listener) error {
 	if err := s.grpc.Serve(lis); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 		return err
@@ -223,7 +224,7 @@ func (s *Server) beginStop() {
 	s.gate.Close()
 }
 
-// GracefulStop takes no more calls, lets those that are under way end and returns. If ctx ends first, they are ended.
+// GracefulStop stops accepting RPCs and waits for those in flight. If ctx ends first, it cancels them.
 func (s *Server) GracefulStop(ctx context.Context) {
 	s.once.Do(s.beginStop)
 	done := make(chan struct{})
@@ -243,8 +244,8 @@ func (s *Server) GracefulStop(ctx context.Context) {
 	s.tasks.Wait()
 }
 
-// Stop ends all calls and closes all connections at once. When it returns, none of its calls is in the process any
-// more.
+// Stop cancels all RPCs and closes all connections immediately. When it returns, no RPC is still running in the
+// Processor.
 func (s *Server) Stop() {
 	s.once.Do(s.beginStop)
 	s.framed.stop()

@@ -16,9 +16,9 @@ import (
 // to another one from here than from there, and later than now.
 const processKey = "chord-process"
 
-// ForProcess returns a ctx whose calls of AdminService only the process with this id carries out, which is that of its
-// StatusResponse and Hello. Any other refuses them with ErrWrongProcess, unless its version does not know of this:
-// compare the id of its StatusResponse before anything is changed.
+// ForProcess returns a context that restricts AdminService RPCs to the server with the given ID, as reported in its
+// StatusResponse and Hello. Any other server refuses them with ErrWrongProcess. Older versions ignore the restriction,
+// so also compare the ID in StatusResponse before changing anything.
 func ForProcess(ctx context.Context, process []byte) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, processKey, hex.EncodeToString(process))
 }

@@ -83,8 +83,8 @@ func ItemErrorFromProto(addr string, m *chordv1.ItemError) error {
 	return &RemoteError{Addr: addr, Message: m.GetMessage(), causes: causes}
 }
 
-// Answered returns the error with which the process at addr itself answered a gRPC call that failed with err; nil if
-// the error was made in between, and perhaps nobody was reached.
+// Answered returns the error that the server at addr itself returned for a gRPC call that failed with err. It returns
+// nil if err came from the transport or a proxy, in which case the call may not have reached the server.
 func Answered(addr string, err error) *RemoteError {
 	st := status.Convert(err)
 	var info *errdetails.ErrorInfo
@@ -192,7 +192,7 @@ func OwnStatus(err error) error {
 	return ErrorToStatus(err)
 }
 
-// WrongRingError is an access.ErrStranger as gRPC's calls return errors.
+// WrongRingError carries an access.ErrStranger through gRPC.
 type WrongRingError struct{ Err error }
 
 func (e *WrongRingError) Error() string { return e.Err.Error() }

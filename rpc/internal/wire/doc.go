@@ -1,12 +1,11 @@
-// Package wire is what crosses the network: it makes protobuf messages of Go types and Go types of messages, and the
-// same of errors. Nothing is believed: every message that comes in is checked, bounded and converted here, and nothing
-// else builds a type of package node or ring from a message.
+// Package wire converts between Go types and protobuf messages, and between Go errors and gRPC statuses. It treats all
+// input as untrusted: every incoming message is validated and bounded here, and no other package builds a node or ring
+// type from a message.
 //
-// For a type X there are XToProto and XFromProto. What the Batch methods carry is encoded without generated types
-// (fields.go says why). The error table (errors.go) is used in both directions, so that errors.Is holds on the other
-// side, and whoever failed can tell what may have happened from what certainly has not. [Codec] encodes, and limits.go
-// says how much one message may carry.
+// A type X has the functions XToProto and XFromProto. The messages of the Batch methods are encoded without generated
+// code, for the reason given in fields.go. The error table in errors.go is used in both directions, so errors.Is works
+// across the network and a caller can tell whether a failed call may have taken effect. [Codec] is the gRPC codec, and
+// limits.go defines the message size limits.
 //
-// The package knows nothing of connections, of who calls whom, and of what an operation does. Begin with convert.go for
-// the ring, with ops.go for what clients ask for, and with [Wire], which takes every call there and back.
+// Start reading at convert.go for ring messages, ops.go for client operations, or [Wire], which round-trips every call.
 package wire

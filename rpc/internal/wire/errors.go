@@ -14,18 +14,18 @@ import (
 )
 
 var (
-	// ErrNotSent marks a failed call of which the peer has certainly seen nothing: it may be repeated, there or elsewhere.
+	// ErrNotSent marks a failed RPC that definitely did not reach the peer. It is safe to retry on any server.
 	ErrNotSent = node.ErrNotSent
-	// ErrWrongCluster: the process that was called belongs to another cluster. Nothing was applied. An operator has
-	// pointed a process at the wrong address; repeating does not help.
+	// ErrWrongCluster means that the server belongs to a different cluster. Nothing was applied. The address is
+	// misconfigured, so retrying does not help.
 	ErrWrongCluster = node.ErrWrongCluster
-	// ErrWrongProcess: an operator's call reached another process than it is meant for (ForProcess). Nothing was done. Ask
-	// who is at the address, and decide again.
+	// ErrWrongProcess means that an admin RPC reached a server other than the one named with ForProcess. Nothing was done.
+	// Check which server has the address before trying again.
 	ErrWrongProcess = errors.New("wrong server")
-	// ErrRestored ends the watch of a prefix: the ring was restored from a backup, and keys that were told may be gone, or
-	// older. Forget what was told, and begin anew.
+	// ErrRestored ends a prefix watch when the ring has been restored from a backup. Keys that were reported may be gone
+	// or have older values, so discard them and start a new watch.
 	ErrRestored = errors.New("the ring was restored from a backup")
-	// ErrClosed: the call was made on, or interrupted by, the closing of the own Peers or Client.
+	// ErrClosed means that the Peers or Client was closed before or during the call.
 	ErrClosed = errors.New("closed")
 )
 
@@ -75,8 +75,8 @@ var errorTable = []struct {
 	{context.Canceled, codes.Canceled, "CANCELED", false, false},
 }
 
-// MaybeApplied reports whether a call that returned err may have taken effect all the same. If it reports false, the
-// call may be repeated anywhere; if it reports true, a write may be repeated only with the same request id.
+// MaybeApplied reports whether a call that returned err may still have taken effect. If not, the call is safe to retry
+// on any server. If so, a write is safe to retry only with the same request ID.
 func MaybeApplied(err error) bool {
 	if errors.Is(err, ErrNotSent) {
 		return false
@@ -89,10 +89,10 @@ func MaybeApplied(err error) bool {
 	return true
 }
 
-// RemoteError is an error that another process returned. It wraps the sentinels that the original wrapped.
+// RemoteError is an error returned by another server. It wraps the same sentinel errors as the original.
 type RemoteError struct {
-	Addr    string // who answered
-	Message string // the text of the original
+	Addr    string // address of the server
+	Message string // text of the original error
 	causes  []error
 }
 
@@ -103,7 +103,8 @@ func (e *RemoteError) Error() string {
 	return e.Addr + ": " + e.Message
 }
 
-// Unwrap returns the sentinels; in place of that of a NotOwnerError, ConditionError or ClosedError, the error itself.
+// Unwrap returns the sentinel errors. For a NotOwnerError, ConditionError or ClosedError, it returns that error in
+// place of its sentinel.
 func (e *RemoteError) Unwrap() []error { return e.causes }
 
 // Classify finds the entries of the table that an error wraps: the one that carries it (code and reason), and the

@@ -13,13 +13,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Wire takes the values of node.Peers through their messages and back, by the same conversions and checks as Peers and
-// Server, for a simulator that has no connections. Each method returns what arrives and the bytes of the protobuf
-// messages that carry it, without the framing of gRPC and HTTP/2, which add a few bytes on an open connection. Calls
-// that Peers gathers are counted as a batch of one. What a live process leaves out because the other side knows it, the
-// unchanged answer to Neighbors, is sent here in full.
+// Wire round-trips the arguments and results of node.Peers through their protobuf messages, with the same conversions
+// and validation as Peers and Server. It is meant for a simulator that has no connections.
 //
-// The zero Wire is ready for use, concurrently too.
+// Each method returns the values as the receiver would see them, and the encoded size in bytes. The size excludes gRPC
+// and HTTP/2 framing, which adds a few bytes on an open connection. A call that Peers would batch counts as a batch of
+// one. A Neighbors response is always counted in full, although a real server omits an unchanged one.
+//
+// The zero Wire is ready to use and safe for concurrent use.
 type Wire struct{}
 
 // wireAddr is who answers in errors that have crossed.
@@ -36,7 +37,7 @@ func cross[M proto.Message](m M) (arrived M, size int, err error) {
 	return arrived, data.Len(), Codec{}.Unmarshal(data, arrived)
 }
 
-// NeighborsRequest carries the call of Neighbors, with the hash of an earlier answer.
+// NeighborsRequest round-trips a Neighbors request, including the hash of an earlier response.
 func (Wire) NeighborsRequest(to ring.Ref) (ring.Ref, int, error) {
 	m, size, err := cross(&chordv1.NeighborsRequest{Node: IdToProto(to.ID), Known: 1})
 	if err != nil {
@@ -46,7 +47,7 @@ func (Wire) NeighborsRequest(to ring.Ref) (ring.Ref, int, error) {
 	return to, size, err
 }
 
-// NeighborsResponse carries the answer to it.
+// NeighborsResponse round-trips a Neighbors response.
 func (Wire) NeighborsResponse(v ring.View) (ring.View, int, error) {
 	answer := ViewToProto(v)
 	answer.Hash = HashView(v)
@@ -58,20 +59,20 @@ func (Wire) NeighborsResponse(v ring.View) (ring.View, int, error) {
 	return view, size, err
 }
 
-// NotifyRequest carries the call of Notify.
+// NotifyRequest round-trips a Notify request.
 func (Wire) NotifyRequest(to, from ring.Ref) (gotTo, gotFrom ring.Ref, size int, err error) {
 	return crossNotify(to, from, false)
 }
 
-// NotifyResponse carries the answer to it.
+// NotifyResponse round-trips a Notify response.
 func (Wire) NotifyResponse() (int, error) { return crossNothing() }
 
-// ChangedRequest carries the call of Changed.
+// ChangedRequest round-trips a Changed request.
 func (Wire) ChangedRequest(to, from ring.Ref) (gotTo, gotFrom ring.Ref, size int, err error) {
 	return crossNotify(to, from, true)
 }
 
-// ChangedResponse carries the answer to it.
+// ChangedResponse round-trips a Changed response.
 func (Wire) ChangedResponse() (int, error) { return crossNothing() }
 
 func crossNotify(to, from ring.Ref, changed bool) (gotTo, gotFrom ring.Ref, size int, err error) {
@@ -94,8 +95,7 @@ func crossNothing() (int, error) {
 	return size, err
 }
 
-// RouteRequest carries the call of Route. Of nodes to avoid beyond what a message may list, the rest is left out, as by
-// Peers.
+// RouteRequest round-trips a Route request. Like Peers, it truncates avoid to the message limit.
 func (Wire) RouteRequest(to ring.Ref, id ring.ID, avoid []ring.ID) (gotTo ring.Ref, gotID ring.ID, gotAvoid []ring.ID, size int, err error) {
 	request := &chordv1.RouteRequest{Id: IdToProto(id), Avoid: IdsToProto(avoid[:min(len(avoid), MaxRefs)]), Newest: BallotProtocol}
 	if !to.ID.IsZero() {
@@ -115,7 +115,7 @@ func (Wire) RouteRequest(to ring.Ref, id ring.ID, avoid []ring.ID) (gotTo ring.R
 	return to, gotID, gotAvoid, size, err
 }
 
-// RouteResponse carries the answer to it.
+// RouteResponse round-trips a Route response.
 func (Wire) RouteResponse(s ring.Step) (ring.Step, int, error) {
 	m, size, err := cross(StepToProto(s))
 	if err != nil {
@@ -125,7 +125,7 @@ func (Wire) RouteResponse(s ring.Step) (ring.Step, int, error) {
 	return step, size, err
 }
 
-// ForwardRequest carries the call of Forward.
+// ForwardRequest round-trips a Forward request.
 func (Wire) ForwardRequest(to ring.Ref, q node.Query) (gotTo ring.Ref, got node.Query, size int, err error) {
 	m, size, err := cross(QueryToProto(to.ID, q))
 	if err != nil {
@@ -135,10 +135,10 @@ func (Wire) ForwardRequest(to ring.Ref, q node.Query) (gotTo ring.Ref, got node.
 	return to, got, size, err
 }
 
-// ForwardResponse carries the answer to it.
+// ForwardResponse round-trips a Forward response.
 func (Wire) ForwardResponse() (int, error) { return crossNothing() }
 
-// ArrivedRequest carries the call of Arrived, which is addressed to a process and no node of it.
+// ArrivedRequest round-trips an Arrived request, which is addressed to a server rather than a virtual node.
 func (Wire) ArrivedRequest(to ring.Ref, a node.Arrival) (gotTo ring.Ref, got node.Arrival, size int, err error) {
 	m, size, err := cross(ArrivalToProto(a))
 	if err != nil {
@@ -149,11 +149,11 @@ func (Wire) ArrivedRequest(to ring.Ref, a node.Arrival) (gotTo ring.Ref, got nod
 	return to, got, size, err
 }
 
-// ArrivedResponse carries the answer to it.
+// ArrivedResponse round-trips an Arrived response.
 func (Wire) ArrivedResponse() (int, error) { return crossNothing() }
 
-// Failure carries the error that a call was answered with, in both forms that there are: the status of a call of its
-// own, whose size it returns, and an item of a batch. They must stand for the same errors.
+// Failure round-trips an error in both of its forms: as the status of a unary RPC, whose size it returns, and as an
+// item in a batch. It fails if the two forms decode to different errors.
 func (Wire) Failure(answer error) (got error, size int, err error) {
 	st, size, err := cross(status.Convert(ErrorToStatus(answer)).Proto())
 	if err != nil {

@@ -37,7 +37,7 @@ func crossAlone[T any, P Item[T]](item P) (P, int, error) {
 	return arrived.Items[0], len(data), nil
 }
 
-// GrantRequest carries the call of Grant.
+// GrantRequest round-trips a Grant request.
 func (Wire) GrantRequest(to node.Member, ballot node.Ballot, arcs []ring.Arc) (node.Member, node.Ballot, []ring.Arc, int, error) {
 	m, size, err := cross(GrantRequestToProto(to, ballot, arcs))
 	if err != nil {
@@ -48,7 +48,7 @@ func (Wire) GrantRequest(to node.Member, ballot node.Ballot, arcs []ring.Arc) (n
 	return gotTo, gotBallot, gotArcs, size, err
 }
 
-// GrantResponse carries the answer to it, from the member's address.
+// GrantResponse round-trips a Grant response from the replica at the address from.
 func (Wire) GrantResponse(from string, g node.Granted) (node.Granted, int, error) {
 	m, size, err := cross(GrantedToProto(g))
 	if err != nil {
@@ -58,7 +58,7 @@ func (Wire) GrantResponse(from string, g node.Granted) (node.Granted, int, error
 	return got, size, err
 }
 
-// SettleRequest carries the call of Settle.
+// SettleRequest round-trips a Settle request.
 func (Wire) SettleRequest(to node.Member, promises []node.Promise) (gotTo node.Member, got []node.Promise, size int, err error) {
 	got, size, err = parts(promises, MaxArcs, func(part []node.Promise) ([]node.Promise, int, error) {
 		m, size, err := cross(&chordv1.SettleRequest{To: MemberToProto(to), Deeds: PromisesToProto(part)})
@@ -74,10 +74,10 @@ func (Wire) SettleRequest(to node.Member, promises []node.Promise) (gotTo node.M
 	return gotTo, got, size, err
 }
 
-// SettleResponse carries the answer to it.
+// SettleResponse round-trips a Settle response.
 func (Wire) SettleResponse() (int, error) { return crossNothing() }
 
-// Terms carries what is said with each call of Apply and Fetch: who is meant, and by which title.
+// Terms round-trips the target replica and the ballot of an Apply or Fetch request.
 func (Wire) Terms(to node.Member, by node.Ballot) (node.Member, node.Ballot, int, error) {
 	sent := ReplicaCall{Terms: Terms{to, by}}
 	data := sent.appendTo(nil)
@@ -89,7 +89,7 @@ func (Wire) Terms(to node.Member, by node.Ballot) (node.Member, node.Ballot, int
 	return got.Terms.To, got.Terms.By, len(data), nil
 }
 
-// ApplyRequest carries the call of Apply, but for its terms.
+// ApplyRequest round-trips an Apply request, except for its Terms.
 func (Wire) ApplyRequest(records []node.Record, replaces []node.Version) (got []node.Record, gotReplaces []node.Version, size int, err error) {
 	got, size, err = parts(records, MaxItems, func(part []node.Record) ([]node.Record, int, error) {
 		call := &ReplicaCall{Records: part}
@@ -106,7 +106,7 @@ func (Wire) ApplyRequest(records []node.Record, replaces []node.Version) (got []
 	return got, gotReplaces, size, err
 }
 
-// ApplyResponse carries the answer to it.
+// ApplyResponse round-trips an Apply response.
 func (Wire) ApplyResponse(versions []node.Version) ([]node.Version, int, error) {
 	m, size, err := crossAlone(&ReplicaReply{Versions: versions})
 	if err != nil {
@@ -115,8 +115,8 @@ func (Wire) ApplyResponse(versions []node.Version) ([]node.Version, int, error) 
 	return m.Versions, size, m.Err
 }
 
-// FetchRequest carries the call of Fetch, but for its terms. Of wants beyond what a message may list, the rest is left
-// out, as by Peers: the caller asks again.
+// FetchRequest round-trips a Fetch request, except for its Terms. Like Peers, it truncates wants to the message limit,
+// and the caller requests the rest later.
 func (Wire) FetchRequest(wants []node.Want) ([]node.Want, int, error) {
 	wants = wants[:min(len(wants), MaxItems)]
 	m, size, err := crossAlone(&ReplicaCall{Wants: wants})
@@ -126,7 +126,7 @@ func (Wire) FetchRequest(wants []node.Want) ([]node.Want, int, error) {
 	return m.Wants, size, m.Err
 }
 
-// FetchResponse carries the answer to it.
+// FetchResponse round-trips a Fetch response.
 func (Wire) FetchResponse(found []node.Found) ([]node.Found, int, error) {
 	m, size, err := crossAlone(&ReplicaReply{Found: found})
 	if err != nil {
@@ -135,7 +135,7 @@ func (Wire) FetchResponse(found []node.Found) ([]node.Found, int, error) {
 	return m.Found, size, m.Err
 }
 
-// DigestRequest carries the call of Digest.
+// DigestRequest round-trips a Digest request.
 func (Wire) DigestRequest(arcs []ring.Arc) ([]ring.Arc, int, error) {
 	return parts(arcs, MaxArcs, func(part []ring.Arc) ([]ring.Arc, int, error) {
 		m, size, err := cross(&chordv1.DigestRequest{Arcs: ArcsToProto(part)})
@@ -147,7 +147,7 @@ func (Wire) DigestRequest(arcs []ring.Arc) ([]ring.Arc, int, error) {
 	})
 }
 
-// DigestResponse carries the answer to it.
+// DigestResponse round-trips a Digest response.
 func (Wire) DigestResponse(sums []node.Summary) ([]node.Summary, int, error) {
 	return parts(sums, MaxArcs, func(part []node.Summary) ([]node.Summary, int, error) {
 		m, size, err := cross(&chordv1.DigestResponse{Summaries: SummariesToProto(part)})
@@ -158,7 +158,7 @@ func (Wire) DigestResponse(sums []node.Summary) ([]node.Summary, int, error) {
 	})
 }
 
-// OutlineRequest carries the call of Outline.
+// OutlineRequest round-trips an Outline request.
 func (Wire) OutlineRequest(arcs []ring.Arc, detail node.Detail) (gotArcs []ring.Arc, gotDetail node.Detail, size int, err error) {
 	m, size, err := cross(OutlineRequestToProto(arcs, detail))
 	if err != nil {
@@ -168,7 +168,7 @@ func (Wire) OutlineRequest(arcs []ring.Arc, detail node.Detail) (gotArcs []ring.
 	return gotArcs, gotDetail, size, err
 }
 
-// OutlineResponse carries the answer to it.
+// OutlineResponse round-trips an Outline response.
 func (Wire) OutlineResponse(outlines []node.Outline) ([]node.Outline, int, error) {
 	m, size, err := cross(OutlinesToProto(outlines))
 	if err != nil {
@@ -178,7 +178,7 @@ func (Wire) OutlineResponse(outlines []node.Outline) ([]node.Outline, int, error
 	return got, size, err
 }
 
-// NameRequest carries the call of Name.
+// NameRequest round-trips a Name request.
 func (Wire) NameRequest(unnamed []node.Unnamed) ([]node.Unnamed, int, error) {
 	m, size, err := cross(NameRequestToProto(unnamed))
 	if err != nil {
@@ -188,7 +188,7 @@ func (Wire) NameRequest(unnamed []node.Unnamed) ([]node.Unnamed, int, error) {
 	return got, size, err
 }
 
-// NameResponse carries the answer to it.
+// NameResponse round-trips a Name response.
 func (Wire) NameResponse(entries []node.Entry) ([]node.Entry, int, error) {
 	m, size, err := cross(&chordv1.NameResponse{Entries: EntriesToProto(entries)})
 	if err != nil {
@@ -198,7 +198,7 @@ func (Wire) NameResponse(entries []node.Entry) ([]node.Entry, int, error) {
 	return got, size, err
 }
 
-// ListRequest carries the call of List. Where Peers asks for several pages, the request for the first is counted.
+// ListRequest round-trips a List request. If Peers would request several pages, only the first request is counted.
 func (Wire) ListRequest(arc ring.Arc, from node.Cursor, limit int) (gotArc ring.Arc, gotFrom node.Cursor, gotLimit, size int, err error) {
 	m, size, err := cross(&chordv1.ListRequest{Arc: ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit)})
 	if err != nil {
@@ -211,7 +211,7 @@ func (Wire) ListRequest(arc ring.Arc, from node.Cursor, limit int) (gotArc ring.
 	return gotArc, gotFrom, int(m.GetLimit()), size, err
 }
 
-// ListResponse carries the answer to it.
+// ListResponse round-trips a List response.
 func (Wire) ListResponse(entries []node.Entry) ([]node.Entry, int, error) {
 	return parts(entries, MaxPage, func(part []node.Entry) ([]node.Entry, int, error) {
 		m, size, err := cross(&chordv1.ListResponse{Entries: EntriesToProto(part)})
@@ -223,8 +223,7 @@ func (Wire) ListResponse(entries []node.Entry) ([]node.Entry, int, error) {
 	})
 }
 
-// DoRequest carries the call of Do. Its deadline, which is a number of milliseconds in the message, is taken for a
-// second.
+// DoRequest round-trips a Do request, assuming a timeout of one second.
 func (Wire) DoRequest(op node.Op) (node.Op, int, error) {
 	call := Forward(&op, ring.ID{}, 1000)
 	m, size, err := crossAlone(&call)
@@ -237,9 +236,9 @@ func (Wire) DoRequest(op node.Op) (node.Op, int, error) {
 	return m.Op, size, err
 }
 
-// DoResponse carries the answer to it. A result with something that only a get answers, or with no more than an expiry,
-// is that of a get, one with a number or an expiry that of an increment, any other that of a put; the answers to other
-// operations have the same fields.
+// DoResponse round-trips a Do response. A result that has fields specific to a get, or only an expiry, is encoded as
+// the response to a get. One with a number or an expiry is encoded as the response to an increment, and any other as
+// the response to a put. Responses to the remaining operations have the same fields.
 func (Wire) DoResponse(r node.Result) (node.Result, int, error) {
 	op := &node.Op{Kind: node.OpPut}
 	switch {
