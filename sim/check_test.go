@@ -250,7 +250,7 @@ func TestUnavailableRangesAreFoundSoon(t *testing.T) {
 	k.pass(time.Minute)
 	began := k.w.Now()
 	k.heal(time.Minute)
-	if v := k.c.Violation(); v == nil || v.Check != sim.CheckHeal || !strings.Contains(v.Detail, "closed until") || v.At > began+11*time.Second {
+	if v := k.c.Violation(); v == nil || v.Check != sim.CheckHeal || !strings.Contains(v.Detail, "no quorum until") || v.At > began+11*time.Second {
 		t.Errorf("got %v, want closed places after 10 s", v)
 	}
 }
