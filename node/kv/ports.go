@@ -58,7 +58,8 @@ type Peers interface {
 	Apply(ctx context.Context, to Member, by Ballot, records []Record, replaces []Version) ([]Version, error)
 	// Fetch reads records from a replica. It returns one Found for each want in a non-empty prefix of wants. The
 	// response ends once it reaches Config.BatchBytes, and the caller must ask again for the rest. With a non-zero
-	// ballot, Fetch rejects the same calls as Apply without replaces.
+	// ballot, Fetch rejects the same calls as Apply without replaces, and responds only once the versions that it
+	// reports are durable.
 	Fetch(ctx context.Context, to Member, by Ballot, wants []Want) ([]Found, error)
 	// Digest summarizes the records that the server stores in each key range.
 	Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]Summary, error)
@@ -130,7 +131,9 @@ type Yielder interface {
 //
 // The caller supplies each key's ring position. A zero position stands for the SHA-256 of the key.
 type Store interface {
-	// GetAt returns the value or tombstone of the key at a ring position. ok is false if there is neither.
+	// GetAt returns the value or tombstone of the key at a ring position. ok is false if there is neither. The record
+	// may come from an Apply or Replace that has not returned yet, and so may not be durable. After a failed sync,
+	// GetAt and VersionAt must return errors.
 	GetAt(at ring.ID, key []byte) (r Record, ok bool, err error)
 	// VersionAt returns the version of a key's record, or zero if there is none.
 	VersionAt(at ring.ID, key []byte) (Version, error)

@@ -112,7 +112,7 @@ type Found struct {
 	Given   Version // the version assigned to Want.Request; zero if the replica knows none
 	// Title is set only for a Fetch without a ballot. It is the ballot of the owner that the replica is in sync with.
 	// It is zero if the read must go to the owner instead: the replica has promised a newer ballot, a membership change
-	// or a transaction may be in progress, or the record may have expired.
+	// or a transaction may be in progress, or the record may have expired or is not durable yet.
 	Title   Ballot
 	Members int  // with Title, the size of the replica set
 	Young   bool // the replica may have joined after Want.Request was first sent, so a zero Given proves nothing

@@ -23,7 +23,7 @@
 // that order. An older version can never replace a newer one, even after a crash.
 //
 // Get does not wait. It can return a version whose Apply or Replace call is still waiting for the disk, and which a
-// crash would roll back.
+// crash would roll back. Package node therefore waits for that call before it counts the version toward a quorum.
 //
 // # Full disks
 //

@@ -116,4 +116,6 @@ const (
 	TxnAnew
 	// MessagesOverlap: an owner carries out several messages of one request at the same time.
 	MessagesOverlap
+	// ReadUnsynced: a read counts a record that is visible in a store but has not been synced yet.
+	ReadUnsynced
 )

@@ -15,7 +15,7 @@ var names = []string{
 	"promise-ignored", "promise-forgotten", "group-forgotten", "same-after-loss", "one-majority", "old-not-told", "unfinished-ignored", "newest-wins", "unfilled-count", "near-unfinished",
 	"strangers-silent", "fill-unpromised", "fetch-unpromised", "fetched-from-all", "gate-open", "read-alone", "own-store-forgotten", "requests-left", "newcomers-witness", "first-ballot-for-all",
 	"confirm-early", "confirm-superseded", "look-underway", "look-once", "unknown-forgotten", "owner-unfilled",
-	"unjournaled", "journal-missed", "tag-open", "near-halfway", "several-anew", "messages-overlap",
+	"unjournaled", "journal-missed", "tag-open", "near-halfway", "several-anew", "messages-overlap", "read-unsynced",
 }
 
 // activeMutant is the Mutant that is on, 0 for none.

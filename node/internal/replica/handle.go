@@ -51,14 +51,17 @@ func (r *Replica) Journaled(key []byte) bool {
 	return err != nil || found.Exists()
 }
 
-// Fetch is Process.Fetch: it reads records, with a ballot for an owner.
-func (r *Replica) Fetch(_ context.Context, to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.Found, error) {
+// Fetch implements Process.Fetch. An owner counts the response toward a quorum, so a Fetch with a ballot waits until
+// the versions that it reports are durable. A near read does not wait, because it would delay the reads of other keys
+// in the same message. It gets no Title for such a record, and falls back to the owner.
+func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.Found, error) {
 	if err := r.checkAddressee(to); err != nil {
 		return nil, err
 	}
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter()) // or the records may be those of another owner when they are read
 	found := make([]kv.Found, 0, len(wants))
 	size := 0
+	var unsynced []kv.Entry
 	for i := range wants {
 		at, err := r.PlaceOf(wants[i].Key)
 		if err != nil {
@@ -93,6 +96,10 @@ func (r *Replica) Fetch(_ context.Context, to kv.Member, by kv.Ballot, wants []k
 			if rec.Expires != 0 && (rec.Tombstone || r.Clock.Passed(rec.Expires)) {
 				f.Title = kv.Ballot{} // only the owner can say whether the record has expired
 			}
+			if !r.Durable(at, rec.Version) {
+				f.Title = kv.Ballot{}
+				unsynced = append(unsynced, kv.Entry{Place: at, Key: wants[i].Key, Version: rec.Version})
+			}
 			if rec.Version != wants[i].Have && !wants[i].Bare {
 				f.Record = rec
 				size += rec.Size()
@@ -102,6 +109,14 @@ func (r *Replica) Fetch(_ context.Context, to kv.Member, by kv.Ballot, wants []k
 		found = append(found, f)
 		if size >= r.Config.BatchBytes {
 			break
+		}
+	}
+	if by.IsZero() {
+		return found, nil
+	}
+	for _, e := range unsynced {
+		if err := r.AwaitDurable(ctx, e.Place, e.Key, e.Version); err != nil {
+			return nil, err
 		}
 	}
 	return found, nil

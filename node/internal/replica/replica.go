@@ -19,6 +19,8 @@ type Replica struct {
 	Clock            hlc.Clock
 	name             ring.ID // the lowest of the process's nodes: how members name it
 	Promises         Promises
+	unsynced         unsynced
+	inMemory         bool // the store never waits for a disk, so unsynced stays empty
 	answeredRequests atomic.Pointer[requests]
 	Watched          atomic.Pointer[watch.Watches]
 	Compares         atomic.Uint64 // comparisons with other stores: the low half counts those under way, the high one all that have begun
@@ -50,6 +52,9 @@ func (r *Replica) Init(e *env.Env, name ring.ID, s kv.Store) error {
 	r.Clock = hlc.Clock{Runtime: e.Runtime, Origin: e.Identity.Origin(), MaxAhead: e.Config.MaxClockAhead}
 	if k, ok := e.Runtime.(*hlc.Timekeeper); ok {
 		r.Clock.Check = k.Check
+	}
+	if p, ok := s.(kv.Prompter); ok {
+		r.inMemory = p.Prompt()
 	}
 	if s == nil || s.Birth() == 0 {
 		return nil

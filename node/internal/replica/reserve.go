@@ -32,7 +32,13 @@ func (r *Replica) replaceOlder(record []kv.Record) (kv.Version, error) {
 	// Bound: another write of the key has come between each time.
 	for {
 		there, err := r.Store.VersionAt(rec.Place, rec.Key)
-		if err != nil || !rec.Version.Newer(there) {
+		if err != nil {
+			return there, err
+		}
+		if !rec.Version.Newer(there) {
+			if !r.Durable(rec.Place, there) { // the caller takes the result as an acknowledgment
+				err = r.AwaitDurable(r.Context, rec.Place, rec.Key, there)
+			}
 			return there, err
 		}
 		if done, err := r.Replace(record, []kv.Version{there}); err != nil || done[0] {

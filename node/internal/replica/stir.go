@@ -20,7 +20,9 @@ func (r *Replica) apply(records []kv.Record) ([]kv.Version, error) {
 	if mutant.Invariants {
 		r.checkPlaces(records)
 	}
+	write := r.beginWrite(records)
 	versions, err := r.Store.Apply(records)
+	r.endWrite(write, err)
 	r.Stir(records)
 	return versions, err
 }
@@ -30,7 +32,9 @@ func (r *Replica) Replace(records []kv.Record, stored []kv.Version) ([]bool, err
 	if mutant.Invariants {
 		r.checkPlaces(records)
 	}
+	write := r.beginWrite(records)
 	done, err := r.Store.Replace(records, stored)
+	r.endWrite(write, err)
 	r.Stir(records)
 	return done, err
 }

@@ -23,7 +23,7 @@ type seen struct {
 	kv.Record
 }
 
-// look reads the record in the own store. It reports false if that may not be answered.
+// look reads the record from the local store. It reports false if the read needs a quorum's records instead.
 func (o *owned) look() (s seen, ok bool) {
 	r := o.server.replica
 	mark, quiet := r.Mark(o.place)
@@ -31,7 +31,7 @@ func (o *owned) look() (s seen, ok bool) {
 		return seen{}, false
 	}
 	rec, err := r.ReadBy(o.e.Ballot, o.place, o.Key)
-	if err != nil {
+	if err != nil || !r.Durable(o.place, rec.Version) {
 		return seen{}, false
 	}
 	if again, _ := r.Mark(o.place); again != mark && !mutant.LookOnce.On() || o.node.Doubts() {

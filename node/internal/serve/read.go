@@ -75,7 +75,7 @@ func (b *batch) gather(need int) {
 func (b *batch) finish(reads []quorumRead, need int) {
 	for i := range reads {
 		q := &reads[i]
-		if len(reads) == 1 || q.complete(need) {
+		if len(reads) == 1 && q.unsynced.IsZero() || q.complete(need) {
 			r, err := q.finish(need)
 			b.answer(q.owned, r, err)
 			continue
@@ -96,6 +96,7 @@ type quorumRead struct {
 	newest      kv.Record // of the answers
 	answers     []answer
 	failures    []error
+	unsynced    kv.Version // the local store's version, if it was not durable when it was read
 	corrupt     bool       // the own store cannot read its record
 	expiryClock uint64     // time by which newest has expired or not; the members follow it, so that no later read finds the value again; 0: it does not expire
 	given       kv.Version // the oldest that the request of a write was given, as far as the members know that have answered
@@ -108,10 +109,11 @@ type answer struct {
 	version kv.Version
 }
 
-// begin takes in the record of the own store, as the first answer.
+// begin records the local store's record as the first response. It does not wait for that record to become durable, so
+// the other replicas can be asked in the meantime.
 func (q *quorumRead) begin(o *owned) {
 	q.owned = o
-	q.answers = q.inline[:0]
+	q.answers, q.unsynced = q.inline[:0], kv.Version{}
 	own, err := o.server.replica.ReadBy(o.e.Ballot, o.place, o.Key)
 	if err != nil {
 		q.corrupt = errors.Is(err, kv.ErrCorrupt)
@@ -122,6 +124,9 @@ func (q *quorumRead) begin(o *owned) {
 		q.expiryClock = o.server.replica.Clock.ExpiryTime()
 	}
 	q.add(o.e.Group[0], own)
+	if !o.server.replica.Durable(o.place, own.Version) {
+		q.unsynced = own.Version
+	}
 	if !o.server.replica.Younger(o.Age) {
 		q.remember++
 	}
@@ -130,9 +135,10 @@ func (q *quorumRead) begin(o *owned) {
 	}
 }
 
-// complete reports whether the read has enough answers, and no member to repair.
+// complete reports whether the read can finish without waiting: it has enough durable responses, and all of them agree.
 func (q *quorumRead) complete(need int) bool {
-	return len(q.answers) >= need && !slices.ContainsFunc(q.answers, func(a answer) bool { return a.version != q.newest.Version })
+	return len(q.answers) >= need && q.unsynced.IsZero() &&
+		!slices.ContainsFunc(q.answers, func(a answer) bool { return a.version != q.newest.Version })
 }
 
 // finish asks more members if necessary, gives the newest record to those that lack it, and returns the result.
@@ -140,6 +146,11 @@ func (q *quorumRead) finish(need int) (kv.Result, error) {
 	s := q.server
 	// Bound: each further turn follows a newer record in the own store, or sets the clock that was missing.
 	for again := true; again; {
+		if !q.unsynced.IsZero() {
+			if err := s.replica.AwaitDurable(s.Context, q.place, q.Key, q.unsynced); err != nil {
+				return kv.Result{}, err
+			}
+		}
 		if len(q.answers) < need {
 			q.askRest(need)
 		}
