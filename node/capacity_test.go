@@ -276,3 +276,120 @@ func TestPutThatMissesItsOwner(t *testing.T) {
 		c.wantValue(p, key, "second")
 	})
 }
+
+// fullDisk behaves like a store on a full disk. Apply accepts only deletes and records that it has, while Replace may
+// use a reserve of a given number of records.
+type fullDisk struct {
+	*store.Memory
+	full    atomic.Bool
+	reserve atomic.Int64
+}
+
+func (s *fullDisk) Writable() error {
+	if s.full.Load() {
+		return node.ErrStoreFull
+	}
+	return nil
+}
+
+func (s *fullDisk) Apply(records []node.Record) ([]node.Version, error) {
+	for _, r := range records {
+		if have, _ := s.VersionAt(r.Place, r.Key); s.full.Load() && !r.Tombstone && r.Version.Newer(have) {
+			return nil, node.ErrStoreFull
+		}
+	}
+	return s.Memory.Apply(records)
+}
+
+func (s *fullDisk) Replace(records []node.Record, stored []node.Version) ([]bool, error) {
+	if s.full.Load() && s.reserve.Add(-int64(len(records))) < 0 {
+		return nil, node.ErrStoreFull
+	}
+	return s.Memory.Replace(records, stored)
+}
+
+// withFullDisks starts a ring of n servers, writes the keys {t}a and {t}b, and then fills all disks.
+func (c *cluster) withFullDisks(n int, reserve int64) (procs []*process) {
+	for i := range n {
+		id := node.Identity{Process: [16]byte{byte(i + 1)}, VNodes: 1}
+		p := c.restart(id, fmt.Sprintf("10.0.0.%d:7400", i+1), &fullDisk{Memory: store.NewMemory()})
+		p.SetPlacement(ring.BySlot)
+		procs = append(procs, p)
+	}
+	c.assemble(procs)
+	c.converge(time.Minute)
+	c.put(procs[0], "{t}a", "long")
+	c.put(procs[0], "{t}b", "long")
+	time.Sleep(10 * delay) // until the last replica has both
+	for _, p := range procs {
+		p.store.(*fullDisk).reserve.Store(reserve)
+		p.store.(*fullDisk).full.Store(true)
+	}
+	return procs
+}
+
+func shrink(key, value string, condition node.Condition) node.Op {
+	op := put(key, value, condition)
+	op.Shrinks = true
+	return op
+}
+
+// A ring whose disks are all full still accepts the writes that drain it, and only those.
+func TestShrinkingWritesOnFullDisks(t *testing.T) {
+	for _, n := range []int{1, 3} {
+		t.Run(fmt.Sprint(n, " servers"), func(t *testing.T) {
+			inCluster(t, 32, node.DefaultConfig(), func(c *cluster) {
+				p := c.withFullDisks(n, 100)[0]
+				_, err := p.Do(c.t.Context(), put("{t}a", "longer", node.Always))
+				wantIs(c.t, "an ordinary put", err, node.ErrStoreFull)
+				for _, condition := range []node.Condition{node.Always, node.IfPresent} {
+					if _, err := p.Do(c.t.Context(), shrink("{t}a", condition.String(), condition)); err != nil {
+						c.t.Fatalf("a shrinking put %v: %v", condition, err)
+					}
+					c.wantValue(p, "{t}a", condition.String())
+				}
+				err = c.txn(p, shrink("{t}a", "", node.Always), putOp("{t}b", "longer"))
+				wantIs(c.t, "a transaction with an ordinary put", err, node.ErrStoreFull)
+				if err := c.txn(p, shrink("{t}a", "s", node.Always), node.Op{Kind: node.OpDelete, Key: []byte("{t}b")}); err != nil {
+					c.t.Fatalf("a shrinking transaction: %v", err)
+				}
+				c.wantValue(p, "{t}a", "s")
+			})
+		})
+	}
+}
+
+// If the reserve runs out in the middle of a transaction, the transaction is finished once there is space. It must not
+// be reported as rejected.
+func TestTxnThatRunsOutOfSpace(t *testing.T) {
+	inCluster(t, 33, node.DefaultConfig(), func(c *cluster) {
+		p := c.withFullDisks(1, 2)[0] // enough for the journal and one key
+		err := c.txn(p, shrink("{t}a", "s", node.Always), shrink("{t}b", "s", node.Always))
+		wantIs(c.t, "a transaction that was applied in part", err, node.ErrUnknown)
+		p.store.(*fullDisk).full.Store(false)
+		c.converge(time.Minute)
+		c.wantValue(p, "{t}a", "s")
+		c.wantValue(p, "{t}b", "s")
+	})
+}
+
+// Writes that only claim to shrink cannot use up the memory that deletes need.
+func TestShrinkingWritesLeaveCapacityForDeletes(t *testing.T) {
+	inCluster(t, 34, node.DefaultConfig(), func(c *cluster) {
+		p := c.withCapacities(1 << 20)[0]
+		keys := c.fillUp(p, 1)
+		admitted := 0
+		for ; admitted < len(keys); admitted++ {
+			if _, err := p.Do(c.t.Context(), shrink(fmt.Sprint("more-", admitted), string(make([]byte, 4000)), node.IfAbsent)); err != nil {
+				wantIs(c.t, "a shrinking put beyond the reserve", err, node.ErrStoreFull)
+				break
+			}
+		}
+		if admitted == 0 || admitted > len(keys)/3 {
+			c.t.Errorf("a store with %d keys admitted %d more, want about a quarter", len(keys), admitted)
+		}
+		if _, err := p.Do(c.t.Context(), node.Op{Kind: node.OpDelete, Key: []byte(keys[0])}); err != nil {
+			c.t.Errorf("a delete afterward: %v", err)
+		}
+	})
+}

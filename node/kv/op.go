@@ -106,6 +106,10 @@ type Op struct {
 	Form    Form          // for put, the value's data type
 	Strict  bool          // for increment, require a canonical number, so reject "+5" and "007"
 
+	// Shrinks marks a put or transaction that removes data overall, such as the writes that pop an element from a
+	// collection. A full store admits it like a delete, as long as it has reserve space left.
+	Shrinks bool
+
 	If      Condition // precondition of a write
 	Version Version   // for IfVersion
 	Add     int64     // for increment, the amount to add

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/ring"
@@ -22,6 +23,7 @@ func Txn(parts []Op) (Op, error) {
 		return Op{}, fmt.Errorf("%w: the transaction has no operations", ErrInvalid)
 	}
 	o := Op{Kind: OpTxn, Key: JournalOf(parts[0].Key), Value: AppendParts(nil, parts)}
+	o.Shrinks = !slices.ContainsFunc(parts, func(part Op) bool { return part.Kind == OpPut && !part.Shrinks })
 	return o, o.CheckParts()
 }
 

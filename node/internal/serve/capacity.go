@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,9 +12,9 @@ import (
 // fullFor is how long a process that has refused records for want of room is taken to have none.
 const fullFor = 500 * time.Millisecond
 
-// fit refuses the writes for which there is no room, before anything is changed. If the own store is full, expired
-// records make way first. Deletes and touches, which make room sooner or later, may go on while the own store has room
-// for them.
+// fit rejects the writes for which there is no space, before anything is changed. If the local store is full, it first
+// removes expired values. Deletes, touches and writes that shrink a value free space eventually, so they may use the
+// store's reserve. Otherwise a backlog that has filled the store would block the workers that drain it.
 func (b *batch) fit() {
 	s := b.server
 	full, packed := s.replica.Store.Writable(), error(nil)
@@ -30,7 +31,7 @@ func (b *batch) fit() {
 	}
 	b.ops = slices.DeleteFunc(b.ops, func(o owned) bool {
 		err := full
-		if o.Kind == kv.OpDelete || o.Kind == kv.OpTouch {
+		if o.Kind == kv.OpDelete || o.Kind == kv.OpTouch || o.Shrinks && s.canShrink() {
 			err = packed
 		}
 		if err != nil {
@@ -39,6 +40,53 @@ func (b *batch) fit() {
 		return err != nil
 	})
 	b.flush()
+}
+
+// canShrink reports whether a write with Op.Shrinks may use the local store's reserve. The mark comes from the client,
+// so such writes must not consume the end of the reserve, which deletes depend on. A store on disk enforces that
+// itself, but Replace on an in-memory store ignores the limit.
+func (s *Server) canShrink() bool {
+	stats := s.replica.Store.Stats()
+	return stats.MemoryLimit == 0 || stats.MemoryBytes-stats.MemoryLimit < stats.MemoryLimit/4
+}
+
+// shrinkingWrite is a write with Op.Shrinks, in a form that stays valid after the write has been answered.
+type shrinkingWrite struct {
+	index  int // among the writes that are replicated together
+	by     kv.Ballot
+	record []kv.Record // a single one
+}
+
+// shrinking returns the writes that have Op.Shrinks set. records holds the record of each write.
+func shrinking(writes []write, records []kv.Record) (list []shrinkingWrite) {
+	for i := range writes {
+		if writes[i].Shrinks {
+			list = append(list, shrinkingWrite{i, writes[i].e.Ballot, records[i : i+1]})
+		}
+	}
+	return list
+}
+
+// retryInReserve resends the shrinking writes that a replica has rejected as full, this time in the form that may use
+// its reserve, and updates their answers. A replica checks its capacity only after it has accepted the ballot, so it
+// is in sync and keeps the newer version, as in a normal write. Records go one at a time so that a rejection still
+// means that nothing was stored.
+func (s *Server) retryInReserve(to kv.Member, writes []shrinkingWrite, answers []reply) {
+	for _, w := range writes {
+		a := &answers[w.index]
+		if !errors.Is(a.err, kv.ErrStoreFull) {
+			continue
+		}
+		var versions []kv.Version
+		if to.Addr == s.Address {
+			versions, a.err = s.replica.ApplyDecidedBy(w.by, w.record)
+		} else {
+			versions, a.err = s.replica.CallApply(s.Context, to, w.by, w.record, make([]kv.Version, 1))
+		}
+		if len(versions) == 1 { // otherwise batch.count rejects the zero version
+			a.version = versions[0]
+		}
+	}
 }
 
 // crowded returns an ErrStoreFull if too few members of the group had room lately.

@@ -44,6 +44,7 @@ func (b *batch) replicate(writes []write, need int) {
 	}
 	answers := make([]reply, (1+len(others))*len(records)) // those of this process first
 	from := func(member int) []reply { return answers[member*len(records):][:len(records)] }
+	shrinks := shrinking(writes, records)
 	add := func(m kv.Member, answers []reply) (enough bool) {
 		enough = true
 		for i := range writes {
@@ -57,6 +58,7 @@ func (b *batch) replicate(writes []write, need int) {
 	}
 	s.Runtime.Gather(len(others), func(i int) error {
 		s.applyAll(others[i], parts, from(1+i))
+		s.retryInReserve(others[i], shrinks, from(1+i))
 		return nil
 	}, func() (enough bool) {
 		if mutant.AckOwnLate.On() {
@@ -65,6 +67,7 @@ func (b *batch) replicate(writes []write, need int) {
 			return false
 		}
 		s.applyAll(self, parts, from(0))
+		s.retryInReserve(self, shrinks, from(0))
 		b.giveUpLost(writes, from(0))
 		releaseLatches(writes)
 		return add(self, from(0))

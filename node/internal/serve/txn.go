@@ -62,6 +62,7 @@ type txn struct {
 	journal []byte    // its key
 	ballot  kv.Ballot // by which this process owns the tag: with another one, somebody else may have decided something in between
 	request kv.RequestID
+	shrinks bool    // see kv.Op.Shrinks; it also covers the journal
 	parts   []kv.Op // puts, deletes, and gets of keys that only have to be as they are; the version is that which was found
 	made    bool    // the keys have changed, and the journal is left
 }
@@ -73,7 +74,7 @@ func (s *Server) txnOf(o *owned) (*txn, error) {
 	if e == nil {
 		return nil, s.owner.WhyUnowned(o.place)
 	}
-	return &txn{server: s, journal: kv.JournalOf(o.Key), ballot: e.Ballot, request: o.Request}, nil
+	return &txn{server: s, journal: kv.JournalOf(o.Key), ballot: e.Ballot, request: o.Request, shrinks: o.Shrinks}, nil
 }
 
 // run carries out an OpTxn.
@@ -192,6 +193,7 @@ func (c *txn) note() error {
 // write changes the keys. Each write has a request id of its own, by which it is known again. The deletes come last: a
 // full store takes them, and may refuse the puts.
 func (c *txn) write() error {
+	partial := false // some keys have changed
 	for _, kind := range []kv.Kind{kv.OpPut, kv.OpDelete} {
 		var writes []kv.Op
 		for i, part := range c.parts {
@@ -200,7 +202,12 @@ func (c *txn) write() error {
 				writes = append(writes, part)
 			}
 		}
-		if _, err := c.do(writes...); err != nil {
+		answers, err := c.do(writes...)
+		partial = partial || slices.ContainsFunc(answers, func(a kv.Answer) bool { return a.Err == nil })
+		if partial && errors.Is(err, kv.ErrStoreFull) { // the journal must stay, so that the rest is applied later
+			return fmt.Errorf("%w: %w", kv.ErrUnknown, err)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -277,6 +284,7 @@ func (c *txn) finish() error {
 		return err
 	}
 	left := *c
+	left.shrinks = true // the journal blocks its tag, deletes included, until it is finished
 	left.parts, err = (&kv.Op{Value: found.Value[min(len(left.request), len(found.Value)):]}).Parts()
 	if err != nil {
 		return fmt.Errorf("%w: transaction journal: %w", kv.ErrCorrupt, err)
@@ -341,7 +349,8 @@ func (c *txn) forget() {
 	}
 }
 
-// do carries out operations on keys of the tag, all at once. The error is that of the first that failed.
+// do executes operations on keys of the tag concurrently, and returns the first error. If the outcomes of all
+// operations are known, it returns them even with an error.
 func (c *txn) do(ops ...kv.Op) ([]kv.Answer, error) {
 	if len(ops) == 0 {
 		return nil, nil
@@ -352,7 +361,7 @@ func (c *txn) do(ops ...kv.Op) ([]kv.Answer, error) {
 			ops[i].Request = s.newRequest()
 		}
 		if !ops[i].Reads() {
-			maybe = kv.ErrUnknown
+			maybe, ops[i].Shrinks = kv.ErrUnknown, c.shrinks
 		}
 	}
 	// Bound: MaxAttempts.
@@ -379,7 +388,7 @@ func (c *txn) do(ops ...kv.Op) ([]kv.Answer, error) {
 		unsure := slices.ContainsFunc(answers, func(a kv.Answer) bool { return errors.Is(a.Err, kv.ErrUnknown) })
 		switch err := answers[i].Err; {
 		case !unsure:
-			return nil, err
+			return answers, err
 		case attempt+1 >= s.Config.MaxAttempts || errors.Is(err, kv.ErrSuperseded) || s.Runtime.Sleep(s.Context, s.Jitter(time.Millisecond<<attempt)) != nil:
 			return nil, fmt.Errorf("%w: %w", kv.ErrUnknown, err)
 		}
