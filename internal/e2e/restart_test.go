@@ -192,7 +192,7 @@ func (r *restart) check(t *testing.T, ring []*chordd, d *chordd, keys int) {
 func suspected(d *chordd, since map[*chordd]int) bool {
 	for o, n := range since {
 		for line := range strings.Lines(o.printed()[n:]) {
-			if strings.Contains(line, "peer does not answer") && strings.Contains(line, `"peer":"`+d.listen) {
+			if strings.Contains(line, "a server is not responding") && strings.Contains(line, `"peer":"`+d.listen) {
 				return true
 			}
 		}
