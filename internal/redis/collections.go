@@ -1,8 +1,6 @@
 package redis
 
 import (
-	"cmp"
-
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
@@ -29,6 +27,7 @@ func (v *Value) collection(form node.Form) (*collection.Collection, error) {
 	}
 	if v.found {
 		v.elements = c
+		v.track(c)
 	}
 	return c, nil
 }
@@ -63,12 +62,6 @@ func (v *Value) Preload() error {
 	return nil
 }
 
-// check notes why elements could not be read, and reports whether all is well.
-func (v *Value) check(c *collection.Collection) bool {
-	v.err = cmp.Or(v.err, c.Err())
-	return v.err == nil
-}
-
 // readCollection returns a change that only reads a collection.
 func readCollection(form node.Form, say func(c *collection.Collection, w *Reply)) Change {
 	return func(v *Value, w *Reply) {
@@ -78,7 +71,6 @@ func readCollection(form node.Form, say func(c *collection.Collection, w *Reply)
 			return
 		}
 		say(c, w)
-		v.check(c)
 	}
 }
 
@@ -91,7 +83,7 @@ func editCollection(form node.Form, do func(c *collection.Collection, w *Reply) 
 			w.Fail(err)
 			return
 		}
-		if changed := do(c, w); v.check(c) && changed {
+		if do(c, w) {
 			v.commit(form, c)
 		}
 	}

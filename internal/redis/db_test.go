@@ -19,6 +19,9 @@ type db struct {
 	clock   uint64
 	sizes   collection.Sizes
 	resp3   bool
+
+	pageReads int // how many pages were read
+	failRead  int // if not 0, the read with this number fails
 }
 
 func newDB(t *testing.T) *db {
@@ -29,6 +32,12 @@ func newDB(t *testing.T) *db {
 func (d *db) ring(ops []node.Op) []node.Answer {
 	answers := make([]node.Answer, len(ops))
 	for i, op := range ops {
+		if op.Reads() {
+			if d.pageReads++; d.pageReads == d.failRead {
+				answers[i].Err = node.ErrUnreachable
+				continue
+			}
+		}
 		answers[i].Result, answers[i].Err = d.apply(op)
 	}
 	return answers

@@ -159,7 +159,7 @@ func moveMember(args [][]byte) ([][]byte, Txn, error) {
 			to.Put(items{member})
 		}
 		w.Bool(found)
-		if !v[0].check(from) || !v[1].check(to) || !found || v[0] == v[1] {
+		if !found || v[0] == v[1] {
 			return
 		}
 		v[0].commit(node.Set, from)

@@ -180,28 +180,33 @@ type query struct {
 // direction.
 func rangeBy(by order, reverse bool) func([][]byte) (Change, error) {
 	return func(args [][]byte) (Change, error) {
-		q := query{by: by, reverse: reverse, count: -1}
-		if err := q.parse(args[3:]); err != nil {
-			return nil, err
-		}
-		low, high := args[1], args[2]
-		if q.reverse && q.by != byRank {
-			low, high = high, low
-		}
-		find, err := q.by.parseRange(low, high)
+		q := query{by: by, reverse: reverse}
+		find, err := q.parseRange(args)
 		if err != nil {
 			return nil, err
 		}
-		return readCollection(node.SortedSet, func(set *collection.Collection, w *Reply) {
-			from, to := find(set, q.reverse)
-			from, to = q.limit(from, to)
-			found := scoredOf(set.Slice(from, to))
-			if q.reverse {
-				found = found.reversed()
-			}
-			w.scored(found, q.scores)
-		}), nil
+		return readCollection(node.SortedSet, func(set *collection.Collection, w *Reply) { w.scored(find(set), q.scores) }), nil
 	}
+}
+
+// parseRange parses the arguments from the key on, and returns a function that selects the members.
+func (q *query) parseRange(args [][]byte) (func(*collection.Collection) sorted, error) {
+	q.count = -1
+	if err := q.parse(args[3:]); err != nil {
+		return nil, err
+	}
+	low, high := args[1], args[2]
+	if q.reverse && q.by != byRank {
+		low, high = high, low
+	}
+	find, err := q.by.parseRange(low, high)
+	return func(set *collection.Collection) sorted {
+		found := scoredOf(set.Slice(q.limit(find(set, q.reverse))))
+		if q.reverse {
+			return found.reversed()
+		}
+		return found
+	}, err
 }
 
 func (q *query) parse(args [][]byte) error {

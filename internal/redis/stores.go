@@ -2,7 +2,6 @@ package redis
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 	"strings"
 
@@ -47,20 +46,12 @@ func parseStore(args [][]byte) ([][]byte, Txn, error) {
 	keys := append([][]byte{args[1]}, sources...)
 	return keys, func(values []*Value, w *Reply) {
 		count, err := values[0].store(args, values[1:])
-		values[0].replyCount(w, count, err)
+		if values[0].dependOn(values[1:]...); err != nil {
+			w.Fail(err)
+			return
+		}
+		w.Integer(int64(count))
 	}, err
-}
-
-// replyCount replies with a number, or with what is wrong with the command.
-func (v *Value) replyCount(w *Reply, n int, err error) {
-	switch {
-	case err == nil:
-		w.Integer(int64(n))
-	case errors.As(err, new(Error)):
-		w.Fail(err)
-	default:
-		v.err = err
-	}
 }
 
 // sourcesOf returns the source keys of one of the storeCommands.
@@ -76,12 +67,9 @@ func sourcesOf(args [][]byte) ([][]byte, error) {
 	}
 }
 
-// store gives the key what a command of forStores finds in its sources, whatever it had, and returns how much that is.
-func (v *Value) store(args [][]byte, sources []*Value) (count int, err error) {
-	sets := make([]*Value, len(sources))
-	for i, source := range sources {
-		sets[i] = new(*source)
-	}
+// store replaces the value with the result of one of the storeCommands, and returns the number of members. It reads all
+// of sets first, so v may be one of them.
+func (v *Value) store(args [][]byte, sets []*Value) (count int, err error) {
 	var set sorted
 	switch name := strings.ToLower(string(args[0])); name {
 	case "sinterstore", "sunionstore", "sdiffstore":
@@ -102,7 +90,7 @@ func (v *Value) store(args [][]byte, sources []*Value) (count int, err error) {
 	default:
 		how := map[byte]sortedJoin{'i': interSorted, 'u': unionSorted, 'd': diffSorted}[name[1]]
 		how.store = true
-		set, _, err = how.of(sets, args[3+len(sources):])
+		set, _, err = how.of(sets, args[3+len(sets):])
 	}
 	if err != nil {
 		return 0, err
@@ -118,7 +106,7 @@ func (v *Value) replace(form node.Form, elements items) {
 	v.commit(form, collection.Of(form, v.backing.Key, elements, v.backing.Ring, v.backing.Sizes))
 }
 
-// within returns the members that ZRANGE finds.
+// within returns the members that ZRANGESTORE selects.
 func (v *Value) within(args [][]byte) (sorted, error) {
 	if i := slices.IndexFunc(args[3:], func(word []byte) bool { return bytes.EqualFold(word, []byte("withscores")) }); i >= 0 {
 		if err := (&query{by: anyOrder, count: -1}).parse(args[3 : 3+i]); err == error(ErrInteger) { // that came first
@@ -126,21 +114,14 @@ func (v *Value) within(args [][]byte) (sorted, error) {
 		}
 		return nil, ErrSyntax
 	}
-	do, err := rangeBy(anyOrder, false)(args)
+	q := query{by: anyOrder}
+	find, err := q.parseRange(args)
 	if err != nil {
 		return nil, err
-	}
-	var w Reply
-	if do(v, &w); w.Out[0] == '-' {
-		return nil, Error(bytes.TrimSpace(w.Out[1:]))
-	}
-	members, ok := decodeBulks(w.Out)
-	if !ok {
-		return nil, ErrReplyTooLarge
 	}
 	c, err := v.collection(node.SortedSet)
 	if err != nil {
 		return nil, err
 	}
-	return scoredOf(slices.Concat(c.Find(members...)...)), nil
+	return find(c), nil
 }

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -23,7 +24,12 @@ type Value struct {
 	backing Backing
 	stored  *node.Result // the result that the value was loaded from
 	now     int64        // Unix milliseconds
-	err     error        // see Err
+
+	// A collection remembers a failed page read, and Err asks it. Commands therefore need no check of their own, and
+	// none can hide a failure by replacing or deleting the value.
+	opened    *collection.Collection // the latest collection that was opened from the stored bytes
+	readErr   error                  // the failure of an earlier one
+	callerErr error                  // see SetErr
 }
 
 // contents is the part of a Value that commands modify.
@@ -72,29 +78,44 @@ func (v *Value) Modified() bool { return v.written || v.timed }
 
 // Err returns the error that invalidated v, typically a failed page read. If it is not nil, the caller must drop the
 // replies of all commands that ran on v. After [collection.ErrStale] it can read the key again and retry them.
-func (v *Value) Err() error { return v.err }
+func (v *Value) Err() error {
+	if v.opened == nil {
+		return cmp.Or(v.readErr, v.callerErr)
+	}
+	return cmp.Or(v.readErr, v.opened.Err(), v.callerErr)
+}
 
-// SetErr sets the error that Err returns.
-func (v *Value) SetErr(err error) { v.err = err }
+// track makes Err report the failures of c, in addition to any so far.
+func (v *Value) track(c *collection.Collection) {
+	if v.opened != nil {
+		v.readErr = cmp.Or(v.readErr, v.opened.Err())
+	}
+	v.opened = c
+}
+
+// SetErr invalidates v for a reason of the caller's, or withdraws that reason if err is nil. A failed read takes
+// precedence and cannot be withdrawn.
+func (v *Value) SetErr(err error) { v.callerErr = err }
 
 // Snapshot is the state of a [Value] at one moment.
-type Snapshot struct {
-	contents
-	err error
-}
+type Snapshot struct{ contents }
 
 // Snapshot returns the current state of v, which later commands do not affect.
 func (v *Value) Snapshot() Snapshot {
 	v.private = false
-	s := Snapshot{v.contents, v.err}
+	s := Snapshot{v.contents}
 	if v.elements != nil {
 		s.elements = v.elements.Clone()
 	}
 	return s
 }
 
-// Restore undoes the commands that ran on v since it returned s. A snapshot can be restored only once.
-func (v *Value) Restore(s Snapshot) { v.contents, v.err = s.contents, s.err }
+// Restore undoes the commands that ran on v since it returned s. It does not clear Err. A snapshot can be
+// restored only once.
+func (v *Value) Restore(s Snapshot) {
+	v.contents = s.contents
+	v.track(s.elements)
+}
 
 // set replaces the value, whatever its type, with a string that does not expire.
 func (v *Value) set(b []byte) {
@@ -130,7 +151,7 @@ func (v *Value) expire(e expiry) {
 	v.expiry, v.timed = e, true
 }
 
-// CopyFrom replaces v with a copy of another value, including its expiry. The caller must check from.Err afterwards.
+// CopyFrom replaces v with a copy of another value, including its expiry. If from cannot be read, v fails too.
 func (v *Value) CopyFrom(from *Value) {
 	c, err := (*collection.Collection)(nil), error(nil)
 	if from.form != node.Plain {
@@ -138,12 +159,19 @@ func (v *Value) CopyFrom(from *Value) {
 	}
 	if c != nil && err == nil {
 		v.replace(from.form, c.All())
-		from.check(c)
 	} else { // a string, or a collection in an encoding that a Go program chose
 		v.set(from.bytes)
 		v.form, from.private = from.form, false
 	}
 	v.flags, v.expiry, v.timed = from.flags, from.expiry, true
+	v.dependOn(from)
+}
+
+// dependOn invalidates v if a value that it was computed from is invalid.
+func (v *Value) dependOn(sources ...*Value) {
+	for _, source := range sources {
+		v.readErr = cmp.Or(v.readErr, source.Err())
+	}
 }
 
 // Write returns the put, delete or touch that stores v, without a key or a condition, or nil if nothing has changed.

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -52,7 +53,11 @@ func (d *Door) readAll(ctx context.Context, gets []node.Op, do func(values []*re
 			old[i], gets[i].Level = a.Result, node.LevelQuorum // a stale replica could be stale again
 			values[i] = redis.NewValue(d.backing(ctx, gets[i].Key), &old[i], now)
 		}
-		if err := stale.Check(do(values), old...); !errors.Is(err, collection.ErrStale) || ctx.Err() != nil {
+		err := do(values)
+		for _, v := range values {
+			err = cmp.Or(v.Err(), err)
+		}
+		if err = stale.Check(err, old...); !errors.Is(err, collection.ErrStale) || ctx.Err() != nil {
 			return err
 		}
 	}
@@ -65,10 +70,15 @@ func serveQuery(ctx context.Context, s *session, args [][]byte) {
 	if err == nil {
 		gets, err = s.gets(keys)
 	}
+	from := len(s.Out)
 	if err == nil {
-		err = s.door.readAll(ctx, gets, func(values []*redis.Value) error { return query(values, &s.Reply) })
+		err = s.door.readAll(ctx, gets, func(values []*redis.Value) error {
+			s.Out = s.Out[:from]
+			return query(values, &s.Reply)
+		})
 	}
 	if err != nil {
+		s.Out = s.Out[:from]
 		s.Fail(failureOf(err))
 	}
 }
