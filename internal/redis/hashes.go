@@ -131,8 +131,18 @@ func ofField(say func(w *Reply, value []byte, found bool)) func([][]byte) (Chang
 
 func getFields(args [][]byte) (Change, error) {
 	return readCollection(node.Hash, func(hash *collection.Collection, w *Reply) {
-		w.Array(len(args) - 1)
-		for _, field := range hash.Find(args[1:]...) {
+		fields, size := hash.Find(args[1:]...), 0
+		for _, field := range fields {
+			if field != nil {
+				size += len(field[1])
+			}
+		}
+		if size > MaxReply { // refuse before the buffer has grown that large
+			w.Fail(ErrReplyTooLarge)
+			return
+		}
+		w.Array(len(fields))
+		for _, field := range fields {
 			if field != nil {
 				w.Bulk(field[1])
 			} else {

@@ -30,7 +30,9 @@ type Merger struct {
 	total  int64
 	failed int
 	err    Error // the first error, or ErrUnknown if any key had that
-	sets   setOperation
+
+	sets     setOperation
+	setBytes int // the total size of the replies that were added to sets
 }
 
 // Merger returns a merger for a command with that many keys, and writes the start of its reply.
@@ -44,7 +46,7 @@ func (c *Command) Merger(w *Reply, keys int) Merger {
 
 // Add consumes the latest reply in w, which starts at offset at.
 func (m *Merger) Add(w *Reply, at int) {
-	if m.how == singleKey {
+	if m.how == singleKey || w.incomplete {
 		return
 	}
 	line := w.Out[at+1:]
@@ -52,8 +54,13 @@ func (m *Merger) Add(w *Reply, at int) {
 	case '-':
 		m.fail(Error(bytes.TrimSpace(line)))
 	case '*':
-		if m.how >= intersection && !m.sets.read(w.Out[at:]) {
+		if m.how < intersection || m.failed > 0 {
+			break
+		}
+		if m.setBytes += len(line); m.setBytes > MaxReply {
 			m.fail(ErrReplyTooLarge)
+		} else {
+			m.sets.take(decodeBulks(w.Out[at:]))
 		}
 	case ':':
 		n, _ := ParseInt(bytes.TrimSpace(line))

@@ -83,7 +83,7 @@ func (r *Replay) do(args [][]byte, most int, now int64) ([]byte, error) {
 		return nil, err
 	}
 	r.v.now, r.v.backing.Sizes = now, collection.SizesFor(most)
-	var w Reply
+	w := Reply{unlimited: true}
 	if do(&r.v, &w); r.tooLarge(most) {
 		return nil, ErrTooLarge
 	}

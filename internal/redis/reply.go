@@ -10,6 +10,24 @@ import (
 type Reply struct {
 	Out   []byte
 	RESP3 bool
+
+	incomplete bool // Bulk has dropped a string
+	unlimited  bool // MaxReply does not apply, because the data is in memory anyway
+}
+
+// MaxReply is the size at which a [Reply] stops accepting bulk strings. A short command can name a large value any
+// number of times, so the size of the request does not bound the reply.
+const MaxReply = 64 << 20
+
+// Finish ends the reply that starts at offset from. If the buffer reached [MaxReply] before that reply was complete,
+// Finish replaces it with [ErrReplyTooLarge] and reports false. The caller must then drop the command's changes.
+func (w *Reply) Finish(from int) bool {
+	if !w.incomplete {
+		return true
+	}
+	w.Out, w.incomplete = w.Out[:from], false
+	w.Fail(ErrReplyTooLarge)
+	return false
 }
 
 func (w *Reply) header(kind byte, n int64) {
@@ -44,13 +62,17 @@ func (w *Reply) Bool(b bool) {
 	}
 }
 
-// Bulk writes a bulk string.
+// Bulk writes a bulk string, unless the buffer is full: see [Reply.Finish].
 func (w *Reply) Bulk(b []byte) {
+	if len(w.Out) > MaxReply && !w.unlimited {
+		w.incomplete = true
+		return
+	}
 	w.header('$', int64(len(b)))
 	w.Out = append(append(w.Out, b...), '\r', '\n')
 }
 
-// Text is Bulk for a Go string.
+// Text writes a bulk string that the server chose. MaxReply does not apply.
 func (w *Reply) Text(s string) {
 	w.header('$', int64(len(s)))
 	w.Out = append(append(w.Out, s...), '\r', '\n')
@@ -122,19 +144,13 @@ func (w *Reply) Push(n int) {
 	}
 }
 
-// maxDecoded is the size of the largest reply that decodeBulks accepts.
-const maxDecoded = 60 << 20
-
-// decodeBulks is the inverse of [Reply.Bulks]. The result aliases reply. It reports false if the reply is too large.
-func decodeBulks(reply []byte) (list [][]byte, ok bool) {
-	if len(reply) > maxDecoded {
-		return nil, false
-	}
+// decodeBulks is the inverse of [Reply.Bulks]. The result aliases reply.
+func decodeBulks(reply []byte) (list [][]byte) {
 	for _, rest, _ := bytes.Cut(reply, []byte("\n")); len(rest) > 0; {
 		var header []byte
 		header, rest, _ = bytes.Cut(rest[1:], []byte("\r\n"))
 		n, _ := ParseInt(header)
 		list, rest = append(list, rest[:n:n]), rest[n+2:]
 	}
-	return list, true
+	return list
 }

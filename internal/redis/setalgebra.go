@@ -26,13 +26,6 @@ type setOperation struct {
 	members map[string]int // a member is in the result if its count equals sets
 }
 
-// read adds the next set, given as a reply that lists its members. It reports false if the reply is too large.
-func (c *setOperation) read(reply []byte) bool {
-	members, ok := decodeBulks(reply)
-	c.take(members)
-	return ok
-}
-
 // take adds the next set.
 func (c *setOperation) take(set items) {
 	if c.members == nil {

@@ -58,3 +58,55 @@ func TestExecRepliesAreBounded(t *testing.T) {
 		}
 	})
 }
+
+// A short request cannot produce an unbounded reply, and the connection stays usable.
+func TestRepliesAreBounded(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := start(t).talk(t)
+		large := strings.Repeat("v", 1<<20-100)
+		c.ask("hset", "h", "f", large)
+		c.ask("set", "k", large)
+		tooLarge := "-" + string(redis.ErrReplyTooLarge)
+		for _, request := range []string{
+			"hmget h" + strings.Repeat(" f", 2000),
+			"mget" + strings.Repeat(" k", 2000),
+			"command docs" + strings.Repeat(" client", 5000),
+			"command info" + strings.Repeat(" client", 5000),
+			`eval "local t = {} for i = 1, 200 do t[i] = KEYS[1] end return redis.pcall('mget', unpack(t))" 1 k`,
+		} {
+			if got := c.send(request + "\r\n"); !strings.HasPrefix(got, tooLarge) {
+				t.Errorf("%.30s: got %.80q, want %s", request, got, tooLarge)
+			}
+		}
+		for _, request := range []string{"hmget h" + strings.Repeat(" f", 20), `eval "return string.rep('x', 4e6)" 0`} {
+			got := c.send("multi\r\n" + strings.Repeat(request+"\r\n", 100) + "exec\r\n")
+			if len(got) > redis.MaxReply+5<<20 || !strings.Contains(got, string(redis.ErrReplyTooLarge)) {
+				t.Errorf("100 times %.30s: got %d bytes, ending in %q", request, len(got), got[len(got)-80:])
+			}
+		}
+		c.want("+PONG", "ping")
+	})
+}
+
+// The limit on page reads applies to all keys of a command together.
+func TestPageReadsAreBounded(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := smallPages(t)
+		d.collections.Read = 10_000
+		c := d.talk(t)
+		var keys []string
+		for i := range 8 {
+			keys = append(keys, fmt.Sprint("{t}", i))
+			args := []string{"sadd", keys[i]}
+			for n := range 100 {
+				args = append(args, fmt.Sprintf("%050d", n))
+			}
+			c.ask(args...)
+		}
+		c.want(":100", "sintercard", "2", keys[0], keys[1])
+		for _, command := range []string{"sintercard 8", "zunion 8", "sunionstore {t}to", "sunionstore to"} {
+			c.want("-"+string(errTooMuch), append(strings.Fields(command), keys...)...)
+		}
+		c.want(":0", "exists", "{t}to", "to")
+	})
+}

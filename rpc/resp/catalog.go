@@ -59,7 +59,15 @@ func (c commands) named(args [][]byte) []*command {
 
 func countCommands(_ context.Context, s *session, _ [][]byte) { s.Integer(int64(len(s.door.commands))) }
 
+// maxDescribed limits the names in COMMAND INFO and COMMAND DOCS. It is several times the number of commands, so only a
+// request that repeats names, each of which adds kilobytes to the reply, can reach it.
+const maxDescribed = 2000
+
 func listCommands(_ context.Context, s *session, args [][]byte) {
+	if len(args) > maxDescribed {
+		s.Fail(redis.ErrReplyTooLarge)
+		return
+	}
 	list := s.door.commands.named(args)
 	s.Array(len(list))
 	for _, cmd := range list {
@@ -142,6 +150,10 @@ func (c *command) categories() []string {
 }
 
 func documentCommands(_ context.Context, s *session, args [][]byte) {
+	if len(args) > maxDescribed {
+		s.Fail(redis.ErrReplyTooLarge)
+		return
+	}
 	list := slices.DeleteFunc(s.door.commands.named(args), func(c *command) bool { return c == nil })
 	s.Map(len(list))
 	for _, cmd := range list {

@@ -216,3 +216,28 @@ func TestPageLost(t *testing.T) {
 		}
 	})
 }
+
+// A ZRANGESTORE that cannot read its source leaves the destination alone, however the command is run.
+func TestStoreAfterFailedRead(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := smallPages(t)
+		c := d.talk(t)
+		args := []string{"zadd", "{t}z"}
+		for n := range 600 {
+			args = append(args, fmt.Sprint(n), fmt.Sprint("member", n))
+		}
+		c.ask(args...)
+		c.ask("mset", "{t}to", "kept", "to", "kept")
+		d.collections.Read = 500
+		for _, command := range [][]string{
+			{"zrangestore", "{t}z", "{t}z", "0", "-11"},
+			{"zrangestore", "{t}to", "{t}z", "0", "-1"},
+			{"zrangestore", "to", "{t}z", "0", "-1"},
+			{"eval", "redis.pcall('zrange', KEYS[1], 0, -1) return redis.call('del', KEYS[1], KEYS[2])", "2", "{t}z", "{t}to"},
+		} {
+			c.want("-"+string(errTooMuch), command...)
+		}
+		c.want(":600", "zcard", "{t}z")
+		c.want("*2 $4 kept $4 kept", "mget", "{t}to", "to")
+	})
+}

@@ -26,6 +26,8 @@ type pipeline struct {
 	size  int // bytes of keys and values
 	reads int // how many values will be read
 
+	buffered int // bytes of the replies that are already known
+
 	// atomic is set for EXEC and for multi-key commands. All steps on a key then form one change, and so do the steps
 	// on all keys if they share a hash tag. changed reports that a watched key had changed, so that nothing was
 	// applied.
@@ -291,6 +293,7 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 				merger.Add(w, at)
 			}
 			merger.End(w)
+			w.Finish(from) // only reads can be incomplete: the replies of writes are small or were checked by their group
 			steps, ops = steps[c.steps:], ops[c.steps:]
 		}
 		if c.cmd != nil {
@@ -375,11 +378,13 @@ func (p *pipeline) reset() {
 	clear(p.ops)
 	clear(p.args)
 	p.calls, p.steps, p.ops, p.args, p.size, p.v = p.calls[:0], p.steps[:0], p.ops[:0], p.args[:0], 0, redis.Value{}
-	p.reads, p.hits, p.misses = 0, 0, 0
+	p.reads, p.buffered, p.hits, p.misses = 0, 0, 0, 0
 }
 
 // addError appends a command that is rejected.
 func (p *pipeline) addError(err error) { p.calls = append(p.calls, call{err: err}) }
 
-// addReply appends a command whose reply is already known.
-func (p *pipeline) addReply(reply []byte) { p.calls = append(p.calls, call{reply: reply}) }
+// addReply appends a command whose reply is already known. out, which may be nil, is what it publishes.
+func (p *pipeline) addReply(reply []byte, out *outgoing) {
+	p.calls, p.buffered = append(p.calls, call{reply: reply, out: out}), p.buffered+len(reply)
+}

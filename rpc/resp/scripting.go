@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
@@ -154,7 +155,7 @@ func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lu
 	case len(keys) == 0:
 		w := redis.Reply{RESP3: s.RESP3}
 		if r.change(nil, &w); len(r.names) == 0 {
-			s.pipeline.calls = append(s.pipeline.calls, call{reply: w.Out, out: &r.out})
+			s.pipeline.addReply(w.Out, &r.out)
 			return
 		}
 		r.given = len(r.names)
@@ -229,6 +230,9 @@ func (r *scriptRun) change(values []*redis.Value, w *redis.Reply) {
 		inner := redis.Reply{Out: out, RESP3: resp == 3}
 		if err := r.command(&inner, args); err != nil {
 			inner.Fail(err)
+		}
+		if !inner.Finish(len(out)) && r.door.commands.find(args[0]).Flags&redis.Write != 0 {
+			r.values[0].SetErr(collection.ErrTooMuch) // the command cannot be undone by itself, so drop the whole script
 		}
 		return inner.Out
 	}

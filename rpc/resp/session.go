@@ -56,7 +56,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	if s.cluster {
 		s.slots = s.door.slots()
 	}
-	for !s.closes && s.waits == nil && r.Skip == 0 && len(s.pipeline.calls) < maxRun && s.pipeline.size < maxRunBytes && !r.Enough(s.pipeline.reads, len(s.Out)) {
+	for !s.closes && s.waits == nil && r.Skip == 0 && len(s.pipeline.calls) < maxRun && s.pipeline.size < maxRunBytes && !r.Enough(s.pipeline.reads, s.replyBytes()) {
 		n, err := s.parser.next(in[taken:])
 		taken, r.Skip = taken+n, s.parser.skip
 		if err != nil {
@@ -84,6 +84,9 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	return taken
 }
 
+// replyBytes returns the size of the replies that the current run has produced so far.
+func (s *session) replyBytes() int { return len(s.Out) + s.pipeline.buffered }
+
 // Close implements door.Session.
 func (s *session) Close() {
 	s.dropSubscriptions()
@@ -108,6 +111,9 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	if err == nil && s.cluster {
 		err = s.redirect(cmd, args)
 	}
+	if err == nil && s.replyBytes() > redis.MaxReply { // only inside EXEC, because a run ends much earlier
+		err = redis.ErrReplyTooLarge
+	}
 	put := err == nil && s.tx.open && cmd.mode&immediate == 0
 	if put {
 		err = s.tx.add(s.door, args)
@@ -117,7 +123,7 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 		s.tx.broken = s.tx.open
 		s.pipeline.addError(err)
 	case put:
-		s.pipeline.addReply([]byte("+QUEUED\r\n"))
+		s.pipeline.addReply([]byte("+QUEUED\r\n"), nil)
 	case cmd.ParseBlocking != nil && !s.pipeline.atomic:
 		s.client.cmd.Store(cmd)
 		s.wait(cmd, args)
@@ -132,7 +138,7 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	case cmd.mode&stateless != 0:
 		s.client.cmd.Store(cmd)
 		from := s.serve(ctx, cmd, args)
-		s.pipeline.addReply(bytes.Clone(s.Out[from:]))
+		s.pipeline.addReply(bytes.Clone(s.Out[from:]), nil)
 		s.Out = s.Out[:from]
 	default:
 		s.client.cmd.Store(cmd)
@@ -147,6 +153,7 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 func (s *session) serve(ctx context.Context, cmd *command, args [][]byte) (from int) {
 	from, began := len(s.Out), time.Now()
 	cmd.serve(ctx, s, args)
+	s.Finish(from)
 	cmd.count(time.Since(began), 0, s.Out[from:])
 	return from
 }

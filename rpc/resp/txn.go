@@ -25,9 +25,9 @@ func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*re
 	}
 	change := func(old []node.Result) ([]*node.Op, error) {
 		giveUp() // in case an earlier attempt wrote pages
-		now := time.Now().UnixMilli()
+		now, budget := time.Now().UnixMilli(), new(readBudget)
 		for i := range old {
-			values[i] = redis.NewValue(d.backing(ctx, keys[i]), &old[i], now)
+			values[i] = redis.NewValue(budget.backing(ctx, d, keys[i]), &old[i], now)
 		}
 		if err := do(values, old); err != nil {
 			return nil, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
@@ -16,6 +17,27 @@ import (
 func (d *Door) backing(ctx context.Context, key []byte) redis.Backing {
 	ring := func(ops []node.Op) []node.Answer { return d.keys.DoAll(door.Own(ctx), ops) }
 	return redis.Backing{Key: key, Ring: ring, Sizes: d.collections}
+}
+
+// readBudget limits the pages that are read for values which are in memory at the same time. Each collection has its
+// own limit, but a command can name any number of collections.
+type readBudget struct{ used int }
+
+// backing is like Door.backing, but charges page reads to the budget, which is twice the limit for one collection.
+func (b *readBudget) backing(ctx context.Context, d *Door, key []byte) redis.Backing {
+	backing := d.backing(ctx, key)
+	ring := backing.Ring
+	backing.Ring = func(ops []node.Op) []node.Answer {
+		if b.used > 2*d.collections.Read && ops[0].Reads() {
+			return slices.Repeat([]node.Answer{{Err: collection.ErrTooMuch}}, len(ops))
+		}
+		answers := ring(ops)
+		for i := range answers {
+			b.used += len(answers[i].Result.Value)
+		}
+		return answers
+	}
+	return backing
 }
 
 // discard deletes the pages that were written for a change that will not take effect. It has one second of its own,
@@ -46,12 +68,13 @@ func (d *Door) readAll(ctx context.Context, gets []node.Op, do func(values []*re
 	var stale door.Staleness
 	for {
 		values, old, now := make([]*redis.Value, len(gets)), make([]node.Result, len(gets)), time.Now().UnixMilli()
+		var budget readBudget
 		for i, a := range d.keys.DoAll(ctx, gets) {
 			if a.Err != nil {
 				return a.Err
 			}
 			old[i], gets[i].Level = a.Result, node.LevelQuorum // a stale replica could be stale again
-			values[i] = redis.NewValue(d.backing(ctx, gets[i].Key), &old[i], now)
+			values[i] = redis.NewValue(budget.backing(ctx, d, gets[i].Key), &old[i], now)
 		}
 		err := do(values)
 		for _, v := range values {
