@@ -55,7 +55,7 @@ func Open(ctx context.Context, conn net.Conn, auth credentials.AuthInfo, method 
 func newStream(ctx context.Context, conn net.Conn, in *bufio.Reader, auth credentials.AuthInfo, method string, longest int, count Traffic) *Stream {
 	ctx = peer.NewContext(ctx, &peer.Peer{Addr: conn.RemoteAddr(), LocalAddr: conn.LocalAddr(), AuthInfo: auth})
 	s := &Stream{Method: method, conn: conn, in: in, longest: longest, traffic: count}
-	s.ctx, s.cancel = context.WithCancelCause(ctx)
+	s.ctx, s.cancel = context.WithCancelCause(context.WithValue(ctx, streamKey{}, s))
 	count.Opened()
 	return s
 }

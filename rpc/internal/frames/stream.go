@@ -44,6 +44,8 @@ type Stream struct {
 
 	writing sync.Mutex
 	ended   bool
+
+	heartbeats heartbeats
 }
 
 // Traffic counts the connections and bytes of streams.
@@ -147,7 +149,7 @@ func (s *Stream) decode(size int, m any) error {
 		return wire.Decode(b, m)
 	}
 	// It grows as the message comes: the length is only what somebody says.
-	b, err := io.ReadAll(io.LimitReader(s.in, int64(size)))
+	b, err := io.ReadAll(largeMessage{io.LimitReader(s.in, int64(size)), s})
 	if err == nil && len(b) < size {
 		err = io.ErrUnexpectedEOF
 	}

@@ -21,6 +21,7 @@ const (
 // goroutine sends and one receives.
 type batchStream[C, R any] interface {
 	reaches(node ring.ID) bool // whether calls for a node may be sent
+	framesConn() *countedConn  // nil for a gRPC stream
 	send(calls []C) error
 	recv() ([]R, error)
 }
@@ -42,20 +43,23 @@ type batchReply interface{ GetSeq() uint64 }
 //
 // Unless the error of a failed call wraps ErrNotSent, the peer may have received the call.
 type batcher[C batchCall, R batchReply] struct {
-	addr     string
-	open     func(ctx context.Context) (batchStream[C, R], error)
-	ctx      context.Context // of every stream
-	cancel   context.CancelFunc
-	tasks    sync.WaitGroup
-	waiters  sync.Pool
-	wake     chan struct{} // buffered: there may be something to send now
-	liveness *liveness     // of the peer
+	addr      string
+	open      func(ctx context.Context) (batchStream[C, R], error)
+	ctx       context.Context // of every stream
+	cancel    context.CancelFunc
+	tasks     sync.WaitGroup
+	waiters   sync.Pool
+	wake      chan struct{} // buffered: there may be something to send now
+	liveness  *liveness     // of the peer
+	emptyCall func() C      // returns a call for use as a ping
 
 	mu       sync.Mutex // held for a few instructions, never while anything is called
 	closed   bool
-	running  bool // there is a goroutine that sends, or opens the stream
-	watched  bool // a liveness check is scheduled
-	timed    bool // a check for expired calls is scheduled
+	running  bool         // there is a goroutine that sends, or opens the stream
+	watched  bool         // a liveness check is scheduled
+	timed    bool         // a check for expired calls is scheduled
+	pinging  bool         // a ping is in flight
+	conn     *countedConn // see setConn
 	lastSeq  uint64
 	queue    []*waiter[C, R] // not sent yet, some of them abandoned
 	bytes    int             // of the queue

@@ -25,6 +25,7 @@ func (g *batcher[C, R]) run() {
 		g.fail(g.broken(err, false), g.broken(err, false))
 		return
 	}
+	g.setConn(stream.framesConn())
 	received := make(chan error, 1)
 	g.tasks.Go(func() {
 		received <- g.receive(stream)
@@ -32,6 +33,7 @@ func (g *batcher[C, R]) run() {
 	})
 	g.send(ctx, stream)
 	err = <-received // it says why; send only learns that the stream is gone
+	g.setConn(nil)
 	g.fail(g.broken(err, true), g.broken(err, false))
 }
 

@@ -41,6 +41,8 @@ func (s *fakeStream) send(calls []*wire.OpCall) error {
 
 func (s *fakeStream) reaches(ring.ID) bool { return true }
 
+func (s *fakeStream) framesConn() *countedConn { return nil }
+
 func (s *fakeStream) recv() ([]*wire.OpReply, error) {
 	select {
 	case replies := <-s.in:

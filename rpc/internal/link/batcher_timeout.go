@@ -50,23 +50,30 @@ func (g *batcher[C, R]) endLate() {
 // pastContext is one whose deadline has passed.
 var pastContext, _ = context.WithDeadline(context.Background(), time.Time{})
 
-// watch looks now and then, as long as there are calls, whether the peer says anything.
+// watch checks periodically, for as long as calls wait, whether the peer and the stream are still alive. The caller
+// holds mu.
 func (g *batcher[C, R]) watch() {
-	reads := g.liveness.reads.Load()
+	peerReads, conn, connReads := g.liveness.reads.Load(), g.conn, int64(0)
+	if conn != nil {
+		connReads = conn.reads.Load()
+	}
 	time.AfterFunc(stallInterval, func() {
 		g.mu.Lock()
 		watched := !g.closed && len(g.sent)+len(g.queue) > 0
 		if g.watched = watched; watched {
 			g.tasks.Add(1)
+			g.pingIfSilent(conn, connReads)
 		}
 		g.mu.Unlock()
 		if !watched {
 			return
 		}
 		defer g.tasks.Done()
-		if reads == g.liveness.reads.Load() {
+		if peerReads == g.liveness.reads.Load() {
 			g.liveness.check(g.ctx)
 		}
+		g.mu.Lock()
+		defer g.mu.Unlock()
 		g.watch()
 	})
 }

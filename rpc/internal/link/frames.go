@@ -71,8 +71,14 @@ func (l *Link) stream(ctx context.Context, method string) (grpc.ClientStream, er
 	return l.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, method)
 }
 
-// open opens a stream of frames.
-func (l *Link) open(ctx context.Context, method string) (*frames.Stream, error) {
+// framesStream is a frames stream and the TCP connection beneath it.
+type framesStream struct {
+	*frames.Stream
+	conn *countedConn
+}
+
+// open opens a frames stream.
+func (l *Link) open(ctx context.Context, method string) (*framesStream, error) {
 	begun, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	raw, err := l.liveness.connectFor(begun, l.addr, MaxBackpressure)
@@ -80,7 +86,8 @@ func (l *Link) open(ctx context.Context, method string) (*frames.Stream, error) 
 		return nil, err
 	}
 	stop := context.AfterFunc(begun, func() { _ = raw.Close() })
-	conn, auth, err := l.frames.Credentials.ClientHandshake(begun, l.addr, raw)
+	// The authority is the name to verify. Every server has the ring name in its certificate, but not every address.
+	conn, auth, err := l.frames.Credentials.ClientHandshake(begun, access.RingName, raw)
 	if err != nil {
 		return nil, joinClose(err, raw)
 	}
@@ -92,11 +99,15 @@ func (l *Link) open(ctx context.Context, method string) (*frames.Stream, error) 
 		carried = metadata.Join(carried, metadata.Pairs(TokenKey, bearerPrefix+l.frames.Token))
 	}
 	stream, err := frames.Open(ctx, conn, auth, method, carried, l.frames.Longest, l.frames.Traffic)
-	if stop() || err != nil {
-		return stream, err
+	inTime := stop()
+	if err != nil {
+		return nil, err
 	}
-	stream.Close()
-	return nil, begun.Err()
+	if !inTime {
+		stream.Close()
+		return nil, begun.Err()
+	}
+	return &framesStream{stream, raw}, nil
 }
 
 func joinClose(err error, conn net.Conn) error {

@@ -52,13 +52,15 @@ func batcherFor[C, R any, CP interface {
 	wire.Item[C]
 	batchCall
 }, RP wire.Item[R]](l *Link, method string, observe func(calls int)) *batcher[CP, RP] {
-	return newBatcher(l.addr, l.liveness, func(ctx context.Context) (batchStream[CP, RP], error) {
+	g := newBatcher(l.addr, l.liveness, func(ctx context.Context) (batchStream[CP, RP], error) {
 		stream, err := l.stream(ctx, method)
 		if err != nil {
 			return nil, err
 		}
 		return &messages[C, R, CP, RP]{streamTo: newStreamTo(stream.Context()), ClientStream: stream, observe: observe}, nil
 	})
+	g.emptyCall = func() CP { return new(C) }
+	return g
 }
 
 type (

@@ -41,11 +41,15 @@ type liveness struct {
 
 // connect opens a tracked connection for gRPC.
 func (p *liveness) connect(ctx context.Context, addr string) (net.Conn, error) {
-	return p.connectFor(ctx, addr, keepaliveTimeout)
+	conn, err := p.connectFor(ctx, addr, keepaliveTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
 }
 
 // connectFor opens a tracked connection that breaks when written data stays unacknowledged for the given time.
-func (p *liveness) connectFor(ctx context.Context, addr string, unacknowledged time.Duration) (net.Conn, error) {
+func (p *liveness) connectFor(ctx context.Context, addr string, unacknowledged time.Duration) (*countedConn, error) {
 	conn, err := connect(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -56,14 +60,14 @@ func (p *liveness) connectFor(ctx context.Context, addr string, unacknowledged t
 	return p.count(conn), nil
 }
 
-func (p *liveness) count(conn net.Conn) net.Conn {
+func (p *liveness) count(conn net.Conn) *countedConn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open == nil {
 		p.open = make(map[net.Conn]struct{})
 	}
 	p.open[conn] = struct{}{}
-	return countedConn{conn, p}
+	return &countedConn{Conn: conn, liveness: p}
 }
 
 // closeAll closes the connections. Their readers report the reason.
@@ -86,31 +90,39 @@ func (p *liveness) connected() bool {
 type countedConn struct {
 	net.Conn
 	liveness *liveness
+	reads    atomic.Int64 // number of successful reads from this connection
+	dead     atomic.Bool  // it was closed because a ping got no response
 }
 
 // Read implements net.Conn.
-func (c countedConn) Read(b []byte) (int, error) {
+func (c *countedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
+		c.reads.Add(1)
 		c.liveness.reads.Add(1)
 		c.liveness.sent.Store(0)
 		c.liveness.silent.Store(false)
 	}
-	if errors.Is(err, net.ErrClosed) && c.liveness.silent.Load() {
-		err = ErrStalled
+	if errors.Is(err, net.ErrClosed) {
+		switch {
+		case c.liveness.silent.Load():
+			err = ErrStalled
+		case c.dead.Load():
+			err = errDeadConn
+		}
 	}
 	return n, err
 }
 
 // Write implements net.Conn.
-func (c countedConn) Write(b []byte) (int, error) {
+func (c *countedConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	c.liveness.sent.Add(int64(n))
 	return n, err
 }
 
 // Close implements net.Conn.
-func (c countedConn) Close() error {
+func (c *countedConn) Close() error {
 	c.liveness.mu.Lock()
 	delete(c.liveness.open, c.Conn)
 	c.liveness.mu.Unlock()

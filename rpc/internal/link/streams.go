@@ -27,3 +27,10 @@ func (s *messages[C, R, CP, RP]) recv() ([]RP, error) {
 	err := s.RecvMsg(&in)
 	return in.Items, err
 }
+
+func (s *messages[C, R, CP, RP]) framesConn() *countedConn {
+	if stream, ok := s.ClientStream.(*framesStream); ok {
+		return stream.conn
+	}
+	return nil
+}

@@ -66,7 +66,7 @@ func TestLoad(t *testing.T) {
 			defer end()
 			go func() {
 				for w := newWindow(b); ; time.Sleep(time.Millisecond) {
-					a := w.enter(1, 1<<20)
+					a := w.enter(t.Context(), 1, 1<<20)
 					most.Store(max(most.Load(), held.Add(1)))
 					time.Sleep(time.Millisecond)
 					held.Add(-1)
@@ -81,7 +81,7 @@ func TestLoad(t *testing.T) {
 		if got := served.Load(); most.Load() != capacity || got < 10*clients {
 			t.Errorf("%d calls were answered, %d MiB at a time", got, most.Load())
 		}
-		newWindow(newBudget(all.load)).enter(1, capacity<<20)
+		newWindow(newBudget(all.load)).enter(t.Context(), 1, capacity<<20)
 		refused := 0
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -96,7 +96,7 @@ func TestLoad(t *testing.T) {
 		if refused != capacity {
 			t.Errorf("%d single calls were refused, want %d", refused, capacity)
 		}
-		newWindow(newBudget(nil)).enter(1, capacity<<20)
+		newWindow(newBudget(nil)).enter(t.Context(), 1, capacity<<20)
 		time.Sleep(2 * time.Second)
 	})
 }
@@ -106,10 +106,10 @@ func TestWindowWaits(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		b := newBudget(nil)
 		one, two := newWindow(b), newWindow(b)
-		one.enter(maxOpenCalls, 0)
-		two.enter(maxOpenCalls/2, 0)
+		one.enter(t.Context(), maxOpenCalls, 0)
+		two.enter(t.Context(), maxOpenCalls/2, 0)
 		entered := make(chan admission, 1)
-		go func() { entered <- two.enter(1, 0) }()
+		go func() { entered <- two.enter(t.Context(), 1, 0) }()
 		synctest.Wait()
 		if len(entered) != 0 {
 			t.Fatal("there was room")
@@ -118,7 +118,7 @@ func TestWindowWaits(t *testing.T) {
 		if a := <-entered; a != admitCall {
 			t.Errorf("got %v", a)
 		}
-		go func() { entered <- one.enter(maxOpenCalls, 0) }()
+		go func() { entered <- one.enter(t.Context(), maxOpenCalls, 0) }()
 		synctest.Wait()
 		go one.close()
 		if a := <-entered; a != refuseCall {

@@ -70,6 +70,7 @@ func (f *framed) take(stream *frames.Stream) {
 		stream.Close()
 		return
 	}
+	stream.EnableHeartbeats() // an empty message is an empty batch of replies
 	go func() {
 		defer f.leave(stream)
 		stream.End(f.serve(stream))

@@ -54,7 +54,7 @@ func (k kvService) Batch(stream grpc.BidiStreamingServer[chordv1.OpBatch, chordv
 			for _, call := range calls[:n] {
 				bytes += call.Bytes
 			}
-			k.start(ctx, by, calls[:n], open.enter(n, bytes), reserved, replies)
+			k.start(ctx, by, calls[:n], open.enter(ctx, n, bytes), reserved, replies)
 			calls = calls[n:]
 		}
 		return nil

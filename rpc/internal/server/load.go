@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/chordkv/chord/rpc/access"
+	"github.com/chordkv/chord/rpc/internal/frames"
 )
 
 // maxLoad is what the calls of all clients of a process hold by default.
@@ -29,8 +30,9 @@ func newLoad(most, longestMessage int) *load {
 }
 
 // take waits until there is room for a message of a stream, which has to wait with the next one as long.
-func (l *load) take(bytes int) {
-	if l != nil {
+func (l *load) take(ctx context.Context, bytes int) {
+	if l != nil && !l.capacity.TryAcquire(int64(bytes)) {
+		defer frames.Hold(ctx)()
 		_ = l.capacity.Acquire(context.Background(), int64(bytes)) // what is under way has a deadline, and makes room
 	}
 }

@@ -64,7 +64,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 			for _, call := range calls[:n] {
 				bytes += call.Bytes
 			}
-			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, enter: open.enter(n, bytes), reserved: reserved}
+			b := &replicaBatch{s: r.s, ctx: ctx, replies: replies, enter: open.enter(ctx, n, bytes), reserved: reserved}
 			b.start(calls[:n])
 			calls = calls[n:]
 		}

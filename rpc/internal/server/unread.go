@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/stats"
 
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc/internal/frames"
 	"github.com/chordkv/chord/rpc/internal/metrics"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -54,6 +55,7 @@ func (b *backlog) enter(ctx context.Context, calls int, reads func(i int) bool) 
 		return admitted, b.expected, nil
 	}
 	b.all.count.Slowed()
+	defer frames.Hold(ctx)()
 	defer context.AfterFunc(ctx, func() {
 		b.all.mu.Lock()
 		defer b.all.mu.Unlock()

@@ -1,6 +1,11 @@
 package server
 
-import "sync"
+import (
+	"context"
+	"sync"
+
+	"github.com/chordkv/chord/rpc/internal/frames"
+)
 
 // window bounds the calls of a stream that are under way, in number and in bytes. When it is full, the stream is not
 // read, and flow control holds the caller back.
@@ -65,12 +70,14 @@ func (w *window) use(calls, bytes int) {
 
 // enter waits for room for the calls of a message, and says what is to be done with them. Unless they are ignored, each
 // must leave when it has been answered. More than maxOpenCalls would never find room together with others.
-func (w *window) enter(calls, bytes int) admission {
-	w.load.take(bytes)
+func (w *window) enter(ctx context.Context, calls, bytes int) admission {
+	w.load.take(ctx, bytes)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.phase == admitCall && w.full(calls, bytes) {
+		release := frames.Hold(ctx)
 		w.changed.Wait()
+		release()
 	}
 	switch w.phase {
 	case admitCall:

@@ -1,0 +1,72 @@
+package frames
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+	"time"
+)
+
+// heartbeatInterval is well below the time after which a caller gives up on a silent connection.
+const heartbeatInterval = 500 * time.Millisecond
+
+// heartbeats is the state of a stream's heartbeats, which are empty messages. They show the caller that the connection
+// is alive while the server cannot read a ping. A stream that is being read normally sends none and has no timer.
+type heartbeats struct {
+	enabled   bool
+	holds     atomic.Int32
+	scheduled atomic.Bool
+}
+
+type streamKey struct{}
+
+// EnableHeartbeats allows the stream to send empty messages, which the other end must ignore. Call it before the stream
+// is used.
+func (s *Stream) EnableHeartbeats() { s.heartbeats.enabled = true }
+
+// Hold declares that the server has stopped reading from the stream of ctx on purpose. The stream sends heartbeats
+// until release is called. Hold does nothing if ctx does not belong to a frames stream.
+func Hold(ctx context.Context) (release func()) {
+	s, ok := ctx.Value(streamKey{}).(*Stream)
+	if !ok {
+		return func() {}
+	}
+	s.heartbeats.holds.Add(1)
+	s.scheduleHeartbeat()
+	return func() { s.heartbeats.holds.Add(-1) }
+}
+
+func (s *Stream) scheduleHeartbeat() {
+	if s.heartbeats.enabled && s.heartbeats.scheduled.CompareAndSwap(false, true) {
+		time.AfterFunc(heartbeatInterval, s.heartbeat)
+	}
+}
+
+func (s *Stream) heartbeat() {
+	if s.ctx.Err() != nil {
+		return
+	}
+	if s.writing.TryLock() { // otherwise a message is being sent, which serves as well
+		if !s.ended {
+			n, _ := s.conn.Write(make([]byte, headBytes)) // the reader notices a broken connection
+			s.traffic.Sent(n)
+		}
+		s.writing.Unlock()
+	}
+	s.heartbeats.scheduled.Store(false)
+	if s.heartbeats.holds.Load() > 0 {
+		s.scheduleHeartbeat()
+	}
+}
+
+// largeMessage reads a large message and sends heartbeats while it makes progress, because on a slow network a ping
+// can be queued behind the message for a long time.
+type largeMessage struct {
+	io.Reader
+	stream *Stream
+}
+
+func (m largeMessage) Read(b []byte) (int, error) {
+	m.stream.scheduleHeartbeat()
+	return m.Reader.Read(b)
+}

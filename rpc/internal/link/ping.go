@@ -1,0 +1,56 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/chordkv/chord/rpc/internal/wire"
+)
+
+// TCP connections can fail one at a time, for example when a NAT or firewall drops an entry. The peer then still
+// responds over gRPC, so the probe in stall.go succeeds while every call on the dead frames connection times out.
+//
+// Silence alone proves nothing, because the calls may just be slow. A stream that is silent while calls wait is
+// therefore pinged with an empty call, which servers of every version reject immediately. A server that cannot read the
+// ping yet, because it applies backpressure or is receiving a large message, sends heartbeats instead (frames.Hold). If
+// nothing at all arrives, the connection is closed and the next call opens a new one. A busy stream is never pinged.
+
+// errDeadConn is the error of a frames connection that was closed because a ping got no response.
+var errDeadConn = errors.New("the connection stopped responding and was closed")
+
+// pingIfSilent pings the stream in the background if conn is still its connection and has had no more than the given
+// number of reads. The caller holds mu.
+func (g *batcher[C, R]) pingIfSilent(conn *countedConn, reads int64) {
+	if conn == nil || conn != g.conn || g.pinging || conn.reads.Load() != reads {
+		return
+	}
+	g.pinging = true
+	g.tasks.Go(func() {
+		g.ping(conn, reads)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.pinging = false
+	})
+}
+
+// ping closes conn unless something arrives on it in time. The timeout is twice that of the peer's probe, so that a
+// server that hangs as a whole is reported as stalled first.
+func (g *batcher[C, R]) ping(conn *countedConn, reads int64) {
+	timeout, began := 2*g.liveness.within, time.Now()
+	ctx, cancel := context.WithTimeout(g.ctx, timeout)
+	defer cancel()
+	_, err := g.Call(ctx, g.emptyCall(), wire.ItemOverhead)
+	paused := time.Since(began) > timeout+stallInterval // this process was, so the silence proves nothing
+	if errors.Is(err, context.DeadlineExceeded) && !paused && conn.reads.Load() == reads {
+		conn.dead.Store(true)
+		_ = conn.Close() // the stream's reader reports the reason
+	}
+}
+
+// setConn records the frames connection of the current stream. It is nil for a gRPC stream, which has keepalives.
+func (g *batcher[C, R]) setConn(conn *countedConn) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.conn = conn
+}
