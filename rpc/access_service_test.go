@@ -333,6 +333,19 @@ func TestKeysOfOthers(t *testing.T) {
 				refused(name, key, read([]byte(key)), `client "web" may read app/, news/ only`)
 			}
 		}
+		// Naming a permitted key does not help unless the block or upload record belongs to that key.
+		other, own := ring.Hash([]byte("other")), ring.Hash([]byte("app/x"))
+		for _, key := range []string{
+			"other", "\x00chord.block\x00" + string(other[:]), "\x00chord.upload\x00" + string(other[:]),
+			"\x00chord.upload\x00" + string(own[:]) + "x", "\x00chord.page\x00" + string(own[:]),
+		} {
+			for _, direct := range []bool{false, true} {
+				get := &chordv1.OpCall_Get{Get: &chordv1.GetRequest{Key: []byte(key), Direct: direct}}
+				refused("get a part", key, batch(&chordv1.OpCall{Op: get, LargeValueKey: []byte("app/x")}), `client "web" may read app/, news/ only`)
+				put := &chordv1.OpCall_Put{Put: &chordv1.PutRequest{Key: []byte(key), Direct: direct}}
+				refused("put a part", key, batch(&chordv1.OpCall{Op: put, LargeValueKey: []byte("app/x")}), `client "web" may write app/ only`)
+			}
+		}
 		for _, key := range []string{"other", "ap", "news/x", "\x00chord.block\x00"} {
 			for name, write := range writes {
 				refused(name, key, write([]byte(key)), `client "web" may write app/ only`)

@@ -34,6 +34,13 @@ type Leftover struct {
 	page []byte // of a collection: the key of one
 }
 
+// uploadRef identifies an upload. The ID alone is not enough: a client that may write only some keys chooses the IDs of
+// its uploads, and could reuse that of another key's value to have its blocks collected.
+type uploadRef struct {
+	key    ring.ID // hash of the user's key; zero for the pages of a collection
+	upload UploadID
+}
+
 // CollectOptions configures Leftovers and Collect.
 type CollectOptions struct {
 	OlderThan time.Duration                  // Leftovers ignores uploads that were written to more recently
@@ -42,20 +49,21 @@ type CollectOptions struct {
 
 // Leftovers finds the uploads that no key refers to. It lists every key in the ring but reads no blocks. It fails while
 // any replica of an upload record or of the upload's key is down.
+// It skips the uploads of a key whose upload record or manifest is corrupt.
 func Leftovers(ctx context.Context, ringOf Scanner, opts CollectOptions) ([]Leftover, error) {
-	found := make(map[UploadID]*Leftover)
+	found := make(map[uploadRef]*Leftover)
 	note := func(id ring.ID, u UploadID, v node.Version) *Leftover {
-		l := found[u]
+		l := found[uploadRef{id, u}]
 		if l == nil {
 			l = &Leftover{Upload: u, id: id}
-			found[u] = l
+			found[uploadRef{id, u}] = l
 		}
 		if at := time.UnixMilli(v.Millis()); at.After(l.Last) {
 			l.Last = at
 		}
 		return l
 	}
-	c := caller{ringOf, Options{Level: node.LevelAll}.withDefaults()}
+	c := caller{ring: ringOf, opts: Options{Level: node.LevelAll}.withDefaults()}
 	err := scan(ctx, ringOf, opts, func(key []byte, version node.Version) error {
 		if id, u, ok := parseBlockKey(key); ok {
 			note(id, u, version).Blocks++
@@ -69,11 +77,9 @@ func Leftovers(ctx context.Context, ringOf Scanner, opts CollectOptions) ([]Left
 			if err != nil || !r.Found {
 				return err
 			}
-			record, err := parseUpload(id, r.Value)
-			if err != nil {
-				return err
+			if record, err := parseUpload(id, r.Value); err == nil { // otherwise see used
+				note(id, record.upload(), r.Version)
 			}
-			note(id, record.upload(), r.Version)
 		}
 		return nil
 	})
@@ -123,7 +129,9 @@ func (l *Leftover) paged(ctx context.Context, c *caller) (bool, error) {
 	return ok && bytes.HasPrefix(l.Upload[:], id[:]), nil
 }
 
-// used reports whether the value of the key is of this upload, and fills in the key.
+// used reports whether the key's value may consist of this upload, and fills in the key. An upload record or manifest
+// that cannot be parsed counts as a use, not as an error: any client that may write one key can store such a record,
+// and must not be able to stop the collection of all others.
 func (l *Leftover) used(ctx context.Context, c *caller) (bool, error) {
 	if l.page != nil {
 		return l.paged(ctx, c)
@@ -134,7 +142,7 @@ func (l *Leftover) used(ctx context.Context, c *caller) (bool, error) {
 	}
 	record, err := parseUpload(l.id, r.Value)
 	if err != nil {
-		return false, err
+		return true, nil
 	}
 	l.Key = record.Key
 	if record.upload() == l.Upload && time.UnixMilli(r.Version.Millis()).After(l.Last) {
@@ -145,13 +153,13 @@ func (l *Leftover) used(ctx context.Context, c *caller) (bool, error) {
 		return false, err
 	}
 	m, err := ParseManifest(now.Value)
-	return err == nil && m.Upload == l.Upload, err
+	return err != nil || m.Upload == l.Upload, nil
 }
 
 // Collect deletes leftovers that are still unused, and returns the number of blocks deleted.
 func Collect(ctx context.Context, ringOf Scanner, left []Leftover, opts CollectOptions) (blocks int64, err error) {
-	c := caller{ringOf, Options{Level: node.LevelAll}.withDefaults()}
-	unused := make(map[UploadID]bool)
+	c := caller{ring: ringOf, opts: Options{Level: node.LevelAll}.withDefaults()}
+	unused := make(map[uploadRef]bool)
 	for i := range left {
 		l := &left[i]
 		used, err := l.used(ctx, &c)
@@ -166,7 +174,7 @@ func Collect(ctx context.Context, ringOf Scanner, left []Leftover, opts CollectO
 				return 0, err
 			}
 		}
-		unused[l.Upload] = true
+		unused[uploadRef{l.id, l.Upload}] = true
 	}
 	c.opts.Level = node.LevelQuorum
 	var page [][]byte
@@ -179,11 +187,11 @@ func Collect(ctx context.Context, ringOf Scanner, left []Leftover, opts CollectO
 		return err
 	}
 	err = scan(ctx, ringOf, opts, func(key []byte, _ node.Version) error {
-		_, u, ok := parseBlockKey(key)
+		id, u, ok := parseBlockKey(key)
 		if !ok {
 			u, ok = uploadOfPage(key)
 		}
-		if !ok || !unused[u] {
+		if !ok || !unused[uploadRef{id, u}] {
 			return nil
 		}
 		if page = append(page, slices.Clone(key)); len(page) < maxFreed {

@@ -10,6 +10,7 @@ import (
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
@@ -55,6 +56,7 @@ func (o Options) withDefaults() Options {
 type caller struct {
 	ring Ring
 	opts Options
+	key  []byte // of the large value, whose permissions apply to its blocks; nil when working on many values
 }
 
 const (
@@ -68,6 +70,9 @@ func (c *caller) do(ctx context.Context, op node.Op) (node.Result, error) {
 	if op.Level = c.opts.Level; op.Kind != node.OpGet {
 		rand.Read(op.Request[:]) // never fails
 	}
+	if c.key != nil {
+		ctx = client.ForLargeValue(ctx, c.key)
+	}
 	first := time.Now()
 	until := first.Add(c.opts.Patience)
 	maybe := false // an attempt may have taken effect
@@ -77,7 +82,8 @@ func (c *caller) do(ctx context.Context, op node.Op) (node.Result, error) {
 		switch {
 		case err == nil, errors.Is(err, node.ErrCondition): // the owner knows the request: no attempt has taken effect
 			return r, err
-		case errors.Is(err, node.ErrInvalid), errors.Is(err, rpc.ErrClosed), ctx.Err() != nil, time.Now().After(until):
+		case errors.Is(err, node.ErrInvalid), errors.Is(err, rpc.ErrClosed), errors.Is(err, access.ErrDenied), errors.Is(err, access.ErrLogin),
+			ctx.Err() != nil, time.Now().After(until):
 			return r, withOutcome(err, maybe)
 		}
 		if maybe {

@@ -35,7 +35,7 @@ func Open(ring Ring, key []byte, r node.Result, opts Options) (*Value, error) {
 }
 
 func open(ringOf Ring, key []byte, m *Manifest, v node.Version, opts Options) *Value {
-	return &Value{Manifest: *m, Key: key, Version: v, caller: caller{ringOf, opts.withDefaults()}, id: ring.Hash(key), cached: -1}
+	return &Value{Manifest: *m, Key: key, Version: v, caller: caller{ringOf, opts.withDefaults(), key}, id: ring.Hash(key), cached: -1}
 }
 
 // Have returns the number of leading blocks of the value that r already contains. Pass it to Download to resume an

@@ -65,7 +65,7 @@ func (o *orphan) free(ctx context.Context, ringOf Scanner, rule ring.Placement) 
 	if !ok {
 		return nil
 	}
-	c := caller{ringOf, Options{}.withDefaults()}
+	c := caller{ring: ringOf, opts: Options{}.withDefaults()}
 	now, err := c.get(ctx, o.key)
 	if live, ok := collection.OfValue(now.Value); err != nil || ok && live == o.pages {
 		return err

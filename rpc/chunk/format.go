@@ -11,6 +11,7 @@ import (
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
 // BlockBytes is the size of a block. The last block of a value may be shorter, and all blocks are smaller if the ring's
@@ -19,12 +20,12 @@ const BlockBytes = 256 << 10
 
 // Keys that begin with these belong to this package:
 //
-//	blockPrefix | place of the user's key (20) | upload (16) | SHA-256 of the block (32)
-//	uploadPrefix | place of the user's key (20)
+//	blockPrefix | hash of the user's key (20) | upload (16) | SHA-256 of the block (32)
+//	uploadPrefix | hash of the user's key (20)
 const (
 	prefix       = "\x00chord."
-	blockPrefix  = prefix + "block\x00"
-	uploadPrefix = prefix + "upload\x00"
+	blockPrefix  = wire.BlockPrefix
+	uploadPrefix = wire.UploadPrefix
 
 	hashBytes = sha256.Size
 	idBytes   = len(ring.ID{})

@@ -35,7 +35,7 @@ func Upload(ctx context.Context, ring Ring, key []byte, src io.Reader, size int6
 	if opts.Level == node.LevelOne {
 		opts.Level = node.LevelQuorum
 	}
-	u := &upload{caller: caller{ring, opts.withDefaults()}, key: key}
+	u := &upload{caller: caller{ring, opts.withDefaults(), key}}
 	if err := u.begin(ctx, src, size); err != nil {
 		return Uploaded{}, fmt.Errorf("upload %.64q: %w", key, err)
 	}
@@ -52,7 +52,6 @@ func Upload(ctx context.Context, ring Ring, key []byte, src io.Reader, size int6
 // upload is an upload under way.
 type upload struct {
 	caller
-	key      []byte
 	id       ring.ID
 	src      io.Reader // of everything
 	maxValue int

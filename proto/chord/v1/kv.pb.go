@@ -567,6 +567,7 @@ type PutRequest struct {
 	Flags         uint64                 `protobuf:"varint,7,opt,name=flags,proto3" json:"flags,omitempty"`              // opaque flags stored with the value
 	Form          uint32                 `protobuf:"varint,8,opt,name=form,proto3" json:"form,omitempty"`                // data type, as in Record
 	AgeMs         uint32                 `protobuf:"varint,9,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // for a retry: time since the first attempt; 0 if unknown
+	Shrinks       bool                   `protobuf:"varint,10,opt,name=shrinks,proto3" json:"shrinks,omitempty"`         // the write removes data, so a full store admits it like a delete; older servers ignore it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -662,6 +663,13 @@ func (x *PutRequest) GetAgeMs() uint32 {
 		return x.AgeMs
 	}
 	return 0
+}
+
+func (x *PutRequest) GetShrinks() bool {
+	if x != nil {
+		return x.Shrinks
+	}
+	return false
 }
 
 type PutResponse struct {
@@ -940,6 +948,7 @@ type ChangeRequest struct {
 	Form          uint32 `protobuf:"varint,15,opt,name=form,proto3" json:"form,omitempty"`       // for a put: data type, as in Record
 	Strict        bool   `protobuf:"varint,16,opt,name=strict,proto3" json:"strict,omitempty"`   // for an increment: accept only canonical integers, without "+" or leading zeros
 	AgeMs         uint32 `protobuf:"varint,17,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	Shrinks       bool   `protobuf:"varint,18,opt,name=shrinks,proto3" json:"shrinks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1091,6 +1100,13 @@ func (x *ChangeRequest) GetAgeMs() uint32 {
 		return x.AgeMs
 	}
 	return 0
+}
+
+func (x *ChangeRequest) GetShrinks() bool {
+	if x != nil {
+		return x.Shrinks
+	}
+	return false
 }
 
 type ChangeResponse struct {
@@ -1257,8 +1273,11 @@ type OpCall struct {
 	//	*OpCall_Put
 	//	*OpCall_Delete
 	//	*OpCall_Change
-	Op            isOpCall_Op `protobuf_oneof:"op"`
-	WantServed    bool        `protobuf:"varint,7,opt,name=want_served,json=wantServed,proto3" json:"want_served,omitempty"` // include served even in the reply to a direct operation, as a forwarding server needs
+	Op         isOpCall_Op `protobuf_oneof:"op"`
+	WantServed bool        `protobuf:"varint,7,opt,name=want_served,json=wantServed,proto3" json:"want_served,omitempty"` // include served even in the reply to a direct operation, as a forwarding server needs
+	// For a get, put or delete of a block or upload record: the key of the large value that it belongs to. The server
+	// verifies that, and then checks the token's permissions against this key instead. Older servers ignore the field.
+	LargeValueKey []byte `protobuf:"bytes,8,opt,name=large_value_key,json=largeValueKey,proto3" json:"large_value_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1355,6 +1374,13 @@ func (x *OpCall) GetWantServed() bool {
 		return x.WantServed
 	}
 	return false
+}
+
+func (x *OpCall) GetLargeValueKey() []byte {
+	if x != nil {
+		return x.LargeValueKey
+	}
+	return nil
 }
 
 type isOpCall_Op interface {
@@ -1645,7 +1671,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x04form\x18\n" +
 	" \x01(\rR\x04form\x12\x12\n" +
 	"\x04size\x18\v \x01(\x04R\x04size\x12\x16\n" +
-	"\x06undone\x18\f \x01(\bR\x06undone\"\xe4\x01\n" +
+	"\x06undone\x18\f \x01(\bR\x06undone\"\xfe\x01\n" +
 	"\n" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -1656,7 +1682,9 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x05retry\x18\x06 \x01(\bR\x05retry\x12\x14\n" +
 	"\x05flags\x18\a \x01(\x04R\x05flags\x12\x12\n" +
 	"\x04form\x18\b \x01(\rR\x04form\x12\x15\n" +
-	"\x06age_ms\x18\t \x01(\rR\x05ageMs\"\xc4\x01\n" +
+	"\x06age_ms\x18\t \x01(\rR\x05ageMs\x12\x18\n" +
+	"\ashrinks\x18\n" +
+	" \x01(\bR\ashrinks\"\xc4\x01\n" +
 	"\vPutResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +
@@ -1677,7 +1705,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x04acks\x18\x03 \x01(\rR\x04acks\x12(\n" +
 	"\x06served\x18\x04 \x01(\v2\x10.chord.v1.ServedR\x06served\x12\x1a\n" +
 	"\breplaced\x18\x05 \x01(\fR\breplaced\x12\x14\n" +
-	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\xe6\x03\n" +
+	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\x80\x04\n" +
 	"\rChangeRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12%\n" +
@@ -1696,7 +1724,8 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x05flags\x18\x0e \x01(\x04R\x05flags\x12\x12\n" +
 	"\x04form\x18\x0f \x01(\rR\x04form\x12\x16\n" +
 	"\x06strict\x18\x10 \x01(\bR\x06strict\x12\x15\n" +
-	"\x06age_ms\x18\x11 \x01(\rR\x05ageMs\"\xf9\x01\n" +
+	"\x06age_ms\x18\x11 \x01(\rR\x05ageMs\x12\x18\n" +
+	"\ashrinks\x18\x12 \x01(\bR\ashrinks\"\xf9\x01\n" +
 	"\x0eChangeResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +
@@ -1708,7 +1737,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x05fresh\x18\b \x01(\bR\x05fresh\"N\n" +
 	"\x06Served\x12#\n" +
 	"\x05owner\x18\x01 \x01(\v2\r.chord.v1.RefR\x05owner\x12\x1f\n" +
-	"\x03arc\x18\x02 \x01(\v2\r.chord.v1.ArcR\x03arc\"\x9a\x02\n" +
+	"\x03arc\x18\x02 \x01(\v2\r.chord.v1.ArcR\x03arc\"\xc2\x02\n" +
 	"\x06OpCall\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1d\n" +
 	"\n" +
@@ -1718,7 +1747,8 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x06delete\x18\x05 \x01(\v2\x17.chord.v1.DeleteRequestH\x00R\x06delete\x121\n" +
 	"\x06change\x18\x06 \x01(\v2\x17.chord.v1.ChangeRequestH\x00R\x06change\x12\x1f\n" +
 	"\vwant_served\x18\a \x01(\bR\n" +
-	"wantServedB\x04\n" +
+	"wantServed\x12&\n" +
+	"\x0flarge_value_key\x18\b \x01(\fR\rlargeValueKeyB\x04\n" +
 	"\x02op\"\x8f\x02\n" +
 	"\aOpReply\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12)\n" +

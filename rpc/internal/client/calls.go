@@ -70,8 +70,8 @@ func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, d
 		return result, err
 	}
 	left := (time.Until(deadline) + time.Millisecond - 1).Milliseconds()
-	call := &wire.OpCall{Op: op, Direct: direct, Timeout: uint32(min(max(left, 1), math.MaxUint32))}
-	reply, err := s.ops.CallUntil(ctx, deadline, call, len(op.Key)+len(op.Value)+wire.ItemOverhead)
+	call := &wire.OpCall{Op: op, Direct: direct, LargeValueKey: largeValueOf(ctx, op.Key), Timeout: uint32(min(max(left, 1), math.MaxUint32))}
+	reply, err := s.ops.CallUntil(ctx, deadline, call, len(op.Key)+len(op.Value)+len(call.LargeValueKey)+wire.ItemOverhead)
 	var result node.Result
 	if err == nil {
 		result, err = wire.ResultOf(s.addr, &op, reply)

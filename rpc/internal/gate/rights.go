@@ -10,6 +10,7 @@ import (
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
+	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
 // roles is a set of those who may call a method of a process of an encrypted ring.
@@ -140,8 +141,21 @@ func Allow(by *access.Grant, op *node.Op) error {
 			}
 		}
 		return err
-	case op.Kind == node.OpManifest && !by.WritesAll():
-		return &access.Refusal{Text: by.Who() + " may not write large values: it takes the right to write all keys", Err: access.ErrDenied}
 	}
 	return by.AllowWrite(op.Key)
+}
+
+// AllowPart is Allow for an operation that may concern a block or the upload record of the large value stored under
+// valueKey. Such a part has the permissions of that key, but only for the operations that package chunk needs: a part
+// must not become a collection or a manifest, which would refer to further keys, and must not expire.
+func AllowPart(by *access.Grant, op *node.Op, valueKey []byte) error {
+	if wire.PartOfLargeValue(op.Key, valueKey) {
+		switch {
+		case op.Kind == node.OpGet:
+			return by.AllowRead(valueKey)
+		case op.Kind == node.OpDelete, op.Kind == node.OpPut && op.Form == node.Plain && !op.Expiring():
+			return by.AllowWrite(valueKey)
+		}
+	}
+	return Allow(by, op)
 }

@@ -91,7 +91,7 @@ func (k kvService) start(ctx context.Context, by *access.Grant, calls []*wire.Op
 		switch {
 		case call.Err != nil:
 			replies.reply(reply(call, wire.Failed(call.Err)))
-		case call.Direct && k.s.checkOp(by, call.Op) == nil:
+		case call.Direct && k.s.checkOp(by, call.Op, call.LargeValueKey) == nil:
 			own.calls, own.ops = append(own.calls, call), append(own.ops, call.Op)
 		default:
 			deadline := deadlines.get(call.Timeout)
@@ -114,7 +114,7 @@ func (k kvService) execute(ctx context.Context, by *access.Grant, call *wire.OpC
 			reply = wire.Failed(k.s.panicked("KVService/Batch", r))
 		}
 	}()
-	r, err := k.s.execute(ctx, by, call.Op, call.Direct)
+	r, err := k.s.execute(ctx, by, call.Op, call.LargeValueKey, call.Direct)
 	if errors.Is(err, access.ErrDenied) {
 		k.s.gate.Done(ctx, chordv1.KVService_Batch_FullMethodName, err)
 	}

@@ -20,11 +20,12 @@ type kvService struct {
 	s *Server
 }
 
-// execute runs an operation: at the own nodes if it is direct, else wherever its key is owned.
-func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, direct bool) (r node.Result, err error) {
+// execute runs an operation on this server if it is direct, and otherwise on the owner of its key. For valueKey, see
+// gate.AllowPart.
+func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valueKey []byte, direct bool) (r node.Result, err error) {
 	start := s.count.StartOps(1)
 	defer func() { s.count.EndOp(op.Kind, direct, start, time.Now(), err) }()
-	if err := s.checkOp(by, op); err != nil {
+	if err := s.checkOp(by, op, valueKey); err != nil {
 		return node.Result{}, err
 	}
 	p, err := s.process()
@@ -42,11 +43,11 @@ func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, dire
 }
 
 // checkOp refuses an operation that the caller may not do, or that is above the limits for keys and values.
-func (s *Server) checkOp(by *access.Grant, op node.Op) error {
+func (s *Server) checkOp(by *access.Grant, op node.Op, valueKey []byte) error {
 	if err := s.checkSize(op); err != nil {
 		return err
 	}
-	return gate.Allow(by, &op)
+	return gate.AllowPart(by, &op, valueKey)
 }
 
 // checkSize enforces the limits for keys and values.
@@ -65,7 +66,7 @@ func (k kvService) Get(ctx context.Context, m *chordv1.GetRequest) (*chordv1.Get
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, m.GetDirect())
+	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, nil, m.GetDirect())
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +78,7 @@ func (k kvService) Put(ctx context.Context, m *chordv1.PutRequest) (*chordv1.Put
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, m.GetDirect())
+	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, nil, m.GetDirect())
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +90,7 @@ func (k kvService) Change(ctx context.Context, m *chordv1.ChangeRequest) (*chord
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, m.GetDirect())
+	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, nil, m.GetDirect())
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +102,7 @@ func (k kvService) Delete(ctx context.Context, m *chordv1.DeleteRequest) (*chord
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, m.GetDirect())
+	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, nil, m.GetDirect())
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +112,7 @@ func (k kvService) Delete(ctx context.Context, m *chordv1.DeleteRequest) (*chord
 // Watch implements KVService. It has no deadline: what it waits for may never happen.
 func (k kvService) Watch(m *chordv1.WatchRequest, stream chordv1.KVService_WatchServer) error {
 	by := k.s.gate.Caller(stream.Context())
-	if err := k.s.checkOp(by, node.Op{Kind: node.OpGet, Key: m.GetKey()}); err != nil {
+	if err := k.s.checkOp(by, node.Op{Kind: node.OpGet, Key: m.GetKey()}, nil); err != nil {
 		return err
 	}
 	if k.s.draining.Load() {

@@ -14,14 +14,15 @@ import (
 // OpCall is a chordv1.OpCall: an operation on one key. Gets and puts are encoded and decoded here, all others by their
 // generated types.
 type OpCall struct {
-	Seq        uint64
-	Node       ring.ID // that it is meant for; zero: whoever is at the address. It is not sent
-	Timeout    uint32  // milliseconds
-	Op         node.Op
-	Direct     bool  // it is not to be forwarded
-	WantServed bool  // the answer says who owns the key, also to a direct operation
-	Err        error // why a call that has come makes no sense
-	Bytes      int   // that a call that has come holds in memory
+	Seq           uint64
+	Node          ring.ID // that it is meant for; zero: whoever is at the address. It is not sent
+	Timeout       uint32  // milliseconds
+	Op            node.Op
+	Direct        bool   // it is not to be forwarded
+	WantServed    bool   // the answer says who owns the key, also to a direct operation
+	LargeValueKey []byte // key of the large value that Op.Key belongs to, if any; see PartOfLargeValue
+	Err           error  // why a call that has come makes no sense
+	Bytes         int    // that a call that has come holds in memory
 }
 
 // OpReply is a chordv1.OpReply: the result of an operation, or an error.
@@ -71,6 +72,7 @@ const (
 func (c *OpCall) appendTo(b []byte) []byte {
 	b = appendUint(appendUint(b, 1, c.Seq), 2, uint64(c.Timeout))
 	b = appendBool(b, 7, c.WantServed)
+	b = appendBytes(b, 8, c.LargeValueKey)
 	at := 0
 	switch op := &c.Op; {
 	case changes(op):
@@ -128,6 +130,8 @@ func (c *OpCall) read(message []byte) error {
 			c.Direct = m.Direct
 		case 7:
 			c.WantServed = f.uint != 0
+		case 8:
+			c.LargeValueKey = f.bytes
 		}
 	}
 	if c.Op.Kind == 0 {
