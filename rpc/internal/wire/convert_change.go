@@ -29,7 +29,7 @@ func changeRequest(op node.Op, direct bool) *chordv1.ChangeRequest {
 	m := &chordv1.ChangeRequest{
 		Key: op.Key, Value: op.Value, Level: levelToProto(op.Level), Direct: direct, Request: requestToProto(&op.Request), Retry: op.Retry, AgeMs: ageToProto(op.Age),
 		Condition: chordv1.Condition(op.If), Version: VersionToProto(op.Version), Add: op.Add, Initial: op.Initial,
-		TtlNs: int64(op.TTL), Expires: op.Expires, Flags: op.Flags, Form: uint32(op.Form), Strict: op.Strict,
+		TtlNs: int64(op.TTL), Expires: op.Expires, Flags: op.Flags, Form: uint32(op.Form), Strict: op.Strict, Shrinks: op.Shrinks,
 	}
 	for i, kind := range changeKinds {
 		if kind == op.Kind {
@@ -60,7 +60,7 @@ func ChangeFromProto(m *chordv1.ChangeRequest) (node.Op, error) {
 		Kind: changeKinds[m.GetKind()], Key: m.GetKey(), Value: m.GetValue(), Level: level, Request: request, Retry: m.GetRetry(),
 		Age: ageFromProto(m.GetRetry(), m.GetAgeMs()),
 		If:  node.Condition(m.GetCondition()), Version: VersionFromProto(m.GetVersion()), Add: m.GetAdd(), Initial: m.GetInitial(),
-		TTL: time.Duration(m.GetTtlNs()), Expires: m.GetExpires(), Flags: m.GetFlags(), Form: form, Strict: m.GetStrict(),
+		TTL: time.Duration(m.GetTtlNs()), Expires: m.GetExpires(), Flags: m.GetFlags(), Form: form, Strict: m.GetStrict(), Shrinks: m.GetShrinks(),
 	}
 	if op.Kind == node.OpPut || op.Kind == node.OpManifest {
 		op.Value = valueFromProto(op.Value, true)

@@ -73,7 +73,7 @@ func PutFromProto(m *chordv1.PutRequest) (node.Op, error) {
 	return node.Op{
 		Kind: node.OpPut, Key: m.GetKey(), Value: valueFromProto(m.GetValue(), true), Level: level, Request: request, Retry: m.GetRetry(),
 		Age:   ageFromProto(m.GetRetry(), m.GetAgeMs()),
-		Flags: m.GetFlags(), Form: form,
+		Flags: m.GetFlags(), Form: form, Shrinks: m.GetShrinks(),
 	}, err
 }
 

@@ -122,6 +122,7 @@ func (g generator) op() node.Op {
 	case node.OpPut, node.OpManifest:
 		op.Value = g.bytes(g.IntN(3))
 		op.Flags, op.Form = g.Uint64(), node.Form(g.IntN(5))
+		op.Shrinks = g.IntN(2) == 0
 	case node.OpAppend, node.OpPrepend:
 		op.Value = g.bytes(1 + g.IntN(3))
 	case node.OpIncrement:
@@ -233,7 +234,8 @@ func TestConvertRoundTrip(t *testing.T) {
 		check("versions", keeps.Versions, versions, keeps.Err)
 
 		op, direct := g.op(), seed%3 == 0
-		call := crossed(t, new(chordv1.OpBatch), &OpCall{Seq: 3, Timeout: 7, Op: op, Direct: direct, WantServed: !direct})
+		call := crossed(t, new(chordv1.OpBatch), &OpCall{Seq: 3, Timeout: 7, Op: op, Direct: direct, WantServed: !direct, LargeValueKey: op.Key})
+		check("large value key", call.LargeValueKey, op.Key, nil)
 		check("op", call.Op, op, call.Err)
 		check("the rest of the call", []any{call.Seq, call.Timeout, call.Direct, call.WantServed}, []any{uint64(3), uint32(7), direct, !direct}, nil)
 

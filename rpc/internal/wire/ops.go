@@ -93,7 +93,8 @@ func (c *OpCall) appendTo(b []byte) []byte {
 		b = appendBool(b, 6, op.Retry)
 		b = appendUint(b, 7, op.Flags)
 		b = appendUint(b, 8, uint64(op.Form))
-		b = end(appendUint(b, 9, uint64(ageToProto(op.Age))), at)
+		b = appendUint(b, 9, uint64(ageToProto(op.Age)))
+		b = end(appendBool(b, 10, op.Shrinks), at)
 	case op.Kind == node.OpDelete:
 		b = appendGenerated(b, fieldDelete, &chordv1.DeleteRequest{
 			Key: op.Key, Level: levelToProto(op.Level), Direct: c.Direct, Request: requestToProto(&op.Request), Retry: op.Retry, AgeMs: ageToProto(op.Age),
@@ -184,6 +185,8 @@ func (c *OpCall) readPut(message []byte) (err error) {
 			op.Form, err = formFromProto("form", uint32(f.uint))
 		case 9:
 			age = uint32(f.uint)
+		case 10:
+			op.Shrinks = f.uint != 0
 		}
 	}
 	op.Value, op.Age = valueFromProto(op.Value, true), ageFromProto(op.Retry, age)
