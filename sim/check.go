@@ -64,7 +64,8 @@ const (
 	CheckStale = "Stale"
 	// CheckDeleted (stable): CheckStale for the case that a deleted value reappears.
 	CheckDeleted = "Deleted"
-	// CheckSpread (stable): when a read returns a value, enough replicas have it that no later read can miss it.
+	// CheckSpread (stable): when a read returns a value, enough replicas have it on disk that no later read can miss it,
+	// even after a crash.
 	CheckSpread = "Spread"
 	// CheckDenied (armed, or after a total outage while fewer than N servers are back): a read does not report an
 	// acknowledged key as missing.

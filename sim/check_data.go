@@ -302,7 +302,7 @@ func (c *Checker) checkRead(k *keyHistory, op *Operation, b *begun) {
 			k.seen = acked{version: r.Version, deleted: !r.Found, begin: op.Begin, end: c.w.Now()}
 		}
 		if n := c.spread(k, r.Version); n <= c.cfg.Replicas-c.cfg.ReadQuorum && (r.Found || !b.forgets && !c.forgets(k)) {
-			c.report(CheckSpread, fmt.Sprintf("get of %q returned version %v, which only %d replicas have", op.Key, r.Version, n), c.groupHosts(k)...)
+			c.report(CheckSpread, fmt.Sprintf("get of %q returned version %v, which is on the disks of only %d replicas", op.Key, r.Version, n), c.groupHosts(k)...)
 			return
 		}
 	}
@@ -313,8 +313,9 @@ func (c *Checker) checkRead(k *keyHistory, op *Operation, b *begun) {
 	}
 }
 
-// spread returns how many of those who keep a key for its owner have a version of it, or a newer one, synced or not:
-// all of them if there is none, and if nobody owns the place.
+// spread returns how many of the owner's replicas have version v of a key, or a newer one. If writes are synced before
+// they are acknowledged, only synced records count, because a crash would take the others back. If the key has no
+// owner, spread returns N.
 func (c *Checker) spread(k *keyHistory, v node.Version) (n int) {
 	owner, _ := c.majorities(k.id)
 	if owner.IsZero() {
@@ -324,7 +325,11 @@ func (c *Checker) spread(k *keyHistory, v node.Version) (n int) {
 		if d := c.promiseAt(i, k.id); d == nil || d.Filled != owner {
 			continue
 		}
-		if have, err := c.w.Host(i).Store().VersionAt(k.id, k.key); err == nil && !v.Newer(have) {
+		have, _ := c.w.Host(i).Store().VersionAt(k.id, k.key) // a store in memory never fails
+		if c.durable() {
+			have = c.synced(i, k.key)
+		}
+		if !v.Newer(have) {
 			n++
 		}
 	}

@@ -19,7 +19,7 @@ import (
 type mutant struct {
 	ring, node string
 	drill      string // or
-	scenario   string // the name of a file of testdata/mutants, with
+	scenario   string // the name of a shipped scenario or of a file in testdata/mutants, with
 	seed       uint64
 	check      string
 }
@@ -62,6 +62,8 @@ var mutants = []mutant{
 	{node: "expiry-lost", scenario: "expiry", seed: 1, check: sim.CheckExpiry},
 	{node: "clock-forgotten", scenario: "clocks-back-at-start", seed: 1, check: sim.CheckClock},
 	{node: "leave-bare", scenario: "leaving", seed: 1, check: sim.CheckHandOver},
+	{node: "read-unsynced", scenario: "slow-sync", seed: 1, check: sim.CheckSpread},
+	{node: "read-unsynced", scenario: "crash-during-sync", seed: 1, check: sim.CheckAnswers},
 	{node: "resume-any", scenario: "all-stop", seed: 1, check: sim.CheckHeal},
 
 	{node: "retry-anew", scenario: "rough", seed: 1, check: sim.CheckAnswers},
@@ -128,7 +130,11 @@ func (m mutant) scene(t *testing.T) sim.Scenario {
 	if m.scenario == "" {
 		return sim.Swarm(standard(t), m.seed)
 	}
-	s, err := sim.ReadScenario("testdata/mutants/" + m.scenario + ".yaml")
+	dir := "testdata/mutants/"
+	if _, err := os.Stat(dir + m.scenario + ".yaml"); err != nil {
+		dir = "shipped:"
+	}
+	s, err := sim.ReadScenario(dir + m.scenario + ".yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,11 +47,12 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"churn-storm": func(s *sim.Scenario) {
 		s.Nodes, s.Churn[0].Joins, s.Churn[0].Crashes, s.Workload[0].Rate = 100, 0.6, 0.6, 10
 	},
-	"trace":         func(*sim.Scenario) {},
-	"matrix":        func(s *sim.Scenario) { s.Nodes, s.Duration = 25, 6*time.Minute },
-	"churn-groups":  func(s *sim.Scenario) { s.Nodes, s.Churn[0].Interval, s.Duration = 36, 40*time.Second, 2*time.Minute },
-	"churn-data":    func(s *sim.Scenario) { s.Nodes, s.Churn[0].On.Mean, s.Duration = 30, 5*time.Minute, 8*time.Minute },
-	"churn-poisson": func(s *sim.Scenario) { s.Nodes, s.Duration, s.Warmup = 100, 4*time.Minute, time.Minute },
+	"crash-during-sync": func(s *sim.Scenario) { s.Duration = time.Minute },
+	"trace":             func(*sim.Scenario) {},
+	"matrix":            func(s *sim.Scenario) { s.Nodes, s.Duration = 25, 6*time.Minute },
+	"churn-groups":      func(s *sim.Scenario) { s.Nodes, s.Churn[0].Interval, s.Duration = 36, 40*time.Second, 2*time.Minute },
+	"churn-data":        func(s *sim.Scenario) { s.Nodes, s.Churn[0].On.Mean, s.Duration = 30, 5*time.Minute, 8*time.Minute },
+	"churn-poisson":     func(s *sim.Scenario) { s.Nodes, s.Duration, s.Warmup = 100, 4*time.Minute, time.Minute },
 	"churn-exponential": func(s *sim.Scenario) {
 		s.Nodes, s.Duration, s.Warmup = 100, 20*time.Minute, 5*time.Minute
 		s.Workload[0].From, s.Workload[0].Rate = s.Warmup, 0.02
@@ -77,7 +78,7 @@ func cutFaults(s *sim.Scenario, duration time.Duration) {
 // Every shipped scenario runs to its end without a violation. The full tier runs each one a second time on goroutines
 // and requires the same checksum. The quick tier parses all scenarios and runs four.
 func TestShippedScenarios(t *testing.T) {
-	quick := []string{"first", "standard-faults", "gossip", "trace"}
+	quick := []string{"first", "standard-faults", "gossip", "crash-during-sync"}
 	for _, name := range sim.Shipped() {
 		t.Run(name, func(t *testing.T) {
 			s, err := sim.ReadScenario("shipped:" + name + ".yaml")

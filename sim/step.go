@@ -82,7 +82,7 @@ func (m Method) waits() bool { return m == MethodDo || m == MethodGrant || m == 
 // waitsForDisk reports whether the answer may have to wait for a sync.
 func (m Method) waitsForDisk() bool {
 	switch m {
-	case MethodApply, MethodDigest, MethodOutline, MethodName, MethodList:
+	case MethodApply, MethodFetch, MethodDigest, MethodOutline, MethodName, MethodList:
 		return true
 	}
 	return false
