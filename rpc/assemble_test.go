@@ -221,7 +221,7 @@ func TestAssembleDisagreement(t *testing.T) {
 			return err == nil && h.Expect == 3
 		})
 		got := two.assemble(within(t, 10*time.Second), 2, three.addr)
-		if got.err == nil || !strings.Contains(got.err.Error(), three.addr+" waits for 3 processes, this process for 2") {
+		if got.err == nil || !strings.Contains(got.err.Error(), three.addr+" expects 3 servers, but this server expects 2") {
 			t.Errorf("different numbers: got %v", got.err)
 		}
 		cancel()

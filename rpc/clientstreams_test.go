@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -29,7 +30,7 @@ func (s *stub) alone(addr string) {
 func TestThousandsOfWatches(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		watches := 3000
-		if raced.Enabled {
+		if raced.Enabled || !testtier.Full() {
 			watches = 1100 // still more streams than one connection allows
 		}
 		lis := listen(t, "127.0.0.1:0")

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"
@@ -31,7 +32,7 @@ func (m *mortal) Do(ctx context.Context, op node.Op) (node.Result, error) {
 // TestClientsOfOneKey: clients upload, write and delete one key at the same time, and die in the middle. Whatever the
 // value is, all of it is there, at any moment; and after Collect nothing else is.
 func TestClientsOfOneKey(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testtier.Pick[uint64](5, 20) {
 		f := newRing(smallBlock)
 		key := []byte("k")
 		// Few different values, so that clients meet in one upload.
