@@ -21,24 +21,27 @@ func parseBlocks(text string) []block {
 }
 
 var (
-	varying     = regexp.MustCompile(`\S*\d\S*|\b[0-9a-f]{8,}\b`)
-	numberedRow = regexp.MustCompile(`^\s*\d+\s`)
+	varying = regexp.MustCompile(`\S*\d\S*|\b[0-9a-f]{8,}\b`)
+	plural  = regexp.MustCompile(`(# \w+)s\b`)
+	skipped = regexp.MustCompile(`^\s*(\d+\s|\.\.\.|$)`)
 )
 
-// shape replaces each number, address and ID in a line by "#", and normalizes the spacing.
+// shape replaces each number, address and ID in a line by "#". It also normalizes the spacing, and the plural
+// after a number.
 func shape(line string) string {
-	return strings.Join(strings.Fields(varying.ReplaceAllString(line, "#")), " ")
+	words := strings.Fields(varying.ReplaceAllString(line, "#"))
+	return plural.ReplaceAllString(strings.Join(words, " "), "$1")
 }
 
-// missingLines returns the lines of a sample whose shape does not occur in the output. It skips the numbered rows of
-// tables, because which rows appear depends on random IDs.
+// missingLines returns the lines of a sample whose shape does not occur in the output. It skips ellipses, and the
+// numbered rows of tables, because which rows appear depends on random IDs.
 func missingLines(sample, output string) []string {
 	var shapes, missing []string
 	for line := range strings.Lines(output) {
 		shapes = append(shapes, shape(line))
 	}
 	for line := range strings.Lines(sample) {
-		if s := shape(line); s != "" && !numberedRow.MatchString(line) && !slices.Contains(shapes, s) {
+		if !skipped.MatchString(line) && !slices.Contains(shapes, shape(line)) {
 			missing = append(missing, strings.TrimSpace(line))
 		}
 	}
@@ -46,12 +49,12 @@ func missingLines(sample, output string) []string {
 }
 
 func TestMissingLines(t *testing.T) {
-	const output = "owner  deadbeef  127.0.0.1:7400\nhop  node\n1    0fe685bd\nfound in 1.2ms\n"
+	const output = "owner  deadbeef  127.0.0.1:7400\nhop  node\n1    0fe685bd\nfound in 1.2ms with 1 RPC\n"
 	for _, c := range []struct {
 		sample string
 		want   []string
 	}{
-		{"owner 15d8df5b 127.0.0.1:7410\n\nfound in 830µs\n", nil},
+		{"owner 15d8df5b 127.0.0.1:7410\n\n...\nfound in 830µs with 3 RPCs\n", nil},
 		{"hop  node\n2    15d8df5b  finger\n", nil},
 		{"hop  server\nfound after 1.2ms\n", []string{"hop  server", "found after 1.2ms"}},
 	} {

@@ -22,7 +22,7 @@ const inNamespace = "CHORD_README_NAMESPACE"
 // hangs reaches it.
 const patience = 8 * time.Minute
 
-// TestCommands runs the commands of the README and the tutorial verbatim and in order, in a copy of the repository.
+// TestCommands runs the commands of the README and the tutorial in order, in a copy of the repository.
 // Their ports are fixed, so the test moves into a new network namespace if it has the permission. Otherwise the ports
 // must be free.
 func TestCommands(t *testing.T) {
@@ -52,16 +52,20 @@ func runPage(t *testing.T, dir, page string) {
 	}
 	var printed string // by the previous block
 	for _, b := range blocks {
-		switch kind, url, _ := strings.Cut(b.mark, " until "); kind {
-		case "run":
-			printed = startShell(t, dir, b.text).wait(t)
-		case "run: background":
+		url, background := strings.CutPrefix(b.mark, "run: background until ")
+		flags, scaled := strings.CutPrefix(b.mark, "run: scaled down by ")
+		switch {
+		case background:
 			startShell(t, dir, b.text).waitFor(t, url)
-		case "output":
+		case scaled && !testtier.Long():
+			printed = startShell(t, dir, strings.TrimSpace(b.text)+" "+flags).wait(t)
+		case scaled || b.mark == "run":
+			printed = startShell(t, dir, b.text).wait(t)
+		case b.mark == "output":
 			if !strings.HasSuffix(strings.TrimSpace(printed), strings.TrimSpace(b.text)) {
 				t.Errorf("%s says that the commands print\n%s\nbut they printed\n%s", page, b.text, printed)
 			}
-		case "output: sample":
+		case b.mark == "output: sample":
 			if missing := missingLines(b.text, printed); missing != nil {
 				t.Errorf("%s shows the lines %q, but the commands printed\n%s", page, missing, printed)
 			}

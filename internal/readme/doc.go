@@ -7,6 +7,7 @@
 //
 //	<!-- run -->                          run the block in Bash
 //	<!-- run: background until URL -->    start the block, and continue once URL responds with 200
+//	<!-- run: scaled down by FLAGS -->    run the block with FLAGS appended, or verbatim with CHORD_LONG=1
 //	<!-- go: program -->                  run the block as a Go program
 //	<!-- go: run -->                      run that program with the block in place of its function run
 //	<!-- output -->                       the output of the previous block ends with this text
