@@ -17,10 +17,10 @@ import (
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/outfile"
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
-	"github.com/chordkv/chord/rpc/collection"
 	"github.com/chordkv/chord/rpc/door"
 )
 

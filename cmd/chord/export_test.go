@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
-	"github.com/chordkv/chord/rpc/resp"
 )
 
 // awkward are byte strings that line-based formats tend to mangle.
@@ -295,7 +295,7 @@ func TestCollectionsTravel(t *testing.T) {
 		`ZADD ranks 1.5 b 1.5 a -inf low inf high 9007199254740993 big 5e-324 tiny 0.1 "\xff"`, `ZADD board 3 c 1 a 2 b`,
 	} {
 		args := redisArgs(t, line)
-		r := resp.ReplayOf(node.Plain, nil)
+		r := redis.ReplayOf(node.Plain, nil)
 		if _, err := r.Do(args, 1000); err != nil {
 			t.Fatal(err)
 		}

@@ -11,12 +11,12 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/shell"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"
-	"github.com/chordkv/chord/rpc/collection"
 )
 
 // keysPage is how many keys a terminal gets at a time.

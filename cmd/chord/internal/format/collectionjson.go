@@ -11,10 +11,10 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redisfloat"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/collection"
-	"github.com/chordkv/chord/rpc/resp"
 )
 
 // This file is collections as JSON: a hash is an object, a list or a set an array, and a sorted set an array of pairs,
@@ -143,7 +143,7 @@ func parseCollection(form node.Form, v jsontext.Value, most int, text func(name 
 	if err != nil || len(args) == 2 {
 		return nil, err
 	}
-	r := resp.ReplayOf(node.Plain, nil)
+	r := redis.ReplayOf(node.Plain, nil)
 	if _, err := r.Do(args, most); err != nil {
 		return nil, err
 	}

@@ -84,7 +84,7 @@ func (c *redisCommands) execute(args [][]byte) error {
 	if effect := redisEffects[name]; effect != nil {
 		return effect(c, name, args)
 	}
-	if _, ok := redisEdits[name]; ok {
+	if _, ok := stringEdits[name]; ok {
 		return c.edit(name, args)
 	}
 	if _, ok := redisTypes[name]; ok {

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/resp"
 )
 
-// This file is what commands do to hashes, lists, sets and sorted sets. The port for clients of Redis carries them out,
-// on one key at a time. Streams and the like are left out: all that counts of them is which keys have one.
+// This file replays commands on hashes, lists, sets and sorted sets, which package redis executes on one key at a time.
+// For streams and other unsupported types, it only tracks which keys hold one.
 
 // redisType is a type of which a command needs or makes a value.
 type redisType struct {
@@ -113,21 +113,21 @@ func (k *redisKey) do(args [][]byte, most int) []byte {
 	}
 	reply, err := k.open().Do(args, most)
 	switch {
-	case errors.Is(err, resp.ErrTooLarge):
+	case errors.Is(err, redis.ErrTooLarge):
 		k.abandon(tooLarge)
 	case err != nil:
-		k.err = fmt.Errorf("%s %s: %s", args[0], QuoteKey(k.Key), strings.TrimPrefix(err.Error(), "ERR "))
+		k.err = commandError(string(args[0]), k.Key, err)
 	}
 	return reply
 }
 
 // open returns what commands can change.
-func (k *redisKey) open() *resp.Replay {
+func (k *redisKey) open() *redis.Replay {
 	if k.Form == node.Plain || !k.known() {
-		return resp.ReplayOf(k.Form, k.Value)
+		return redis.ReplayOf(k.Form, k.Value)
 	}
 	if k.replay == nil {
-		k.replay, k.Value = resp.ReplayOf(k.Form, k.Value), nil
+		k.replay, k.Value = redis.ReplayOf(k.Form, k.Value), nil
 	}
 	return k.replay
 }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/resp"
 )
 
 // isRedisJSON recognizes an object that maps keys to values, and records that say the type of their value. Several
@@ -199,7 +199,7 @@ func (r *redisJSON) collection(e *Entry, form node.Form, v jsontext.Value) error
 	switch {
 	case errors.Is(err, errRDBEscape):
 		return err
-	case errors.Is(err, resp.ErrTooLarge):
+	case errors.Is(err, redis.ErrTooLarge):
 		return leaveOut(form.String() + tooLarge)
 	case err != nil:
 		return leaveOut(form.String() + " with something else than text in it")

@@ -7,7 +7,7 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"github.com/chordkv/chord/rpc/resp"
+	"github.com/chordkv/chord/internal/redis"
 )
 
 // redisKey is what commands have left of a key.
@@ -19,9 +19,11 @@ type redisKey struct {
 	kind     string // of what is left out
 	err      error  // why nobody can say what it has
 
+	editor *redis.Replay // edits a string in place, once a command has changed it; shares its bytes with Value
+
 	// Of a collection, once a command has changed it.
-	replay       *resp.Replay // in place of the value
-	fieldsExpire bool         // and the ring does not know
+	replay       *redis.Replay // in place of the value
+	fieldsExpire bool          // and the ring does not know
 }
 
 // bytes is about what a key takes.

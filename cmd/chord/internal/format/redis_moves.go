@@ -4,12 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
-	"github.com/chordkv/chord/rpc/resp"
 )
 
 // This file is what commands do to several hashes, lists, sets and sorted sets, and to the fields of hashes that
@@ -78,10 +77,10 @@ func (c *redisCommands) store(name string, args [][]byte) error {
 	}
 	err := c.database(c.db).checkEvicted(args[0])
 	lost := name == "GEOSEARCHSTORE"
-	of := func(key []byte) *resp.Replay {
+	of := func(key []byte) *redis.Replay {
 		k, missing := c.find(c.db, key)
 		if err = cmp.Or(err, missing); k == nil {
-			return resp.ReplayOf(node.Plain, nil)
+			return redis.ReplayOf(node.Plain, nil)
 		}
 		lost = lost || !k.known()
 		return k.open()
@@ -92,7 +91,7 @@ func (c *redisCommands) store(name string, args [][]byte) error {
 	}
 	var wrong error
 	if !lost {
-		made.replay = resp.ReplayOf(node.Plain, nil)
+		made.replay = redis.ReplayOf(node.Plain, nil)
 		wrong = made.replay.Store(append([][]byte{[]byte(name)}, args...), of, c.o.collection)
 	}
 	switch {
@@ -100,10 +99,10 @@ func (c *redisCommands) store(name string, args [][]byte) error {
 		return err
 	case lost:
 		made.abandon(" made by " + name)
-	case errors.Is(wrong, resp.ErrTooLarge):
+	case errors.Is(wrong, redis.ErrTooLarge):
 		made.abandon(tooLarge)
 	case wrong != nil:
-		return fmt.Errorf("%s %s: %s", name, QuoteKey(args[0]), strings.TrimPrefix(wrong.Error(), "ERR "))
+		return commandError(name, args[0], wrong)
 	case made.empty():
 		c.drop(c.db, made.Key)
 		return nil

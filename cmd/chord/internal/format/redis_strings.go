@@ -1,24 +1,34 @@
 package format
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/node"
 )
 
-// This file is what commands do to single keys.
+// This file replays commands on strings and TTLs. Package redis computes their effect. What remains here is specific to
+// a log: a key's history may be missing, a value may be too long to hold, and times count from the start of the import.
 
-// redisExpiry are the commands that say when a key expires, with the option that says it to SET and GETEX.
-var redisExpiry = map[string]string{"EXPIRE": "EX", "PEXPIRE": "PX", "EXPIREAT": "EXAT", "PEXPIREAT": "PXAT"}
+// timeOptions maps each command that sets a TTL to the equivalent option of SET and GETEX.
+var timeOptions = map[string]string{"EXPIRE": "EX", "PEXPIRE": "PX", "EXPIREAT": "EXAT", "PEXPIREAT": "PXAT"}
 
-// newKey returns a key that the command makes.
+// stringEdits are the commands that compute a string from its old value, with their number of arguments.
+var stringEdits = map[string]int{
+	"APPEND": 2, "SETRANGE": 3, "SETBIT": 3, "INCR": 1, "DECR": 1, "INCRBY": 2, "DECRBY": 2, "INCRBYFLOAT": 2,
+}
+
+// newKey returns a key that the current command creates.
 func (c *redisCommands) newKey(key, value []byte) redisKey {
 	return redisKey{Pair: Pair{Key: key, Value: value}, line: c.line}
 }
 
-// failKey is for a command from which nobody can tell what one key has.
+// failKey records that a malformed command has left the value of its key unknown.
 func (c *redisCommands) failKey(args [][]byte, why error) error {
 	if len(args) == 0 {
 		return why
@@ -32,12 +42,29 @@ func (c *redisCommands) failKey(args [][]byte, why error) error {
 	return nil
 }
 
-// holds reports whether a key is there, or is not, as a command demands to have an effect.
-func (c *redisCommands) holds(db int, key []byte, there bool) (bool, error) {
-	k, err := c.find(db, key)
-	return (k != nil) == there, err
+// simulate runs a command that depends only on whether a key exists and when it expires, so it also works if the value
+// is unknown. k is nil for a missing key, and is not modified. simulate reports whether the command took effect, and
+// the key's expiry afterward.
+func simulate(k *redisKey, command ...string) (applied bool, expires int64, err error) {
+	r := redis.ReplayOf(node.Plain, nil)
+	if k != nil {
+		r = redis.ReplayOf(node.Plain, []byte{})
+		r.SetExpiry(k.Expires)
+	}
+	args := make([][]byte, len(command))
+	for i, word := range command {
+		args[i] = []byte(word)
+	}
+	reply, err := r.Apply(args, 0)
+	return string(reply) == "+OK\r\n" || string(reply) == ":1\r\n", r.Expiry(), err
 }
 
+// commandError is the error of package redis for a command on a key.
+func commandError(name string, key []byte, err error) error {
+	return fmt.Errorf("%s %s: %s", name, QuoteKey(key), strings.TrimPrefix(err.Error(), "ERR "))
+}
+
+// set is SET. It looks up the old key only for the options that need it, because a dump may overwrite an evicted key.
 func (c *redisCommands) set(name string, args [][]byte) error {
 	if len(args) < 2 {
 		return c.failKey(args, wrongCount(name, args))
@@ -47,34 +74,34 @@ func (c *redisCommands) set(name string, args [][]byte) error {
 		switch option := strings.ToUpper(string(options[i])); option {
 		case "EX", "PX", "EXAT", "PXAT":
 			if i++; i == len(options) {
-				return c.failKey(args, fmt.Errorf("%s without a number", option))
+				return c.failKey(args, fmt.Errorf("%s requires a number", option))
 			}
 			var err error
-			if k.Expires, err = c.expiry(option, options[i]); err != nil {
+			if k.Expires, err = c.deadline(option, options[i]); err != nil {
 				return c.failKey(args, err)
 			}
-		case "NX", "XX":
-			if ok, err := c.holds(c.db, k.Key, option == "XX"); err != nil || !ok {
-				return err
-			}
-		case "KEEPTTL":
+		case "NX", "XX", "KEEPTTL":
 			old, err := c.find(c.db, k.Key)
 			if err != nil {
 				return err
 			}
-			if old != nil {
-				k.Expires = old.Expires
+			applied, expires, err := simulate(old, "SET", "", "", option)
+			if err != nil || !applied {
+				return err
+			}
+			if option == "KEEPTTL" && old != nil {
+				k.Expires = expires
 			}
 		case "GET":
 		default:
-			return c.failKey(args, fmt.Errorf("unknown option %q of SET: a value with blanks is put in quotation marks", options[i]))
+			return c.failKey(args, fmt.Errorf("unknown SET option %q: quote a value that contains spaces", options[i]))
 		}
 	}
 	c.put(c.db, k)
 	return nil
 }
 
-// setShort is SETNX and GETSET.
+// setShort rewrites SETNX and GETSET as SET.
 func (c *redisCommands) setShort(name string, args [][]byte) error {
 	if len(args) != 2 {
 		return c.failKey(args, wrongCount(name, args))
@@ -85,7 +112,7 @@ func (c *redisCommands) setShort(name string, args [][]byte) error {
 	return c.set(name, args)
 }
 
-// setExpiring is SETEX and PSETEX.
+// setExpiring rewrites SETEX and PSETEX as SET.
 func (c *redisCommands) setExpiring(name string, args [][]byte) error {
 	if len(args) != 3 {
 		return c.failKey(args, wrongCount(name, args))
@@ -112,42 +139,88 @@ func (c *redisCommands) setMany(name string, args [][]byte) error {
 	return nil
 }
 
-// expire is EXPIRE and its kin.
+// edit applies one of stringEdits.
+func (c *redisCommands) edit(name string, args [][]byte) error {
+	if len(args) != stringEdits[name] {
+		return wrongCount(name, args)
+	}
+	old, err := c.find(c.db, args[0])
+	if err != nil {
+		return err
+	}
+	k := c.newKey(args[0], nil)
+	switch {
+	case old == nil:
+		c.warnMissing(name, k.Key)
+	case old.kind == hyperLogLog:
+		return nil // the value stays unknown
+	case old.kind != "" || old.Form != node.Plain:
+		return fmt.Errorf("%s %s: the key holds a %s", name, QuoteKey(k.Key), old.typeName())
+	case old.Value == nil:
+		return nil // the value stays unknown, or too long
+	default:
+		k.Value, k.Expires, k.editor = old.Value, old.Expires, old.editor
+	}
+	if k.editor == nil {
+		k.editor = redis.ReplayOf(node.Plain, k.Value)
+	}
+	err = redis.ErrTooLarge
+	if args[len(args)-1] != nil { // the reader replaces an argument that is too long with nil
+		_, err = k.editor.Apply(append([][]byte{[]byte(name)}, args...), c.o.maxBytes)
+	}
+	switch {
+	case errors.Is(err, redis.ErrTooLarge):
+		k.Value, k.editor = nil, nil
+	case err != nil:
+		return commandError(name, k.Key, err)
+	case !k.editor.Found():
+		return nil
+	default:
+		if k.Value = k.editor.Value(); k.Value == nil {
+			k.Value = []byte{} // nil would mean too long
+		}
+	}
+	c.put(c.db, k)
+	return nil
+}
+
+// existing returns a key that an earlier command must have created.
+func (c *redisCommands) existing(name string, key []byte) (*redisKey, error) {
+	k, err := c.find(c.db, key)
+	if err == nil && k == nil {
+		err = c.missing(name, key)
+	}
+	return k, err
+}
+
+// expire is EXPIRE and its variants.
 func (c *redisCommands) expire(name string, args [][]byte) error {
 	if len(args) < 2 {
 		return wrongCount(name, args)
 	}
-	k, err := c.find(c.db, args[0])
+	k, err := c.existing(name, args[0])
 	if err != nil {
 		return err
 	}
-	if k == nil {
-		return c.missing(name, args[0])
-	}
-	expires, err := c.expiry(redisExpiry[name], args[1])
+	deadline, err := c.deadline(timeOptions[name], args[1])
 	if err != nil {
 		return err
 	}
+	// Package redis takes no TTL beyond the ring's limit. The entry keeps the real one, which the ring then rejects.
+	at := strconv.FormatInt(min(deadline, time.Now().Add(node.MaxTTL).UnixMilli()), 10)
 	for _, condition := range args[2:] {
-		met := false
-		switch strings.ToUpper(string(condition)) {
-		case "NX":
-			met = k.Expires == 0
-		case "XX":
-			met = k.Expires != 0
-		case "GT":
-			met = k.Expires != 0 && expires > k.Expires
-		case "LT":
-			met = k.Expires == 0 || expires < k.Expires
-		default:
-			return fmt.Errorf("unknown option %q of %s", condition, name)
+		applied, _, err := simulate(k, "PEXPIREAT", "", at, string(condition))
+		if err != nil {
+			return commandError(name, k.Key, err)
 		}
-		if !met {
+		if !applied {
 			return nil
 		}
 	}
-	if k.Expires = expires; !strings.HasSuffix(name, "AT") && expires <= c.o.now.UnixMilli() {
-		c.drop(c.db, k.Key) // while a time in the past may have been in the future when the command was written down
+	// A TTL of zero or less deletes the key. A deadline in the past does not, because it may have been in the future
+	// when it was logged, and a later command may clear it.
+	if k.Expires = deadline; !strings.HasSuffix(name, "AT") && deadline <= c.o.now.UnixMilli() {
+		c.drop(c.db, k.Key)
 	}
 	return nil
 }
@@ -156,18 +229,14 @@ func (c *redisCommands) persist(name string, args [][]byte) error {
 	if len(args) != 1 {
 		return wrongCount(name, args)
 	}
-	k, err := c.find(c.db, args[0])
-	if err != nil {
-		return err
+	k, err := c.existing(name, args[0])
+	if err == nil {
+		k.Expires = 0
 	}
-	if k == nil {
-		return c.missing(name, args[0])
-	}
-	k.Expires = 0
-	return nil
+	return err
 }
 
-// getExpiring is GETEX.
+// getExpiring rewrites GETEX as PERSIST or a variant of EXPIRE.
 func (c *redisCommands) getExpiring(name string, args [][]byte) error {
 	if len(args) == 1 {
 		return nil
@@ -175,7 +244,7 @@ func (c *redisCommands) getExpiring(name string, args [][]byte) error {
 	if len(args) == 2 && strings.EqualFold(string(args[1]), "PERSIST") {
 		return c.persist(name, args[:1])
 	}
-	for command, option := range redisExpiry {
+	for command, option := range timeOptions {
 		if len(args) == 3 && strings.EqualFold(string(args[1]), option) {
 			return c.expire(command, [][]byte{args[0], args[2]})
 		}
@@ -183,8 +252,9 @@ func (c *redisCommands) getExpiring(name string, args [][]byte) error {
 	return wrongCount(name, args)
 }
 
-// expiry reads a time as an option of SET has it: EX and PX count from now, EXAT and PXAT from 1970.
-func (c *redisCommands) expiry(option string, text []byte) (int64, error) {
+// deadline converts the argument of EX, PX, EXAT or PXAT to Unix milliseconds. A TTL counts from when the
+// input was opened.
+func (c *redisCommands) deadline(option string, text []byte) (int64, error) {
 	n, err := strconv.ParseInt(string(text), 10, 64)
 	if err != nil || n > 1<<50 || n < -1<<50 {
 		return 0, fmt.Errorf("%s %q: want a number", option, text)
@@ -196,108 +266,4 @@ func (c *redisCommands) expiry(option string, text []byte) (int64, error) {
 		n += c.o.now.UnixMilli()
 	}
 	return max(n, 1), nil
-}
-
-// del is DEL, UNLINK and GETDEL.
-func (c *redisCommands) del(name string, keys [][]byte) error {
-	if len(keys) == 0 {
-		return wrongCount(name, keys)
-	}
-	some := false
-	var none [][]byte
-	for _, key := range keys {
-		if err := c.database(c.db).checkEvicted(key); err != nil {
-			return err
-		}
-		k, _ := c.find(c.db, key)
-		if k == nil {
-			none = append(none, key)
-			continue
-		}
-		some = true
-		c.drop(c.db, key)
-	}
-	for _, key := range none {
-		if !some || !c.log {
-			k := c.newKey(key, nil)
-			k.kind = deleted
-			c.put(c.db, k)
-		}
-	}
-	return nil
-}
-
-// rename is RENAME and RENAMENX.
-func (c *redisCommands) rename(name string, args [][]byte) error {
-	if len(args) != 2 {
-		return wrongCount(name, args)
-	}
-	return c.relocate(name, args[0], c.db, args[1], name == "RENAME", false)
-}
-
-func (c *redisCommands) move(name string, args [][]byte) error {
-	if len(args) != 2 {
-		return wrongCount(name, args)
-	}
-	to, err := parseDatabase(args[1])
-	if err != nil {
-		return err
-	}
-	return c.relocate(name, args[0], to, args[0], false, false)
-}
-
-func (c *redisCommands) copy(name string, args [][]byte) error {
-	if len(args) < 2 {
-		return wrongCount(name, args)
-	}
-	to, replace := c.db, false
-	for options := args[2:]; len(options) > 0; options = options[1:] {
-		switch option := strings.ToUpper(string(options[0])); {
-		case option == "REPLACE":
-			replace = true
-		case option == "DB" && len(options) > 1:
-			var err error
-			if to, err = parseDatabase(options[1]); err != nil {
-				return err
-			}
-			options = options[1:]
-		default:
-			return fmt.Errorf("unknown option %q of %s", options[0], name)
-		}
-	}
-	return c.relocate(name, args[0], to, args[1], replace, true)
-}
-
-// relocate puts what a key has under another one.
-func (c *redisCommands) relocate(name string, from []byte, db int, to []byte, replace, keep bool) error {
-	k, err := c.find(c.db, from)
-	if err != nil {
-		return err
-	}
-	if k == nil {
-		return c.missing(name, from)
-	}
-	if db == c.db && bytes.Equal(from, to) {
-		return nil
-	}
-	if !replace {
-		if ok, err := c.holds(db, to, false); err != nil || !ok {
-			return err
-		}
-	}
-	moved := *k
-	moved.Key, moved.line = to, c.line
-	if keep {
-		moved.Value = bytes.Clone(k.Value)
-		if k.replay != nil {
-			moved.Value, moved.replay = k.replay.Value(), nil
-		}
-	} else {
-		if err := c.database(c.db).checkEvicted(from); err != nil {
-			return err
-		}
-		c.drop(c.db, from)
-	}
-	c.put(db, moved)
-	return nil
 }
