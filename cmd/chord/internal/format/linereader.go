@@ -58,10 +58,14 @@ func (r *lineReader) read() ([]byte, error) {
 	length, most := 0, r.max
 	for {
 		part, err := r.r.ReadSlice(end)
-		if length += len(part); length > most+1 && most < r.collection && collectionLine.Match(r.buf[:min(len(r.buf), headBytes)]) {
-			most = r.collection
+		if length <= most+1 { // otherwise the line is already too long, and the rest is discarded
+			r.buf = append(r.buf, part...)
+			if len(r.buf) > most+1 && most < r.collection && collectionLine.Match(r.buf[:min(len(r.buf), headBytes)]) {
+				most = r.collection
+			}
+			r.buf = r.buf[:min(len(r.buf), most+1)]
 		}
-		r.buf = append(r.buf, part[:min(len(part), most+1-len(r.buf))]...)
+		length += len(part)
 		switch {
 		case errors.Is(err, bufio.ErrBufferFull):
 			continue

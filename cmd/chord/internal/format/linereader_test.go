@@ -42,3 +42,15 @@ func TestLineReaderReportsReadErrors(t *testing.T) {
 		t.Fatalf("got %v, want %v", err, broken)
 	}
 }
+
+// A line with a collection is returned intact, whether the limit for other lines is below or above the buffer size.
+func TestLineReaderKeepsLongCollections(t *testing.T) {
+	const buffer = 4096
+	line := `{"key":"k","value":[` + strings.Repeat(`"element",`, 2000) + `"last"]}`
+	for _, limit := range []int{100, buffer - 2, buffer - 1, buffer, 2 * buffer} {
+		r := lineReader{r: bufio.NewReaderSize(strings.NewReader(line+"\n"), buffer), max: limit, collection: len(line)}
+		if got, err := r.read(); err != nil || string(got) != line {
+			t.Errorf("limit %d: got %d bytes, error %v; want all %d bytes", limit, len(got), err, len(line))
+		}
+	}
+}
