@@ -171,6 +171,7 @@ func TestAppendOnlyDirectory(t *testing.T) {
 		base         string // in place of the first part
 		path, visits string
 		remove, want string
+		add          string // an extra file
 	}{
 		{name: "directory", visits: "43"},
 		{name: "manifest", path: "a.aof.manifest", visits: "43"},
@@ -180,6 +181,12 @@ func TestAppendOnlyDirectory(t *testing.T) {
 		{name: "snapshot", base: strings.Replace(emptyBase, "\xff", "\xfe\x00\xfb\x01\x00\x00\x01k\x01v\xff", 1), want: "BGREWRITEAOF"},
 		{name: "end alone", path: "a.aof.3.incr.aof", remove: "a.aof.manifest", want: "is only an incremental part"},
 		{name: "base alone", path: "a.aof.2.base.aof", remove: "a.aof.manifest", visits: "41"},
+		{name: "empty Valkey snapshot", base: strings.Replace(emptyBase, "REDIS0010", "VALKEY080", 1), visits: "2"},
+		{name: "Valkey snapshot", base: "VALKEY080\xfe\x00\xfb\x01\x00\x00\x01k\x01v\xff", want: "appendonlydir directory"},
+		{name: "rewrite with a stale manifest", add: "temp-a.aof.incr", want: "aof_rewrite_in_progress:0"},
+		{name: "rewrite, by the manifest", path: "a.aof.manifest", add: "temp-a.aof.incr", want: "aof_rewrite_in_progress:0"},
+		{name: "rewrite, by a part", path: "a.aof.2.base.aof", add: "temp-a.aof.incr", want: "aof_rewrite_in_progress:0"},
+		{name: "first rewrite", remove: "a.aof.manifest", add: "temp-a.aof.incr", want: "aof_rewrite_in_progress:0"},
 		{name: "hole", remove: "a.aof.2.incr.aof", want: "no such file"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -196,6 +203,9 @@ func TestAppendOnlyDirectory(t *testing.T) {
 			if test.base != "" {
 				write("a.aof.2.base.rdb", test.base)
 				write("a.aof.manifest", fmt.Sprintf(manifest, "rdb"))
+			}
+			if test.add != "" {
+				write(test.add, "")
 			}
 			if test.remove != "" {
 				if err := os.Remove(filepath.Join(dir, test.remove)); err != nil {

@@ -26,6 +26,9 @@ var appendOnlyPart = regexp.MustCompile(`^(.+)\.\d+\.(base|incr)\.(?:aof|rdb)(?:
 // OpenAppendOnly opens the whole append-only file, given its directory, its manifest or any part. It returns nil, nil
 // if path is none of these.
 func OpenAppendOnly(path string) (*AppendOnlyFile, error) {
+	if err := checkRewrite(path); err != nil {
+		return nil, err
+	}
 	manifest := path
 	part := appendOnlyPart.FindStringSubmatch(filepath.Base(path))
 	inside, _ := filepath.Glob(filepath.Join(path, "*.aof.manifest"))
@@ -47,6 +50,9 @@ func OpenAppendOnly(path string) (*AppendOnlyFile, error) {
 	case err != nil:
 		return nil, fmt.Errorf("import: %w", err)
 	}
+	if err := checkRewrite(filepath.Dir(manifest)); err != nil {
+		return nil, err
+	}
 	a := &AppendOnlyFile{}
 	for line := range bytes.Lines(text) {
 		words, err := splitRedisLine(bytes.TrimSpace(line))
@@ -61,6 +67,26 @@ func OpenAppendOnly(path string) (*AppendOnlyFile, error) {
 		}
 	}
 	return a, nil
+}
+
+// checkRewrite rejects a directory in which Redis is still writing the base after CONFIG SET appendonly yes. Until it
+// has finished, the manifest is missing or lists the data of an earlier time.
+func checkRewrite(dir string) error {
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return nil // the caller reports a path that cannot be opened
+	}
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return fmt.Errorf("import: %w", err)
+	}
+	for _, f := range files {
+		if name := f.Name(); strings.HasPrefix(name, "temp-") && strings.HasSuffix(name, ".incr") {
+			return cli.Usagef("import: Redis has not finished rewriting %s (found %s), so its data is missing or stale", dir, name).
+				WithHint("Wait until INFO persistence shows aof_rewrite_in_progress:0, then retry. " +
+					"If this directory is a copy, copy it again.")
+		}
+	}
+	return nil
 }
 
 // open opens the next part.
@@ -94,10 +120,16 @@ const rewriteHint = `In Redis, run CONFIG SET aof-use-rdb-preamble no, CONFIG SE
 	`appendonlydir directory (appendonly.aof before Redis 7). ` +
 	`See https://github.com/chordkv/chord/blob/main/docs/import-export.md#importing-from-redis`
 
-// snapshotHeader matches the start of an RDB file: a magic word and a version.
-var snapshotHeader = regexp.MustCompile(`^REDIS00\d\d`)
+// snapshotHeader matches the first nine bytes of an RDB file: a magic word and a version. Valkey 9 has its own word.
+var snapshotHeader = regexp.MustCompile(`^(?:REDIS\d{4}|VALKEY\d{3})`)
 
-func isSnapshot(head []byte) bool { return snapshotHeader.Match(head) }
+// isSnapshot reports whether an input is an RDB file. The opcode after the header is never valid UTF-8, which tells it
+// from a text file whose first key looks like the header.
+func isSnapshot(head []byte) bool {
+	const lowestOpcode = 0xf5
+	n := len(snapshotHeader.Find(head))
+	return n > 0 && n < len(head) && head[n] >= lowestOpcode
+}
 
 // emptySnapshot reports whether an RDB file has no keys, like the base of a Redis that started empty. Such a file has
 // only auxiliary fields, each a name and a value, between its header and its end marker.
