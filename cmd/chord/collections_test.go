@@ -2,7 +2,9 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,7 +41,7 @@ func internalKeys(t *testing.T, p *liveProcess) (n int) {
 // TestRealLargeCollections: a collection that the ring has in pages is one value for all commands, and leaves nothing
 // when another one takes its place.
 func TestRealLargeCollections(t *testing.T) {
-	const many = 20_000
+	many := testtier.Pick(8_000, 20_000) // either way, each collection needs pages
 	var list, hash, set, ranks strings.Builder
 	for i := range many {
 		fmt.Fprintf(&list, " %d", i)
@@ -72,9 +74,9 @@ func TestRealLargeCollections(t *testing.T) {
 		}
 	}
 	runReal(t, cli.ExitOK, one, "get", "hash", "--to", file)
-	wantContains(t, readText(t, file), `"field19999": "value 19999"`)
+	wantContains(t, readText(t, file), fmt.Sprintf(`"field%d": "value %[1]d"`, many-1))
 	out, _ = runReal(t, cli.ExitOK, one, "keys", "--long")
-	wantContains(t, out, "   108,891  -                    list\n")
+	wantContains(t, out, testtier.Pick("    38,891", "   108,891")+"  -                    list\n")
 
 	if out, _ := runReal(t, cli.ExitOK, one, "gc-chunks"); out != "no orphaned blocks\n" || internalKeys(t, one[0]) == 0 {
 		t.Errorf("gc-chunks: %s", out)
@@ -126,4 +128,71 @@ func TestLongCollections(t *testing.T) {
 	if code := newWorld().chord(t, "import", path, "--dry-run"); code != cli.ExitUsage {
 		t.Errorf("a plain value of several MB: exit code %d", code)
 	}
+}
+
+// corruptWorld returns a ring with 500 plain keys, an intact paged list, and the paged lists "torn-0" to "torn-9", whose
+// pages are missing. whole is the export of everything but the torn lists.
+func corruptWorld(t *testing.T) (w *world, whole string) {
+	t.Helper()
+	w, _ = brokenWorld(t)
+	w.ring.hello.MaxValueBytes = 8 << 10 // so that a list does not fit in its own record
+	list := `"form":"list","value":[` + strings.Repeat(`"`+strings.Repeat("x", 1000)+`",`, 100) + `"last"]}`
+	put := func(key string) {
+		w.stdin = strings.NewReader(fmt.Sprintf(`{"key":%q,%s`, key, list))
+		w.must(t, "import", "-")
+	}
+	put("intact")
+	whole = w.must(t, "export")
+	intact := maps.Clone(w.ring.records)
+	for i := range 10 {
+		put(fmt.Sprint("torn-", i))
+	}
+	maps.DeleteFunc(w.ring.records, func(key string, _ node.Record) bool {
+		_, keep := intact[key]
+		return !keep && chunk.Internal([]byte(key))
+	})
+	return w, whole
+}
+
+// An export writes every readable key and lists the corrupt ones, even those that it met before an interruption.
+func TestExportSkipsCorruptCollections(t *testing.T) {
+	w, whole := corruptWorld(t)
+	wantIncomplete := func(args ...string) {
+		t.Helper()
+		if code := w.chord(t, args...); code != cli.ExitOther {
+			t.Errorf("%q: exit code %d, want %d", args, code, cli.ExitOther)
+		}
+		wantContains(t, w.err.String(), "skipped 10 corrupt collections:", "#damaged-collections")
+		for i := range 10 {
+			wantContains(t, w.err.String(), fmt.Sprint("torn-", i))
+		}
+	}
+	for _, args := range [][]string{{"export"}, {"export", "-q"}, {"export", "-o", "json"}} {
+		if wantIncomplete(args...); w.out.String() != whole {
+			t.Errorf("%q wrote %d bytes, want %d", args, w.out.Len(), len(whole))
+		}
+	}
+
+	path := filepath.Join(t.TempDir(), "dump")
+	w.ring.fail = func(op node.Op, _ int) error {
+		if string(op.Key) == "intact" {
+			return errors.New("the ring is gone")
+		}
+		return nil
+	}
+	w.chord(t, "export", path)
+	wantContains(t, readText(t, path+".checkpoint"), `"corrupt":[`)
+	w.ring.fail = nil
+	wantIncomplete("export", path, "--resume")
+	wantWhole(t, path, whole)
+}
+
+// A corrupt collection does not end a long listing. An intact one is listed with the size of all its elements.
+func TestKeysListsCorruptCollections(t *testing.T) {
+	w, _ := corruptWorld(t)
+	out := w.must(t, "keys", "--long")
+	if got, want := strings.Count(out, "\n"), 511; got != want {
+		t.Errorf("got %d keys, want %d", got, want)
+	}
+	wantContains(t, squeeze(out), " - - torn-3 ", "100,206 - intact")
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/outfile"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -39,7 +41,9 @@ func newExport(a *app) *cobra.Command {
 		SuggestFor: []string{"dump"},
 		Long: `Write every key and value to a file or standard output, one per line, in hash order. Each key
 appears once. The export is not a snapshot: it may or may not reflect writes made while it runs.
-Collections larger than 256 MiB are skipped, and the exit code is then 1.
+
+A collection that is corrupt or larger than 256 MiB is skipped, and the export continues. At the end,
+the command lists the corrupt keys, counts the oversized ones, and exits with code 1.
 
 The format is tsv if FILE ends in .tsv, and json otherwise; --format overrides this. "chord import"
 reads both. Only json preserves TTLs, memcached flags, collections, and chunked values, whose blocks
@@ -147,23 +151,37 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 	return x.incomplete()
 }
 
-// incomplete returns an error if the format could not say everything.
+// incomplete returns an error if anything was skipped. It lists every corrupt key, because the user has to replace them.
 func (x *exporter) incomplete() error {
-	var left []string
-	if x.large > 0 {
-		left = append(left, cli.Plural(x.large, "chunked value"))
+	s := x.state.Skipped
+	var parts, hints []string
+	if s.Chunked > 0 {
+		parts = append(parts, cli.Plural(s.Chunked, "chunked value"))
 	}
-	if x.collections > 0 {
-		left = append(left, cli.Plural(x.collections, "collection"))
+	if s.Collections > 0 {
+		parts = append(parts, cli.Plural(s.Collections, "collection"))
 	}
-	hint := "Use --format json to include them."
-	if x.huge > 0 {
-		left, hint = append(left, cli.Plural(x.huge, "collection")+" larger than 256 MiB"), ""
+	if parts != nil {
+		hints = append(hints, "Use --format json to include them.")
 	}
-	if left == nil {
+	if s.Oversized > 0 {
+		parts = append(parts, cli.Plural(s.Oversized, "collection")+" larger than 256 MiB")
+	}
+	if len(s.Corrupt) > 0 {
+		list := []byte(cli.Plural(int64(len(s.Corrupt)), "corrupt collection") + ":")
+		for _, key := range s.Corrupt {
+			list = fmt.Appendf(list, "\n    %q", key)
+		}
+		parts = append(parts, string(list))
+		hints = append(hints, "All other keys were exported. See "+doctor.Docs+"operations.md#damaged-collections")
+	}
+	if parts == nil {
 		return nil
 	}
-	return &cli.Failure{Exit: cli.ExitOther, Code: "INCOMPLETE", Message: fmt.Sprintf("export incomplete: skipped %s", strings.Join(left, " and ")), Hint: hint}
+	return &cli.Failure{
+		Exit: cli.ExitOther, Code: "INCOMPLETE",
+		Message: "export incomplete: skipped " + strings.Join(parts, " and "), Hint: strings.Join(hints, " "),
+	}
 }
 
 func (a *app) reportExport(w io.Writer, x *exporter, took time.Duration) error {
@@ -196,9 +214,6 @@ type exporter struct {
 	flagged  int64 // of these, keys with flags
 	saved    time.Time
 
-	large, collections int64 // values that the format cannot say
-	huge               int64 // collections that are more than MaxCollection
-
 	count atomic.Int64  // state.Keys, for the progress bar
 	part  atomic.Uint64 // bits of the part of the ring that is done
 }
@@ -216,15 +231,18 @@ func (x *exporter) run(ctx context.Context, c client) error {
 			return nil
 		}
 		there, err := wholeRecord(ctx, c, &r)
-		if errors.Is(err, collection.ErrTooMuch) {
-			x.huge++
-			x.pass(&r)
-			return nil
-		}
-		if err != nil || !there {
+		switch skipped := &x.state.Skipped; {
+		case errors.Is(err, collection.ErrTooMuch):
+			skipped.Oversized++
+		case errors.Is(err, node.ErrCorrupt):
+			skipped.Corrupt = append(skipped.Corrupt, bytes.Clone(r.Key))
+		case err != nil || !there:
 			return err
+		default:
+			return x.add(r)
 		}
-		return x.add(r)
+		x.pass(&r)
+		return nil
 	})
 }
 
@@ -246,9 +264,9 @@ func (x *exporter) leavesOut(r *node.Record) bool {
 	}
 	switch {
 	case r.Manifest:
-		x.large++
+		x.state.Skipped.Chunked++
 	case r.Form != node.Plain:
-		x.collections++
+		x.state.Skipped.Collections++
 	}
 	x.pass(r)
 	return true

@@ -26,6 +26,16 @@ type exportCheckpoint struct {
 	Part    bool        `json:"part"`              // false: of an earlier version, which wrote FILE itself
 	Force   bool        `json:"force"`             // a FILE that is there may be replaced
 	Cluster string      `json:"cluster,omitempty"` // that the keys are from; not known of an earlier version
+
+	Skipped exportSkipped `json:"skipped,omitzero"` // up to LastKey, so that a resumed export still reports them
+}
+
+// exportSkipped is what an export could not write.
+type exportSkipped struct {
+	Chunked     int64    `json:"chunked,omitempty"`     // values that TSV cannot represent
+	Collections int64    `json:"collections,omitempty"` // that TSV cannot represent
+	Oversized   int64    `json:"oversized,omitempty"`   // collections larger than format.MaxCollection
+	Corrupt     [][]byte `json:"corrupt,omitempty"`     // keys of collections that cannot be read
 }
 
 // openFile opens or makes what becomes FILE when it is whole, cut to where the checkpoint says that it is complete.

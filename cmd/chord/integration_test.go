@@ -410,7 +410,7 @@ func TestRealBatch(t *testing.T) {
 // passes it on: so a client learns whom to ask the next time.
 func TestRealOwnerIsNamed(t *testing.T) {
 	processes := startRing(t, 4)
-	for i := range 40 {
+	for i := range testtier.Pick(10, 40) {
 		key := fmt.Appendf(nil, "key-%d", i)
 		found, err := processes[0].core.Lookup(t.Context(), ring.Hash(key))
 		if err != nil {

@@ -94,7 +94,9 @@ func (a *app) keys(ctx context.Context, l listing) error {
 			return errEnoughKeys
 		}
 		if l.long {
-			if there, err := wholeRecord(ctx, c, &r); !there && !errors.Is(err, collection.ErrTooMuch) {
+			// An oversized or corrupt collection is listed without a size.
+			there, err := wholeRecord(ctx, c, &r)
+			if !there && !errors.Is(err, collection.ErrTooMuch) && !errors.Is(err, node.ErrCorrupt) {
 				return err
 			}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -172,7 +173,7 @@ func TestExportsAreRecognized(t *testing.T) {
 		}
 	}
 	for _, format := range []Name{JSON, TSV} {
-		for i := range pairs {
+		for i := 0; i < len(pairs); i += testtier.Pick(5, 1) {
 			check(format, pairs[i:i+1])
 		}
 		check(format, pairs)
