@@ -36,7 +36,7 @@ func (f *chunkedFlags) add(cmd *cobra.Command) {
 }
 
 func addRetryFor(cmd *cobra.Command, d *time.Duration) {
-	cmd.Flags().DurationVar(d, "retry-for", time.Minute, "how long to retry a failed block of a large value")
+	cmd.Flags().DurationVar(d, "retry-for", time.Minute, "how long to retry a failed block of a chunked value")
 }
 
 func (f *chunkedFlags) check(condition conditionFlags) error {
@@ -272,9 +272,9 @@ func newGCChunks(a *app) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "gc-chunks",
-		Short: "Find and free orphaned blocks of large values",
+		Short: "Find and free orphaned blocks of chunked values",
 		Long: `Find orphaned blocks. They are left behind by unfinished uploads (put --chunked), and by clients
-that overwrote or deleted a large value but could not free all of it. Orphaned pages of large
+that overwrote or deleted a chunked value but could not free all of it. Orphaned pages of large
 collections are found too. The command scans every key in the ring.
 
 With --yes, the blocks are deleted, so an unfinished upload has to start over.

@@ -130,8 +130,8 @@ func TestLongCollections(t *testing.T) {
 	}
 }
 
-// corruptWorld returns a ring with 500 plain keys, an intact paged list, and the paged lists "torn-0" to "torn-9", whose
-// pages are missing. whole is the export of everything but the torn lists.
+// corruptWorld returns a ring with 500 plain keys, an intact paged list, and the paged lists "torn-0" to "torn-9",
+// whose pages are missing. whole is the export of everything but the torn lists.
 func corruptWorld(t *testing.T) (w *world, whole string) {
 	t.Helper()
 	w, _ = brokenWorld(t)

@@ -151,7 +151,8 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 	return x.incomplete()
 }
 
-// incomplete returns an error if anything was skipped. It lists every corrupt key, because the user has to replace them.
+// incomplete returns an error if anything was skipped. It lists every corrupt key, because the user has to replace
+// them.
 func (x *exporter) incomplete() error {
 	s := x.state.Skipped
 	var parts, hints []string

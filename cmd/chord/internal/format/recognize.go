@@ -159,8 +159,8 @@ func (r crReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// peekHead returns the beginning of a file and leaves it there: headBytes, if it has as many. Of a stream the first line is
-// enough, if it is not the beginning of a longer JSON text.
+// peekHead returns up to headBytes of an input without consuming them. For a stream it returns after the first line,
+// unless that line starts a longer JSON text.
 func peekHead(in *bufio.Reader, stream bool) ([]byte, error) {
 	for {
 		head, _ := in.Peek(in.Buffered())

@@ -167,8 +167,8 @@ func unquoteRedis(text []byte, escaped string) (arg, rest []byte, err error) {
 	return nil, nil, errOpen
 }
 
-// dumpGoDetector finds out who has written lines with commands. redis-dump-go puts what has a blank, or is empty, between
-// quotation marks, and escapes nothing: redis-cli, and people who write for it, may mean something else by such a line.
+// dumpGoDetector finds lines that mean one thing to redis-cli and another if redis-dump-go wrote them. That tool quotes
+// an argument that is empty or contains a space, but escapes nothing.
 type dumpGoDetector struct {
 	selects   bool  // the first line is SELECT, as with redis-dump-go
 	other     bool  // redis-dump-go does not write such lines
