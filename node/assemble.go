@@ -34,7 +34,7 @@ type RingExistsError struct {
 }
 
 func (e *RingExistsError) Error() string {
-	return fmt.Sprintf("%v: %s is a member of cluster %v", ErrRingExists, e.Addr, e.Cluster)
+	return fmt.Sprintf("%v: %s belongs to cluster %v", ErrRingExists, e.Addr, e.Cluster)
 }
 
 // Is reports whether target is ErrRingExists.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 )
@@ -37,7 +38,7 @@ func (l losesHellos) Hello(ctx context.Context, addr string) (node.Hello, error)
 // More processes than a new ring waits for begin one ring, whoever of them is the fastest, which messages are lost, and
 // who is killed on the way, and comes back or not.
 func TestMoreThanExpected(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range testtier.Pick[uint64](12, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			travel(t, seed, node.DefaultConfig(), func(ts *travelers) {
 				var mu sync.Mutex

@@ -406,7 +406,7 @@ func groupOf(c *cluster, key []byte) []string {
 // All processes die at once and come back one by one. Until enough are back a read may fail, but it never denies what
 // was acknowledged.
 func TestWholeRingRestart(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range testtier.Pick[uint64](1, 3) {
 		inCluster(t, seed, node.DefaultConfig(), func(c *cluster) {
 			procs := c.bootstrap(5, 8)
 			keys := c.putMany(300)

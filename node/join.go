@@ -21,7 +21,7 @@ func (p *Process) Bootstrap(members Membership) error {
 		}
 	}
 	if p.env.Phase.Load() != env.Outside {
-		return fmt.Errorf("%w: bootstrap: already a member", ErrInvalid)
+		return fmt.Errorf("%w: bootstrap: the server is already in a ring", ErrInvalid)
 	}
 	if p.env.Placement() == ring.Unplaced {
 		return fmt.Errorf("%w: bootstrap: the key placement is not set", ErrInvalid)
@@ -63,7 +63,7 @@ func (p *Process) Create() error {
 // The error wraps ErrInvalid, ErrTaken, ErrNoRoute, ErrUnreachable or ctx's error.
 func (p *Process) Join(ctx context.Context, seeds []string) error {
 	if p.env.Phase.Load() != env.Outside {
-		return fmt.Errorf("%w: join: already a member", ErrInvalid)
+		return fmt.Errorf("%w: join: the server is already in a ring", ErrInvalid)
 	}
 	if p.env.Placement() == ring.Unplaced {
 		return fmt.Errorf("%w: join: the key placement is not set", ErrInvalid)

@@ -20,7 +20,7 @@ type Lookup struct {
 // Hop is one RPC of a lookup.
 type Hop struct {
 	Node    ring.Ref
-	Covered bool // the node's successor list covers the identifier, or the node is the owner
+	Covered bool // the node is the owner, or its successor list covers the identifier
 	// RTT is the round-trip time if this server made the RPC. If another node made it on this server's behalf, RTT is 0
 	// for a successful RPC and the time spent waiting for a failed one.
 	RTT time.Duration

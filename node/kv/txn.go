@@ -16,8 +16,8 @@ import (
 const journals = "\x00chord.journal\x00"
 
 // Txn returns an operation that applies parts atomically. The parts are puts, deletes and touches, each with an
-// optional condition, and gets, which only contribute their condition. All keys must have the same {tag}. The error
-// wraps ErrInvalid.
+// optional condition, and gets, which only contribute their condition. All keys must have the same {tag}. The operation
+// has Shrinks set if all its puts do. The error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) {
 	if len(parts) == 0 {
 		return Op{}, fmt.Errorf("%w: the transaction has no operations", ErrInvalid)

@@ -104,15 +104,15 @@ const (
 	UnknownForgotten
 	// OwnerUnfilled: a process owns a range before most members have its records.
 	OwnerUnfilled
-	// Unjournaled: an owner changes several keys without a journal.
+	// Unjournaled: an owner applies a transaction without a journal.
 	Unjournaled
 	// JournalMissed: an owner does not finish what the owner before it has begun to change.
 	JournalMissed
-	// TagOpen: an owner lets operations on a key begin while it changes several keys of the tag.
+	// TagOpen: an owner lets operations on a tag start during a transaction on it.
 	TagOpen
-	// NearHalfway: a member answers reads without the owner, though several keys of the tag are being changed.
+	// NearHalfway: a replica serves near reads during a transaction on the key's tag.
 	NearHalfway
-	// TxnAnew: an owner changes several keys again if the request comes again.
+	// TxnAnew: an owner applies a retried transaction again.
 	TxnAnew
 	// MessagesOverlap: an owner carries out several messages of one request at the same time.
 	MessagesOverlap

@@ -40,8 +40,8 @@ func (r *Replica) Remember(records []kv.Record) {
 	}
 }
 
-// Journaled reports whether this process has a journal of changes to several keys that have the tag of the given one.
-// Then some of them may have changed, and others not.
+// Journaled reports whether the store has a transaction journal for key's tag. If so, the tag's keys may show a partial
+// transaction.
 func (r *Replica) Journaled(key []byte) bool {
 	journal := kv.JournalOf(key)
 	if journal == nil || r.Placement() != ring.BySlot {

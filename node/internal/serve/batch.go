@@ -15,7 +15,8 @@ func (s *Server) ServeAll(_ context.Context, ops []kv.Op, answer func([]kv.Answe
 	s.serveAll(ops, nil, answer)
 }
 
-// serveAll is ServeAll. If a change of several keys has shut their tag, its own operations come with its ballot.
+// serveAll implements ServeAll. by is set for the operations of a transaction, which has shut their tag under that
+// ballot.
 func (s *Server) serveAll(ops []kv.Op, by *kv.Ballot, answer func([]kv.Answer)) {
 	_, exchanges := s.Peers.(kv.Exchanger)
 	var batches []*batch
@@ -69,7 +70,7 @@ type owned struct {
 	holdsRequest bool // other messages of its request wait for it
 
 	latch *tagLatch  // of its key's tag, which it has entered; nil: the key has none
-	by    *kv.Ballot // of the change of several keys that it is part of; nil: none
+	by    *kv.Ballot // ballot of the transaction that the operation is part of, or nil
 }
 
 // settle notes that the operation is not under way any more.

@@ -37,7 +37,7 @@ func (s *Server) DoEach(ctx context.Context, ops []kv.Op, answer func(i int, r k
 	}
 }
 
-// ownerBatch is a list of operations on keys that one process seems to own.
+// ownerBatch holds the operations whose keys one server presumably owns.
 type ownerBatch struct {
 	server *Server
 	to     ring.Ref // the node that seems to own them; zero if none is known to
@@ -47,7 +47,7 @@ type ownerBatch struct {
 	alone  bool // nothing else came with its operation
 }
 
-// ownerBatches sorts operations by the processes that seem to own their keys.
+// ownerBatches groups operations by the servers that presumably own their keys.
 func (s *Server) ownerBatches(ops []kv.Op) (list []*ownerBatch) {
 	for i := range ops {
 		var to ring.Ref

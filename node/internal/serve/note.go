@@ -5,14 +5,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// noted is an operation of an ownerBatch whose answer is noted, for kv.Notes.
+// noted is an operation of an ownerBatch that is traced for kv.Notes.
 type noted struct {
 	op    int // its number in the ownerBatch
 	place ring.ID
 	began uint64 // see Env.Turn
 }
 
-// begin begins the operation that the ownerBatch gets next, if operations on keys at its place are noted.
+// begin starts the trace of the next operation to be added, if its ring position is traced.
 func (e *ownerBatch) begin(place ring.ID) {
 	if began := e.server.Turn(place); began != 0 {
 		e.noted = append(e.noted, noted{len(e.ops), place, began})

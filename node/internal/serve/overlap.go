@@ -11,8 +11,8 @@ import (
 // same time. The owner carries out one of them at a time, up to its answer. The next one then finds what has become of
 // the request: side by side, one could be refused while another takes effect.
 
-// enterRequest begins a write, unless another message of its request is being carried out. The writes of a change of
-// several keys come one at a time anyway: their tag is shut.
+// enterRequest starts a write, unless another attempt of its request is in flight. A transaction's writes are already
+// serialized by its tag.
 func (s *Server) enterRequest(o *owned) bool {
 	if o.holdsRequest || o.Reads() || o.by != nil || o.Request == (kv.RequestID{}) || mutant.MessagesOverlap.On() {
 		return true

@@ -6,7 +6,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// batchAnswers collects the answers to operations that came together.
+// batchAnswers collects the outcomes of a batch of operations.
 type batchAnswers struct {
 	mu       sync.Mutex
 	answers  []kv.Answer

@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// tags lets operations on keys with a {tag} wait while several keys of the tag change together.
+// tags blocks operations on a {tag} while a transaction runs on it.
 type tags struct {
 	latches atomic.Pointer[[1024]tagLatch] // made for the first such operation: few processes of a million see one
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// While several keys with one {tag} change (see txn.go), all other operations on keys with the tag wait here. Keys
-// without one pass.
+// While a transaction runs on a {tag} (see txn.go), all other operations on that tag wait here. Keys without a tag
+// never wait.
 
-// enterTag begins a single operation, unless its key has a tag of which several keys change.
+// enterTag starts a single operation, unless a transaction is in progress on its key's tag.
 func (s *Server) enterTag(o *owned) bool {
 	if o.latch != nil || o.by != nil || s.Placement() != ring.BySlot || len(ring.Tag(o.Key)) == len(o.Key) {
 		return true

@@ -11,19 +11,18 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Several keys with one {tag} change together: all of them or none, and nobody sees some changed and others not. All of
-// them lie in one range, but for a chance of one in billions. Their owner shuts the tag, so that no other operation on
-// its keys begins, and
+// A transaction changes keys with one {tag} atomically. Those keys share a key range, except with a probability of one
+// in billions. Their owner shuts the tag, so that no other operation on it can start, and then:
 //
-//  1. reads the keys and checks the conditions,
-//  2. writes a journal, a record among them that says what they become,
-//  3. when most members have that, writes the keys,
-//  4. deletes the journal, and opens the tag.
+//   - reads the keys and checks the conditions,
+//   - writes a journal, which is a record with the same tag that holds the new values,
+//   - writes the keys once a majority has stored the journal, and
+//   - deletes the journal and opens the tag.
 //
-// From 2 on the change is certain. If the owner dies, the next one has the journal, as it has all that most members
-// have, and does the rest before anything else happens to the tag (see tags.go). Nor does a member answer a near read
-// while it has a journal of the tag. If the owner dies while few members have the journal, it may come to light late.
-// Then it counts if no key has changed since: the client was told that the outcome is unknown.
+// The transaction is committed once a majority has the journal. If the owner fails after that, the next owner finds the
+// journal and finishes it before any other operation on the tag (see tags.go). A replica serves no near reads for a tag
+// while it has a journal. If the owner fails while only a minority has the journal, the journal may surface later. It
+// is then applied only if none of its keys has changed. The client has been told that the outcome is unknown.
 
 // txn answers the OpTxn that a batch consists of.
 func (b *batch) txn() {
@@ -67,8 +66,7 @@ type txn struct {
 	made    bool    // the keys have changed, and the journal is left
 }
 
-// txnOf returns the change that an operation on a key with the tag is in the way of, or is itself, without parts
-// yet.
+// txnOf returns an empty txn for the tag of o's key, under the ballot that currently owns it.
 func (s *Server) txnOf(o *owned) (*txn, error) {
 	e := s.owner.Owning(o.place, o.Op)
 	if e == nil {
@@ -190,8 +188,8 @@ func (c *txn) note() error {
 	return err
 }
 
-// write changes the keys. Each write has a request id of its own, by which it is known again. The deletes come last: a
-// full store takes them, and may refuse the puts.
+// write applies the changes to the keys. Each write has its own request ID, so that a retry recognizes it. The deletes
+// come last, because a full store accepts them but may reject the puts.
 func (c *txn) write() error {
 	partial := false // some keys have changed
 	for _, kind := range []kv.Kind{kv.OpPut, kv.OpDelete} {
@@ -277,7 +275,7 @@ func (w *write) givenElsewhere(latest kv.Record) (bool, error) {
 	return !w.past.given.IsZero(), nil
 }
 
-// finish does what a journal in the own store says, if there is one.
+// finish completes the transaction in the local store's journal, if there is one.
 func (c *txn) finish() error {
 	found, err := c.stored(c.journal)
 	if err != nil || !found.Exists() || mutant.JournalMissed.On() {
@@ -395,8 +393,8 @@ func (c *txn) do(ops ...kv.Op) ([]kv.Answer, error) {
 	}
 }
 
-// knownToAll reports whether all members of the group that answer know journals. Those of earlier versions would show
-// half of a change.
+// knownToAll reports whether all responding replicas support journals. A replica of an earlier release would expose a
+// partial transaction.
 func (s *Server) knownToAll(o *owned) bool {
 	if _, ok := s.Peers.(kv.Confirmer); !ok {
 		return true
