@@ -66,6 +66,7 @@ func TestExhaustive(t *testing.T) {
 // TestRotation checks the reduction that TestExhaustive uses, which visits one of all states that are rotations of each
 // other: counted with their rotations, these are as many states as a search without the reduction finds.
 func TestRotation(t *testing.T) {
+	testtier.FullOnly(t)
 	for _, rules := range []rules{shipped{}, shipped{padded: true}, literal{}} {
 		s := search{n: 5, r: 2, rules: rules, members: firstMembers(3), f1: true, f2: true, reuse: true}
 		mustHold(t, &s)
@@ -150,7 +151,7 @@ func TestLossOfTheBase(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if tt.search.n > 5 {
+			if tt.search.n > 5 || tt.search.n == 5 && tt.search.rules == (ton{}) {
 				testtier.FullOnly(t)
 			}
 			t.Parallel()

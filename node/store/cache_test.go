@@ -8,11 +8,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 )
 
 // The cache holds what its size says, whatever the memtables take.
 func TestCacheIsAsLargeAsItSays(t *testing.T) {
+	testtier.FullOnly(t)
 	opts := smallOptions()
 	opts.FS, opts.CacheBytes, opts.MemTableBytes = vfs.NewMem(), 4<<20, 4<<20
 	p := openPebble(t, "store", opts)

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -27,6 +28,9 @@ import (
 func TestCorruptRecord(t *testing.T) {
 	for _, history := range []kv.History{"", kv.History("\x01" + strings.Repeat("h", 41))} {
 		for _, expires := range []int64{0, 7} {
+			if (history == "" || expires == 0) && !testtier.Full() {
+				continue
+			}
 			r := put("key", "value", 5)
 			r.History, r.Expires = history, expires
 			testCorruptRecord(t, r)

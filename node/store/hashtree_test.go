@@ -93,9 +93,10 @@ func churn(s kv.Store, rng *rand.Rand, n, rounds int, stopped *atomic.Bool) erro
 // are split, checkpoints are written, and records of the same blocks come and go.
 func TestPowerCutLeavesTheTreeExact(t *testing.T) {
 	seeds := uint64(40)
-	if !testtier.Full() || raced.Enabled {
+	if raced.Enabled {
 		seeds = 10
 	}
+	seeds = testtier.Pick(4, seeds)
 	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		disk := newCutDisk()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -107,6 +108,7 @@ func TestSharedCapacity(t *testing.T) {
 // What a store says that records take is what they take on the heap, to a tenth, whatever they are; and nothing when
 // they are gone.
 func TestMemoryIsMeasured(t *testing.T) {
+	testtier.FullOnly(t)
 	heap := func() int64 {
 		runtime.GC()
 		runtime.GC() // what had a finalizer

@@ -3,6 +3,7 @@ package store_test
 import (
 	"bytes"
 	"cmp"
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -228,7 +230,7 @@ func compare(t *rapid.T, s kv.Store, reopen func() kv.Store) {
 }
 
 func TestMemoryIsLikeTheModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	checkProperty(t, func(t *rapid.T) {
 		s := store.NewMemory()
 		if rapid.Bool().Draw(t, "many shards") {
 			fill := ringOrder(5000)
@@ -248,7 +250,7 @@ func TestMemoryIsLikeTheModel(t *testing.T) {
 }
 
 func TestPebbleIsLikeTheModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	checkProperty(t, func(t *rapid.T) {
 		opts := smallOptions()
 		opts.FS = vfs.NewMem()
 		opts.Sync = rapid.SampledFrom([]store.SyncMode{store.SyncAlways, store.SyncNever}).Draw(t, "sync")
@@ -270,4 +272,21 @@ func TestPebbleIsLikeTheModel(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// checkProperty is rapid.Check with a fixed seed, and with fewer cases in the quick tier. With CHORD_LONG, rapid picks
+// a random seed and prints it on failure. The flags -rapid.seed and -rapid.checks take precedence.
+func checkProperty(t *testing.T, property func(*rapid.T)) {
+	t.Helper()
+	defaults := map[string]string{"rapid.seed": "1", "rapid.checks": testtier.Pick("25", "100")}
+	if testtier.Long() {
+		delete(defaults, "rapid.seed")
+	}
+	flag.Visit(func(f *flag.Flag) { delete(defaults, f.Name) })
+	for name, value := range defaults {
+		if err := flag.Set(name, value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	rapid.Check(t, property)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -68,7 +69,7 @@ func TestPromises(t *testing.T) {
 // A promise that was confirmed is there after a power cut, whatever becomes of records, and all that a call changes
 // goes together.
 func TestPromisesSurviveAPowerCut(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range testtier.Pick[uint64](10, 30) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		opts, disk := smallOptions(), newCutDisk()
 		opts.FS, opts.Sync = disk, []store.SyncMode{store.SyncAlways, store.SyncNever}[seed%2]

@@ -7,12 +7,13 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 )
 
 // Clients fill the disk, and then delete what they can: writes are accepted again, without anybody else's help.
 func TestDeletesFreeSpaceOnFullDisk(t *testing.T) {
-	for _, size := range []int{100_000, 1 << 20} {
+	for _, size := range testtier.Pick([]int{1 << 20}, []int{100_000, 1 << 20}) {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			opts := diskOptions()
 			opts.MemTableBytes, opts.ReserveBytes, opts.BallastBytes = 4<<20, 16<<20, 8<<20
