@@ -105,7 +105,7 @@ func TestLogin(t *testing.T) {
 	}
 
 	_, errs := u.run(cli.ExitPrecondition, tokenOf(t, ringSecret, loginWith(aliceGrant), time.Now(), time.Hour), "login "+addr)
-	wantContains(t, errs, `context "01000000" is there already, for client "web" of ring 01000000`)
+	wantContains(t, errs, `context "01000000" already exists for client "web" of ring 01000000`)
 	u.run(cli.ExitOK, tokenOf(t, ringSecret, loginWith(aliceGrant), time.Now(), time.Hour), "login --context boss "+addr)
 	out, _ = u.run(cli.ExitOK, "", "context")
 	wantContains(t, squeeze(out), "* boss 01000000 "+addr+" and 2 more operator:alice", "01000000 01000000 "+addr+" and 2 more client:web write:app/")
@@ -116,12 +116,12 @@ func TestLogin(t *testing.T) {
 		t.Errorf("a process has done %q", did)
 	}
 	u.run(cli.ExitOK, "", "context use 01000000")
-	u.refused("PERMISSION", `leave: client "web" may not do this: it takes an operator`, "leave --yes --server "+addr)
+	u.refused("PERMISSION", `leave: client "web" may not do this: it requires an operator token`, "leave --yes --server "+addr)
 	_, errs = u.run(cli.ExitUsage, "", "leave --yes")
 	wantContains(t, errs, "use --server to say which server")
 	u.run(cli.ExitOK, "", "context remove 01000000")
 	_, errs = u.run(cli.ExitUsage, "", "context use 01000000")
-	wantContains(t, errs, `no context "01000000": there are boss`)
+	wantContains(t, errs, `no context "01000000" (available: boss)`)
 }
 
 // TestBadTokens: what is pasted wrong is refused before anything is sent.
@@ -130,10 +130,10 @@ func TestBadTokens(t *testing.T) {
 	good := tokenOf(t, ringSecret, access.Grant{Role: access.Process}, time.Now(), time.Hour)
 	for text, want := range map[string]string{
 		"\n":               "no token",
-		"password":         "the token is damaged: it does not begin with chordj1",
-		good[:83]:          "the token is damaged: 83 characters, want 84",
+		"password":         "the token is corrupt: it does not begin with chordj1",
+		good[:83]:          "the token is corrupt: 83 characters, want 84",
 		good:               "this is a join token for servers",
-		good + "\n" + good: "the token is damaged",
+		good + "\n" + good: "the token is corrupt",
 	} {
 		_, errs := u.run(cli.ExitUsage, text, "login 127.0.0.1:1")
 		wantContains(t, errs, want)
@@ -205,7 +205,7 @@ func TestRefusals(t *testing.T) {
 	ahead := secureRing(t, 1, variant{clock: func() time.Time { return future }}, ringSecret)[0].addr
 
 	u := newUser(t)
-	u.refused(codeLogin, addr+` speaks TLS only, and this client plaintext: run "chord login `+addr+`"`, "get app/k --server "+addr)
+	u.refused(codeLogin, addr+` requires TLS, but this client uses plaintext: run "chord login `+addr+`"`, "get app/k --server "+addr)
 	u.run(cli.ExitOK, tokenOf(t, ringSecret, loginWith(webGrant), time.Now(), time.Hour), "login --context test "+addr)
 
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, aliceGrant, time.Now(), 0)
@@ -233,9 +233,9 @@ func TestRefusals(t *testing.T) {
 
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, webGrant, time.Now().Add(-time.Hour), time.Hour-3*time.Minute)
 	_, errs = u.run(cli.ExitPermission, "", "get app/k --server "+addr)
-	wantContains(t, errs, "chord: the token ended 3m", `ago: "chordd token" makes a new one`)
+	wantContains(t, errs, "chord: the token expired ", `ago: create a new one with "chordd token"`)
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, loginWith(webGrant), time.Now(), time.Hour)
-	u.refused("PERMISSION", `get "app/k": this token is for "chord login" only; a program needs one made with --ttl`, "get app/k --server "+addr)
+	u.refused("PERMISSION", `get "app/k": this token is for "chord login" only; a program needs one created with --ttl`, "get app/k --server "+addr)
 	u.refused(codeLogin, replaced+" belongs to ring 01000000, whose secret was replaced on 2026-12-01 at 08:00:00 UTC. "+
 		"The token is older than that or belongs to another ring, so you need a new one.", "get app/k --server "+replaced)
 }
@@ -263,9 +263,9 @@ func TestRevoked(t *testing.T) {
 	wantContains(t, squeeze(out), "ring 01000000", addr+" "+ringSecret.Name(), "client:web write:app/ 127.0.0.1 ")
 	out, _ = alice.run(cli.ExitOK, "", "revoke client:web")
 	wantContains(t, out, "Revoked the tokens issued to client:web before now.")
-	wantContains(t, <-watched, addr+` refuses client "web": its token was made before it was revoked on `)
+	wantContains(t, <-watched, addr+` refuses client "web": its token was revoked on `)
 	_, errs := web.run(cli.ExitPermission, "", "get app/k")
-	wantContains(t, errs, addr+` refuses client "web": its token was made before it was revoked on `)
+	wantContains(t, errs, addr+` refuses client "web": its token was revoked on `)
 	web.env[access.TokenVariable] = tokenOf(t, ringSecret, webGrant, time.Now(), 0)
 	web.run(cli.ExitOK, "", "get app/k")
 
@@ -311,7 +311,7 @@ func TestOnTheMachine(t *testing.T) {
 	out, _ = u.run(cli.ExitOK, "", "access --context "+secret+" --server "+addr)
 	wantContains(t, out, "operator:local")
 	_, errs := u.run(cli.ExitUsage, "", "status --context "+filepath.Dir(dir))
-	wantContains(t, errs, "has no secret: want the data directory of a process of an encrypted ring")
+	wantContains(t, errs, "has no secret: want the data directory of a server in an encrypted ring")
 }
 
 // TestImportIsRefused: a pair that may not be written is not tried again, which would not help.
