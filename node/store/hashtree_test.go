@@ -176,6 +176,7 @@ func TestTreeFollowsTheRecords(t *testing.T) {
 // A store that was closed, or abandoned, opens with the tree that it had: from the checkpoint and the journal. One
 // without a tree, or with a damaged one, is read through, and says so.
 func TestTreeSurvivesRestart(t *testing.T) {
+	testtier.FullOnly(t)
 	for _, test := range []struct {
 		name string
 		end  func(s *store.Pebble) error

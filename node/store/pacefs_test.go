@@ -10,12 +10,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
 // TestPaceOfTables: how long it takes to write a table as large as a memtable.
 func TestPaceOfTables(t *testing.T) {
+	testtier.FullOnly(t)
 	const size, block = 32 << 20, 32 << 10
 	for _, tt := range []struct {
 		name      string

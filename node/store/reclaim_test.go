@@ -13,6 +13,7 @@ import (
 
 // Clients fill the disk, and then delete what they can: writes are accepted again, without anybody else's help.
 func TestDeletesFreeSpaceOnFullDisk(t *testing.T) {
+	testtier.FullOnly(t)
 	for _, size := range testtier.Pick([]int{1 << 20}, []int{100_000, 1 << 20}) {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			opts := diskOptions()

@@ -153,7 +153,7 @@ func TestDamagedBlockIsCutOut(t *testing.T) {
 		{"one record each", 20000, func(n int) []int { return []int{n / 3, n/3 + 2, n - 2} }},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if test.name != "in the middle" {
+			if !raced.Enabled { // the race detector gets one case in either tier
 				testtier.FullOnly(t)
 			}
 			if raced.Enabled && test.name != "in the middle" {
