@@ -160,8 +160,14 @@ func certain(err error) bool {
 
 // permanent reports whether an operation that failed without effect cannot succeed within a command's deadline.
 func permanent(err error, tries int) bool {
-	return errors.Is(err, node.ErrSilent) || errors.Is(err, node.ErrKeysClosed) || errors.Is(err, node.ErrMinority) || errors.Is(err, node.ErrStoreFull) || errors.Is(err, rpc.ErrClosed) ||
-		errors.Is(err, node.ErrConsistency) && tries >= fewTries
+	for _, final := range []error{
+		node.ErrSilent, node.ErrKeysClosed, node.ErrMinority, node.ErrStoreFull, node.ErrApart, rpc.ErrClosed,
+	} {
+		if errors.Is(err, final) {
+			return true
+		}
+	}
+	return errors.Is(err, node.ErrConsistency) && tries >= fewTries
 }
 
 // free deletes the blocks or pages of an overwritten value in the background. If maxFreeing deletions are running, it
