@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"fmt"
+	"strings"
 )
 
 // mergeKind says how the replies for a command's keys are combined into one.
@@ -23,9 +24,10 @@ const (
 // Merger combines the replies for the keys of one command. The caller writes each key's reply and calls Add, and
 // finally calls End.
 type Merger struct {
-	how  mergeKind
-	keys int
-	from int // the offset of the combined reply
+	how    mergeKind
+	writes bool
+	keys   int
+	from   int // the offset of the combined reply
 
 	total  int64
 	failed int
@@ -37,7 +39,7 @@ type Merger struct {
 
 // Merger returns a merger for a command with that many keys, and writes the start of its reply.
 func (c *Command) Merger(w *Reply, keys int) Merger {
-	m := Merger{how: c.merge, keys: keys, from: len(w.Out), sets: setOperation{how: c.merge, sets: keys}}
+	m := Merger{how: c.merge, writes: c.Flags&Write != 0, keys: keys, from: len(w.Out), sets: setOperation{how: c.merge, sets: keys}}
 	if c.merge == mergeArray {
 		w.Array(keys)
 	}
@@ -84,6 +86,11 @@ func (m *Merger) End(w *Reply) {
 	case m.how == singleKey:
 	case m.failed > 0 && m.how >= intersection:
 		w.Fail(m.err)
+	case m.failed > 0 && m.writes && m.err != ErrUnknown && (m.total > 0 || m.how == mergeOK && m.failed < m.keys):
+		// Every error but UNKNOWN promises that the command has changed nothing.
+		w.Out = w.Out[:m.from]
+		cause := strings.TrimSuffix(string(m.err), "; nothing was applied")
+		w.Fail(fmt.Errorf("UNKNOWN the command was applied to only some of its keys: %s (%d of %d keys failed)", cause, m.failed, m.keys))
 	case m.failed > 0:
 		w.Out = w.Out[:m.from]
 		w.Fail(fmt.Errorf("%w (%d of %d keys failed)", m.err, m.failed, m.keys))

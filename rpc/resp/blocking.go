@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
-	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -148,7 +147,7 @@ func (s *session) tryMove(ctx, client context.Context, c *blockedCommand, from s
 	if to := append([]byte(s.prefix()), c.Destination...); string(to) != from {
 		keys = append(keys, to)
 	}
-	_, err := s.door.transact(ctx, keys, func(values []*redis.Value, _ []node.Result) error {
+	_, err := s.door.transact(ctx, keys, func(values []*redis.Value) error {
 		if w.Out = w.Out[:0]; client.Err() == nil {
 			c.Move([]*redis.Value{values[0], values[len(values)-1]}, &w)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 // acrossTags returns the fallback for a multi-key command whose keys have no common hash tag, or nil if such a command
@@ -26,71 +27,33 @@ func acrossTags(cmd *redis.Command) serveFunc {
 	return nil
 }
 
-// renameAcrossTags renames a key if the other one has another tag. The new one is there before the old one is gone, and if
-// the old one changes meanwhile, the new one gets that, too: so nothing is lost.
-func renameAcrossTags(ctx context.Context, s *session, args [][]byte) {
-	none := bytes.EqualFold(args[0], []byte("renamenx"))
-	var made node.Version
-	for {
-		found, r, err := s.copyValue(ctx, args, func(put *node.Op) {
-			if none {
-				if put.If, put.Version = node.IfVersion, made; made.IsZero() {
-					put.If = node.IfAbsent
-				}
-			}
-		})
-		switch {
-		case err != nil && none && made.IsZero() && errors.Is(err, node.ErrCondition) && !errors.Is(err, node.ErrUnknown):
-			s.Bool(false)
-			return
-		case err != nil:
-			s.Fail(failureOf(err))
-			return
-		case !found.Found:
-			s.Fail(redis.ErrNoKey)
-			return
-		}
-		made = r.Version
-		_, err = s.door.keys.Do(ctx, node.Op{Kind: node.OpDelete, Key: append([]byte(s.prefix()), args[1]...), If: node.IfVersion, Version: found.Version})
-		if errors.Is(err, node.ErrCondition) && !errors.Is(err, node.ErrUnknown) && ctx.Err() == nil {
-			continue
-		}
-		switch {
-		case err != nil:
-			s.Fail(failureOf(err))
-		case none:
-			s.Bool(true)
-		default:
-			s.OK()
-		}
-		return
-	}
-}
-
-// copyAcrossTags copies a key to one with another tag.
+// copyAcrossTags runs COPY.
 func copyAcrossTags(ctx context.Context, s *session, args [][]byte) {
 	replace, err := redis.ParseCopy(args)
 	if err != nil {
 		s.Fail(err)
 		return
 	}
-	found, _, err := s.copyValue(ctx, args, func(put *node.Op) {
-		if !replace {
+	source, err := s.copyValue(ctx, args, func(key []byte, put node.Op) error {
+		if put.Key = key; !replace {
 			put.If = node.IfAbsent
 		}
+		_, err := s.door.keys.Do(ctx, put)
+		return err
 	})
-	if err != nil && (!errors.Is(err, node.ErrCondition) || errors.Is(err, node.ErrUnknown)) {
+	if err != nil && door.FailureOf(err) != door.Refused {
 		s.Fail(failureOf(err))
 		return
 	}
-	s.Bool(found.Found && err == nil)
+	s.Bool(source.Found && err == nil)
 }
 
-// copyValue reads the first key, and puts what it has under the second. how may say more about that.
-func (s *session) copyValue(ctx context.Context, args [][]byte, how func(put *node.Op)) (found, r node.Result, err error) {
+// copyValue reads the source of COPY or RENAME and, if it exists, calls store with the destination and a put of the
+// same value. It returns the source as it was read.
+func (s *session) copyValue(ctx context.Context, args [][]byte, store func(key []byte, put node.Op) error) (found node.Result, err error) {
 	for _, key := range args[1:3] {
 		if err := s.checkKey(key); err != nil {
-			return found, r, err
+			return found, err
 		}
 	}
 	from, key := append([]byte(s.prefix()), args[1]...), append([]byte(s.prefix()), args[2]...)
@@ -108,16 +71,14 @@ func (s *session) copyValue(ctx context.Context, args [][]byte, how func(put *no
 		}
 		put, err := to.Write()
 		if err == nil {
-			put.Key = key
-			how(put)
-			r, err = s.door.keys.Do(ctx, *put)
+			err = store(key, *put)
 		}
 		if err != nil && !errors.Is(err, node.ErrUnknown) {
 			s.door.discard(ctx, to)
 		}
 		return err
 	})
-	return found, r, err
+	return found, err
 }
 
 // storeAcrossTags runs SUNIONSTORE and its relatives. It reads the sources first and then updates the destination. If

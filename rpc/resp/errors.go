@@ -43,6 +43,9 @@ func failureOf(err error) redis.Error {
 		return errTooMuch
 	}
 	is := door.FailureOf(err)
+	if is != door.Unknown && errors.Is(err, node.ErrApart) {
+		return errNoTxn
+	}
 	if is == door.Denied {
 		return redis.Error("NOPERM " + err.Error())
 	}

@@ -18,6 +18,8 @@ type keySteps struct {
 	reply    redis.Reply
 	sent     int // bytes of reply that were already copied to the session
 	result   node.Result
+	modified bool // the steps may have changed the key
+	done     bool // a txn has run the steps
 	err      error
 
 	ctx        context.Context
@@ -67,5 +69,6 @@ func (g *keySteps) apply(v *redis.Value) error {
 			return door.ErrTooMuch
 		}
 	}
+	g.modified = v.Modified()
 	return nil
 }

@@ -59,6 +59,7 @@ type watched struct {
 	key     []byte // in the ring
 	found   bool
 	version node.Version
+	group   *keySteps // during EXEC
 }
 
 func (w *watched) same(r *node.Result) bool { return w.found == r.Found && w.version == r.Version }
@@ -137,7 +138,7 @@ func watch(ctx context.Context, s *session, args [][]byte) {
 			s.Fail(failureOf(err))
 			return
 		}
-		s.tx.watch = append(s.tx.watch, &watched{key, r.Found, r.Version})
+		s.tx.watch = append(s.tx.watch, &watched{key: key, found: r.Found, version: r.Version})
 	}
 	s.OK()
 }
@@ -168,7 +169,8 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 	from, silent := len(s.Out), s.silent
 	s.silent = replies // or not all of the array
 	s.Array(len(tx.queue))
-	s.pipeline.atomic, s.pipeline.watch = true, tx.watch
+	var outcome execOutcome
+	s.pipeline.atomic, s.pipeline.watch, s.pipeline.exec = true, tx.watch, &outcome
 	for _, args := range tx.queue {
 		s.do(ctx, args)
 	}
@@ -176,11 +178,8 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 	if s.silent == replies {
 		s.silent = silent
 	}
-	if changed := s.pipeline.changed; changed {
-		s.Out = s.Out[:from]
-		s.NullArray()
-	}
-	s.pipeline.atomic, s.pipeline.watch, s.pipeline.changed = false, nil, false
+	s.pipeline.atomic, s.pipeline.watch, s.pipeline.exec = false, nil, nil
+	outcome.replaceReply(&s.Reply, from)
 }
 
 // sharesWatchedTag reports whether the queued commands use only keys that can change atomically with the watched keys.

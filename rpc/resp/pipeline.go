@@ -2,7 +2,6 @@ package resp
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,11 +28,10 @@ type pipeline struct {
 	buffered int // bytes of the replies that are already known
 
 	// atomic is set for EXEC and for multi-key commands. All steps on a key then form one change, and so do the steps
-	// on all keys if they share a hash tag. changed reports that a watched key had changed, so that nothing was
-	// applied.
-	atomic  bool
-	watch   []*watched
-	changed bool
+	// on all keys if they share a hash tag. Nothing is applied if a key in watch has changed.
+	atomic bool
+	watch  []*watched
+	exec   *execOutcome // set during EXEC
 
 	hits, misses int64        // of reads
 	failed       door.Failure // why the current command failed, for metrics
@@ -61,6 +59,7 @@ type step struct {
 	answer redis.Answer // set if the step is a single write
 	txn    redis.Txn    // set for a multi-key command
 	others [][]byte     // the other keys of txn, with their database prefix
+	inTxn  bool         // the step is part of a txn
 	group  *keySteps    // set if the step is part of a read-modify-write
 	end    int          // where the step's reply ends in group.reply
 }
@@ -169,13 +168,11 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	if len(p.calls) == 0 && p.watch == nil {
 		return
 	}
-	var txnKeys [][]byte
+	var txns []*txn
 	if p.atomic {
-		if txnKeys = p.txnKeys(); len(txnKeys) > 1 && !s.door.keys.SupportsTxn(ctx, txnKeys[0]) {
-			txnKeys = nil
-		}
+		txns = p.planTxns(ctx, s.door)
 	}
-	began, ops, groups := time.Now(), p.ops, p.groupByKey(s, txnKeys != nil)
+	began, ops, groups := time.Now(), p.ops, p.groupByKey(s)
 	if groups != nil {
 		ops = nil
 		for i := range p.steps {
@@ -186,16 +183,8 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	}
 	var updates door.Tasks
 	defer updates.Wait() // also after a panic, because the updates use the client's input buffer
-	if txnKeys == nil || !p.runTxn(ctx, s.door, txnKeys, groups) {
-		var replyBytes atomic.Int64
-		turns := make(chan struct{}, min(maxUpdates, len(groups)))
-		for _, g := range groups {
-			turns <- struct{}{}
-			updates.Go(func() {
-				defer func() { <-turns }()
-				g.run(ctx, s.door, &replyBytes)
-			})
-		}
+	if groups != nil {
+		p.startUpdates(ctx, s.door, &updates, txns, groups)
 	}
 	var answers []node.Answer
 	if len(ops) > 0 {
@@ -206,7 +195,9 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 		if g.err == nil {
 			s.copies = g.result.Acks - 1
 		}
-		p.changed = p.changed || errors.Is(g.err, errChanged)
+	}
+	if p.exec != nil {
+		p.exec.addSteps(p, answers)
 	}
 	p.publish(s.door.cfg.Channels)
 	p.reply(ctx, s, answers, began)
@@ -214,9 +205,28 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	p.reset()
 }
 
+// startUpdates runs the transactions, one after the other, and then starts the groups that were not part of one.
+func (p *pipeline) startUpdates(ctx context.Context, d *Door, updates *door.Tasks, txns []*txn, groups map[string]*keySteps) {
+	var replyBytes atomic.Int64
+	for _, t := range txns {
+		t.run(ctx, d, groups, &replyBytes)
+	}
+	turns := make(chan struct{}, min(maxUpdates, len(groups)))
+	for _, g := range groups {
+		if g.done {
+			continue
+		}
+		turns <- struct{}{}
+		updates.Go(func() {
+			defer func() { <-turns }()
+			g.run(ctx, d, &replyBytes)
+		})
+	}
+}
+
 // groupByKey groups the steps of each key that needs a read-modify-write: one of the steps must read before it writes,
-// the steps must be atomic, or several of them read the same value. If all is set, it groups the steps of every key.
-func (p *pipeline) groupByKey(s *session, all bool) map[string]*keySteps {
+// the steps must be atomic, or several of them read the same value.
+func (p *pipeline) groupByKey(s *session) map[string]*keySteps {
 	var groups map[string]*keySteps
 	join := func(key []byte) {
 		if groups == nil {
@@ -229,7 +239,7 @@ func (p *pipeline) groupByKey(s *session, all bool) map[string]*keySteps {
 	var seen map[string]bool
 	for i := range p.steps {
 		st, key := &p.steps[i], p.ops[i].Key
-		if all || st.answer == nil && st.cmd.Flags&redis.ReadOnly == 0 {
+		if st.inTxn || st.answer == nil && st.cmd.Flags&redis.ReadOnly == 0 {
 			join(key)
 		}
 		if !p.atomic && st.answer != nil {
@@ -245,7 +255,8 @@ func (p *pipeline) groupByKey(s *session, all bool) map[string]*keySteps {
 	}
 	for _, w := range p.watch {
 		join(w.key)
-		groups[string(w.key)].watch = w
+		w.group = groups[string(w.key)]
+		w.group.watch = w
 	}
 	if groups == nil {
 		return nil
@@ -255,7 +266,7 @@ func (p *pipeline) groupByKey(s *session, all bool) map[string]*keySteps {
 		if st.group = groups[string(p.ops[i].Key)]; st.group == nil {
 			continue
 		}
-		if st.txn != nil && !all {
+		if st.txn != nil && !st.inTxn {
 			st.do = st.asSingleKey(st.group.key)
 		}
 		if st.do == nil && st.txn == nil {

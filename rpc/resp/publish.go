@@ -101,8 +101,19 @@ func (p *pipeline) publish(b *channels.Bus) {
 		}
 		steps = steps[c.steps:]
 	}
-	if len(all) == 0 || p.changed {
+	if len(all) == 0 {
 		return
+	}
+	if p.exec != nil && p.exec.aborted() {
+		for i := range p.calls {
+			if c := &p.calls[i]; c.out != nil && c.steps == 0 && len(c.out.messages) > 0 {
+				c.err = p.exec.failure // the reply, should a later command of this EXEC succeed
+			}
+		}
+		return
+	}
+	if p.exec != nil && !p.exec.unknown {
+		p.exec.applied = true
 	}
 	receivers := b.Publish(all)
 	for i := range p.calls {

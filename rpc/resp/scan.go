@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -268,9 +269,21 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 	}
 	ctx, cancel := withScanTimeout(ctx)
 	defer cancel()
-	if err := s.door.keys.Clear(ctx, wanted); err != nil {
+	var found atomic.Bool // a key to delete
+	err := s.door.keys.Clear(ctx, func(key []byte) bool {
+		if !wanted(key) {
+			return false
+		}
+		found.Store(true)
+		return true
+	})
+	switch is := door.FailureOf(err); {
+	case err == nil:
+		s.OK()
+	case found.Load() && is != door.Unknown && is != door.Denied:
+		cause := strings.TrimSuffix(string(failureOf(err)), "; nothing was applied")
+		s.Fail(redis.Error("UNKNOWN " + name + " did not finish and may have deleted some keys; run it again: " + cause))
+	default:
 		s.Fail(failureOf(err))
-		return
 	}
-	s.OK()
 }

@@ -145,7 +145,11 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 		// It may depend on what came before, or change what comes behind.
 		s.pipeline.flush(ctx, s)
 		s.door.stats.commands.Add(1)
-		s.suppress(s.serve(ctx, cmd, args))
+		outcome, from := s.pipeline.exec, s.serve(ctx, cmd, args)
+		if outcome != nil {
+			outcome.addReply(cmd, s.Out[from:])
+		}
+		s.suppress(from)
 	}
 }
 

@@ -5,16 +5,18 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
 )
 
 // transact reads keys that share a hash tag, lets do modify the values, and writes all of them atomically if no key has
 // changed meanwhile. Otherwise it calls do again.
-func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*redis.Value, old []node.Result) error) (node.Result, error) {
+func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*redis.Value) error) (node.Result, error) {
 	values := make([]*redis.Value, len(keys))
 	giveUp := func() {
 		for _, v := range values {
@@ -29,7 +31,7 @@ func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*re
 		for i := range old {
 			values[i] = redis.NewValue(budget.backing(ctx, d, keys[i]), &old[i], now)
 		}
-		if err := do(values, old); err != nil {
+		if err := do(values); err != nil {
 			return nil, err
 		}
 		ops := make([]*node.Op, len(values))
@@ -60,30 +62,6 @@ func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*re
 	return r, err
 }
 
-// txnKeys returns the keys of a pipeline that is to change as one, nil if it cannot: they have several tags.
-func (p *pipeline) txnKeys() (keys [][]byte) {
-	seen, multiKey := make(map[string]bool), false
-	add := func(key []byte) {
-		if !seen[string(key)] {
-			seen[string(key)], keys = true, append(keys, key)
-		}
-	}
-	for i := range p.steps {
-		multiKey = multiKey || p.steps[i].txn != nil
-		add(p.ops[i].Key)
-		for _, key := range p.steps[i].others {
-			add(key)
-		}
-	}
-	for _, w := range p.watch {
-		add(w.key)
-	}
-	if len(keys) < 2 && !multiKey || !redis.OneTag(keys) {
-		return nil
-	}
-	return keys
-}
-
 // maxTxnKeys limits how many keys a transaction may reach through scripts that use undeclared keys.
 const maxTxnKeys = 10_000
 
@@ -93,71 +71,149 @@ type missingKeys [][]byte
 
 func (missingKeys) Error() string { return "the script uses too many keys" }
 
-// runTxn carries out all steps as one change of several keys, in their order. The replies are where those of each
-// joint are. It reports false if the ring cannot do that, and each key may change by itself.
-func (p *pipeline) runTxn(ctx context.Context, d *Door, keys [][]byte, groups map[string]*keySteps) bool {
-	do := func(values []*redis.Value, _ []node.Result) error {
-		of := make(map[string]*redis.Value, len(keys))
-		for i, key := range keys {
-			of[string(key)] = values[i]
-		}
-		for _, w := range p.watch {
-			if !w.same(of[string(w.key)].Stored()) {
-				return errChanged
-			}
-		}
-		for _, g := range groups {
-			g.reply.Out = g.reply.Out[:0]
-		}
-		replyBytes := 0
-		for i := range p.steps {
-			if ctx.Err() != nil {
-				return errSlow
-			}
-			st, v := &p.steps[i], of[string(p.ops[i].Key)]
-			w := &st.group.reply
-			from := len(w.Out)
-			if st.txn == nil {
-				st.do(v, w)
-			} else {
-				its := []*redis.Value{v}
-				for _, key := range st.others {
-					its = append(its, of[string(key)])
-				}
-				if st.cmd.plan != nil { // a script, which may use more
-					its = append(its, slices.DeleteFunc(slices.Clone(values), func(v *redis.Value) bool { return slices.Contains(its, v) })...)
-				}
-				st.txn(its, w)
-			}
-			st.end = len(w.Out)
-			if replyBytes += st.end - from; replyBytes > maxReplyBytes {
-				return door.ErrTooMuch
-			}
-		}
-		return nil
-	}
-	r, err := d.transact(ctx, keys, do)
-	for more := missingKeys(nil); errors.As(err, &more) && len(keys) < maxTxnKeys; r, err = d.transact(ctx, keys, do) {
-		keys = append(keys, more...)
-	}
-	mayFallBack := len(p.watch) == 0 && !slices.ContainsFunc(p.steps, func(st step) bool { return st.txn != nil })
-	if mayFallBack && errors.Is(err, node.ErrApart) {
-		return false
-	}
-	for _, g := range groups {
-		g.result, g.err = r, err
-	}
-	return true
+// errNoTxn is the reply to a change of several keys that have the same hash tag, in a ring that cannot make it atomic.
+const errNoTxn redis.Error = "CROSSSLOT this ring cannot change several keys atomically, because it uses SHA-256 key placement or has servers that are not upgraded yet"
+
+// txn is steps of a pipeline that are applied atomically. Its keys share a hash tag, or it has only one key.
+type txn struct {
+	keys     [][]byte // without duplicates
+	has      map[string]bool
+	steps    []*step
+	watch    []*watched
+	multiKey bool // one of the steps is a multi-key command or a script
 }
 
-// asSingleKey is a command on several keys as a change of one, for an EXEC whose keys have several tags: each key changes by
-// itself there.
+func (t *txn) addKey(key []byte) {
+	if !t.has[string(key)] {
+		t.has[string(key)], t.keys = true, append(t.keys, key)
+	}
+}
+
+// planTxns returns the transactions of an atomic pipeline, and marks their steps. If all keys have the same hash tag,
+// the pipeline is one transaction. Otherwise each tag with a multi-key command gets one, and the other keys are updated
+// separately. EXEC has checked that a pipeline with watched keys has only one tag.
+func (p *pipeline) planTxns(ctx context.Context, d *Door) []*txn {
+	type scope struct {
+		name   string
+		tagged bool // a key without a tag is alone, even if its name is another key's tag
+	}
+	var all []*txn
+	byScope := make(map[scope]*txn)
+	add := func(key []byte) *txn {
+		tag := ring.Tag(key)
+		at := scope{string(tag), len(tag) < len(key)}
+		if byScope[at] == nil {
+			byScope[at] = &txn{has: make(map[string]bool)}
+			all = append(all, byScope[at])
+		}
+		byScope[at].addKey(key)
+		return byScope[at]
+	}
+	for i := range p.steps {
+		st, t := &p.steps[i], add(p.ops[i].Key)
+		t.steps, t.multiKey = append(t.steps, st), t.multiKey || st.txn != nil
+		for _, key := range st.others {
+			t.addKey(key)
+		}
+	}
+	for _, w := range p.watch {
+		add(w.key).watch = p.watch
+	}
+	var txns []*txn
+	for _, t := range all {
+		if !t.multiKey && (len(all) > 1 || len(t.keys) == 1) {
+			continue
+		}
+		// With watched keys there is no fallback: separate updates would write some keys although another has changed.
+		if len(t.keys) > 1 && t.watch == nil && !d.keys.SupportsTxn(ctx, t.keys[0]) {
+			continue
+		}
+		for _, st := range t.steps {
+			st.inTxn = true
+		}
+		txns = append(txns, t)
+	}
+	return txns
+}
+
+// run applies the steps and records the outcome in their groups. If the ring turns out not to support transactions and
+// the steps can do without one, it leaves the groups to be run separately.
+func (t *txn) run(ctx context.Context, d *Door, groups map[string]*keySteps, replyBytes *atomic.Int64) {
+	var size int64
+	do := func(values []*redis.Value) (err error) {
+		size, err = t.apply(ctx, values, maxReplyBytes-replyBytes.Load())
+		return err
+	}
+	r, err := d.transact(ctx, t.keys, do)
+	for more := missingKeys(nil); errors.As(err, &more) && len(t.keys) < maxTxnKeys; r, err = d.transact(ctx, t.keys, do) {
+		t.keys = append(t.keys, more...)
+	}
+	if errors.Is(err, node.ErrApart) && t.watch == nil && !t.multiKey {
+		for _, st := range t.steps {
+			st.group.reply.Out = nil
+		}
+		return
+	}
+	replyBytes.Add(size)
+	for _, key := range t.keys {
+		if g := groups[string(key)]; g != nil {
+			g.result, g.err, g.done = r, err, true
+		}
+	}
+}
+
+// apply runs the steps on the values of t.keys, and returns the size of their replies, which may be at most limit.
+func (t *txn) apply(ctx context.Context, values []*redis.Value, limit int64) (size int64, err error) {
+	of := make(map[string]*redis.Value, len(values))
+	for _, v := range values {
+		of[string(v.Key())] = v
+	}
+	for _, w := range t.watch {
+		if !w.same(of[string(w.key)].Stored()) {
+			return 0, errChanged
+		}
+	}
+	for _, st := range t.steps {
+		st.group.reply.Out = st.group.reply.Out[:0]
+	}
+	for _, st := range t.steps {
+		if ctx.Err() != nil {
+			return 0, errSlow
+		}
+		v, w := of[string(st.group.key)], &st.group.reply
+		from := len(w.Out)
+		if st.txn == nil {
+			st.do(v, w)
+		} else {
+			its := []*redis.Value{v}
+			for _, key := range st.others {
+				its = append(its, of[string(key)])
+			}
+			if st.cmd.plan != nil { // a script may use the other keys too
+				its = append(its, slices.DeleteFunc(slices.Clone(values), func(v *redis.Value) bool { return slices.Contains(its, v) })...)
+			}
+			st.txn(its, w)
+		}
+		st.end = len(w.Out)
+		if size += int64(st.end - from); size > limit {
+			return 0, door.ErrTooMuch
+		}
+	}
+	modified := slices.ContainsFunc(values, (*redis.Value).Modified)
+	for _, st := range t.steps {
+		st.group.modified = modified
+	}
+	return size, nil
+}
+
+// asSingleKey turns a multi-key step into a change of its first key, for a ring that does not support transactions. The
+// step fails if it needs another key.
 func (st *step) asSingleKey(key []byte) redis.Change {
 	return func(v *redis.Value, w *redis.Reply) {
 		its := []*redis.Value{v}
 		for _, other := range st.others {
 			if !bytes.Equal(other, key) {
-				w.Fail(redis.ErrCrossSlot)
+				w.Fail(errNoTxn)
 				return
 			}
 			its = append(its, v)
@@ -193,7 +249,7 @@ func (s *session) addTxn(ctx context.Context, cmd *command, args [][]byte) bool 
 	switch {
 	case err != nil:
 		s.pipeline.addError(err)
-	case cmd.serve != nil && !s.canTransact(ctx, keys):
+	case cmd.serve != nil && s.pipeline.watch == nil && !s.canTransact(ctx, keys): // a fallback would ignore WATCH
 		return false
 	default:
 		s.pipeline.addTxnChange(ctx, s, cmd, keys, do, nil)

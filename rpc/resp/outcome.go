@@ -1,0 +1,85 @@
+package resp
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// execOutcome tracks what the commands of an EXEC have done. Clients take an array from EXEC as success and rarely look
+// for errors inside it, so an EXEC that the ring did not apply must fail as a whole.
+type execOutcome struct {
+	watchChanged bool        // a watched key had changed
+	applied      bool        // a command that can have an effect has succeeded
+	unknown      bool        // a write may have taken effect
+	failure      redis.Error // the first failure that certainly had no effect
+}
+
+// aborted reports whether the ring has refused a command, and certainly nothing has been applied so far.
+func (o *execOutcome) aborted() bool {
+	return o.watchChanged || o.failure != "" && !o.applied && !o.unknown
+}
+
+// addSteps records the outcome of a pipeline's steps. answers belong to the steps that are in no group.
+func (o *execOutcome) addSteps(p *pipeline, answers []node.Answer) {
+	for i := range p.steps {
+		st := &p.steps[i]
+		if st.group != nil {
+			o.add(st.group.err, st.group.modified)
+			continue
+		}
+		o.add(answers[0].Err, st.answer != nil)
+		answers = answers[1:]
+	}
+	for _, w := range p.watch { // a watched key need not have steps
+		o.add(w.group.err, false)
+	}
+}
+
+func (o *execOutcome) add(err error, writes bool) {
+	switch is := door.FailureOf(err); {
+	case err == nil:
+		o.applied = o.applied || writes
+	case errors.Is(err, errChanged):
+		o.watchChanged = true
+	case is == door.Unknown:
+		o.unknown = true
+	case is == door.Refused, is == door.WrongForm, is == door.Chunked, is == door.NotNumber, is == door.Overflow:
+		// The command ran, and its reply stays in the array, as in Redis.
+	default:
+		o.failure = cmp.Or(o.failure, failureOf(err))
+	}
+}
+
+// addReply records the outcome of a command that bypassed the pipeline.
+func (o *execOutcome) addReply(cmd *command, reply []byte) {
+	text, failed := bytes.CutPrefix(reply, []byte("-"))
+	switch prefix, _, _ := bytes.Cut(text, []byte(" ")); {
+	case !failed:
+		o.applied = o.applied || cmd.Flags&redis.ReadOnly == 0
+	case string(prefix) == "UNKNOWN":
+		o.unknown = true
+	case string(prefix) == "UNAVAILABLE", string(prefix) == "OOM":
+		o.failure = cmp.Or(o.failure, redis.Error(bytes.TrimSpace(text)))
+	}
+}
+
+// replaceReply replaces the array that starts at offset from with a single reply, unless the transaction was applied at
+// least in part.
+func (o *execOutcome) replaceReply(w *redis.Reply, from int) {
+	switch {
+	case o.watchChanged:
+		w.Out = w.Out[:from]
+		w.NullArray()
+	case o.aborted():
+		w.Out = w.Out[:from]
+		w.Fail("EXECABORT Transaction discarded because of: " + o.failure)
+	case o.unknown && !o.applied:
+		w.Out = w.Out[:from]
+		w.Fail(redis.ErrUnknown)
+	}
+}
