@@ -19,6 +19,7 @@ type db struct {
 	clock   uint64
 	sizes   collection.Sizes
 	resp3   bool
+	full    bool // puts are refused unless they shrink a collection
 
 	pageReads int // how many pages were read
 	failRead  int // if not 0, the read with this number fails
@@ -50,6 +51,8 @@ func (d *db) apply(op node.Op) (node.Result, error) {
 		return r, nil
 	case op.If == node.IfAbsent && r.Found, op.If == node.IfVersion && r.Version != op.Version:
 		return r, &node.ConditionError{Conflict: node.Changed, Found: r.Found, Version: r.Version}
+	case d.full && op.Kind == node.OpPut && !op.Shrinks:
+		return r, node.ErrStoreFull
 	case op.Kind == node.OpDelete:
 		delete(d.records, string(op.Key))
 		return node.Result{}, nil
@@ -101,7 +104,11 @@ func (d *db) run(words ...string) (string, error) {
 			writes = append(writes, *op)
 		}
 	}
-	d.ring(writes)
+	for _, a := range d.ring(writes) {
+		if a.Err != nil {
+			return "", a.Err
+		}
+	}
 	return strings.TrimSpace(strings.ReplaceAll(string(w.Out), "\r\n", " ")), nil
 }
 

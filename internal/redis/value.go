@@ -196,6 +196,7 @@ func (v *Value) Write() (*node.Op, error) {
 			}
 		}
 		op = &node.Op{Kind: node.OpPut, Value: value, Flags: v.flags, Form: v.form}
+		op.Shrinks = v.elements != nil && v.elements.Shrinks()
 	}
 	if v.timed {
 		op.TTL, op.Expires = v.expiry.op()

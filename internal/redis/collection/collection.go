@@ -28,6 +28,8 @@ type Collection struct {
 	all   tree
 	names tree   // of a large sorted set: the same elements by the hashes of their names
 	pages *pages // nil if the collection is small
+
+	onlyRemoved bool // the collection was opened from a value, and no element has been added or replaced since
 }
 
 // Open returns the collection that value encodes, or an empty one if there is no value. It reports false if value is
@@ -41,9 +43,12 @@ func Open(form node.Form, key, value []byte, ring Ring, sizes Sizes) (*Collectio
 				return nil, false
 			}
 		}
-		return Of(form, key, items, ring, sizes), true
+		c := Of(form, key, items, ring, sizes)
+		c.onlyRemoved = true
+		return c, true
 	}
 	c := Of(form, key, nil, ring, sizes)
+	c.onlyRemoved = true
 	c.paged()
 	trees := c.trees()
 	roots := c.pages.decode(value)
@@ -177,9 +182,10 @@ func (c *Collection) Large() bool { return c.pages != nil }
 // ring.
 func (c *Collection) Size() int { return c.all.size }
 
-// grow gives the collection pages if it is too large for one value, or may be with what is about to be added. Without
-// pages, a change of an element costs time for all of them.
+// grow must be called before elements are added or replaced. It switches to pages if the collection may become too
+// large for one value, because without pages every update takes time proportional to the whole collection.
 func (c *Collection) grow(more [][]byte) {
+	c.onlyRemoved = false
 	if c.pages == nil && c.all.size+sizeOf(more) > c.sizes.Small {
 		c.enlarge()
 	}
@@ -228,8 +234,13 @@ func (c *Collection) Value() ([]byte, error) {
 	if c.pages == nil {
 		c.enlarge()
 	}
+	c.pages.shrinks = c.onlyRemoved
 	return c.pages.save(c.trees())
 }
+
+// Shrinks reports whether the update has only removed elements. The put of its value should then set
+// [node.Op.Shrinks], so that a full store can be drained.
+func (c *Collection) Shrinks() bool { return c.onlyRemoved }
 
 // GiveUp deletes the new pages that Value has written. Call it only if the returned value was not stored and never will
 // be.

@@ -56,6 +56,8 @@ type pages struct {
 	gone     []uint64                // pages that are no longer in a tree; later updates delete them
 	older    int                     // how many of these the head has already
 
+	shrinks bool // the update only removes elements, so a full store must admit its writes
+
 	bytes int // that were read
 	err   error
 }

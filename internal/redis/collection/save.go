@@ -84,7 +84,7 @@ func (p *pages) writeAnew(of *page, ops []node.Op) []node.Op {
 			r.id, of.changed = p.newID(), true
 		}
 		p.anew = append(p.anew, r.id)
-		ops = append(ops, node.Op{Kind: node.OpPut, Key: p.keyOf(r.id), Value: p.encodeStored(p.generation+1, r.page.encode()), If: node.IfAbsent})
+		ops = append(ops, node.Op{Kind: node.OpPut, Key: p.keyOf(r.id), Value: p.encodeStored(p.generation+1, r.page.encode()), If: node.IfAbsent, Shrinks: p.shrinks})
 	}
 	return ops
 }
@@ -134,7 +134,7 @@ func (p *pages) writeBack(changed []*ref, size int) {
 		ops := make([]node.Op, len(ids))
 		for i, id := range ids {
 			k := p.kept[id]
-			ops[i] = node.Op{Kind: node.OpPut, Key: p.keyOf(id), Value: p.encodeStored(p.generation, k.body), If: node.IfVersion, Version: k.version}
+			ops[i] = node.Op{Kind: node.OpPut, Key: p.keyOf(id), Value: p.encodeStored(p.generation, k.body), If: node.IfVersion, Version: k.version, Shrinks: p.shrinks}
 			if k.version.IsZero() {
 				ops[i].If = node.IfAbsent
 			}
