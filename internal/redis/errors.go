@@ -19,7 +19,7 @@ const (
 	ErrWrongType     Error = "WRONGTYPE Operation against a key holding the wrong kind of value"
 	ErrChunked       Error = "ERR the value is too large for Redis commands because it is stored in blocks; use the chord command or the Go package"
 	ErrUnknown       Error = "UNKNOWN the write may or may not have taken effect"
-	ErrCrossSlot     Error = "CROSSSLOT these keys must all have the same hash tag in braces, as in {user:1}:name and {user:1}:cart"
+	ErrCrossSlot     Error = "CROSSSLOT these keys must all have the same hash tag in braces, as in {jobs} and {jobs}:working; a name without braces has no tag"
 	ErrNoKey         Error = "ERR no such key"
 	ErrReplyTooLarge Error = "ERR the reply would be too large; request less data at a time"
 	ErrStringTooLong Error = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"

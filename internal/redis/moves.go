@@ -147,6 +147,10 @@ func move(from, to listEnd) Txn {
 func moveMember(args [][]byte) ([][]byte, Txn, error) {
 	member := args[3]
 	return args[1:3], func(v []*Value, w *Reply) {
+		if !v[0].found { // as in Redis, whatever the type of the destination
+			w.Bool(false)
+			return
+		}
 		from, err := v[0].collection(node.Set)
 		to, err2 := v[1].collection(node.Set)
 		if err := errors.Join(err, err2); err != nil {

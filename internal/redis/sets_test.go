@@ -84,3 +84,13 @@ func TestRandomMembers(t *testing.T) {
 		t.Errorf("popped and left: %s", got)
 	}
 }
+
+func TestMoveFromMissingSet(t *testing.T) {
+	newDB(t).steps([][2]string{
+		{"set text x", "+OK"},
+		{"smove missing text m", ":0"},
+		{"smove text missing m", wrongType},
+		{"sadd s a", ":1"},
+		{"smove s text m", wrongType},
+	}...)
+}

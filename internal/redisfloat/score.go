@@ -28,8 +28,8 @@ func AppendScore(out []byte, f float64) []byte {
 		return append(out, "inf"...)
 	case math.IsInf(f, -1):
 		return append(out, "-inf"...)
-	case f == math.Trunc(f) && math.Abs(f) < 1<<52:
-		return strconv.AppendFloat(out, f, 'f', -1, 64)
+	case f == math.Trunc(f) && math.Abs(f) <= 1<<62: // all digits, so that clients can parse nanoseconds as integers
+		return strconv.AppendFloat(out, f, 'f', 0, 64)
 	}
 	text := strconv.AppendFloat(nil, f, 'e', -1, 64)
 	mantissa, power, _ := bytes.Cut(text, []byte("e"))
