@@ -197,8 +197,8 @@ func (c expireWhen) allow(v *Value, e expiry) bool {
 
 // MemoryUsage is the subcommand MEMORY USAGE. It is not in [Commands], because MEMORY belongs to the frontend.
 var MemoryUsage = Command{
-	Name: "memory|usage", Syntax: "key [SAMPLES count]", Arity: -3, Flags: ReadOnly | MetadataOnly, Keys: KeySpec{2, 2, 1}, Group: "server", Since: "4.0.0",
-	ParseKey: memoryUsage, Differs: "approximate size on one replica",
+	Name: "memory|usage", Syntax: "key [SAMPLES count]", Arity: -3, Flags: ReadOnly, Keys: KeySpec{2, 2, 1}, Group: "server", Since: "4.0.0",
+	ParseKey: memoryUsage, Differs: "approximate size on one replica; `SAMPLES` is ignored, and collections above 4 MiB are sampled",
 }
 
 func memoryUsage(args [][]byte) (Change, error) {
@@ -214,6 +214,12 @@ func memoryUsage(args [][]byte) (Change, error) {
 			w.Null()
 			return
 		}
-		w.Integer(int64(v.size) + name + record)
+		size := v.size
+		if v.form != node.Plain {
+			if c, err := v.collection(v.form); err == nil {
+				size = c.EncodedSize()
+			}
+		}
+		w.Integer(int64(size) + name + record)
 	}, nil
 }

@@ -241,3 +241,15 @@ func TestStoreAfterFailedRead(t *testing.T) {
 		c.want("*2 $4 kept $4 kept", "mget", "{t}to", "to")
 	})
 }
+
+// MEMORY USAGE counts the pages of a collection: exactly, or from a sample if there are many.
+func TestMemoryUsageOfLargeCollection(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := start(t).talk(t)
+		push := append([]string{"rpush", "l"}, slices.Repeat([]string{strings.Repeat("x", 998)}, 900)...)
+		for n := 1; n <= 6; n++ {
+			c.ask(push...)
+			c.want(fmt.Sprint(":", 1+n*900*1000+len("l")+100), "memory", "usage", "l")
+		}
+	})
+}
