@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 
 	"github.com/chordkv/chord/internal/redis"
@@ -30,20 +29,24 @@ var clusterCommand = command{
 	},
 }
 
-// clusterProbers are libraries that ask for a cluster though they were given one server, and do less if there is one: rueidis,
-// valkey-go and StackExchange.Redis, which older versions of it say in the name of the client only.
-var clusterProbers = []string{"rueidis", "valkey", "SE.Redis"}
+// probesForCluster reports whether a client's library asks for a cluster although it was given a single server, and
+// then refuses commands on keys in several slots. Such a client is told on the plain port that there is no cluster.
+func probesForCluster(client details, hasClusterPort bool) bool {
+	switch {
+	case client.driver == "rueidis", client.driver == "valkey": // they panic on such a command
+		return true
+	case client.driver == "SE.Redis", strings.Contains(client.name, "(SE.Redis-"): // older versions set only the name
+		return hasClusterPort
+	}
+	return false
+}
 
-// inCluster is a command that tells a client of the cluster. Where clients of clusters have a door of their own, askers
-// are told at the other that there is none.
-func inCluster(serve func(context.Context, *session, [][]byte)) func(context.Context, *session, [][]byte) {
+// inCluster wraps a command that describes the cluster.
+func inCluster(serve serveFunc) serveFunc {
 	return func(ctx context.Context, s *session, args [][]byte) {
-		if self := &s.door.slots().processes[0]; self.Cluster && !s.cluster {
-			client := s.client.get()
-			if slices.Contains(clusterProbers, client.driver) || strings.Contains(client.name, "(SE.Redis-") {
-				s.Fail(redis.Error("ERR This instance has cluster support disabled"))
-				return
-			}
+		if !s.cluster && probesForCluster(s.client.get(), s.door.slots().processes[0].Cluster) {
+			s.Fail(redis.Error("ERR This instance has cluster support disabled"))
+			return
 		}
 		serve(ctx, s, args)
 	}

@@ -117,6 +117,9 @@ func TestNoDoorForClusters(t *testing.T) {
 		if got := c.say("cluster slots\r\n"); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+		rueidis := r.door(t).talk(t)
+		rueidis.ask("client", "setinfo", "lib-name", "rueidis")
+		rueidis.want("-ERR This instance has cluster support disabled", "cluster", "slots")
 		if got := c.say("cluster nodes\r\n"); !strings.Contains(got, id2+" 10.0.0.2:6379@0 slave "+id1+" 0 0 1 connected\n") {
 			t.Errorf("got %s", got)
 		}

@@ -46,6 +46,8 @@ func TestRueidis(t *testing.T) {
 				t.Errorf("script: %d, %v", n, err)
 			}
 		}
+		// A client that takes the server for a cluster panics here, because the keys are in different slots.
+		must(t, c.Do(ctx, c.B().Mget().Key("rueidis", "missing").Build()).Error())
 		kv, err := rueidis.MGet(c, ctx, []string{"rueidis", "missing"})
 		must(t, err)
 		if r := kv["rueidis"]; fmt.Sprint(r.String()) == "" || len(kv) != 2 {
