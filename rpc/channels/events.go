@@ -82,6 +82,9 @@ func (b *Bus) tellEvents() {
 // Key returns the key that a keyspace notification is about, with its database prefix. It returns nil for other
 // messages.
 func (m *Message) Key() []byte {
+	if !bytes.HasPrefix(m.Channel, []byte(eventChannels)) {
+		return nil
+	}
 	kind, rest, _ := bytes.Cut(m.Channel, []byte("@"))
 	number, rest, found := bytes.Cut(rest, []byte(behindNumber))
 	db, err := strconv.Atoi(string(number))
@@ -101,9 +104,4 @@ func (m *Message) Key() []byte {
 // Events reports whether the topic covers only channels that begin with "__key", as those of keyspace notifications do.
 func (t Topic) Events() bool {
 	return t.Kind != Shard && strings.HasPrefix(t.Beginning(), eventChannels)
-}
-
-// ofEvents reports whether events of keys may be told on a channel that a topic is about.
-func (t Topic) ofEvents() bool {
-	return t.Events() || t.Kind == Pattern && strings.HasPrefix(eventChannels, t.Beginning())
 }

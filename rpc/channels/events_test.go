@@ -26,11 +26,12 @@ func TestEvents(t *testing.T) {
 		w := newWorld(t, 10)
 		listen(t, w.buses["p01"], channels.Channel, "news")
 		listen(t, w.buses["p01"], channels.Pattern, "n*")
+		unrelated := listen(t, w.buses["p04"], channels.Pattern, "*")
 		listen(t, w.buses["p01"], channels.Shard, "__keyevent@0__:del")
 		if n := w.heeded(); n != 0 {
 			t.Errorf("%d processes tell of keys, and nobody wants to know", n)
 		}
-		del, all := channels.Topic{Name: "__keyevent@0__:del"}, channels.Topic{Kind: channels.Pattern, Name: "*"}
+		del, all := channels.Topic{Name: "__keyevent@0__:del"}, channels.Topic{Kind: channels.Pattern, Name: "__key*"}
 		one := listen(t, w.buses["p03"], del.Kind, del.Name)
 		if n := w.heeded(); n != 10 {
 			t.Errorf("%d processes tell of keys, want 10", n)
@@ -47,6 +48,7 @@ func TestEvents(t *testing.T) {
 		w.buses["p07"].Gone([]byte(door.Reserved+"block"), false)
 		time.Sleep(time.Second)
 		hears(t, one, want...)
+		hears(t, unrelated)
 		if got := fmt.Sprint(every.take()[6000:]); got != "[expired x del y]" {
 			t.Errorf("heard %s", got)
 		}

@@ -128,8 +128,10 @@ func (h *here) wanted(m *Message, each func(t Topic, by map[Listener]struct{})) 
 		return
 	}
 	each(Topic{Channel, name}, h.topics[Channel][name])
+	// Redis sends notifications only if they are turned on, so a client that subscribes to "*" does not expect any.
+	event := len(h.topics[Pattern]) > 0 && m.Key() != nil
 	for pattern, by := range h.topics[Pattern] {
-		if Match([]byte(pattern), m.Channel) {
+		if (!event || strings.HasPrefix(pattern, eventChannels)) && Match([]byte(pattern), m.Channel) {
 			each(Topic{Pattern, pattern}, by)
 		}
 	}

@@ -162,3 +162,26 @@ func (b *Bus) answering() (addrs []string) {
 	}
 	return addrs
 }
+
+// LocalNames is like [Bus.Names], but covers only this server's subscribers.
+func (b *Bus) LocalNames(kind Kind, like []byte) ([]string, error) {
+	names, more := b.here.names(kind, like)
+	if more {
+		return nil, errNames
+	}
+	all := make([]string, len(names))
+	for i, name := range names {
+		all[i] = string(name)
+	}
+	slices.Sort(all)
+	return all, nil
+}
+
+// LocalClients is like [Bus.Clients], but counts only this server's subscribers.
+func (b *Bus) LocalClients(kind Kind, names [][]byte) []int {
+	clients := make([]int, len(names))
+	for i, name := range names {
+		clients[i] = b.here.clients(Topic{kind, string(name)})
+	}
+	return clients
+}

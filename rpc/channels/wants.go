@@ -55,7 +55,7 @@ const longestBeginning = 32
 
 // numbers returns those of a topic.
 func (t Topic) numbers() []uint32 {
-	if t.ofEvents() {
+	if t.Events() {
 		return []uint32{t.number(), eventsNumber}
 	}
 	return []uint32{t.number()}

@@ -21,10 +21,14 @@ type listener struct {
 
 // open has clients of Redis come in, and returns what lets one in.
 func open(t *testing.T, cfg Config) func() listener {
+	cfg.MaxValue = 1 << 20
+	return openPort(t, New(cfg).Session)
+}
+
+func openPort(t *testing.T, session func(net.Conn) door.Session) func() listener {
 	t.Helper()
 	l := listen(6379)
-	cfg.MaxValue = 1 << 20
-	server := door.NewServer(door.Config{Open: New(cfg).Session})
+	server := door.NewServer(door.Config{Open: session})
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(func() { server.Stop(context.Background()) })
 	return func() listener {

@@ -64,7 +64,7 @@ func New(cfg Config) *Door {
 // slots with MOVED.
 func (d *Door) ClusterSession(c net.Conn) door.Session {
 	s := d.session(c)
-	s.cluster = true
+	s.cluster, s.subscriber.cluster = true, d
 	return s
 }
 

@@ -105,3 +105,26 @@ func TestEventRights(t *testing.T) {
 		some.hears("two deletes", "*4 $8 pmessage $6 __key* $18 __keyspace@0__:a/1 $3 del *4 $8 pmessage $6 __key* $18 __keyevent@0__:del $3 a/1")
 	})
 }
+
+// On the cluster port, PUBSUB covers one server and notifications cover its slots. A client that uses all servers
+// therefore counts each subscriber once and gets each notification once.
+func TestPubSubOnClusterPort(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		servers := startRing(t, 2)
+		d := New(Config{Keys: door.NewKeys(servers[0]), Channels: servers[0].Channels, MaxValue: 1 << 20, Ring: thirds()})
+		cluster, plain := openPort(t, d.ClusterSession), openPort(t, d.Session)()
+		remote := open(t, Config{Keys: door.NewKeys(servers[1]), Channels: servers[1].Channels})()
+		remote.say("subscribe c r", "*3 $9 subscribe $1 c :1 *3 $9 subscribe $1 r :2")
+		cluster().say("subscribe c", "*3 $9 subscribe $1 c :1")
+		cluster().say("pubsub numsub c\r\npubsub channels", "*2 $1 c :1 *1 $1 c")
+		plain.say("pubsub numsub c\r\npubsub channels", "*2 $1 c :2 *2 $1 c $1 r")
+
+		events := cluster()
+		events.say("subscribe __keyevent@0__:del", "*3 $9 subscribe $18 __keyevent@0__:del :1")
+		plain.say("mset foo 1 bar 1", "+OK")
+		plain.say("del foo", ":1") // slot 12182 belongs to another server
+		time.Sleep(time.Second)
+		plain.say("del bar", ":1") // slot 5061
+		events.hears("del", "*3 $7 message $18 __keyevent@0__:del $3 bar")
+	})
+}

@@ -149,7 +149,7 @@ func topicNames(kind channels.Kind) func(context.Context, *session, [][]byte) {
 		if len(args) == 3 {
 			like = args[2]
 		}
-		names, err := s.door.cfg.Channels.Names(kind, like)
+		names, err := s.topics(kind, like)
 		if err != nil {
 			s.Fail(failureOf(err))
 			return
@@ -172,7 +172,7 @@ func countClients(kind channels.Kind) func(context.Context, *session, [][]byte) 
 			}
 		}
 		s.Array(2 * len(names))
-		for i, n := range s.door.cfg.Channels.Clients(kind, names) {
+		for i, n := range s.subscribers(kind, names) {
 			s.Bulk(names[i])
 			s.Integer(int64(n))
 		}
@@ -183,11 +183,28 @@ func countPatterns(_ context.Context, s *session, _ [][]byte) {
 	err := s.visitor.MayHear(nil) // of everything
 	var names []string
 	if err == nil {
-		names, err = s.door.cfg.Channels.Names(channels.Pattern, nil)
+		names, err = s.topics(channels.Pattern, nil)
 	}
 	if err != nil {
 		s.Fail(failureOf(err))
 		return
 	}
 	s.Integer(int64(len(names)))
+}
+
+// topics returns the names of the topics that have subscribers. On the cluster port it covers only this server, as a
+// node of Redis Cluster does, because cluster clients ask every node and combine the replies.
+func (s *session) topics(kind channels.Kind, like []byte) ([]string, error) {
+	if s.cluster {
+		return s.door.cfg.Channels.LocalNames(kind, like)
+	}
+	return s.door.cfg.Channels.Names(kind, like)
+}
+
+// subscribers counts the subscribers of each topic, on the same servers that topics covers.
+func (s *session) subscribers(kind channels.Kind, names [][]byte) []int {
+	if s.cluster {
+		return s.door.cfg.Channels.LocalClients(kind, names)
+	}
+	return s.door.cfg.Channels.Clients(kind, names)
 }

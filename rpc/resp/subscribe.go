@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -65,9 +66,10 @@ const (
 // subscriber is a client as those see it who publish.
 type subscriber struct {
 	door.Teller
-	v3     atomic.Bool
-	rights atomic.Pointer[door.Rights]             // nil: the client may hear everything
-	topics [channels.Shard + 1]map[string]struct{} // by kind
+	cluster *Door // set on the cluster port
+	v3      atomic.Bool
+	rights  atomic.Pointer[door.Rights]             // nil: the client may hear everything
+	topics  [channels.Shard + 1]map[string]struct{} // by kind
 }
 
 // busy reports whether there is any subscription.
@@ -79,6 +81,11 @@ func (c *subscriber) busy() bool {
 func (c *subscriber) Hear(n *channels.News) {
 	if r := c.rights.Load(); r != nil && !mayHear(r, n.Message) {
 		return
+	}
+	if c.cluster != nil { // cluster clients subscribe on every server, so each server reports only its own slots
+		if key := n.Key(); key != nil && c.cluster.slots().owners[ring.Slot(key)] != 0 {
+			return
+		}
 	}
 	notice := &n.Notices[0]
 	if c.v3.Load() {
