@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -83,37 +82,6 @@ func (z *sizes) count(d *Door) {
 	}
 	close(z.counting)
 	z.counting = nil
-}
-
-// count returns the sizes of the databases, of the keys that are wanted. In a part of the ring that has more than its
-// share of a number, it goes by the piece on which that many are.
-func (d *Door) count(ctx context.Context, most int, wanted func([]byte) bool) (all [databases]size, err error) {
-	var counted [parts]int
-	var sizes [parts][databases]size
-	err = d.walkAll(ctx, wanted, func(part int, r node.Record) error {
-		of := &sizes[part][door.DatabaseOf(r.Key)]
-		of.keys++
-		if r.Expires != 0 {
-			of.expires++
-		}
-		if counted[part]++; counted[part] <= most/parts {
-			return nil
-		}
-		const whole = 1 << cursorBits / parts
-		piece := float64(cursorOf(r.Place)%whole+1) / whole
-		for db := range sizes[part] {
-			of := &sizes[part][db]
-			of.keys, of.expires = int64(float64(of.keys)/piece), int64(float64(of.expires)/piece)
-		}
-		return errEnough
-	})
-	for _, part := range sizes {
-		for db, of := range part {
-			all[db].keys += of.keys
-			all[db].expires += of.expires
-		}
-	}
-	return all, err
 }
 
 func dbSize(ctx context.Context, s *session, _ [][]byte) {

@@ -39,7 +39,7 @@ var scanCommands = []command{
 	{
 		spec: spec{
 			Name: "dbsize", Arity: 1, Flags: redis.ReadOnly, Group: "server", Since: "1.0.0",
-			Differs: "estimated above 20,000 keys, with an error of about 1%",
+			Differs: "estimated above 20,000 keys: within a few percent for keys without tags or with one tag, but a large tag among many other keys can be missed",
 		},
 		serve: dbSize,
 	},
@@ -77,17 +77,23 @@ func (d *Door) walk(ctx context.Context, arc ring.Arc, page int, wanted func([]b
 	return err
 }
 
-// walkAll is walk for the whole ring: its parts at once, so that it does not take a round trip after the other. part is
-// the number of the part; calls of one do not overlap.
+// walkAll walks the whole ring. Calls of fn for the same part do not overlap.
 func (d *Door) walkAll(ctx context.Context, wanted func([]byte) bool, fn func(part int, r node.Record) error) error {
+	return eachPart(ctx, func(ctx context.Context, part int, arc ring.Arc) error {
+		return d.walk(ctx, arc, 0, wanted, func(r node.Record) error { return fn(part, r) })
+	})
+}
+
+// eachPart calls fn for all parts of the ring concurrently, so that their round trips overlap. The first error cancels
+// the other calls.
+func eachPart(ctx context.Context, fn func(ctx context.Context, part int, arc ring.Arc) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var walks sync.WaitGroup
 	var errs [parts]error
 	for part := range parts {
 		walks.Go(func() {
-			arc := ring.Arc{After: partOf(part).Prev(), Through: partOf(part + 1).Prev()}
-			if errs[part] = d.walk(ctx, arc, 0, wanted, func(r node.Record) error { return fn(part, r) }); errs[part] != nil {
+			if errs[part] = fn(ctx, part, ring.Arc{After: partOf(part).Prev(), Through: partOf(part + 1).Prev()}); errs[part] != nil {
 				cancel()
 			}
 		})
