@@ -96,7 +96,7 @@ func TestSeveralKeys(t *testing.T) {
 			{"lmove l l left right", "+QUEUED"},
 			{"rename {e}2 {e}3", "+QUEUED"},
 			{"set other 1", "+QUEUED"},
-			{"exec", "*3 $1 a " + crossed + " +OK"},
+			{"exec", "*3 $1 a +OK +OK"},
 		},
 		"a script": {
 			{"set {l}from 10", "+OK"},

@@ -198,8 +198,6 @@ func TestScriptsFindKeys(t *testing.T) {
 		c.want("+OK", "multi")
 		c.want("+QUEUED", "set", "{r}:n", "5")
 		c.want("+QUEUED", "eval", "return redis.call('INCR', ARGV[1])", "1", "{q}:x", "{q}:n")
-		if got := c.say(bulks("exec")); !strings.HasPrefix(got, "*2 +OK -CROSSSLOT") {
-			t.Errorf("got %s", got)
-		}
+		c.want("*2 +OK :7", "exec")
 	})
 }

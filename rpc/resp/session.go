@@ -17,26 +17,25 @@ const (
 	maxRunBytes = 1 << 20
 )
 
-// session is the state of one client connection.
+// session is the state of one client connection. A server may have many thousands of idle ones, so it is kept small.
 type session struct {
 	door    *Door
-	client  *client // what others may know of it
+	client  *client // what other connections can see of it
 	visitor *door.Visitor
 	parser  parser
 	redis.Reply
-	pipeline   *pipeline // only while commands are carried out: of very many sessions, most are idle
-	copies     int       // of the last write, besides that of the owner: for WAIT
+	pipeline   *pipeline // borrowed while commands run
 	tx         transaction
 	subscriber subscriber
+	slots      *slots // on the cluster port: the slot assignment for the current run
+	db         int
+	waits      func(ctx context.Context) []byte // the rest of the last command: see door.Run.Wait
 
-	slots   *slots // of a client that knows clusters: by which it is sent to the owners of keys, in the run at hand
-	cluster bool   // it is such a client
-
-	closes bool       // after the replies
-	level  node.Level // of reads
-	silent silence
-	db     int
-	waits  func(ctx context.Context) []byte // the rest of the last command: see door.Run.Wait
+	copies  int32      // for WAIT: the replicas besides the owner that acknowledged the last write
+	level   node.Level // of reads
+	silent  silence
+	cluster bool // the connection is on the cluster port
+	closes  bool // close the connection after the replies
 }
 
 // silence is what CLIENT REPLY asks for.
