@@ -45,6 +45,9 @@ func (e expiry) op() (ttl time.Duration, expires int64) {
 	return 0, e.at
 }
 
+// longTTL describes the commands that set an expiry.
+const longTTL = "a TTL above 100 years is accepted but shortened to 100 years, which `TTL` and `EXPIRETIME` then report"
+
 // scale is the unit and origin of a time argument.
 type scale struct {
 	unit  time.Duration
@@ -70,7 +73,8 @@ func parseExpiry(name string, arg []byte, s scale) (expiry, error) {
 	return s.expiry(name, n)
 }
 
-// expiry returns the time that a number says, at most the longest that the ring knows.
+// expiry converts a time argument. A time beyond [node.MaxTTL] is shortened, not refused, because applications use such
+// times to mean "never" and Redis accepts them.
 func (s scale) expiry(name string, n int64) (expiry, error) {
 	per, now := s.unit.Milliseconds(), time.Now().UnixMilli()
 	if n > math.MaxInt64/per || n < math.MinInt64/per || !s.since && n*per > math.MaxInt64-now {

@@ -120,6 +120,7 @@ func persist(v *Value, w *Reply) {
 func expireCommand(name, unit, since string, s scale) Command {
 	return Command{
 		Name: name, Syntax: "key " + unit + " [NX | XX | GT | LT]", Arity: -3, Flags: Write | Fast, Keys: oneKey, Group: "generic", Since: since,
+		Differs: longTTL,
 		ParseKey: func(args [][]byte) (Change, error) {
 			e, when, err := parseExpire(name, args, s)
 			if err != nil {

@@ -9,6 +9,7 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "set", Arity: -3, Flags: Write | DenyOOM, Keys: oneKey, Group: "string", Since: "1.0.0",
+		Differs:  longTTL,
 		Syntax:   "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | KEEPTTL]",
 		ParseKey: set, ParseOp: quickSet,
 	},
@@ -18,10 +19,12 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "setex", Syntax: "key seconds value", Arity: 4, Flags: Write | DenyOOM, Keys: oneKey, Group: "string", Since: "2.0.0",
+		Differs:  longTTL,
 		ParseKey: setFor("setex", inSeconds), ParseOp: quickSetFor("setex", inSeconds),
 	},
 	{
 		Name: "psetex", Syntax: "key milliseconds value", Arity: 4, Flags: Write | DenyOOM, Keys: oneKey, Group: "string", Since: "2.6.0",
+		Differs:  longTTL,
 		ParseKey: setFor("psetex", inMillis), ParseOp: quickSetFor("psetex", inMillis),
 	},
 	{
@@ -34,6 +37,7 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "getex", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "string", Since: "6.2.0",
+		Differs:  longTTL,
 		Syntax:   "key [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | PERSIST]",
 		ParseKey: getEx,
 	},
