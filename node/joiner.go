@@ -297,8 +297,8 @@ func (p *Process) othersIn(refs []ring.Ref) (addrs []string) {
 	return slices.Compact(addrs)
 }
 
-// adoptPlacement takes over the rule by which keys get their places in the ring of the member m. It fails if the process
-// has been in a ring with another rule.
+// adoptPlacement adopts the key placement of m's ring. It fails if the server has belonged to a ring with a different
+// placement.
 func (j *Joiner) adoptPlacement(m Hello) error {
 	p := j.Process
 	if p.env.Placement() == m.Placement {

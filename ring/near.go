@@ -46,8 +46,8 @@ func (s *State) cheapest(x ID, avoid func(ID) bool, toll Toll) []Ref {
 	return nodes
 }
 
-// insertCandidate inserts w into ways, which are sorted by cost. If their capacity is used up, the most expensive one falls
-// out.
+// insertCandidate inserts w into best, which is sorted by cost. If best is at capacity, the most expensive candidate is
+// dropped.
 func insertCandidate(best []candidate, w candidate) []candidate {
 	at := len(best)
 	for at > 0 && w.cost < best[at-1].cost {

@@ -47,8 +47,9 @@ func (r *Replica) replaceOlder(record []kv.Record) (kv.Version, error) {
 	}
 }
 
-// checkFillCapacity returns an error if the store has no room for records by which an owner fills this process. A member of
-// the group may use the space that is left, as it lacks only some records; a newcomer would need all.
+// checkFillCapacity returns an error if the store has no space for the records with which an owner brings this replica
+// in sync. A current replica may use the reserve because it lacks only a few records. A new replica may not, because it
+// needs all of them.
 func (r *Replica) checkFillCapacity(records []kv.Record) error {
 	full := r.Store.Writable()
 	if full == nil {

@@ -79,7 +79,8 @@ func (w *requests) Add(r kv.RequestID, v kv.Version) {
 	s.add(r, v)
 }
 
-// refusedAsFull stands for the version of a request that was refused for want of room: no message of it may take effect later.
+// refusedAsFull is the version recorded for a request that a full store has rejected. No later attempt of that request
+// may be applied.
 var refusedAsFull = kv.Version{Origin: 1}
 
 // Claim gives a request a version, unless it has one. It returns the version that counts, and whether that is an
