@@ -165,7 +165,7 @@ func TestSlowConnectionIsKept(t *testing.T) {
 	} {
 		runBubble(t, name, func(t *testing.T) {
 			ready := make(chan struct{})
-			defer time.AfterFunc(delay, func() { close(ready) }).Stop()
+			time.AfterFunc(delay, func() { close(ready) })
 			lis, to := serveFaulty(t, &stub{serve: func(_ context.Context, op node.Op) (node.Result, error) {
 				if string(op.Key) != "connect" {
 					<-ready
@@ -200,7 +200,7 @@ func TestSlowConnectionIsKept(t *testing.T) {
 func TestConnectionIsKeptWhileServerIsLoaded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ready := make(chan struct{})
-		defer time.AfterFunc(20*time.Second, func() { close(ready) }).Stop()
+		time.AfterFunc(20*time.Second, func() { close(ready) })
 		proc := &stub{do: func(context.Context, node.Op) (node.Result, error) {
 			<-ready
 			return node.Result{}, nil
