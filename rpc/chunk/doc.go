@@ -7,6 +7,9 @@
 // replaces a manifest can free its blocks. For the guarantees and limits, see
 // https://github.com/chordkv/chord/blob/main/docs/decisions/0012-chunked-values.md.
 //
+// In an encrypted ring, a token that covers a key also covers the blocks of that key's value. Leftovers and Collect
+// require access to all keys.
+//
 // Large collections are split into pages in a similar way. This package also reads and writes such a collection as a
 // whole, and frees its pages.
 package chunk

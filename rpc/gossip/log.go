@@ -9,7 +9,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// What memberlist logs is bounded, because a stranger who sends garbage makes it log every packet.
+// memberlist's log is rate-limited, because it logs every malformed packet that anyone sends.
 const (
 	logBurst  = 20
 	logPeriod = 10 * time.Second

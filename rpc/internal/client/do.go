@@ -79,7 +79,7 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 		a.report.attempt(s.addr)
 		outcome, remedy := diagnose(a.op.Kind, err)
 		a.report.Outcome = max(a.report.Outcome, outcome)
-		a.heard = a.heard || !errors.Is(err, wire.ErrNotSent) || errors.Is(err, link.ErrStalled) // who stands still may go on
+		a.heard = a.heard || !errors.Is(err, wire.ErrNotSent) || errors.Is(err, link.ErrStalled) // a stalled server may resume
 		switch {
 		case ctx.Err() != nil:
 			return node.Result{}, a.failed(err, true)

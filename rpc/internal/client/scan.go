@@ -176,8 +176,8 @@ func (s *scan) progress() float64 {
 	return ring.Arc{After: s.arc.After, Through: s.pos}.Share() / s.arc.Share()
 }
 
-// list returns what most of those have behind the cursor who keep the beginning of a piece, by one title. It asks those
-// who are to keep it by the ring, and whoever they name.
+// list returns the keys after the cursor from a majority of the replicas at the start of piece, all under one ballot.
+// It asks the replicas that the ring suggests, and any others that these name.
 func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -251,8 +251,8 @@ type listed struct {
 	key []byte
 }
 
-// merge returns the union of what several have listed, as far as all of them were. If that is all up to where a deed
-// ends, it is complete.
+// merge returns the union of the listings, up to the point that all of them have reached. The result is complete if it
+// extends to the end of the range that their promises cover.
 func (s *scan) merge(pages []node.Listing) (keys []listed, through ring.ID, complete bool) {
 	through = pages[0].Deed.Arc.Through
 	var union []listed

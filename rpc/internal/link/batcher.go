@@ -67,8 +67,8 @@ type batcher[C batchCall, R batchReply] struct {
 	sent     map[uint64]*waiter[C, R]
 }
 
-// waiter is one call. Its state changes under the gatherer's lock; whoever makes it answered must fill in the result
-// and signal done.
+// waiter is one call. Its state changes under the batcher's lock. The goroutine that marks it as answered must set the
+// result and signal done.
 type waiter[C batchCall, R batchReply] struct {
 	call  C
 	bytes int

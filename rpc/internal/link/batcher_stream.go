@@ -15,7 +15,7 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// run opens the stream and sends until it breaks or the gatherer is closed.
+// run opens the stream and sends until the stream breaks or the batcher is closed.
 func (g *batcher[C, R]) run() {
 	defer g.tasks.Done()
 	ctx, cancel := context.WithCancel(g.ctx)
@@ -90,7 +90,7 @@ func (g *batcher[C, R]) send(ctx context.Context, stream batchStream[C, R]) {
 	}
 }
 
-// dropMisdirected fails the calls that are meant for a node which is not at the other end, and returns the others.
+// dropMisdirected fails the calls for virtual nodes that the connected server does not host, and returns the rest.
 func (g *batcher[C, R]) dropMisdirected(stream batchStream[C, R], calls []C) []C {
 	return slices.DeleteFunc(calls, func(c C) bool {
 		if stream.reaches(c.For()) {
@@ -165,8 +165,8 @@ func (g *batcher[C, R]) fail(sentErr, queuedErr error) {
 	}
 }
 
-// begin opens the stream. A peer that was silent gets little time for that: nobody may answer on another connection
-// either, and it would take the calls all of their time to find out. The connection is made all the same, for later.
+// begin opens the stream. A stalled peer gets little time for that, because calls would otherwise spend their whole
+// timeout finding out that it still hangs. The gRPC connection attempt continues in the background for later calls.
 func (g *batcher[C, R]) begin(ctx context.Context, cancel context.CancelFunc) (batchStream[C, R], error) {
 	if !g.liveness.silent.Load() {
 		return g.open(ctx)

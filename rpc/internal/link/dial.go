@@ -14,8 +14,8 @@ import (
 
 // Settings of connections, the same for both ends where that matters.
 const (
-	// After so long without a sign of life, while calls or a stream are open, a peer is pinged; if it stays silent the
-	// connection is given up, and everything that waits on it fails. Calls about keys end before that (see pulse).
+	// While RPCs or streams are open, a peer that has been silent for keepaliveTime is pinged. If it stays silent, the
+	// connection is closed and its RPCs fail. Batched calls fail sooner: see stall.go.
 	keepaliveTime    = 10 * time.Second // the least that gRPC allows
 	keepaliveTimeout = 4 * time.Second
 

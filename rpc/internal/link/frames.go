@@ -25,9 +25,9 @@ type Frames struct {
 	Traffic     frames.Traffic
 }
 
-// MaxBackpressure is how long a process may leave a stream unread because it has as many calls as it takes: longer than
-// it works on any of them, by default. gRPC reads all the time, and holds callers back by other means. Callers have as
-// long to read their answers.
+// MaxBackpressure is how long a server may leave a stream unread because it has too many calls in flight. It exceeds
+// the default limit on the duration of a call. Callers have equally long to read their replies. gRPC does not need this
+// limit, because it always reads and applies flow control instead.
 const MaxBackpressure = 90 * time.Second
 
 // FramesWith returns how somebody with a pass connects, as WithPass does.

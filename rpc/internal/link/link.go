@@ -10,8 +10,7 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Link is the way to a process. The first calls make its connections, which are watched while there are calls that are
-// gathered.
+// Link holds the connections to one server. They are opened on first use, and monitored while batched calls wait.
 type Link struct {
 	*grpc.ClientConn
 	addr     string
@@ -19,9 +18,9 @@ type Link struct {
 	frames   *Frames // nil: all goes by gRPC
 }
 
-// Dial returns the link to whoever listens at addr. ask asks that process something which it can answer at once; if
-// nothing comes from it within that time, it stands still. ask nil: it is asked who it is. frames nil: everything goes
-// over the connection that opts make.
+// Dial returns a link to the server at addr. ask sends a probe that the server can answer immediately, or a Hello if
+// ask is nil. A server that sends nothing within the given time is considered stalled. If frames is nil, all traffic
+// uses the gRPC connection that opts configure.
 func Dial(addr string, within time.Duration, ask func(ctx context.Context) error, frames *Frames, opts ...grpc.DialOption) (*Link, error) {
 	l := &Link{addr: addr, liveness: &liveness{within: within, ask: ask}, frames: frames}
 	var err error
@@ -37,13 +36,12 @@ func Dial(addr string, within time.Duration, ask func(ctx context.Context) error
 	return l, nil
 }
 
-// Ops gathers the client operations that go to the process. observe, which may be nil, is told how many calls go out in
-// each message.
+// Ops returns a batcher of client operations. If observe is not nil, it receives the number of calls in each message.
 func (l *Link) Ops(observe func(calls int)) *KVBatcher {
 	return batcherFor[wire.OpCall, wire.OpReply](l, chordv1.KVService_Batch_FullMethodName, observe)
 }
 
-// Records gathers the reads and writes of records that go to the process. observe is as with Ops.
+// Records returns a batcher of record reads and writes. observe is as for Ops.
 func (l *Link) Records(observe func(calls int)) *ReplicaBatcher {
 	return batcherFor[wire.ReplicaCall, wire.ReplicaReply](l, chordv1.ReplicaService_Batch_FullMethodName, observe)
 }
@@ -64,8 +62,8 @@ func batcherFor[C, R any, CP interface {
 }
 
 type (
-	// KVBatcher makes the client operations of one process.
+	// KVBatcher batches the client operations sent to one server.
 	KVBatcher = batcher[*wire.OpCall, *wire.OpReply]
-	// ReplicaBatcher makes the reads and writes of the records of one process.
+	// ReplicaBatcher batches the record reads and writes sent to one server.
 	ReplicaBatcher = batcher[*wire.ReplicaCall, *wire.ReplicaReply]
 )

@@ -29,11 +29,11 @@ func newLoad(most, longestMessage int) *load {
 	return &load{most: n, capacity: semaphore.NewWeighted(n)}
 }
 
-// take waits until there is room for a message of a stream, which has to wait with the next one as long.
+// take waits until there is capacity for a message of a stream. The stream is not read meanwhile.
 func (l *load) take(ctx context.Context, bytes int) {
 	if l != nil && !l.capacity.TryAcquire(int64(bytes)) {
 		defer frames.Hold(ctx)()
-		_ = l.capacity.Acquire(context.Background(), int64(bytes)) // what is under way has a deadline, and makes room
+		_ = l.capacity.Acquire(context.Background(), int64(bytes)) // calls in flight have deadlines, so this returns
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// replicaBatch executes the calls of one message of ReplicaService.Batch together: all records are stored in one step,
-// and there is one Fetch of all wants for each title by which they come.
+// replicaBatch executes the calls of one ReplicaService.Batch message together. It stores all records in one step, and
+// makes one Fetch per ballot.
 type replicaBatch struct {
 	s        *Server
 	ctx      context.Context // of the stream
@@ -250,7 +250,7 @@ func (b *replicaBatch) store(ctx context.Context, items []*wire.ReplicaCall) []n
 	return answers
 }
 
-// exchanger is a Processor that stores records of several titles in one step.
+// exchanger is a Processor that can store records of several ballots in one step.
 type exchanger interface {
 	Exchange(ctx context.Context, to node.Member, parts []node.Part) []node.PartAnswer
 }

@@ -68,8 +68,9 @@ func (w *window) use(calls, bytes int) {
 	w.budget.bytes += bytes
 }
 
-// enter waits for room for the calls of a message, and says what is to be done with them. Unless they are ignored, each
-// must leave when it has been answered. More than maxOpenCalls would never find room together with others.
+// enter waits until the window can hold the calls of a message, and returns what to do with them. Unless they are
+// ignored, each call must leave once it has been answered. A message must not have more than maxOpenCalls calls, or it
+// would never fit beside others.
 func (w *window) enter(ctx context.Context, calls, bytes int) admission {
 	w.load.take(ctx, bytes)
 	w.mu.Lock()

@@ -163,7 +163,7 @@ func hintFromMetadata(md map[string]string) ring.Ref {
 	return ring.Ref{ID: id, Addr: md["hint-addr"]}
 }
 
-// ballotFromMetadata reads the title that superseded another one: none, most of the time.
+// ballotFromMetadata returns the ballot that superseded the caller's, or zero if there is none.
 func ballotFromMetadata(md map[string]string) (t node.Ballot) {
 	t.Epoch, _ = strconv.ParseUint(md["epoch"], 10, 64)
 	t.Owner, _ = ring.ParseID(md["owner"])

@@ -13,8 +13,8 @@ import (
 // maxEpoch leaves room above any epoch, so that nobody can claim something for ever.
 const maxEpoch = 1<<63 - 1
 
-// Terms are who is meant by a call about records, and by which title an owner calls. They are packed: one goes with
-// each write to a replica, and as messages they would be a twentieth of what a write costs.
+// Terms are the target replica of a call on records and the ballot of the calling owner. They are packed, because every
+// call carries them.
 type Terms struct {
 	To node.Member // without Addr
 	By node.Ballot
@@ -53,7 +53,7 @@ func appendBallot(b []byte, t node.Ballot) []byte {
 	return append(binary.BigEndian.AppendUint64(b, t.Epoch), t.Owner[:]...)
 }
 
-// packedBallot reads what appendBallot writes; no bytes are no title.
+// packedBallot decodes the output of appendBallot. Empty input is the zero ballot.
 func packedBallot(field string, b []byte) (t node.Ballot, err error) {
 	if len(b) == 0 {
 		return t, nil
@@ -73,7 +73,7 @@ func checkBallot(field string, t node.Ballot) error {
 	return nil
 }
 
-// ballotToProto returns nil for the zero Title.
+// ballotToProto returns nil for the zero ballot.
 func ballotToProto(t node.Ballot) *chordv1.Title {
 	if t.IsZero() {
 		return nil
@@ -139,7 +139,7 @@ func groupFromProto(field string, list []*chordv1.Member) ([]node.Member, error)
 	return group, nil
 }
 
-// PromiseToProto makes the message for a deed.
+// PromiseToProto encodes a promise.
 func PromiseToProto(d *node.Promise) *chordv1.Deed {
 	return &chordv1.Deed{
 		Arc: ArcToProto(d.Arc), Promised: ballotToProto(d.Promised), Settled: ballotToProto(d.Settled), Filled: ballotToProto(d.Filled),
@@ -147,7 +147,7 @@ func PromiseToProto(d *node.Promise) *chordv1.Deed {
 	}
 }
 
-// PromiseFromProto reads the deed in a field.
+// PromiseFromProto decodes the promise in the named field.
 func PromiseFromProto(field string, m *chordv1.Deed) (d node.Promise, err error) {
 	if d.Arc, err = ArcFromProto(field+".arc", m.GetArc()); err != nil {
 		return d, err
@@ -168,7 +168,7 @@ func PromiseFromProto(field string, m *chordv1.Deed) (d node.Promise, err error)
 	return d, err
 }
 
-// PromisesToProto makes a message of each deed.
+// PromisesToProto encodes promises.
 func PromisesToProto(promises []node.Promise) []*chordv1.Deed {
 	list := make([]*chordv1.Deed, len(promises))
 	for i := range promises {
@@ -177,7 +177,7 @@ func PromisesToProto(promises []node.Promise) []*chordv1.Deed {
 	return list
 }
 
-// PromisesFromProto reads the deeds of a message.
+// PromisesFromProto decodes promises.
 func PromisesFromProto(list []*chordv1.Deed) ([]node.Promise, error) {
 	if err := checkCount("deeds", len(list), MaxArcs); err != nil {
 		return nil, err
@@ -192,7 +192,7 @@ func PromisesFromProto(list []*chordv1.Deed) ([]node.Promise, error) {
 	return promises, nil
 }
 
-// GrantRequestToProto makes the request of Grant to a member, for arcs that the holder of a title wants.
+// GrantRequestToProto encodes a Grant request that asks a replica to promise the ballot for the key ranges.
 func GrantRequestToProto(to node.Member, ballot node.Ballot, arcs []ring.Arc) *chordv1.GrantRequest {
 	to.Addr = ""
 	return &chordv1.GrantRequest{To: MemberToProto(to), Title: ballotToProto(ballot), Arcs: ArcsToProto(arcs)}

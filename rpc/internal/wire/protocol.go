@@ -8,11 +8,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A ring speaks version 3 of the protocol, in which most of those who keep a key grant who owns it. Who calls says 1 in
-// Hello, since programs that know only that refuse all else, and what it knows in a field of its own. Processes that do
-// not know version 3 are refused, and refuse to join: an owner that nobody has granted anything would be believed.
-// Clients of version 1 may read and write, for every process forwards; but in a ring by slot, which version 2 brought,
-// what they look up lies elsewhere.
+// A ring uses protocol version 3, in which a majority of a key's replicas grants ownership. A caller always sends
+// version 1 in Hello, because the oldest programs refuse anything else, and sends its newest version in a separate
+// field. Servers older than version 3 are refused, and refuse to join, because their owners act without a grant.
+// Version 1 clients can still read and write, since every server forwards. They cannot look up keys in a ring with slot
+// placement, which version 2 introduced.
 const (
 	ProtocolVersion = 1
 	slotProtocol    = 2
@@ -40,7 +40,7 @@ func placementFromProto(m *chordv1.HelloResponse) (ring.Placement, error) {
 	return ring.Placement(m.GetPlacement()), nil
 }
 
-// CheckCaller refuses a process of a version that knows no titles.
+// CheckCaller refuses a server whose version predates ballots.
 func CheckCaller(m *chordv1.HelloRequest) error {
 	if m.GetSelf() == nil || m.GetNewest() >= BallotProtocol {
 		return nil
@@ -48,7 +48,7 @@ func CheckCaller(m *chordv1.HelloRequest) error {
 	return fmt.Errorf("%w: the calling server runs an older version that cannot share a ring with this server: %s", node.ErrInvalid, allAtOnce)
 }
 
-// CheckMember refuses to be in a ring with such a process.
+// CheckMember refuses to share a ring with a server whose version predates ballots.
 func CheckMember(h node.Hello) error {
 	if h.Protocol >= BallotProtocol {
 		return nil
@@ -58,7 +58,7 @@ func CheckMember(h node.Hello) error {
 
 const allAtOnce = "stop all servers of the ring, then start them all with the new version"
 
-// CheckLookup refuses a caller who looks for keys where they do not lie.
+// CheckLookup refuses a lookup by a caller that is too old for the ring's key placement.
 func CheckLookup(newest uint32, rule ring.Placement) error {
 	if newest >= slotProtocol || rule != ring.BySlot {
 		return nil
