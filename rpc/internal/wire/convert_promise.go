@@ -14,7 +14,7 @@ import (
 const maxEpoch = 1<<63 - 1
 
 // Terms are the target replica of a call on records and the ballot of the calling owner. They are packed, because every
-// call carries them.
+// write to a replica carries them, and as messages they would account for 5% of its cost.
 type Terms struct {
 	To node.Member // without Addr
 	By node.Ballot
