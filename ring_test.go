@@ -78,8 +78,8 @@ func concurrently(n int, do func(i int)) {
 	all.Wait()
 }
 
-// An operator may end a process that still looks for its ring: then there is no Ring, and Start says so.
-func TestEndedBeforeItIsAMember(t *testing.T) {
+// A server that is still looking for its ring refuses to leave, and Start keeps waiting.
+func TestLeaveDuringStart(t *testing.T) {
 	l, nobody := listen(t), listen(t)
 	defer nobody.Close() // it takes connections and never answers
 	conn, err := rpc.NewConn(l.Addr().String())
@@ -93,13 +93,14 @@ func TestEndedBeforeItIsAMember(t *testing.T) {
 	go func() {
 		_, err := chordv1.NewAdminServiceClient(conn).Leave(ctx, &chordv1.LeaveRequest{}, grpc.WaitForReady(true))
 		left <- err
+		cancel()
 	}()
 	r, err := chord.Start(ctx, chord.Config{Listener: l, Join: []string{nobody.Addr().String()}})
-	if r != nil || err == nil || ctx.Err() != nil {
-		t.Errorf("got the ring %v and %v, want an error at once", r, err)
+	if r != nil || !errors.Is(err, context.Canceled) {
+		t.Errorf("got the ring %v and %v, want Start to wait until it is canceled", r, err)
 	}
-	if err := <-left; err != nil {
-		t.Error(err)
+	if err := <-left; err == nil || !strings.Contains(err.Error(), "has not joined its ring") {
+		t.Errorf("leave: got %v, want a refusal", err)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestLeftStaysOut(t *testing.T) {
 		t.Errorf("exit code %d, want %d", code, cli.ExitOK)
 	}
 	advice := fmt.Sprintf(`"chord leave --undo --server %s"`, ready["advertise"])
-	for range 2 {
+	for restart := range 2 {
 		out := startHere(t, again...)
 		out.await(t, "the server has left the ring; to rejoin, run "+advice)
 		if status, body := get(t, "http://"+admin+"/healthz"); status != http.StatusOK {
@@ -45,7 +45,11 @@ func TestLeftStaysOut(t *testing.T) {
 		if status, body := get(t, "http://"+admin+"/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(body, advice) {
 			t.Errorf("/readyz: %d: %s", status, body)
 		}
-		out.signal(syscall.SIGTERM)
+		if restart == 0 {
+			out.signal(syscall.SIGTERM)
+		} else if _, err := operator(t, ready["advertise"]).Leave(t.Context(), &chordv1.LeaveRequest{}); err != nil {
+			t.Fatalf("leaving a second time: %v", err)
+		}
 		if code := out.exit(t); code != cli.ExitOK {
 			t.Errorf("exit code %d, want %d", code, cli.ExitOK)
 		}
@@ -69,4 +73,31 @@ func TestLeftStaysOut(t *testing.T) {
 	if _, err := operator(t, second["advertise"]).Leave(t.Context(), &chordv1.LeaveRequest{Undo: true}); err == nil {
 		t.Error("a member is let in")
 	}
+}
+
+// A restarted server that has not found its ring yet holds data that the ring needs. It refuses to leave, keeps running,
+// and rejoins when the other server is back.
+func TestLeaveBeforeJoining(t *testing.T) {
+	t.Parallel()
+	addrs, dirs := []string{freeport.Take(t), freeport.Take(t)}, []string{t.TempDir(), t.TempDir()}
+	start := func(i int) *daemon {
+		return startHere(t, "--listen", addrs[i], "--admin", "off", "--data", dirs[i], "--vnodes", "2",
+			"--bootstrap-expect", "2", "--join", addrs[1-i])
+	}
+	first, second := start(0), start(1)
+	first.ready(t)
+	second.ready(t)
+	put(t, addrs[0], "hello", "world")
+	first.stop(t)
+	second.stop(t)
+
+	first = start(0)
+	first.await(t, "not a member of the ring yet; retrying")
+	_, err := operator(t, addrs[0]).Leave(t.Context(), &chordv1.LeaveRequest{})
+	if err == nil || !strings.Contains(err.Error(), "has not joined its ring") {
+		t.Fatalf("leave: got %v, want a refusal", err)
+	}
+	start(1).ready(t)
+	first.ready(t)
+	wantValue(t, addrs[1], "hello", "world")
 }

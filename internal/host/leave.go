@@ -22,16 +22,31 @@ func (m *member) stepAside(ctx context.Context) {
 	}
 }
 
-// leave hands all records over by node.Process.Leave or Withdraw, with a line of progress now and then. It does nothing
-// if that has been done, or if the process is no member.
+// leave hands off all records with node.Process.Leave or Withdraw. It succeeds without doing anything if the server has
+// already left, and returns a *notMemberError if the server is outside the ring for any other reason.
 func (m *member) leave(ctx context.Context, how func(context.Context) error) error {
 	m.leaving.Lock()
 	defer m.leaving.Unlock()
-	if m.handedOver.Load() || !m.core.Ready() {
+	switch {
+	case m.handedOver.Load() || m.stayingOut():
 		return nil
+	case !m.core.Ready():
+		return &notMemberError{}
 	}
 	return m.handOver(ctx, how)
 }
+
+// notMemberError refuses a leave. A server outside the ring cannot hand off its data, and the other servers may still
+// need it for their quorums. Even an empty server is refused, because it may be joining at this moment.
+type notMemberError struct{}
+
+func (*notMemberError) Error() string {
+	return "cannot hand off data: the server has not joined its ring yet, or is shutting down; try again when it is ready"
+}
+
+// Unwrap returns the error by which clients recognize a refused leave. They would take node.ErrNotReady for a broken
+// connection, and report that the outcome is unknown.
+func (*notMemberError) Unwrap() error { return node.ErrConsistency }
 
 func (m *member) handOver(ctx context.Context, how func(context.Context) error) error {
 	started := time.Now()

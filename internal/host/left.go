@@ -52,6 +52,16 @@ func (m *member) recallLeave() error {
 	return err
 }
 
+// stayingOut reports whether the server left its ring before this start, and no operator has undone that.
+func (m *member) stayingOut() bool {
+	select {
+	case <-m.returns:
+		return false
+	default:
+		return m.returns != nil
+	}
+}
+
 // letIn has the process join the ring that it has left.
 func (m *member) letIn() error {
 	if m.returns == nil {

@@ -119,7 +119,10 @@ func (p *process) stop(now context.Context) error {
 	p.doors.stop(ctx)
 	var err error
 	if p.cfg.LeaveOnStop {
-		err = p.member.leave(ctx, p.core.Leave)
+		if err = p.member.leave(ctx, p.core.Leave); errors.As(err, new(*notMemberError)) {
+			p.log.Warn().Msg("--leave-on-stop: stopping without handing off data, because the server has not joined its ring")
+			err = nil
+		}
 	} else {
 		p.core.StopSoon()
 	}
@@ -140,7 +143,7 @@ func (p *process) leaveForOperator(context.Context) error {
 		return err
 	}
 	var err error
-	if p.member.handedOver.Load() { // else it was no member, and what it keeps may be needed: it comes back when it is started again
+	if p.member.handedOver.Load() { // otherwise it left before this start, which is already recorded
 		err = p.member.noteLeft()
 	}
 	p.leftOnce.Do(func() { close(p.left) })
