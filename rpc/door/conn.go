@@ -245,7 +245,7 @@ func (c *conn) work() (closes bool) {
 	}
 	ctx, cancel := c.begin()
 	defer func() { cancel() }()
-	for more := false; ; more = true {
+	for more, waited := false, false; ; more = true {
 		in := c.waiting()
 		if n := int(min(c.skip, int64(len(in)))); n > 0 {
 			c.skip -= int64(n)
@@ -255,14 +255,15 @@ func (c *conn) work() (closes bool) {
 		if len(in) == 0 || len(in) < c.need || !c.replies.wait() {
 			return false
 		}
-		if more && ctx.Err() == nil { // each run has its own time, unless the ring has used up that of one
+		// Each run has its own deadline. During a shutdown, one timeout fails the rest of the input.
+		if more && (waited || ctx.Err() == nil || !c.stop.Load()) {
 			cancel()
 			ctx, cancel = c.begin()
 		}
 		ended := c.server.cfg.Memory.makeReplies(ctx, c.replyBytes)
 		out := getBuffer()
 		out.ended = ended
-		run := Run{Out: out.bytes, reads: c.reads}
+		run := Run{Out: out.bytes, reads: c.reads, began: c.began, slow: c.server.cfg.Timeout / slowRun}
 		taken := c.session.Serve(ctx, in, &run)
 		c.need, c.skip, out.bytes, c.reads = run.Need, run.Skip, run.Out, run.nextReads()
 		c.replyBytes = max(len(run.Out), c.replyBytes/4)
@@ -271,10 +272,7 @@ func (c *conn) work() (closes bool) {
 		if run.Close || run.Wait != nil && !c.await(run.Wait) {
 			return true
 		}
-		if run.Wait != nil { // what comes behind has its own time
-			cancel()
-			ctx, cancel = c.begin()
-		}
+		waited = run.Wait != nil
 		if taken == 0 && run.Skip == 0 {
 			return false
 		}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -24,7 +25,7 @@ type lines struct {
 }
 
 func (l *lines) Serve(ctx context.Context, in []byte, r *door.Run) (taken int) {
-	for !r.Close && r.Skip == 0 && r.Wait == nil {
+	for !r.Close && r.Skip == 0 && r.Wait == nil && !r.Enough(0, 0) {
 		line, _, ok := bytes.Cut(in[taken:], []byte("\n"))
 		if !ok {
 			break
@@ -298,17 +299,31 @@ func TestNeverEnds(t *testing.T) {
 	}
 }
 
-// A run has one deadline from when it was read.
+// A command pipelined behind a slow one has its own deadline, whether the slow one ignored its deadline, as a flush
+// does, used most of it, or ran into it.
 func TestDeadline(t *testing.T) {
-	l := &lines{map[string]func(context.Context, *door.Run){"wait": func(ctx context.Context, r *door.Run) { <-ctx.Done() }}}
+	var left []time.Duration
+	l := &lines{map[string]func(context.Context, *door.Run){
+		"flush":   func(context.Context, *door.Run) { time.Sleep(time.Minute) },
+		"slow":    func(context.Context, *door.Run) { time.Sleep(900 * time.Millisecond) },
+		"timeout": func(ctx context.Context, _ *door.Run) { <-ctx.Done() },
+		"set": func(ctx context.Context, _ *door.Run) {
+			deadline, _ := ctx.Deadline()
+			left = append(left, time.Until(deadline))
+		},
+	}}
 	pipes(t, door.Config{Timeout: time.Second}, l, func(dial func() net.Conn) {
-		c, began := dial(), time.Now()
+		c := dial()
 		defer c.Close()
-		say(t, c, "wait\nwait\nwait\n")
-		if _, err := io.ReadFull(c, make([]byte, 15)); err != nil || time.Since(began) != time.Second {
-			t.Errorf("%v after %v", err, time.Since(began))
+		const pipeline = "flush\nset\nslow\nset\ntimeout\nset\n"
+		say(t, c, pipeline)
+		if _, err := io.ReadFull(c, make([]byte, len(pipeline))); err != nil {
+			t.Error(err)
 		}
 	})
+	if want := []time.Duration{time.Second, time.Second, time.Second}; !slices.Equal(left, want) {
+		t.Errorf("the commands had %v left, want %v", left, want)
+	}
 }
 
 // An idle connection costs little more than its goroutine.

@@ -3,6 +3,7 @@ package door
 import (
 	"cmp"
 	"context"
+	"time"
 )
 
 // Session implements a protocol for one connection. The Server never calls its methods concurrently.
@@ -32,7 +33,15 @@ type Run struct {
 	Wait func(ctx context.Context) (reply []byte)
 
 	reads int // values that may be read; 0: maxReads
+
+	began   time.Time
+	slow    time.Duration // after which the run takes no more commands; 0: never
+	started bool          // Enough has been called, so the session has had the chance to take a command
 }
+
+// slowRun is the fraction of its timeout (one 16th) after which a run takes no more commands. The next command starts a
+// new run, so it does not inherit a deadline that a slow command has used up.
+const slowRun = 16
 
 const (
 	maxReads      = 32      // values of 1 MiB: more would be too large together
@@ -43,9 +52,12 @@ const (
 )
 
 // Enough reports whether the session should return and send its replies before it executes another command. reads is
-// the number of values that the pending commands will read, and replies is the size of the replies so far in bytes.
+// the number of values that the pending commands will read, and replies is the size of the replies so far in bytes. Enough also reports true after a slow command, so that the next one gets its own
+// deadline.
 func (r *Run) Enough(reads, replies int) bool {
-	return reads >= cmp.Or(r.reads, maxReads) || replies >= maxRunReplies
+	slow := r.started && r.slow > 0 && time.Since(r.began) > r.slow
+	r.started = true
+	return slow || reads >= cmp.Or(r.reads, maxReads) || replies >= maxRunReplies
 }
 
 // nextReads returns how many values the next run may read.

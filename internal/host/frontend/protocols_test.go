@@ -1,0 +1,61 @@
+package frontend
+
+import (
+	"context"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// wantReply sends a pipeline to a door with the default settings, and checks the replies.
+func wantReply(t *testing.T, r door.Ring, protocol, pipeline, want string) {
+	t.Helper()
+	p := Protocols{Keys: door.NewKeys(r), MaxValue: 1 << 20, AllowFlush: true, Registry: prometheus.NewRegistry()}
+	server, l := door.NewServer(p.At(protocol)), bufconn.Listen(1<<10)
+	go server.Serve(l)
+	defer server.Stop(t.Context())
+	c, err := l.Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := io.WriteString(c, pipeline+"quit\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	if protocol == Resp {
+		want += "+OK\r\n" // the reply to QUIT
+	}
+	if got, err := io.ReadAll(c); err != nil || string(got) != want {
+		t.Errorf("%q: got %q, %v, want %q", pipeline, got, err, want)
+	}
+}
+
+// slowScans is a ring that takes longer to scan than any command's deadline.
+type slowScans struct{ door.Ring }
+
+func (s slowScans) Scan(ctx context.Context, arc ring.Arc, after node.Cursor, o rpc.ScanOptions, fn func(node.Record) error) error {
+	time.Sleep(11 * time.Second)
+	return s.Ring.Scan(ctx, arc, after, o, fn)
+}
+
+func TestCommandsBehindSlowScan(t *testing.T) {
+	for _, tt := range []struct{ protocol, pipeline, want string }{
+		{Resp, "FLUSHALL\r\nSET k 1\r\nGET k\r\n", "+OK\r\n+OK\r\n$1\r\n1\r\n"},
+		{Resp, "KEYS *\r\nINCR k\r\n", "*0\r\n:1\r\n"},
+		{Memcached, "flush_all\r\nset k 0 0 1\r\n1\r\nget k\r\n", "OK\r\nSTORED\r\nVALUE k 0 1\r\n1\r\nEND\r\n"},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			wantReply(t, slowScans{doortest.New(t)}, tt.protocol, tt.pipeline, tt.want)
+		})
+	}
+}
