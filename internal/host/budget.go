@@ -77,7 +77,7 @@ var userLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
 
 var machineMemory = sync.OnceValue(func() int64 {
 	least := uint64(math.MaxInt64)
-	for _, limit := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup} {
+	for _, limit := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup, cgroupMemoryHigh} {
 		if bytes, err := limit(); err == nil {
 			least = min(least, bytes)
 		}
