@@ -19,28 +19,6 @@ import (
 	"github.com/chordkv/chord/rpc/chunk"
 )
 
-// Errors that callers can test for with [errors.Is].
-var (
-	// ErrNotFound means that the key does not exist.
-	ErrNotFound = errors.New("not found")
-	// ErrConflict means that the write's condition did not hold. Nothing was changed. Read the key again before
-	// retrying.
-	ErrConflict = node.ErrCondition
-	// ErrUnknown means that the write may or may not have taken effect. A write that fails with an error that does not
-	// match ErrUnknown has changed nothing.
-	ErrUnknown = node.ErrUnknown
-	// ErrClosed means that the [Client] or [Ring] has been closed.
-	ErrClosed = rpc.ErrClosed
-	// ErrLogin means that an encrypted ring rejected the client's token because it is missing, invalid, expired or
-	// revoked.
-	ErrLogin = access.ErrLogin
-	// ErrDenied means that the client's token does not permit the operation or the key.
-	ErrDenied = access.ErrDenied
-	// ErrStranger means that the server belongs to a different cluster than the token, or does not use TLS. The client
-	// sent it nothing but a handshake. Check the address and the token.
-	ErrStranger = access.ErrStranger
-)
-
 // Client reads and writes the keys of a ring. It is safe for concurrent use. Its methods retry for up to 5 seconds or
 // until the context ends, and a retry never applies a write twice.
 type Client struct {
@@ -86,7 +64,7 @@ func newClient(cfg rpc.ClientConfig) (*Client, error) {
 // Close cancels the operations in flight and closes all connections.
 func (c *Client) Close() error { return c.ring.Close() }
 
-// Get returns the value of a key, or [ErrNotFound].
+// Get returns the value of a key, or [ErrNotFound]. If the key holds a collection, Get returns [ErrWrongType].
 func (c *Client) Get(ctx context.Context, key string, options ...Option) ([]byte, error) {
 	a := c.do(ctx, Get(key, options...))
 	return a.Value, a.Err
@@ -190,26 +168,26 @@ func (c *Client) answer(ctx context.Context, o Op, r node.Result, err error) Ans
 	case err == nil && o.op.Kind == node.OpGet && r.Found:
 		if r, a.Err = c.whole(ctx, o.op, r); r.Found || a.Err != nil {
 			a.Value, a.Version = r.Value, r.Version
+			if a.Err == nil && isCollection(&r) {
+				a.Value, a.Err = nil, fmt.Errorf("get %q: %w", o.op.Key, ErrWrongType)
+			}
 			break
 		}
 		fallthrough // it was deleted while it was read
 	case err == nil && o.op.Kind == node.OpGet, o.touchedNothing(err):
 		a.Version, a.Err = Version{}, fmt.Errorf("%v %q: %w", o.op.Kind, o.op.Key, ErrNotFound)
 	}
-	if o.version != nil && (a.Err == nil || errors.Is(a.Err, ErrNotFound)) {
+	if o.version != nil && (a.Err == nil || errors.Is(a.Err, ErrNotFound) || errors.Is(a.Err, ErrWrongType)) {
 		*o.version = a.Version
 	}
+	a.Err = classify(a.Err)
 	return a
 }
 
-// whole completes what a get has found with the value, if that is kept in blocks or pages because it is larger than a
-// ring takes. When another takes its place meanwhile, it begins again with that.
+// whole downloads the value of a read if it is stored in blocks. If the value is replaced meanwhile, it starts over.
 func (c *Client) whole(ctx context.Context, get node.Op, r node.Result) (node.Result, error) {
 	for {
-		var err error
-		if r, err = chunk.Whole(ctx, c.ring, get.Key, r); err == nil {
-			err = c.download(ctx, get.Key, &r)
-		}
+		err := c.download(ctx, get.Key, &r)
 		if !errors.Is(err, chunk.ErrReplaced) {
 			return r, err
 		}
@@ -221,7 +199,7 @@ func (c *Client) whole(ctx context.Context, get node.Op, r node.Result) (node.Re
 
 // download puts a value that is kept in blocks in the place of its manifest.
 func (c *Client) download(ctx context.Context, key []byte, r *node.Result) error {
-	if !r.Found || !r.Manifest {
+	if !r.Found || !r.Manifest || isCollection(r) {
 		return nil
 	}
 	v, err := chunk.Open(c.ring, key, *r, chunk.Options{})
@@ -250,6 +228,8 @@ var errEnough = errors.New("enough")
 
 // Watch yields the current value of a key, if it exists, and then each change. If changes come in quick succession, it
 // may yield only the latest. The sequence ends with an error when ctx ends or the watch fails.
+//
+// While the key holds a collection, Watch yields entries without a value together with [ErrWrongType], and continues.
 func (c *Client) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		tell = c.unlessReplaced(ctx, tell)
@@ -268,18 +248,20 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix string) iter.Seq2[Entry
 // unlessReplaced tells of changes with their whole value. One in blocks that is replaced while it is read is left out:
 // the watch tells of what has taken its place.
 func (c *Client) unlessReplaced(ctx context.Context, tell func([]byte, node.Result) error) func([]byte, node.Result) error {
-	return chunk.Changes(ctx, c.ring, func(key []byte, r node.Result) error {
+	return func(key []byte, r node.Result) error {
 		if err := c.download(ctx, key, &r); errors.Is(err, chunk.ErrReplaced) {
 			return nil
 		} else if err != nil {
 			return err
 		}
 		return tell(key, r)
-	})
+	}
 }
 
 // Scan yields every key with the given prefix once, in hash order rather than sorted. It examines every key in the
 // ring, however long the prefix. If the scan fails, the sequence ends with an error.
+//
+// For a key that holds a collection, Scan yields an entry without a value together with [ErrWrongType], and continues.
 func (c *Client) Scan(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		return c.ring.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Only: withPrefix(prefix)}, func(found node.Record) error {
@@ -297,17 +279,22 @@ func withPrefix(prefix string) func(key []byte) bool {
 	return func(key []byte) bool { return strings.HasPrefix(string(key), prefix) && !chunk.Internal(key) }
 }
 
-// entries makes a loop of a function that tells of keys. An error is the last that it yields.
+// entries turns a callback-style read into an iterator. An error from run ends the sequence.
 func (c *Client) entries(run func(tell func([]byte, node.Result) error) error) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		err := run(func(key []byte, r node.Result) error {
-			if !yield(Entry{Key: string(key), Value: r.Value, Version: r.Version, Deleted: !r.Found, Undone: r.Undone}, nil) {
+			e := Entry{Key: string(key), Value: r.Value, Version: r.Version, Deleted: !r.Found, Undone: r.Undone}
+			var err error
+			if isCollection(&r) {
+				e.Value, err = nil, fmt.Errorf("read %q: %w", key, ErrWrongType)
+			}
+			if !yield(e, err) {
 				return errEnough
 			}
 			return nil
 		})
 		if err != nil && !errors.Is(err, errEnough) {
-			yield(Entry{}, err)
+			yield(Entry{}, classify(err))
 		}
 	}
 }

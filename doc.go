@@ -35,5 +35,6 @@
 // # Collections
 //
 // This package stores byte strings, which Redis and memcached clients can read and write too. Hashes, lists, sets and
-// sorted sets need a Redis client: connect one to the address in Config.Resp or chordd's --resp flag.
+// sorted sets need a Redis client: connect one to the address in Config.Resp or chordd's --resp flag. Reading such a
+// key through this package returns [ErrWrongType].
 package chord

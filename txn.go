@@ -26,7 +26,7 @@ func (c *Client) Txn(ctx context.Context, ops ...Op) error {
 	}
 	rand.Read(op.Request[:]) // never fails
 	_, err = c.ring.Do(ctx, op)
-	return err
+	return classify(err)
 }
 
 // Together is the former name of [Client.Txn].
@@ -40,11 +40,13 @@ type Tx struct {
 
 type txKey struct {
 	was     []byte
+	err     error // ErrWrongType if the key holds a collection, which can still be replaced or deleted
 	version Version
 	write   *Op
 }
 
-// Get returns the value of a key, including any change made in this transaction, or [ErrNotFound].
+// Get returns the value of a key, including any change made in this transaction, or [ErrNotFound]. If the key
+// holds a collection, Get returns [ErrWrongType].
 func (t *Tx) Get(key string) ([]byte, error) {
 	switch k, err := t.key(key); {
 	case err != nil:
@@ -54,7 +56,7 @@ func (t *Tx) Get(key string) ([]byte, error) {
 	case k.write != nil || k.version.IsZero():
 		return nil, fmt.Errorf("get %q: %w", key, ErrNotFound)
 	default:
-		return k.was, nil
+		return k.was, k.err
 	}
 }
 
@@ -117,13 +119,14 @@ func (c *Client) update(ctx context.Context, f func(t *Tx) error, keys []string)
 		}
 	}
 	for i, a := range c.Batch(ctx, gets...) {
-		if a.Err != nil && !errors.Is(a.Err, ErrNotFound) {
+		if errors.Is(a.Err, ErrNotFound) {
+			continue
+		}
+		if a.Err != nil && !errors.Is(a.Err, ErrWrongType) {
 			return a.Err
 		}
 		k := t.keys[t.order[i]]
-		if k.was = a.Value; a.Err == nil {
-			k.version = a.Version
-		}
+		k.was, k.version, k.err = a.Value, a.Version, a.Err
 	}
 	if err := f(t); err != nil {
 		return err

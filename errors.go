@@ -1,0 +1,75 @@
+package chord
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
+)
+
+// Errors that callers can test for with [errors.Is].
+var (
+	// ErrNotFound means that the key does not exist.
+	ErrNotFound = errors.New("not found")
+	// ErrConflict means that the write's condition did not hold. Nothing was changed. Read the key again before
+	// retrying.
+	ErrConflict = node.ErrCondition
+	// ErrUnknown means that the write may or may not have taken effect. A write that fails with an error that does not
+	// match ErrUnknown has changed nothing.
+	ErrUnknown = node.ErrUnknown
+	// ErrUnavailable means that the ring could not serve the operation in time: the key has lost its quorum, no server
+	// is reachable, or the deadline passed. A later attempt may succeed. The error of a write can also match
+	// [ErrUnknown], so check that before you retry one.
+	ErrUnavailable = errors.New("unavailable")
+	// ErrWrongType means that the key holds a hash, list, set or sorted set, which only a Redis client can read. When
+	// Increment or Append fails for this reason, the error also matches [ErrConflict].
+	ErrWrongType = errors.New("the key holds a collection; read it with a Redis client")
+	// ErrClosed means that the [Client] or [Ring] has been closed.
+	ErrClosed = rpc.ErrClosed
+	// ErrLogin means that an encrypted ring rejected the client's token because it is missing, invalid, expired or
+	// revoked.
+	ErrLogin = access.ErrLogin
+	// ErrDenied means that the client's token does not permit the operation or the key.
+	ErrDenied = access.ErrDenied
+	// ErrStranger means that the server belongs to a different cluster than the token, or does not use TLS. The client
+	// sent it nothing but a handshake. Check the address and the token.
+	ErrStranger = access.ErrStranger
+)
+
+// unavailable lists the causes of ErrUnavailable.
+var unavailable = []error{
+	node.ErrConsistency, node.ErrKeysClosed, node.ErrMinority, node.ErrNoRoute, node.ErrNotOwner, node.ErrSuperseded,
+	node.ErrNotReady, node.ErrNoNode, node.ErrUnreachable, context.DeadlineExceeded,
+}
+
+// classify makes an error of the ring match ErrUnavailable or ErrWrongType where that applies. The error keeps its text
+// and its causes.
+func classify(err error) error {
+	is := func(target error) bool { return errors.Is(err, target) }
+	if err == nil || is(ErrClosed) || is(ErrLogin) || is(ErrDenied) || is(ErrStranger) {
+		return err
+	}
+	if slices.ContainsFunc(unavailable, is) {
+		return &classifiedError{err, ErrUnavailable}
+	}
+	var c *node.ConditionError
+	if errors.As(err, &c) && c.Conflict == node.WrongForm {
+		return &classifiedError{err, ErrWrongType}
+	}
+	return err
+}
+
+// classifiedError is an error that also matches a sentinel of this package.
+type classifiedError struct {
+	error
+	class error
+}
+
+func (e *classifiedError) Unwrap() error        { return e.error }
+func (e *classifiedError) Is(target error) bool { return target == e.class }
+
+// isCollection reports whether a read found a hash, list, set or sorted set.
+func isCollection(r *node.Result) bool { return r.Found && r.Form != node.Plain }
