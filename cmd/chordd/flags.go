@@ -100,6 +100,8 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.StringVar(&cfg.RespCluster, flagCluster, d.RespCluster, "`HOST:PORT` for Redis Cluster clients, which connect directly to each key's owner. Cluster clients that connect to --resp are sent here (default: off, except with --dev)")
 	f.StringVar(&cfg.RespAdvertise, flagAdvertised, d.RespAdvertise, "`HOST[:PORT]` at which Redis Cluster clients reach this server, if it is not on the host of --advertise")
 	f.StringVar(&cfg.Memcached, flagMemcached, d.Memcached, "`HOST:PORT` for memcached clients, usually port 11211, or off (default: off, except with --dev)")
+	f.DurationVar(&cfg.RespTimeout, "resp-timeout", d.RespTimeout, "how long a Redis command may wait, for example during a failover, before it fails. Keep it below the clients' read timeout, or they may send a write twice")
+	f.DurationVar(&cfg.MemcachedTimeout, "memcached-timeout", d.MemcachedTimeout, "how long a memcached command may wait before it fails. Waiting out a failover takes about 4s, which is longer than most clients allow")
 	f.BoolVar(&cfg.AllowFlush, "allow-flush", d.AllowFlush, "allow Redis and memcached clients to delete all keys with FLUSHALL, FLUSHDB or flush_all")
 	f.StringVar(&cfg.Admin, flagAdmin, d.Admin, "`HOST:PORT` for the dashboard, metrics, health checks and profiles; off disables it")
 	f.Var(cli.NewList(&cfg.AdminNames), "admin-names", "host `NAMES` that browsers may use to reach --admin, in addition to IP addresses and localhost")
@@ -127,7 +129,7 @@ func groupFlags(f *pflag.FlagSet) {
 	group("Startup:", "dev dev-servers data join bootstrap-expect listen advertise config")
 	group("Ring:", "replicas zone grace forget-dead write-quorum read-quorum tombstone-grace gossip vnodes")
 	group("Storage:", "store sync max-memory max-key-bytes max-value-bytes")
-	group("Clients:", "secret-file insecure resp resp-cluster resp-advertise memcached allow-flush")
+	group("Clients:", "secret-file insecure resp resp-cluster resp-advertise resp-timeout memcached memcached-timeout allow-flush")
 	group("Operations:", "admin admin-names leave-on-stop stop-timeout log-level log-format")
 	cli.Rare(f, strings.Fields("dev-nodes placement tls gossip-advertise gossip-pace successors routing-peers finger-base finger-candidates "+
 		"cache-bytes repair-interval repair-rate scrub-interval")...)

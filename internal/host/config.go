@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/typed"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
@@ -65,6 +66,8 @@ type Config struct {
 	Memcached     string // HOST:PORT for clients of memcached; empty or "off": none
 	AllowFlush    bool   // those may delete all keys at once
 
+	RespTimeout, MemcachedTimeout time.Duration // of a command
+
 	Admin       string   // HOST:PORT for operators; empty or "off": none
 	AdminNames  []string // by which browsers may reach it, besides addresses and localhost
 	Insecure    bool     // in plaintext, also where other machines reach it
@@ -107,6 +110,7 @@ func DefaultConfig() Config {
 		Minority: MinorityRefuse, ForgetDead: n.ForgetDead, Grace: n.Grace, CatchUp: n.CatchUp, TombstoneGrace: n.TombstoneGrace,
 		MaxKeyBytes: n.MaxKeyBytes, MaxValueBytes: n.MaxValueBytes,
 		RepairEvery: n.RepairInterval, RepairRate: n.RepairRate, ScrubEvery: p.ScrubInterval, CacheBytes: newBudget(Memory(), 0).cache,
+		RespTimeout: frontend.DefaultRespTimeout, MemcachedTimeout: frontend.DefaultMemcachedTimeout,
 		Admin: "127.0.0.1:7402", TLS: TLSAuto, StopTimeout: 30 * time.Second,
 	}
 }

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -77,11 +76,11 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	conns := 2 * d.budget.doors / max(len(d.cfg.doors()), 2)
 	protocols := frontend.Protocols{
 		Keys: keys, Channels: d.channels, MaxValue: d.cfg.MaxValueBytes, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
+		RespTimeout: d.cfg.RespTimeout, MemcachedTimeout: d.cfg.MemcachedTimeout,
 		Status: d.core.Status, Directory: d.directory, Registry: registry,
 	}
 	for _, a := range d.cfg.doors() {
 		server := protocols.At(a.setting)
-		server.Timeout = cmp.Or(d.options.doorTimeout, server.Timeout)
 		server.MaxConns, server.Memory, server.Log = conns, memory, d.log.With().Str("part", a.setting).Logger()
 		d.all = append(d.all, &Door{Setting: a.setting, Addr: a.addr, server: door.NewServer(server)})
 	}
@@ -163,6 +162,12 @@ func (c Config) validateDoors() error {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if err := frontend.CheckAdvertised(c.RespAdvertise); err != nil {
 		bad("resp-advertise: %w", err)
+	}
+	if c.RespTimeout <= 0 {
+		bad("resp-timeout: %v, want more than 0, for example 4.5s", c.RespTimeout)
+	}
+	if c.MemcachedTimeout <= 0 {
+		bad("memcached-timeout: %v, want more than 0, for example 400ms", c.MemcachedTimeout)
 	}
 	others := []address{{"listen", c.Listen}, {"admin", c.Admin}, {"gossip", c.GossipAddr()}}
 	for _, a := range c.doors() {

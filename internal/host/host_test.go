@@ -28,6 +28,7 @@ const testTimeout = time.Minute
 func inMemory() Config {
 	cfg := DefaultConfig()
 	cfg.Listen, cfg.Admin, cfg.Store, cfg.VNodes = "127.0.0.1:0", Off, StoreMemory, 2
+	cfg.RespTimeout, cfg.MemcachedTimeout = testTimeout, testTimeout
 	return cfg
 }
 

@@ -24,7 +24,6 @@ func startRing(t *testing.T, n int, pace time.Duration) Ring {
 func runRing(t *testing.T, cfgs []Config, o Options) Ring {
 	t.Helper()
 	stop, end := context.WithCancel(context.Background())
-	o.doorTimeout = testTimeout
 	r, err := StartRing(stop, cfgs, o)
 	if err != nil {
 		t.Fatal(err)

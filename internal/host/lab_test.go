@@ -18,7 +18,7 @@ func startLab(t *testing.T, n int, change ...func(*Config)) *Lab {
 		f(&cfg)
 	}
 	stop, end := context.WithCancel(context.Background())
-	l, err := StartLab(stop, n, func(int) Config { return cfg }, Options{doorTimeout: testTimeout})
+	l, err := StartLab(stop, n, func(int) Config { return cfg }, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

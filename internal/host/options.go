@@ -38,9 +38,8 @@ type Options struct {
 
 	RenewCertificates time.Duration // of an encrypted ring; 0: daily
 
-	Lab         *Lab            // that the process is in; nil: none
-	capacity    *store.Capacity // for the records of all processes of a Ring in memory
-	processes   int             // of a Ring, which share what the program can have
-	ringStop    context.Context // ends when the whole ring stops, which is in this program; nil: it is not
-	doorTimeout time.Duration   // of commands; 0: what clients have patience for
+	Lab       *Lab            // that the process is in; nil: none
+	capacity  *store.Capacity // for the records of all processes of a Ring in memory
+	processes int             // of a Ring, which share what the program can have
+	ringStop  context.Context // ends when the whole ring stops, which is in this program; nil: it is not
 }

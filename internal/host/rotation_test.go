@@ -104,7 +104,7 @@ type restarted struct {
 func (r *restarted) start() {
 	r.t.Helper()
 	ready := make(chan struct{})
-	p, err := startProcess(r.t.Context(), r.cfg, Options{RenewCertificates: r.renew, Ready: func(*rpc.Here) { close(ready) }, doorTimeout: testTimeout}, false)
+	p, err := startProcess(r.t.Context(), r.cfg, Options{RenewCertificates: r.renew, Ready: func(*rpc.Here) { close(ready) }}, false)
 	if err != nil {
 		r.t.Fatal(err)
 	}

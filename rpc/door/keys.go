@@ -42,6 +42,9 @@ const (
 	// fewTries is how many attempts may fail for lack of replicas before the error is returned. A dead replica is
 	// replaced within 0.13 s, but the ring may also have too few servers.
 	fewTries = 5
+	// minFailoverWait is the least time that a command must have left to wait for an unresponsive owner's replacement.
+	// That takes seconds, so a command with a short deadline, such as a cache read, is better off failing at once.
+	minFailoverWait = 500 * time.Millisecond
 
 	maxFreeing  = 16
 	freeTimeout = time.Minute
@@ -76,7 +79,7 @@ func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Re
 			return r, nil
 		case certain(err):
 			return r, err
-		case errors.Is(err, node.ErrForgotten), !maybe && permanent(err, try), client.Pause(ctx, wait) != nil:
+		case errors.Is(err, node.ErrForgotten), !maybe && permanent(ctx, err, try), client.Pause(ctx, wait) != nil:
 			if maybe && !errors.Is(err, node.ErrUnknown) {
 				err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
 			}
@@ -159,9 +162,13 @@ func certain(err error) bool {
 }
 
 // permanent reports whether an operation that failed without effect cannot succeed within a command's deadline.
-func permanent(err error, tries int) bool {
+func permanent(ctx context.Context, err error, tries int) bool {
+	if errors.Is(err, node.ErrSilent) {
+		deadline, ok := ctx.Deadline()
+		return ok && time.Until(deadline) < minFailoverWait
+	}
 	for _, final := range []error{
-		node.ErrSilent, node.ErrKeysClosed, node.ErrMinority, node.ErrStoreFull, node.ErrApart, rpc.ErrClosed,
+		node.ErrKeysClosed, node.ErrMinority, node.ErrStoreFull, node.ErrApart, rpc.ErrClosed,
 	} {
 		if errors.Is(err, final) {
 			return true

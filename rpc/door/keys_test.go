@@ -262,7 +262,6 @@ func TestPatience(t *testing.T) {
 		{node.ErrNoRoute, door.Unavailable, true},
 		{&node.SupersededError{Epoch: 1}, door.Unavailable, true},
 		{node.ErrClockSkew, door.Unavailable, true},
-		{node.ErrSilent, door.Unavailable, false},
 		{node.ErrMinority, door.Minority, false},
 		{node.ErrStoreFull, door.Full, false},
 		{node.ErrConsistency, door.TooFew, false},

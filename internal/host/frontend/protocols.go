@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"cmp"
 	"net"
 	"time"
 
@@ -20,6 +21,15 @@ const (
 	Memcached   = "memcached"
 )
 
+// The default time limits of a command. Each is just below the timeout of common clients, because a client that gives up
+// first may send the command again and apply it twice.
+const (
+	// DefaultRespTimeout is long enough to replace an owner that hangs. Redis clients treat an error reply as final, and
+	// a Celery worker exits on one, so a delay is better.
+	DefaultRespTimeout      = 4500 * time.Millisecond
+	DefaultMemcachedTimeout = 400 * time.Millisecond
+)
+
 // Protocols are what clients speak at the doors of a process.
 type Protocols struct {
 	Keys       *door.Keys
@@ -27,10 +37,13 @@ type Protocols struct {
 	MaxValue   int
 	MaxConns   int // at each door
 	AllowFlush bool
-	Version    string
-	Status     func() node.Status
-	Directory  *Directory
-	Registry   *prometheus.Registry
+
+	RespTimeout, MemcachedTimeout time.Duration // of a command; 0: the default
+
+	Version   string
+	Status    func() node.Status
+	Directory *Directory
+	Registry  *prometheus.Registry
 
 	redis   *resp.Door // of both its doors
 	metrics *door.Metrics
@@ -41,7 +54,7 @@ func (p *Protocols) At(setting string) door.Config {
 	if setting == Memcached {
 		metrics := p.count(Memcached)
 		return door.Config{
-			Full: "ERROR Too many open connections\r\n", Timeout: 400 * time.Millisecond, // its clients may give up after 500
+			Full: "ERROR Too many open connections\r\n", Timeout: cmp.Or(p.MemcachedTimeout, DefaultMemcachedTimeout),
 			Metrics: metrics,
 			Open: memcache.New(memcache.Config{
 				Keys: p.Keys, MaxValue: p.MaxValue, MaxConns: p.MaxConns, AllowFlush: p.AllowFlush, Status: p.Status, Metrics: metrics,
@@ -59,7 +72,10 @@ func (p *Protocols) At(setting string) door.Config {
 		p.Registry.MustRegister(p.redis.Metrics()...)
 		open = p.redis.ClusterSession
 	}
-	return door.Config{Full: "-ERR max number of clients reached\r\n", Metrics: p.metrics, Open: open}
+	return door.Config{
+		Full: "-ERR max number of clients reached\r\n", Timeout: cmp.Or(p.RespTimeout, DefaultRespTimeout),
+		Metrics: p.metrics, Open: open,
+	}
 }
 
 func (p *Protocols) count(protocol string) *door.Metrics {

@@ -3,6 +3,7 @@ package frontend
 import (
 	"context"
 	"io"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -56,6 +57,50 @@ func TestCommandsBehindSlowScan(t *testing.T) {
 	} {
 		raced.Bubble(t, func(t *testing.T) {
 			wantReply(t, slowScans{doortest.New(t)}, tt.protocol, tt.pipeline, tt.want)
+		})
+	}
+}
+
+// stalledOwner is a ring whose owner hangs until it is replaced. The first attempt reaches the owner, so its outcome is
+// unknown. Later ones fail at once.
+type stalledOwner struct {
+	door.Ring
+	replaced time.Time
+	reached  atomic.Bool
+}
+
+func (s *stalledOwner) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	switch {
+	case !time.Now().Before(s.replaced):
+		return s.Ring.Do(ctx, op)
+	case !s.reached.Swap(true) && !op.Reads():
+		return node.Result{}, node.ErrUnknown
+	}
+	return node.Result{}, node.ErrSilent
+}
+
+// A Redis command waits for the failover and takes effect once. A memcached command cannot wait that long, so it fails
+// without delay.
+func TestStalledOwner(t *testing.T) {
+	const failover = 3500 * time.Millisecond
+	for _, tt := range []struct {
+		protocol, pipeline, want string
+		waits                    bool
+	}{
+		{Resp, "GET k\r\n", "$-1\r\n", true},
+		{Resp, "INCR k\r\n", ":1\r\n", true},
+		{Resp, "LPUSH k a\r\n", ":1\r\n", true},
+		{Resp, "MULTI\r\nINCR {a}1\r\nINCR {a}2\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n:1\r\n", true},
+		{Memcached, "get k\r\n", "SERVER_ERROR try again, nothing applied\r\n", false},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			r := &stalledOwner{Ring: doortest.New(t)}
+			began := time.Now()
+			r.replaced = began.Add(failover)
+			wantReply(t, r, tt.protocol, tt.pipeline, tt.want)
+			if took := time.Since(began); (took > 0) != tt.waits {
+				t.Errorf("%q took %v", tt.pipeline, took)
+			}
 		})
 	}
 }
