@@ -72,12 +72,11 @@ func (s *Server) Serve(l net.Listener) error {
 		case err == nil:
 			wait = minAcceptPause
 			s.take(nc)
+		case s.stopped(): // not every listener reports net.ErrClosed
+			return nil
 		case errors.Is(err, net.ErrClosed):
-			if s.stopped() {
-				return nil
-			}
 			return err
-		default: // too many open files, for example: that passes
+		default: // temporary, such as too many open files
 			s.cfg.Log.Warn().Err(err).Stringer("addr", l.Addr()).Msg("cannot accept a connection; retrying")
 			time.Sleep(wait)
 			wait = min(2*wait, maxAcceptPause)
