@@ -106,7 +106,8 @@ func printBanner(w io.Writer, d host.Ring, nodes int) {
 	if len(d) == 1 {
 		each = ""
 	}
-	fmt.Fprintf(&b, "Started a Chord ring of %s with %s%s.\n", counted(len(d), "server"), counted(nodes, "virtual node"), each)
+	fmt.Fprintf(&b, "Started a Chord ring of %s with %s%s.\n", cli.Plural(int64(len(d)), "server"),
+		cli.Plural(int64(nodes), "virtual node"), each)
 	b.WriteString("Data is kept in memory and is lost on exit.\n\n")
 	doors := map[string][]string{} // open addresses, by setting
 	var taken []string
@@ -153,14 +154,6 @@ func printBanner(w io.Writer, d host.Ring, nodes int) {
 	}
 	fmt.Fprint(&b, "\nPress Ctrl-C to stop.\n")
 	_, _ = io.WriteString(w, b.String()) // a Spool does not fail
-}
-
-// counted returns "1 server" or "2 servers".
-func counted(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }
 
 // portsOf writes addresses of one host: 127.0.0.1:6379, 6380.

@@ -49,7 +49,7 @@ func TestTokenCommand(t *testing.T) {
 	}
 	for args, want := range map[string]string{
 		"--for client:web":                  "access to keys with --read, --write, --read-all or --all",
-		"--for client:web --write=":         "it is empty",
+		"--for client:web --write=":         "the value is empty",
 		"--for web --all":                   "want process, client:NAME or operator:NAME",
 		"--for operator:alice --write app/": "an operator may use all keys",
 		"--ttl never":                       "at most 24h0m0s for a server's join token",

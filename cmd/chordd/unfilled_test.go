@@ -26,7 +26,7 @@ func TestUnfilledSettings(t *testing.T) {
 	for _, name := range newSettings().names() {
 		for _, value := range testtier.Pick(values[:1], values) {
 			code, _, stderr := runForTest(t, []string{envVariable(name) + "=" + value}, "config")
-			if code != cli.ExitUsage || !strings.Contains(stderr, "has no value") {
+			if code != cli.ExitUsage || !strings.Contains(stderr, "placeholder") {
 				t.Errorf("%s=%s: exit code %d, %s", envVariable(name), value, code, stderr)
 			}
 			if err := os.WriteFile("chord.yaml", []byte(name+": '"+value+"'\n"), 0o600); err != nil {
@@ -44,7 +44,7 @@ func TestUnfilledSettings(t *testing.T) {
 		if err := os.WriteFile("chord.yaml", []byte(line), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if code, _, stderr := runForTest(t, nil, "config", "--config", "chord.yaml"); code != cli.ExitUsage || !strings.Contains(stderr, "it is empty") {
+		if code, _, stderr := runForTest(t, nil, "config", "--config", "chord.yaml"); code != cli.ExitUsage || !strings.Contains(stderr, "the value is empty") {
 			t.Errorf("%s: exit code %d, %s", line, code, stderr)
 		}
 	}
