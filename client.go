@@ -150,7 +150,7 @@ func (c *Client) do(ctx context.Context, o Op) Answer {
 	return c.answer(ctx, o, r, err)
 }
 
-// run carries out an operation. A value that is larger than the ring takes is kept in blocks.
+// run executes an operation. A value above the ring's size limit is uploaded in blocks.
 func (c *Client) run(ctx context.Context, op node.Op) (node.Result, error) {
 	if op.Kind == node.OpPut && !op.Conditional() && op.TTL == 0 {
 		if h, err := c.ring.Hello(ctx); err == nil && len(op.Value) > h.MaxValueBytes {
@@ -161,7 +161,7 @@ func (c *Client) run(ctx context.Context, op node.Op) (node.Result, error) {
 	return chunk.Do(ctx, c.ring, op)
 }
 
-// answer makes of a result what its operation is to return.
+// answer converts the result of an operation to an Answer.
 func (c *Client) answer(ctx context.Context, o Op, r node.Result, err error) Answer {
 	a := Answer{Number: r.Number, Version: r.Version, Err: err}
 	switch {
@@ -197,7 +197,7 @@ func (c *Client) whole(ctx context.Context, get node.Op, r node.Result) (node.Re
 	}
 }
 
-// download puts a value that is kept in blocks in the place of its manifest.
+// download replaces the manifest in r by the large value that it describes.
 func (c *Client) download(ctx context.Context, key []byte, r *node.Result) error {
 	if !r.Found || !r.Manifest || isCollection(r) {
 		return nil
@@ -223,7 +223,7 @@ type Entry struct {
 	Undone  bool // watches only: the ring was restored from a backup, so this entry is older than the previous one
 }
 
-// errEnough ends a loop over entries that its body has left.
+// errEnough stops a scan or watch when the caller has left the loop.
 var errEnough = errors.New("enough")
 
 // Watch yields the current value of a key, if it exists, and then each change. If changes come in quick succession, it
@@ -245,8 +245,8 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix string) iter.Seq2[Entry
 	})
 }
 
-// unlessReplaced tells of changes with their whole value. One in blocks that is replaced while it is read is left out:
-// the watch tells of what has taken its place.
+// unlessReplaced passes each change to tell with its whole value. It skips a large value that is replaced during the
+// download, because the watch reports the replacement next.
 func (c *Client) unlessReplaced(ctx context.Context, tell func([]byte, node.Result) error) func([]byte, node.Result) error {
 	return func(key []byte, r node.Result) error {
 		if err := c.download(ctx, key, &r); errors.Is(err, chunk.ErrReplaced) {

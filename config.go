@@ -16,7 +16,7 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// settings returns what the process is started with.
+// settings translates c to the configuration of package host.
 func (c Config) settings(ctx context.Context) (host.Config, host.Options, error) {
 	h := host.DefaultConfig()
 	h.Data, h.Join, h.Bootstrap, h.Zone, h.LeaveOnStop = c.Data, c.Join, c.Expect, c.Zone, c.Leave
@@ -62,10 +62,10 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 	return h, o, nil
 }
 
-// errPlaintext refuses to open a new ring to everybody by an oversight.
+// errPlaintext prevents exposing a new ring to the network by accident.
 var errPlaintext = errors.New("refusing to create a ring without encryption or authentication")
 
-// encrypted reports whether the process is to be part of an encrypted ring, or is part of one.
+// encrypted reports whether the server belongs to an encrypted ring, or is about to.
 func (c Config) encrypted() bool {
 	if c.Token != "" || c.SecretFile != "" {
 		return true
@@ -74,7 +74,7 @@ func (c Config) encrypted() bool {
 	return c.Data != "" && (err != nil || len(known.Names) > 0)
 }
 
-// listenByDefault listens where Config.Listen says if it is empty.
+// listenByDefault opens the listener for an empty Config.Listen.
 func listenByDefault(ctx context.Context, join []string) (net.Listener, error) {
 	own, err := host.OwnHost(ctx, join)
 	if err != nil {
@@ -89,7 +89,7 @@ func listenByDefault(ctx context.Context, join []string) (net.Listener, error) {
 	return net.Listen("tcp", net.JoinHostPort(own, "0"))
 }
 
-// version returns that of this package in the program.
+// version returns the version of this module in the running program.
 func version() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range append(info.Deps, &info.Main) {
@@ -101,7 +101,7 @@ func version() string {
 	return "devel"
 }
 
-// setting is how the process, which chordd is too, names a setting in its errors: as a flag, or in front and without
+// setting matches a setting in the errors of package host, which name it as a chordd flag or as a prefix without
 // dashes.
 var setting = regexp.MustCompile(`--[a-z]+(-[a-z]+)*|` +
 	`(?m:^(data|max-memory|join|token|secret-file|bootstrap-expect|listen|advertise|admin|resp|memcached|replicas|write-quorum|read-quorum|zone|metrics):)`)
@@ -115,7 +115,7 @@ type settingError struct {
 func (e *settingError) Error() string { return e.text }
 func (e *settingError) Unwrap() error { return e.error }
 
-// inGo has an error name the fields of a Config in place of flags.
+// inGo rewrites an error to name Config fields instead of flags.
 func inGo(err error) error {
 	if err == nil {
 		return nil

@@ -34,7 +34,7 @@ const (
 // gossiper runs a server's gossip.
 type gossiper struct {
 	*env
-	member   *member       // the place in the ring, about whose neighbors gossip knows something
+	member   *member       // knows the seeds and the ring neighbors
 	witness  *dash.Witness // remembers for the dashboard what gossip has said
 	counted  *telemetry.Counters
 	listener *gossip.Listener // nil: the process does not gossip
@@ -93,9 +93,8 @@ func (c *gossiper) advertised() string {
 	return bound
 }
 
-// run makes the process a member of the gossip of its cluster, and sees to it that it stays with all others,
-// until ctx ends. It finds them as it has found the ring: a process that is known by its address is asked where it
-// gossips.
+// run joins the cluster's gossip, and keeps reconnecting to missing servers until ctx ends. It learns their gossip
+// addresses by asking them at their ring addresses.
 func (c *gossiper) run(ctx context.Context) {
 	if c.listener == nil {
 		return
@@ -198,7 +197,7 @@ func (c *gossiper) start(ctx context.Context) (*gossip.Gossip, error) {
 	return g, nil
 }
 
-// events hands what gossip says on to the ring, as hearsay.
+// events passes gossip's reports to the ring, which verifies them before acting.
 func (c *gossiper) events() gossip.Events {
 	said := func(m gossip.Member) *zerolog.Event {
 		return c.log.Debug().Str("peer", m.Addr).Stringer("member", m.Identity).Uint64("incarnation", m.Identity.Incarnation)
@@ -266,8 +265,8 @@ func (c *gossiper) running() *gossip.Gossip {
 	return c.gossip
 }
 
-// leave tells the others that this process stops, and ends its gossip: who answers probes has not stopped. They
-// ask nevertheless, so it is time for that when it does not answer any more.
+// leave announces the shutdown and stops gossip, because a server that still answers probes does not count as stopped.
+// Peers verify the announcement with an RPC, so call leave after the RPC server has stopped.
 func (c *gossiper) leave() {
 	if c.listener == nil || c.options.ringStop != nil && c.options.ringStop.Err() != nil && !c.member.handedOver.Load() {
 		return

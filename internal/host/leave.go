@@ -10,14 +10,15 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// handOverTime is how long others have to take the places of a process that stops.
+// handOverTime is how long a stopping server waits for others to take over its key ranges.
 const handOverTime = 3 * time.Second
 
-// stepAside lets others own what the process does. Whoever does not manage that in time finds out when it is gone.
+// stepAside transfers ownership of the server's key ranges. A range that is not transferred in time fails over after
+// the server has stopped.
 func (m *member) stepAside(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	if err := m.core.StepAside(ctx); err != nil && !errors.Is(err, node.ErrUnreachable) { // that: it is alone
+	if err := m.core.StepAside(ctx); err != nil && !errors.Is(err, node.ErrUnreachable) { // unreachable means that it is alone
 		m.log.Warn().Err(err).Msg("stopping before other servers have taken over all key ranges")
 	}
 }
@@ -75,7 +76,7 @@ func (m *member) handOver(ctx context.Context, how func(context.Context) error) 
 
 const leaveProgress = 2 * time.Second
 
-// connectionLost has the ring look after a process that may have died.
+// connectionLost tells the ring to check on a server that may have crashed.
 func (m *member) connectionLost(addr string) {
 	if !m.shuttingDown() {
 		m.core.HearLost(addr)
@@ -83,14 +84,14 @@ func (m *member) connectionLost(addr string) {
 	}
 }
 
-// missed has clients of Redis Cluster not be sent to a process that may have died.
+// missed stops directing Redis Cluster clients to a server that may have crashed.
 func (m *member) missed(addr string) {
 	if life := m.life.Load(); life != nil {
 		m.directory.Lost(*life, addr)
 	}
 }
 
-// serves asks the process at an address whether it does.
+// serves reports whether the server at addr responds and is a member of the ring.
 func (m *member) serves(ctx context.Context, addr string) bool {
 	h := m.joiner().Greet(ctx, []string{addr})[0]
 	return h.Err == nil && h.Member

@@ -14,23 +14,24 @@ import (
 // it rejoined in between, the shutdown would remove replicas that had just moved back to it. So the server stays out of
 // the ring until an operator undoes the leave.
 
-// leftName is the file in the data directory that says so. It has the time, for people.
+// leftName is the file in the data directory that marks a server as having left. It contains the time, for operators.
 const leftName = "left"
 
-// errHasLeft is why such a process is no member.
+// errHasLeft explains why such a server is not a member.
 type errHasLeft struct{ addr string }
 
 func (e errHasLeft) Error() string {
 	return fmt.Sprintf(`the server has left the ring; to rejoin, run "chord leave --undo --server %s"`, e.addr)
 }
 
-// errLeaving is why a process is no member that hands over what it has.
+// errLeaving explains why a server that is handing off its data is not a member.
 var errLeaving = errors.New("the server is leaving the ring and handing off its data")
 
-// errNotLeft refuses to let somebody in who has not left.
+// errNotLeft rejects an undo on a server that has not left.
 var errNotLeft = errors.New("this server has not left the ring, so there is nothing to undo")
 
-// noteLeft has the process stay out when it is started again. In memory it is another process then.
+// noteLeft makes the server stay out of the ring after a restart. An in-memory server restarts with a new identity
+// instead.
 func (m *member) noteLeft() error {
 	if err := m.data.keep(leftName, []byte(time.Now().UTC().Format(time.RFC3339)+"\n")); err != nil {
 		return fmt.Errorf("the server has left the ring but could not record that, so it will rejoin if restarted: %w", err)
@@ -38,8 +39,8 @@ func (m *member) noteLeft() error {
 	return nil
 }
 
-// recallLeave finds out whether the process of the data directory has left its ring. Else it is a member of that: one
-// that stays out must not seem to wait for the ring when the others look for it.
+// recallLeave checks whether the server has left its ring. Only if it has not does it recall that ring, because a
+// server that stays out must not appear to its peers to be waiting for it.
 func (m *member) recallLeave() error {
 	if m.data.dir == nil {
 		return nil
@@ -62,7 +63,7 @@ func (m *member) stayingOut() bool {
 	}
 }
 
-// letIn has the process join the ring that it has left.
+// letIn undoes a leave.
 func (m *member) letIn() error {
 	if m.returns == nil {
 		return errNotLeft
@@ -74,7 +75,7 @@ func (m *member) letIn() error {
 	return nil
 }
 
-// stayOut keeps a process that has left the ring until it is let in again, or ctx ends.
+// stayOut blocks a server that has left the ring until the leave is undone or ctx ends.
 func (m *member) stayOut(ctx context.Context) error {
 	if m.returns == nil {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// maxInMemory is how many bytes a connection in memory holds that the other side has not read.
+// maxInMemory is the buffer size of an in-memory connection.
 const maxInMemory = 1 << 20
 
 // localClient executes operations for the program that embeds the server, and for its doors, without a connection.
@@ -39,7 +39,7 @@ func newLocalClient(e *env, encryption *encryption) *localClient {
 	}
 }
 
-// here returns the process for clients in the same program.
+// here returns the server's entry points for clients in the same program.
 func (i *localClient) here() *rpc.Here {
 	here := &rpc.Here{Addr: i.local.Addr, Do: i.Do, Dial: i.listener.DialContext}
 	if guard := i.encryption.guard; guard != nil {
@@ -48,7 +48,7 @@ func (i *localClient) here() *rpc.Here {
 	return here
 }
 
-// client returns a client of the ring that enters it here.
+// client returns a ring client that sends its operations to this server.
 func (i *localClient) client() (*rpc.Client, error) {
 	cfg := rpc.DefaultClientConfig(i.local.Addr)
 	cfg.Here = i.here()
@@ -67,7 +67,7 @@ func (i *localClient) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	return i.doWith(ctx, op, func() {})
 }
 
-// doWith carries out an operation, and calls ended when it has ended, which may be later.
+// doWith executes an operation. It calls ended when the operation has finished, which may be after doWith has returned.
 func (i *localClient) doWith(ctx context.Context, op node.Op, ended func()) (node.Result, error) {
 	if !i.enter() {
 		ended()
@@ -112,7 +112,7 @@ func (i *localClient) DoEach(ctx context.Context, ops []node.Op, answer func(n i
 	})
 }
 
-// enter counts a call, unless no more are taken.
+// enter registers a call, or reports false if the client is closed.
 func (i *localClient) enter() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -122,7 +122,7 @@ func (i *localClient) enter() bool {
 	return !i.closed
 }
 
-// close takes no more calls and waits for those under way.
+// close rejects further calls and waits for those in flight.
 func (i *localClient) close() {
 	i.mu.Lock()
 	i.closed = true

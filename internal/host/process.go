@@ -20,7 +20,7 @@ import (
 	"github.com/chordkv/chord/rpc/chunk"
 )
 
-// process is a whole Chord process: its parts, and the order in which they start and stop.
+// process is a complete Chord server.
 type process struct {
 	*env
 	data        *data
@@ -44,7 +44,7 @@ type process struct {
 	end      context.CancelFunc
 }
 
-// newProcess returns a process of which nothing has been started.
+// newProcess returns a server whose components have not been started.
 func newProcess(cfg Config, o Options) *process {
 	e := &env{cfg: cfg, options: o, budget: shared(o.processes), log: o.Log, started: time.Now(), live: node.NewLive(), failed: make(chan error, 1)}
 	p := &process{env: e, data: new(data), orphans: chunk.NewOrphans(), left: make(chan struct{}), killed: make(chan struct{})}
@@ -59,10 +59,9 @@ func newProcess(cfg Config, o Options) *process {
 	return p
 }
 
-// startProcess binds the addresses, opens the data and answers calls. The process is not a member of a ring yet: it
-// says hello, and refuses everything else with node.ErrNotReady. Nothing on disk changes unless the addresses are free.
-// over says that it has to do without the records that it has. ctx bounds how long a ring is asked to let the process
-// in.
+// startProcess binds the addresses, opens the store and starts serving RPCs. Until the server has joined a ring, it
+// answers Hello and rejects everything else with node.ErrNotReady. Nothing on disk changes unless all addresses are
+// free. If over is set, the existing records are moved aside. ctx limits the wait for the secrets of an encrypted ring.
 func startProcess(ctx context.Context, cfg Config, o Options, over bool) (_ *process, err error) {
 	p := newProcess(cfg, o)
 	defer func() {
@@ -97,7 +96,7 @@ func startProcess(ctx context.Context, cfg Config, o Options, over bool) (_ *pro
 	return p, p.answer(registry, metrics)
 }
 
-// connect puts the protocol between the data and the other processes.
+// connect creates the protocol core on top of the store and the peer connections.
 func (p *process) connect(ctx context.Context, identity node.Identity, registry *prometheus.Registry, metrics *rpc.Metrics) (err error) {
 	identity.Zone = ring.ZoneOf(p.cfg.Zone)
 	machine := faults.Runtime(p.live)
@@ -136,8 +135,7 @@ func (p *process) connect(ctx context.Context, identity node.Identity, registry 
 	return nil
 }
 
-// answer serves other processes, clients and operators. Clients of other systems come in only when the process is a
-// member of its ring.
+// answer starts serving peers, clients and operators. The doors open later, once the server has joined its ring.
 func (p *process) answer(registry *prometheus.Registry, metrics *rpc.Metrics) error {
 	// Whoever reaches --listen may operate the process, too. Config.Validate has seen to it that only this machine does,
 	// or that --insecure is given: such a caller can delete every key anyhow.

@@ -9,9 +9,9 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Run is a process from its start until stop ends, it has left the ring because an operator asked, or it cannot go on.
-// It stops gracefully as long as Config.StopTimeout allows, and without grace when now ends. A process without which
-// its ring was founded anew starts over, without its records.
+// Run runs a server until stop ends, an operator makes it leave, or it fails. The shutdown is graceful until
+// Config.StopTimeout has passed or now ends. If the ring was re-created without this server, it restarts with an empty
+// store.
 func Run(stop, now context.Context, cfg Config, o Options) error {
 	for over := false; ; over = true {
 		p, err := startProcess(stop, cfg, o, over)
@@ -24,7 +24,7 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 		if err := p.run(stop, now, p.joinAndServe); !errors.Is(err, node.ErrLeftOut) || stop.Err() != nil {
 			return err
 		}
-		// It comes back where the others, and the program around it, know it.
+		// Restart on the addresses that the peers and the hosting program already know.
 		o.Listener, cfg.Listen = nil, p.listener.Addr().String()
 		if p.gossiper.listener != nil {
 			cfg.Gossip = p.gossiper.listener.Addr()
@@ -58,8 +58,8 @@ func (p *process) joinAndServe(life context.Context) error {
 	return nil
 }
 
-// run keeps the process going, and living its life, until stop ends, it was told to leave, or something broke. Then it
-// stops: gracefully, as long as StopTimeout allows, and at once when now ends.
+// run runs the server's background tasks and live until stop ends, the server leaves, or a component fails. Then it
+// shuts down, gracefully until StopTimeout has passed or now ends.
 func (p *process) run(stop, now context.Context, live func(life context.Context) error) error {
 	life, end := context.WithCancel(stop)
 	defer end()
@@ -102,12 +102,12 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	return errors.Join(broken, p.stop(now))
 }
 
-// kill makes run end the process without grace, and without a word to anybody.
+// kill makes run stop the server at once, without notifying anyone.
 func (p *process) kill() { p.killOnce.Do(func() { close(p.killed) }) }
 
-// stop ends the process gracefully: others take its places, while it serves on; then clients are turned away and those
-// under way served to their end, with LeaveOnStop all records are handed over, and the store is closed. When the time
-// is over, or now ends, it does without grace what is left to do.
+// stop shuts the server down gracefully. It keeps serving while other servers take over its key ranges. Then it rejects
+// new requests, finishes those in flight, hands off its data if LeaveOnStop is set, and closes the store. After
+// StopTimeout, or when now ends, the remaining steps no longer wait.
 func (p *process) stop(now context.Context) error {
 	ctx, cancel := context.WithTimeout(now, p.cfg.StopTimeout)
 	defer cancel()
@@ -135,9 +135,9 @@ func (p *process) stop(now context.Context) error {
 	return errors.Join(err, p.release())
 }
 
-// leaveForOperator is AdminService.Leave; then the process ends, and stays out when it is started again. If nobody can
-// take the records, it serves on. It does not care when the caller loses patience: a leave that is broken off leaves
-// keys with fewer replicas than they should have.
+// leaveForOperator implements AdminService.Leave. On success the server stops, and stays out of the ring if restarted.
+// If the data cannot be handed off, the server keeps running. The caller's context is ignored, because an interrupted
+// leave would leave keys with too few replicas.
 func (p *process) leaveForOperator(context.Context) error {
 	if err := p.member.leave(p.ending, p.core.Withdraw); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (p *process) leaveForOperator(context.Context) error {
 	return err
 }
 
-// release ends and closes whatever has been started, in the reverse order.
+// release stops and closes everything that was started, in reverse order.
 func (p *process) release() error {
 	p.end()
 	p.doors.stop(p.ending)

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// maxCommand is what a session may wait for before it takes anything.
+	// maxCommand is the most input that a connection buffers for one command.
 	maxCommand = 64 << 20
 	// stallTimeout is how long a client may leave its replies unread, and how long a command may wait for memory.
 	stallTimeout = 30 * time.Second
@@ -26,25 +26,25 @@ const (
 	lingerTimeout = time.Second
 )
 
-// conn is a connection of a client. One goroutine reads, carries out commands and writes; another one takes over what
-// cannot be written at once.
+// conn is a client connection. One goroutine reads, executes commands and writes replies. A second one takes over when
+// a write would block.
 type conn struct {
 	socket
 	server  *Server
 	session Session
 	replies replies
-	began   time.Time // the latest run
+	began   time.Time // start of the latest run
 	stop    atomic.Bool
 
 	readNow func(fd uintptr) bool
 	readErr error
 
-	in         *buffer // what was read and not taken; nil while nothing is there
-	held       int     // bytes that Memory has for the command at its front
-	need       int     // bytes without which the session need not look
+	in         *buffer // unconsumed input; nil if there is none
+	held       int     // bytes reserved in Memory for the first command
+	need       int     // the session is not called until this much input is buffered
 	reads      int     // values that the next run may read
-	replyBytes int     // bytes that its replies are taken to have
-	skip       int64   // bytes to come that are dropped
+	replyBytes int     // expected size of the next run's replies
+	skip       int64   // bytes of future input to discard
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
@@ -55,7 +55,7 @@ func newConn(s *Server, nc net.Conn) *conn {
 	return c
 }
 
-// stopReading has the connection end when it has answered what it has read.
+// stopReading makes the connection close once it has answered the commands already read.
 func (c *conn) stopReading() {
 	if !c.stop.Swap(true) {
 		_ = c.SetReadDeadline(time.Unix(1, 0)) // a connection that is closed does not mind
@@ -63,13 +63,13 @@ func (c *conn) stopReading() {
 	c.replies.shortenTimeout()
 }
 
-// refuse says why the client is not served.
+// refuse sends the reason why the client is not served, and closes the connection.
 func (c *conn) refuse(why string) {
 	c.replies.send(&buffer{bytes: []byte(why)})
 	c.leave()
 }
 
-// serve is the life of the connection.
+// serve reads and executes commands until the connection ends.
 func (c *conn) serve() {
 	defer c.Close()
 	defer func() {
@@ -96,7 +96,7 @@ func (c *conn) serve() {
 	}
 }
 
-// waiting returns what was read and not taken.
+// waiting returns the unconsumed input.
 func (c *conn) waiting() []byte {
 	if c.in == nil {
 		return nil
@@ -104,7 +104,7 @@ func (c *conn) waiting() []byte {
 	return c.in.bytes
 }
 
-// drop lets go of the first bytes, and of the buffer when it is empty.
+// drop discards the first n bytes of input, and recycles the buffer if that empties it.
 func (c *conn) drop(n int) {
 	if c.in == nil {
 		return
@@ -122,7 +122,7 @@ func (c *conn) drop(n int) {
 	}
 }
 
-// release gives back what Memory had for a command, but for so many bytes.
+// release returns the memory reserved for a command, except for the given number of bytes.
 func (c *conn) release(but int) {
 	if c.held > but {
 		c.server.cfg.Memory.commands.Release(int64(c.held - but))
@@ -131,7 +131,7 @@ func (c *conn) release(but int) {
 	}
 }
 
-// wait has reads end at a time, or at once if no more is to be read.
+// wait sets the read deadline, unless stopReading has been called.
 func (c *conn) wait(until time.Time) {
 	_ = c.SetReadDeadline(until) // a connection that is closed does not mind
 	if c.stop.Load() {
@@ -176,7 +176,7 @@ func (c *conn) readSome() error {
 	return err
 }
 
-// read reads what is there. It reports false if that is nothing: the connection waits then, and needs no buffer.
+// read reads the available input. If there is none it reports false, and the connection waits without holding a buffer.
 func (c *conn) read(fd uintptr) bool {
 	n, err := again(func() (int, error) { return syscall.Read(int(fd), c.space()) })
 	c.took(max(n, 0))
@@ -190,7 +190,7 @@ func (c *conn) read(fd uintptr) bool {
 	return true
 }
 
-// space returns what is free behind what was read.
+// space returns the free part of the input buffer.
 func (c *conn) space() []byte {
 	if c.in == nil {
 		c.in = getBuffer()
@@ -204,8 +204,8 @@ func (c *conn) took(n int) {
 	c.drop(0)
 }
 
-// grow makes the buffer larger: with what comes, not with what was announced, for which there is room then. A command
-// that has some of its room, and waits for the rest, would keep others waiting who do the same.
+// grow enlarges the input buffer in step with the data that arrives, but reserves memory for the whole announced
+// command at once. Commands that each held part of their memory while waiting for the rest could deadlock.
 func (c *conn) grow() error {
 	have := cap(c.in.bytes)
 	if have >= maxCommand {
@@ -213,7 +213,7 @@ func (c *conn) grow() error {
 	}
 	size, whole := min(2*have, maxCommand), 0
 	switch {
-	case c.need > have: // and nothing behind it: the next command waits for its turn
+	case c.need > have: // no further, because the next command must queue for its own memory
 		size, whole = min(4*have, c.need, maxCommand), min(c.need, maxCommand)
 	case have > keptBuffer: // only the end is missing, mostly
 		size = min(have+have/8, maxCommand)
@@ -232,13 +232,13 @@ func (c *conn) grow() error {
 	return nil
 }
 
-// begin returns the context of a run that begins now.
+// begin returns the context of a run that starts now.
 func (c *conn) begin() (context.Context, context.CancelFunc) {
 	c.began = time.Now()
 	return context.WithDeadline(context.Background(), c.began.Add(c.server.cfg.Timeout))
 }
 
-// work carries out the commands that have been read. It reports whether the connection is to end.
+// work executes the buffered commands. It reports whether the connection must be closed.
 func (c *conn) work() (closes bool) {
 	if len(c.waiting()) == 0 {
 		return false
@@ -279,7 +279,7 @@ func (c *conn) work() (closes bool) {
 	}
 }
 
-// leave ends the connection from this side first, so that the last replies arrive.
+// leave half-closes the connection before closing it, so that the last replies reach the client.
 func (c *conn) leave() {
 	c.replies.flush()
 	c.stop.Store(true)

@@ -92,7 +92,7 @@ func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Re
 	}
 }
 
-// reads returns how many values are read at a time, and how many bytes they may have together.
+// reads returns how many values may be read at once, and their maximum total size.
 func (k *Keys) reads() (n, bytes int) {
 	value := cmp.Or(k.MaxValue, 1<<20)
 	return max(maxUnread/value, 1), max(maxUnread, minReads*value)
@@ -103,7 +103,7 @@ var ErrTooMuch = errors.New("the values exceed the reply size limit")
 
 // DoAll implements KV.
 func (k *Keys) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
-	if len(ops) == 1 { // here, so that the stack of each connection need not have room for what several take
+	if len(ops) == 1 { // handled here to keep the stack of each connection small
 		answers := make([]node.Answer, 1)
 		answers[0].Result, answers[0].Err = k.Do(ctx, ops[0])
 		return answers
@@ -140,10 +140,11 @@ func (k *Keys) doMany(ctx context.Context, ops []node.Op) []node.Answer {
 	return answers
 }
 
-// maxAtOnce is how many operations the ring gets at once: a command can have a million keys, and each may need a task.
+// maxAtOnce limits the operations in one batch. A command can have a million keys, and each may need a goroutine.
 const maxAtOnce = 4096
 
-// part returns how many operations there are before one that would read more than so many values, or be one too many.
+// part returns the length of the longest prefix of ops that fits in one batch and reads at most the given number of
+// values.
 func part(ops []node.Op, reads int) int {
 	for i := range ops[:min(maxAtOnce, len(ops))] {
 		if ops[i].Kind == node.OpGet && !ops[i].Bare {
@@ -156,7 +157,7 @@ func part(ops []node.Op, reads int) int {
 	return min(maxAtOnce, len(ops))
 }
 
-// certain reports whether an error is the owner's answer to the request, so that no attempt has taken effect.
+// certain reports whether err is the owner's final response to the request, which proves that no attempt took effect.
 func certain(err error) bool {
 	return !errors.Is(err, node.ErrUnknown) && (errors.Is(err, node.ErrCondition) || errors.Is(err, node.ErrInvalid))
 }

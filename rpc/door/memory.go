@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// slowReader is a client that has not read a large reply for so long.
+// slowReader is how long a reply may stay unread before it no longer counts as under construction.
 const slowReader = time.Second
 
-// defaultMemory is what all connections of a process may hold together, of each kind.
+// defaultMemory is the default size of each budget.
 const defaultMemory = 256 << 20
 
 // Memory limits the bytes that connections hold for their clients. It has three budgets of equal size: unread replies,
@@ -26,7 +26,7 @@ type Memory struct {
 	unread atomic.Int64
 
 	commands, making *semaphore.Weighted
-	waiting          atomic.Int32 // connections, for room for a command
+	waiting          atomic.Int32 // connections waiting for memory for a command
 }
 
 // NewMemory returns a Memory whose three budgets have most bytes each. 0 means 256 MiB.
@@ -37,7 +37,7 @@ func NewMemory(most int64) *Memory {
 	return &Memory{most: most, commands: semaphore.NewWeighted(most), making: semaphore.NewWeighted(most)}
 }
 
-// hold counts so many bytes more of unread replies, or less.
+// hold adds bytes, which may be negative, to the unread replies.
 func (m *Memory) hold(bytes int) { m.unread.Add(int64(bytes)) }
 
 // allows reports whether a connection may hold so many bytes of unread replies.
@@ -45,8 +45,8 @@ func (m *Memory) allows(bytes int) bool {
 	return int64(bytes) <= (m.most-m.unread.Load()+int64(bytes))/2
 }
 
-// takeCommand waits for so many bytes more for a command that has some already. It reports false if they are too many,
-// or ctx ends before.
+// takeCommand reserves more bytes for a command that already holds some. It reports false if the total exceeds the
+// budget, or if ctx ends first.
 func (m *Memory) takeCommand(ctx context.Context, has, more int) bool {
 	if int64(has+more) > m.most {
 		return false
@@ -56,9 +56,9 @@ func (m *Memory) takeCommand(ctx context.Context, has, more int) bool {
 	return m.commands.Acquire(ctx, int64(more)) == nil
 }
 
-// makeReplies waits for room for replies that are about so long, and returns what gives it back when they are written.
-// A client that does not read them at once keeps it for slowReader at most: then they count as unread alone. If there
-// is no room until ctx ends, the commands fail for the same reason.
+// makeReplies reserves memory for replies of about the given size, and returns a function to call when they are
+// written. The reservation also ends after slowReader, and the replies then count only as unread. If ctx ends while
+// waiting, the commands fail with the same error.
 func (m *Memory) makeReplies(ctx context.Context, bytes int) (written func()) {
 	n := min(int64(bytes), m.most)
 	if bytes <= keptBuffer || m.making.Acquire(ctx, n) != nil {

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// maxUnread is what a client may leave unread before no more of its commands are carried out.
+	// maxUnread is how many reply bytes a client may leave unread before its commands are paused.
 	maxUnread = 32 << 20
-	// piece is written with one deadline: who reads slowly is not taken for one who does not read.
+	// piece is how many bytes are written under one deadline, so that a slow reader is not mistaken for a stalled one.
 	piece = 256 << 10
 )
 
-// replies are what a client has not read yet. Clients write a whole pipeline before they read, so the connection reads
-// on while they wait.
+// replies queues the replies that a client has not read yet. Clients write a whole pipeline before they read, so the
+// connection must keep reading meanwhile.
 type replies struct {
 	socket  *socket
 	memory  *Memory
@@ -36,7 +36,7 @@ func (r *replies) init(s *socket, m *Memory, metrics *Metrics) {
 	r.fewer.L, r.writeTimeout = &r.mu, stallTimeout
 }
 
-// send writes what the client takes at once, and has the rest written. The buffer is not the caller's any more.
+// send writes as much of b as it can without blocking, and queues the rest. It takes ownership of b.
 func (r *replies) send(b *buffer) {
 	r.metrics.sent(len(b.bytes))
 	r.mu.Lock()
@@ -53,7 +53,7 @@ func (r *replies) send(b *buffer) {
 	r.put(b, n)
 }
 
-// put has a buffer written behind the others, of which so many bytes are written. The caller holds the lock.
+// put queues a buffer of which the first bytes are already written. The caller holds the lock.
 func (r *replies) put(b *buffer, written int) {
 	r.queue = append(r.queue, b)
 	r.bytes += b.size()
@@ -78,8 +78,7 @@ func (r *replies) drop(b *buffer) {
 	}
 }
 
-// write writes the queue, of whose first buffer some has been written, until nothing is left or the client has taken
-// nothing for too long.
+// write drains the queue, skipping done bytes of its first buffer, until it is empty or the client has stalled.
 func (r *replies) write(done int) {
 	for {
 		r.mu.Lock()
@@ -140,8 +139,8 @@ func (r *replies) shortenTimeout() {
 	}
 }
 
-// wait blocks while too much is unread. It reports false if the client was cut off for that: nobody is served any more.
-// One who has closed is, as it may have sent its last commands without waiting for the replies.
+// wait blocks while too many replies are unread. It reports false if the client was disconnected for that. A client
+// that closed the connection itself is still served, because it may have sent commands without waiting for the replies.
 func (r *replies) wait() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

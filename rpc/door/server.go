@@ -54,7 +54,7 @@ func NewServer(cfg Config) *Server {
 }
 
 const (
-	// maxRefused is how many clients at a time are told that there are too many. More are cut off without a word.
+	// maxRefused limits the connections that are being sent Config.Full. Further ones are closed without a reply.
 	maxRefused = 64
 
 	minAcceptPause = 5 * time.Millisecond
@@ -99,7 +99,7 @@ func (s *Server) stopped() bool {
 	return s.stopping
 }
 
-// take begins to serve a connection, or to turn it away.
+// take starts serving a connection, or rejects it.
 func (s *Server) take(nc net.Conn) {
 	c := newConn(s, nc)
 	s.mu.Lock()

@@ -44,11 +44,11 @@ type Run struct {
 const slowRun = 16
 
 const (
-	maxReads      = 32      // values of 1 MiB: more would be too large together
-	minReads      = 1       // at first, until it shows how large they are
+	maxReads      = 32      // more values of 1 MiB would exceed the reply size limit
+	minReads      = 1       // until the size of the client's values is known
 	maxRunReplies = 1 << 20 // bytes of replies to one run, roughly
 
-	firstRunReplies = 256 << 10 // what the first replies to a client are taken to have
+	firstRunReplies = 256 << 10 // expected size of a client's first replies
 )
 
 // Enough reports whether the session should return and send its replies before it executes another command. reads is

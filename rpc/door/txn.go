@@ -17,7 +17,7 @@ import (
 // TxnChange is a [Change] for several keys. It receives each key's current value, and returns one write or nil per key.
 type TxnChange func(old []node.Result) ([]*node.Op, error)
 
-// errUnconfirmed takes the place of an unknown outcome where keys were only read: nothing can have taken effect.
+// errUnconfirmed replaces an unknown outcome if the transaction only read keys, since nothing can have been applied.
 var errUnconfirmed = fmt.Errorf("%w: the owner did not confirm that the keys are unchanged", node.ErrUnreachable)
 
 // UpdateTxn is [Keys.Update] for several distinct keys with the same hash tag. It applies all writes atomically, and
@@ -83,7 +83,7 @@ func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (
 	}
 }
 
-// frees reports whether a write leaves blocks or pages of what a key had.
+// frees reports whether a write orphans blocks or pages of the key's old value.
 func frees(old *node.Result, write *node.Op) bool {
 	before := node.Record{Value: old.Value, Form: old.Form, Manifest: old.Manifest}
 	now := node.Record{Value: write.Value, Form: write.Form, Manifest: write.Kind == node.OpManifest}
