@@ -75,8 +75,8 @@ func TestLeftStaysOut(t *testing.T) {
 	}
 }
 
-// A restarted server that has not found its ring yet holds data that the ring needs. It refuses to leave, keeps running,
-// and rejoins when the other server is back.
+// A restarted server that has not found its ring yet holds data that the ring needs. It refuses to leave, keeps
+// running, and rejoins when the other server is back.
 func TestLeaveBeforeJoining(t *testing.T) {
 	t.Parallel()
 	addrs, dirs := []string{freeport.Take(t), freeport.Take(t)}, []string{t.TempDir(), t.TempDir()}

@@ -12,7 +12,7 @@ const (
 	memoryInterval = 500 * time.Millisecond
 	// memoryReserve is the part of the machine's memory below which there is hardly any left.
 	memoryReserve = 16
-	// freeMemoryInterval is the time between two attempts to give what is garbage back to a machine that is short of memory.
+	// freeMemoryInterval is the time between attempts to return free heap memory to a machine that is short of it.
 	freeMemoryInterval = 10 * time.Second
 )
 

@@ -36,7 +36,7 @@ type Run struct {
 
 	began   time.Time
 	slow    time.Duration // after which the run takes no more commands; 0: never
-	started bool          // Enough has been called, so the session has had the chance to take a command
+	started bool          // Enough reports whether the session should return and send its replies before it executes another command. reads is the number of values that the pending commands will read, and replies is the size of the replies so far in bytes. Enough also reports true after a slow command, so that the next one gets its own deadline.
 }
 
 // slowRun is the fraction of its timeout (one 16th) after which a run takes no more commands. The next command starts a

@@ -21,8 +21,8 @@ const (
 	Memcached   = "memcached"
 )
 
-// The default time limits of a command. Each is just below the timeout of common clients, because a client that gives up
-// first may send the command again and apply it twice.
+// The default time limits of a command. They must stay below the read timeouts of clients, because a client that gives
+// up first may send the command again and apply it twice.
 const (
 	// DefaultRespTimeout is long enough to replace an owner that hangs. Redis clients treat an error reply as final, and
 	// a Celery worker exits on one, so a delay is better.
