@@ -117,7 +117,7 @@ func TestAdminLeaveAlone(t *testing.T) {
 	ready := d.ready(t)
 	put(t, ready["advertise"], "hello", "world")
 	admin := chordv1.NewAdminServiceClient(dial(t, hostPort(ready["admin"])))
-	if _, err := admin.Leave(t.Context(), &chordv1.LeaveRequest{}); err == nil || !strings.Contains(err.Error(), "no other process") {
+	if _, err := admin.Leave(t.Context(), &chordv1.LeaveRequest{}); err == nil || !strings.Contains(err.Error(), "no other server") {
 		t.Errorf("got %v, want an error about other processes", err)
 	}
 	wantValue(t, ready["advertise"], "hello", "world")

@@ -89,7 +89,7 @@ func TestDataDirectoryRefused(t *testing.T) {
 			}
 			write(t, filepath.Join(data, "chord.json"), strings.Replace(string(text), `"vnodes": 2`, `"vnodes": 3`, 1))
 			return data
-		}, []string{"chord.json is damaged", "checksum"}},
+		}, []string{"chord.json is corrupt", "checksum"}},
 		{"other vnodes", func(t *testing.T, dir string) string {
 			data := filepath.Join(dir, "data")
 			startHere(t, alone(t, "--data", data, "--vnodes", "3")...).stop(t)

@@ -85,7 +85,7 @@ func TestStopTimeout(t *testing.T) {
 	d := startChild(t, alone(t, "--stop-timeout", "200ms")...)
 	hold(t, d.ready(t)["advertise"])
 	d.stop(t)
-	d.await(t, "calls were still under way when the time to stop was up")
+	d.await(t, "shutdown timed out with RPCs still in flight")
 }
 
 func TestSecondSignalStopsNow(t *testing.T) {
@@ -151,7 +151,7 @@ func TestJoinRetries(t *testing.T) {
 	t.Run("the own address under another name", func(t *testing.T) {
 		addr := freeport.Take(t)
 		d := startHere(t, inMemory("--listen", addr, "--join", strings.Replace(addr, "127.0.0.1", "localhost", 1))...)
-		if line := d.await(t, "not a member of the ring yet; retrying"); !strings.Contains(line["error"].(string), "that is this process") {
+		if line := d.await(t, "not a member of the ring yet; retrying"); !strings.Contains(line["error"].(string), "that is this server's own address") {
 			t.Errorf("the log does not say what is wrong: %v", line)
 		}
 	})
@@ -187,7 +187,7 @@ func TestJoinRetries(t *testing.T) {
 		addr := d.ready(t)["advertise"]
 		twin := startHere(t, alone(t, "--data", copied, "--join", addr)...)
 		line := twin.await(t, "not a member of the ring yet; retrying")
-		if text := line["error"].(string); !strings.Contains(text, node.ErrTaken.Error()+": the one at "+addr) {
+		if text := line["error"].(string); !strings.Contains(text, node.ErrTaken.Error()+": it runs at "+addr) {
 			t.Errorf("the log does not say what is wrong: %v", text)
 		}
 	})

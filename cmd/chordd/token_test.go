@@ -83,7 +83,7 @@ func TestRefusedAccess(t *testing.T) {
 		want  string
 	}{
 		"no token":     {append(join, "--tls", "on"), "", `joining needs a token: run "chordd token" on one of the ring's machines`},
-		"half a token": {join, "chordj1nmvhgitlfkatef4", "the token is damaged: only 22 characters"},
+		"half a token": {join, "chordj1nmvhgitlfkatef4", "the token is corrupt: only 22 characters"},
 		"no address":   {nil, "chordj1nmvhgitlfkatef4", ""},
 		"no secret":    {[]string{"--secret-file", file}, "", "want 64 hexadecimal digits, for example from: openssl rand -hex 32"},
 		"insecure":     {[]string{"--secret-file", file, "--insecure"}, "", "remove --insecure"},

@@ -107,7 +107,7 @@ func TestEncryptedRing(t *testing.T) {
 	if _, err := client(b.addr, shown.Pass()).Put(t.Context(), []byte("hello"), []byte("world"), node.LevelQuorum); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := client(a.addr, nil).Get(t.Context(), []byte("hello"), node.LevelQuorum); err == nil || !strings.Contains(err.Error(), "speaks TLS only") {
+	if _, err := client(a.addr, nil).Get(t.Context(), []byte("hello"), node.LevelQuorum); err == nil || !strings.Contains(err.Error(), "requires TLS") {
 		t.Errorf("without a token: %v", err)
 	}
 
@@ -191,8 +191,8 @@ func TestRefusedAccess(t *testing.T) {
 		"a token of another ring":      {func(c *Config) { c.Token, c.Join = foreign.Text(), []string{a.addr} }, "the server belongs to ring"},
 		"a token for a plaintext ring": {func(c *Config) { c.Token, c.Join = foreign.Text(), []string{plain.addr} }, plain.addr + " is a plaintext ring"},
 		"a token for no process":       {func(c *Config) { c.Token, c.Join = foreign.Text(), []string{nobody.Addr().String()} }, nobody.Addr().String() + " does not speak TLS"},
-		"a token that has ended":       {func(c *Config) { c.Token, c.Join = over.Text(), []string{a.addr} }, `ago: "chordd token" makes a new one`},
-		"half a token":                 {func(c *Config) { c.Token, c.Join = foreign.Text()[:83], []string{a.addr} }, "the token is damaged: 83 characters, want 84"},
+		"a token that has ended":       {func(c *Config) { c.Token, c.Join = over.Text(), []string{a.addr} }, `create a new one with "chordd token"`},
+		"half a token":                 {func(c *Config) { c.Token, c.Join = foreign.Text()[:83], []string{a.addr} }, "the token is corrupt: 83 characters, want 84"},
 		"insecure with a secret":       {func(c *Config) { c.Insecure, c.SecretFile = true, file((access.Secret{1}).Hex()) }, "remove --insecure"},
 		"no secret":                    {func(c *Config) { c.SecretFile = file("changeme") }, "want 64 hexadecimal digits, for example from: openssl rand -hex 32"},
 		"secret drawn anew":            {func(c *Config) { c.Data, c.SecretFile = used.Data, file((access.Secret{1}).Hex()) }, "keep the current secret as the second line"},

@@ -57,8 +57,8 @@ func TestDoorsOfAnEncryptedRing(t *testing.T) {
 		{0, [][2]string{
 			{"GET app/x", "-NOAUTH Authentication required."},
 			{"HELLO 3", "-NOAUTH HELLO must be called"},
-			{"AUTH nonsense", "-WRONGPASS the token is damaged"},
-			{"AUTH " + joins, "-WRONGPASS this token lets a process into the ring"},
+			{"AUTH nonsense", "-WRONGPASS the token is corrupt"},
+			{"AUTH " + joins, "-WRONGPASS this token can only be used to join a server"},
 			{"AUTH shop " + web, "-WRONGPASS the token does not belong to user"},
 			{"AUTH web " + web, "+OK"},
 			{"CLIENT KILL USER shop SKIPME no", ":0"},
