@@ -101,7 +101,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.StringVar(&cfg.RespAdvertise, flagAdvertised, d.RespAdvertise, "`HOST[:PORT]` at which Redis Cluster clients reach this server, if it is not on the host of --advertise")
 	f.StringVar(&cfg.Memcached, flagMemcached, d.Memcached, "`HOST:PORT` for memcached clients, usually port 11211, or off (default: off, except with --dev)")
 	f.DurationVar(&cfg.RespTimeout, "resp-timeout", d.RespTimeout, "how long a Redis command may wait, for example during a failover, before it fails. Keep it below the clients' read timeout, or they may send a write twice")
-	f.DurationVar(&cfg.MemcachedTimeout, "memcached-timeout", d.MemcachedTimeout, "how long a memcached command may wait before it fails. Waiting out a failover takes about 4s, which is longer than most clients allow")
+	f.DurationVar(&cfg.MemcachedTimeout, "memcached-timeout", d.MemcachedTimeout, "how long a memcached command may wait before it fails. Raise it to 4.5s to wait out a failover, if the clients allow that long")
 	f.BoolVar(&cfg.AllowFlush, "allow-flush", d.AllowFlush, "allow Redis and memcached clients to delete all keys with FLUSHALL, FLUSHDB or flush_all")
 	f.StringVar(&cfg.Admin, flagAdmin, d.Admin, "`HOST:PORT` for the dashboard, metrics, health checks and profiles; off disables it")
 	f.Var(cli.NewList(&cfg.AdminNames), "admin-names", "host `NAMES` that browsers may use to reach --admin, in addition to IP addresses and localhost")

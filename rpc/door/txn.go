@@ -65,7 +65,8 @@ func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (
 			return node.Result{}, err
 		}
 		op.Request = newRequestID()
-		r, err := k.Do(ctx, op)
+		pinned := slices.ContainsFunc(parts, func(part node.Op) bool { return !part.Reads() && part.If == node.IfVersion })
+		r, err := k.doConditional(ctx, op, pinned)
 		if errors.Is(err, node.ErrUnknown) && !slices.ContainsFunc(parts, func(part node.Op) bool { return !part.Reads() }) {
 			return node.Result{}, errUnconfirmed
 		}

@@ -3,6 +3,7 @@ package door_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/chordkv/chord/node"
@@ -51,4 +52,56 @@ func TestTxnUnsupported(t *testing.T) {
 			t.Errorf("got %v after %d attempts (deadline: %v), want ErrApart and no retries", err, attempts, ctx.Err())
 		}
 	})
+}
+
+// When the ring has forgotten whether a write was applied, an update of an existing key is completed if it was not, and
+// is never applied twice.
+func TestUpdateOutcomeForgotten(t *testing.T) {
+	key := []byte("{a}1")
+	extend := func(old *node.Result) *node.Op {
+		return &node.Op{Kind: node.OpPut, Value: append(slices.Clone(old.Value), '+')}
+	}
+	updates := map[string]func(context.Context, *door.Keys) (node.Result, error){
+		"Update": func(ctx context.Context, k *door.Keys) (node.Result, error) {
+			return k.Update(ctx, key, func(old *node.Result) (*node.Op, error) { return extend(old), nil })
+		},
+		"UpdateTxn": func(ctx context.Context, k *door.Keys) (node.Result, error) {
+			return k.UpdateTxn(ctx, [][]byte{key, []byte("{a}2")}, func(old []node.Result) ([]*node.Op, error) {
+				return []*node.Op{extend(&old[0]), nil}, nil
+			})
+		},
+	}
+	for name, update := range updates {
+		for _, tt := range []struct {
+			exists, applied bool
+			failure         door.Failure
+			value           string
+		}{
+			{exists: true, value: "v+"},
+			{exists: true, applied: true, failure: door.Unknown, value: "v+"},
+			{failure: door.Unknown},
+		} {
+			inRing(t, func(t *testing.T, ctx context.Context, d *disturbed, k *door.Keys) {
+				if tt.exists {
+					put(t, d.Ring, string(key), "v", 0)
+				}
+				d.disturb = func(op node.Op, next func() (node.Result, error)) (node.Result, error) {
+					if op.Kind == node.OpGet || len(d.writes()) > 1 {
+						return next()
+					}
+					if tt.applied {
+						if _, err := next(); err != nil {
+							t.Error(err)
+						}
+					}
+					return node.Result{}, errors.Join(node.ErrUnknown, node.ErrForgotten)
+				}
+				_, err := update(ctx, k)
+				got, _ := k.Do(ctx, node.Op{Kind: node.OpGet, Key: key})
+				if door.FailureOf(err) != tt.failure || string(got.Value) != tt.value {
+					t.Errorf("%s, %+v: got %q and %v", name, tt, got.Value, err)
+				}
+			})
+		}
+	}
 }

@@ -58,7 +58,7 @@ func (k *Keys) Update(ctx context.Context, key []byte, change Change) (node.Resu
 			write.If, write.Version = node.IfVersion, old.Version
 		}
 		write.Request = newRequestID() // another for each value: an owner refuses for ever what it has refused once
-		r, err := k.Do(ctx, write)
+		r, err := k.doConditional(ctx, write, old.Found)
 		if !conflicts(err) {
 			return r, err
 		}
@@ -66,6 +66,23 @@ func (k *Keys) Update(ctx context.Context, key []byte, change Change) (node.Resu
 			return node.Result{}, fmt.Errorf("%w: %w", ErrBusy, ctx.Err())
 		}
 	}
+}
+
+// doConditional is Do for a conditional write. pinned says that the write replaces a specific version of some key.
+//
+// After a failover, the new owner of a busy key may be unable to tell whether an earlier attempt was applied. A pinned
+// write can then be sent as a new request: versions never recur, so at most one of the two requests can succeed. If the
+// new one fails, the outcome of the first remains unknown. A write that requires an absent key is not pinned, because
+// the key may have been created and deleted again.
+func (k *Keys) doConditional(ctx context.Context, op node.Op, pinned bool) (node.Result, error) {
+	r, err := k.Do(ctx, op)
+	if pinned && errors.Is(err, node.ErrForgotten) {
+		op.Request = newRequestID()
+		if again, failed := k.Do(ctx, op); failed == nil {
+			return again, nil
+		}
+	}
+	return r, err
 }
 
 // Staleness remembers the versions that keys had when pages of their collections were found missing.
