@@ -161,7 +161,7 @@ func getEx(args [][]byte) (Change, error) {
 			get(v, w)
 			return
 		}
-		e, err := o.expiry("getex") // what is wrong with it is said only if there is a value
+		e, err := o.expiry("getex") // Redis checks the time only if the key exists
 		if err != nil {
 			w.Fail(err)
 			return

@@ -31,7 +31,7 @@ func (r slow) Do(ctx context.Context, op node.Op) (node.Result, error) {
 
 // Clients that change a key at the same time share writes, and each gets its own reply: also the one whose change
 // fails, and the one that watches the key.
-func TestCrowd(t *testing.T) {
+func TestWriteBatch(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		var writes atomic.Int64
 		d := New(Config{Keys: door.NewKeys(slow{doortest.New(t), &writes}), MaxValue: 1000, Version: "test"})

@@ -124,7 +124,7 @@ func (s *session) tryKey(ctx context.Context, c *blockedCommand, key string, tak
 		return s.tryMove(ctx, client, c, key)
 	}
 	still := func(v *redis.Value, w *redis.Reply) {
-		if client.Err() == nil { // else nobody would get it
+		if client.Err() == nil { // do not pop for a client that has disconnected
 			take(v, w)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/internal/redis"
 )
 
-// COMMAND tells clients what there is: from its answers they know, for example, which arguments are keys.
+// COMMAND describes the supported commands. Clients use it, for example, to find the keys among a command's arguments.
 
 var commandCommand = command{
 	spec:  spec{Name: "command", Arity: -1, Group: "server", Since: "2.8.13"},
@@ -40,7 +40,8 @@ func (c commands) sorted() []*command {
 	return list
 }
 
-// named returns the commands that somebody asks for, nil for unknown ones; all without a name.
+// named returns the commands that COMMAND INFO or DOCS asks for, with nil for an unknown name. Without names it returns
+// all.
 func (c commands) named(args [][]byte) []*command {
 	if len(args) < 3 {
 		return c.sorted()
@@ -75,7 +76,7 @@ func listCommands(_ context.Context, s *session, args [][]byte) {
 	}
 }
 
-// help makes the subcommand HELP of a command.
+// help returns the HELP subcommand of a command.
 func help(of command) command {
 	name := strings.ToUpper(of.Name)
 	lines := []string{name + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}
@@ -94,7 +95,7 @@ func help(of command) command {
 	}
 }
 
-// writeInfo writes the ten things that COMMAND says of a command.
+// writeInfo writes the ten fields of COMMAND INFO.
 func writeInfo(w *redis.Reply, c *command) {
 	if c == nil {
 		w.NullArray()
@@ -116,7 +117,7 @@ func writeInfo(w *redis.Reply, c *command) {
 	}
 }
 
-// writeNames is a set of words that the server chose.
+// writeNames writes a set of simple strings.
 func writeNames(w *redis.Reply, list []string) {
 	w.Set(len(list))
 	for _, name := range list {
@@ -124,7 +125,7 @@ func writeNames(w *redis.Reply, list []string) {
 	}
 }
 
-// categories are those by which Redis groups rights.
+// categories returns the command's ACL categories.
 func (c *command) categories() []string {
 	var list []string
 	for _, of := range []struct {

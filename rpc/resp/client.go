@@ -153,7 +153,7 @@ func clientReply(_ context.Context, s *session, args [][]byte) {
 	}
 }
 
-// clientSwitch takes a setting that changes nothing here.
+// clientSwitch accepts ON or OFF for a setting that has no effect.
 func clientSwitch(_ context.Context, s *session, args [][]byte) {
 	if word := string(bytes.ToUpper(args[2])); word != "ON" && word != "OFF" {
 		s.Fail(redis.ErrSyntax)
@@ -166,14 +166,14 @@ func clientTracking(_ context.Context, s *session, args [][]byte) {
 	switch string(bytes.ToUpper(args[2])) {
 	case "OFF":
 		s.OK()
-	case "ON": // not OK, or the client would wait for messages
+	case "ON": // after OK, the client would rely on invalidation messages
 		s.Fail(redis.Error("ERR unknown subcommand or wrong number of arguments for 'tracking'. Try CLIENT HELP."))
 	default:
 		s.Fail(redis.ErrSyntax)
 	}
 }
 
-// clientKill closes connections: of an address, or all that pass a number of filters.
+// clientKill closes the connection with an address, or all that match the filters.
 func clientKill(_ context.Context, s *session, args [][]byte) {
 	if len(args) == 3 {
 		if s.kill(func(c *client) bool { return c.conn.RemoteAddr().String() == string(args[2]) }) == 0 {
@@ -191,7 +191,7 @@ func clientKill(_ context.Context, s *session, args [][]byte) {
 	s.Integer(int64(s.kill(wanted)))
 }
 
-// kill closes the connections that are wanted, this one after the reply.
+// kill closes the matching connections. It closes its own only after the reply.
 func (s *session) kill(wanted func(*client) bool) (killed int) {
 	for _, c := range s.clients() {
 		if !wanted(c) {

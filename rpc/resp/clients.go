@@ -15,10 +15,10 @@ import (
 type clients struct {
 	mu   sync.Mutex
 	byID map[int64]*client
-	last int64 // id, and so how many there were
+	last int64 // the latest ID, which is also the total number of connections
 }
 
-// client is what others may know of a connection.
+// client is the part of a connection's state that other connections can see.
 type client struct {
 	id     int64
 	conn   net.Conn
@@ -30,14 +30,14 @@ type client struct {
 	details
 }
 
-// details are what a client says of itself.
+// details holds what a client has reported about itself.
 type details struct {
 	name, driver, version string
 	who                   string // has logged in
 	db, protocol          int
 }
 
-// user returns the name that the ring has for the client, in an encrypted one.
+// user returns the name in the client's token, or the default user.
 func (d details) user() string {
 	if _, name, known := strings.Cut(d.who, ":"); known {
 		return name
@@ -63,7 +63,7 @@ func (c *clients) remove(n *client) {
 	delete(c.byID, n.id)
 }
 
-// all returns the clients in the order in which they came.
+// all returns the clients in the order in which they connected.
 func (c *clients) all() []*client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -75,8 +75,8 @@ func (c *clients) all() []*client {
 	return list
 }
 
-// clients returns those that the client of a session may know of, and close: for an operator of an encrypted ring all,
-// for others those with the same name.
+// clients returns the clients that this session may list and kill. An operator sees all of them, and other users see
+// their own.
 func (s *session) clients() []*client {
 	all := s.door.clients.all()
 	if s.visitor.Operates() {
@@ -86,7 +86,7 @@ func (s *session) clients() []*client {
 	return slices.DeleteFunc(all, func(c *client) bool { return c.get().who != who })
 }
 
-// count returns how many clients there are, and how many there were.
+// count returns the number of open connections, and the total since the server started.
 func (c *clients) count() (now int, ever int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

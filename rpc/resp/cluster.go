@@ -52,7 +52,7 @@ func inCluster(serve serveFunc) serveFunc {
 	}
 }
 
-// at returns where the client finds the door of a process.
+// at returns the address at which this client can reach a server.
 func (s *session) at(p *Process) (host string, port int) {
 	if tcp, ok := s.client.conn.LocalAddr().(*net.TCPAddr); ok {
 		host, port = tcp.IP.String(), tcp.Port
@@ -101,7 +101,7 @@ func clusterShards(_ context.Context, s *session, _ [][]byte) {
 	}
 }
 
-// node says of a process what CLUSTER SHARDS does.
+// node writes a server's entry in CLUSTER SHARDS.
 func (s *session) node(p *Process, role string) {
 	host, port := s.at(p)
 	s.Map(8)
@@ -109,7 +109,7 @@ func (s *session) node(p *Process, role string) {
 		s.Text(p[0])
 		s.Text(p[1])
 	}
-	for _, name := range []string{"port", "tls-port"} { // it is the one or the other, as the client knows
+	for _, name := range []string{"port", "tls-port"} { // the client knows which of the two applies
 		s.Text(name)
 		s.Integer(int64(port))
 	}
@@ -117,7 +117,7 @@ func (s *session) node(p *Process, role string) {
 	s.Integer(0)
 }
 
-// roleOf is what Redis calls a process by its place in a shard.
+// roleOf returns the role of the server at an index in its shard.
 func roleOf(i int) string {
 	if i > 0 {
 		return "replica"
@@ -167,7 +167,7 @@ func clusterKeySlot(_ context.Context, s *session, args [][]byte) {
 	s.Integer(int64(ring.Slot(args[2])))
 }
 
-// clusterKeysIn counts the keys of a slot or, if it is told how many to name at most, names them.
+// clusterKeysIn serves CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT.
 func clusterKeysIn(ctx context.Context, s *session, args [][]byte) {
 	slot, ok := redis.ParseInt(args[2])
 	most, ok2 := redis.ParseInt(args[len(args)-1])
@@ -190,8 +190,8 @@ func clusterKeysIn(ctx context.Context, s *session, args [][]byte) {
 	}
 }
 
-// inSlot returns the names of the keys in a slot. They are on one arc, unless the places of keys do not begin with the
-// slots of their names, as in old rings and in other databases: then it looks at all keys.
+// inSlot returns the names of the keys in a slot. Normally they form one key range. With SHA-256 placement, and in
+// databases other than 0, it has to scan all keys.
 func (s *session) inSlot(ctx context.Context, slot int) (names [][]byte, err error) {
 	wanted := func(name []byte) bool { return ring.Slot(name) == slot }
 	if s.db != 0 || !s.door.slots().ordered {

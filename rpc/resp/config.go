@@ -30,14 +30,14 @@ var configCommand = command{
 	},
 }
 
-// Clients set which events of keys they want to hear: by channels of keys (K) and of events (E), del (g) and expired
-// (x). All that are told are told to whoever has subscribed, so there is nothing to set.
+// Clients use this parameter to choose keyspace notifications: keyspace channels (K), keyevent channels (E), del (g)
+// and expired (x). These are always sent to their subscribers, so setting the parameter has no effect.
 const (
 	notifyEvents = "notify-keyspace-events"
 	toldEvents   = "gxKE"
 )
 
-// parameters are those of Redis that clients ask for, as they are here.
+// parameters returns the Redis parameters that clients read, with the values that describe this server.
 func (d *Door) parameters() [][2]string {
 	_, limit := d.memory()
 	durable := "yes"

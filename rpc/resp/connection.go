@@ -60,7 +60,7 @@ const (
 	errHelloAuth redis.Error = "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
 )
 
-// serverMode is what clients are told of the server.
+// serverMode returns the mode that HELLO and INFO report.
 func (s *session) serverMode() string {
 	if s.cluster {
 		return "cluster"
@@ -69,7 +69,7 @@ func (s *session) serverMode() string {
 }
 
 func ping(_ context.Context, s *session, args [][]byte) {
-	switch among := !s.RESP3 && s.subscriber.busy(); { // messages, to which the reply has to be like
+	switch among := !s.RESP3 && s.subscriber.busy(); { // a RESP2 subscriber expects the reply in the form of a message
 	case len(args) == 1 && among:
 		s.Bulks([][]byte{[]byte("pong"), nil})
 	case len(args) == 2 && among:
@@ -90,7 +90,7 @@ func quit(_ context.Context, s *session, _ [][]byte) {
 	s.closes = true
 }
 
-// reset makes a connection like a new one, whose client has to log in.
+// reset returns the connection to its initial state, and logs the client out.
 func reset(_ context.Context, s *session, _ [][]byte) {
 	s.dropSubscriptions()
 	s.visitor.Leave()
@@ -123,7 +123,7 @@ func selectDB(_ context.Context, s *session, args [][]byte) {
 	}
 }
 
-// login lets a client in by its name and password. Where nobody is asked, the name of the one user is enough.
+// login authenticates the client. If the ring needs no authentication, the default user is accepted with any password.
 func (s *session) login(user, password []byte) error {
 	if !s.visitor.Asked() {
 		if string(user) != defaultUser {

@@ -25,8 +25,6 @@ func TestCountWithTags(t *testing.T) {
 					all, err := d.count(t.Context(), limit, func([]byte) bool { return true })
 					if got := all[0].keys; err != nil || got < keys-tolerance || got > keys+tolerance {
 						t.Errorf("limit %d: got %d, %v, want %d ± %d", limit, got, err, keys, tolerance)
-					} else {
-						t.Logf("limit %d: %d", limit, got)
 					}
 				}
 			})

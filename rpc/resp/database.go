@@ -11,7 +11,7 @@ import (
 
 const databases = door.Databases
 
-// prefixes stand before the keys of a database.
+// prefixes holds the key prefix of each database.
 var prefixes = func() (list [databases]string) {
 	for db := range list {
 		list[db] = door.DatabasePrefix(db)
@@ -19,7 +19,7 @@ var prefixes = func() (list [databases]string) {
 	return list
 }()
 
-// prefix stands before the keys of the selected database.
+// prefix returns the key prefix of the selected database.
 func (s *session) prefix() string { return prefixes[s.db] }
 
 // checkKey refuses keys that the selected database cannot have.
@@ -35,23 +35,23 @@ func (s *session) checkKey(key []byte) error {
 
 const (
 	maxCounted = 20_000 // keys that DBSIZE counts one by one
-	maxSampled = 1000   // and INFO, which some clients ask with each connection
+	maxSampled = 1000   // the same for INFO, which some clients send on every new connection
 	sizesLast  = time.Second
 	sizesWait  = 200 * time.Millisecond
 )
 
-// size is how large a database is.
+// size counts the keys of a database, and those with a TTL.
 type size struct{ keys, expires int64 }
 
-// sizes remembers how large the databases were a moment ago.
+// sizes caches the sizes of the databases.
 type sizes struct {
 	mu       sync.Mutex
 	at       time.Time
 	last     [databases]size
-	counting chan struct{} // closed when they are known anew; nil if nobody counts
+	counting chan struct{} // closed when the current count ends; nil if none is running
 }
 
-// recent returns the sizes as they were some seconds ago, without waiting long for new ones.
+// recent returns the cached sizes. If they are stale, it starts a new count and waits briefly for it.
 func (z *sizes) recent(d *Door) [databases]size {
 	z.mu.Lock()
 	if time.Since(z.at) > sizesLast && z.counting == nil {

@@ -56,7 +56,7 @@ var sections = []section{
 	{"Replication", func(context.Context, *session) [][2]any {
 		return [][2]any{{"role", "master"}, {"connected_slaves", 0}}
 	}},
-	// Some clients of Redis Cluster ask this first. They work at the other port, too.
+	// Some Redis Cluster clients check this first, and they work on the plain port too.
 	{"Cluster", func(context.Context, *session) [][2]any { return [][2]any{{"cluster_enabled", 1}} }},
 	{"Keyspace", func(_ context.Context, s *session) [][2]any {
 		var lines [][2]any
@@ -109,7 +109,8 @@ func infoServer(_ context.Context, s *session) [][2]any {
 	}
 }
 
-// memory returns what the records of the process take if that has a limit, or what the program has from the system.
+// memory returns the size and the limit of an in-memory store. Without such a limit, it returns the memory that the
+// process holds.
 func (d *Door) memory() (used, limit int64) {
 	if d.cfg.Status != nil {
 		if st := d.cfg.Status().Store; st.MemoryLimit > 0 {

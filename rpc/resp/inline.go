@@ -2,9 +2,9 @@ package resp
 
 import "bytes"
 
-// splitInline appends the words of a line to a list: separated by spaces, and with quotes around what has some itself. In
-// double quotes there may be \n, \r, \t, \b, \a and \xHH, in single ones only \'. It reports whether all quotes are
-// closed, and have a space behind them.
+// splitInline appends the arguments of an inline command to list. Arguments are separated by spaces and may be quoted.
+// Double quotes allow the escapes for newline, return, tab, backspace, bell and hex bytes, and single quotes only an
+// escaped quote. It reports whether every quote is closed and followed by a space.
 func splitInline(list [][]byte, line []byte) (_ [][]byte, ok bool) {
 	line, _, _ = bytes.Cut(line, []byte{0})
 	for {
@@ -28,7 +28,7 @@ func splitInline(list [][]byte, line []byte) (_ [][]byte, ok bool) {
 	}
 }
 
-// quoted takes a word with quotes from the front of a line.
+// quoted parses an argument that contains quotes from the start of line.
 func quoted(line []byte) (word, rest []byte, ok bool) {
 	word = []byte{}
 	for i := 0; i < len(line); i++ {
@@ -49,7 +49,8 @@ func quoted(line []byte) (word, rest []byte, ok bool) {
 	return word, nil, true
 }
 
-// unquote appends what stands before the closing quote to a word, and returns how many bytes that took, quote included.
+// unquote appends the text before the closing quote to word, and returns how many bytes it consumed, including the
+// quote.
 func unquote(word, s []byte, quote byte) (_ []byte, size int, ok bool) {
 	for i := 0; i < len(s); i++ {
 		switch {
@@ -68,7 +69,7 @@ func unquote(word, s []byte, quote byte) (_ []byte, size int, ok bool) {
 	return nil, 0, false
 }
 
-// escaped returns what a letter behind a backslash stands for.
+// escaped returns the byte that a backslash followed by c stands for.
 func escaped(c, quote byte) byte {
 	if at := bytes.IndexByte([]byte("nrtba"), c); at >= 0 && quote == '"' {
 		return "\n\r\t\b\a"[at]

@@ -130,7 +130,7 @@ func watch(ctx context.Context, s *session, args [][]byte) {
 		return
 	}
 	for i, key := range all[before:] {
-		if slices.ContainsFunc(all[:before+i], func(k []byte) bool { return bytes.Equal(k, key) }) { // what it was at the first WATCH counts
+		if slices.ContainsFunc(all[:before+i], func(k []byte) bool { return bytes.Equal(k, key) }) { // the first WATCH of a key counts
 			continue
 		}
 		r, err := s.door.keys.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: true})
@@ -153,7 +153,7 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 	tx := s.tx
 	s.tx = transaction{}
 	defer tx.end(s.door)
-	defer s.client.cmd.Store(s.client.cmd.Load()) // not what is in the queue
+	defer s.client.cmd.Store(s.client.cmd.Load()) // CLIENT LIST should show EXEC, not the last queued command
 	switch {
 	case !tx.open:
 		s.tx.watch = tx.watch
@@ -167,7 +167,7 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 		return
 	}
 	from, silent := len(s.Out), s.silent
-	s.silent = replies // or not all of the array
+	s.silent = replies // CLIENT REPLY must not suppress parts of the array
 	s.Array(len(tx.queue))
 	var outcome execOutcome
 	s.pipeline.atomic, s.pipeline.watch, s.pipeline.exec = true, tx.watch, &outcome
@@ -194,7 +194,7 @@ func (s *session) sharesWatchedTag(watch []*watched, queue [][][]byte) bool {
 			continue
 		}
 		keys := cmd.keysIn(args)
-		if len(keys) == 0 || cmd.serve != nil && cmd.ParseTxn == nil { // which is no part of the change
+		if len(keys) == 0 || cmd.serve != nil && cmd.ParseTxn == nil { // it would run outside the transaction
 			return false
 		}
 		for _, k := range keys {

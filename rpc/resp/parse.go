@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/internal/redis"
 )
 
-// Limits of what clients send, those of Redis where it has them.
+// Limits on requests. Where Redis has the same limit, the value is that of Redis.
 const (
 	maxLine    = 64 << 10       // bytes of a line: an inline command, or a number
 	maxCommand = 60 << 20       // bytes of a command: less than door.Server reads before it cuts a connection
@@ -16,36 +16,35 @@ const (
 	maxDropped = 64 << 20       // bytes of a value that is too large, but read past to keep the connection
 )
 
-// protocolError ends a connection: what follows cannot be told apart any more.
+// protocolError closes the connection, because the start of the next command cannot be found.
 type protocolError string
 
 func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 
-// errTooLarge is the outcome of a command that was read past, because an argument of it, or all together, are too
-// large.
+// errTooLarge is the error for a command that was skipped because an argument, or the whole command, is too large.
 var errTooLarge = errors.New("string exceeds maximum allowed size (proto-max-bulk-len)")
 
-// parser finds the commands in what a client sends. Of one that has not come whole yet it remembers how far it came, so
-// that no byte is looked at anew with every packet.
+// parser splits a client's input into commands. It remembers its position in an incomplete command, so that it does not
+// parse the same bytes again for every packet.
 type parser struct {
 	maxBulk int // bytes of an argument
 
 	args [][]byte // of the last command, valid until the next call
-	need int      // of a command in parts: bytes without which there is no sense in another call, if known
-	skip int64    // bytes behind those taken that are to be dropped
+	need int      // for an incomplete command: how many bytes the next call needs, if known
+	skip int64    // how many bytes after the consumed ones must be discarded
 
-	// Of a command in parts: its arguments so far, how many are to come, and the bytes that they take.
+	// The state of an incomplete command: the arguments so far, how many are missing, and the bytes parsed.
 	spans   []span
 	missing int
 	at      int
-	dropped bool // an argument was too large: read on to its end, and say so
+	dropped bool // an argument was too large, so the command ends with errTooLarge
 }
 
-// span is an argument, as its place in the command.
+// span is the position of an argument in its command.
 type span struct{ from, to int32 }
 
-// next takes a command from the front of in and sets args. Without arguments there was an empty one. If it takes
-// nothing, the command is not complete.
+// next parses one command from the start of in and sets args, which is empty for an empty command. It returns 0 if the
+// command is incomplete.
 func (p *parser) next(in []byte) (taken int, err error) {
 	p.args, p.need, p.skip = p.args[:0], 0, 0
 	if p.at == 0 && !p.dropped {
@@ -112,7 +111,8 @@ func (p *parser) bulks(in []byte) (taken int, err error) {
 	return taken, nil
 }
 
-// number reads a line from a place in the input and returns where the next one begins, 0 if it is not complete.
+// number parses the integer on the line that starts at from. end is the start of the next line, or 0 if the line is
+// incomplete.
 func number(in []byte, from int, tooLong, invalid protocolError) (n int64, end int, err error) {
 	length := bytes.IndexByte(in[from:], '\r')
 	if length < 0 || from+length+2 > len(in) {
@@ -128,7 +128,7 @@ func number(in []byte, from int, tooLong, invalid protocolError) (n int64, end i
 	return n, from + length + 2, nil
 }
 
-// inline reads a command that somebody typed.
+// inline parses an inline command.
 func (p *parser) inline(in []byte) (taken int, err error) {
 	end := bytes.IndexByte(in, '\n')
 	if end < 0 {
@@ -144,8 +144,8 @@ func (p *parser) inline(in []byte) (taken int, err error) {
 	return end + 1, nil
 }
 
-// release lets go of what was read, which a client that is idle would keep in memory, and of the room that a large
-// command has taken, if it is complete.
+// release drops references to the input, which an idle client would otherwise keep in memory. It also frees the buffers
+// of a large command that is complete.
 func (p *parser) release() {
 	clear(p.args[:cap(p.args)])
 	if p.at == 0 && cap(p.spans) > 1024 {

@@ -58,12 +58,12 @@ var publishCommands = []command{
 // outgoing is what a command publishes.
 type outgoing struct {
 	messages []*channels.Message
-	first    int  // its place among those of the pipeline
+	first    int  // the index of its first message among those of the pipeline
 	counts   bool // the reply is how many clients have received it
 }
 
-// message returns what a client publishes. One that is larger than a value, which scripts can make, would not fit into
-// a call between processes.
+// message validates PUBLISH or SPUBLISH and returns the message. A script can build a message that is larger than a
+// value, which would not fit in an RPC.
 func (d *Door) message(v *door.Visitor, args [][]byte) (*channels.Message, error) {
 	if err := v.MayPublish(args[1]); err != nil {
 		return nil, failureOf(err)
@@ -77,7 +77,8 @@ func (d *Door) message(v *door.Visitor, args [][]byte) (*channels.Message, error
 	return &channels.Message{Channel: bytes.Clone(args[1]), Text: bytes.Clone(args[2]), Shard: args[0][0]|0x20 == 's'}, nil
 }
 
-// publish puts a message into the pipeline. It goes out when what came before is done, so that who gets it finds that.
+// publish adds a message to the pipeline. The message is sent after the earlier commands have run, so a subscriber sees
+// their effects.
 func publish(_ context.Context, s *session, args [][]byte) {
 	m, err := s.door.message(s.visitor, args)
 	if err != nil {
@@ -90,7 +91,7 @@ func publish(_ context.Context, s *session, args [][]byte) {
 	})
 }
 
-// publish sends the messages of the commands that were carried out.
+// publish sends the messages of the commands that succeeded.
 func (p *pipeline) publish(b *channels.Bus) {
 	var all []*channels.Message
 	steps := p.steps
@@ -123,8 +124,8 @@ func (p *pipeline) publish(b *channels.Bus) {
 	}
 }
 
-// publish puts a message off until the script's change is made, and replies how many would get it now at this process:
-// to ask the others would take time, during which the script has its keys.
+// publish defers a message until the script's writes are committed. The reply counts only this server's subscribers,
+// because asking other servers would hold up the script's keys.
 func (r *scriptRun) publish(w *redis.Reply, args [][]byte) error {
 	m, err := r.door.message(r.visitor, args)
 	if err != nil {
@@ -138,7 +139,7 @@ func (r *scriptRun) publish(w *redis.Reply, args [][]byte) error {
 	return nil
 }
 
-// topicNames says what clients have subscribed to, as far as this one may hear it.
+// topicNames returns a command that lists the active channels which the client may subscribe to.
 func topicNames(kind channels.Kind) func(context.Context, *session, [][]byte) {
 	return func(_ context.Context, s *session, args [][]byte) {
 		if len(args) > 3 {

@@ -28,11 +28,11 @@ var routeNames = [...]string{"owner", "forwarded", "moved"}
 func (s *session) redirect(cmd *command, args [][]byte) error {
 	slot := slotOf(cmd, args)
 	if slot < 0 || cmd.Flags&redis.PubSub != 0 || s.pipeline.atomic {
-		return nil // channels are everywhere, and of what EXEC carries out this was asked when it came
+		return nil // every server has all channels, and queued commands were checked when they arrived
 	}
 	how := forwarded
 	switch {
-	case slot == ring.Slots || !s.slots.ordered: // there is no one owner, or nobody knows it
+	case slot == ring.Slots || !s.slots.ordered: // the keys have several owners, or slots do not determine the owner
 	case s.slots.owners[slot] == 0:
 		how = atOwner
 	case !s.tx.open && s.tx.watch == nil && s.introduced():

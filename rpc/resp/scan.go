@@ -68,7 +68,7 @@ const (
 // errEnough ends a walk.
 var errEnough = errors.New("enough")
 
-// walk hands the keys on an arc that are wanted and have a value to fn, in the order of the ring.
+// walk passes the wanted live keys in a key range to fn, in ring order.
 func (d *Door) walk(ctx context.Context, arc ring.Arc, page int, wanted func([]byte) bool, fn func(node.Record) error) error {
 	err := d.keys.Scan(ctx, arc, node.Cursor{}, rpc.ScanOptions{Bare: true, Page: page, Only: wanted}, fn)
 	if errors.Is(err, errEnough) {
@@ -115,22 +115,22 @@ func partOf(part int) (id ring.ID) {
 	return id
 }
 
-// from is the arc from a place to the end of the ring: all of it from the first.
+// from returns the key range from a position to the end of the ring.
 func from(id ring.ID) ring.Arc { return ring.Arc{After: id.Prev(), Through: ring.ID{}.Prev()} }
 
-// withScanTimeout gives a command that goes through all keys its own time.
+// withScanTimeout replaces the command timeout for a command that scans all keys.
 func withScanTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), scanTimeout)
 }
 
-// mine reports whether a key is of the selected database and, at the door for clients of Redis Cluster, of this
-// process: they ask all, and add up what these say.
+// mine reports whether a key is in the selected database and, on the cluster port, in one of this server's slots.
+// Cluster clients ask every server and combine the replies.
 func (s *session) mine(key []byte) bool {
 	return door.DatabaseOf(key) == s.db && (!s.cluster || s.slots.owners[ring.Slot(key)] == 0)
 }
 
-// A cursor of SCAN is the place where it goes on, as far as 53 bits say it: clients keep it in a float64. So the keys
-// of one such place come together.
+// A SCAN cursor is the first 53 bits of the ring position at which the scan continues, because some clients store it in
+// a float64. All keys that share those bits are returned in the same page.
 
 const cursorBits = 53
 
@@ -170,9 +170,8 @@ func scan(ctx context.Context, s *session, args [][]byte) {
 	s.Bulks(names)
 }
 
-// page reads count keys from a cursor on that are like what is looked for, and returns the names of those of a type,
-// and where to go on, 0 at the end. To see that a key is not wanted costs little, but a page also ends after many of
-// these.
+// page scans from a cursor until count keys match like. It returns the names of those that have the given type, and the
+// next cursor, which is 0 at the end. Skipping a key is cheap, but a page also ends after many skipped keys.
 func (s *session) page(ctx context.Context, cursor uint64, count int, like func([]byte) bool, form string) (names [][]byte, next uint64, err error) {
 	ctx, cancel := withScanTimeout(ctx)
 	defer cancel()
@@ -205,7 +204,7 @@ func allNames(ctx context.Context, s *session, args [][]byte) {
 	s.Bulks(names)
 }
 
-// names returns all names of keys in the selected database that are like what is looked for.
+// names returns the names of all keys in the selected database that match like.
 func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, error) {
 	ctx, cancel := withScanTimeout(ctx)
 	defer cancel()
@@ -224,8 +223,8 @@ func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, 
 	return slices.Concat(names[:]...), err
 }
 
-// randomKey takes the next key behind a random place if there is one near by. Else there are few, and it takes one of
-// them.
+// randomKey returns the first key after a random position, if one is near. Otherwise there are few keys, and it picks
+// one of them.
 func randomKey(ctx context.Context, s *session, _ [][]byte) {
 	ctx, cancel := withScanTimeout(ctx)
 	defer cancel()

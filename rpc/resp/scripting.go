@@ -207,7 +207,7 @@ type scriptRun struct {
 	readonly bool
 
 	names  [][]byte       // of the keys that it uses
-	given  int            // how many of them come with it: it may use more
+	given  int            // how many of names the client declared
 	prefix string         // of the keys in the ring
 	values []*redis.Value // of the names
 

@@ -105,7 +105,7 @@ var serverCommands = []command{
 	},
 }
 
-// redisVersion is what clients are told: they look at it to know which commands there are.
+// redisVersion is the version reported to clients, which use it to decide what commands they can send.
 const redisVersion = lua.Version
 
 func done(_ context.Context, s *session, _ [][]byte)    { s.OK() }

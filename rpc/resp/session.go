@@ -141,11 +141,11 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 		s.Out = s.Out[:from]
 	default:
 		s.client.cmd.Store(cmd)
-		// It may depend on what came before, or change what comes behind.
+		// The command may depend on earlier ones, or affect later ones.
 		s.pipeline.flush(ctx, s)
 		s.door.stats.commands.Add(1)
-		outcome, from := s.pipeline.exec, s.serve(ctx, cmd, args)
-		if outcome != nil {
+		from := s.serve(ctx, cmd, args)
+		if outcome := s.pipeline.exec; outcome != nil {
 			outcome.addReply(cmd, s.Out[from:])
 		}
 		s.suppress(from)

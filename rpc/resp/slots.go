@@ -47,9 +47,9 @@ func (alone) Placement() ring.Placement { return ring.BySHA256 }
 type slots struct {
 	changes   uint64
 	processes []Process
-	owners    [ring.Slots]uint16 // by their places among processes
-	shared    bool               // not all slots are of this process
-	ordered   bool               // the places of keys begin with their slots, as in all but old rings
+	owners    [ring.Slots]uint16 // indexes into processes
+	shared    bool               // some server has a cluster port, so the slots are divided
+	ordered   bool               // ring positions begin with the slot, which is not so with SHA-256 placement
 }
 
 func newSlots(r Ring) *slots {
@@ -80,13 +80,13 @@ func newSlots(r Ring) *slots {
 	return t
 }
 
-// beginOf returns where a slot begins; behind the last one comes the first.
+// beginOf returns the first position of a slot. The slot after the last is the first.
 func beginOf(slot int) (id ring.ID) {
 	binary.BigEndian.PutUint16(id[:], uint16(slot<<2))
 	return id
 }
 
-// slotRange is slots in a row that one process has.
+// slotRange is a run of consecutive slots with one owner.
 type slotRange struct{ first, last, owner int }
 
 func (t *slots) ranges() (list []slotRange) {
@@ -100,7 +100,7 @@ func (t *slots) ranges() (list []slotRange) {
 	return list
 }
 
-// byOwner returns the ranges of each process that has some, in the order of their first slots.
+// byOwner groups the ranges by owner, in the order of each owner's first slot.
 func (t *slots) byOwner() (list [][]slotRange) {
 	all := t.ranges()
 	slices.SortStableFunc(all, func(a, b slotRange) int { return cmp.Compare(a.owner, b.owner) })
@@ -115,7 +115,7 @@ func (t *slots) byOwner() (list [][]slotRange) {
 	return list
 }
 
-// shard returns a process that has slots, and its replicas.
+// shard returns a server that owns slots, followed by its replicas.
 func (t *slots) shard(owner int) []Process {
 	if t.shared {
 		return t.processes[owner:][:1]

@@ -22,7 +22,7 @@ func (s *stats) reset() {
 	s.misses.Store(0)
 }
 
-// count adds a command to the metrics. All that its own replies say against it is one outcome.
+// count records a command in the metrics. All errors that the command itself produces count as one outcome, refused.
 func (c *command) count(took time.Duration, how door.Failure, reply []byte) {
 	switch how {
 	case 0, door.WrongForm, door.Chunked, door.NotNumber, door.Overflow:

@@ -13,8 +13,8 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// A client that has subscribed is told messages at any time, between the replies to its commands. In RESP2 it cannot
-// tell one from the other, so there it may do nothing else meanwhile.
+// A subscriber can get a message at any time, between the replies to its commands. A RESP2 client cannot tell messages
+// from replies, so it may use only a few commands while it has subscriptions.
 
 var subscribeCommands = []command{
 	subscribing("subscribe", "channel", channels.Channel, "2.0.0"),
@@ -47,7 +47,7 @@ func unsubscribing(name, what string, kind channels.Kind, since string) command 
 	}
 }
 
-// shards are the channels that clients of clusters take for keys, to know which process to ask.
+// shards returns the key positions of a subscription command. Cluster clients route shard channels like keys.
 func shards(kind channels.Kind) redis.KeySpec {
 	if kind == channels.Shard {
 		return allKeys
@@ -55,7 +55,7 @@ func shards(kind channels.Kind) redis.KeySpec {
 	return redis.KeySpec{}
 }
 
-// maxChannel is how long the name of a channel may be: as long as that of a key.
+// maxChannel limits the name of a channel, like that of a key.
 const maxChannel = 1024
 
 const (
@@ -63,7 +63,7 @@ const (
 	errInMulti redis.Error = "ERR Command not allowed inside a transaction"
 )
 
-// subscriber is a client as those see it who publish.
+// subscriber is the part of a session that publishers use.
 type subscriber struct {
 	door.Teller
 	cluster *Door // set on the cluster port
@@ -97,7 +97,7 @@ func (c *subscriber) Hear(n *channels.News) {
 	c.Tell(*notice)
 }
 
-// mayHear reports whether a client may hear a message: an event of a key if it may read that.
+// mayHear reports whether a client may receive a message. A keyspace notification requires read access to its key.
 func mayHear(r *door.Rights, m *channels.Message) bool {
 	if r.ReadsAll() {
 		return true
@@ -128,7 +128,7 @@ func encodeMessage(n *channels.News, v3 bool) []byte {
 	return w.Out
 }
 
-// confine returns why a client of RESP2 that has subscribed to something may not use a command.
+// confine returns an error if the command is not allowed because the client uses RESP2 and has subscriptions.
 func (s *session) confine(cmd *command) error {
 	if s.RESP3 || !s.subscriber.busy() || cmd.mode&whileSubscribed != 0 {
 		return nil
@@ -136,8 +136,8 @@ func (s *session) confine(cmd *command) error {
 	return redis.Error("ERR Can't execute '" + cmd.Name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 }
 
-// afterReplies has what a command does done when the replies so far have gone out: it may take some time, and tells the client
-// itself what has become of it, whatever CLIENT REPLY says.
+// afterReplies runs do after the earlier replies have been sent. do may block, and sends its own confirmations,
+// regardless of CLIENT REPLY.
 func (s *session) afterReplies(name string, do func()) {
 	if s.tx.open {
 		s.tx.broken = true
@@ -202,8 +202,8 @@ func (s *session) unsubscribe(name string, kind channels.Kind, args [][]byte) {
 	})
 }
 
-// maySubscribe returns why the client may not subscribe to something. Events of keys are open to everybody: each client
-// hears of the keys that it may read.
+// maySubscribe checks the client's permission for a topic. Any client may subscribe to keyspace notifications, because
+// they are filtered by key.
 func (s *session) maySubscribe(t channels.Topic) error {
 	if t.Events() && s.visitor.Known() {
 		return nil
@@ -211,7 +211,8 @@ func (s *session) maySubscribe(t channels.Topic) error {
 	return s.visitor.MayHear([]byte(t.Beginning()))
 }
 
-// recheckSubscriptions ends the connection of a client that has logged in anew, and may not hear all that it has subscribed to.
+// recheckSubscriptions closes the connection if, after a new login, the client lacks permission for one of its
+// subscriptions.
 func (s *session) recheckSubscriptions() error {
 	s.subscriber.rights.Store(s.visitor.Rights())
 	for kind, names := range s.subscriber.topics {
@@ -234,7 +235,7 @@ func (s *session) dropSubscription(kind channels.Kind, name string) {
 	}
 }
 
-// dropSubscriptions ends all subscriptions without a word.
+// dropSubscriptions ends all subscriptions without sending confirmations.
 func (s *session) dropSubscriptions() {
 	for kind, names := range s.subscriber.topics {
 		for name := range names {
@@ -243,7 +244,8 @@ func (s *session) dropSubscriptions() {
 	}
 }
 
-// confirm tells what has become of a subscription, and how many there are: of shard channels, or of all else.
+// confirm sends the confirmation of a subscribe or unsubscribe. It counts shard channels separately from other
+// subscriptions.
 func (s *session) confirm(command string, kind channels.Kind, name *string) {
 	s.tell(func(w *redis.Reply) {
 		w.Push(3)
@@ -261,7 +263,7 @@ func (s *session) confirm(command string, kind channels.Kind, name *string) {
 	})
 }
 
-// tell has the client told something behind what it has been told.
+// tell sends an out-of-band reply, after any messages that are already queued.
 func (s *session) tell(write func(w *redis.Reply)) {
 	w := redis.Reply{RESP3: s.RESP3}
 	write(&w)

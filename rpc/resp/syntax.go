@@ -7,7 +7,7 @@ import (
 	"github.com/chordkv/chord/internal/redis"
 )
 
-// argument is what COMMAND DOCS says of an argument, or of several that belong together. redis-cli shows it while one
+// argument describes an argument, or a group of them, for COMMAND DOCS. redis-cli shows it as a hint while the user
 // types.
 type argument struct {
 	name, kind, token  string
@@ -15,7 +15,7 @@ type argument struct {
 	of                 []argument // of a block, or of those of which one is to be chosen
 }
 
-// syntaxReader makes arguments of the text that the catalogue has.
+// syntaxReader parses the Syntax of a command.
 type syntaxReader struct{ words []string }
 
 // argumentsOf reads the syntax of a command.
@@ -42,7 +42,7 @@ func (r *syntaxReader) choice() []argument {
 	return []argument{one}
 }
 
-// block makes one argument of a row.
+// block combines a sequence of arguments into one.
 func block(row []argument) argument {
 	if len(row) == 1 {
 		return row[0]
@@ -85,7 +85,7 @@ func (r *syntaxReader) row() (row []argument) {
 
 func sameName(a, b argument) bool { return a.name == b.name }
 
-// kindOf is the type of an argument, which its name tells.
+// kindOf derives the type of an argument from its name.
 func kindOf(name string) string {
 	switch name {
 	case "key", "pattern":
@@ -96,7 +96,7 @@ func kindOf(name string) string {
 	return "string"
 }
 
-// writeArguments writes them as Redis does.
+// writeArguments writes arguments in the format of COMMAND DOCS.
 func writeArguments(w *redis.Reply, list []argument) {
 	w.Array(len(list))
 	for _, a := range list {

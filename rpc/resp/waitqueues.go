@@ -141,14 +141,14 @@ func (l *waitQueues) turn(w *waiter) (ready []int, err error) {
 
 // open starts watching a key. The caller holds the lock.
 func (l *waitQueues) open(key string) *waitQueue {
-	ctx, end := context.WithCancel(door.Own(context.Background())) // each client is asked for its own rights when it looks
+	ctx, end := context.WithCancel(door.Own(context.Background())) // each client's permissions are checked when it pops
 	its := &waitQueue{end: end}
 	if l.byKey == nil {
 		l.byKey = make(map[string]*waitQueue)
 	}
 	l.byKey[key] = its
 	go func() {
-		// From the beginning: the key may have changed since the client looked.
+		// Start with the current value, because the key may have changed since the client read it.
 		err := l.keys.Watch(ctx, []byte(key), node.Version{}, func(r node.Result) error {
 			l.mu.Lock()
 			defer l.mu.Unlock()
@@ -161,7 +161,7 @@ func (l *waitQueues) open(key string) *waitQueue {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if its.err = err; l.byKey[key] == its {
-			delete(l.byKey, key) // who comes now may have better luck
+			delete(l.byKey, key) // the next client starts a new watch
 		}
 		its.wake()
 	}()

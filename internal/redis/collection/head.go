@@ -8,7 +8,10 @@ import (
 
 // large begins the value of a collection that has pages, its head:
 //
-//	large | id (8) | generation | trees (1), and length, root of each | kept pages: how many, then id (8), version (16), length, page | ids of pages that are gone (8)
+//	large | id (8) | generation
+//	number of trees (1), then for each: length, root
+//	number of kept pages, then for each: id (8), version (16), length, page
+//	ids of dropped pages (8 each)
 //
 // Numbers without a size are as binary.AppendUvarint writes them. A page is its level, and then
 //
