@@ -1,7 +1,7 @@
-// Package lua runs the Lua scripts of Redis's clients, as Redis does, and knows nothing of the ring: what a script
-// asks of the store goes through one function. Steps and memory of a run are bounded.
+// Package lua runs Lua scripts as Redis does, within limits on steps and memory. It knows nothing about the ring: a script
+// reaches the store through one callback.
 //
-// The interpreter is gopher-lua's. It can count steps, and nothing bounds its memory, so a script is rewritten before
-// it is compiled: what takes memory (joining strings, tables, writes to them, functions) goes through functions of
-// ours. The libraries are ours too, as theirs differ from Lua 5.1 where scripts notice, and have no bounds.
+// The interpreter is gopher-lua, which can count steps but cannot limit memory. Each script is therefore rewritten before
+// it is compiled, so that concatenations, tables, table writes and closures go through functions that count their memory.
+// The package also has its own standard libraries, because those of gopher-lua have no limits and differ from Lua 5.1.
 package lua

@@ -113,15 +113,20 @@ func grow(L *lua.LState, t *lua.LTable, key, value lua.LValue) bool {
 	return true
 }
 
-// room counts the memory of a table that is about to be made, with so many items and fields.
-func room(L *lua.LState) int {
+// reserve counts the memory of a table that is about to be built, given its numbers of items and fields.
+func reserve(L *lua.LState) int {
 	of(L).take(L, tableBytes+itemBytes*int(L.Get(1).(lua.LNumber))+fieldBytes*int(L.Get(2).(lua.LNumber)))
 	return 0
 }
 
-// filled counts the items of a table that was made of as many values as there were.
-func filled(L *lua.LState) int {
-	of(L).take(L, itemBytes*L.Get(1).(*lua.LTable).MaxN())
+// extend takes a table, its number of items n, and values. It stores the values from index n+1 on, and returns the table.
+func extend(L *lua.LState) int {
+	t, n, values := L.Get(1).(*lua.LTable), int(L.Get(2).(lua.LNumber)), L.GetTop()-2
+	of(L).take(L, itemBytes*values)
+	for i := 1; i <= values; i++ {
+		t.RawSetInt(n+i, L.Get(2+i))
+	}
+	L.Push(t)
 	return 1
 }
 

@@ -16,13 +16,13 @@ const (
 	sourceName = "user_script"
 )
 
-// Program is a script that is ready to run, any number of times at once.
+// Program is a compiled script. It can run any number of times concurrently.
 type Program struct {
 	Sum      string // SHA-1 of its source, by which clients call it
-	ReadOnly bool   // it says itself that it writes nothing
+	ReadOnly bool   // its shebang line has the flag no-writes
 
-	// Plain says that all its commands are on a key that it is given, as KEYS[1], as far as can be seen at a glance.
-	// Commands are their names.
+	// Plain reports that a simple scan of the source found only commands on a declared key, such as KEYS[1].
+	// Commands lists the names of those commands.
 	Plain    bool
 	Commands []string
 
@@ -30,7 +30,7 @@ type Program struct {
 	proto  *lua.FunctionProto
 }
 
-// Error says in Redis's words why a script does not compile.
+// Error is a compilation error, worded as in Redis.
 type Error string
 
 func (e Error) Error() string { return string(e) }
@@ -39,7 +39,7 @@ func notCompiled(why any) Error {
 	return Error(fmt.Sprintf("Error compiling script (new function): %v", why))
 }
 
-// Compile makes a program of what a client has sent.
+// Compile compiles the source of a script. It returns an Error if the source is invalid or longer than 256 KiB.
 func Compile(source []byte) (p *Program, err error) {
 	if len(source) > maxSource {
 		return nil, Error(fmt.Sprintf("the script is too long: %d bytes, the limit is %d", len(source), maxSource))

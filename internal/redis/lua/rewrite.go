@@ -2,6 +2,8 @@ package lua
 
 import (
 	"crypto/rand"
+	"fmt"
+	"slices"
 	"strconv"
 
 	lua "github.com/yuin/gopher-lua"
@@ -13,16 +15,21 @@ const maxDepth = 500
 
 type tooDeep struct{ line int }
 
-// A rewriter turns the parts of a script that take memory without bound, or that the interpreter gets wrong, into calls
-// of our functions:
+// A rewriter changes the syntax tree of a script before gopher-lua compiles it. Operations that allocate memory become
+// calls of our functions, which count it:
 //
 //	a .. b .. c           concat(a, b, c)
 //	t[k] = v              assign(t, k, v)
-//	{1, 2, x = 3}         {[""] = room(2, 1), 1, 2, x = 3}, which adds no field, since room returns nothing
-//	{f()}                 filled({f()})
+//	{1, 2, x = 3}         {[""] = reserve(2, 1), 1, 2, x = 3}, which adds no field, because reserve returns nothing
+//	{1, f()}              extend({1}, 1, f())
 //	function() end        closure(function() end)
-//	for i = a, b do       for i = limit(a, 1), limit(b, 2) do
-type rewriter struct{ depth int }
+//
+// The rewriter also avoids the constructs that gopher-lua 1.1.2 compiles incorrectly. The comment at each workaround
+// describes the bug, and TestSameLuaResultsAsRedis in tools/doors searches for more.
+type rewriter struct {
+	depth     int
+	functions int // function expressions seen so far
+}
 
 // helper is the name of one of our functions in a rewritten script: a string constant that none can have by chance.
 // link puts the function in its place.
@@ -34,7 +41,8 @@ var helpers = map[helper]*lua.LFunction{}
 
 func init() {
 	for name, f := range map[helper]lua.LGFunction{
-		"concat": concat, "assign": assign, "room": room, "filled": filled, "closure": closure, "limit": limit,
+		"concat": concat, "assign": assign, "reserve": reserve, "extend": extend, "closure": closure, "limit": limit,
+		"all": all,
 	} {
 		helpers[name] = &lua.LFunction{IsG: true, GFunction: f}
 	}
@@ -60,11 +68,8 @@ func link(proto *lua.FunctionProto) {
 
 // invoke is a call of one of our functions, for one value.
 func invoke(line int, h helper, args ...ast.Expr) *ast.FuncCallExpr {
-	name := &ast.StringExpr{Value: secret + string(h)}
-	name.SetLine(line)
-	c := &ast.FuncCallExpr{Func: name, Args: args, AdjustRet: true}
-	c.SetLine(line)
-	return c
+	name := at(line, &ast.StringExpr{Value: secret + string(h)})
+	return at(line, &ast.FuncCallExpr{Func: name, Args: args, AdjustRet: true})
 }
 
 // single cuts what may be several values to the first one.
@@ -78,8 +83,8 @@ func single(e ast.Expr) ast.Expr {
 	return e
 }
 
-// several reports whether an expression may have several values.
-func several(e ast.Expr) bool {
+// multiple reports whether an expression may have any number of values.
+func multiple(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.FuncCallExpr:
 		return !e.AdjustRet
@@ -89,11 +94,7 @@ func several(e ast.Expr) bool {
 	return false
 }
 
-func count(line, n int) ast.Expr {
-	e := &ast.NumberExpr{Value: strconv.Itoa(n)}
-	e.SetLine(line)
-	return e
-}
+func count(line, n int) ast.Expr { return at(line, &ast.NumberExpr{Value: strconv.Itoa(n)}) }
 
 func (w *rewriter) block(stmts []ast.Stmt) []ast.Stmt {
 	if stmts == nil {
@@ -108,9 +109,9 @@ func (w *rewriter) block(stmts []ast.Stmt) []ast.Stmt {
 	return out
 }
 
-func (w *rewriter) enter(at ast.PositionHolder) {
+func (w *rewriter) enter(node ast.PositionHolder) {
 	if w.depth++; w.depth > maxDepth {
-		panic(tooDeep{at.Line()})
+		panic(tooDeep{node.Line()})
 	}
 }
 
@@ -120,34 +121,21 @@ func (w *rewriter) stmt(s ast.Stmt) []ast.Stmt {
 	case *ast.AssignStmt:
 		return w.assignment(s)
 	case *ast.LocalAssignStmt:
-		if len(s.Names) == 1 && len(s.Exprs) == 1 {
-			if f, ok := s.Exprs[0].(*ast.FunctionExpr); ok { // it may call itself by this name
-				w.function(f)
-				name := &ast.IdentExpr{Value: s.Names[0]}
-				name.SetLine(s.Line())
-				return []ast.Stmt{s, call(invoke(s.Line(), "closure", name))}
-			}
+		// Only in "local function f" does the body see f. The parser gives "local f = function" the same tree, except
+		// that it sets no last line.
+		if s.LastLine() != 0 {
+			w.function(s.Exprs[0].(*ast.FunctionExpr))
+			return []ast.Stmt{s, call(invoke(s.Line(), "closure", ident(s.Line(), s.Names[0])))}
 		}
 		w.exprs(s.Exprs)
 	case *ast.FuncCallStmt:
 		s.Expr = w.expr(s.Expr)
 	case *ast.DoBlockStmt:
 		s.Stmts = w.block(s.Stmts)
-	case *ast.WhileStmt:
-		s.Condition, s.Stmts = w.expr(s.Condition), w.block(s.Stmts)
-	case *ast.RepeatStmt:
-		s.Condition, s.Stmts = w.expr(s.Condition), w.block(s.Stmts)
 	case *ast.IfStmt:
 		s.Condition, s.Then, s.Else = w.expr(s.Condition), w.block(s.Then), w.block(s.Else)
-	case *ast.NumberForStmt:
-		s.Init, s.Limit = w.limit(s.Init, 1), w.limit(s.Limit, 2)
-		if s.Step != nil {
-			s.Step = w.limit(s.Step, 3)
-		}
-		s.Stmts = w.block(s.Stmts)
-	case *ast.GenericForStmt:
-		w.exprs(s.Exprs)
-		s.Stmts = w.block(s.Stmts)
+	case *ast.WhileStmt, *ast.RepeatStmt, *ast.NumberForStmt, *ast.GenericForStmt:
+		return []ast.Stmt{w.loop(s)}
 	case *ast.FuncDefStmt:
 		return w.definition(s)
 	case *ast.ReturnStmt:
@@ -156,11 +144,7 @@ func (w *rewriter) stmt(s ast.Stmt) []ast.Stmt {
 	return []ast.Stmt{s}
 }
 
-func call(e *ast.FuncCallExpr) ast.Stmt {
-	s := &ast.FuncCallStmt{Expr: e}
-	s.SetLine(e.Line())
-	return s
-}
+func call(e *ast.FuncCallExpr) ast.Stmt { return at(e.Line(), &ast.FuncCallStmt{Expr: e}) }
 
 // definition turns "function a.b:c() end" into an assignment.
 func (w *rewriter) definition(s *ast.FuncDefStmt) []ast.Stmt {
@@ -177,62 +161,73 @@ func (w *rewriter) definition(s *ast.FuncDefStmt) []ast.Stmt {
 	return w.assignment(a)
 }
 
-// assignment turns writes to tables into calls. Where there are several targets, all expressions are evaluated first.
+// assignment turns writes to tables into calls. It evaluates all expressions into temporaries first, because the compiler
+// computes a value in the register of its target: "a, b = b, a" would read the new a, "a = x and y" could leave a
+// unchanged, and a call would overwrite the variables after a.
 func (w *rewriter) assignment(s *ast.AssignStmt) []ast.Stmt {
 	line := s.Line()
 	w.exprs(s.Rhs)
-	fields := 0
 	for _, target := range s.Lhs {
 		if field, ok := target.(*ast.AttrGetExpr); ok {
-			field.Object, field.Key = w.expr(field.Object), w.expr(field.Key)
-			fields++
+			field.Object, field.Key = single(w.expr(field.Object)), single(w.expr(field.Key))
 		}
-	}
-	if fields == 0 {
-		return []ast.Stmt{s}
 	}
 	if len(s.Lhs) == 1 && len(s.Rhs) == 1 {
-		field := s.Lhs[0].(*ast.AttrGetExpr)
-		return []ast.Stmt{call(invoke(line, "assign", single(field.Object), single(field.Key), single(s.Rhs[0])))}
+		if field, ok := s.Lhs[0].(*ast.AttrGetExpr); ok {
+			return []ast.Stmt{call(invoke(line, "assign", field.Object, field.Key, single(s.Rhs[0])))}
+		}
+		if writesLast(s.Rhs[0]) {
+			return []ast.Stmt{s}
+		}
 	}
 
-	first := &ast.LocalAssignStmt{}
-	first.SetLine(line)
-	local := func(kind string, i int) ast.Expr {
-		e := &ast.IdentExpr{Value: "(" + kind + strconv.Itoa(i) + ")"} // no script can name it
-		e.SetLine(line)
-		return e
-	}
+	first := at(line, &ast.LocalAssignStmt{})
+	temporary := func(kind string, i int) string { return "(" + kind + strconv.Itoa(i) + ")" } // no script can name it
 	for i, target := range s.Lhs {
 		if field, ok := target.(*ast.AttrGetExpr); ok {
-			first.Names = append(first.Names, local("table", i).(*ast.IdentExpr).Value, local("key", i).(*ast.IdentExpr).Value)
-			first.Exprs = append(first.Exprs, single(field.Object), single(field.Key))
+			first.Names = append(first.Names, temporary("table", i), temporary("key", i))
+			first.Exprs = append(first.Exprs, field.Object, field.Key)
 		}
 	}
-	then := []ast.Stmt{first}
-	for i, target := range s.Lhs {
-		first.Names = append(first.Names, local("value", i).(*ast.IdentExpr).Value)
-		if _, ok := target.(*ast.AttrGetExpr); ok {
-			then = append(then, call(invoke(line, "assign", local("table", i), local("key", i), local("value", i))))
-			continue
-		}
-		a := &ast.AssignStmt{Lhs: []ast.Expr{target}, Rhs: []ast.Expr{local("value", i)}}
-		a.SetLine(line)
-		then = append(then, a)
+	for i := range s.Lhs {
+		first.Names = append(first.Names, temporary("value", i))
 	}
 	first.Exprs = append(first.Exprs, s.Rhs...)
-	do := &ast.DoBlockStmt{Stmts: then}
-	do.SetLine(line)
-	do.SetLastLine(line)
-	return []ast.Stmt{do}
+	stmts := []ast.Stmt{first}
+	for i, target := range slices.Backward(s.Lhs) { // in the order of Lua 5.1
+		value := ident(line, temporary("value", i))
+		if _, ok := target.(*ast.AttrGetExpr); ok {
+			stmts = append(stmts, call(invoke(line, "assign", ident(line, temporary("table", i)), ident(line, temporary("key", i)), value)))
+		} else {
+			stmts = append(stmts, at(line, &ast.AssignStmt{Lhs: []ast.Expr{target}, Rhs: []ast.Expr{value}}))
+		}
+	}
+	return []ast.Stmt{do(line, stmts...)}
 }
 
-// limit is one of the numbers of a for statement, which may be a string that reads as one.
-func (w *rewriter) limit(e ast.Expr, which int) ast.Expr {
-	if _, ok := e.(*ast.NumberExpr); ok {
-		return e
+// writesLast reports whether an expression's code writes its target only in the last instruction, so that it needs no
+// temporary.
+func writesLast(e ast.Expr) bool {
+	switch e.(type) {
+	case *ast.NumberExpr, *ast.StringExpr, *ast.TrueExpr, *ast.FalseExpr, *ast.NilExpr, *ast.IdentExpr, *ast.AttrGetExpr,
+		*ast.ArithmeticOpExpr:
+		return true
 	}
-	return invoke(e.Line(), "limit", single(w.expr(e)), count(e.Line(), which))
+	return false
+}
+
+// at sets the line of a new node.
+func at[T ast.PositionHolder](line int, node T) T {
+	node.SetLine(line)
+	return node
+}
+
+func ident(line int, name string) ast.Expr { return at(line, &ast.IdentExpr{Value: name}) }
+
+func do(line int, stmts ...ast.Stmt) ast.Stmt {
+	s := at(line, &ast.DoBlockStmt{Stmts: stmts})
+	s.SetLastLine(line)
+	return s
 }
 
 func (w *rewriter) exprs(list []ast.Expr) {
@@ -241,7 +236,10 @@ func (w *rewriter) exprs(list []ast.Expr) {
 	}
 }
 
-func (w *rewriter) function(f *ast.FunctionExpr) { f.Stmts = w.block(f.Stmts) }
+func (w *rewriter) function(f *ast.FunctionExpr) {
+	w.functions++
+	f.Stmts = w.block(f.Stmts)
+}
 
 // expr returns what an expression becomes.
 func (w *rewriter) expr(e ast.Expr) ast.Expr {
@@ -287,22 +285,44 @@ func (w *rewriter) expr(e ast.Expr) ast.Expr {
 	return e
 }
 
-// table has its memory counted before it is made, but for values whose number nobody knows yet.
+// maxItems is the number of list items in a table constructor beyond which the compiler's instructions are wrong.
+const maxItems = 511 * 50
+
+// table counts the memory of a table before it is built.
+//
+// The compiler stores list items in groups of lua.FieldsPerFlush. If a field or a call directly follows a full group, it
+// stores that group a second time, from registers that it has reused. So such a field moves before the group's last item,
+// and extend stores the results of a final call.
 func (w *rewriter) table(e *ast.TableExpr) ast.Expr {
-	keyed := 0
-	for _, f := range e.Fields {
-		if f.Value = w.expr(f.Value); f.Key != nil {
+	line := e.Line()
+	reserved := &ast.Field{Key: at(line, &ast.StringExpr{})}
+	fields, items := []*ast.Field{reserved}, 0
+	var rest ast.Expr
+	for i, f := range e.Fields {
+		if f.Key != nil {
 			f.Key = w.expr(f.Key)
-			keyed++
 		}
+		f.Value = w.expr(f.Value)
+		if f.Key == nil && i == len(e.Fields)-1 && multiple(f.Value) {
+			rest = f.Value
+			break
+		}
+		single(f.Value)
+		position := len(fields)
+		if f.Key == nil {
+			items++
+		} else if items > 0 && items%lua.FieldsPerFlush == 0 {
+			position--
+		}
+		fields = slices.Insert(fields, position, f)
 	}
-	key := &ast.StringExpr{}
-	key.SetLine(e.Line())
-	counted := &ast.Field{Key: key, Value: invoke(e.Line(), "room", count(e.Line(), len(e.Fields)-keyed), count(e.Line(), keyed))}
-	if n := len(e.Fields); n > 0 && e.Fields[n-1].Key == nil && several(e.Fields[n-1].Value) {
-		e.Fields = append([]*ast.Field{counted}, e.Fields...)
-		return invoke(e.Line(), "filled", e)
+	if items > maxItems {
+		panic(fmt.Sprintf("%s:%d: a table constructor has more than %d items", sourceName, line, maxItems))
 	}
-	e.Fields = append([]*ast.Field{counted}, e.Fields...)
+	reserved.Value = invoke(line, "reserve", count(line, items), count(line, len(fields)-1-items))
+	e.Fields = fields
+	if rest != nil {
+		return invoke(line, "extend", e, count(line, items), rest)
+	}
 	return e
 }

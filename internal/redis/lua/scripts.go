@@ -7,14 +7,14 @@ import (
 	"sync"
 )
 
-// What Scripts remembers.
+// Limits of the script cache.
 const (
 	maxScripts = 1000
-	maxSources = 4 << 20 // bytes of them all
+	maxSources = 4 << 20 // total bytes of source
 )
 
-// Scripts has the scripts of a door's clients, and the interpreters for them: one for each processor, which bounds the
-// memory that scripts take together.
+// Scripts caches compiled scripts and runs them. It has one interpreter per CPU, which bounds the total memory of running
+// scripts. It is safe for concurrent use.
 type Scripts struct {
 	machines     chan *machine // nil: not made yet
 	steps, bytes int           // for each run
@@ -27,7 +27,8 @@ type Scripts struct {
 
 type known struct {
 	*Program
-	used uint64 // when: the latest is the highest
+	used   uint64 // value of Scripts.uses at the last use
+	pinned bool   // by SCRIPT LOAD
 }
 
 // New returns an empty Scripts.
@@ -41,42 +42,53 @@ func New() *Scripts {
 	return s
 }
 
-// Load compiles a script, unless it is known, and remembers it. The one that was not used for the longest time makes
-// room if need be: clients send a script again that is not known.
-func (s *Scripts) Load(source []byte) (*Program, error) {
-	if p := s.Find(sum(source)); p != nil {
+// Load compiles and caches a script for SCRIPT LOAD. Its client may call it only by its SHA-1 from now on, so a full cache
+// evicts it only after all scripts of LoadOnce.
+func (s *Scripts) Load(source []byte) (*Program, error) { return s.load(source, true) }
+
+// LoadOnce compiles and caches a script for EVAL. A full cache evicts the least recently used of these scripts first,
+// because their clients send the source again.
+func (s *Scripts) LoadOnce(source []byte) (*Program, error) { return s.load(source, false) }
+
+func (s *Scripts) load(source []byte, pinned bool) (*Program, error) {
+	p := s.Find(sum(source))
+	if p != nil && !pinned {
 		return p, nil
 	}
-	p, err := Compile(source)
-	if err != nil {
-		return nil, err
+	if p == nil {
+		var err error
+		if p, err = Compile(source); err != nil {
+			return nil, err
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, ok := s.programs[p.Sum]; ok {
+	if k, ok := s.programs[p.Sum]; ok {
+		k.pinned = k.pinned || pinned
 		return p, nil
 	}
 	s.uses++
-	s.programs[p.Sum] = &known{p, s.uses}
+	s.programs[p.Sum] = &known{p, s.uses, pinned}
 	s.sources += p.source
 	for len(s.programs) > maxScripts || s.sources > maxSources {
-		s.forget()
+		s.evict(p.Sum)
 	}
 	return p, nil
 }
 
-func (s *Scripts) forget() {
-	var oldest *known
+// evict removes one script, but not the one that was just added: EVALSHA often follows EVAL.
+func (s *Scripts) evict(added string) {
+	var victim *known
 	for _, k := range s.programs {
-		if oldest == nil || k.used < oldest.used {
-			oldest = k
+		if k.Sum != added && (victim == nil || victim.pinned && !k.pinned || victim.pinned == k.pinned && k.used < victim.used) {
+			victim = k
 		}
 	}
-	s.sources -= oldest.source
-	delete(s.programs, oldest.Sum)
+	s.sources -= victim.source
+	delete(s.programs, victim.Sum)
 }
 
-// Find returns the script with a SHA-1, in lower case, or nil.
+// Find returns the cached script with the given lowercase hexadecimal SHA-1, or nil.
 func (s *Scripts) Find(sum string) *Program {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,7 +101,7 @@ func (s *Scripts) Find(sum string) *Program {
 	return k.Program
 }
 
-// Flush forgets all scripts.
+// Flush empties the cache.
 func (s *Scripts) Flush() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,21 +109,21 @@ func (s *Scripts) Flush() {
 	s.sources = 0
 }
 
-// Command carries out a command of a script. It appends the reply to out, in the given version of the protocol. args
-// are its own.
+// Command executes a Redis command that a script calls, and appends the reply to out in RESP version resp. It may keep or
+// modify args.
 type Command func(out []byte, resp int, args [][]byte) []byte
 
-// Call is what a program is run with.
+// Call contains the inputs of one run of a program.
 type Call struct {
 	Keys, Args [][]byte
 	Command    Command
-	RESP       int    // the version of the protocol of the client
-	Seed       uint32 // of random numbers: a run that takes the place of another has the same
+	RESP       int    // the client's protocol version, 2 or 3
+	Seed       uint32 // seeds math.random; a retry must use the same seed
 }
 
-// Run carries out a program and appends its reply to out, an error if it fails. It waits while as many scripts run as
-// there are processors. If it reports false, the program was stopped, for what it took or because ctx has ended: then
-// what its commands did should be undone.
+// Run executes a program and appends its reply, which may be an error, to out. It waits while all interpreters are busy.
+// If ended is false, the program exceeded its step or memory limit, or ctx ended, and the caller should discard the
+// effects of its commands.
 func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (reply []byte, ended bool) {
 	var m *machine
 	select {

@@ -74,7 +74,6 @@ func TestAsRedis(t *testing.T) {
 	}
 }
 
-// Whatever a script does, it ends, and with an error that says why.
 // TestClock: later versions than that of testdata/redis.txt have os.clock.
 func TestClock(t *testing.T) {
 	if got := eval(t, New(), 2, "return os.clock() >= 0", nil, nil); got != ":1\r\n" {
@@ -82,6 +81,7 @@ func TestClock(t *testing.T) {
 	}
 }
 
+// Whatever a script does, it ends, with an error that says why.
 func TestBounds(t *testing.T) {
 	s := New()
 	s.steps, s.bytes = maxSteps/50, maxBytes/10
@@ -126,6 +126,8 @@ func TestBounds(t *testing.T) {
 		{"return " + strings.Repeat("-", 1e5) + "1", "1"},
 		{"return " + strings.Repeat("not ", 6e4) + "1", "too many syntax levels"},
 		{strings.Repeat("do ", 3e4) + strings.Repeat("end ", 3e4), "too many syntax levels"},
+		{"return #{" + strings.Repeat("1,", maxItems) + "}", ":25550"},
+		{"return #{" + strings.Repeat("1,", maxItems+1) + "}", "more than 25550 items"},
 		{strings.Repeat("x", maxSource+1), "too long"},
 	} {
 		if got := eval(t, s, 2, c.source, nil, nil); !strings.Contains(got, c.want) {
@@ -196,6 +198,28 @@ func TestRandomNumbersAreThoseOfTheSeed(t *testing.T) {
 	}
 	if one, two, other := draw(1), draw(1), draw(2); one != two || one == other {
 		t.Errorf("got %q, %q, and of another seed %q", one, two, other)
+	}
+}
+
+func TestEvalDoesNotEvictLoadedScripts(t *testing.T) {
+	s := New()
+	must := func(p *Program, err error) *Program {
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	loaded, once := must(s.Load([]byte("return 'loaded'"))), must(s.LoadOnce([]byte("return 'once'")))
+	must(s.LoadOnce([]byte("return 'both'")))
+	both := must(s.Load([]byte("return 'both'")))
+	for i := range maxScripts {
+		must(s.LoadOnce(fmt.Appendf(nil, "return %d", i)))
+	}
+	if s.Find(loaded.Sum) == nil || s.Find(both.Sum) == nil {
+		t.Error("a script of SCRIPT LOAD was evicted")
+	}
+	if s.Find(once.Sum) != nil || len(s.programs) != maxScripts {
+		t.Errorf("%d scripts are cached, want %d, without the oldest one of EVAL", len(s.programs), maxScripts)
 	}
 }
 
