@@ -15,8 +15,8 @@ git push -q "$work/chord.git" HEAD:refs/heads/main
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$work/chord.git.insteadOf" GIT_CONFIG_VALUE_0="https://$module"
 export GOPRIVATE=$module GOBIN=$work/bin
 
-# A user has no GOFLAGS. Keep only -trimpath, which is part of every key in Go's build cache: dropping it would recompile
-# the standard library and all dependencies.
+# A user has no GOFLAGS. Keep only -trimpath, which is part of every key in Go's build cache: dropping it would
+# recompile the standard library and all dependencies.
 case " ${GOFLAGS-} " in
   *" -trimpath "*) export GOFLAGS=-trimpath ;;
   *) export GOFLAGS= ;;

@@ -1,5 +1,5 @@
-// Package e2e tests the programs as users run them: real chordd servers with disks on loopback, killed with SIGKILL, and
-// accessed through the chord command, the Go client, and the Redis and memcached protocols. It contains only tests.
+// Package e2e tests the programs as users run them: real chordd servers with disks on loopback, killed with SIGKILL,
+// and accessed through the chord command, the Go client, and the Redis and memcached protocols. It contains only tests.
 //
 // A few tests run in the quick tier. The rest need CHORD_FULL=1 (see package testtier) and -timeout 20m. With -short,
 // no test starts a server.

@@ -13,8 +13,8 @@ import (
 	"github.com/chordkv/chord/internal/freeport"
 )
 
-// TestEveryProtocolSurvivesAKill writes through gRPC, Redis and memcached at one server of three, and kills that server.
-// The other two must return every write through every protocol, and accept new writes.
+// TestEveryProtocolSurvivesAKill writes through gRPC, Redis and memcached at one server of three, and kills that
+// server. The other two must return every write through every protocol, and accept new writes.
 func TestEveryProtocolSurvivesAKill(t *testing.T) {
 	quickTier(t)
 	t.Parallel()

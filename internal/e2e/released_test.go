@@ -132,8 +132,8 @@ func TestFormat6Ring(t *testing.T) {
 	checkReleased(t, dir, startArchivedRing(t, dir)[1])
 }
 
-// TestReleasedCollections opens the data directories of commit a0ab3395, whose servers were killed. They contain a small
-// and a paged collection of each type. The paged ones must be complete and accept changes.
+// TestReleasedCollections opens the data directories of commit a0ab3395, whose servers were killed. They contain a
+// small and a paged collection of each type. The paged ones must be complete and accept changes.
 func TestReleasedCollections(t *testing.T) {
 	quickTier(t)
 	t.Parallel()

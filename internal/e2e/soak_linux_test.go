@@ -44,8 +44,8 @@ const staying = 2
 
 // TestSoak uses a ring in all ways at once while processes are killed, restarted, leave and join. Between the rounds
 // all is quiet, and the processes that were there all the time have no more goroutines, open files and live memory than
-// after the first round. What is read is right, and no process reports anything that should not be. With CHORD_LONG=1: ten
-// minutes, and with -race the processes have the race detector too, which takes a machine that does nothing else.
+// after the first round. What is read is right, and no process reports anything that should not be. With CHORD_LONG=1:
+// ten minutes, and with -race the processes have the race detector too, which takes a machine that does nothing else.
 func TestSoak(t *testing.T) {
 	fullTier(t)
 	seed, rounds, round := testSeed(t), 2, 6*time.Second
@@ -207,8 +207,8 @@ func (f footprint) String() string {
 // storeMiB is what a store may take for its cache and its memtables, in MiB: they fill slowly.
 const storeMiB = 64 + 4*32
 
-// storeAllowance returns how much more live heap, and resident memory, a process may have because its store fills. With the race
-// detector the store is in the heap, and what is touched has a shadow of eight times its size.
+// storeAllowance returns how much more live heap, and resident memory, a process may have because its store fills. With
+// the race detector the store is in the heap, and what is touched has a shadow of eight times its size.
 func storeAllowance() (heap, memory int) {
 	if testtier.Long() {
 		return storeMiB, 9 * storeMiB

@@ -119,7 +119,8 @@ func reserve(L *lua.LState) int {
 	return 0
 }
 
-// extend takes a table, its number of items n, and values. It stores the values from index n+1 on, and returns the table.
+// extend takes a table, its number of items n, and values. It stores the values from index n+1 on, and returns the
+// table.
 func extend(L *lua.LState) int {
 	t, n, values := L.Get(1).(*lua.LTable), int(L.Get(2).(lua.LNumber)), L.GetTop()-2
 	of(L).take(L, itemBytes*values)

@@ -161,9 +161,9 @@ func (w *rewriter) definition(s *ast.FuncDefStmt) []ast.Stmt {
 	return w.assignment(a)
 }
 
-// assignment turns writes to tables into calls. It evaluates all expressions into temporaries first, because the compiler
-// computes a value in the register of its target: "a, b = b, a" would read the new a, "a = x and y" could leave a
-// unchanged, and a call would overwrite the variables after a.
+// assignment turns writes to tables into calls. It evaluates all expressions into temporaries first, because the
+// compiler computes a value in the register of its target: "a, b = b, a" would read the new a, "a = x and y" could
+// leave a unchanged, and a call would overwrite the variables after a.
 func (w *rewriter) assignment(s *ast.AssignStmt) []ast.Stmt {
 	line := s.Line()
 	w.exprs(s.Rhs)
@@ -290,9 +290,9 @@ const maxItems = 511 * 50
 
 // table counts the memory of a table before it is built.
 //
-// The compiler stores list items in groups of lua.FieldsPerFlush. If a field or a call directly follows a full group, it
-// stores that group a second time, from registers that it has reused. So such a field moves before the group's last item,
-// and extend stores the results of a final call.
+// The compiler stores list items in groups of lua.FieldsPerFlush. If a field or a call directly follows a full group,
+// it stores that group a second time, from registers that it has reused. So such a field moves before the group's last
+// item, and extend stores the results of a final call.
 func (w *rewriter) table(e *ast.TableExpr) ast.Expr {
 	line := e.Line()
 	reserved := &ast.Field{Key: at(line, &ast.StringExpr{})}

@@ -9,8 +9,8 @@ import (
 
 // loop rewrites a loop statement.
 //
-// The compiler shortens a jump to a jump, and computes a wrong target if the second jump comes earlier in the code. So the
-// first instruction of a loop must never be a jump, which a constant condition or a break compiles to.
+// The compiler shortens a jump to a jump, and computes a wrong target if the second jump comes earlier in the code. So
+// the first instruction of a loop must never be a jump, which a constant condition or a break compiles to.
 func (w *rewriter) loop(s ast.Stmt) ast.Stmt {
 	line, functions := s.Line(), w.functions
 	body := func(stmts []ast.Stmt) []ast.Stmt {
@@ -46,9 +46,9 @@ func (w *rewriter) loop(s ast.Stmt) ast.Stmt {
 	return s
 }
 
-// closing wraps a loop so that the variables which closures captured in it are closed when it ends. A break does not close
-// those of nested blocks, so the closures would see whatever uses their registers next. The compiler closes all variables
-// at the end of a block that has a captured one, even if the capturing code never runs:
+// closing wraps a loop so that the variables which closures captured in it are closed when it ends. A break does not
+// close those of nested blocks, so the closures would see whatever uses their registers next. The compiler closes all
+// variables at the end of a block that has a captured one, even if the capturing code never runs:
 //
 //	do local c; if false then local f = function() return c end end; LOOP end
 func closing(loop ast.Stmt) ast.Stmt {

@@ -13,8 +13,8 @@ const (
 	maxSources = 4 << 20 // total bytes of source
 )
 
-// Scripts caches compiled scripts and runs them. It has one interpreter per CPU, which bounds the total memory of running
-// scripts. It is safe for concurrent use.
+// Scripts caches compiled scripts and runs them. It has one interpreter per CPU, which bounds the total memory of
+// running scripts. It is safe for concurrent use.
 type Scripts struct {
 	machines     chan *machine // nil: not made yet
 	steps, bytes int           // for each run
@@ -42,8 +42,8 @@ func New() *Scripts {
 	return s
 }
 
-// Load compiles and caches a script for SCRIPT LOAD. Its client may call it only by its SHA-1 from now on, so a full cache
-// evicts it only after all scripts of LoadOnce.
+// Load compiles and caches a script for SCRIPT LOAD. Its client may call it only by its SHA-1 from now on, so a full
+// cache evicts it only after all scripts of LoadOnce.
 func (s *Scripts) Load(source []byte) (*Program, error) { return s.load(source, true) }
 
 // LoadOnce compiles and caches a script for EVAL. A full cache evicts the least recently used of these scripts first,
@@ -109,8 +109,8 @@ func (s *Scripts) Flush() {
 	s.sources = 0
 }
 
-// Command executes a Redis command that a script calls, and appends the reply to out in RESP version resp. It may keep or
-// modify args.
+// Command executes a Redis command that a script calls, and appends the reply to out in RESP version resp. It may keep
+// or modify args.
 type Command func(out []byte, resp int, args [][]byte) []byte
 
 // Call contains the inputs of one run of a program.
@@ -121,9 +121,9 @@ type Call struct {
 	Seed       uint32 // seeds math.random; a retry must use the same seed
 }
 
-// Run executes a program and appends its reply, which may be an error, to out. It waits while all interpreters are busy.
-// If ended is false, the program exceeded its step or memory limit, or ctx ended, and the caller should discard the
-// effects of its commands.
+// Run executes a program and appends its reply, which may be an error, to out. It waits while all interpreters are
+// busy. If ended is false, the program exceeded its step or memory limit, or ctx ended, and the caller should discard
+// the effects of its commands.
 func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (reply []byte, ended bool) {
 	var m *machine
 	select {

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// luaPrelude defines what random programs use. show appends values to the result, and trace does so inside an expression,
-// which makes the order of evaluation and short circuits visible.
+// luaPrelude defines what random programs use. show appends values to the result, and trace does so inside an
+// expression, which makes the order of evaluation and short circuits visible.
 const luaPrelude = `local out = {}
 local function show(...)
   out[#out+1] = select('#', ...)
@@ -37,7 +37,8 @@ function object:method(...) return self == object, ... end
 func LuaProgram(seed uint64) string {
 	g := &luaGenerator{rng: rand.New(rand.NewPCG(seed, 0)), budget: 40}
 	body := g.declare(luaNumber) + g.declare(luaString) + g.declare(luaAny) + g.declare(luaTable) + g.block(12)
-	// Closures that outlived their scope run last. Only the fact of an error is compared, because its text has variable names.
+	// Closures that outlived their scope run last. Only the fact of an error is compared, because its text has variable
+	// names.
 	return luaPrelude + "show((pcall(function()\n" + body + "end)))\nfor i = 1, #later do show((pcall(later[i]))) end\nreturn out"
 }
 
@@ -71,7 +72,8 @@ func (g *luaGenerator) pick(choices ...string) string { return choices[g.rng.Int
 
 func (g *luaGenerator) oneIn(n int) bool { return g.rng.IntN(n) == 0 }
 
-// name returns a name for a new variable. It is sometimes one in scope, of the same type, which the new variable shadows.
+// name returns a name for a new variable. It is sometimes one in scope, of the same type, which the new variable
+// shadows.
 func (g *luaGenerator) name(t luaType) string {
 	if name, ok := g.variable(t); ok && g.oneIn(5) {
 		return name
