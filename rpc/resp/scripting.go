@@ -104,7 +104,7 @@ func killScript(_ context.Context, s *session, _ [][]byte) {
 
 func eval(ctx context.Context, s *session, args [][]byte) {
 	s.run(ctx, args, func(source []byte) (*lua.Program, error) {
-		p, err := s.door.scripts.Load(source)
+		p, err := s.door.scripts.LoadOnce(source)
 		if err != nil {
 			err = redis.Error("ERR " + err.Error())
 		}

@@ -201,3 +201,15 @@ func TestScriptsFindKeys(t *testing.T) {
 		c.want("*2 +OK :7", "exec")
 	})
 }
+
+// Clients that use SCRIPT LOAD never send the script again, so scripts from EVAL must not evict it.
+func TestLoadedScriptSurvivesEvals(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := start(t).talk(t)
+		sum := strings.Fields(c.ask("script", "load", "return 'loaded'"))[1]
+		for i := range 1100 {
+			c.ask("eval", fmt.Sprint("return ", i), "0")
+		}
+		c.want("$6 loaded", "evalsha", sum, "0")
+	})
+}
