@@ -85,9 +85,17 @@ func (a *answers) judge(key string, wrong *proof.Wrong) {
 		return
 	}
 	a.found = &Violation{
-		Check: CheckAnswers, At: max(wrong.A.At, wrong.B.At), Step: a.w.stats.Steps, Detail: fmt.Sprintf("%q: %s: %s", key, wrong.Rule, explain(wrong)),
+		Check: CheckAnswers, At: max(wrong.A.At, wrong.B.At), Step: a.w.stats.Steps, Detail: fmt.Sprintf("%q: %s: %s", key, anomalies[wrong.Rule], explain(wrong)),
 	}
 	a.w.Fail(a.found)
+}
+
+// anomalies names the violation of each rule.
+var anomalies = map[proof.Rule]string{
+	proof.Back:    "an older version followed a newer one",
+	proof.Between: "lost update",
+	proof.Nowhere: "a read returned a value that was never written",
+	proof.Twice:   "a write was applied twice",
 }
 
 // explain says what two notes that cannot both be right are about.

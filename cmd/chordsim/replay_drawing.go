@@ -46,7 +46,7 @@ func draw(h *proof.History, wrong *proof.Wrong, style cli.Style) string {
 	about := fmt.Sprintf("History of the key with hash %s, starting at %s. Letters stand for the versions written, oldest first.",
 		cut(readable(h.Key), 20), time.Unix(0, int64(notes[0].At)).UTC().Format("2006-01-02 15:04:05.000 MST"))
 	if others := len(h.Notes) - len(notes); others > 0 {
-		about += fmt.Sprintf(" Not shown: %s.", cli.Plural(int64(others), "other operation"))
+		about += fmt.Sprintf(" Not shown: %s.", cli.Plural(int64(others), "other record"))
 	}
 	if earlier > 0 {
 		about += fmt.Sprintf(" Not shown: %s.", cli.Plural(int64(earlier), "earlier event"))

@@ -51,11 +51,11 @@ func (a *app) judged(file string, h *proof.History, wrong *proof.Wrong) error {
 	case wrong != nil:
 		a.Printf("%s\n", draw(h, wrong, a.StyleFor(a.StdoutTTY)))
 	default:
-		a.Printf("%s: the history is consistent (%s)\n", file, cli.Plural(int64(len(h.Notes)), "operation"))
+		a.Printf("%s: the history is consistent (%s)\n", file, cli.Plural(int64(len(h.Notes)), "record"))
 	}
 	if wrong == nil {
 		return nil
 	}
-	f := &cli.Failure{Exit: cli.ExitUnhealthy, Code: "CHECK_FAILED", Message: file + ": " + string(wrong.Rule)}
+	f := &cli.Failure{Exit: cli.ExitUnhealthy, Code: "CHECK_FAILED", Message: file + ": the history is not linearizable"}
 	return f.WithHint("To search for a simulated run that also fails: %s", replayLine([]string{file, "--search"}))
 }

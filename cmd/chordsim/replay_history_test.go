@@ -69,7 +69,7 @@ func TestDrawingFitsTheScreen(t *testing.T) {
 			t.Errorf("%q is too wide, or ends in blanks, or steers the terminal", line)
 		}
 	}
-	for _, want := range []string{"1,497 other operations", "12 earlier events", "event 19:", "(2)", "B is newer than A."} {
+	for _, want := range []string{"1,497 other records", "12 earlier events", "event 19:", "(2)", "B is newer than A."} {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 			t.Errorf("the drawing has no %q:\n%s", want, out)
 		}
