@@ -88,6 +88,9 @@ func (y *tally) modeled() (packets, exchanges float64) {
 // and at a slow pace among more that stay for half an hour.
 func TestCost(t *testing.T) {
 	testtier.FullOnly(t)
+	if raced.Enabled {
+		t.Skip("compares figures: the race detector sees as much in TestModel")
+	}
 	for _, c := range []struct {
 		members    int
 		pace       time.Duration
@@ -99,9 +102,6 @@ func TestCost(t *testing.T) {
 		{128, 20 * time.Second, 30 * time.Minute, 1},
 	} {
 		t.Run(fmt.Sprintf("pace %v, retransmit %d", c.pace, c.retransmit), func(t *testing.T) {
-			if c.members > 100 && raced.Enabled {
-				t.Skip("compares figures: the race detector sees as much with 32 members")
-			}
 			inMemory(t, c.pace, func(t *testing.T, a *memNetwork) { compareCost(t, a, c.members, c.pace, c.session, c.retransmit) })
 		})
 	}
