@@ -340,6 +340,7 @@ func TestConnectionLost(t *testing.T) {
 			eventually(t, "the peer answers", func() bool { return call(peers) && call(closed) && call(idle) })
 			closed.Close()
 			eventually(t, "the connection that was idle for long is closed", func() bool { return !idle.Connected(addr) })
+			synctest.Wait() // Connected turns false before the connection is closed, and the server must not stop in between
 			if !peers.Connected(addr) || closed.Connected(addr) {
 				t.Errorf("connected: %v, closed %v; want only the first", peers.Connected(addr), closed.Connected(addr))
 			}

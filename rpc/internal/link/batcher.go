@@ -58,7 +58,6 @@ type batcher[C batchCall, R batchReply] struct {
 	running  bool         // there is a goroutine that sends, or opens the stream
 	watched  bool         // a liveness check is scheduled
 	timed    bool         // a check for expired calls is scheduled
-	pinging  bool         // a ping is in flight
 	conn     *countedConn // see setConn
 	lastSeq  uint64
 	queue    []*waiter[C, R] // not sent yet, some of them abandoned

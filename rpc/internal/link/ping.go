@@ -22,15 +22,12 @@ var errDeadConn = errors.New("the connection stopped responding and was closed")
 // pingIfSilent pings the stream in the background if conn is still its connection and has had no more than the given
 // number of reads. The caller holds mu.
 func (g *batcher[C, R]) pingIfSilent(conn *countedConn, reads int64) {
-	if conn == nil || conn != g.conn || g.pinging || conn.reads.Load() != reads {
+	if conn == nil || conn != g.conn || conn.reads.Load() != reads || conn.pinging.Swap(true) {
 		return
 	}
-	g.pinging = true
 	g.tasks.Go(func() {
+		defer conn.pinging.Store(false)
 		g.ping(conn, reads)
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.pinging = false
 	})
 }
 

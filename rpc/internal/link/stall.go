@@ -91,6 +91,7 @@ type countedConn struct {
 	net.Conn
 	liveness *liveness
 	reads    atomic.Int64 // number of successful reads from this connection
+	pinging  atomic.Bool  // a ping is in flight on this connection
 	dead     atomic.Bool  // it was closed because a ping got no response
 }
 
