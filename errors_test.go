@@ -50,6 +50,7 @@ func dial(t *testing.T, addrs ...string) *chord.Client {
 
 // No read returns the internal encoding of a collection, whether it is small or split into pages.
 func TestWrongType(t *testing.T) {
+	t.Parallel()
 	r := start(t, chord.Config{})
 	for name, c := range map[string]*chord.Client{"embedded": r.Client, "dialed": dial(t, r.Addr())} {
 		for _, n := range []int{3, 40_000} {
@@ -116,6 +117,7 @@ func wantWrongType(t *testing.T, c *chord.Client, prefix, key string) {
 
 // Every kind of operation reports a lost quorum as ErrUnavailable, and so does a client that reaches no server.
 func TestUnavailable(t *testing.T) {
+	t.Parallel()
 	addrs := []string{freeport.Take(t), freeport.Take(t), freeport.Take(t)}
 	rings := make([]*chord.Ring, len(addrs))
 	concurrently(len(addrs), func(i int) {

@@ -258,6 +258,7 @@ func TestNoConnectionToItself(t *testing.T) {
 }
 
 func TestEverything(t *testing.T) {
+	t.Parallel()
 	t.Run("alone", func(t *testing.T) { everything(t, chord.Test(t, 1)[0].Client) })
 	rings := chord.Test(t, 3)
 	t.Run("member", func(t *testing.T) { everything(t, rings[1].Client) })
@@ -356,6 +357,7 @@ func everything(t *testing.T, c *chord.Client) {
 // TestLargeValueIsReplaced: who reads a large value gets it whole, though others take its place all the time, and who
 // watches it sees the last.
 func TestLargeValueIsReplaced(t *testing.T) {
+	t.Parallel()
 	r := start(t, chord.Config{})
 	value := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, 1<<20+1) }
 	const last = 20

@@ -43,6 +43,7 @@ func ExampleClient_Update() {
 
 // Money that programs move between accounts stays the same, also when a process dies.
 func TestUpdate(t *testing.T) {
+	t.Parallel()
 	rings := chord.Test(t, 4)
 	ctx := t.Context()
 	const accounts, times = 5, 20
