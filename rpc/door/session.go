@@ -52,8 +52,8 @@ const (
 )
 
 // Enough reports whether the session should return and send its replies before it executes another command. reads is
-// the number of values that the pending commands will read, and replies is the size of the replies so far in bytes. Enough also reports true after a slow command, so that the next one gets its own
-// deadline.
+// the number of values that the pending commands will read, and replies is the size of the replies so far in bytes.
+// Enough also reports true after a slow command, so that the next one gets its own deadline.
 func (r *Run) Enough(reads, replies int) bool {
 	slow := r.started && r.slow > 0 && time.Since(r.began) > r.slow
 	r.started = true
