@@ -30,9 +30,10 @@ type Client struct {
 // [DialAs].
 func Dial(addrs ...string) (*Client, error) { return newClient(rpc.DefaultClientConfig(addrs...)) }
 
-// DialAs is like [Dial], but for an encrypted ring. The credential who is one of the following: a token, created with
-// "chordd token --for client:NAME --ttl never"; the name of a context saved by "chord login", which also supplies the
-// addresses; or, on one of the ring's machines, the path of a server's data directory or of the secret file.
+// DialAs is like [Dial], but for an encrypted ring. The argument who supplies the credential, and is one of the
+// following: a token, created with "chordd token --for client:NAME --ttl never"; the name of a context saved by "chord
+// login", which also supplies the addresses; or, on one of the ring's machines, the path of a server's data directory
+// or of the secret file.
 //
 // If who is empty, DialAs uses CHORD_CONTEXT or CHORD_TOKEN, and otherwise the credential that the chord command would
 // use.
@@ -102,14 +103,15 @@ func (c *Client) CompareAndSwap(ctx context.Context, key string, old, value []by
 	return fmt.Errorf("compare and swap %q: %w", key, err)
 }
 
-// Increment adds by to the decimal integer stored in a key and returns the result. A missing key counts as 0. Increment
-// fails with [ErrConflict] if the value is not an integer or the result overflows an int64.
+// Increment adds an amount, which may be negative, to the decimal integer stored in a key and returns the result. A
+// missing key counts as 0. Increment fails with [ErrConflict] if the value is not an integer or the result overflows an
+// int64.
 func (c *Client) Increment(ctx context.Context, key string, by int64, options ...Option) (int64, error) {
 	a := c.do(ctx, Increment(key, by, options...))
 	return a.Number, a.Err
 }
 
-// Append appends more to the value of a key. A missing key is created.
+// Append adds bytes to the end of a key's value. A missing key is created.
 func (c *Client) Append(ctx context.Context, key string, more []byte, options ...Option) error {
 	return c.do(ctx, Append(key, more, options...)).Err
 }
@@ -259,7 +261,7 @@ func (c *Client) unlessReplaced(ctx context.Context, tell func([]byte, node.Resu
 }
 
 // Scan yields every key with the given prefix once, in hash order rather than sorted. It examines every key in the
-// ring, however long the prefix. If the scan fails, the sequence ends with an error.
+// ring, so a longer prefix does not reduce that work. If the scan fails, the sequence ends with an error.
 //
 // For a key that holds a collection, Scan yields an entry without a value together with [ErrWrongType], and continues.
 func (c *Client) Scan(ctx context.Context, prefix string) iter.Seq2[Entry, error] {

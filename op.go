@@ -46,7 +46,7 @@ func ExpireIn(d time.Duration) Option {
 }
 
 // IfVersion makes a write conditional: the key must have version v or, if v is zero, must not exist. Otherwise the
-// operation fails with [ErrConflict]. This also applies to Touch.
+// operation fails with [ErrConflict]. Touch accepts this option too.
 func IfVersion(v Version) Option {
 	return func(o *Op) {
 		if o.op.If, o.op.Version = node.IfVersion, v; v.IsZero() {

@@ -48,8 +48,8 @@ type Config struct {
 	Insecure bool
 
 	// Listen is the HOST:PORT for other servers and clients. Gossip uses the next port (TCP and UDP), or a free port if
-	// that one is taken. The default is port 7400, or a free port, on the local address from which the first Join
-	// address is reached.
+	// that one is taken. By default, the server listens on the local address that it uses to reach the first Join address,
+	// on port 7400 or, if that is taken, on a free port.
 	Listen string
 	// Listener, if set, is used instead of Listen. Close closes it, and so does a Start that fails.
 	Listener net.Listener

@@ -213,15 +213,15 @@ func NewLive() *Live { return kv.NewLive() }
 func NewMembership(refs []ring.Ref) (Membership, error) { return kv.NewMembership(refs) }
 
 // NewTimekeeper returns a Timekeeper that follows the system clock until that clock jumps. After a jump, the Timekeeper
-// calls doubt repeatedly until Timekeeper.Compare is called. doubt should schedule that comparison and must not block.
-// most is the tolerated skew between two clocks.
+// calls the function doubt repeatedly until Timekeeper.Compare is called. That function should schedule a comparison
+// with the clocks of other servers, and must not block. The argument most is the tolerated skew between two clocks.
 func NewTimekeeper(rt Steadier, most time.Duration, doubt func()) *Timekeeper {
 	return hlc.NewTimekeeper(rt, most, doubt)
 }
 
-// Txn returns an operation that applies parts atomically, so that no reader sees a partial result. The parts are puts,
-// deletes and touches, each with an optional condition, and gets, which only contribute their condition. All keys must
-// have the same {tag}. The error wraps ErrInvalid.
+// Txn returns an operation that applies the given operations atomically, so that no reader sees a partial result. They
+// may be puts, deletes and touches, each with an optional condition, and gets, which return nothing and only add their
+// condition. All keys must have the same {tag}. The error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) { return kv.Txn(parts) }
 
 // MaxTxnBytes returns the limit on the total size of a transaction's keys and values, given Config.MaxValueBytes.

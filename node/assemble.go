@@ -40,15 +40,19 @@ func (e *RingExistsError) Error() string {
 // Is reports whether target is ErrRingExists.
 func (e *RingExistsError) Is(target error) bool { return target == ErrRingExists }
 
-// Gather waits until at least the expected number of servers have discovered each other to bootstrap a ring. Every
-// server calls Gather. Its seeds function is called in each round, and the addresses that it returns must connect all
-// servers. The servers exchange the lists of servers that they know in their Hello messages (see Tell and Hear). Once a
-// server knows that all lists are identical, Gather returns the virtual nodes of all servers, sorted by identifier for
-// Process.Bootstrap, and the cluster ID, which is derived from the server IDs. Every server gets the same results.
+// Gather waits until at least the expected number of servers have discovered each other, so that they can bootstrap a
+// ring. Each of these servers must call Gather.
+//
+// Gather works in rounds. In each round it calls seeds for addresses to contact, and exchanges lists of known servers
+// with them in Hello messages (see Tell and Hear). Every server must be reachable from the others through these
+// addresses, directly or indirectly. Once a server knows that all lists are identical, Gather returns the virtual nodes
+// of all servers, sorted by identifier for Process.Bootstrap, and the cluster ID, which is derived from the server IDs.
+// Every server gets the same results.
 //
 // timeout limits each round. If progress is not nil, it is called whenever the number of known servers changes. If a
 // peer already belongs to a ring, Gather returns a RingExistsError, and the caller should join that ring. Gather also
-// fails if two servers expect different numbers or placements. Otherwise it keeps trying until ctx ends.
+// fails if two servers disagree on the expected number of servers or on the key placement. Otherwise it keeps trying
+// until ctx ends.
 func (a *Assembly) Gather(
 	ctx context.Context, rt Runtime, timeout time.Duration, hello func(ctx context.Context, addr string) (Hello, error),
 	seeds func(context.Context) []string, progress func(known, expect int),

@@ -12,8 +12,8 @@ func (p *Process) CheckClock(check func(now time.Time) error) {
 }
 
 // RecallClock keeps versions increasing across restarts. upTo is the latest time that an earlier run may have used in a
-// version, or zero for the first run. The server assigns only later versions. Before it uses a later time, it calls
-// note, which must durably store that time for the next run.
+// version, or zero for the first run. The server assigns only later versions. Before it uses a time beyond the one last
+// stored, it calls the function note, which must durably store the new limit for the next run.
 //
 // note is called concurrently and may block. It need not do anything for a time that is not later than one already
 // stored. If note fails, the write fails without being applied. Call RecallClock before Bootstrap or Join.
@@ -24,9 +24,9 @@ func (p *Process) RecallClock(upTo time.Time, note func(upTo time.Time) error) {
 	p.replica.RecallClock(upTo, note)
 }
 
-// GaveUpTo returns the time to pass to RecallClock after a clean shutdown. It is later than every version that the
-// server has assigned. It ignores ballot epochs that a wrong clock has pushed far into the future, so the next run does
-// not wait for them.
+// GaveUpTo returns a time that is later than every version that the server has assigned. After a clean shutdown, pass
+// it to RecallClock in the next run. If a wrong clock has pushed ballot epochs far into the future, the result ignores
+// them, so that the next run does not have to wait until that time.
 func (p *Process) GaveUpTo() time.Time {
 	if p.replica == nil {
 		return time.Time{}

@@ -16,7 +16,7 @@ import (
 // Deprecated: see Contact.
 func (p *Process) RecallContact(Contact) {}
 
-// Contact returns the period since the server started. Lasts is true while the server is in a ring.
+// Contact returns the period since the server started. The result's Lasts field is true while the server is in a ring.
 //
 // Deprecated: see the type Contact.
 func (p *Process) Contact() Contact {

@@ -7,10 +7,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Fingerprint hashes the state that determines what the server's virtual nodes do next. shown covers the ring pointers
-// that peers can see, and hidden covers running tasks and suspected peers. Clocks, records and remembered addresses are
-// excluded. A model checker uses the hashes to detect that two interleavings lead to the same state. Fingerprint
-// requires a Runtime that runs one task at a time.
+// Fingerprint hashes the state that determines what the server's virtual nodes do next. The result shown covers the
+// ring pointers that peers can see, and the result hidden covers running tasks and suspected peers. Clocks, records and
+// remembered addresses are excluded. A model checker uses the hashes to detect that two interleavings lead to the same
+// state. Fingerprint requires a Runtime that runs one task at a time.
 func (p *Process) Fingerprint() (shown, hidden uint64) {
 	b, busy := make([]byte, 0, 512), make([]byte, 0, 128)
 	b = append(b, byte(p.env.Phase.Load()))

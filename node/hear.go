@@ -9,11 +9,15 @@ import (
 
 // The methods in this file receive gossip, which a server treats only as a hint. See overlay/hearsay.go.
 
-// HearDead handles a gossip report that the server with the given virtual nodes has failed. If one of those nodes is a
-// local neighbor or finger, HearDead probes it. If the probe fails, the ring closes over that server at once: it
-// becomes suspect, its nodes leave the finger tables, and the local nodes that it succeeds stabilize, which spreads the
-// change to other successor lists. The server also leaves the routing table that HearAlive fills. HearDead blocks for
-// one RPC, or for two if a first successor must be replaced.
+// HearDead handles a gossip report that the server with the given virtual nodes has failed. It removes that server from
+// the routing table that HearAlive fills.
+//
+// If one of the nodes is a neighbor or finger of a local virtual node, HearDead first verifies the report with a probe,
+// and ignores the report if the server responds. If the probe fails, HearDead also marks the server as suspected and
+// removes its nodes from the finger tables. Each local node whose first successor was on that server then stabilizes at
+// once, which spreads the change to other successor lists.
+//
+// HearDead blocks for one RPC, or for two if a first successor must be replaced.
 func (p *Process) HearDead(ctx context.Context, nodes []ring.Ref) {
 	p.ring.HearDead(ctx, nodes)
 }
@@ -29,24 +33,26 @@ func (p *Process) HearLeft(ctx context.Context, nodes []ring.Ref) {
 }
 
 // HearLost reports a broken connection to the server at addr, which may mean that it has crashed. Local virtual nodes
-// whose first successor is on that server stabilize at once, which probes it. HearLost does not block.
+// whose first successor is on that server stabilize at once, and so find out whether the server is still alive.
+// HearLost does not block.
 func (p *Process) HearLost(addr string) {
 	p.ring.HearLost(addr)
 }
 
-// HearRoundTrip records the round-trip time of a probe or another small message to addr that did not go through Peers.
-// It counts like the round trip of an RPC. at is the peer's network coordinate, or zero if the peer sent none.
+// HearRoundTrip records a round-trip time to addr that was measured outside Peers, for example by a gossip probe. The
+// server uses it as it uses the round-trip time of an RPC. The argument at is the peer's network coordinate, or zero if
+// the peer sent none.
 func (p *Process) HearRoundTrip(addr string, rtt time.Duration, at Coordinate) {
 	p.ring.HearRoundTrip(addr, rtt, at)
 }
 
-// HearSightings records the coordinates of other servers that a peer has passed on.
+// HearSightings records the network coordinates of other servers, as received from a peer.
 func (p *Process) HearSightings(sightings []Sighting) {
 	p.ring.HearSightings(sightings)
 }
 
-// Sightings returns coordinates of other servers to pass on to a peer. A newcomer gets all known coordinates, and other
-// peers get a different subset on each call.
+// Sightings returns network coordinates of other servers to send to a peer. If the peer is a newcomer, which means that
+// it is joining, the result has all known coordinates. Otherwise it has a different subset on each call.
 func (p *Process) Sightings(newcomer bool) (sightings []Sighting) {
 	return p.ring.Sightings(newcomer)
 }
@@ -65,7 +71,8 @@ func (p *Process) Meet(ctx context.Context, addr string) {
 }
 
 // HearAlive handles a gossip report that the server with the given virtual nodes is alive. It adds the nodes to the
-// routing table, and stops failing fast on key ranges that were unavailable without that server.
+// routing table. If key ranges were unavailable because that server was down, requests for them are attempted again
+// instead of failing immediately.
 func (p *Process) HearAlive(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) > 0 && p.server != nil {
 		p.server.KnownClosed.Reopen(nodes[0].Addr)

@@ -11,9 +11,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Bootstrap places the server in the ideal ring of the given virtual nodes, which must include its own. Every server in
-// that ring must be given the same list. The correctness proof in [Zave] applies to rings that start with at least
-// Config.Successors + 1 nodes.
+// Bootstrap makes the server a member of a new ring that consists of the given virtual nodes, which must include its
+// own. All predecessors and successor lists are correct from the start. Every server in that ring must be given the
+// same list. The correctness proof in [Zave] applies to rings that start with at least Config.Successors + 1 nodes.
 func (p *Process) Bootstrap(members Membership) error {
 	for _, n := range p.ring.Nodes {
 		if !members.Contains(n.Self) {
@@ -44,9 +44,9 @@ func (p *Process) Bootstrap(members Membership) error {
 	return nil
 }
 
-// Create makes the server a ring of its own that others can join (create in [ToN] Fig. 6). A server that already
-// belonged to a ring keeps that ring's data, and serves a key range only after a majority of the range's replicas has
-// elected it.
+// Create starts a ring that consists of this server alone, and that others can join (create in [ToN] Fig. 6). A server
+// that already belonged to a ring keeps that ring's data, and serves a key range only after a majority of the range's
+// replicas has elected it.
 func (p *Process) Create() error {
 	members, err := NewMembership(p.Nodes())
 	if err != nil {

@@ -19,11 +19,11 @@ type Joiner struct {
 	Process   *Process
 	Around    Surroundings
 	Seeds     []string       // configured by the operator; finding a different cluster at one of them is an error
-	Sources   bool           // some Seeds are discovery sources, so finding no server does not justify creating a ring
-	Placement ring.Placement // key placement if this server creates a ring; all founders must use the same one
+	Sources   bool           // some Seeds are discovery sources such as DNS names, so the server must not create a ring just because it finds no peers
+	Placement ring.Placement // key placement if this server creates a ring; all servers that bootstrap a ring must use the same one
 	Expect    int            // number of servers that bootstrap a ring, this one included; 0 if not configured
 	Interval  time.Duration  // time between searches for lost servers; 0 means 15 s
-	Legacy    *Legacy        // set if the server has a ring's records but no promises
+	Legacy    *Legacy        // set if the server has a ring's records but no election state, as after a restore
 }
 
 // Surroundings gives a Joiner access to other servers and to the state that earlier runs have saved.
@@ -33,18 +33,19 @@ type Surroundings interface {
 	// Look returns the addresses at which the ring may currently be found. The result changes as DNS records and files
 	// do.
 	Look(ctx context.Context) Lookout
-	// Announce makes the server include the state of a in every Hello from now on.
+	// Announce makes the server include the bootstrap state that a tracks in every Hello from now on.
 	Announce(a *Assembly)
-	// SetFounders durably stores the servers with which this one bootstraps its ring. If this run ends before
-	// SetCluster, the next run must pass them in Legacy.Founders. Otherwise the next run must announce them with
-	// FoundedWith.
+	// SetFounders durably stores the founders: the servers with which this one bootstraps its ring. If the server stops
+	// before SetCluster has been called, the next run must pass them in Legacy.Founders. Otherwise the next run must
+	// announce them with FoundedWith.
 	SetFounders(base []Candidate) error
 
 	// Cluster returns the server's cluster ID, and false if it has not joined a cluster yet.
 	Cluster() (ClusterID, bool)
-	// SetCluster durably and permanently stores the server's cluster ID together with Process.Placement. others are
-	// addresses of current or imminent peers. If no peers are stored yet, SetCluster must store these first, because a
-	// server that restarts without any peers assumes that it is the whole ring.
+	// SetCluster durably and permanently stores the server's cluster ID together with Process.Placement. The argument
+	// others lists the addresses of servers that are in the ring or about to join it. If no peers are stored yet,
+	// SetCluster must store these addresses first, because a server that restarts without any peers assumes that it is the
+	// whole ring.
 	SetCluster(id ClusterID, others []string) error
 	// SetPeers stores peer addresses for Look in the next run. It may fail silently, because it is called periodically.
 	SetPeers(addrs []string)
@@ -68,8 +69,9 @@ const (
 	resumeAfter = 5 * time.Second
 )
 
-// Enter joins, resumes or bootstraps a ring. It keeps retrying, and returns an error only if that is pointless: ctx's
-// error, ErrWrongCluster, ErrEncryption or ErrLeftOut. After ErrLeftOut, the server may start over with an empty store.
+// Enter joins, resumes or bootstraps a ring. It keeps retrying, and returns an error only if retrying cannot help:
+// ctx's error, ErrWrongCluster, ErrEncryption or ErrLeftOut. After ErrLeftOut, the server may start over with an empty
+// store.
 func (j *Joiner) Enter(ctx context.Context) error {
 	if j.Legacy != nil && j.Process.replica != nil {
 		return j.refound(ctx)

@@ -27,9 +27,9 @@ func (p *Process) Leave(ctx context.Context) error {
 }
 
 // Withdraw removes the server from the ring, and returns once no other server needs it. The caller should then stop the
-// server. If no server can take over the data, Withdraw returns ErrConsistency and the server stays in the ring. After
-// it has given up its positions, Withdraw waits until the handover is complete or ctx ends. Stopping the server before
-// the handover is complete can make keys unavailable.
+// server. If no server can take over the data, Withdraw returns ErrConsistency and the server stays in the ring. Once
+// the server's virtual nodes have left the ring, Withdraw waits until the handover is complete or ctx ends. Stopping
+// the server before the handover is complete can make keys unavailable.
 func (p *Process) Withdraw(ctx context.Context) error {
 	if !p.env.Ready() {
 		return fmt.Errorf("leave: %w", ErrNotReady)

@@ -19,21 +19,23 @@ import (
 // records that it is to keep, and noted where the others are. Nothing is served until all have agreed. So versions
 // alone say which records are newest, and a process that is killed has lost nothing but time.
 
-// Legacy describes a ring for which a server has records but no promises. That is the case after a restore from a
-// backup, and after an upgrade from a release that stored no promises.
+// Legacy describes a ring for which a server has records but no promises, that is, no election state. That is the case
+// after a restore from a backup, and after an upgrade from a version that stored no promises. The ring's servers then
+// have to re-create it by bootstrapping together.
 type Legacy struct {
 	Cluster  ClusterID            // the ring's cluster ID
 	Peers    []string             // addresses of the ring's other servers
 	WasAt    string               // this server's address in that ring; empty if unknown or unchanged
-	Note     func([]string) error // durably stores the addresses of further servers
+	Note     func([]string) error // durably stores the addresses of servers that are discovered later
 	Founders []Candidate          // the servers with which it has started to re-create the ring; nil if it has not
 }
 
 // legacyQuiet is how long no other process must have turned up before the known ones found a ring anew.
 const legacyQuiet = time.Second
 
-// ErrLeftOut is returned by Joiner.Enter when other servers have re-created this server's ring without it, or have
-// started without it a ring that it helped to bootstrap. The server must start over with an empty store.
+// ErrLeftOut is returned by Joiner.Enter in two cases: other servers have re-created this server's ring without it, or
+// this server took part in a bootstrap but the others started the ring without it. The server must start over with an
+// empty store.
 var ErrLeftOut = errors.New("the ring was re-created without this server")
 
 // refound makes the process a member of the ring of which it has records, and no promises.
@@ -119,7 +121,7 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 	case len(missing) > 0 && enough && rest < p.env.Config.Grace:
 		why = fmt.Errorf("the ring will be re-created without the data of the missing servers unless they are back within %v: %w", (p.env.Config.Grace - rest).Round(time.Second), errors.Join(errs...))
 	case len(missing) > 0 && !enough:
-		why = fmt.Errorf("waiting for all servers of this data's ring before re-creating it: start the missing servers, and list them in --join if their addresses have changed; if they are lost for good, restart the remaining servers with --bootstrap-expect set to their number; missing: %w", errors.Join(errs...))
+		why = fmt.Errorf("the ring cannot be re-created from its data until all its servers are running. Start the missing servers, and list them in --join if their addresses have changed. If they are permanently lost, restart the others with --bootstrap-expect set to the number of servers that remain. Missing servers: %w", errors.Join(errs...))
 	case len(answers) > 0 && rest < legacyQuiet:
 	case !ready:
 		why = h.prepare(ctx, list)

@@ -83,7 +83,8 @@ func (p *Process) Fetch(ctx context.Context, to Member, by Ballot, wants []Want)
 	return p.replica.Fetch(ctx, to, by, wants)
 }
 
-// Exchange stores the records of all parts in one step, and reads the keys that they request. See Exchanger.
+// Exchange executes several read and write requests from an owner. It stores the records of all requests in one step,
+// and reads the keys that they ask for. See Exchanger.
 func (p *Process) Exchange(ctx context.Context, to Member, parts []Part) []PartAnswer {
 	if p.replica == nil {
 		return slices.Repeat([]PartAnswer{{Err: ErrNotReady}}, len(parts))
@@ -116,7 +117,8 @@ func (p *Process) Digest(ctx context.Context, arcs []ring.Arc) ([]Summary, error
 	return p.replica.Digest(ctx, arcs)
 }
 
-// Outline returns a more detailed digest of each key range. See Peers.Outline.
+// Outline returns a list of hashes for each key range, from which the caller can tell where two replicas differ. See
+// Peers.Outline.
 func (p *Process) Outline(ctx context.Context, arcs []ring.Arc, detail Detail) ([]Outline, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -124,7 +126,7 @@ func (p *Process) Outline(ctx context.Context, arcs []ring.Arc, detail Detail) (
 	return p.replica.Outline(ctx, arcs, detail)
 }
 
-// Name returns the entries for hashes from an Outline.
+// Name looks up the keys and versions of records that the caller knows only by their hashes from Outline.
 func (p *Process) Name(ctx context.Context, unnamed []Unnamed) ([]Entry, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady

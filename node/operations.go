@@ -46,10 +46,11 @@ func (p *Process) ServeAll(ctx context.Context, ops []Op, answer func([]Answer))
 	p.serving().ServeAll(ctx, ops, answer)
 }
 
-// Watch reports changes of a key that this server owns. It calls tell with the result of a quorum read whenever the
-// key's version is newer than the last one reported, starting from the version after. Changes in quick succession may
-// be coalesced. An expiry is reported with the expired value's version. If the key has an older version or none,
-// because the ring was restored from a backup, the result has Undone set.
+// Watch reports changes of a key that this server owns. It calls the function tell with the result of a quorum read
+// whenever the key's version is newer than the last one reported. The argument after is the last version that the
+// caller already knows. Changes in quick succession may be coalesced. An expiry is reported with the expired value's
+// version. If the key has an older version or none, because the ring was restored from a backup, the result has Undone
+// set.
 //
 // Watch returns when ctx ends, tell fails or Serve fails. In particular, it returns a NotOwnerError as soon as another
 // server owns the key.
@@ -60,9 +61,9 @@ func (p *Process) Watch(ctx context.Context, key []byte, after Version, tell fun
 	return p.server.Watch(ctx, key, after, tell)
 }
 
-// WatchPrefix reports the keys with a given prefix that this server stores. It calls tell with the existing keys in
-// ring order, and with each key that is written during or after that listing. It buffers one batch of changes for a
-// slow tell. If the buffer overflows, it lists all keys again.
+// WatchPrefix reports the keys with a given prefix that this server stores. It calls the function tell with the
+// existing keys in ring order, and with each key that is written during or after that listing. If tell is slow,
+// WatchPrefix buffers up to one batch of changes. If the buffer overflows, it lists all keys again.
 //
 // WatchPrefix returns when ctx ends or tell fails. It can also return ErrInvalid, ErrTooManyWatches, a store error, or
 // ErrNotReady if the server leaves or stops.

@@ -15,7 +15,7 @@ import (
 // Assembly tracks the servers that wait to bootstrap a new ring or to re-create an old one. It is safe for concurrent
 // use.
 type Assembly struct {
-	Placement ring.Placement // the new ring's key placement; set it before any peer learns of the assembly
+	Placement ring.Placement // the new ring's key placement; set it before any peer contacts this server
 
 	expect int       // how many start the ring; of an old ring 0, unless an operator has said how many are left
 	old    ClusterID // the ring that they found anew; zero: they start a new one
@@ -36,8 +36,10 @@ func NewAssembly(self Candidate, expect int) *Assembly {
 	return &Assembly{expect: expect, self: self, known: []Candidate{self}, gone: map[[16]byte]uint64{}, heard: map[[16]byte]time.Time{}}
 }
 
-// FoundedWith returns the Assembly of a server that bootstrapped its ring in an earlier run. It informs founders that
-// have not yet learned the outcome. old is the cluster that they re-created, or zero for a new ring.
+// FoundedWith returns the Assembly for a restarted server that took part in bootstrapping its ring in an earlier run.
+// The argument founders lists all servers that took part. The server announces this list in its Hello messages, so that
+// any of them that is still waiting learns that the bootstrap is complete. The argument old is the ID of the cluster
+// that the bootstrap re-created, or zero if the ring was new.
 func FoundedWith(founders []Candidate, old ClusterID) *Assembly {
 	return &Assembly{base: founders, old: old}
 }
@@ -66,8 +68,8 @@ func (a *Assembly) started(with []Candidate) (base []Candidate) {
 	return a.base
 }
 
-// Hear merges the servers listed in a peer's Hello, if both wait for the same ring. Otherwise the peer learns of the
-// mismatch from the response. Hear does nothing if a is nil.
+// Hear adds the servers listed in a peer's Hello to the known servers, if the peer waits to bootstrap the same ring as
+// this server. Otherwise the peer learns of the mismatch from the response. Hear does nothing if a is nil.
 func (a *Assembly) Hear(h *Hello) {
 	if a != nil && a.started(nil) == nil && h.Was == a.old && (h.Expect == a.expect || !a.old.IsZero()) {
 		a.want(h.Wanted)

@@ -51,9 +51,9 @@ func (s *State) NextFinger(behind ID) (ID, bool) {
 	return s.self.ID.Add(next), !next.IsZero()
 }
 
-// Candidates returns up to n nodes from which the finger of an interval can be chosen. first is the view of the node
-// that owns the start of the interval. The candidates are that node and those of its successors that lie in the
-// interval.
+// Candidates returns up to n nodes from which the finger of an interval can be chosen. The argument first is the view
+// of the node that owns the start of the interval. The candidates are that node and those of its successors that lie in
+// the interval.
 func (s *State) Candidates(first View, n int) []Ref {
 	end, more := s.NextFinger(first.Self.ID)
 	if !more {
@@ -69,13 +69,14 @@ func (s *State) Candidates(first View, n int) []Ref {
 	return nodes
 }
 
-// SetFinger records f as the first finger after the identifier behind. f is the owner of NextFinger(behind), as found
-// by fix_fingers, or one of the Candidates chosen instead. SetFinger drops all fingers between behind and f. A finger
-// that follows f in the same interval is dropped when the pass sets the next finger.
+// SetFinger performs one step of a fix_fingers pass, which refreshes the fingers in clockwise order. The argument
+// behind is the identifier that the pass has reached, and f becomes the first finger after it. f is the owner of
+// NextFinger(behind), or one of the Candidates chosen instead. SetFinger drops all fingers that lie between the
+// identifier behind and f. A finger that follows f in the same interval is dropped when the pass sets the next finger.
 //
-// If no node lies between NextFinger(behind) and this node, the pass is complete: SetFinger drops all fingers after
-// behind and returns false. If the successor list has grown past f since the lookup started, f is not needed and the
-// pass continues.
+// If no node lies between NextFinger(behind) and this node, the pass is complete: SetFinger drops all remaining fingers
+// and returns false. If the successor list has grown past f since the lookup started, f is not needed and the pass
+// continues.
 func (s *State) SetFinger(behind ID, f Ref) bool {
 	target, ok := s.NextFinger(behind)
 	if !ok || !s.starts(target, f) {

@@ -70,9 +70,9 @@ func (v View) Group(n int) []Ref {
 	return v.pick(n, nil)
 }
 
-// Candidates returns up to 2n servers: the replica set that would result without the given servers, followed by the set
-// that would result without those as well. After any single server has joined or left, the result includes the whole
-// previous replica set.
+// Candidates returns up to 2n servers, as two replica sets of size n. The first is the set that Group would choose if
+// the servers in without did not exist. The second is the set that it would choose if the servers of the first set did
+// not exist either. After any single server has joined or left, the result includes the whole previous replica set.
 func (v View) Candidates(n int, without ...Ref) []Ref {
 	group := v.pick(n, without)
 	return append(group, v.pick(n, slices.Concat(without, group))...)

@@ -19,13 +19,13 @@ const maxAlternatives = 4
 // true. avoid may be nil.
 //
 // Nodes is empty only if avoid excludes every known node between this node and x, and every successor from x on. The
-// caller must then backtrack to a node farther from x. In a covered step, Nodes may share memory with the successor
-// list and must not be modified.
+// caller must then backtrack to a node farther from x. If Step.Covered is set, Nodes may share memory with the
+// successor list and must not be modified.
 func (s *State) Route(x ID, avoid func(ID) bool) Step { return s.RouteNear(x, avoid, nil) }
 
-// RouteNear is like Route, but orders the nodes that precede x by the estimated cost of the whole path to x, using
-// toll, instead of by their distance to x. Every returned node is still closer to x than this one, so the lookup
-// terminates. With a nil toll, RouteNear is the same as Route.
+// RouteNear is like Route, but orders the nodes that precede x by the estimated cost of the whole path to x, instead of
+// by their distance to x. The function toll gives the cost of the first hop. Every returned node is still closer to x
+// than this one, so the lookup terminates. With a nil toll, RouteNear is the same as Route.
 func (s *State) RouteNear(x ID, avoid func(ID) bool, toll Toll) Step {
 	if (Arc{After: s.pred.ID, Through: s.self.ID}).Contains(x) {
 		return Step{Covered: true, Nodes: appendLive(append(make([]Ref, 0, 1+len(s.succs)), s.self), s.succs, avoid)}

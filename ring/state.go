@@ -117,9 +117,9 @@ func (s *State) View() View {
 	return View{Self: s.self, Pred: s.pred, Succs: slices.Clip(s.succs)}
 }
 
-// Join inserts the node after the node of view m. It copies m's successor list and makes m's node its predecessor
-// [Zave, Join]. If the node does not lie between m's node and its successor, Join returns false, and the caller must
-// repeat the lookup that found m.
+// Join inserts this node into the ring, given the view m of the node that will precede it. It copies m's successor list
+// and makes m.Self the predecessor [Zave, Join]. If this node does not lie between m.Self and m's first successor, Join
+// returns false, and the caller must repeat the lookup that found m.
 //
 // A node that restarts with its old identifier may still be the first entry of m's list. It then copies the rest of the
 // list.
@@ -170,15 +170,15 @@ func (s *State) AdoptSuccessor(v View) bool {
 	return true
 }
 
-// Closer takes the view of the current successor, returns that successor's predecessor, and reports whether it lies
-// between this node and the successor. If so, it may be the correct successor, but the caller must contact it before
-// adopting it.
+// Closer checks whether a node has joined between this node and its successor. Given the successor's view, it returns
+// the successor's predecessor, and reports whether that node lies between the two. If so, it may be the correct
+// successor, but the caller must contact it before adopting it.
 func (s *State) Closer(v View) (Ref, bool) {
 	return v.Pred, Between(s.self.ID, v.Pred.ID, v.Self.ID)
 }
 
-// DropSuccessor removes the failed first successor [Zave, StabilizeFromSuccessor]. It returns false if dead is no
-// longer the first successor.
+// DropSuccessor removes the failed first successor [Zave, StabilizeFromSuccessor]. It returns false if the given node
+// is no longer the first successor.
 func (s *State) DropSuccessor(dead Ref) bool {
 	if len(s.succs) == 0 || s.succs[0] != dead && !mutantDropAny.on() {
 		return false
@@ -197,9 +197,9 @@ func (s *State) AdoptPredecessor(p Ref) bool {
 	return true
 }
 
-// ReplacePredecessor replaces the unresponsive predecessor dead with p [Zave, Rectify]. It returns false if dead is no
-// longer the predecessor. p may be the node itself only if the successor list is empty, because a node that still has a
-// successor must not claim the whole ring.
+// ReplacePredecessor replaces an unresponsive predecessor with p [Zave, Rectify]. It returns false if the unresponsive
+// node is no longer the predecessor. p may be the node itself only if the successor list is empty, because a node that
+// still has a successor must not claim the whole ring.
 func (s *State) ReplacePredecessor(dead, p Ref) bool {
 	if s.pred != dead || p == dead || p.ID == s.self.ID && len(s.succs) > 0 || mutantPredecessorKept.on() {
 		return false

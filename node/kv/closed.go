@@ -10,15 +10,16 @@ import (
 )
 
 // ClosedError reports that a key range is unavailable: it has no owner because too few of its replicas take part in an
-// election. It matches ErrConsistency. It also matches ErrKeysClosed, unless another node is about to win the election.
+// election. It matches ErrConsistency. It also matches ErrKeysClosed, unless the range is only waiting for another node
+// to finish winning its election.
 type ClosedError struct {
 	Arc    ring.Arc // the unavailable key range
 	Keep   []Member // the range's replica set; empty if none of the servers that were asked knows it
 	Missed []Member // the replicas in Keep that do not take part
 	Err    error    // why those replicas do not take part
 
-	// Opens is the time until the range elects an owner without the missing replicas (see Config.ForgetDead). If it is
-	// 0, the range stays unavailable until a quorum is back.
+	// Opens is the time left until the range gives up on the missing replicas and elects an owner without them (see
+	// Config.ForgetDead). If it is 0, the range stays unavailable until a quorum is back.
 	Opens time.Duration
 }
 

@@ -30,8 +30,9 @@ type Config struct {
 	// of two from 2 to ring.MaxFingerBase.
 	FingerBase int
 
-	// RoutingPeers is the number of other servers that the gossip-fed routing table holds, assuming that each has as
-	// many virtual nodes as this one. 0 disables the table, so lookups use only fingers and successor lists.
+	// RoutingPeers limits the size of the routing table that gossip fills, as a number of servers. The table has room for
+	// the virtual nodes of that many other servers, assuming that each has as many virtual nodes as this one. 0 disables
+	// the table, so lookups use only fingers and successor lists.
 	RoutingPeers int
 
 	// ForgetDead is how long a key range stays unavailable after losing its quorum before it continues with the
@@ -61,31 +62,33 @@ type Config struct {
 	FixFingersInterval time.Duration
 	// RepairInterval is the time between comparisons of a key range's replicas while nothing changes.
 	RepairInterval time.Duration
-	// SweepInterval is the time between searches for records that belong on other servers. It is four times as long
-	// while the store is empty.
+	// SweepInterval is the time between sweeps, in which the server searches its store for records that belong on other
+	// servers. The interval is four times as long while the store is empty.
 	SweepInterval time.Duration
 	// RepairArcs is the number of key ranges that a server repairs concurrently.
 	RepairArcs int
 	// RepairRate limits the data that repair, sweep and leave transfer, in bytes per second. 0 disables the limit.
 	RepairRate int
-	// SettleDelay is the time from a change of a key range or its replica set to the repair that follows. A tenth of it
-	// applies while the range is under-replicated.
+	// SettleDelay is how long repair waits after a key range or its replica set has changed. While the range is
+	// under-replicated, repair waits only a tenth as long.
 	SettleDelay time.Duration
 	// HealInterval is the time between checks for a split ring, in which a server looks up its own position through a
-	// remembered peer. It grows up to 16 times while the neighbors do not change.
+	// remembered peer. While the server's neighbors do not change, the interval grows to at most 16 times this value.
 	HealInterval time.Duration
 	// RingTimeout is the deadline of an RPC that the peer answers without calling a third server. Only a peer that
 	// misses this deadline is suspected to have failed.
 	RingTimeout time.Duration
-	// MinTimeout is how long the first attempt of such an RPC waits beyond the peer's mean round-trip time, unless four
-	// mean deviations are longer. If it equals RingTimeout, there is only one attempt.
+	// MinTimeout sets the timeout of the first attempt of an RPC to which RingTimeout applies. That attempt waits for the
+	// peer's mean round-trip time plus a margin. The margin is MinTimeout or four times the mean deviation of the
+	// round-trip time, whichever is longer. If MinTimeout equals RingTimeout, there is only one attempt.
 	MinTimeout time.Duration
 	// ReplicaTimeout is the deadline of an RPC that reads or writes records on a replica.
 	ReplicaTimeout time.Duration
-	// HedgeDelay is how long a read waits beyond the mean round-trip time before it also asks another replica, unless
-	// three mean deviations are longer.
+	// HedgeDelay sets when a slow read also asks another replica. It does so after the mean round-trip time plus a margin.
+	// The margin is HedgeDelay or three times the mean deviation of the round-trip time, whichever is longer.
 	HedgeDelay time.Duration
-	// SuspectTime is how long a server that failed to respond is tried only after all others.
+	// SuspectTime is how long a server stays suspected after it has failed to respond. A suspected server is tried only
+	// after all others.
 	SuspectTime time.Duration
 	// MaxHops is the number of RPCs after which a lookup gives up.
 	MaxHops int
@@ -93,7 +96,8 @@ type Config struct {
 	MaxAttempts int
 	// BatchRecords is the maximum number of records in one message of a bulk transfer.
 	BatchRecords int
-	// BatchBytes is the size of such a message. The last record may exceed it.
+	// BatchBytes is the size limit of one message of a bulk transfer. The message's last record may take it over the
+	// limit.
 	BatchBytes int
 	// MaxClockAhead is the tolerated clock skew. A server rejects versions that are further ahead of its clock.
 	MaxClockAhead time.Duration

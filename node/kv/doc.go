@@ -6,6 +6,7 @@
 // [Promise] describe which node owns a key range and which servers replicate it.
 //
 // In identifiers, a Process is a server, a Node is one of its virtual nodes, a Member is a replica, a Group is a
-// replica set, an Arc is a key range, and a Place is a position on the ring. Package ring lists the papers that are
-// cited as [Zave] and [ToN].
+// replica set, an Arc is a key range, and a Place is a position on the ring. Deed and Title are the former names of
+// Promise and Ballot, and remain in some field and method names. Package ring lists the papers that are cited as [Zave]
+// and [ToN].
 package kv

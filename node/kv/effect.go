@@ -20,8 +20,8 @@ func (o *Op) CheckCondition(latest *Record) error {
 	return nil
 }
 
-// Combine returns the value that results from applying the operation to the record latest, and the Result.Number to
-// report.
+// Combine applies the operation to latest, the key's current record. It returns the new value and the number to report
+// in Result.Number.
 func (o *Op) Combine(latest *Record) (value []byte, number int64, err error) {
 	switch {
 	case latest.Manifest && o.Kind.Builds():

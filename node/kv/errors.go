@@ -27,11 +27,11 @@ var (
 	// ErrSuperseded means that the owner's ballot is outdated because a newer one has been promised for the key range;
 	// see SupersededError. Nothing was applied. Retry once the election has finished.
 	ErrSuperseded = errors.New("ownership of the key is changing")
-	// ErrNotFilled means that a replica has not yet received the data of the owner that calls it. The owner must send
-	// that data first. Nothing was applied.
+	// ErrNotFilled means that a replica has rejected an owner's RPC because that owner has not brought the replica's data
+	// in sync yet. The owner must send its records first. Nothing was applied.
 	ErrNotFilled = errors.New("replica has not caught up with the owner yet")
-	// ErrAnother means that the server at this address is not the replica that the RPC addressed. It is a different
-	// server, or the same one after losing records or promises. Nothing was applied.
+	// ErrAnother means that the server at this address is not the replica that the RPC was meant for. Either it is a
+	// different server, or it has lost records or promises and therefore counts as a new replica. Nothing was applied.
 	ErrAnother = errors.New("a different replica is at this address")
 	// ErrNoRoute means that the lookup did not reach the key's owner within the hop limit or the deadline. Nothing was
 	// applied. Retry later.
@@ -149,8 +149,8 @@ const (
 	WrongForm                     // the value is a collection, and the operation needs a plain value
 )
 
-// ConditionError is an ErrCondition that describes the key's actual state. By the time it is returned, a read quorum
-// has stored that version.
+// ConditionError is an ErrCondition that describes the key's actual state. The version that it reports has already been
+// stored by a read quorum of replicas.
 type ConditionError struct {
 	Conflict Conflict
 	Found    bool    // the key exists

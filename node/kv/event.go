@@ -11,18 +11,19 @@ import (
 type Events struct {
 	// Greeted is called with the responses after the server has probed peers in search of its ring or of lost servers.
 	Greeted func(answers []Greeting)
-	// Gathering reports bootstrap progress: known of the expected servers have discovered each other.
+	// Gathering reports the progress of a bootstrap: how many servers have discovered each other, and how many are
+	// expected.
 	Gathering func(known, expect int)
 	// RingExists is called when bootstrap finds a peer that already belongs to a ring. The server joins that ring.
 	RingExists func(err error)
-	// Alone is called when the server starts without peers. again is true if it resumes the ring that it belonged to
-	// before, and false if it creates a new one.
+	// Alone is called when the server starts without peers. The argument again is true if it resumes the ring that it
+	// belonged to before, and false if it creates a new one.
 	Alone func(cluster ClusterID, again bool)
 	// OtherQuorums is called when the server joins a ring in which a peer has different quorum settings. The ring then
 	// gives only the guarantees of the weaker settings. This is expected during a rolling change of the settings.
 	OtherQuorums func(member Hello)
-	// Outside is called when an attempt to join through the addresses in tried has failed with err. The server keeps
-	// trying.
+	// Outside is called when an attempt to join the ring has failed, with the addresses that were tried and the error. The
+	// server keeps trying.
 	Outside func(tried []string, err error)
 	// WrongCluster is called when a seed address leads to a server of a different cluster.
 	WrongCluster func(err error)
@@ -34,14 +35,15 @@ type Events struct {
 	PeerFailed func(peer ring.Ref, err error)
 	// Closed is called repeatedly while part of node n's key range is unavailable because its election has no quorum.
 	Closed func(n ring.Ref, why *ClosedError)
-	// Opened is called when node n has become the owner of its whole key range. took is the time since its first
-	// attempt.
+	// Opened is called when node n has become the owner of its whole key range. The argument took is the time since the
+	// node's first attempt to be elected.
 	Opened func(n ring.Ref, arc ring.Arc, took time.Duration)
-	// Relieved is called when the server has handed its key ranges to other servers because its store is full or slow,
-	// as why explains. It is called with nil when the store has recovered and the server takes the ranges back.
+	// Relieved is called when the server has handed its key ranges to other servers because its store is full or slow. The
+	// argument why describes the problem. Relieved is called again, with nil, when the store has recovered and the server
+	// takes the ranges back.
 	Relieved func(why error)
-	// Held is called when all replicas of a key range are in sync except for one that is down. That replica is replaced
-	// after left, unless it returns first.
+	// Held is called when the server postpones replacing a replica that is down, while all other replicas of the key range
+	// are in sync. The argument left is the time until the replica is replaced, unless it returns first.
 	Held func(n ring.Ref, arc ring.Arc, left time.Duration)
 	// Settled is called when all replicas are in sync again after a change of a node's key range or replica set.
 	Settled func(n ring.Ref, arc ring.Arc, group []ring.Ref, took time.Duration)
@@ -50,18 +52,18 @@ type Events struct {
 	Reconciled func(n ring.Ref, peer ring.Ref, sent, received int, err error)
 	// Moved is called for each batch of records that repair has sent to a peer or received from it.
 	Moved func(peer ring.Ref, sent, received, bytes int)
-	// Dropped is called when the server has removed records that it no longer replicates, after their replicas have
-	// confirmed that they store them.
+	// Dropped is called when the server has removed records that it no longer replicates, after the current replicas have
+	// confirmed that they store those records.
 	Dropped func(arc ring.Arc, records int)
 	// Expired is called with the number of expired records that the server has turned into tombstones.
 	Expired func(records int)
 	// Gone is called when a key that the server owns is deleted or expires. It is called only while GoneMatters returns
-	// true, so the two must be set together. If the owner changes at that moment, Gone may be called twice or not at
+	// true, so set both fields or neither. If the key's owner changes at the same time, Gone may be called twice or not at
 	// all.
 	Gone        func(key []byte, expired bool)
 	GoneMatters func() bool
-	// Orphaned is called when a paged collection that the server owns has expired. pages identifies the pages that are
-	// left to delete; see Record.Pages.
+	// Orphaned is called when a large collection that the server owns has expired. Such a collection stores its elements
+	// in pages under other keys, which still have to be deleted. The argument pages identifies them; see Record.Pages.
 	Orphaned func(key []byte, pages uint64)
 	// Collected is called with the number of tombstones that all of a node's replicas have purged.
 	Collected func(n ring.Ref, tombstones int)
@@ -81,5 +83,5 @@ type Events struct {
 	Standing   func(s Standing)
 }
 
-// TellsGone reports whether Gone should be called at the moment.
+// TellsGone reports whether the Gone callback is currently wanted; see GoneMatters.
 func (e *Events) TellsGone() bool { return e.Gone != nil && e.GoneMatters() }

@@ -17,15 +17,15 @@ const MaxTTL = 100 * 365 * 24 * time.Hour
 // Expiring reports whether the operation sets TTL or Expires.
 func (o *Op) Expiring() bool { return o.TTL != 0 || o.Expires != 0 }
 
-// KeepsExpiry reports whether the new value inherits the old value's expiry. A large value never expires, even though
-// its manifest is written with IfVersion.
+// KeepsExpiry reports whether the new value inherits the old value's expiry. It is false for the manifest of a large
+// value, even if that is written with IfVersion, because large values never expire.
 func (o *Op) KeepsExpiry() bool {
 	return !o.Expiring() && o.Kind != OpManifest && (o.Kind > OpDelete || o.If == IfVersion)
 }
 
-// Expiry returns when the value that the operation writes with version v expires, in Unix milliseconds, or 0 for never.
-// It does not apply if KeepsExpiry is true. The result depends only on the operation and the version, so a retry gets
-// the same expiry.
+// Expiry returns the expiry time of the value that the operation writes, given the version v that was assigned to the
+// write. The time is in Unix milliseconds, and 0 means never. Do not use it if KeepsExpiry is true. The result depends
+// only on the operation and the version, so a retry gets the same expiry.
 func (o *Op) Expiry(v Version) int64 {
 	if o.TTL > 0 {
 		return v.Millis() + int64((o.TTL+time.Millisecond-1)/time.Millisecond)

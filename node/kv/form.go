@@ -9,7 +9,8 @@ import (
 // Form is the data type of a value. Increment, append and prepend work only on plain values.
 type Form uint8
 
-// The data types. Clients define how each type is encoded. The ring reads only the header that Paged describes.
+// The data types. Clients define how each type is encoded. Servers look only at the header of a paged collection; see
+// Paged.
 const (
 	Plain     Form = iota // a byte string
 	Hash                  // a map from fields to values
@@ -32,8 +33,9 @@ func ParseForm(s string) (Form, error) {
 	return 0, fmt.Errorf("form %q: want plain, hash, list, set or sorted set", s)
 }
 
-// Paged is the first byte of a collection whose pages are stored under other keys. The next PagedID bytes identify
-// those pages. A client that overwrites such a value receives it in Result.Replaced and must delete the pages.
+// Paged is the first byte of the value of a paged collection: a large collection whose elements are stored in pages
+// under other keys. The next PagedID bytes identify those pages. A client that overwrites such a value receives it in
+// Result.Replaced and must delete the pages.
 const (
 	Paged   = 2
 	PagedID = 8
@@ -51,8 +53,8 @@ func paged(form Form, value []byte) bool {
 	return form != Plain && len(value) > PagedID && value[0] == Paged
 }
 
-// Frees reports whether replacing r with next leaves unreferenced blocks or pages. Rewriting the same manifest, as an
-// import does, leaves none.
+// Frees reports whether replacing r with next leaves behind blocks of a large value, or pages of a collection, that
+// nothing refers to any more. It is false if next has the same manifest as r, which happens during an import.
 func (r *Record) Frees(next *Record) bool {
 	if r.Manifest {
 		return !next.Manifest || !bytes.Equal(r.Value, next.Value)

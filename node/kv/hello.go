@@ -18,6 +18,9 @@ func (c ClusterID) String() string { return hex.EncodeToString(c[:]) }
 func (c ClusterID) IsZero() bool { return c == ClusterID{} }
 
 // Hello is the handshake message in which a server describes itself.
+//
+// Gathered, Expect, Was and Wanted are used to bootstrap a ring. Servers also bootstrap when they re-create an old ring
+// from its records, for example after a restore from a backup.
 type Hello struct {
 	Addr      string         // the address that the server advertises to its peers
 	Protocol  uint32         // wire protocol version
@@ -26,8 +29,9 @@ type Hello struct {
 	Process   Identity
 	Member    bool       // the server has joined a ring and is serving
 	Nodes     []ring.Ref // its virtual nodes
-	// Gathered lists all waiting servers that this one knows, itself included, during bootstrap. Afterward it lists the
-	// ring's founders, and is sent only to joining servers.
+	// Gathered lists the servers that bootstrap a ring together. While this server waits to bootstrap, these are the
+	// waiting servers that it knows, itself included. Afterward they are the servers that bootstrapped the ring, and the
+	// list is sent only to joining servers.
 	Gathered      []Candidate
 	Expect        int    // number of servers that it waits for to bootstrap; 0 if it is not waiting
 	Version       string // software version
@@ -40,19 +44,22 @@ type Hello struct {
 	MaxValueBytes int
 	Contact       Contact   // Deprecated: always zero
 	Clock         time.Time // its wall-clock time
-	Forms         bool      // it stores the flags and forms of records, which the first release does not
-	Was           ClusterID // the old cluster that it waits to re-create, or has re-created; zero if none
-	Wanted        []string  // while it waits for that, the old ring's addresses that any waiting server remembers
+	Forms         bool      // it stores the flags and data types of records; false for older versions, which do not
+	Was           ClusterID // ID of the old ring that it waits to re-create, or has re-created; zero if none
+	Wanted        []string  // while it waits to re-create a ring, the addresses of that ring's servers, as far as known
 }
 
 // OfOldRing reports whether the server belongs to a ring or holds data from one.
 func (h *Hello) OfOldRing() bool { return !h.Cluster.IsZero() || !h.Was.IsZero() }
 
 // Greeting is the outcome of a handshake with one address.
+//
+// Ahead is Hello.Clock minus the local wall clock at the time when the response arrived. Because the response took time
+// to arrive, Ahead can be lower than the true clock offset by up to Took.
 type Greeting struct {
 	Hello
 	Asked string        // the address that was dialed
-	Ahead time.Duration // Hello.Clock minus the local wall clock at the response; up to Took too low
+	Ahead time.Duration // estimate of how far the peer's clock is ahead of the local one
 	Took  time.Duration // round-trip time of the handshake
 	Err   error         // why the handshake failed
 }

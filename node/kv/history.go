@@ -81,9 +81,9 @@ func (h History) outcome(at int) Outcome {
 	}
 }
 
-// Follows reports whether v, which must not be in the history, precedes every outcome that the history has ever
-// contained. A version that is missing from the history but is newer than its oldest outcome was assigned by a deposed
-// owner, so no client has seen it.
+// Follows reports whether the history is complete and began after version v, which must not be in the history. It is
+// false if outcomes have been discarded, or if v is newer than the oldest outcome. A version that is newer than the
+// oldest outcome but missing from the history was assigned by a deposed owner, so no client has seen it.
 func (h History) Follows(v Version) bool {
 	return len(h) > 1 && !h.Lost() && !v.Newer(h.outcome(1).Version)
 }

@@ -47,7 +47,8 @@ func ParseStyle(s string) (Style, error) {
 // the owner, which responds directly to the originating server. A path of k nodes therefore takes k+1 one-way delays,
 // where an iterative lookup takes k round trips.
 //
-// Deviation: in [ToN] the response retraces the query's path, so a node that fails on that path loses both.
+// Deviation: in [ToN] the response retraces the query's path, so a node that fails on that path can lose the response
+// as well as the query.
 type Query struct {
 	Number uint64 // chosen at random by the originator, so that only servers on the path can respond
 	ID     ring.ID
@@ -76,8 +77,9 @@ func (q *Query) Avoid() (ids []ring.ID) {
 	return ids
 }
 
-// Back returns how many consecutive nodes, up to the current one, believed the next node to be the owner. The first of
-// them used its successor list, and the others their predecessors.
+// Back returns the number of hops at the end of the query's path that were sent to a presumed owner or that failed. The
+// first presumed owner comes from a successor list. A node that turns out not to be the owner passes the query back to
+// its predecessor, which adds another such hop.
 func (q *Query) Back() (n int) {
 	for i := len(q.Hops) - 1; i >= 0 && (q.Hops[i].Covered || q.Hops[i].Err != nil); i-- {
 		n++

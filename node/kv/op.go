@@ -76,7 +76,7 @@ func ParseLevel(s string) (Level, error) {
 	return 0, fmt.Errorf("consistency level %q: want one, quorum or all", s)
 }
 
-// Again marks a write as a retry. since is the time since its first attempt.
+// Again marks a write as a retry. The argument is the time that has passed since the write's first attempt.
 func (o *Op) Again(since time.Duration) {
 	if o.Kind == OpGet || o.Retry && o.Age == 0 {
 		return
@@ -102,12 +102,12 @@ type Op struct {
 	Retry   bool          // an earlier attempt may have been applied, which the owner must check
 	Age     time.Duration // for a retry, the time since the first attempt; 0 if unknown
 	Bare    bool          // for get, omit the value
-	Flags   uint64        // for put, stored with the value; the low 32 bits are memcached client flags, the rest the frontend's
+	Flags   uint64        // for put, stored with the value; the low 32 bits are memcached client flags, and frontends use the rest
 	Form    Form          // for put, the value's data type
 	Strict  bool          // for increment, require a canonical number, so reject "+5" and "007"
 
 	// Shrinks marks a put or transaction that removes data overall, such as the writes that pop an element from a
-	// collection. A full store admits it like a delete, as long as it has reserve space left.
+	// collection. A full store accepts such a write, as it accepts a delete, as long as the store has reserve space left.
 	Shrinks bool
 
 	If      Condition // precondition of a write
@@ -144,10 +144,11 @@ type Result struct {
 	Form     Form   // for get, the value's data type
 	Size     int    // for get, the value's length in bytes, even with Op.Bare
 	Manifest bool   // for get, the value is a manifest
-	// Undone is set by a watch when this version is older than the last one reported, because the ring was restored
-	// from a backup. If Version is zero, the key may instead have been deleted long ago.
+	// Undone is set by a watch when this version is older than the last one reported, because the ring was restored from a
+	// backup. If Version is zero, there may have been no restore: the key may have been deleted so long ago that its
+	// tombstone is gone.
 	Undone   bool
-	Fresh    bool   // for a write, this attempt applied it, rather than an earlier one
+	Fresh    bool   // for a write, it was applied by this attempt and not by an earlier one
 	Replaced []byte // for a Fresh write, the overwritten value if it referred to blocks or pages
 
 	// Owner is the node that served the operation, and Arc is its key range. A client can cache both to send later
@@ -175,7 +176,8 @@ type Gatherer interface {
 	DoAll(ctx context.Context, to ring.Ref, ops []Op, answer func(i int, r Result, err error))
 }
 
-// Part is a request from an owner to a replica under one ballot. It holds either records to store or keys to read.
+// Part is one request in an Exchanger.Exchange message from an owner to a replica. It holds the owner's ballot, and
+// either records to store or keys to read.
 type Part struct {
 	By      Ballot
 	Records []Record
@@ -189,12 +191,14 @@ type PartAnswer struct {
 	Err      error
 }
 
-// Exchanger is a Peers that can send several parts in one message. Batched operations with the same replica set then
-// share RPCs, even if their key ranges have different ballots.
+// Exchanger is a Peers that can send several read and write requests, each with its own ballot, to a replica in one
+// message. Each request is a Part. Batched operations with the same replica set then share RPCs, even if their key
+// ranges have different ballots.
 type Exchanger interface {
 	Peers
-	// Exchange performs Apply (without replaces) or Fetch for each part, and returns one response per part. A replica
-	// that rejects one part's ballot still executes the other parts.
+	// Exchange sends the requests to a replica and returns one response for each. A request with records is executed like
+	// Peers.Apply with a nil replaces argument, and a request with keys like Peers.Fetch. If the replica rejects the
+	// ballot of one request, it still executes the others.
 	Exchange(ctx context.Context, to Member, parts []Part) []PartAnswer
 }
 
@@ -214,8 +218,9 @@ type Confirmer interface {
 	Confirm(ctx context.Context, to Member, ranges []OwnedRange) (refused []bool, err error)
 }
 
-// PartBy returns the last of parts if it has the given ballot, and otherwise appends a new part. Callers must group
-// their calls by ballot.
+// PartBy finds the Part to which a caller should add records or keys for the given ballot. That is the last element of
+// parts if it has this ballot. Otherwise PartBy appends a new Part. It looks only at the last element, so callers must
+// make all calls for one ballot consecutively.
 func PartBy(parts *[]Part, ballot Ballot) *Part {
 	if last := len(*parts) - 1; last < 0 || (*parts)[last].By != ballot {
 		*parts = append(*parts, Part{By: ballot})

@@ -31,16 +31,18 @@ type Peers interface {
 	Arrived(ctx context.Context, to ring.Ref, a Arrival) error
 
 	// Grant asks a replica to promise a ballot for the given non-overlapping key ranges, and so to reject older ballots
-	// there from now on. The replica responds once every write that it accepted earlier is stored. The response lists
-	// its promises and data summaries, covering arcs in order. With the zero ballot, Grant only reads that state and
-	// promises nothing. A to.Birth of 0 matches any replica at the address.
+	// there from now on. The replica responds once every write that it accepted earlier is stored. The response lists the
+	// replica's promises and the digests of its records for those key ranges, in the order requested. With the zero
+	// ballot, Grant only reads that state and promises nothing. If to.Birth is 0, the request is for whichever replica is
+	// at the address.
 	//
 	// If the replica has promised a newer ballot anywhere in arcs, Grant promises nothing and returns a
 	// SupersededError. It returns ErrAnother if a different replica is at the address.
 	Grant(ctx context.Context, to Member, ballot Ballot, arcs []ring.Arc) (Granted, error)
-	// Settle gives a replica promises that all have the same Settled ballot, which the replica thereby promises. A
-	// promise with Filled set declares that the replica's data is in sync with the owner's. One without it only names
-	// the replica sets. Settle returns once the promises are durable. Its errors are those of Grant.
+	// Settle tells a replica the outcome of an election by giving it promises to store. They must all have the same
+	// Settled ballot, and by storing them the replica also promises that ballot. A promise with Filled set declares that
+	// the replica's data is in sync with the owner's. A promise without Filled only tells the replica which servers are in
+	// the replica set. Settle returns once the promises are durable. It returns the same errors as Grant.
 	Settle(ctx context.Context, to Member, promises []Promise) error
 
 	// Apply sends records to a replica on behalf of the owner with ballot by. All records must be in that ballot's key
@@ -56,18 +58,21 @@ type Peers interface {
 	// Nothing is stored if the error is ErrAnother, ErrClockSkew, or, when the replica rejects the ballot for any
 	// record, a SupersededError or ErrNotFilled. Apply can also fail with ErrNotReady or a store error.
 	Apply(ctx context.Context, to Member, by Ballot, records []Record, replaces []Version) ([]Version, error)
-	// Fetch reads records from a replica. It returns one Found for each want in a non-empty prefix of wants. The
-	// response ends once it reaches Config.BatchBytes, and the caller must ask again for the rest. With a non-zero
-	// ballot, Fetch rejects the same calls as Apply without replaces, and responds only once the versions that it
-	// reports are durable.
+	// Fetch reads records from a replica. It returns one Found for each Want, in order, but stops once the response
+	// reaches Config.BatchBytes. The response always covers at least the first Want, and the caller must ask again for the
+	// rest.
+	//
+	// With a non-zero ballot, Fetch checks the ballot as Apply does when replaces is nil, and responds only once the
+	// versions that it reports are durable.
 	Fetch(ctx context.Context, to Member, by Ballot, wants []Want) ([]Found, error)
 	// Digest summarizes the records that the server stores in each key range.
 	Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]Summary, error)
-	// Outline returns a more detailed digest of each key range. It accepts at most OutlineArcs ranges, and detail may
-	// request at most OutlineHashes records in total.
+	// Outline returns a list of hashes for each key range, from which the caller can tell where two replicas differ; see
+	// the type Outline. It accepts at most OutlineArcs ranges, and detail may request at most OutlineHashes records in
+	// total.
 	Outline(ctx context.Context, to ring.Ref, arcs []ring.Arc, detail Detail) ([]Outline, error)
-	// Name returns the entries for hashes from an Outline, at most OutlineHashes in total. It omits entries that are no
-	// longer stored.
+	// Name looks up the keys and versions of records that the caller knows only by their hashes from Outline. It accepts
+	// at most OutlineHashes hashes in total, and omits records that are no longer stored.
 	Name(ctx context.Context, to ring.Ref, unnamed []Unnamed) ([]Entry, error)
 	// List returns up to limit entries of a key range in ring order, starting after the cursor. Fewer than limit
 	// entries mean that the range is exhausted.
@@ -103,9 +108,9 @@ type Runtime interface {
 	// WithTimeout is context.WithTimeout on this runtime's clock.
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
 	// Gather runs call(0) through call(n-1) concurrently and passes each result to done, serially on the caller's task,
-	// until done returns true or all calls have finished. Calls that are still in flight then run to completion, but
-	// their results are discarded, and the caller must not read what they write. If meanwhile is not nil, it runs on
-	// the caller's task once the calls have started. If it returns true, Gather returns at once.
+	// until done returns true or all calls have finished. Calls that are still in flight then run to completion, but their
+	// results are discarded, and the caller must not read what they write. If the function meanwhile is not nil, it runs
+	// on the caller's task once the calls have started. If meanwhile returns true, Gather returns at once.
 	Gather(n int, call func(i int) error, meanwhile func() (enough bool), done func(i int, err error) (enough bool))
 }
 
@@ -150,13 +155,14 @@ type Store interface {
 	Replace(records []Record, stored []Version) ([]bool, error)
 	// Drop removes each record that still has the version in its entry, and returns the number removed.
 	Drop(entries []Entry) (int, error)
-	// Expire turns records whose Expires is earlier than before (in Unix milliseconds) into tombstones. They lose their
-	// values and keep everything else, including the version. Expire processes up to limit records, oldest first, and
-	// returns their keys. Fewer than limit keys mean that none are left. A crash may restore some of the values.
+	// Expire turns records into tombstones if their Expires is earlier than the given time, in Unix milliseconds. They
+	// lose their values and keep everything else, including the version. Expire processes up to limit records, oldest
+	// first, and returns their keys. Fewer than limit keys mean that none are left. A crash may restore some of the
+	// values.
 	Expire(before int64, limit int) (keys [][]byte, err error)
-	// Tombstones returns up to limit tombstones whose Version.Time is less than before, ordered by that time and then
-	// by ring position. If the entry behind has a key, the list starts after it. Fewer than limit entries mean that
-	// none are left. Everything returned is durable.
+	// Tombstones returns up to limit tombstones whose Version.Time is earlier than the given time, ordered by Version.Time
+	// and then by ring position. To continue a listing, pass its last entry as behind; an entry without a key starts from
+	// the beginning. Fewer than limit entries mean that none are left. Everything returned is durable.
 	Tombstones(before uint64, behind Entry, limit int) ([]Entry, error)
 	// List returns up to limit entries of a key range in ring order, starting after the cursor. Fewer than limit
 	// entries mean that the range is exhausted. Everything returned is durable.
@@ -164,8 +170,8 @@ type Store interface {
 	// Digest summarizes the records in each key range. Everything summarized is durable.
 	Digest(arcs []ring.Arc) ([]Summary, error)
 	// Lost returns the key ranges that may be missing records because of corruption. A range appears here before List,
-	// Digest or Version omits any of its records. Until the range is refilled, Get returns ErrCorrupt for any key in it
-	// that is not found.
+	// Digest or Version omits any of its records. Until Refilled is called for the range, Get returns ErrCorrupt for any
+	// key in it that is not found.
 	Lost() []ring.Arc
 	// Refilled durably records that a range from Lost is complete again. It returns ErrCorrupt while a record in the
 	// range is still unreadable.
@@ -175,17 +181,20 @@ type Store interface {
 	Writable() error
 	// Deletable is like Writable for a delete, which a full store may still accept because it frees space.
 	Deletable() error
-	// Birth returns the value last passed to SetBirth. It is 0 for a new store, and for a store that may have lost
-	// promises because it was restored from a backup or its promises are corrupt.
+	// Birth returns the number last passed to SetBirth, which distinguishes this replica from earlier replicas on the same
+	// server; see Member. It is 0 for a new store, and for a store that may have lost promises because it was restored
+	// from a backup or its promises are corrupt.
 	Birth() uint64
-	// SetBirth durably stores birth and drops all promises. From then on, the store is trusted to keep its promises.
+	// SetBirth starts the store's life as a new replica: it durably stores the number that Birth returns, and drops all
+	// promises. From then on, the store is trusted to keep its promises.
 	SetBirth(birth uint64) error
-	// Deeds returns the stored promises, ordered by the ends of their key ranges.
+	// Deeds returns the stored promises (Deed is the former name of Promise), ordered by the ends of their key ranges.
 	Deeds() ([]Promise, error)
-	// SetDeeds atomically removes the promises whose key ranges end at the positions in gone, and then stores promises,
-	// each replacing any promise whose range ends at the same position. When SetDeeds returns, this change and all
-	// earlier writes are durable, even if the store normally delays its syncs. An in-memory store loses its promises
-	// along with its records when the server stops.
+	// SetDeeds updates the stored promises atomically. A promise is identified by the position at which its key range
+	// ends. SetDeeds first removes the promises at the positions listed in gone, and then stores the given promises,
+	// replacing any at the same positions. When SetDeeds returns, this change and all earlier writes are durable, even if
+	// the store normally delays its syncs. An in-memory store loses its promises along with its records when the server
+	// stops.
 	SetDeeds(gone []ring.ID, promises []Promise) error
 	// Stats returns approximate statistics without scanning the store.
 	Stats() StoreStats

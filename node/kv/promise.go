@@ -32,7 +32,7 @@ func (t Ballot) String() string { return fmt.Sprintf("%d by %v", t.Epoch, t.Owne
 // promise or record counts as a different replica from then on; see Store.Birth.
 type Member struct {
 	Process ring.ID // the server's lowest virtual node identifier
-	Birth   uint64  // Store.Birth, which is 1 for the ring's founders, random for other servers, and never 0
+	Birth   uint64  // Store.Birth: 1 for servers that bootstrapped the ring, random for others, and never 0
 	Addr    string  // where to reach the replica; not part of its identity
 }
 
@@ -78,10 +78,10 @@ type Granted struct {
 	Holdings []Holding
 }
 
-// Holding is a replica's state for one part of a key range that Peers.Grant asked about.
+// Holding is a replica's state for one subrange of the key ranges in a Peers.Grant request.
 type Holding struct {
-	Deed    Promise // the replica's promise, clipped to that part; only Arc is set if there is no promise
-	Summary Summary // digest of the replica's records in that part
+	Deed    Promise // the replica's promise, clipped to the subrange; only Arc is set if there is no promise
+	Summary Summary // digest of the replica's records in the subrange
 }
 
 // Has reports whether group contains m.
@@ -103,7 +103,7 @@ func SameMembers(a, b []Member, has func([]Member, Member) bool) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(m Member) bool { return !has(b, m) })
 }
 
-// OwnFirst returns group with the replica own moved to the front. It does not modify group.
+// OwnFirst returns a copy of group in which the given replica comes first. It does not modify group.
 func OwnFirst(group []Member, own Member) []Member {
 	i := slices.IndexFunc(group, own.Is)
 	if i <= 0 {
@@ -133,7 +133,8 @@ func SamePromise(a, b Promise) bool { return a.Arc == b.Arc && a.Alike(&b) }
 // None reports whether the server has promised no ballot for the key range.
 func (d *Promise) None() bool { return d.Promised.IsZero() }
 
-// Over reports whether the server knows the replica set, and knows that the change to it is complete.
+// Over reports whether the promise names a replica set and no membership change is in progress, that is, whether
+// Settled is set and Before is empty.
 func (d *Promise) Over() bool { return !d.Settled.IsZero() && len(d.Before) == 0 }
 
 // Alike reports whether two promises are equal apart from their key ranges.
@@ -141,7 +142,7 @@ func (d *Promise) Alike(other *Promise) bool {
 	return d.Promised == other.Promised && d.Settled == other.Settled && d.Filled == other.Filled && slices.Equal(d.Group, other.Group) && slices.Equal(d.Before, other.Before)
 }
 
-// Superseded returns the error for an owner that the ballot by has superseded.
+// Superseded returns the error with which a replica rejects an owner because it has promised the given newer ballot.
 func Superseded(by Ballot) error { return &SupersededError{Epoch: by.Epoch, Owner: by.Owner} }
 
 // NoPromise is the promise for a position at which a server has promised nothing. It must not be modified.

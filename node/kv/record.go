@@ -126,8 +126,9 @@ type Summary struct {
 	Hash  uint64 // sum of store.EntryHash over the records modulo 2^64, so their order does not matter
 }
 
-// Outline describes a server's records in a key range compactly enough to locate differences. It holds each record's
-// hash in ring order or, if there are more records than the caller asked for, the Summary.Hash of each subrange.
+// Outline is a list of hashes that describes a server's records in a key range. Two replicas compare outlines to find
+// where they differ without transferring keys. An outline has one hash per record, in ring order. If the range has more
+// records than Detail.Records, the outline instead has one Summary.Hash per subrange.
 type Outline struct {
 	Split  bool // Hashes belong to the subranges that ring.Arc.Split returns
 	Hashes []uint64
@@ -136,7 +137,7 @@ type Outline struct {
 // Detail sets the resolution of an Outline.
 type Detail struct {
 	Bits    int // a key range is split into 2^Bits subranges; 2 or 4
-	Records int // a key range with at most this many records is outlined record by record
+	Records int // a key range with at most this many records gets one hash per record
 }
 
 // Unnamed identifies a peer's records in a key range by their hashes, when the caller does not know their keys.

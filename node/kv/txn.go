@@ -15,9 +15,9 @@ import (
 // journals is the key prefix of journals, which hold a transaction's writes until all of them are applied.
 const journals = "\x00chord.journal\x00"
 
-// Txn returns an operation that applies parts atomically. The parts are puts, deletes and touches, each with an
-// optional condition, and gets, which only contribute their condition. All keys must have the same {tag}. The operation
-// has Shrinks set if all its puts do. The error wraps ErrInvalid.
+// Txn returns an operation that applies the given operations atomically. They may be puts, deletes and touches, each
+// with an optional condition, and gets, which return nothing and only add their condition. All keys must have the same
+// {tag}. The result has Shrinks set if all its puts do. The error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) {
 	if len(parts) == 0 {
 		return Op{}, fmt.Errorf("%w: the transaction has no operations", ErrInvalid)
@@ -42,7 +42,7 @@ func JournalOf(key []byte) []byte {
 // IsJournal reports whether key is the key of a transaction journal.
 func IsJournal(key []byte) bool { return bytes.HasPrefix(key, []byte(journals)) }
 
-// CheckParts returns an error unless the parts of an OpTxn form a valid transaction.
+// CheckParts returns an error unless the operations inside an OpTxn form a valid transaction.
 func (o *Op) CheckParts() error {
 	parts, err := o.Parts()
 	if err != nil {
@@ -64,8 +64,8 @@ func (o *Op) CheckParts() error {
 	return nil
 }
 
-// AppendParts appends the encoding of parts to b. Each part has its kind, condition and form, its length-prefixed key
-// and value, and then its flags, version and expiry.
+// AppendParts encodes the operations of a transaction and appends the encoding to b. Each operation is encoded as its
+// kind, condition and data type, its length-prefixed key and value, and then its flags, version and expiry.
 func AppendParts(b []byte, parts []Op) []byte {
 	for i := range parts {
 		o := &parts[i]

@@ -143,8 +143,8 @@ func (d *Dir) Clock() time.Time {
 	return d.clock.upTo
 }
 
-// NoteClock durably records that the server may have assigned versions up to upTo. It costs one sync, or nothing if
-// upTo is not later than the saved time. Errors wrap kv.ErrStore, kv.ErrStoreFull or kv.ErrClockSkew.
+// NoteClock durably records that the server may have assigned versions up to the given time. It costs one disk sync, or
+// nothing if that time is not later than the saved one. Errors wrap kv.ErrStore, kv.ErrStoreFull or kv.ErrClockSkew.
 func (d *Dir) NoteClock(upTo time.Time) error { return d.clock.note(upTo) }
 
 // EndClock lowers the saved time to upTo at shutdown, once the server assigns no more versions. Otherwise the next run

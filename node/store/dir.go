@@ -301,7 +301,8 @@ func (d *Dir) SetAside(now time.Time) (path string, err error) {
 	return path, errors.Join(err, d.forgetFounders())
 }
 
-// Keep atomically and durably replaces a file of the caller's in the data directory. Backups do not include such files.
+// Keep atomically and durably writes a file in the data directory on behalf of the caller, replacing any earlier
+// contents. Backups do not include such files.
 func (d *Dir) Keep(name string, content []byte) error {
 	return replaceFile(filepath.Join(d.path, name), content)
 }

@@ -31,9 +31,9 @@ type founder struct {
 	Addr        string `json:"addr"`
 }
 
-// Founders returns the founders saved by SetFounders, and the cluster that the directory belonged to at that time. If
-// the directory's cluster now differs from old, the bootstrap is complete. The list is empty for a server that joined
-// an existing ring.
+// Founders returns what SetFounders saved: the servers with which this one bootstrapped its ring, and old, the cluster
+// that the directory belonged to at that time. If the directory's cluster now differs from old, the bootstrap is
+// complete. The list is empty for a server that joined an existing ring.
 func (d *Dir) Founders() (list []kv.Candidate, old [16]byte, err error) {
 	name := filepath.Join(d.path, foundersName)
 	raw, err := os.ReadFile(name)
@@ -69,8 +69,9 @@ func (d *Dir) SetFounders(list []kv.Candidate) error {
 	return d.Keep(foundersName, append(raw, '\n'))
 }
 
-// Refound permanently moves the server, which must have promises by now, to the cluster that succeeds its old one. The
-// cluster ID is unchanged if other servers were still running the old ring.
+// Refound permanently stores the cluster ID that the server has after its ring was re-created, for example from a
+// backup. The server's store must already hold promises. The new ID equals the old one if other servers were still
+// running the old ring.
 func (d *Dir) Refound(cluster [16]byte) error {
 	return d.update(func(id *identity) { id.Cluster, id.Format = cluster, identityFormat })
 }

@@ -45,7 +45,8 @@ type Inspection struct {
 	Tree        string   // what is wrong with the hash tree; empty if it matches the records
 }
 
-// NodeRecords counts the records that lie between one of the server's virtual nodes (inclusive) and its previous one.
+// NodeRecords counts the stored records whose positions lie after the server's previous virtual node, up to and
+// including Node.
 type NodeRecords struct {
 	Node    ring.ID
 	Records int64
@@ -55,7 +56,8 @@ type NodeRecords struct {
 const mostCorruptKeys = 10
 
 // Inspect reads a whole data directory and verifies its checksums. It changes nothing, so it works on read-only media.
-// Like OpenDir, it rejects a directory that is in use. It counts the records in read as it goes.
+// Like OpenDir, it rejects a directory that is in use. To report progress, it adds the number of records read so far to
+// the counter read.
 func Inspect(ctx context.Context, path string, read *atomic.Int64) (Inspection, error) {
 	r, err := inspect(ctx, path, read)
 	if err != nil {

@@ -22,8 +22,9 @@ type PebbleOptions struct {
 	// OpenTables is the maximum number of open table files. 0 means 1,000, and other values below 64 mean 64.
 	OpenTables int
 
-	// ReserveBytes is the free disk space below which writes fail with kv.ErrStoreFull. Writes resume at 25% above it.
-	// Flushes and compactions use the reserve, so it should hold several memtables. 0 disables the check.
+	// ReserveBytes is the free disk space below which writes fail with kv.ErrStoreFull. Writes resume once free space is
+	// 25% above this value. Flushes and compactions use the reserve, so it should hold several memtables. 0 disables the
+	// check.
 	ReserveBytes int64
 	// BallastBytes is the size of the ballast file. The store deletes that file to finish writes in flight when the
 	// disk suddenly fills up, or to open on a full disk. 0 disables it.

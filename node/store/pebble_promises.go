@@ -72,8 +72,8 @@ func (p *Pebble) disown() error {
 }
 
 // WasAt returns the address that the server with the given identity had when this store was copied from it, or "" if
-// that is unknown. The address comes from the stored promises, which a server renews after it moves, starting with the
-// ranges that it owns.
+// that is unknown. The address comes from the replica sets in the stored promises. After a server has moved, its
+// address is updated there, first for the key ranges that it owns.
 func (p *Pebble) WasAt(id kv.Identity) (addr string) {
 	if p.Birth() != 0 {
 		return ""

@@ -9,7 +9,7 @@ import (
 type ScrubReport struct {
 	Records   int64 // readable records
 	Corrupt   int64 // unreadable records
-	Corrected int   // hash tree leaves that did not match; any that corruption does not explain indicate a bug
+	Corrected int   // hash tree leaves that did not match their records; unless records are corrupt, this indicates a bug
 }
 
 // Scrub verifies the checksums of all records and compares each hash tree leaf with them, concurrently with other reads

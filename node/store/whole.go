@@ -95,7 +95,7 @@ func notWhole(missing []string) error {
 // noIdentity says what a directory is that has no chord.json.
 func noIdentity(dir string) error {
 	if inside, _ := filepath.Glob(filepath.Join(dir, "*", identityName)); len(inside) > 0 {
-		return fmt.Errorf("it is not a data directory, but contains some: specify one of them, such as %s", filepath.Dir(inside[0]))
+		return fmt.Errorf("it is not a data directory itself, but contains data directories: specify one of them, such as %s", filepath.Dir(inside[0]))
 	}
 	if _, err := os.Stat(filepath.Join(dir, recordsName)); err == nil {
 		return fmt.Errorf("incomplete: %s is missing, so the backup was interrupted or only partly copied", identityName)

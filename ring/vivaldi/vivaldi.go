@@ -71,8 +71,8 @@ func (p Position) span(to Position) (apart, dx, dy float64) {
 	return math.Sqrt(float64(dx*dx)+float64(dy*dy)) + p.Height + to.Height, dx, dy
 }
 
-// Observe returns the position updated with a measured round trip to the peer at the coordinate to. direction is an
-// arbitrary number that selects which way to move if the two positions coincide.
+// Observe returns the position updated with a measured round trip to a peer with the given coordinate. The argument
+// direction is an arbitrary number that selects which way to move if the two positions coincide.
 //
 // Explicit float64 conversions prevent fused multiply-add, which only some processors have, so a seed gives the same
 // simulation on every machine.

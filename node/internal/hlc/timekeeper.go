@@ -89,9 +89,9 @@ func (k *Timekeeper) Check(time.Time) error {
 	return f.err
 }
 
-// Compare updates the time, given how far the clocks of other machines are ahead of Now. It adopts the time that a
-// majority of machines, this one included, agrees on. Without a majority, the time stays unchanged, and it counts as
-// unknown unless another machine has confirmed it before.
+// Compare updates the time, given how far the clocks of other machines are ahead of Now. It adopts the time on which a
+// majority of machines, this one included, agree. If there is no such majority, the time is not changed. Err then
+// reports the time as unknown, unless another machine has confirmed it earlier.
 func (k *Timekeeper) Compare(others []time.Duration) {
 	last := k.found.Load()
 	f := *last
