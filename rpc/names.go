@@ -194,8 +194,8 @@ func DefaultClientConfig(servers ...string) ClientConfig {
 	return client.DefaultClientConfig(servers...)
 }
 
-// DoAll is like Client.DoAll, but executes each operation with do. Operations on unavailable keys are deferred until
-// the end, so that they do not hold up the others.
+// DoAll is like Client.DoAll, but executes each operation by calling the given function. Operations on unavailable keys
+// are deferred until the end, so that they do not hold up the others.
 func DoAll(ctx context.Context, do func(context.Context, node.Op) (node.Result, error), ops []node.Op) []node.Answer {
 	return client.DoAll(ctx, do, ops)
 }
@@ -205,9 +205,10 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	return client.NewClient(cfg)
 }
 
-// Assemble waits until expect servers have found each other to bootstrap a new ring; see node.Assembly.Gather. Every
-// server must call it with the same expect, and with seed addresses that together connect all of them. Each gets the
-// same cluster ID and the same members, to pass to node.Process.Bootstrap.
+// Assemble waits until the expected number of servers have found each other to bootstrap a new ring; see
+// node.Assembly.Gather. Every server must call it with the same expected number, and must be reachable from the others
+// through the seed addresses, directly or indirectly. Each server gets the same cluster ID and the same members, to
+// pass to node.Process.Bootstrap.
 //
 // The Server must already be serving, because the other servers call it. If progress is not nil, it is called whenever
 // the number of known servers changes.
@@ -222,8 +223,8 @@ func NewPeers(local *Local, opts ...PeersOption) *Peers {
 	return peers.NewPeers(local, opts...)
 }
 
-// WithConnectionLost calls lost when a connection to another server breaks. A connection that is closed for being idle
-// does not count. lost must not block.
+// WithConnectionLost sets a function to call when a connection to another server breaks. A connection that is closed
+// for being idle does not count. The function must not block.
 func WithConnectionLost(lost func(addr string)) PeersOption {
 	return peers.WithConnectionLost(lost)
 }

@@ -106,7 +106,7 @@ func TestWrongClock(t *testing.T) {
 		}
 		wrong := serve(t, &stub{}, rpc.ServerOptions{Access: access.NewGuard(ahead)})
 		_, err = newPeers(t, rpc.WithPeerAccess(certificates(ringKeys, 2))).Hello(t.Context(), wrong.addr)
-		if want := wrong.addr + " has a certificate that is rejected here as expired: "; !errors.Is(err, node.ErrUnreachable) || !strings.HasPrefix(err.Error(), want) {
+		if want := wrong.addr + " presented a certificate that this machine rejects as expired: "; !errors.Is(err, node.ErrUnreachable) || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	})

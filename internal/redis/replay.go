@@ -48,15 +48,15 @@ func ReplayOf(form node.Form, b []byte) *Replay {
 }
 
 // Do applies a command to the key, which must be the command's first argument, and returns the reply in RESP2. The key
-// may keep references to args. Do returns [ErrTooLarge] if a collection grows beyond most bytes. Other errors are the
-// ones that a Redis client would get.
+// may keep references to args. Do returns [ErrTooLarge] if a collection grows beyond the limit most, in bytes. Other
+// errors are the ones that a Redis client would get.
 func (r *Replay) Do(args [][]byte, most int) ([]byte, error) {
 	return r.do(args, most, time.Now().UnixMilli())
 }
 
-// Apply is Do for a command that was logged at an unknown time in the past. An absolute expiry never deletes the key,
-// because a later command may have cleared it in time. Apply also returns [ErrTooLarge] if a string would grow beyond
-// most bytes.
+// Apply is like Do for a command that was logged at an unknown time in the past. An expiry time that has already passed
+// does not delete the key, because a later command in the log may have cleared the expiry before it was due. Apply also
+// returns [ErrTooLarge] if a string would grow beyond the limit most.
 func (r *Replay) Apply(args [][]byte, most int) ([]byte, error) {
 	reply, err := r.do(args, most, 0)
 	if errors.Is(err, errBitAt) {
@@ -128,7 +128,8 @@ func (r *Replay) Value() []byte {
 	return r.v.bytes
 }
 
-// Store applies SUNIONSTORE or one of its relatives to the key, which is the destination. It calls of for each source.
+// Store applies a command that stores a set operation's result, such as SUNIONSTORE, with the key as its destination.
+// It obtains each source key by calling the function of.
 func (r *Replay) Store(args [][]byte, of func(key []byte) *Replay, most int) error {
 	cmd, err := resolve(args)
 	if err != nil {

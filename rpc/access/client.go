@@ -23,7 +23,8 @@ func RingOf(cert *x509.Certificate) string {
 // These errors mean that the server does not belong to the intended ring, or cannot prove that it does. The client has
 // sent it nothing but the start of a handshake.
 var (
-	// ErrStranger matches all of these errors. Use a different address or a different token.
+	// ErrStranger means that the server is not a member of the intended ring. ErrPlaintext and OtherRingError also match
+	// it. Use a different address or a different token.
 	ErrStranger = errors.New("not a server of this ring")
 	// ErrPlaintext is an ErrStranger for a server that does not use TLS.
 	ErrPlaintext error = plaintextError{}

@@ -33,8 +33,8 @@ const (
 // ErrNoContext means that no credentials are configured. Log in, or supply a token.
 var ErrNoContext = errors.New(`no token and no context: set ` + TokenVariable + `, or run "chord login"`)
 
-// Load returns the credentials for an encrypted ring, for use as rpc.ClientConfig.Access. who is any value that
-// Contexts.Find accepts. If who is empty, Load tries CHORD_CONTEXT, then CHORD_TOKEN, then the current context. It
+// Load returns the credentials for an encrypted ring, for use as rpc.ClientConfig.Access. The argument who is any value
+// that Contexts.Find accepts. If who is empty, Load tries CHORD_CONTEXT, then CHORD_TOKEN, then the current context. It
 // returns ErrNoContext if none is set.
 func Load(who string) (*Pass, error) {
 	c, err := Choose(who)
@@ -45,7 +45,7 @@ func Load(who string) (*Pass, error) {
 }
 
 // Choose is like Load, but returns the whole context, including the server addresses. A saved context that lists one of
-// servers takes precedence over the current context.
+// the given servers takes precedence over the current context.
 func Choose(who string, servers ...string) (*Context, error) {
 	if who == "" {
 		who = os.Getenv(ContextVariable)
@@ -92,8 +92,9 @@ func OfToken(text string) (*Context, error) {
 	return &Context{Token: t, origin: "the token"}, nil
 }
 
-// Find returns the context for who, which is a token, the name of a saved context, a server's data directory or a
-// secret file. The last two yield an operator, so a user who can read the ring's secret does not need to log in.
+// Find returns the context for a credential, which is a token, the name of a saved context, the path of a server's data
+// directory or the path of a secret file. The two paths give operator permissions, so a user who can read the ring's
+// secret does not need to log in.
 func (c Contexts) Find(who string) (*Context, error) {
 	if strings.HasPrefix(who, tokenPrefix) {
 		return OfToken(who)

@@ -54,7 +54,7 @@ func (g *Grant) Check() error {
 	switch {
 	case g.Role == Process:
 		if g.Name != "" || g.Login || limited {
-			return errors.New("a process token takes neither a name nor key prefixes")
+			return errors.New("a token for a joining server cannot have a name or key prefixes")
 		}
 		return nil
 	case g.Role != Client && g.Role != Operator:

@@ -24,7 +24,7 @@ func CheckID(id string) error {
 
 // RevokedError is an ErrLogin for a revoked token.
 type RevokedError struct {
-	Who string // client "web"
+	Who string // the token's holder, such as client "web"
 	At  time.Time
 }
 

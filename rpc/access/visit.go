@@ -22,9 +22,9 @@ const maxVisits = 2 * 256
 // server.
 var ErrCrowded = fmt.Errorf("more than %d connections", maxVisits)
 
-// Enter registers a connection until Leave is called. When the token becomes invalid, the Guard calls end, possibly
-// more than once, and end must close the connection. Enter returns ErrCrowded if the token's holder has too many
-// connections.
+// Enter registers a connection until Leave is called. When the token becomes invalid, the Guard calls the function end,
+// which must close the connection and may be called more than once. Enter returns ErrCrowded if the token's holder has
+// too many connections.
 func (g *Guard) Enter(t Token, addr string, end func()) (*Visit, error) {
 	v := &Visit{Token: t, Addr: addr, Since: g.Now(), end: end}
 	g.mu.Lock()

@@ -51,8 +51,8 @@ type Peers interface {
 	Subscriptions(ctx context.Context, addr string, request *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error)
 }
 
-// Bus is one server's part of publish/subscribe. It is idle until a client of some server uses a channel. A Bus is safe
-// for concurrent use.
+// Bus implements publish/subscribe on one server, and exchanges messages with the Bus of each other server. It is idle
+// until a client of some server uses a channel. A Bus is safe for concurrent use.
 type Bus struct {
 	chordv1.UnimplementedChannelServiceServer
 	setup   Setup

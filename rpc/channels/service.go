@@ -106,7 +106,7 @@ func (b *Bus) Subscriptions(_ context.Context, q *chordv1.SubscriptionsRequest) 
 }
 
 // Names returns the sorted names of the topics of one kind that have subscribers on any reachable server and match the
-// pattern like. A nil pattern matches all names. Names fails if one server's names exceed 1 MiB.
+// given glob pattern. A nil pattern matches all names. Names fails if one server's names exceed 1 MiB.
 func (b *Bus) Names(kind Kind, like []byte) ([]string, error) {
 	var all []string
 	for _, a := range b.everywhere(&chordv1.SubscriptionsRequest{Kind: uint32(kind), Pattern: like}) {

@@ -8,8 +8,9 @@ import (
 // errMany is the error for a subscription that would exceed maxSubscribed.
 var errMany = errors.New("this server has reached its memory limit for subscriptions")
 
-// Subscribe subscribes l to topics. It waits up to one second until all reachable servers know about them. It calls
-// told for each topic before l receives any message on it. It fails if the server's subscriptions would exceed 64 MiB.
+// Subscribe subscribes l to topics. It waits up to one second until all reachable servers know about them. It calls the
+// function told for each topic before l receives any message on it. It fails if the server's subscriptions would exceed
+// 64 MiB.
 func (b *Bus) Subscribe(l Listener, topics []Topic, told func(t Topic)) error {
 	size := 0
 	for _, t := range topics {

@@ -22,8 +22,9 @@ type Scanner interface {
 
 var _ Scanner = (*rpc.Client)(nil)
 
-// Leftover is an upload that no key refers to, because the upload was interrupted or the client that replaced the value
-// could not free all its blocks. It can also be the orphaned pages of a large collection.
+// Leftover is the stored blocks of a large value that no key refers to, either because their upload was interrupted or
+// because the client that replaced the value could not free them all. It can also be the pages of a large collection
+// that no key refers to.
 type Leftover struct {
 	Key    []byte // the user's key; nil if it is no longer known
 	Upload UploadID

@@ -19,10 +19,10 @@ func pagesOf(ctx context.Context, ring Ring) collection.Ring {
 	return func(ops []node.Op) []node.Answer { return rpc.DoAll(ctx, ring.Do, ops) }
 }
 
-// Whole completes the result of a get or scan. For a large collection, it reads all pages and returns a consistent
-// snapshot, encoded like a small collection. If the collection has changed since r was read, Whole returns a newer
-// state. If a hash, set or sorted set changes faster than it can be read, the result is not a snapshot, but each
-// element had its returned value at some time. Whole returns other results unchanged.
+// Whole loads all elements of a large collection, given the result r of a get or scan of its key. It reads all pages
+// and returns a consistent snapshot, encoded like a small collection. If the collection has changed since r was read,
+// Whole returns a newer state. If a hash, set or sorted set changes faster than it can be read, the result is not a
+// snapshot, but each element had its returned value at some time. Whole returns other results unchanged.
 func Whole(ctx context.Context, ring Ring, key []byte, r node.Result) (node.Result, error) {
 	whole, err := wholeOf(pagesOf(ctx, ring), key, r)
 	if err != nil {
@@ -113,8 +113,9 @@ func Spread(ctx context.Context, ring Ring, op node.Op) (node.Op, error) {
 	return spread, nil
 }
 
-// Changes wraps a watch callback so that tell receives whole collections. If a collection changes again while it is
-// being read, tell receives the newer state, and is not called again when the watch reaches that version.
+// Changes wraps a watch callback so that the callback, tell, receives all elements of a large collection, as from
+// Whole. If a collection changes again while it is being read, tell receives the newer state, and is not called again
+// when the watch reaches that version.
 func Changes(ctx context.Context, ring Ring, tell func(key []byte, r node.Result) error) func(key []byte, r node.Result) error {
 	ahead := make(map[string]node.Version)
 	return func(key []byte, r node.Result) error {

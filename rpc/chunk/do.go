@@ -36,7 +36,7 @@ type Options struct {
 	Level    node.Level                    // consistency level; an upload raises node.LevelOne to node.LevelQuorum
 	Parallel int                           // blocks in flight and in memory at a time; default 16
 	Patience time.Duration                 // how long to retry a failing block; default 1m
-	Progress func(bytes int64, known bool) // called concurrently for each finished block; known means that it needed no transfer
+	Progress func(bytes int64, known bool) // called concurrently for each finished block; known is true if the block needed no transfer
 }
 
 func (o Options) withDefaults() Options {
@@ -126,7 +126,8 @@ func Do(ctx context.Context, ring Ring, op node.Op) (node.Result, error) {
 	return r, err
 }
 
-// Freed is the second half of Do: it frees what op replaced, given the operation's result r.
+// Freed frees the blocks or pages that op replaced, given the operation's result r. Use it instead of Do for an
+// operation that has already been executed.
 func Freed(ctx context.Context, ring Ring, op node.Op, r node.Result) node.Result {
 	if r.Replaced != nil && (op.Kind == node.OpManifest && sameUpload(op, r.Replaced) || free(ctx, ring, op.Key, op.Level, r, r.Replaced) == nil) {
 		r.Replaced = nil

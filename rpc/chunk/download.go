@@ -61,9 +61,9 @@ func (v *Value) Have(ctx context.Context, r io.Reader) (blocks int64, err error)
 	return blocks, nil
 }
 
-// Download writes the value to w, starting at block number from. It verifies each block before writing it. It returns
-// ErrReplaced if the value was replaced meanwhile, an error wrapping node.ErrCorrupt if a block is missing or corrupt,
-// or an error from w.
+// Download writes the value to w, starting at the block whose number is given by from. It verifies each block before
+// writing it. It returns ErrReplaced if the value was replaced meanwhile, an error wrapping node.ErrCorrupt if a block
+// is missing or corrupt, or an error from w.
 func (v *Value) Download(ctx context.Context, w io.Writer, from int64) error {
 	if err := v.write(ctx, w, from); err != nil {
 		return fmt.Errorf("get %.64q: %w", v.Key, err)

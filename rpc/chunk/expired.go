@@ -38,8 +38,9 @@ func (o *Orphans) Add(key []byte, pages uint64) {
 	}
 }
 
-// Run deletes queued pages until ctx ends. It calls client to obtain a client for each key, and closes that client
-// afterward. rule returns the ring's key placement. Run calls failed if some pages may remain.
+// Run deletes queued pages until ctx ends. For each key, it obtains a client from the function client, and closes that
+// client afterward. The function rule must return the ring's key placement. The function failed is called if some pages
+// could not be deleted.
 func (o *Orphans) Run(ctx context.Context, client func() (*rpc.Client, error), rule func() ring.Placement, failed func(error)) {
 	for {
 		select {

@@ -44,7 +44,7 @@ func AppendScore(dst []byte, score float64) []byte { return collection.AppendSco
 // Score decodes a score that [AppendScore] encoded. It reports false if item is not a score.
 func Score(item []byte) (score float64, ok bool) { return collection.Score(item) }
 
-// Large reports whether value, which must hold a collection, is the head of a paged one.
+// Large reports whether a collection is stored in pages under other keys. value is the value at the collection's key.
 func Large(value []byte) bool { return collection.Large(value) }
 
 // Of returns a new collection that takes ownership of items. Except in a list, element names must be unique. The
@@ -59,17 +59,20 @@ func Open(form node.Form, key, value []byte, ring Ring, sizes Sizes) (*Collectio
 	return collection.Open(form, key, value, ring, sizes)
 }
 
-// Free deletes the pages of a collection after its head, value, has been overwritten or deleted.
+// Free deletes the pages of a large collection after its key has been overwritten or deleted. value is the value that
+// the key had before.
 func Free(key, value []byte, ring Ring) error { return collection.Free(key, value, ring) }
 
-// Spread prepares a put of a whole collection for a ring whose values are limited to most bytes. For a large
-// collection it writes the pages and returns a put of the head. It returns other operations unchanged.
+// Spread prepares a put of a whole collection. The argument most is the ring's value size limit in bytes. If the
+// collection is large, Spread writes its pages and returns a put of a value that refers to them. It returns other
+// operations unchanged.
 func Spread(ring Ring, op node.Op, most int) (node.Op, error) {
 	return collection.Spread(ring, op, most)
 }
 
-// Whole replaces the head of a paged collection in r, the result of a get, with all items, encoded as a small
-// collection. It starts again if the collection changes meanwhile. It returns other results unchanged.
+// Whole loads all items of a large collection, given the result r of a get of its key. It returns r with the items as
+// its value, encoded like a small collection. It starts again if the collection changes meanwhile. It returns other
+// results unchanged.
 func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 	return collection.Whole(ring, key, r)
 }
@@ -77,11 +80,12 @@ func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 // OfPage returns the ID of the collection that owns the page stored at key. It reports false if key is not a page key.
 func OfPage(key []byte) (id ID, ok bool) { return collection.OfPage(key) }
 
-// OfValue returns the ID of the collection whose head is value. It reports false if value is not a head.
+// OfValue returns the ID of a large collection, given the value at the collection's key. It reports false if value does
+// not refer to pages.
 func OfValue(value []byte) (id ID, ok bool) { return collection.OfValue(value) }
 
 // UserKey returns the user's key for the collection that owns a page, given the value of the page.
 func UserKey(value []byte) (key []byte, ok bool) { return collection.UserKey(value) }
 
-// SizesFor returns the limits for a ring whose values are limited to most bytes.
+// SizesFor returns the limits for a ring with the given value size limit in bytes.
 func SizesFor(most int) Sizes { return collection.SizesFor(most) }

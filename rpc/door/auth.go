@@ -134,7 +134,7 @@ func (v *Visitor) grant() *access.Grant {
 // grantKey is where a context has the rights of the client for which something is done.
 type grantKey struct{}
 
-// Context returns a context with which [Keys] enforces the client's permissions.
+// Context returns a context that makes [Keys] enforce the client's permissions.
 func (v *Visitor) Context(ctx context.Context) context.Context {
 	if v.visit == nil {
 		return ctx
@@ -167,7 +167,7 @@ func (k *Keys) allowAll(ctx context.Context) error {
 	return k.allow(ctx, &node.Op{Kind: node.OpGet}) // the empty prefix is every key
 }
 
-// Own returns a context with which [Keys] acts with the server's own permissions instead of a client's.
+// Own returns a context that makes [Keys] use the server's own permissions instead of a client's.
 func Own(ctx context.Context) context.Context {
 	return context.WithValue(ctx, grantKey{}, &access.Grant{Role: access.Process})
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Batcher combines the concurrent operations of all connections into one call of Each, and therefore into one message
-// for each owner. A batch costs little more than a single operation. Set Each before the first use.
+// Batcher combines the concurrent operations of all connections into one call of the function Batcher.Each, and
+// therefore into one message for each owner. A batch costs little more than a single operation. Set Each before the
+// first use.
 type Batcher struct {
 	// Each starts one attempt at every operation and returns without waiting. It calls answer once per operation, from
 	// any goroutine. See node.Process.DoEach.

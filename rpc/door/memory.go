@@ -18,9 +18,9 @@ const defaultMemory = 256 << 20
 // large commands (from when their length is known until they have run), and replies under construction. The budgets are
 // separate so that connections cannot deadlock.
 //
-// A connection may hold unread replies up to half of the remaining budget. Clients that stop reading therefore block
-// only themselves, and always leave the next client as much as each of them holds. For the other two budgets,
-// connections wait in a queue.
+// A connection's unread replies may use at most half of the budget that other connections have left free. A client that
+// stops reading therefore blocks only itself, and some of the budget always remains for other clients. For the other
+// two budgets, connections wait in a queue.
 type Memory struct {
 	most   int64
 	unread atomic.Int64
@@ -29,7 +29,7 @@ type Memory struct {
 	waiting          atomic.Int32 // connections waiting for memory for a command
 }
 
-// NewMemory returns a Memory whose three budgets have most bytes each. 0 means 256 MiB.
+// NewMemory returns a Memory whose three budgets each have the given size in bytes. 0 means 256 MiB.
 func NewMemory(most int64) *Memory {
 	if most == 0 {
 		most = defaultMemory

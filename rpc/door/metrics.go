@@ -82,7 +82,7 @@ type usedCommand struct {
 // Command returns the recorder for the named command. Call it once per command and keep the result.
 func (m *Metrics) Command(name string) *Command { return &Command{m: m, name: name} }
 
-// Done records a finished command. how is 0 if the command succeeded.
+// Done records a finished command. The argument how is the failure class, or 0 if the command succeeded.
 func (c *Command) Done(took time.Duration, how Failure) {
 	if c.m == nil {
 		return

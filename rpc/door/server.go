@@ -15,7 +15,7 @@ const DefaultMaxConns = 10_000
 
 // Config configures a [Server]. Only Open is required.
 type Config struct {
-	Open     func(net.Conn) Session // creates the session of a connection, which is a Teller; the session may close it, but not read or write
+	Open     func(net.Conn) Session // creates a connection's session, which may close the connection or use it as a Teller, but must not read or write it
 	Full     string                 // reply to clients that connect when MaxConns is reached
 	Timeout  time.Duration          // time limit for each Run; 0 means 1.5 s
 	MaxConns int                    // 0 means DefaultMaxConns

@@ -8,13 +8,13 @@ import (
 
 // Session implements a protocol for one connection. The Server never calls its methods concurrently.
 type Session interface {
-	// Serve executes complete commands from the start of in, appends their replies to r.Out, and returns the number of
-	// bytes consumed. Unconsumed input is passed again when more has arrived, so an incomplete command consumes
-	// nothing. If the session knows how many bytes that command needs, it sets r.Need.
+	// Serve executes complete commands from the start of the input buffer in, appends their replies to r.Out, and returns
+	// the number of bytes consumed. Unconsumed input is passed again when more has arrived, so an incomplete command
+	// consumes nothing. If the session knows how many bytes that command needs, it sets r.Need.
 	//
-	// in is only valid until Serve returns, so anything that outlives the call, such as an operation's key and value,
-	// must be copied. Serve should return after 1,024 commands, after 1 MiB of arguments, or when [Run.Enough] reports
-	// true, so that the replies can be sent.
+	// The input buffer is only valid until Serve returns, so anything that outlives the call, such as an operation's key
+	// and value, must be copied. Serve should return after 1,024 commands, after 1 MiB of arguments, or when [Run.Enough]
+	// reports true, so that the replies can be sent.
 	Serve(ctx context.Context, in []byte, r *Run) (taken int)
 	// Close is called once, after the last Serve.
 	Close()
@@ -51,9 +51,9 @@ const (
 	firstRunReplies = 256 << 10 // expected size of a client's first replies
 )
 
-// Enough reports whether the session should return and send its replies before it executes another command. reads is
-// the number of values that the pending commands will read, and replies is the size of the replies so far in bytes.
-// Enough also reports true after a slow command, so that the next one gets its own deadline.
+// Enough reports whether the session should return and send its replies before it executes another command. The
+// argument reads is the number of values that the pending commands will read, and replies is the size of the replies so
+// far in bytes. Enough also reports true after a slow command, so that the next one gets its own deadline.
 func (r *Run) Enough(reads, replies int) bool {
 	slow := r.started && r.slow > 0 && time.Since(r.began) > r.slow
 	r.started = true

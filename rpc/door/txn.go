@@ -21,8 +21,8 @@ type TxnChange func(old []node.Result) ([]*node.Op, error)
 var errUnconfirmed = fmt.Errorf("%w: the owner did not confirm that the keys are unchanged", node.ErrUnreachable)
 
 // UpdateTxn is [Keys.Update] for several distinct keys with the same hash tag. It applies all writes atomically, and
-// only if no key has changed since it was read, so the values that change saw form a consistent snapshot. It returns
-// node.ErrApart if the ring does not support transactions.
+// only if no key has changed since it was read, so the values that were passed to the function change form a consistent
+// snapshot. It returns node.ErrApart if the ring does not support transactions.
 func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (node.Result, error) {
 	leave, err := k.lockKeys(ctx, keys)
 	defer leave()

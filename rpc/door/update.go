@@ -18,8 +18,8 @@ import (
 // unless the write sets one; node.Forever clears it.
 //
 // A Change is called again if the key was modified concurrently, so only its last call may have any effect. It must not
-// modify old.Value. If it finds that a collection's pages no longer belong to old, it returns collection.ErrStale and
-// is called again.
+// modify old.Value. If a large collection has changed since old was read, so that its pages cannot be read, the Change
+// should return collection.ErrStale, and is then called again.
 type Change func(old *node.Result) (*node.Op, error)
 
 // ErrBusy reports that an update kept conflicting with concurrent writes. Nothing was applied.
@@ -85,11 +85,13 @@ func (k *Keys) doConditional(ctx context.Context, op node.Op, pinned bool) (node
 	return r, err
 }
 
-// Staleness remembers the versions that keys had when pages of their collections were found missing.
+// Staleness tells apart the two reasons why a page of a large collection can be missing: a concurrent write has
+// replaced it, or it is lost. It remembers the versions that the keys had when a page was last found missing.
 type Staleness []node.Version
 
-// Check returns err, unless it is a collection.ErrStale and the keys have the same versions as at the previous such
-// error. In that case the pages are lost rather than replaced, and Check returns node.ErrCorrupt.
+// Check normally returns err unchanged. If err is collection.ErrStale and the keys have the same versions as at the
+// previous such error, no write can have replaced the missing page. The page is then lost, and Check returns
+// node.ErrCorrupt.
 func (s *Staleness) Check(err error, old ...node.Result) error {
 	if !errors.Is(err, collection.ErrStale) {
 		return err

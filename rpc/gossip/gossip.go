@@ -46,7 +46,7 @@ type Config struct {
 
 // DefaultPace is the default probe interval. It suits networks with round trips under half a second, and needs no
 // synchronized clocks. A false alarm costs only a few RPCs, so the suspicion timeout is shorter than memberlist's
-// default: 20 servers agree on a failure after about 7 seconds.
+// default. In a ring of 20, all servers learn of a failure within several seconds.
 const DefaultPace = 1500 * time.Millisecond
 
 // maxAwareness limits the factor by which a member that considers itself slow extends its probe timeout. memberlist
@@ -257,9 +257,10 @@ func (g *Gossip) Counts() *Counts { return &g.watch.counts }
 // it doubles its probe timeout.
 func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 
-// Leave announces that the server is shutting down, so that other members do not report it as failed. left says whether
-// it has left the ring for good or may return with its data. Leave sends the notice directly to every member three
-// times, because packets can be lost, and returns within timeout. It returns an error if a notice could not be sent.
+// Leave announces that the server is shutting down, so that other members do not report it as failed. The argument left
+// is true if the server has left the ring permanently, and false if it may return with its data. Leave sends the notice
+// directly to every member three times, because packets can be lost, and returns within timeout. It returns an error if
+// a notice could not be sent.
 //
 // Meanwhile memberlist gossips the departure too. That reaches older versions that do not understand the notice, and
 // lets a server that restarts quickly be found at a new address.

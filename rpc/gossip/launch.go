@@ -11,9 +11,10 @@ import (
 	"github.com/chordkv/chord/internal/shell"
 )
 
-// Launch records how a server was started, so that other servers can tell an operator how to restart it. The value
-// arrives by gossip and ends up in a shell, so it is not a command. It holds only the parts from which Command builds
-// one that starts chordd and nothing else.
+// Launch records how a server was started, so that other servers can tell an operator how to restart it. Other servers
+// receive the value by gossip, and the operator may paste the result into a shell, so a Launch never holds an arbitrary
+// command. It holds only details such as a unit name or arguments, from which Command builds a command that can start
+// nothing but chordd.
 type Launch string
 
 // The first part says who starts the process.
@@ -34,8 +35,8 @@ func LaunchedByKubernetes(namespace, pod string) Launch {
 	return launch(byKubernetes, namespace, pod)
 }
 
-// LaunchedByHand returns the Launch of a server that was started directly in dir, with environment variables
-// (NAME=VALUE) in settings and the command line in args.
+// LaunchedByHand returns the Launch of a server that was started directly. dir is its working directory, settings are
+// its environment variables (NAME=VALUE), and args is its command line.
 func LaunchedByHand(pid int, dir string, settings, args []string) Launch {
 	return launch(append(append([]string{byHand, strconv.Itoa(pid), dir}, settings...), args...)...)
 }

@@ -28,7 +28,7 @@ const (
 	maxKeys    = 1 << 14
 )
 
-// command is a row of the table of text commands, from which the page docs/clients.md comes too.
+// command is a row of the table of text commands. The command list in docs/memcached.md is generated from that table.
 type command struct {
 	name     string
 	min, max int    // arguments; max 0: any number

@@ -178,8 +178,9 @@ func (c *Collection) All() [][]byte { return c.Slice(0, c.Len()) }
 // Large reports whether the collection is stored in pages.
 func (c *Collection) Large() bool { return c.pages != nil }
 
-// Size returns the encoded size of the elements in bytes. For a large collection, it is accurate only if there is no
-// ring.
+// Size returns the encoded size of the elements in bytes. It is exact for a small collection, and for a collection that
+// is held entirely in memory because it was created with a nil [Ring]. For a large collection whose pages are stored in
+// a ring, use [Collection.EncodedSize].
 func (c *Collection) Size() int { return c.all.size }
 
 // grow must be called before elements are added or replaced. It switches to pages if the collection may become too

@@ -288,8 +288,8 @@ func (c *Collection) removeSmall(names [][]byte) {
 func (c *Collection) Rank(score float64, name []byte) int { return c.all.find(scoreKey(score, name)) }
 
 // Scan iterates over a hash, set or sorted set. It returns the items of at least count elements, if that many remain,
-// and the next cursor. The cursor is 0 at the start and at the end. An element that exists throughout the iteration is
-// returned. A small collection is returned in one call.
+// and the next cursor. The cursor is 0 at the start and at the end. Every element that exists throughout the iteration
+// is returned. A small collection is returned in one call.
 func (c *Collection) Scan(cursor uint64, count int) (items [][]byte, next uint64) {
 	if c.pages == nil {
 		return c.All(), 0

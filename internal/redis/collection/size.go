@@ -7,8 +7,8 @@ const (
 	maxSamples     = 256
 )
 
-// EncodedSize returns the size of the value that [Whole] would return. A head does not record that size, so a large
-// collection has to be read. Above about 4 MiB, the size is estimated from evenly spaced elements.
+// EncodedSize returns the size of the value that [Whole] would return. A large collection does not record that size, so
+// its pages have to be read. Above about 4 MiB, the size is estimated from evenly spaced elements.
 func (c *Collection) EncodedSize() int {
 	if !c.Large() {
 		return Empty + c.Size()

@@ -21,8 +21,8 @@ type Program struct {
 	Sum      string // SHA-1 of its source, by which clients call it
 	ReadOnly bool   // its shebang line has the flag no-writes
 
-	// Plain reports that a simple scan of the source found only commands on a declared key, such as KEYS[1].
-	// Commands lists the names of those commands.
+	// Plain reports that, according to a simple scan of the source, every command in the script operates on a declared
+	// key, such as KEYS[1]. Commands lists the names of those commands.
 	Plain    bool
 	Commands []string
 

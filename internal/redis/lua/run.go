@@ -14,9 +14,9 @@ const (
 )
 
 var (
-	errSteps  = errors.New("the script takes too many steps")
+	errSteps  = errors.New("the script was stopped because it executed too many steps")
 	errMemory = errors.New("not enough memory")
-	errTime   = errors.New("there was no time for the script")
+	errTime   = errors.New("the request timed out or was canceled before the script finished")
 )
 
 // run is one run of a script. It is the interpreter's context, which is asked for Done before each instruction.

@@ -42,8 +42,8 @@ func New() *Scripts {
 	return s
 }
 
-// Load compiles and caches a script for SCRIPT LOAD. Its client may call it only by its SHA-1 from now on, so a full
-// cache evicts it only after all scripts of LoadOnce.
+// Load compiles and caches a script for SCRIPT LOAD. The client may never send the source again, so a full cache evicts
+// such a script only after all scripts that LoadOnce has cached.
 func (s *Scripts) Load(source []byte) (*Program, error) { return s.load(source, true) }
 
 // LoadOnce compiles and caches a script for EVAL. A full cache evicts the least recently used of these scripts first,
@@ -122,8 +122,8 @@ type Call struct {
 }
 
 // Run executes a program and appends its reply, which may be an error, to out. It waits while all interpreters are
-// busy. If ended is false, the program exceeded its step or memory limit, or ctx ended, and the caller should discard
-// the effects of its commands.
+// busy. If the result ended is false, the program exceeded its step or memory limit, or ctx ended, and the caller
+// should discard the effects of its commands.
 func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (reply []byte, ended bool) {
 	var m *machine
 	select {

@@ -44,8 +44,8 @@ func (o ScanOptions) withDefaults() ScanOptions {
 // written or deleted during the scan may or may not be. To resume after an error, call Scan again with the cursor of
 // the last key that fn accepted.
 //
-// The record holds the key's position, value, version, expiry, flags and form, and whether the value is a manifest. fn
-// must not retain or modify the slices. An error from fn stops the scan and is returned unchanged.
+// The record holds the key's position, value, version, expiry, flags and data type, and whether the value is a
+// manifest. fn must not retain or modify the slices. An error from fn stops the scan and is returned unchanged.
 //
 // Scan proceeds range by range. It merges the key lists of a majority of the replicas under the same ballot, which
 // together contain every acknowledged key, and then reads the values as Get does.

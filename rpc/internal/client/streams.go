@@ -19,7 +19,7 @@ const (
 	streamsPerConn = 100
 )
 
-var errManyWatches = fmt.Errorf("%w: this client already has %d", node.ErrTooManyWatches, maxWatches)
+var errManyWatches = fmt.Errorf("%w: this client already has %d open watches", node.ErrTooManyWatches, maxWatches)
 
 // streamConns carries the watches at one process on connections of their own, as many as it takes, so that they take no
 // room from calls.

@@ -42,11 +42,11 @@ func (v *failureTimer) over(now time.Time) bool {
 	return v.spent > watchTimeout
 }
 
-// Watch calls fn whenever a key changes. It first reports the current state if that is newer than the version after;
-// the zero Version is older than any other. Each result comes from a quorum read, and results arrive in version order,
-// even across a failover. Changes in quick succession or during a failover may be coalesced into the last one. An
-// expiry is reported with the version of the expired value. If the ring was restored from a backup, the restored state
-// is reported with Result.Undone set, and versions continue from there.
+// Watch calls fn whenever a key changes. The argument after is the last version that the caller already knows, or zero
+// for none. Watch first reports the key's current state if that is newer. Each result comes from a quorum read, and
+// results arrive in version order, even across a failover. Changes in quick succession or during a failover may be
+// coalesced into the last one. An expiry is reported with the version of the expired value. If the ring was restored
+// from a backup, the restored state is reported with Result.Undone set, and versions continue from there.
 //
 // Watch returns fn's error unchanged. Otherwise it returns an *OpError when ctx ends, when the client is closed, or
 // when no server has been able to watch the key for 30 seconds. To resume, call Watch with the last reported version. A

@@ -250,8 +250,9 @@ func (t *Traffic) HandleConn(_ context.Context, s stats.ConnStats) {
 	}
 }
 
-// Operations calls each with the latency histograms of client operations, including operations forwarded by other
-// servers. Each kind has two histograms, one for direct operations and one for the rest.
+// Operations passes the latency histograms of client operations to the given function, including operations forwarded
+// by other servers. Each kind of operation has two histograms: one for direct operations, which the sender did not
+// allow to be forwarded, and one for the rest.
 func (m *Metrics) Operations(each func(kind node.Kind, durations *dto.Histogram)) {
 	for kind := range m.ops {
 		for _, o := range m.ops[kind] {

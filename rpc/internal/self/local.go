@@ -55,5 +55,5 @@ func (l *Local) nodes() []ring.Ref { return l.Identity.Refs(l.Addr) }
 func MarkOf(l *Local) *Mark { return &l.cluster }
 
 // Announce makes the server include the state of a bootstrap in every Hello. It keeps doing so after the bootstrap,
-// because other servers may still need to learn that it agreed.
+// because other servers may still be waiting to learn that this one agreed on the list of members.
 func (l *Local) Announce(a *node.Assembly) { l.assembly.Store(a) }

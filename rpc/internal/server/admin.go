@@ -32,7 +32,7 @@ type AdminOptions struct {
 	Outside func() error
 	// Backup copies the data directory to dir. It is nil for an in-memory store.
 	Backup func(ctx context.Context, dir string) error
-	// Dashboard returns the URL of the dashboard. The URL grants access for as long as still returns nil.
+	// Dashboard returns the URL of the dashboard. The URL grants access until the function still returns an error.
 	Dashboard func(still func() error) (url string, err error)
 	// Zones returns the number of live servers per zone, according to gossip. It is nil if gossip is disabled.
 	Zones func() map[string]int

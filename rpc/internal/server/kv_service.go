@@ -158,7 +158,7 @@ func (k kvService) WatchPrefix(m *chordv1.WatchPrefixRequest, stream chordv1.KVS
 func (s *Server) watch(stream grpc.ServerStream, run func(ctx context.Context, p Processor) error) error {
 	defer s.watches.Add(-1)
 	if s.watches.Add(1) > maxServedWatches {
-		return fmt.Errorf("%w: this server already has %d", node.ErrTooManyWatches, maxServedWatches)
+		return fmt.Errorf("%w: this server already has %d open watches", node.ErrTooManyWatches, maxServedWatches)
 	}
 	p, err := s.process()
 	if err != nil {

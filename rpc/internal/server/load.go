@@ -51,7 +51,7 @@ func (l *load) enter(ctx context.Context, bytes int) error {
 	}
 	defer l.waiting.Add(-int64(bytes))
 	if l.waiting.Add(int64(bytes)) > l.most {
-		return &access.Refusal{Text: fmt.Sprintf("this server is overloaded: it executes %d MiB of requests at a time, and as much is already queued", l.most>>20), Err: access.ErrCrowded}
+		return &access.Refusal{Text: fmt.Sprintf("this server is overloaded: its request queue is full (the limit is %d MiB); retry later", l.most>>20), Err: access.ErrCrowded}
 	}
 	return l.capacity.Acquire(ctx, int64(bytes))
 }

@@ -71,9 +71,9 @@ type ServerOptions struct {
 
 	DefaultTimeout time.Duration // timeout of an RPC that has no deadline; default 10s
 	MaxTimeout     time.Duration // longest timeout that a caller may request; default 1m
-	MaxUnread      int           // bytes of unread responses, for clients and again for servers; default 256 MiB
+	MaxUnread      int           // limit on the bytes of unread responses, applied to clients and to servers separately; default 256 MiB
 	MaxLoad        int           // bytes of client requests executed concurrently; default 1 GiB
-	MaxClients     int           // clients, with one or two connections each; servers are exempt; default 10,000
+	MaxClients     int           // limit on the number of clients, each with one or two connections; servers are exempt; default 10,000
 }
 
 // Server handles RPCs from other servers, clients and operators. It always serves RingService, ReplicaService,
@@ -204,7 +204,8 @@ func (s *Server) allUnavailable() bool {
 }
 
 // SetDraining starts or stops draining. A draining server refuses client operations with node.ErrNotReady, so that
-// clients use other servers. It still serves other servers, and direct operations on the keys that it owns.
+// clients use other servers. It still serves other servers, and operations that a client sends directly to it as the
+// key's owner.
 func (s *Server) SetDraining(draining bool) { s.draining.Store(draining) }
 
 // Draining reports whether the server is draining.

@@ -150,7 +150,7 @@ func clockText(text string) string {
 	case strings.Contains(text, "remote error: tls: expired certificate"):
 		return fmt.Sprintf("rejects this server's certificate"+what, today)
 	case strings.Contains(text, "x509: certificate has expired or is not yet valid"):
-		return fmt.Sprintf("has a certificate that is rejected here"+what, today)
+		return fmt.Sprintf("presented a certificate that this machine rejects"+what, today)
 	}
 	return ""
 }

@@ -62,7 +62,7 @@ func OutlineRequestFromProto(m *chordv1.OutlineRequest) (arcs []ring.Arc, d node
 	}
 	// What comes back must fit into a message.
 	if n := uint64(m.GetRecords()) * uint64(len(arcs)); n > MaxItems || m.GetRecords() < 1 {
-		return nil, d, BadField("records", "%d for each of %d arcs, want at least 1, and at most %d in all", m.GetRecords(), len(arcs), MaxItems)
+		return nil, d, BadField("records", "%d requested for each of %d key ranges, want at least 1 per range and at most %d in total", m.GetRecords(), len(arcs), MaxItems)
 	}
 	return arcs, node.Detail{Bits: int(m.GetBits()), Records: int(m.GetRecords())}, nil
 }
