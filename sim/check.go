@@ -18,9 +18,10 @@ type Violation struct {
 	Nodes  []string      // the state of the nodes involved, one line each
 }
 
-// The names of the checks, in addition to those of ring.CheckRing. The terms "armed" and "stable" are defined at
-// [Checker]. The guarantees that they check are listed at
-// https://github.com/chordkv/chord/blob/main/docs/guarantees.md.
+// The names of the checks, in addition to those of ring.CheckRing. The word in parentheses says when a check applies:
+// always, only while the checker is armed (the assumptions of the protocol's correctness proof hold), or only while the
+// ring is stable (all pointers are correct and all replicas are in sync). See [Checker] for details. The guarantees
+// that are checked are listed at https://github.com/chordkv/chord/blob/main/docs/guarantees.md.
 const (
 	// CheckLocalState (always): ring.State.Check passes on every node.
 	CheckLocalState = "LocalState"
@@ -37,8 +38,8 @@ const (
 	// CheckTitle (always): at most one ballot has a majority of a key's replica set, and no server accepts a request
 	// under an older ballot after it has accepted one under a newer ballot.
 	CheckTitle = "Title"
-	// CheckCopies (always): an acknowledged write loses a replica only when a disk is lost or after other servers have
-	// taken the write over.
+	// CheckCopies (always): an acknowledged write loses a replica only when a disk is lost or after the write has been
+	// handed over to other servers.
 	CheckCopies = "Copies"
 	// CheckHandOver (stable): when a server has left, N other servers have its records.
 	CheckHandOver = "HandOver"
@@ -62,7 +63,7 @@ const (
 	CheckRefused = "Refused"
 	// CheckStale (stable): a read returns nothing older than what was acknowledged or read before it began.
 	CheckStale = "Stale"
-	// CheckDeleted (stable): CheckStale for the case that a deleted value reappears.
+	// CheckDeleted (stable): a deleted value does not reappear. This is a special case of CheckStale.
 	CheckDeleted = "Deleted"
 	// CheckSpread (stable): when a read returns a value, enough replicas have it on disk that no later read can miss it,
 	// even after a crash.

@@ -92,7 +92,7 @@ func (a *answers) judge(key string, wrong *proof.Wrong) {
 
 // anomalies names the violation of each rule.
 var anomalies = map[proof.Rule]string{
-	proof.Back:    "an old value reappeared",
+	proof.Back:    "stale read",
 	proof.Between: "lost update",
 	proof.Nowhere: "a read returned a value that was never written",
 	proof.Twice:   "a write was applied twice",

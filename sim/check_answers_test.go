@@ -27,7 +27,7 @@ func TestWrongAnswer(t *testing.T) {
 		name, want string
 		change     func(n *node.Note, first node.Version)
 	}{
-		{"old read", "an old value reappeared: at ", func(n *node.Note, first node.Version) { n.Version, n.Value = first, nil }},
+		{"old read", "stale read: at ", func(n *node.Note, first node.Version) { n.Version, n.Value = first, nil }},
 		{"another value", "a read returned a value that was never written: at ", func(n *node.Note, _ node.Version) { n.Value = []byte("rubbish") }},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -205,7 +205,7 @@ func (c *Checker) readOne(k *keyHistory, from *Host) {
 		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing returned version %v, but %v was acknowledged at %v", k.key, from.Addr(),
 			r.Version, k.acked.version, k.acked.end), append(c.groupHosts(k), from.Number())...)
 	case r.Version == k.acked.version && !r.Version.IsZero() && (r.Found && surely || !r.Found && !maybe):
-		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing: found is %v, but deleted is %v, at version %v", k.key, from.Addr(), r.Found,
+		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing returned found=%v, which contradicts the acknowledged write (deleted=%v, version %v)", k.key, from.Addr(), r.Found,
 			k.acked.deleted, r.Version), append(c.groupHosts(k), from.Number())...)
 	case r.Found && k.counter.begun > 0:
 		c.checkTotal(k, r.Value, from)

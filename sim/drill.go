@@ -15,7 +15,8 @@ import (
 )
 
 // Drill is a scenario small enough to run under many event orders. It has a few nodes, a few actions, and a list of
-// departures from first-in, first-out order, which together make up one schedule. [ParseDrill] reads its text form:
+// reorderings. Steps normally run in first-in, first-out order, and each reordering (a [Hold]) delays one step. The
+// list of reorderings defines one schedule. [ParseDrill] reads its text form:
 //
 //	drill join-before-crash   # the name; # starts a comment
 //	seed 1
@@ -23,7 +24,7 @@ import (
 //	successors 2
 //	replicas 3
 //	keys 12                   # stored before the first action; default 0
-//	window 0s 200ms           # departures start within this interval; these are the defaults
+//	window 0s 200ms           # reorderings start within this interval; these are the defaults
 //	sections                  # steps are critical sections instead of message deliveries
 //	at 10ms join 4            # the new host 4 joins through host 0
 //	at 30ms kill 2
@@ -36,7 +37,7 @@ type Drill struct {
 	Successors int
 	Replicas   int
 	Keys       int
-	From       time.Duration // departures start between From and Until
+	From       time.Duration // reorderings start between From and Until
 	Until      time.Duration
 	Sections   bool
 	Actions    []Action
@@ -57,9 +58,9 @@ const (
 	ActionLeave = "leave"
 )
 
-// Hold is a departure from first-in, first-out order: it delays a step that would run next.
+// Hold is one reordering in a Drill: it delays the step that would run next in first-in, first-out order.
 type Hold struct {
-	Step  int // the step's number in this schedule, counting executed and held steps
+	Step  int // the step's number in this schedule, counting both executed and delayed steps
 	Until int // how many other steps its host executes first; for a harness step, steps on any host count
 }
 

@@ -85,7 +85,7 @@ type reached struct {
 const maxDelay = drillStabilize
 
 // errKnown ends an execution that has come to a state that is known.
-var errKnown = errors.New("sim: the state is known")
+var errKnown = errors.New("sim: this state has already been explored")
 
 // run executes the schedule to its end, or to a state that is known.
 func (e *execution) run(by *worker) {

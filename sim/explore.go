@@ -12,16 +12,16 @@ import (
 
 // ExploreOptions limits an exploration.
 type ExploreOptions struct {
-	Departures int           // maximum departures from first-in, first-out order per schedule
-	MaxHold    int           // maximum steps of its own host for which a step is delayed; default 1
-	Window     time.Duration // latest start of a departure; default Drill.Until
+	Departures int           // maximum number of reorderings per schedule
+	MaxHold    int           // a delayed step waits for at most this many other steps of its host; default 1
+	Window     time.Duration // latest start of a reordering; default Drill.Until
 	Workers    int           // worlds to run in parallel; default GOMAXPROCS
 	Progress   func(ExploreStats)
 }
 
 // ExploreStats is the progress of an exploration.
 type ExploreStats struct {
-	Departures int    // departures per schedule at the current depth
+	Departures int    // reorderings per schedule at the current search depth
 	Schedules  int    // schedules executed
 	Waiting    int    // schedules still to execute at the current depth
 	States     int    // distinct states reached within the window
@@ -36,14 +36,14 @@ type Explored struct {
 	Err   error  // the error of that check
 }
 
-// Explore runs every schedule of a drill that has at most o.Departures departures from first-in, first-out order, each
-// from the start, and stops at the first schedule that fails a check. A departure delays the next step until its host
-// has executed some other steps. It models a late message, a slow timer or a preempted task.
+// Explore runs every schedule of a drill that has at most o.Departures reorderings, each from the start, and stops at
+// the first schedule that fails a check. Steps normally run in first-in, first-out order. A reordering delays the next
+// step until its host has executed some other steps. It models a late message, a slow timer or a preempted task.
 //
 // The search is pruned in two ways. First, a step is delayed only past steps of its own host. Steps on different hosts
 // interact only through messages, which can themselves be delayed. Second, a schedule is not followed beyond a state
-// that another schedule has reached with no more departures. Two states count as equal if the nodes have the same
-// fingerprints and the same steps are pending.
+// that another schedule has reached with the same number of reorderings or fewer. Two states count as equal if the
+// nodes have the same fingerprints and the same steps are pending.
 //
 // If ctx ends, Explore returns the results so far and ctx's error.
 func Explore(ctx context.Context, d *Drill, o ExploreOptions) (*Explored, error) {

@@ -53,17 +53,17 @@ func PacedGossip(pace time.Duration) Gossip {
 	return g
 }
 
-// Detection draws the time from a crash until the first server declares it, in a cluster of n servers of which probers
-// can probe.
+// Detection returns a random sample of the time from a crash until the first server declares the crashed server dead. n
+// is the number of servers in the cluster, and probers is how many of them can send probes.
 func (g Gossip) Detection(n, probers int, r *Rand) time.Duration {
 	probed := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe) * float64(n) / float64(max(probers, 1)))
 	objects := float64(g.Suspicion) * max(1, math.Log10(float64(max(n, 1))))
 	return probed + g.Probe + time.Duration(objects*float64(g.Probe))
 }
 
-// Reach draws the time that an update takes to reach a given one of n servers, when it competes with changes
-// simultaneous updates. The number of informed servers grows logistically: each sends to Fanout others every Spread,
-// and a message carries at most News updates.
+// Reach returns a random sample of the time that an update takes to reach a particular server in a cluster of n. The
+// argument changes is the number of updates that are spreading at the same time. The number of informed servers grows
+// logistically: each sends to Fanout others every Spread, and a message carries at most News updates.
 func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	const edge = 1e-3 // the very first and last are drawn from a curve that has no end
 	u := min(max(r.Float64(), edge), 1-edge)
@@ -72,14 +72,16 @@ func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	return time.Duration(max(rounds, 0) * backlog * float64(g.Spread))
 }
 
-// Reunion draws the time from the end of a partition until the first of n servers searches for lost members.
+// Reunion returns a random sample of the time from the end of a partition until the first of n servers searches for
+// lost members.
 func (g Gossip) Reunion(n int, r *Rand) time.Duration {
 	return time.Duration(rand.New(r).ExpFloat64() * float64(g.Rejoin) / float64(max(n, 1)))
 }
 
-// Return draws the time from a reunion until a given one of n servers learns that a member is alive, when changes
-// members return at once. The member must first learn, from gossip or a probe, that it was declared dead, and refute
-// that. Some of these updates are missed and arrive with the next full state sync.
+// Return returns a random sample of the time until a particular server in a cluster of n learns that a member is alive
+// again after a partition, counted from the search that Reunion models. The argument changes is the number of members
+// that return at once. The member must first learn, from gossip or a probe, that it was declared dead, and refute that.
+// Some of these updates are missed and arrive with the next full state sync.
 func (g Gossip) Return(n, changes int, r *Rand) time.Duration {
 	told := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe))
 	took := g.Reach(n, changes, r) + told + g.Reach(n, changes, r)

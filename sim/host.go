@@ -174,8 +174,8 @@ func (h *Host) slowness() float64 {
 // SetSlowDisk multiplies the host's sync latency by factor, which must be at least 1.
 func (h *Host) SetSlowDisk(factor float64) { h.trait().slowDisk = factor }
 
-// SetFullDisk marks the host's disk as full or not. A full disk accepts only deletes and writes that other servers have
-// already decided.
+// SetFullDisk marks the host's disk as full or not. A full disk accepts only deletes, and copies of writes that are
+// already committed on other servers.
 func (h *Host) SetFullDisk(full bool) { h.trait().fullDisk = full }
 
 // syncLatency returns how long a synced write takes now.

@@ -187,8 +187,8 @@ func (h *Host) Call(f func()) error {
 // is already running.
 func (h *Host) Join(seeds ...*Host) error { return h.Found(0, seeds...) }
 
-// Found is like Join, but bootstraps a new ring if none exists. The server waits until expect servers, including
-// itself, have found each other through their seeds.
+// Found is like Join, but bootstraps a new ring if none exists. The server waits until the expected number of servers,
+// including itself, have found each other through their seeds.
 func (h *Host) Found(expect int, seeds ...*Host) error {
 	t := h.trait()
 	t.seeds, t.expect, t.named = nil, expect, nil

@@ -54,8 +54,8 @@ type Options struct {
 	// Sections makes the code between two accesses to a node's shared state a separate step, so that Choose can
 	// interleave critical sections. RPC handlers then run as tasks.
 	Sections bool
-	// Heeded, if set, is called after a replica has handled an owner's request to store or read records under the
-	// ballot by. err is not nil if the replica refused.
+	// Heeded, if set, is called after a replica has handled an owner's request to store or read records under the given
+	// ballot. The error is not nil if the replica refused.
 	Heeded func(h *Host, by node.Ballot, records []node.Record, wants []node.Want, err error)
 	// Deeded, if set, is called when the promises in a host's store change.
 	Deeded func(h *Host)

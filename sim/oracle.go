@@ -26,7 +26,7 @@ type change struct {
 }
 
 // NewOracle returns an empty oracle. It forgets changes older than horizon, which must exceed the duration of any
-// lookup. reach is the length of the successor lists, from which nodes choose their replicas.
+// lookup. The argument reach is the length of the successor lists, from which nodes choose their replicas.
 func NewOracle(horizon time.Duration, reach int) *Oracle {
 	return &Oracle{
 		nodes:   btree.NewG(32, func(a, b ring.Ref) bool { return a.ID.Less(b.ID) }),
@@ -108,8 +108,8 @@ func (o *Oracle) from(id ring.ID, f func(n ring.Ref) bool) {
 	}
 }
 
-// OwnedSince reports whether n owned id at any time between began and now. A lookup that started at began may return
-// any such node.
+// OwnedSince reports whether node n has owned id at any moment since the given time. A lookup that started at that time
+// may correctly return any such node.
 func (o *Oracle) OwnedSince(began time.Duration, id ring.ID, n ring.Ref) bool {
 	between := 0 // nodes that serve from id on and before n
 	o.from(id, func(r ring.Ref) bool {

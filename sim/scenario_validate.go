@@ -269,7 +269,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		v.bad(path+".for", "missing: a repeating fault needs a duration")
 	}
 	if f.Until != 0 && (f.Every == 0 || f.Until <= f.At) {
-		v.bad(path+".until", "%v, want a time after at = %v, and a value for every", f.Until, f.At)
+		v.bad(path+".until", "%v, want a time after at = %v; the field every must also be set", f.Until, f.At)
 	}
 	v.victims(path, f, s)
 	v.fraction(path+".probability", f.Probability)

@@ -14,9 +14,9 @@ type ShrinkStats struct {
 	Scenario Scenario
 }
 
-// Shrink searches for a smaller scenario that fails the same check as the error found. It tries a shorter duration,
-// fewer faults, churn and workload entries, and fewer nodes and keys, the largest reductions first. It stops when no
-// reduction works or after the given number of runs. progress may be nil.
+// Shrink searches for a smaller scenario that fails the same check as the original, whose error is passed as found. It
+// tries a shorter duration, fewer faults, churn and workload entries, and fewer nodes and keys, the largest reductions
+// first. It stops when no reduction works or after the given number of runs. progress may be nil.
 //
 // Shrink returns the smallest failing scenario, that scenario's failure, and ctx's error if ctx ended the search.
 func Shrink(ctx context.Context, s Scenario, found error, runs int, progress func(ShrinkStats)) (Scenario, error, error) {

@@ -194,8 +194,9 @@ func (w *World) Sleep(d time.Duration) {
 	w.park("World.Sleep")
 }
 
-// WaitFor blocks the calling harness task until cond is true or the time within has passed, and reports whether cond
-// became true. It evaluates cond immediately and then at the interval every.
+// WaitFor blocks the calling harness task until cond is true or a timeout has passed, and reports whether cond became
+// true. The argument within is the timeout. WaitFor evaluates cond immediately and then periodically, at the interval
+// given by every.
 func (w *World) WaitFor(cond func() bool, every, within time.Duration) bool {
 	for end := w.now + within; ; w.Sleep(min(every, end-w.now)) {
 		if cond() {

@@ -76,7 +76,7 @@ func reportChurnBamboo(r *Report, medians []time.Duration, runs [][]churnPoint) 
 		Column{Name: "p99", Head: "99th percentile", Unit: "ms"},
 		Column{Name: "path", Unit: "calls", Digits: 2},
 		Column{Name: "timeouts", Digits: 2},
-		Column{Name: "bytes", Unit: "B/node/s", Digits: 0, Doc: "sent per live node, including lookups"},
+		Column{Name: "bytes", Unit: "B/node/s", Digits: 0, Doc: "bytes sent per live node, including lookups"},
 		Column{Name: "paper", Of: Paper, Doc: "lookup latency of MIT's Chord; traffic of Bamboo"},
 		Column{Name: "verdict_right", Head: "right", Doc: "at least 99% correct"},
 		Column{Name: "verdict", Doc: "the median is below one second, and at 1.4 min the traffic is below Bamboo's"},

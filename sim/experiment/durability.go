@@ -153,7 +153,7 @@ func addDurabilityTable(r *Report) *Table {
 		Column{Name: "lost", Doc: "keys with no replica left on any disk"},
 		Column{Name: "theory_lost", Head: "birth-death", Of: Theory, Digits: 2, Doc: "expected value; whole key ranges are lost at once, so single runs vary widely"},
 		Column{Name: "arc", Head: "keys per range", Of: Given, Digits: 0},
-		Column{Name: "verdict", Doc: "a key is lost only if a disk with a replica was destroyed since the key was last seen"},
+		Column{Name: "verdict", Doc: "a key is lost only if a disk with a replica was destroyed since the last inspection that found the key"},
 	)
 }
 
@@ -183,7 +183,7 @@ func addCostTable(r *Report, patience []time.Duration) *Table {
 		{Name: "at_once", Head: "ring policy, no delay", Of: Theory, Digits: 1, Doc: "replicas created per key in a replay that repairs every failure immediately"},
 		{Name: "oracle", Of: Theory, Digits: 1, Doc: "replicas created per key if only permanent disk losses are repaired"},
 		{Name: "ratio", Head: "ours / oracle", Digits: 2},
-		{Name: "carbonite", Head: "Carbonite / oracle", Of: Theory, Digits: 2, Doc: "on the same failures; the paper has 1.44 for a year of PlanetLab, where 1 failure in 98 was permanent"},
+		{Name: "carbonite", Head: "Carbonite / oracle", Of: Theory, Digits: 2, Doc: "Carbonite's policy replayed on the same failures; the paper reports 1.44 for a year of PlanetLab, where 1 failure in 98 was permanent"},
 		{Name: "foreknowing", Head: "ring oracle / oracle", Of: Theory, Digits: 2, Doc: "the ring policy if it repaired only permanent losses, which isolates the cost of ring placement"},
 	}
 	for _, d := range patience {

@@ -60,7 +60,7 @@ func runFalseSuspicion(ctx context.Context, p Params, progress *Progress) (*Repo
 		Column{Name: "timeouts", Digits: 4},
 		Column{Name: "p50", Head: "median", Unit: "ms"},
 		Column{Name: "p95", Head: "95th percentile", Unit: "ms"},
-		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "excluding gossip traffic"},
+		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "traffic, excluding gossip"},
 		Column{Name: "wrong", Head: "wrong node"},
 		Column{Name: "verdict", Doc: "no lookup returned a wrong node"},
 	)

@@ -170,8 +170,8 @@ func reportHops(r *Report, p Params, done []hopPoint) {
 		Column{Name: "p99", Head: "99th percentile", Unit: "ms"},
 		Column{Name: "stretch50", Head: "median stretch", Digits: 3, Doc: "latency / round-trip time to the owner"},
 		Column{Name: "stretch95", Head: "95th percentile of stretch", Digits: 3},
-		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "excluding gossip traffic"},
-		Column{Name: "spent", Head: "gossip", Of: Theory, Unit: "B/node/s", Digits: 1, Doc: "estimated with p2psim's cost model"},
+		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "traffic, excluding gossip"},
+		Column{Name: "spent", Head: "gossip", Of: Theory, Unit: "B/node/s", Digits: 1, Doc: "gossip traffic, estimated with p2psim's cost model"},
 		Column{Name: "total", Of: Theory, Unit: "B/node/s", Digits: 1},
 		Column{Name: "verdict", Doc: "with a gossip pace of 1 s or less: median stretch at most 1.05, 95th percentile at most 1.5, and no wrong lookup. " +
 			"Wrong lookups are allowed with a matrix file, where a live node beyond the RPC timeout counts as dead"},

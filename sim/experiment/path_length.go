@@ -46,7 +46,7 @@ func pathLengths() *Experiment {
 			"disabled. A lookup makes one call (RPC) to each node on its path, and one to the owner, which confirms " +
 			"that it owns the identifier. Small rings vary a lot, so their lookups are spread over several rings.\n\n" +
 			"Figure 10 uses successor lists of one entry and counts hops up to the key's predecessor, which is one " +
-			"call less than we make. Section V-D includes the owner: 1/2 log2 N - 1/2 log2 r + 1. That formula is " +
+			"call fewer than our lookups make. Section V-D includes the owner: 1/2 log2 N - 1/2 log2 r + 1. That formula is " +
 			"asymptotic. It is off by 0.14 hops for lists of one entry and by more for small rings, so the verdict " +
 			"compares with a model instead: greedy routing over random points on a circle, which shares no code with " +
 			"the protocol.",

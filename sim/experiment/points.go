@@ -13,13 +13,14 @@ import (
 	"github.com/chordkv/chord/internal/outfile"
 )
 
-// Points runs n independent points of an experiment, p.Workers at a time, and returns their results by index. The
-// result of an unfinished point is nil. label distinguishes this group of points from others of the same experiment, in
-// the progress display and on disk.
+// Points runs n points of an experiment, p.Workers at a time, and returns their results by index. A point is one
+// independent simulation, with one setting and one seed. The result of an unfinished point is nil. label distinguishes
+// this group of points from others of the same experiment, in the progress display and on disk.
 //
 // After the first error, or when ctx ends, no new point starts, and Points returns the results so far with that error.
-// run must also watch ctx. If p came from Dir.Resumable, finished points are saved and reused after an interruption. T
-// must therefore survive a JSON round trip (exported fields, no NaN), and a point must depend only on p and i.
+// The function run must also return when ctx ends. If p came from Dir.Resumable, finished points are saved and reused
+// after an interruption. T must therefore survive a JSON round trip (exported fields, no NaN), and a point must depend
+// only on p and i.
 func Points[T any](ctx context.Context, p Params, progress *Progress, label string, n int,
 	run func(ctx context.Context, i int, at *Point) (T, error),
 ) ([]*T, error) {

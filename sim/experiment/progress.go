@@ -43,7 +43,8 @@ func (p *Progress) Expect(n int) {
 	p.expected += n
 }
 
-// Begin registers a point that will simulate the virtual duration until, which is 0 if unknown.
+// Begin registers a running simulation. The argument until is the virtual duration that it will simulate, or 0 if that
+// is unknown.
 func (p *Progress) Begin(label string, until time.Duration) *Point {
 	if p == nil {
 		return nil

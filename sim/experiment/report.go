@@ -138,7 +138,8 @@ const (
 	Bars              // vertical bars, as for a histogram
 )
 
-// Line is one data series in a Figure. Lines with the same name share a color, and Of selects the dash pattern.
+// Line is one data series in a Figure. Lines with the same name share a color, and the field Of selects the dash
+// pattern.
 type Line struct {
 	Name   string // label in the legend
 	Of     Origin

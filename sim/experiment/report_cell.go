@@ -43,8 +43,8 @@ func (c Column) inUnit(d time.Duration) float64 {
 	return float64(d) / float64(unit)
 }
 
-// Text formats a cell for display. It differs from Column.Text only for the shares among a run's metrics, which it
-// shows as percentages: a share of "1" below a count of "3,021" would read as a count.
+// Text formats a cell for display. It is like Column.Text, except that in a table of a run's metrics it shows fractions
+// as percentages. Otherwise a fraction such as 1 could be mistaken for a count.
 func (t *Table) Text(row, column int) string {
 	c, cell := t.Columns[column], t.Rows[row][column]
 	if rowName, _ := t.Rows[row][0].(string); t.metrics && (isShare(c.Name) || c.Name == "value" && isShare(rowName)) {

@@ -14,8 +14,8 @@ import (
 var (
 	// ErrForeign means that the directory contains files that this package did not write. Choose another directory.
 	ErrForeign = errors.New("not a result directory")
-	// ErrOther means that the directory contains the results of a different run. Choose another directory, or open it
-	// with fresh to replace them.
+	// ErrOther means that the directory contains the results of a different run. Choose another directory, or call OpenDir
+	// with fresh set to true to replace the results.
 	ErrOther = errors.New("results of another run")
 )
 
@@ -103,8 +103,8 @@ type Dir struct {
 	Path string
 	// Complete reports whether a run with the same settings and code has finished here.
 	Complete bool
-	// Outdated is the commit of earlier results with the same settings, which are being replaced because the code has
-	// changed. Otherwise it is empty.
+	// Outdated is set if the directory held results with the same settings from different code, which are being replaced.
+	// It is the commit that produced those results.
 	Outdated string
 	// Shortfall is the Report.Shortfall of the saved report.
 	Shortfall string

@@ -13,8 +13,8 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// Simulate calls sim.Run and reports progress to at. prepare, if not nil, may modify the world's options. If a check
-// was never active, Simulate returns the result with a *sim.UncheckedError.
+// Simulate calls sim.Run and reports progress to the given Point. The function prepare, if not nil, may modify the
+// world's options. If a check was never active, Simulate returns the result with a *sim.UncheckedError.
 func Simulate(ctx context.Context, s sim.Scenario, at *Point, prepare func(*sim.Options)) (*sim.Result, error) {
 	at.Span(s.Duration + s.Heal)
 	res, err := sim.Run(ctx, s, sim.Observer{
@@ -111,7 +111,7 @@ func healedSeconds(res *sim.Result) float64 {
 	return res.Healed.Seconds()
 }
 
-// OfRun builds the report for a simulator run. failed is the run's error, or nil if all checks passed.
+// OfRun builds the report for a simulator run. The argument failed is the run's error, or nil if all checks passed.
 func OfRun(res *sim.Result, failed error) *Report {
 	r := &Report{Summary: runSummary(res, failed)}
 	t := r.AddTable("totals", "Totals",

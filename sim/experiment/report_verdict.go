@@ -33,10 +33,11 @@ type Tolerance struct {
 // Within allows a relative deviation in both directions: Within(0.03) is ±3%.
 func Within(share float64) Tolerance { return Tolerance{above: share, below: share} }
 
-// AtMost allows any value below the target, and a relative deviation of share above it.
+// AtMost allows any value below the target, and values above it by at most the given fraction: AtMost(0.03) allows +3%.
 func AtMost(share float64) Tolerance { return Tolerance{above: share, below: math.Inf(1)} }
 
-// AtLeast allows any value above the target, and a relative deviation of share below it.
+// AtLeast allows any value above the target, and values below it by at most the given fraction: AtLeast(0.03) allows
+// -3%.
 func AtLeast(share float64) Tolerance { return Tolerance{above: math.Inf(1), below: share} }
 
 // Slack widens the tolerance by an absolute amount in both directions, which is useful for targets near 0.

@@ -23,7 +23,7 @@ func reportStretch(r *Report, p Params, done []stretchPoint) {
 		Column{Name: "paper", Of: Paper, Digits: 1, Doc: "median stretch until the owner is named"},
 		Column{Name: "paper_p10", Head: "10th", Of: Paper, Digits: 1},
 		Column{Name: "paper_p90", Head: "90th", Of: Paper, Digits: 1},
-		Column{Name: "verdict", Doc: "every lookup is correct; in the paper's space, the median until the owner is named does not exceed the paper's, nor 1.5 for recursive lookups with 16 candidates"},
+		Column{Name: "verdict", Doc: "every lookup is correct; in the paper's network model, the median stretch until the owner is named is at most the paper's, and at most 1.5 for recursive lookups with 16 candidates"},
 	)
 	f := r.AddFigure("stretch", "Median stretch until the owner is named, base 2", Axis{Label: "candidates for each finger", Log2: true}, Axis{Label: "stretch", FromZero: true})
 	lines := map[string]*Line{}

@@ -77,7 +77,8 @@ func (s Sweep) settings() int {
 	return n
 }
 
-// Points returns the number of runs in the sweep. With n seeds, point i has setting i/n and seed First + i%n.
+// Points returns the number of runs (points) in the sweep. With n seeds, point i uses combination number i/n of the
+// axes' values, and the seed First + i%n.
 func (s Sweep) Points() int { return s.settings() * s.seeds() }
 
 // values returns the values of a setting, one for each axis; the last axis changes fastest.

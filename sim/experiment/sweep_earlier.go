@@ -16,8 +16,9 @@ import (
 // runsTable is the table of a sweep that has all of every run, in the order of the points.
 const runsTable = "runs"
 
-// Open is like OpenDir, but reuses the finished runs of earlier sweeps over the same grid by the same build. It looks
-// for a sweep over fewer seeds in path, and for sweeps over any seeds in the directories listed in earlier.
+// Open is like OpenDir, but reuses the finished runs of earlier sweeps over the same grid by the same build. The
+// directory at path may already hold such a sweep with fewer seeds, which is then extended. The argument earlier lists
+// other directories to take runs from, whatever seeds they cover.
 func (s Sweep) Open(path string, m Meta, fresh bool, earlier ...string) (*Dir, error) {
 	if fresh || m.Shard.Of > 0 {
 		return OpenDir(path, m, fresh)

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// ErrParts means that the given parts do not form a complete sweep. The wrapping error names the missing or unrelated
-// part.
+// ErrParts means that the result directories passed to Merge do not add up to one complete sweep. The wrapping error
+// names the shard or seeds that are missing, or the directory that does not belong.
 var ErrParts = errors.New("cannot merge the parts")
 
 // part is the directory of a sweep over some of the seeds, or of a shard of one.
@@ -31,8 +31,9 @@ func (p part) what() string {
 	return "shard " + p.params.Shard
 }
 
-// FindParts returns the directories of results among paths, and in those of them that are no results themselves but
-// hold some.
+// FindParts returns the result directories to pass to Merge, sorted and without duplicates. A path that is a result
+// directory is returned itself. For any other path, FindParts returns those of its immediate subdirectories that are
+// result directories.
 func FindParts(paths ...string) ([]string, error) {
 	var found []string
 	for _, path := range paths {

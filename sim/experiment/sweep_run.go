@@ -80,9 +80,9 @@ func (s Shard) points(of int) []int {
 // sweepLabel names the points of a sweep on disk.
 const sweepLabel = "point"
 
-// Run runs the points of dir's shard, workers at a time. It saves each finished point in dir and skips points that are
-// already there. If ctx ends, Run returns ctx's error, and a later call resumes. For a shard the report is nil; use
-// Merge to build it. prepare, if not nil, may modify each world's options.
+// Run executes the runs (points) that belong to dir's shard, with the given number of parallel workers. It saves each
+// finished point in dir and skips points that are already there. If ctx ends, Run returns ctx's error, and a later call
+// resumes. For a shard the report is nil; use Merge to build it. prepare, if not nil, may modify each world's options.
 func (s Sweep) Run(ctx context.Context, dir *Dir, workers int, progress *Progress, prepare func(*sim.Options)) (*Report, error) {
 	p, err := dir.Resumable(Params{Workers: workers})
 	if err != nil {

@@ -187,7 +187,7 @@ func addZoneTable(r *Report) *Table {
 		Column{Name: "spread", Head: "replicas spread over zones", Of: Given},
 		Column{Name: "keys", Doc: "acknowledged keys, over all runs"},
 		Column{Name: "failed", Head: "failed at first", Unit: "%", Digits: 2, Doc: "reads that failed immediately after the zone was lost"},
-		Column{Name: "denied", Head: "not found at first", Unit: "%", Digits: 2, Doc: "immediate reads that found nothing or an older version"},
+		Column{Name: "denied", Head: "not found at first", Unit: "%", Digits: 2, Doc: "reads immediately after the zone was lost that returned no value or an outdated one"},
 		Column{Name: "closed", Head: "one ideal ring", Unit: "s", Digits: 1, Doc: "mean time from the failure until the survivors form an ideal ring"},
 		Column{Name: "lost", Unit: "%", Digits: 2, Doc: "keys lost after repair"},
 		Column{Name: "theory", Head: "all in the zone", Of: Theory, Unit: "%", Digits: 2, Doc: "expected share of keys with all replicas in the failed zone"},
