@@ -103,7 +103,7 @@ func SameMembers(a, b []Member, has func([]Member, Member) bool) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(m Member) bool { return !has(b, m) })
 }
 
-// OwnFirst returns a copy of group in which the given replica comes first. It does not modify group.
+// OwnFirst returns group with the given replica moved to the front. It does not modify group.
 func OwnFirst(group []Member, own Member) []Member {
 	i := slices.IndexFunc(group, own.Is)
 	if i <= 0 {

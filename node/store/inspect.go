@@ -56,8 +56,8 @@ type NodeRecords struct {
 const mostCorruptKeys = 10
 
 // Inspect reads a whole data directory and verifies its checksums. It changes nothing, so it works on read-only media.
-// Like OpenDir, it rejects a directory that is in use. To report progress, it adds the number of records read so far to
-// the counter read.
+// Like OpenDir, it rejects a directory that is in use. To report progress, it keeps the counter read up to date with
+// the number of records read so far.
 func Inspect(ctx context.Context, path string, read *atomic.Int64) (Inspection, error) {
 	r, err := inspect(ctx, path, read)
 	if err != nil {

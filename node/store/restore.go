@@ -15,8 +15,8 @@ import (
 
 // Restore copies a backup, or any data directory that is not in use, to the directory to, which must be empty or not
 // exist. The source is not modified and may be on read-only media. To report progress, Restore adds the number of bytes
-// copied so far to the counter copied. When run as root, it changes the files' owner to that of the target directory,
-// or of its parent if the target is new, because the server rarely runs as root.
+// to the counter copied as it copies them. When run as root, it changes the files' owner to that of the target
+// directory, or of its parent if the target is new, because the server rarely runs as root.
 func Restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 	if err := restore(ctx, from, to, copied); err != nil {
 		return fmt.Errorf("restore %s to %s: %w", from, to, err)
