@@ -23,8 +23,9 @@ func newAccess(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "access",
 		Short: "Show who has access to an encrypted ring",
-		Long: `Show the names of each server's secrets (the first is the active one), the clients that are
-connected with a token, and the revocations. Requires an operator token.`,
+		Long: `Show who has access to an encrypted ring: the names of the secrets that each server accepts (the
+active secret first), the clients that are connected with a token, and whose tokens have been
+revoked. This command requires an operator token.`,
 		Example: `  chord access
   chord access -o json | jq '.processes[].secrets'`,
 		Args: cli.NoArgs,

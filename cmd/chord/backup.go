@@ -23,17 +23,17 @@ func newBackup(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup DIR",
 		Short: "Take a snapshot of a server's data directory",
-		Long: `Make the server at --server write a snapshot of its data directory to DIR. DIR is a new directory on
-the server's machine. It must be on the same file system as the data, where the snapshot takes
-almost no extra space. A path inside the data directory always works; a system service may not be
-allowed to write anywhere else.
+		Long: `Make the server at --server write a snapshot of its data directory to DIR. DIR must be a new
+directory on the server's machine, on the same file system as the data directory. The snapshot then
+takes almost no extra space. A path inside the data directory always works, and may be the only
+choice if the server runs as a system service.
 
-The snapshot is crash-consistent and contains every write that this server has acknowledged. Copy it
-to another machine, then delete DIR.
+The snapshot is crash-consistent and contains every write that this server has acknowledged. Copy
+the snapshot to another machine, then delete DIR.
 
 "chordd inspect DIR" verifies a snapshot, and "chordd restore DIR NEW" turns it into a data
-directory. With --all, every server writes a snapshot to DIR/HOST_PORT on its own machine. To bring
-the ring back, restore and start all of them.
+directory. With --all, every server writes a snapshot to DIR/HOST_PORT on its own machine. To
+restore the whole ring, restore every server's snapshot and start all the servers.
 
 See https://github.com/chordkv/chord/blob/main/docs/backup.md`,
 		Example: `  chord backup /var/lib/chord/backup/monday

@@ -19,27 +19,25 @@ import (
 // This file is mget, mput and mdel: operations on many keys, each with an outcome of its own.
 
 const batchLong = `
-The batch is not atomic: each key succeeds or fails on its own, and failures are reported. If
-keys
-fail, the exit code is that of their error, or 1 if they fail in different ways.`
+The batch is not atomic: each key succeeds or fails on its own, and failures are reported. If all
+failed keys have the same kind of error, the command exits with that error's code. If the errors
+differ, it exits with code 1.`
 
 func newMGet(a *app) *cobra.Command {
 	var formatName string
 	cmd := &cobra.Command{
 		Use:   "mget KEY...|-",
 		Short: "Print the values of many keys",
-		Long: `Print keys and their values in the order given, as KEY<TAB>VALUE lines with the escapes of "chord
-export --format tsv". With -, keys are read from standard input, one literal key per line. Add
---format json or tsv to read the keys from "chord export" output instead.
+		Long: `Print keys and their values in the order given, as KEY<TAB>VALUE lines. Special characters are
+escaped as in "chord export --format tsv". If the only argument is -, keys are read from standard
+input, one per line, without escapes. Add --format json or tsv to read the keys from "chord export"
+output instead.
 ` + batchLong + `
 Missing keys are omitted, and the exit code is then 3 unless another error occurred.
 
-With -o json,
-each key gets one line: {"key","found","value","version","acks"} or {"key","error"}.
-A key with a
-TTL also has "expires". A key or value that is not valid UTF-8 appears as key_base64
-or
-value_base64.`,
+With -o json, the output has one line per key: {"key","found","value","version","acks"} or
+{"key","error"}. The line also has "expires" if the key has a TTL. A key or value that is not valid
+UTF-8 appears as key_base64 or value_base64.`,
 		Example: `  chord mget hello photo
   chord mget -o json hello photo
   cut -f1 pairs.tsv | chord mget -`,
@@ -57,13 +55,13 @@ func newMDel(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mdel KEY...|-",
 		Short: "Delete many keys",
-		Long: `Delete keys. With -, keys are read from standard input, one literal key per line. Add --format json
-or tsv to read the keys from "chord export" output instead.
+		Long: `Delete several keys. If the only argument is -, keys are read from standard input, one per line,
+without escapes. Add --format json or tsv to read the keys from "chord export" output instead.
 ` + batchLong + `
 If a key did not exist, the exit code is 3 unless another error occurred.
 
-With -o json, each key
-gets one line: {"key","version","acks","existed"} or {"key","error"}.`,
+With -o json, the output has one line per key: {"key","version","acks","existed"} or
+{"key","error"}.`,
 		Example: `  chord mdel hello photo
   chord export | grep '"key":"tmp-' | chord mdel - --format json`,
 		Args: batchArgs,
@@ -81,14 +79,15 @@ func newMPut(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mput KEY=VALUE...|-",
 		Short: "Store values under many keys",
-		Long: `Store several values. Each argument is split at its first =, and the rest is the literal value. With
--, pairs are read from standard input in a format that "chord import" accepts. For files, prefer
-"chord import", which validates first, retries for longer, and can resume.
+		Long: `Store several values. Each argument has the form KEY=VALUE. Everything after the first = is the
+value, taken literally. If the only argument is -, pairs are read from standard input in a format
+that "chord import" accepts. For files, prefer "chord import", which validates the file first,
+retries for longer, and can resume after an interruption.
 ` + batchLong + `
 The command is safe to retry. If a key appears more than once, the last value wins.
 
-With -o json,
-each pair gets one line: {"key","version","acks","existed"} or {"key","error"}.`,
+With -o json, the output has one line per pair: {"key","version","acks","existed"} or
+{"key","error"}.`,
 		Example: `  chord mput hello=world answer=42
   printf 'hello\tworld\n' | chord mput -
   chord mget -o json hello answer | chord mput - --server other:7400`,

@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/internal/outfile"
 )
 
-const benchLong = `Generate load and measure throughput and latency. The client connects through any --server and then
+const benchLong = `Generate load and measure throughput and latency. chord discovers the ring through --server and then
 sends each request directly to the key's owner.
 
 Without --rate, each client sends its next operation as soon as the previous one completes. With
@@ -60,12 +60,12 @@ func newBench(a *app) *cobra.Command {
 	fl.Float64Var(&f.load.rate, "rate", 0, "total operations per second; 0 means unlimited")
 	fl.IntVar(&f.load.size, "size", 100, "value size in `BYTES`")
 	fl.IntVar(&f.load.keys, "keys", 100_000, "number of keys")
-	fl.StringVar(&f.dist, "dist", string(distUniform), "key distribution: uniform or zipf")
+	fl.StringVar(&f.dist, "dist", string(distUniform), "how keys are chosen: uniform or zipf")
 	fl.Float64Var(&f.load.zipf, "zipf-exponent", 0.99, "exponent s for --dist zipf: the key of rank i is chosen with weight 1/i^s")
 	fl.Float64Var(&f.load.readShare, "read-share", 0.5, "fraction of reads in the mixed workload, from 0 to 1")
 	fl.BoolVar(&f.preload, "preload", true, "write all keys before a get or mixed run")
 	fl.Uint64Var(&f.load.seed, "seed", 1, "random seed for keys and values")
-	fl.StringVar(&f.hdr, "hdr", "", "write all percentiles to `file` (HdrHistogram's .hgrm, in milliseconds)")
+	fl.StringVar(&f.hdr, "hdr", "", "write the latency percentiles, in milliseconds, to `file` in HdrHistogram's .hgrm format")
 	cli.CompleteWith(cmd, "dist", string(distUniform), string(distZipf))
 	return cmd
 }

@@ -31,7 +31,7 @@ type chunkedFlags struct {
 
 func (f *chunkedFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.on, "chunked", false, "store a large file in blocks")
-	cmd.Flags().IntVar(&f.parallel, "parallel", 16, "with --chunked: number of blocks in flight, which are held in memory")
+	cmd.Flags().IntVar(&f.parallel, "parallel", 16, "with --chunked, the number of blocks to transfer at once; each is held in memory")
 	addRetryFor(cmd, &f.retryFor)
 }
 
@@ -273,9 +273,10 @@ func newGCChunks(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gc-chunks",
 		Short: "Find and free orphaned blocks of chunked values",
-		Long: `Find orphaned blocks. They are left behind by unfinished uploads (put --chunked), and by clients
-that overwrote or deleted a chunked value but could not free all of it. Orphaned pages of large
-collections are found too. The command scans every key in the ring.
+		Long: `Find orphaned blocks: pieces of chunked values that no key refers to. They are left behind by
+unfinished uploads (put --chunked), and by clients that overwrote or deleted a chunked value but
+could not free all its blocks. Large Redis collections are also stored in pieces, called pages, and
+orphaned pages are found too. The command scans every key in the ring.
 
 With --yes, the blocks are deleted, so an unfinished upload has to start over.
 

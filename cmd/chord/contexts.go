@@ -16,17 +16,17 @@ func newContext(a *app) *cobra.Command {
 		Use:   "context",
 		Short: "List saved logins and choose the default",
 		Long: `List the contexts that "chord login" has saved. A context holds a ring's addresses and your token
-for it. chord uses the first of these that applies:
+for it. To authenticate, chord uses the first of these that applies:
 
   1. The context named by --context or CHORD_CONTEXT. On a server's
      machine, you can name its data directory or secret file instead.
-     Anyone who can read those needs no login.
+     If you can read that directory or file, you need no login.
   2. The token in CHORD_TOKEN, which is meant for programs.
   3. A context that lists one of the --server addresses.
   4. The default context. Without --server, chord connects to its ring.
 
-chord connects without encryption if you have no contexts, if the server is on this machine and no
-context lists it, or if you pass --insecure.`,
+chord connects without encryption in three cases: you have no contexts, you pass --insecure, or the
+server is on this machine and no context lists its address.`,
 		Example: `  chord context
   chord context use prod
   chord put hello world --context test`,

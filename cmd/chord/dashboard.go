@@ -17,11 +17,11 @@ func newDashboard(a *app) *cobra.Command {
 		Use:   "dashboard",
 		Short: "Print the dashboard's URL",
 		Long: `Print the URL of the web dashboard of the server at --server. The dashboard shows the whole ring:
-its servers, events, problems, and where keys are stored. Open it in a browser on that server's
+its servers, events, problems, and where keys are stored. Open the URL in a browser on that server's
 machine.
 
-On an encrypted ring, this command requires an operator token. The URL then logs in one browser and
-must be opened within a minute. The session lasts 12 hours, unless the token is revoked.`,
+On an encrypted ring, this command requires an operator token. The URL is then a one-time login link
+that expires after a minute. The browser stays logged in for 12 hours, unless the token is revoked.`,
 		Example: `  chord dashboard
   xdg-open "$(chord dashboard -q)"`,
 		Args: cli.NoArgs,

@@ -132,15 +132,15 @@ func newPut(a *app) *cobra.Command {
 		Use:        "put KEY VALUE|-|@FILE",
 		Short:      "Store a value under a key",
 		SuggestFor: []string{"set", "write", "store"},
-		Long: `Store a value under a key. The write is acknowledged once as many replicas as --consistency requires
-have stored it.
+		Long: `Store a value under a key. By default, the write is acknowledged once a quorum of replicas has
+stored it; --consistency changes how many replicas are required.
 
 VALUE is a literal value, - for standard input, or @FILE for the contents of a file. Write \@ for a
 literal leading @, and \- for the value "-". Put -- before a value that starts with a dash. Keys and
 values may contain any bytes.
 
-With --ttl, the key expires after that time. A put without --ttl clears any existing TTL, except
-that a put with --if-version keeps it.
+With --ttl, the key expires after that time. Without --ttl, any existing TTL is cleared, unless you
+use --if-version, which keeps the TTL.
 
 With --chunked, VALUE is a file name or -, and may be of almost any size. It is stored in 256 KiB
 blocks, and readers see the new value only after all blocks are stored. If the upload is
@@ -201,11 +201,12 @@ func newGet(a *app) *cobra.Command {
 one. If the key does not exist, the exit code is 3.
 
 A chunked value (put --chunked) of up to 64 MiB is printed after it has been downloaded completely.
-A larger one is streamed, and each block is verified first.
+A larger value is streamed, and each block is verified before it is printed.
 
 With --to, a chunked value is downloaded to FILE.part, which is renamed to FILE when it is complete.
-If the download is interrupted, run the same command again to resume it. An existing FILE stays
-intact until then, and keeps its mode and owner. Pipes and devices are written directly.
+If the download is interrupted, run the same command again to resume it. An existing FILE is
+replaced only when the download is complete, and keeps its mode and owner. Pipes and devices are
+written directly.
 
 Redis collections are printed as JSON: a hash as an object, a list or set as an array, and a sorted
 set as an array of [member, score] pairs. If any element is not valid UTF-8, all elements are
@@ -214,8 +215,8 @@ base64-encoded.
 With --consistency one, a single replica responds, so the value may be stale.
 
 With -o json, the output is {"key","value","version","acks"}. It also has "expires" and "ttl_ms" if
-the key has a TTL, "flags" if a memcached client set any, and "form" for a collection. A key or
-value that is not valid UTF-8 appears as key_base64 or value_base64.`,
+the key has a TTL, "flags" if a memcached client set any, and "form" (the type) for a collection. A
+key or value that is not valid UTF-8 appears as key_base64 or value_base64.`,
 		Example: `  chord get hello
   chord get photo > cat.jpg
   chord get backup --to backup.tar

@@ -42,7 +42,7 @@ func TestDoctorWrongAnswer(t *testing.T) {
 now   127.0.0.1:7420 served a stale read
       the key's history is saved in /var/lib/chord/wrong/5f3a.history on 127.0.0.1:7410
       - on 127.0.0.1: if it happens again, stop this server: it returned all the wrong responses, and other servers can serve its keys
-      - on 127.0.0.1: move the file to clear this finding, and attach it to a bug report; chordsim replay draws the history
+      - on 127.0.0.1: move the file to clear this finding, and attach it to a bug report; to view the history, run chordsim replay on the file
       https://github.com/chordkv/chord/blob/main/docs/operations.md#wrong-answers
 `
 	if got := w.out.String(); code != cli.ExitUnhealthy || got != want {

@@ -39,20 +39,21 @@ func newExport(a *app) *cobra.Command {
 		Use:        "export [FILE|-]",
 		Short:      "Write every key and value to a file",
 		SuggestFor: []string{"dump"},
-		Long: `Write every key and value to a file or standard output, one per line, in hash order. Each key
+		Long: `Write every key and value to a file or standard output, one pair per line, in hash order. Each key
 appears once. The export is not a snapshot: it may or may not reflect writes made while it runs.
 
 A collection that is corrupt or larger than 256 MiB is skipped, and the export continues. At the end,
 the command lists the corrupt keys, counts the oversized ones, and exits with code 1.
 
 The format is tsv if FILE ends in .tsv, and json otherwise; --format overrides this. "chord import"
-reads both. Only json preserves TTLs, memcached flags, collections, and chunked values, whose blocks
-and manifests get separate lines. tsv skips collections and chunked values, and the exit code is
-then 1.
+reads both. Only json preserves TTLs, memcached flags, collections and chunked values. A chunked
+value takes several lines: one for each block, plus the manifest that lists the blocks. If a tsv
+export has to skip a collection or a chunked value, the exit code is 1.
 
-The output goes to FILE.part, which is renamed to FILE when it is complete. With --force, an
-existing FILE stays intact until then. Progress is saved to FILE.checkpoint every second, so
---resume can continue an interrupted export. Pipes and devices are written directly.`,
+The output goes to FILE.part, which is renamed to FILE when it is complete. --force allows an
+existing FILE to be replaced, which happens only when the export is complete. Progress is saved to
+FILE.checkpoint every second, so --resume can continue an interrupted export. Pipes and devices are
+written directly.`,
 		Example: `  chord export dump.jsonl
   chord export dump.tsv
   chord export | gzip > dump.jsonl.gz

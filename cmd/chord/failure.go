@@ -52,15 +52,15 @@ var rules = []rule{
 	},
 	{
 		node.ErrKeysClosed, cli.ExitConsistency, "CONSISTENCY",
-		`Start one of the missing servers, or wait for one with --wait 30s. If they are permanently lost, run "chord doctor". --consistency one reads from the surviving replicas.`, true,
+		`Start one of the missing servers, or wait for one with --wait 30s. If they are permanently lost, run "chord doctor". To read from a surviving replica, use --consistency one.`, true,
 	},
 	{
 		node.ErrConsistency, cli.ExitConsistency, "CONSISTENCY",
-		`Some servers are down or slow. Run "chord doctor" to see which. --consistency one needs only one replica.`, true,
+		`Some servers are down or slow. Run "chord doctor" to see which. With --consistency one, a single replica is enough.`, true,
 	},
 	{
 		node.ErrMinority, cli.ExitUnavailable, "MINORITY",
-		`This server cannot reach a majority of the cluster. Run "chord doctor" for advice. --consistency one does not need a quorum.`, true,
+		`This server cannot reach a majority of the cluster. Run "chord doctor" for advice. With --consistency one, no quorum is needed.`, true,
 	},
 	{node.ErrTooManyWatches, cli.ExitUnavailable, "TOO_MANY_WATCHES", "Stop other watches, or retry later.", true},
 	{node.ErrClockSkew, cli.ExitOther, "CLOCK_SKEW", "A server's clock is wrong. Synchronize it with NTP. If it ran ahead and has been corrected, see https://github.com/chordkv/chord/blob/main/docs/operations.md#clocks", true},
@@ -146,7 +146,7 @@ func explainOp(f *cli.Failure, oe *rpc.OpError) {
 			f.Exit, f.Code = cli.ExitUnknown, "OUTCOME_UNKNOWN"
 		}
 		f.Message = fmt.Sprintf("%soutcome unknown (the write may or may not have been applied): %v%s", opPrefix(oe), oe.Err, tried(oe))
-		f.Hint = "Read the key to find out, or run the command again. A retry is safe unless other clients also write this key."
+		f.Hint = "Read the key to see whether it changed, or run the command again. A retry is safe unless other clients also write this key."
 		return
 	}
 	var condition *node.ConditionError

@@ -54,14 +54,14 @@ gzip or zstd. If detection fails, name the format with --format. The general-pur
 such as extra columns or Redis streams, is left out and listed at the end. If a key appears more
 than once, the last value wins.
 
-A file is validated before anything is sent, so a malformed or oversized entry means that nothing is
+A file is validated before anything is sent. If any entry is malformed or too large, nothing is
 stored. Standard input cannot be validated in advance, so the entries before a bad one are stored.
 With --skip-bad, bad entries are reported and skipped.
 
 Failed writes are retried for up to --retry-for. Progress is saved to FILE.checkpoint every second
 and on exit. After an interruption or failure, --resume sends only the entries that were not
-acknowledged. If chord was killed, it also resends those from the last second. The checkpoint is
-deleted when the import completes.
+acknowledged. If chord was killed, entries acknowledged in the last second are sent again too. The
+checkpoint is deleted when the import completes.
 
 See https://github.com/chordkv/chord/blob/main/docs/import-export.md`,
 		Example: `  chord import sheet.csv --dry-run

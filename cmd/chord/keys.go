@@ -36,8 +36,8 @@ func newKeys(a *app) *cobra.Command {
 		Use:        "keys [PREFIX]",
 		Short:      "List keys",
 		SuggestFor: []string{"list", "ls", "scan"},
-		Long: `List all keys, or those that start with PREFIX, one per line. Keys come in hash order, not sorted.
-The command scans every key even when given a prefix, which takes a while on a large ring.
+		Long: `List all keys, or those that start with PREFIX, one per line. Keys are listed in hash order, not
+sorted. The command scans every key even when given a prefix, which takes a while on a large ring.
 
 On a terminal, the list stops after 1,000 keys and shows how to continue.`,
 		Example: `  chord keys

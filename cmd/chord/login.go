@@ -23,11 +23,13 @@ func newLogin(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "login ADDR",
 		Short: "Log in to an encrypted ring",
-		Long: `Log in to an encrypted ring through the server at ADDR. You need a token, which "chordd token --for"
-creates on one of the ring's machines. chord prompts for the token, or reads it from standard input.
+		Long: `Log in to an encrypted ring through the server at ADDR. You need a token: create one by running
+"chordd token --for client:NAME" or "chordd token --for operator:NAME" on one of the ring's
+machines. chord prompts for the token, or reads it from standard input.
 
-The login is saved as a context, named after the ring unless you pass --context, and becomes the
-default. See "chord context --help" for how chord chooses a context.`,
+chord saves the ring's addresses and your token as a context, and makes that context the default.
+The context is named after the ring, unless you choose a name with --context. See "chord context
+--help" for how chord chooses a context.`,
 		Example: `  chord login 10.0.0.1:7400
   chord login 10.0.0.1:7400 --context prod < token`,
 		Args: cli.Args(cobra.ExactArgs(1)),

@@ -28,12 +28,13 @@ func newLookup(a *app) *cobra.Command {
 		Long: `Run a Chord lookup to find the virtual node that owns a key, and the key's other replicas. Each hop
 reaches a virtual node closer to the key. --trace prints every hop.
 
-The key does not have to exist, because its position on the ring is a hash of its name. Keys that
-share a {tag} are stored together, except on rings created by older versions.
+The key does not have to exist, because its position on the ring is a hash of its name. As in Redis
+Cluster, keys with the same {tag} are stored together, except on rings created with "chordd
+--placement sha256" or by an older version.
 
 By default the lookup is iterative: chord contacts each hop itself. With --style recursive, the
 server at --server starts the lookup, each virtual node forwards it to the next, and the owner
-responds to that server. The trace then has no round-trip times for forwarded hops.`,
+responds directly to the first server. The trace then shows no round-trip times for forwarded hops.`,
 		Example: `  chord lookup hello
   chord lookup hello --trace
   chord lookup hello --trace --style recursive

@@ -24,13 +24,14 @@ func newLeave(a *app) *cobra.Command {
 		Use:        "leave",
 		Short:      "Hand off a server's data and remove it from the ring",
 		SuggestFor: []string{"stop", "shutdown"},
-		Long: `Make the server at --server hand off its data, leave the ring, and stop. Its replicas move to other
-servers first. If no other server can take them, the command fails and the server keeps running.
+		Long: `Make the server at --server hand off its data, leave the ring, and stop. If no other server can take
+over the data, the command fails and the server keeps running.
 
-If the server is restarted, for example by systemd or Kubernetes, it stays out of the ring until you
-run this command with --undo.
+A server that has left stays out of the ring even if it is restarted, for example by systemd or
+Kubernetes. To let it rejoin, run this command with --undo.
 
-A server does not need to leave for a restart. Stop it with SIGTERM and start it again.`,
+You do not need this command to restart a server. Just stop the server with SIGTERM and start it
+again.`,
 		Example: `  chord leave --server 10.0.0.3:7400
   chord leave --server 10.0.0.3:7400 --yes --wait 1h
   chord leave --server 10.0.0.3:7400 --undo`,
@@ -106,8 +107,9 @@ func newDrain(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain",
 		Short: "Make a server reject clients, for maintenance",
-		Long: `Make the server at --server reject new client requests, so that clients move to other servers. It
-stays in the ring and keeps its data. --undo makes it accept clients again.`,
+		Long: `Make the server at --server reject new client requests, so that clients move to other servers. The
+server stays in the ring and keeps its data. It accepts clients again when you run this command with
+--undo, or when it restarts.`,
 		Example: `  chord drain --server 10.0.0.3:7400
   chord drain --server 10.0.0.3:7400 --undo`,
 		Args: cli.NoArgs,

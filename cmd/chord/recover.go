@@ -23,14 +23,14 @@ func newRecover(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Make keys available after a permanent loss of quorum",
-		Long: `Keys are unavailable while their replica set has no quorum. "chord status" on the server that should
-own them lists the missing replicas. When enough of those return, the keys become available
-automatically and no data is lost.
+		Long: `Keys are unavailable while a majority of their replicas is down. To see which servers are missing,
+run "chord status" against the server that should own the keys. When enough of the missing servers
+return, the keys become available automatically and no data is lost.
 
 If the missing servers are permanently lost, this command makes the server at --server continue with
 the newest data on the surviving replicas. THIS CAN LOSE ACKNOWLEDGED WRITES. Any write that reached
-only the missing servers is lost. If they are in fact running behind a network partition, so is
-every write that they acknowledge there.
+only the missing servers is lost. If those servers are in fact still running behind a network
+partition, any writes that they acknowledge there are lost too.
 
 The command shows the affected keys and asks for confirmation first.`,
 		Example: `  chord recover --server 10.0.0.3:7400

@@ -23,14 +23,15 @@ func newRepair(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "repair",
 		Short: "Synchronize a server's replicas now",
-		Long: `Make the server at --server compare the key ranges that it owns with their other replicas, and
-exchange any missing records. This anti-entropy repair also runs automatically, half a second after
-each membership change and once a minute ("chordd --repair-interval").
+		Long: `Make the server at --server compare each key range that it owns with the other replicas of that
+range, and exchange any missing records. This anti-entropy repair also runs automatically, half a
+second after each membership change and once a minute ("chordd --repair-interval").
 
 The command prints the results, and fails if a replica is still out of sync at the end. It retries
 for a few seconds if a replica is leaving, starting or down.
 
-"chordd --repair-rate" limits its speed. Ctrl-C stops the repair and keeps the progress made so far.`,
+"chordd --repair-rate" limits the speed of the repair. Ctrl-C stops the repair and keeps the
+progress made so far.`,
 		Example: `  chord repair
   chord repair --server 10.0.0.3:7400 --arc 00..80
   for s in 10.0.0.1:7400 10.0.0.2:7400; do chord repair --server $s -o json; done`,

@@ -24,8 +24,9 @@ func newRing(a *app) *cobra.Command {
 		Short:      "Show all virtual nodes in the ring",
 		SuggestFor: []string{"nodes", "members", "peers", "cluster"},
 		Long: `Walk the ring and list every virtual node (vnode) with its server, its share of the key space, its
-predecessor and its successor. The last column says whether those two pointers are correct. A few
-may be wrong right after a membership change; stabilization fixes them within seconds.
+predecessor and its successor. The last column says whether the predecessor and successor are
+correct. A few may be wrong right after a server joins or leaves, but the ring corrects them within
+seconds.
 
 --svg draws the ring, with a dot for each virtual node and an arc for its key range, colored by
 server.`,

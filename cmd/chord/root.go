@@ -67,7 +67,7 @@ func newRoot(a *app) *cobra.Command {
 	bulk := []*cobra.Command{newMGet(a), newMPut(a), newMDel(a), newImport(a), newExport(a)}
 	cli.AddGroup(root, "data", "Data:", data...)
 	for _, c := range slices.Concat(data, bulk) {
-		c.Flags().DurationVar(&a.globals.wait, "wait", 0, "extra time to wait, beyond --timeout, for a key to regain its quorum")
+		c.Flags().DurationVar(&a.globals.wait, "wait", 0, "if a key has no quorum, wait this long for it to become available, in addition to --timeout")
 	}
 	cli.AddGroup(root, "ring", "Ring:", newLookup(a), newRing(a), newStatus(a), newDoctor(a), newDashboard(a))
 	cli.AddGroup(root, "bulk", "Bulk:", bulk...)

@@ -37,26 +37,29 @@ func newWatch(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch KEY",
 		Short: "Stream changes to a key or key prefix",
-		Long: `Print a key's current value, then print each change until interrupted. Nothing is printed at first
-if the key has never existed.
+		Long: `Print a key's current value, then print each change until interrupted. If the key has never existed,
+nothing is printed until it is created.
 
-Each line has three tab-separated fields: the version, "put" or "del", and the value, with the
-escapes \t \n \r \\ and \xHH. A chunked value is shown as "large", without its contents; read it
-with "chord get". With -o json, each line is {"key","value","version","deleted"}, plus
-"manifest":true for a chunked value. A key or value that is not valid UTF-8 appears as key_base64 or
-value_base64.
+Each line has three tab-separated fields: the version, the operation ("put" or "del"), and the
+value. Special characters are escaped as \t \n \r \\ and \xHH. A chunked value is shown as "large",
+without its contents; read it with "chord get". With -o json, each line is
+{"key","value","version","deleted"}, plus "manifest":true for a chunked value. A key or value that
+is not valid UTF-8 appears as key_base64 or value_base64.
 
 Changes in quick succession may be coalesced, so that only the latest is printed. Versions always
-increase, even across a failover. The one exception is a restore from backup: the older version is
-then printed with "undone":true, and a warning goes to standard error. If no server can serve the
-watch for 30 seconds, the exit code is 5. To resume, pass the last printed version to --after.
+increase, even across a failover. The one exception is a restore from backup, which can revert the
+key to an older version. chord then prints that version, marked "undone":true in JSON, and writes a
+warning to standard error. If no server can serve the watch for 30 seconds, the exit code is 5. To
+resume, pass the last printed version to --after.
 
 With --prefix, KEY is a prefix ('' matches every key), and each line has the key before the value.
-Existing keys are printed first, in no particular order, followed by a note on standard error. After
-that, each key's changes are printed in version order. Expirations appear a few seconds late. The
-watch survives servers joining, leaving and crashing, but exits with code 5 after a restore from
-backup. To suppress duplicates, chord remembers the last million keys (about 130 MB); beyond that, a
-line may be repeated.`,
+Existing keys are printed first, in no particular order, and a note on standard error marks the end
+of that list. After that, each key's changes are printed in version order. Expirations appear a few
+seconds late.
+
+A prefix watch continues when servers join, leave or crash, but exits with code 5 after a restore
+from backup. To suppress duplicate lines, chord remembers the last million keys, which takes about
+130 MB. If more keys match, a line may be repeated.`,
 		Example: `  chord watch hello
   chord watch jobs --changes -o json | while read -r line; do ...; done
   chord watch leader --changes --count 1

@@ -27,7 +27,8 @@ func newInspectCommand(env environment) *cobra.Command {
 		Long: `Read an entire data directory and verify its checksums. The report shows the server's identity, the number of records and their distribution on
 the ring, and any corruption. This command changes nothing, and refuses a directory that a running server is using.
 
-The exit code is 9 if the directory is corrupt. When the server starts again, it recovers corrupt records from their other replicas.`,
+The exit code is 9 if the directory is corrupt. When the server starts again, it restores the corrupt records from
+other replicas.`,
 		Example: `  chordd inspect ./chord-data
   chordd inspect ./chord-data -o json`,
 		Args: cli.Args(cobra.ExactArgs(1)),

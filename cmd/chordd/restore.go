@@ -32,12 +32,14 @@ func newRestoreCommand(env environment) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore BACKUP DIR",
 		Short: "Create a data directory from a backup",
-		Long: `Verify a backup created by "chord backup" and copy it to DIR, which must be new or empty. The backup is not modified, and may be on read-only
-media. When root runs this command, the restored files belong to the owner of DIR or, if DIR is new, of its parent directory.
+		Long: `Verify a backup created by "chord backup" and copy it to DIR, which must be new or empty. The backup is not
+modified, and may be on read-only media. If you run this command as root, the restored files belong to the owner of
+DIR, or to the owner of its parent directory if DIR is new.
 
-A server started on DIR has the identity and ring positions of the server that was backed up, so never run both. If the ring has kept running,
-the restored server catches up from the other replicas, and newer writes win. To undo writes, restore every server in the ring, or restore
-individual keys with "chord import".`,
+A server started on DIR has the identity and ring positions of the server that was backed up, so never run it at the
+same time as the original server. If the ring has kept running, the restored server catches up from the other
+replicas, and newer writes win. Restoring one server therefore does not roll back any data. To roll back, restore
+every server in the ring, or restore individual keys with "chord import".`,
 		Example: `  chordd restore /mnt/backup/monday/10.0.0.1_7400 /var/lib/chord
   chordd --data /var/lib/chord --join 10.0.0.2:7400`,
 		Args: cli.Args(cobra.ExactArgs(2)),

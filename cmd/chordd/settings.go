@@ -229,10 +229,10 @@ func (s *settings) listenAsBefore() {
 		return
 	}
 	if last, err := access.ReadFile(s.cfg.Data); err == nil && last.Listen != "" { // whoever starts it reports what is wrong with the file
-		s.cfg.Listen, s.origins[flagListen] = last.Listen, "as at the last start"
+		s.cfg.Listen, s.origins[flagListen] = last.Listen, "saved at the last start"
 	} else if s.cfg.Token != "" {
 		if own, err := host.OwnHost(context.Background(), s.cfg.Join); err == nil { // it sends nothing
-			s.cfg.Listen, s.origins[flagListen] = net.JoinHostPort(own, "7400"), "from where --join is reached"
+			s.cfg.Listen, s.origins[flagListen] = net.JoinHostPort(own, "7400"), "local address on the route to --join"
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestSourceRefused(t *testing.T) {
 }
 
 const (
-	messageUnresolved = "cannot resolve a --join source; retrying on every attempt"
+	messageUnresolved = "cannot resolve a --join source; it will be tried again on each attempt to join"
 	messageTrying     = "not a member of the ring yet; retrying"
 )
 

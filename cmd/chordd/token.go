@@ -100,8 +100,9 @@ func newTokenCommand(env environment) *cobra.Command {
 		Long: `Create a token that admits a server, a client or an operator to an encrypted ring. This command works offline but needs the ring's secret, so
 run it on one of the ring's machines.
 
-Without --for, the token lets servers join for one hour. With --for, it is valid for one hour and is meant to be pasted into "chord login".
-With --for and --ttl, it is meant for a program, which reads it from CHORD_TOKEN.`,
+Without --for, the command creates a join token, which new servers can use for one hour. With --for, it creates a
+login token, which you paste into "chord login" within one hour. With --for and --ttl, it creates a token for a
+program, which reads the token from CHORD_TOKEN.`,
 		Example: `  chordd token                                              # to add a server
   chordd token --for client:web --write app/                # for chord login
   chordd token --for client:shop --write shop/ --ttl never  # for a program
@@ -148,7 +149,7 @@ With --for and --ttl, it is meant for a program, which reads it from CHORD_TOKEN
 	f.StringArrayVar(&grant.Write, "write", nil, "key `PREFIX` that the client may read and write; can be repeated")
 	f.BoolVar(&all, "all", false, "allow the client to read and write all keys")
 	f.BoolVar(&readAll, "read-all", false, "allow the client to read all keys")
-	f.StringVar(&ttl, "ttl", "", "`TIME` for which the token is valid, for example 720h, or never for no expiry. Use it for programs that cannot log in")
+	f.StringVar(&ttl, "ttl", "", "lifetime of the token: a `TIME` such as 720h, or never if it should not expire. Use this flag for programs, which cannot log in")
 	registerCompletions(cmd, f)
 	return cmd
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const benchLong = `Measure the simulator's speed (events per second) and memory use (bytes per node) at several ring sizes.
-Nodes stabilize every 30 seconds, as in the Chord papers, and there is one lookup per second for every 100 nodes.
-Rings run one at a time on one core. A million nodes take several minutes and several GiB.`
+const benchLong = `Measure the simulator's speed (events per second) and memory use (bytes per node) at several ring sizes. Nodes
+stabilize every 30 seconds, as in the Chord papers, and there is one lookup per second for every 100 nodes. The
+sizes are measured one after another, on one core. A million nodes take several minutes and several GiB.`
 
 type benchFlags struct {
 	nodes    []int

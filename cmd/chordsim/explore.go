@@ -20,10 +20,13 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const exploreLong = `Run a drill under many event orders. A drill is a ring of a few nodes with a few joins, kills or leaves.
-A schedule is one order of its messages, timers and tasks. explore runs every schedule that departs from first-in,
-first-out order at most --departures times, and applies the checks after every step. DRILL is a file or the name of a
-built-in drill. The default is all built-in drills.
+const exploreLong = `Search for race conditions by running a drill with its events in many different orders. A drill is a small test case
+in which a few nodes join, crash or leave. DRILL is a file or the name of a built-in drill. By default, all built-in
+drills run.
+
+Normally, the steps of a drill (message deliveries, timers and tasks) run in first-in, first-out order. Delaying one
+step is called a departure from that order, and each resulting order is called a schedule. This command runs every
+schedule that has at most --departures delays, and runs the correctness checks after every step.
 
 If a schedule fails a check, explore minimizes it, saves it as a script for "chordsim replay", and exits with code 9.`
 
@@ -63,10 +66,10 @@ func newExplore(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.SortFlags = false
-	fl.IntVar(&f.departures, "departures", 4, "maximum departures from first-in, first-out order per schedule")
-	fl.StringVar(&f.grain, "grain", grainBoth, "what counts as a step: deliveries (of messages), sections (critical sections of the code), or both in turn")
-	fl.DurationVar(&f.window, "window", 0, "latest start of a departure, from the start of the drill (default: the drill's window)")
-	fl.IntVar(&f.hold, "hold", 0, "maximum steps of its own host for which a step is delayed (default 1)")
+	fl.IntVar(&f.departures, "departures", 4, "maximum number of delayed steps in one schedule")
+	fl.StringVar(&f.grain, "grain", grainBoth, "what counts as a step: deliveries (of messages), sections (critical sections of the code), or both (one search with each)")
+	fl.DurationVar(&f.window, "window", 0, "delay only steps that are due within this time after the drill starts (default: set by the drill)")
+	fl.IntVar(&f.hold, "hold", 0, "how many other steps on the same server may overtake a delayed step (default 1)")
 	fl.StringVar(&f.out, "out", defaultOut, "`directory` for the scripts of failing schedules")
 	cli.CompleteWith(cmd, "grain", grainDeliveries, grainSections, grainBoth)
 	return cmd

@@ -25,7 +25,7 @@ var rules = []struct {
 		experiment.ErrOther, cli.ExitPrecondition, "OTHER_RESULTS",
 		"Use --out with another directory, or --fresh to replace these results.",
 	},
-	{experiment.ErrParts, cli.ExitPrecondition, "INCOMPLETE", "merge needs all shards of one sweep, or consecutive seed ranges, finished and produced by the same build."},
+	{experiment.ErrParts, cli.ExitPrecondition, "INCOMPLETE", "Give all shards of one sweep, or sweeps over consecutive seed ranges. Every part must be finished and come from the same build of chordsim."},
 	{fs.ErrPermission, cli.ExitPermission, "PERMISSION", ""},
 	{fs.ErrNotExist, cli.ExitUsage, "NO_FILE", ""},
 }

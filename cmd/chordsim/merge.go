@@ -9,8 +9,9 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const mergeLong = `Merge the shards of a sweep, or sweeps of the same grid over consecutive seed ranges. The result is
-byte-identical to a single run of the whole sweep. PART is a result directory, or a directory that contains several.
+const mergeLong = `Merge the shards of a sweep, or sweeps of the same grid over consecutive seed ranges. The result is identical to
+that of running the whole sweep at once. PART is a result directory, or a directory that contains several result
+directories.
 
 The exit code is 4 if a part is missing, unfinished, or belongs to a different sweep.`
 

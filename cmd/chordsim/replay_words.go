@@ -32,7 +32,7 @@ func (d *drawing) what(n proof.Note) string {
 	case n.Kind == proof.Seen && n.Begin == 0:
 		return "confirms that " + name + " is written"
 	case n.Kind == proof.Seen && deleted:
-		return "finds the key gone (" + name + ")" // deleted or expired
+		return "finds the key deleted or expired (" + name + ")"
 	case n.Kind == proof.Seen && d.wrong.Rule == proof.Nowhere && n == d.wrong.B && n != d.wrong.A:
 		return "reads " + name + ", but with a different value"
 	case n.Kind == proof.Seen:
@@ -46,7 +46,7 @@ func (d *drawing) what(n proof.Note) string {
 	case n.Kind == proof.Given:
 		return did
 	case n.Found == proof.Version{}:
-		return did + ", where it found nothing"
+		return did + ", and the key did not exist before"
 	}
 	return did + ", replacing " + d.name(n.Found)
 }
@@ -56,9 +56,9 @@ func (d *drawing) why() string {
 	a, b, nothing := d.wrong.A, d.wrong.B, proof.Version{}
 	if a == b {
 		if d.wrong.Rule == proof.Nowhere {
-			return fmt.Sprintf("(1) cannot be right: all writes are known, and %s is not among them.", d.name(a.Version))
+			return fmt.Sprintf("(1) is wrong: the history contains every write, and none of them wrote %s.", d.name(a.Version))
 		}
-		return fmt.Sprintf("(1) cannot be right: %s has to be newer than what it replaces.", d.name(a.Version))
+		return fmt.Sprintf("(1) is wrong: %s must be newer than the version that it replaces.", d.name(a.Version))
 	}
 	reason := ""
 	switch d.wrong.Rule {
@@ -72,7 +72,7 @@ func (d *drawing) why() string {
 		reason = "(1) ended before (2) began, "
 		switch {
 		case a.Version == nothing && b.Kind == proof.Seen:
-			reason += fmt.Sprintf("so %s was gone by then.", d.name(b.Version))
+			reason += fmt.Sprintf("so %s had already been deleted or had expired.", d.name(b.Version))
 		case a.Version == nothing && b.Gone && !d.deletedBefore(b):
 			reason += "and nothing else can have deleted the key."
 		case a.Version == nothing:

@@ -31,9 +31,9 @@ params.json, which records the command, seed and commit needed to reproduce it.
 Every flag can also be set in the environment: --out is CHORDSIM_OUT.
 
 Exit codes: 0 success; 1 other failure; 2 invalid usage or scenario; 4 the output directory contains other files, or
-parts of a sweep are missing; 7 permission denied; 9 a check failed or was never active, or a result is outside its
-tolerance; 130 interrupted. With -o json, errors are printed to stderr as JSON:
-{"error":{"code","message","hint","retryable"}}.`
+parts of a sweep are missing; 7 permission denied; 9 a check failed or never ran because its preconditions were
+never met, or a result is outside its tolerance; 130 interrupted. With -o json, errors are printed to stderr as
+JSON: {"error":{"code","message","hint","retryable"}}.`
 
 // newRoot returns the command tree over an app.
 func newRoot(a *app) *cobra.Command {

@@ -16,8 +16,9 @@ import (
 const runLong = `Run a scenario. SCENARIO is a file or the name of a built-in scenario. The default is a ring of 1,000
 nodes that stabilize every 30 seconds, as in the Chord papers, with lookups from random nodes.
 
-The same scenario and seed always give the same run, which the printed checksum confirms. The exit code is 9 if a
-check fails or was never active. Ctrl-C stops the run and writes the partial results.
+The same scenario and seed always give the same run; compare the printed checksums to confirm this. The exit code is
+9 if a check fails, or never runs because its preconditions are never met. Ctrl-C stops the run and writes the
+partial results.
 
 Flags and --set override fields of the scenario. The fields are documented at
 ` + scenarioDocs
@@ -50,7 +51,7 @@ func newRun(a *app) *cobra.Command {
 	fl.SortFlags = false
 	fl.Uint64Var(&f.seed, "seed", 0, "random seed (default: the scenario's)")
 	f.scenario.add(cmd, "override a scenario field, as `PATH=VALUE`, e.g. network.loss=0.01 or churn[0].joins=2; repeatable")
-	fl.BoolVar(&f.wire, "wire", false, "encode and decode every message as protobuf, and count those bytes too")
+	fl.BoolVar(&f.wire, "wire", false, "encode and decode every message as protobuf, and also report the encoded size")
 	f.results.add(cmd, defaultOut+"/NAME-SEED")
 	return cmd
 }

@@ -21,12 +21,13 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const seedsLong = `Run a scenario with many seeds, in parallel, and report the seeds that fail a check. The default
-SCENARIO is standard-faults: 50 servers with crashes, restarts, message loss and partitions, under puts and gets.
+const seedsLong = `Run a scenario with many seeds, in parallel, and report the seeds that fail a check. The default SCENARIO is
+standard-faults: 50 servers handle puts and gets during crashes, restarts, message loss and partitions.
 
-The first seed is random unless you set --first. Each failing seed is saved as a scenario file that "chordsim replay
-FILE" reproduces. The first failure is also shrunk to a shorter scenario with fewer nodes and faults that fails the
-same check. The exit code is 9 if a seed fails, or if a check was never active with any seed.`
+The first seed is random unless you set --first. Each failure is saved as a scenario file, so that you can reproduce
+it with "chordsim replay FILE". The first failure is also shrunk to a shorter scenario with fewer nodes and faults
+that fails the same check. The exit code is 9 if a seed fails, or if a check never ran with any seed because its
+preconditions were never met.`
 
 // standardScenario is what seeds runs without SCENARIO.
 const standardScenario = "standard-faults"
@@ -73,9 +74,9 @@ func newSeeds(a *app) *cobra.Command {
 	fl.IntVar(&f.count, "count", 100, "number of seeds to run")
 	fl.Uint64Var(&f.first, "first", 0, "first of the consecutive seeds (default: random)")
 	fl.IntVar(&f.most, "most", 3, "stop after this many seeds have failed")
-	fl.BoolVar(&f.swarm, "swarm", false, "let each seed also vary the rates of churn, faults and workload, and omit some churn and faults")
+	fl.BoolVar(&f.swarm, "swarm", false, "for each seed, also randomize the rates of churn, faults and operations, and turn off some kinds of churn and faults")
 	fl.Float64Var(&f.verify, "verify-wire", 0, verifyUsage)
-	fl.IntVar(&f.shrink, "shrink", 200, "maximum `runs` spent shrinking the first failing scenario; 0 disables shrinking")
+	fl.IntVar(&f.shrink, "shrink", 200, "maximum number of `runs` spent shrinking the first failing scenario; 0 disables shrinking")
 	f.scenario.add(cmd, "override a scenario field, as `PATH=VALUE`, e.g. network.loss=0.01 or churn[0].joins=2; repeatable")
 	fl.StringVar(&f.out, "out", defaultOut, "`directory` for the scenarios of failing seeds")
 	return cmd

@@ -16,10 +16,14 @@ import (
 const sweepLong = `Run a scenario with every combination of the values given by --set, once per seed, in parallel. The report
 shows the means over the seeds with 95% confidence intervals.
 
-Finished runs are saved. After an interruption the same command resumes, and with a wider --seeds range it runs only
-the new seeds. To split a sweep across N machines, run it with --shard I/N on each, which writes to a subdirectory of
---out, and combine the results with "chordsim merge". The exit code is 9 if a check failed or was never active in any
-run.`
+Finished runs are saved. To resume after an interruption, run the same command again. If you widen the --seeds
+range, only the new seeds are run.
+
+To split a sweep across N machines, run it with --shard I/N on each machine, then combine the results with "chordsim
+merge". Each shard writes to its own subdirectory of --out.
+
+The exit code is 9 if at least one run has a check that failed, or that never ran because its preconditions were
+never met.`
 
 type sweepFlags struct {
 	results  resultFlags
