@@ -25,7 +25,7 @@ tests:
               summary: a is rejecting writes because of clock skew
               description: 'Synchronize the clocks with NTP. If they are correct now, wait, or stop the server and delete the file named clock in its data directory. See https://github.com/chordkv/chord/blob/main/docs/operations.md#clocks'
 
-  # Server a detects a wrong response. Only b has missed enough drills to count as unchecked.
+  # Server a detects a wrong response. Only b has failed enough self-check tests to raise an alert.
   - interval: 30s
     input_series:
       - {series: 'chord_wrong_answers_total{job="c",instance="a"}', values: '0x10 1x20'}
@@ -46,7 +46,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: note, job: c, instance: b}
             exp_annotations:
-              summary: The consistency check is not working for b
+              summary: The self-check is not working for b
               description: 'Upgrade any servers that are too old to run the check. If there are none, report a bug and attach the server log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#wrong-answers'
 
   # One server is down. Both remaining servers report it, which must yield one alert.

@@ -141,7 +141,7 @@ groups:
         expr: 'chord_missed_drills >= 2'
         labels: {severity: note}
         annotations:
-          summary: 'The consistency check is not working for {{ $labels.instance }}'
+          summary: 'The self-check is not working for {{ $labels.instance }}'
           description: 'Upgrade any servers that are too old to run the check. If there are none, report a bug and attach the server log. See https://github.com/chordkv/chord/blob/main/docs/operations.md#wrong-answers'
       - alert: ChordVersionsDiffer
         expr: 'count by (job) (count by (job, version) (chord_build_info)) > 1'

@@ -17,7 +17,7 @@ import (
 func (d *Dashboard) serveEdit(w http.ResponseWriter, r *http.Request) error {
 	if d.o.Lab == nil {
 		return &Problem{
-			Status: http.StatusForbidden, Code: "READ_ONLY", Message: "the dashboard can change keys only in a ring started with chordd --dev", Hint: `Use "chord put" and "chord delete".`,
+			Status: http.StatusForbidden, Code: "READ_ONLY", Message: "the dashboard can change keys only in a ring started with chordd --dev", Hint: `Use "chord put" and "chord del".`,
 		}
 	}
 	key, err := keyOf(r)

@@ -101,7 +101,7 @@ func (t *trace) add(id ring.ID, owner ring.View, h node.Hop, settles bool, style
 		out.Why = "This node was expected to own the key, but it reports that another node now lies between it and the key."
 	case before == nil:
 		out.Kind = "start"
-		out.Why = fmt.Sprintf("The lookup starts at this server's closest virtual node before the key, %s of the ring away from it.", left(out.Left))
+		out.Why = fmt.Sprintf("The lookup starts at this server's closest virtual node before the key. The distance to the key is %s of the ring.", left(out.Left))
 	default:
 		out.Kind = "finger"
 		out.Why = fmt.Sprintf("This is the best next hop among the previous node's fingers and successors. The distance to the key drops from %s to %s of the ring.",

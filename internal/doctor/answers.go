@@ -22,7 +22,7 @@ type caught struct {
 	by *Process
 }
 
-// wrongAnswer finds the servers whose responses failed the consistency check.
+// wrongAnswer finds the servers whose responses failed the self-check.
 func wrongAnswer(x *exam) (all []Finding) {
 	var every []caught
 	for _, p := range x.members {
@@ -59,7 +59,7 @@ func (x *exam) blame(last caught, answers int) Finding {
 		move := "mv " + shell.Quote(last.File) + " ."
 		f.Do = []Step{{
 			On: last.by.machine(), Command: last.by.byHand(move, "sudo "+move),
-			Text: "move the file to clear this finding, and attach it to a bug report; chordsim replay draws the history",
+			Text: "move the file to clear this finding, and attach it to a bug report; to view the history, run chordsim replay on the file",
 		}}
 	}
 	if answers > 1 {
@@ -92,7 +92,7 @@ func (x *exam) stop(addr string) []Step {
 	}}
 }
 
-// unchecked reports whether the consistency check has stopped covering p. One missed drill does not count, because a
+// unchecked reports whether the self-check has stopped covering p. One missed drill does not count, because a
 // membership change can cause that.
 func (p *Process) unchecked() bool { return p.Check != nil && p.Check.Missed >= 2 }
 
@@ -102,14 +102,14 @@ func unwatched(x *exam) []Finding {
 		return nil
 	}
 	return []Finding{{
-		What: "the consistency check is not working for " + names(all),
+		What: "the self-check is not working for " + names(all),
 		Why: fmt.Sprintf("each server tests the check hourly with a fake wrong response; the last %d tests by %s went undetected",
 			all[0].Check.Missed, all[0].Addr),
 		Do: []Step{all[0].readLog("upgrade any servers that are too old to run the check; if there are none, " + reportBug)},
 	}}
 }
 
-// checked summarizes the consistency check. It returns "" if no response was checked or the check is not working.
+// checked summarizes the self-check. It returns "" if no response was checked or the check is not working.
 func (x *exam) checked() string {
 	answers, wrong := uint64(0), uint64(0)
 	for _, p := range x.members {

@@ -11,7 +11,7 @@ func clock(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
 		do := []Step{p.setClock()}
 		if strings.Contains(p.ClockError, "was set back") {
-			do = append(do, Step{On: p.machine(), Text: "if the clock is correct now, writes resume once it passes its earlier, wrong time. To resume sooner, stop the server, " +
+			do = append(do, Step{On: p.machine(), Text: "if the clock is correct now, writes resume when it reaches the time that it showed before it was set back. To resume sooner, stop the server, " +
 				`delete the file "clock" in its data directory, and start the server; then only keys written while the clock was ahead stay blocked`})
 		}
 		return p.found("is rejecting writes because of clock skew", p.ClockError, do...), p.ClockError != ""

@@ -49,7 +49,7 @@ func Rules() []Rule {
 		},
 		{
 			ID: "wrong-answer", Severity: Now, find: wrongAnswer,
-			Means:   "The consistency check found a wrong response, such as a stale read or a lost update.",
+			Means:   "The self-check found a wrong response, such as a stale read or a lost update.",
 			Do:      "Report a bug with the history file that `chord doctor` names, then move the file. If one server returned all the wrong responses, stop that server.",
 			Section: "operations.md#wrong-answers",
 			Alerts: []Alert{{
@@ -213,12 +213,12 @@ func Rules() []Rule {
 		},
 		{
 			ID: "unwatched", Severity: Note, find: unwatched,
-			Means:   "The consistency check is not working.",
+			Means:   "The self-check is not working.",
 			Do:      "Upgrade any servers that are too old to run the check. If there are none, report a bug and attach the server log.",
 			Section: "operations.md#wrong-answers",
 			Alerts: []Alert{{
 				Name: "ChordUnwatched", Expr: "chord_missed_drills >= 2",
-				Summary: "The consistency check is not working for {{ $labels.instance }}",
+				Summary: "The self-check is not working for {{ $labels.instance }}",
 			}},
 		},
 		{

@@ -232,8 +232,8 @@ func (c *gossiper) events() gossip.Events {
 			own, _ := c.local.Cluster()
 			c.logThrottle.Do("foreign "+cluster, func() {
 				c.log.Error().Str("with", addr).Str("theirs", cluster).Stringer("ours", own).
-					Msg("wrong cluster: refused to gossip with a server of another ring; no data was exchanged. One of the two servers uses an address that " +
-						"the other ring remembers; give it a different --gossip address, or correct --join on the server that connected")
+					Msg("wrong cluster: refused to gossip with a server of another ring; no data was exchanged. One of the two servers has a gossip address that " +
+						"the other ring used before; give that server a different --gossip address, or correct --join on the server that connected")
 			})
 		},
 	}

@@ -117,6 +117,6 @@ func (m *member) report(events *node.Events) {
 		})
 	}
 	events.WrongCluster = func(err error) {
-		m.logThrottle.Do("reunite", func() { m.log.Error().Err(err).Msg("a seed belongs to another ring") })
+		m.logThrottle.Do("reunite", func() { m.log.Error().Err(err).Msg("a seed address leads to a server of another ring") })
 	}
 }

@@ -32,7 +32,7 @@ func (e *env) watchMemory(ctx context.Context) {
 		}
 		short := isShort(info)
 		if e.options.capacity.SetShort(short) {
-			e.log.Warn().Bool("short", short).Msg("the machine's memory pressure changed; writes are rejected while memory is short")
+			e.log.Warn().Bool("short", short).Msg("the machine ran low on memory (short=true) or recovered (short=false); writes are rejected while memory is low")
 		}
 		if short && time.Since(lastFreed) > freeMemoryInterval {
 			debug.FreeOSMemory()

@@ -51,7 +51,7 @@ function Facts({ p, now }) {
     ["Records", count(p.records)],
     p.store === "memory" ? ["Memory", `${bytes(p.memory_bytes)} of ${bytes(p.memory_limit)}`]
       : ["Disk", `${bytes(p.disk_bytes)} used, ${bytes(p.free_bytes)} free`],
-    ["Consistency check", p.check && answers(p.check)],
+    ["Self-check", p.check && answers(p.check)],
     ["Zone", p.zone],
     ["Version", p.version],
     ["Uptime", p.started && duration(now - p.started)],
@@ -63,7 +63,7 @@ function Facts({ p, now }) {
     </dl></section>`;
 }
 
-/** The results of the consistency check on this server. */
+/** The results of the self-check on this server. */
 function answers({ answers, keys, wrong, latest, off }) {
   const bad = Math.max(wrong, latest.length);
   const checked = `${plural(answers, "response")} on ${plural(keys, "key")}, ${bad ? count(bad) : "none"} wrong`;

@@ -87,7 +87,7 @@ const kinds = {
     of: () => "", within: 10000, sign: "alive",
     say: l => `Replicas are in sync for ${ranges(l)}`,
     why: "After every membership change, the owner of a key range compares hashes with each replica and sends only "
-      + "the records that differ. The paper leaves replication to the application.",
+      + "the records that differ. The Chord paper does not specify how to replicate data.",
     section: "IV-E.3, Failure and Replication",
   },
   compared: {

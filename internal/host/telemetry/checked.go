@@ -17,9 +17,9 @@ func Checked(status func() *chordv1.CheckStatus) prometheus.Collector {
 }
 
 var (
-	descChecked = desc("checked_answers_total", "Client responses, from any server, that this server's self-check has verified.")
-	descWrong   = desc("wrong_answers_total", "Verified responses that violate linearizability.")
-	descMissed  = desc("missed_drills", "Consecutive self-check drills (deliberately wrong records) that went undetected.")
+	descChecked = desc("checked_answers_total", "Responses to clients that this server's self-check has examined, including responses sent by other servers.")
+	descWrong   = desc("wrong_answers_total", "Responses in which this server's self-check found a linearizability violation.")
+	descMissed  = desc("missed_drills", "Consecutive tests of the self-check that failed. Each test injects a fake wrong response, which the self-check must detect.")
 )
 
 // Describe implements prometheus.Collector.

@@ -9,7 +9,7 @@ import (
 var (
 	descGossipMembers   = desc("gossip_members", "Servers that gossip reports as alive, including this one.")
 	descGossipDead      = desc("gossip_dead", "Servers that gossip reported as dead or stopped within the last hour and that have not returned.")
-	descGossipHealth    = desc("gossip_health_score", "0 while gossip probes are answered on time, 1 while this server appears too slow to judge its peers.")
+	descGossipHealth    = desc("gossip_health_score", "0 while gossip probes are answered on time; 1 while this server itself seems too slow to detect other servers' failures reliably.")
 	descGossipEvents    = desc("gossip_events_total", "Membership events received through gossip, by type.", "event")
 	descGossipRefused   = desc("gossip_refused_total", "Gossip packets and streams rejected as malformed or from another cluster.")
 	descGossipTrafficTx = desc("gossip_sent_bytes_total", "Bytes sent in gossip packets, excluding headers.")

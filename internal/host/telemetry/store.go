@@ -31,7 +31,7 @@ var pebbleFigures = []struct {
 		func(m store.Metrics) float64 { return float64(m.Lost) },
 	},
 	{
-		desc("store_tree_errors_total", "Hash tree leaves that a scrub found not to match their records."), prometheus.CounterValue,
+		desc("store_tree_errors_total", "Mismatches that scrubbing found between a leaf of the hash tree and the stored records."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.TreeErrors) },
 	},
 	{
