@@ -111,8 +111,9 @@ func storeAcrossTags(ctx context.Context, s *session, args [][]byte) {
 			do(values, w)
 		}
 		g := keySteps{key: append([]byte(s.prefix()), keys[0]...), steps: []*step{{do: store}}, reply: redis.Reply{RESP3: s.RESP3}}
-		g.run(ctx, s.door, new(atomic.Int64))
-		s.Out = append(s.Out, g.reply.Out...)
+		if g.run(ctx, s.door, new(atomic.Int64)); g.err == nil { // the reply is computed before the write can fail
+			s.Out = append(s.Out, g.reply.Out...)
+		}
 		return g.err
 	})
 	if err != nil {

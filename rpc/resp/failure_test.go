@@ -177,3 +177,22 @@ func TestFailedRenameRestoresDestination(t *testing.T) {
 		})
 	}
 }
+
+// A multi-key command whose write fails has exactly one reply, whether or not its keys share a hash tag.
+func TestFailedWriteHasOneReply(t *testing.T) {
+	for _, tag := range []string{"", "{bad}"} {
+		for _, err := range []error{node.ErrStoreFull, fmt.Errorf("%w: %w", node.ErrUnknown, node.ErrForgotten)} {
+			inBubble(t, func(t *testing.T) {
+				c, healthy := withFaults(t, failWrites(err))
+				healthy.ask("sadd", tag+"s", "m")
+				healthy.ask("zadd", tag+"z", "1", "m")
+				for _, line := range []string{
+					"sunionstore @bad @s", "sinterstore @bad @s", "sdiffstore @bad @s", "zunionstore @bad 1 @z",
+					"zinterstore @bad 1 @z", "zdiffstore @bad 1 @z", "zrangestore @bad @z 0 -1", "copy @s @bad", "rename @s @bad",
+				} {
+					c.steps([2]string{strings.ReplaceAll(line, "@", tag), "-" + string(failureOf(err))})
+				}
+			})
+		}
+	}
+}
