@@ -57,8 +57,11 @@ func (b *writeBatch) write(ctx context.Context, d *Door) {
 	if err != nil && !errors.Is(err, node.ErrUnknown) {
 		d.discard(ctx, &v)
 	}
-	if errors.Is(err, collection.ErrTooMuch) && len(b.members) > 1 { // together
+	if len(b.members) > 1 && mayFitAlone(err) {
 		for _, g := range b.members {
+			if errors.Is(g.err, errChanged) { // perhaps only by a member whose change was not written
+				g.err = nil
+			}
 			if g.err == nil {
 				alone := writeBatch{members: []*keySteps{g}}
 				alone.write(ctx, d)
@@ -71,6 +74,12 @@ func (b *writeBatch) write(ctx context.Context, d *Door) {
 			g.err = err
 		}
 	}
+}
+
+// mayFitAlone reports whether a batch was refused, without effect, for a reason that need not hold for each member. A
+// full store, for example, admits a pop but not the push that was batched with it.
+func mayFitAlone(err error) bool {
+	return !errors.Is(err, node.ErrUnknown) && (errors.Is(err, collection.ErrTooMuch) || errors.Is(err, node.ErrStoreFull))
 }
 
 // apply applies all members that have not failed yet. It reports false if one fails partway, which leaves v unusable.

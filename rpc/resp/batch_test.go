@@ -2,7 +2,9 @@ package resp
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -77,4 +79,42 @@ func TestWriteBatch(t *testing.T) {
 		}
 		both.Wait()
 	})
+}
+
+// A full store admits a client's pop even if it is batched with another client's push, unless the outcome of the
+// batch is unknown.
+func TestBatchOnFullStore(t *testing.T) {
+	full, unknown := "-"+string(failures[door.Full]), "-"+string(failures[door.Unknown])
+	for _, test := range []struct {
+		err  error
+		want []string
+		left string
+	}{
+		{node.ErrStoreFull, []string{full, "$1 a", full, "$1 b", full}, "*1 $1 c"},
+		{errors.Join(node.ErrUnknown, node.ErrForgotten, node.ErrStoreFull), slices.Repeat([]string{unknown}, 5), "*3 $1 a $1 b $1 c"},
+	} {
+		inBubble(t, func(t *testing.T) {
+			c, healthy := withFaults(t, func(op *node.Op) error {
+				if op.Kind != node.OpPut || op.Shrinks {
+					return nil
+				}
+				time.Sleep(time.Second) // meanwhile the other clients form the next batch
+				return test.err
+			})
+			healthy.ask("rpush", "q", "a", "b", "c")
+			says := []string{"rpush q x", "lpop q", "rpush q y", "lpop q", "rpush q z"}
+			replies := make([]string, len(says))
+			var clients sync.WaitGroup
+			for i, line := range says {
+				client := c.s.door.talk(t)
+				clients.Go(func() { replies[i] = client.say(line + "\r\n") })
+				time.Sleep(time.Millisecond)
+			}
+			clients.Wait()
+			if !slices.Equal(replies, test.want) {
+				t.Errorf("got %q, want %q", replies, test.want)
+			}
+			healthy.want(test.left, "lrange", "q", "0", "-1")
+		})
+	}
 }
