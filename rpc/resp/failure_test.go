@@ -68,6 +68,12 @@ func TestExecThatAppliesNothingIsOneError(t *testing.T) {
 		c.exec("set {bad}a 1; incr {bad}n", aborted)
 		c.exec("ping; get text; rpush bad x; incr text", aborted)
 		c.exec("copy text bad", aborted)
+		c.exec("client id; config get save; script exists 0; set bad 1", aborted)
+		c.exec("select 1; readonly; set bad 1", aborted)
+		if c.s.db != 0 || c.s.level != healthy.s.level {
+			t.Errorf("the aborted EXEC left database %d and read level %v", c.s.db, c.s.level)
+		}
+		c.exec("client setname me; set bad 1", "*2 +OK "+full)
 		c.exec("set bad 1; set good 1", "*2 "+full+" +OK")
 		c.exec("incr text", "*1 -"+string(redis.ErrInteger))
 	})

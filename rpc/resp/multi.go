@@ -166,7 +166,7 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 		s.Fail(redis.ErrCrossSlot)
 		return
 	}
-	from, silent := len(s.Out), s.silent
+	from, silent, db, level := len(s.Out), s.silent, s.db, s.level
 	s.silent = replies // CLIENT REPLY must not suppress parts of the array
 	s.Array(len(tx.queue))
 	var outcome execOutcome
@@ -179,7 +179,10 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 		s.silent = silent
 	}
 	s.pipeline.atomic, s.pipeline.watch, s.pipeline.exec = false, nil, nil
-	outcome.replaceReply(&s.Reply, from)
+	if outcome.replaceReply(&s.Reply, from) { // the client does not learn that a SELECT or READONLY has succeeded
+		s.db, s.level = db, level
+		s.client.set(func(c *details) { c.db = db })
+	}
 }
 
 // sharesWatchedTag reports whether the queued commands use only keys that can change atomically with the watched keys.

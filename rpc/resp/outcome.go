@@ -60,7 +60,7 @@ func (o *execOutcome) addReply(cmd *command, reply []byte) {
 	text, failed := bytes.CutPrefix(reply, []byte("-"))
 	switch prefix, _, _ := bytes.Cut(text, []byte(" ")); {
 	case !failed:
-		o.applied = o.applied || cmd.Flags&redis.ReadOnly == 0
+		o.applied = o.applied || hasLastingEffect(cmd)
 	case string(prefix) == "UNKNOWN":
 		o.unknown = true
 	case string(prefix) == "UNAVAILABLE", string(prefix) == "OOM":
@@ -68,9 +68,20 @@ func (o *execOutcome) addReply(cmd *command, reply []byte) {
 	}
 }
 
+// hasLastingEffect reports whether a command that bypasses the pipeline changes something that a failed EXEC does not
+// restore. It does restore the selected database and the read level.
+func hasLastingEffect(cmd *command) bool {
+	switch cmd.Name {
+	case "auth", "hello", "client|setname", "client|setinfo", "client|reply", "client|kill", "config|resetstat",
+		"script|load", "script|flush":
+		return true
+	}
+	return cmd.Flags&(redis.Write|redis.PubSub) != 0
+}
+
 // replaceReply replaces the array that starts at offset from with a single reply, unless the transaction was applied at
-// least in part.
-func (o *execOutcome) replaceReply(w *redis.Reply, from int) {
+// least in part. It reports whether it did.
+func (o *execOutcome) replaceReply(w *redis.Reply, from int) bool {
 	switch {
 	case o.watchChanged:
 		w.Out = w.Out[:from]
@@ -81,5 +92,8 @@ func (o *execOutcome) replaceReply(w *redis.Reply, from int) {
 	case o.unknown && !o.applied:
 		w.Out = w.Out[:from]
 		w.Fail(redis.ErrUnknown)
+	default:
+		return false
 	}
+	return true
 }
