@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/redis"
@@ -200,5 +202,48 @@ func TestFailedWriteHasOneReply(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// hanging is a ring in which deletes of some keys fail without effect when their deadline has passed.
+type hanging struct {
+	door.Ring
+	keys []string
+}
+
+func (r hanging) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	if op.Kind == node.OpDelete && slices.Contains(r.keys, string(op.Key)) {
+		<-ctx.Done()
+	}
+	if err := ctx.Err(); err != nil {
+		return node.Result{}, err
+	}
+	return r.Ring.Do(ctx, op)
+}
+
+// A rename that times out has time left to restore its destination, and replies by the command's deadline.
+func TestRenameUndoMeetsDeadline(t *testing.T) {
+	const timeout = 4 * time.Second
+	for _, test := range []struct {
+		hang   []string
+		reply  redis.Error
+		copies string
+	}{
+		{[]string{"from"}, failures[door.Unavailable], ":0"},
+		{[]string{"from", "to"}, errHalfRenamed, ":1"},
+	} {
+		inBubble(t, func(t *testing.T) {
+			c := New(Config{Keys: door.NewKeys(hanging{doortest.New(t), test.hang}), MaxValue: 1 << 20}).talk(t)
+			c.ask("set", "from", "v")
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			var r door.Run
+			began := time.Now()
+			c.s.Serve(ctx, []byte("rename from to\r\n"), &r)
+			if took := time.Since(began); took > timeout || string(r.Out) != "-"+string(test.reply)+"\r\n" {
+				t.Errorf("got %q after %v, want %q within %v", r.Out, took, test.reply, timeout)
+			}
+			c.want(test.copies, "exists", "to")
+		})
 	}
 }

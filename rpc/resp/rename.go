@@ -18,8 +18,8 @@ var errDestinationExists = errors.New("the destination exists")
 // errHalfRenamed is the reply to a rename that failed after it had written the destination, and could not undo that.
 const errHalfRenamed redis.Error = "UNKNOWN the rename did not finish, and the destination may hold a copy of the source"
 
-// undoTimeout is the time for restoring the destination, which starts anew because the command's may have run out.
-const undoTimeout = 2 * time.Second
+// undoShare is the fraction of a rename's time (one eighth) that is reserved for restoring the destination.
+const undoShare = 8
 
 // renaming is a RENAME or RENAMENX whose keys cannot change atomically. It writes the destination first, and then
 // deletes the source if that has not changed, so a crash in between loses no data. If the source has changed, it copies
@@ -54,6 +54,11 @@ func renameAcrossTags(ctx context.Context, s *session, args [][]byte) {
 }
 
 func (r *renaming) run(ctx context.Context, s *session, args [][]byte) error {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-time.Until(deadline)/undoShare))
+		defer cancel()
+	}
 	for {
 		source, err := s.copyValue(ctx, args, func(key []byte, put node.Op) error { return r.write(ctx, key, put) })
 		if err != nil {
@@ -109,8 +114,6 @@ func (r *renaming) undo(ctx context.Context) bool {
 		}
 	}
 	op.Key, op.If, op.Version = r.destination, node.IfVersion, r.written
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
-	defer cancel()
 	_, err := r.door.keys.Do(ctx, op)
 	return err == nil
 }
