@@ -245,7 +245,7 @@ func (c *conn) work() (closes bool) {
 	}
 	ctx, cancel := c.begin()
 	defer func() { cancel() }()
-	for more, waited := false, false; ; more = true {
+	for renew := false; ; {
 		in := c.waiting()
 		if n := int(min(c.skip, int64(len(in)))); n > 0 {
 			c.skip -= int64(n)
@@ -255,8 +255,7 @@ func (c *conn) work() (closes bool) {
 		if len(in) == 0 || len(in) < c.need || !c.replies.wait() {
 			return false
 		}
-		// Each run has its own deadline. During a shutdown, one timeout fails the rest of the input.
-		if more && (waited || ctx.Err() == nil || !c.stop.Load()) {
+		if renew {
 			cancel()
 			ctx, cancel = c.begin()
 		}
@@ -265,6 +264,9 @@ func (c *conn) work() (closes bool) {
 		out.ended = ended
 		run := Run{Out: out.bytes, reads: c.reads, began: c.began, slow: c.server.cfg.Timeout / slowRun}
 		taken := c.session.Serve(ctx, in, &run)
+		// Each run has its own deadline until one times out. The rest of the input then fails, because the client may
+		// have given up and sent it again. Commands with their own timeout are expected to take longer.
+		renew = !Expired(ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()
 		c.need, c.skip, out.bytes, c.reads = run.Need, run.Skip, run.Out, run.nextReads()
 		c.replyBytes = max(len(run.Out), c.replyBytes/4)
 		c.drop(taken)
@@ -272,7 +274,6 @@ func (c *conn) work() (closes bool) {
 		if run.Close || run.Wait != nil && !c.await(run.Wait) {
 			return true
 		}
-		waited = run.Wait != nil
 		if taken == 0 && run.Skip == 0 {
 			return false
 		}

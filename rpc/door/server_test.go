@@ -299,12 +299,14 @@ func TestNeverEnds(t *testing.T) {
 	}
 }
 
-// A command pipelined behind a slow one has its own deadline, whether the slow one ignored its deadline, as a flush
-// does, used most of it, or ran into it.
+// A command pipelined behind a slow one has its own deadline, unless the slow one timed out. Nothing starts after that.
 func TestDeadline(t *testing.T) {
 	var left []time.Duration
 	l := &lines{map[string]func(context.Context, *door.Run){
-		"flush":   func(context.Context, *door.Run) { time.Sleep(time.Minute) },
+		"flush": func(_ context.Context, r *door.Run) {
+			time.Sleep(time.Minute)
+			r.OwnTimeout = true
+		},
 		"slow":    func(context.Context, *door.Run) { time.Sleep(900 * time.Millisecond) },
 		"timeout": func(ctx context.Context, _ *door.Run) { <-ctx.Done() },
 		"set": func(ctx context.Context, _ *door.Run) {
@@ -315,13 +317,13 @@ func TestDeadline(t *testing.T) {
 	pipes(t, door.Config{Timeout: time.Second}, l, func(dial func() net.Conn) {
 		c := dial()
 		defer c.Close()
-		const pipeline = "flush\nset\nslow\nset\ntimeout\nset\n"
+		const pipeline = "flush\nset\nslow\nset\ntimeout\nset\nset\n"
 		say(t, c, pipeline)
 		if _, err := io.ReadFull(c, make([]byte, len(pipeline))); err != nil {
 			t.Error(err)
 		}
 	})
-	if want := []time.Duration{time.Second, time.Second, time.Second}; !slices.Equal(left, want) {
+	if want := []time.Duration{time.Second, time.Second, 0, 0}; !slices.Equal(left, want) {
 		t.Errorf("the commands had %v left, want %v", left, want)
 	}
 }

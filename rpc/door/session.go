@@ -32,11 +32,15 @@ type Run struct {
 	// the connection is closed and later commands are not executed.
 	Wait func(ctx context.Context) (reply []byte)
 
+	// OwnTimeout reports that the deadline passed during a command that has a longer timeout of its own, such as
+	// FLUSHALL. The commands behind it then get a new deadline. Otherwise they keep the expired one, and fail.
+	OwnTimeout bool
+
 	reads int // values that may be read; 0: maxReads
 
 	began   time.Time
 	slow    time.Duration // after which the run takes no more commands; 0: never
-	started bool          // Enough reports whether the session should return and send its replies before it executes another command. reads is the number of values that the pending commands will read, and replies is the size of the replies so far in bytes. Enough also reports true after a slow command, so that the next one gets its own deadline.
+	started bool          // Enough has been called, so the session has had the chance to take a command
 }
 
 // slowRun is the fraction of its timeout (one 16th) after which a run takes no more commands. The next command starts a
@@ -66,4 +70,11 @@ func (r *Run) nextReads() int {
 		return max(r.reads/2, 1)
 	}
 	return min(2*r.reads, maxReads)
+}
+
+// Expired reports whether the deadline of ctx has passed. Unlike ctx.Err, it does not depend on the order in which
+// timers with the same deadline fire.
+func Expired(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ok && !time.Now().Before(deadline)
 }

@@ -70,7 +70,14 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	ctx = s.visitor.Context(ctx)
 	s.execute(ctx, s.requests)
 	if s.clearing != nil {
-		s.requests[len(s.requests)-1].err = s.clear(ctx)
+		// A flush must not start after the client has given up, unless the client does not wait for it at all.
+		flush, late := &s.requests[len(s.requests)-1], door.Expired(ctx)
+		if late && !flush.quiet {
+			flush.err, s.clearing = context.DeadlineExceeded, nil
+		} else {
+			flush.err = s.clear(ctx)
+		}
+		r.OwnTimeout = !late && door.Expired(ctx)
 	}
 	if s.reply(r, time.Since(began)); !s.inUse() {
 		s.run.reset()

@@ -197,7 +197,7 @@ func (s *session) inSlot(ctx context.Context, slot int) (names [][]byte, err err
 	if s.db != 0 || !s.door.slots().ordered {
 		return s.names(ctx, wanted)
 	}
-	ctx, cancel := withScanTimeout(ctx)
+	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
 	arc := ring.Arc{After: beginOf(slot).Prev(), Through: beginOf(slot + 1).Prev()}
 	err = s.door.walk(ctx, arc, 0, func(key []byte) bool { return s.mine(key) && wanted(key) }, func(r node.Record) error {

@@ -72,7 +72,7 @@ func (z *sizes) recent(d *Door) [databases]size {
 }
 
 func (z *sizes) count(d *Door) {
-	ctx, cancel := withScanTimeout(door.Own(context.Background()))
+	ctx, cancel := context.WithTimeout(door.Own(context.Background()), scanTimeout)
 	defer cancel()
 	all, err := d.count(ctx, maxSampled, func(key []byte) bool { return door.DatabaseOf(key) >= 0 })
 	z.mu.Lock()
@@ -85,7 +85,7 @@ func (z *sizes) count(d *Door) {
 }
 
 func dbSize(ctx context.Context, s *session, _ [][]byte) {
-	ctx, cancel := withScanTimeout(ctx)
+	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
 	all, err := s.door.count(ctx, maxCounted, s.mine)
 	if err != nil {

@@ -118,9 +118,17 @@ func partOf(part int) (id ring.ID) {
 // from returns the key range from a position to the end of the ring.
 func from(id ring.ID) ring.Arc { return ring.Arc{After: id.Prev(), Through: ring.ID{}.Prev()} }
 
-// withScanTimeout replaces the command timeout for a command that scans all keys.
-func withScanTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.WithoutCancel(ctx), scanTimeout)
+// withScanTimeout replaces the command timeout for a command that scans all keys. If an earlier command has timed out,
+// the scan keeps the expired deadline: a flush must not start after the client has given up.
+func (s *session) withScanTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if door.Expired(ctx) && !s.ownTimeout {
+		return context.WithDeadline(ctx, time.Time{})
+	}
+	longer, cancel := context.WithTimeout(context.WithoutCancel(ctx), scanTimeout)
+	return longer, func() {
+		cancel()
+		s.ownTimeout = door.Expired(ctx)
+	}
 }
 
 // mine reports whether a key is in the selected database and, on the cluster port, in one of this server's slots.
@@ -173,7 +181,7 @@ func scan(ctx context.Context, s *session, args [][]byte) {
 // page scans from a cursor until count keys match like. It returns the names of those that have the given type, and the
 // next cursor, which is 0 at the end. Skipping a key is cheap, but a page also ends after many skipped keys.
 func (s *session) page(ctx context.Context, cursor uint64, count int, like func([]byte) bool, form string) (names [][]byte, next uint64, err error) {
-	ctx, cancel := withScanTimeout(ctx)
+	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
 	seen, read, last := 0, 0, cursor
 	wanted := func(key []byte) bool { return s.mine(key) && like(key) }
@@ -206,7 +214,7 @@ func allNames(ctx context.Context, s *session, args [][]byte) {
 
 // names returns the names of all keys in the selected database that match like.
 func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, error) {
-	ctx, cancel := withScanTimeout(ctx)
+	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
 	var names [parts][][]byte
 	var size atomic.Int64
@@ -226,7 +234,7 @@ func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, 
 // randomKey returns the first key after a random position, if one is near. Otherwise there are few keys, and it picks
 // one of them.
 func randomKey(ctx context.Context, s *session, _ [][]byte) {
-	ctx, cancel := withScanTimeout(ctx)
+	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
 	var found [][]byte
 	place := placeOf(rand.Uint64() >> (64 - cursorBits))
@@ -272,7 +280,7 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 	wanted := func(key []byte) bool {
 		return door.DatabaseOf(key) == s.db || name == "FLUSHALL" && door.DatabaseOf(key) >= 0
 	}
-	ctx, cancel := withScanTimeout(ctx)
+	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
 	var found atomic.Bool // a key to delete
 	err := s.door.keys.Clear(ctx, func(key []byte) bool {

@@ -36,6 +36,8 @@ type session struct {
 	silent  silence
 	cluster bool // the connection is on the cluster port
 	closes  bool // close the connection after the replies
+
+	ownTimeout bool // see door.Run.OwnTimeout
 }
 
 // silence is what CLIENT REPLY asks for.
@@ -80,6 +82,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	s.pipeline = nil
 	s.parser.release()
 	r.Out, r.Close, r.Wait, s.Out, s.waits = s.Out, s.closes, s.waits, nil, nil
+	r.OwnTimeout, s.ownTimeout = s.ownTimeout, false
 	return taken
 }
 

@@ -3,6 +3,7 @@ package frontend
 import (
 	"context"
 	"io"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -52,11 +53,54 @@ func (s slowScans) Scan(ctx context.Context, arc ring.Arc, after node.Cursor, o 
 func TestCommandsBehindSlowScan(t *testing.T) {
 	for _, tt := range []struct{ protocol, pipeline, want string }{
 		{Resp, "FLUSHALL\r\nSET k 1\r\nGET k\r\n", "+OK\r\n+OK\r\n$1\r\n1\r\n"},
+		{Resp, "DBSIZE\r\nSCAN 0\r\nRANDOMKEY\r\nINCR k\r\n", ":0\r\n*2\r\n$1\r\n0\r\n*0\r\n$-1\r\n:1\r\n"},
+		{Resp, "MULTI\r\nFLUSHDB\r\nDBSIZE\r\nEXEC\r\nINCR k\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:0\r\n:1\r\n"},
 		{Resp, "KEYS *\r\nINCR k\r\n", "*0\r\n:1\r\n"},
 		{Memcached, "flush_all\r\nset k 0 0 1\r\n1\r\nget k\r\n", "OK\r\nSTORED\r\nVALUE k 0 1\r\n1\r\nEND\r\n"},
 	} {
 		raced.Bubble(t, func(t *testing.T) {
 			wantReply(t, slowScans{doortest.New(t)}, tt.protocol, tt.pipeline, tt.want)
+		})
+	}
+}
+
+// hangingKey is a ring in which operations on the key "hangs" time out. It counts the operations and scans that
+// start with time left.
+type hangingKey struct {
+	door.Ring
+	started int
+}
+
+func (h *hangingKey) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	if string(op.Key) == "hangs" {
+		<-ctx.Done()
+	}
+	if door.Expired(ctx) {
+		return node.Result{}, context.DeadlineExceeded
+	}
+	h.started++
+	return h.Ring.Do(ctx, op)
+}
+
+func (h *hangingKey) Scan(ctx context.Context, _ ring.Arc, _ node.Cursor, _ rpc.ScanOptions, _ func(node.Record) error) error {
+	if ctx.Err() == nil {
+		h.started++
+	}
+	return ctx.Err()
+}
+
+// After a command has timed out, the client may have sent its pipeline again, so the rest of it must not start.
+func TestCommandsBehindTimeout(t *testing.T) {
+	for _, tt := range []struct{ protocol, pipeline, failure string }{
+		{Resp, "GET hangs\r\nSET k 1\r\nFLUSHALL\r\nSET k 2\r\n", "-UNAVAILABLE timed out because the ring is changing or the command is too large; nothing was applied\r\n"},
+		{Memcached, "get hangs\r\ndelete k\r\nflush_all\r\ndelete k\r\n", "SERVER_ERROR try again, nothing applied\r\n"},
+	} {
+		raced.Bubble(t, func(t *testing.T) {
+			r := &hangingKey{Ring: doortest.New(t)}
+			wantReply(t, r, tt.protocol, tt.pipeline, strings.Repeat(tt.failure, 4))
+			if r.started > 0 {
+				t.Errorf("%q: %d operations started after the timeout", tt.pipeline, r.started)
+			}
 		})
 	}
 }
