@@ -223,6 +223,10 @@ type Entry struct {
 	Version Version
 	Deleted bool // watches only: the key was deleted or has expired
 	Undone  bool // watches only: the ring was restored from a backup, so this entry is older than the previous one
+
+	// Collection is true if the key holds a hash, list, set or sorted set. Value is then empty, because only a Redis
+	// client can read a collection.
+	Collection bool
 }
 
 // errEnough stops a scan or watch when the caller has left the loop.
@@ -231,7 +235,7 @@ var errEnough = errors.New("enough")
 // Watch yields the current value of a key, if it exists, and then each change. If changes come in quick succession, it
 // may yield only the latest. The sequence ends with an error when ctx ends or the watch fails.
 //
-// While the key holds a collection, Watch yields entries without a value together with [ErrWrongType], and continues.
+// While the key holds a collection, Watch yields entries that have Collection set and no value.
 func (c *Client) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		tell = c.unlessReplaced(ctx, tell)
@@ -263,7 +267,7 @@ func (c *Client) unlessReplaced(ctx context.Context, tell func([]byte, node.Resu
 // Scan yields every key with the given prefix once, in hash order rather than sorted. It examines every key in the
 // ring, so a longer prefix does not reduce that work. If the scan fails, the sequence ends with an error.
 //
-// For a key that holds a collection, Scan yields an entry without a value together with [ErrWrongType], and continues.
+// For a key that holds a collection, Scan yields an entry that has Collection set and no value.
 func (c *Client) Scan(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		return c.ring.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Only: withPrefix(prefix)}, func(found node.Record) error {
@@ -286,11 +290,10 @@ func (c *Client) entries(run func(tell func([]byte, node.Result) error) error) i
 	return func(yield func(Entry, error) bool) {
 		err := run(func(key []byte, r node.Result) error {
 			e := Entry{Key: string(key), Value: r.Value, Version: r.Version, Deleted: !r.Found, Undone: r.Undone}
-			var err error
 			if isCollection(&r) {
-				e.Value, err = nil, fmt.Errorf("read %q: %w", key, ErrWrongType)
+				e.Value, e.Collection = nil, true
 			}
-			if !yield(e, err) {
+			if !yield(e, nil) {
 				return errEnough
 			}
 			return nil

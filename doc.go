@@ -36,5 +36,5 @@
 //
 // This package stores byte strings, which Redis and memcached clients can read and write too. Hashes, lists, sets and
 // sorted sets need a Redis client: connect one to the address in Config.Resp or chordd's --resp flag. Reading such a
-// key through this package returns [ErrWrongType].
+// key with Get returns [ErrWrongType]. Scans and watches yield an [Entry] that has Collection set and no value.
 package chord

@@ -70,6 +70,12 @@ func wantWrongType(t *testing.T, c *chord.Client, prefix, key string) {
 			t.Errorf("%s: got %d bytes and %v, want ErrWrongType", what, len(value), err)
 		}
 	}
+	wantEntry := func(what string, e chord.Entry, err error) {
+		t.Helper()
+		if is := e.Key == key; err != nil || e.Collection != is || (len(e.Value) == 0) != is {
+			t.Errorf("%s: %q has %d bytes, Collection %t and error %v", what, e.Key, len(e.Value), e.Collection, err)
+		}
+	}
 	value, err := c.Get(ctx, key)
 	want("Get", value, err)
 	a := c.Batch(ctx, chord.Get(key))[0]
@@ -82,7 +88,7 @@ func wantWrongType(t *testing.T, c *chord.Client, prefix, key string) {
 	}
 	for what, watch := range map[string]iter.Seq2[chord.Entry, error]{"Watch": c.Watch(ctx, key), "WatchPrefix": c.WatchPrefix(ctx, key)} {
 		for e, err := range watch {
-			want(what, e.Value, err)
+			wantEntry(what, e, err)
 			break
 		}
 	}
@@ -93,11 +99,8 @@ func wantWrongType(t *testing.T, c *chord.Client, prefix, key string) {
 	}
 	found := map[string]bool{}
 	for e, err := range c.Scan(ctx, prefix) {
-		if found[e.Key] = true; e.Key == key {
-			want("Scan", e.Value, err)
-		} else if err != nil {
-			t.Errorf("Scan: %q: %v", e.Key, err)
-		}
+		found[e.Key] = true
+		wantEntry("Scan", e, err)
 	}
 	if len(found) != 3 || !found[key] {
 		t.Errorf("Scan found %v, want the collection and both strings", found)
