@@ -52,8 +52,8 @@ func (r *Replica) Journaled(key []byte) bool {
 }
 
 // Fetch implements Process.Fetch. An owner counts the response toward a quorum, so a Fetch with a ballot waits until
-// the versions that it reports are durable. A near read does not wait, because it would delay the reads of other keys
-// in the same message. It gets no Title for such a record, and falls back to the owner.
+// all versions that it reports are durable. One unsynced record therefore delays the other keys of the call. A near
+// read does not wait: it gets no Title for such a record, and falls back to the owner.
 func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.Found, error) {
 	if err := r.checkAddressee(to); err != nil {
 		return nil, err

@@ -72,7 +72,7 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 	})
 }
 
-// start begins the calls. Writes, which may wait for the disk, do not hold up reads.
+// start begins the calls. Reads do not queue behind the writes of the message, but see fetchAll.
 func (b *replicaBatch) start(calls []*wire.ReplicaCall) {
 	if b.enter == ignoreCall {
 		for _, call := range calls {
@@ -148,7 +148,9 @@ func (s *Server) confirm(ctx context.Context, call *wire.ReplicaCall) (refused [
 	return confirmer.Confirm(ctx, call.Terms.To, call.Ranges)
 }
 
-// fetchAll executes all calls that read, and answers as many at once as fit into a message.
+// fetchAll executes all calls that read, in sequence, and answers as many at once as fit into a message. If a quorum
+// read finds a record that is still being synced, the other reads of the message wait for that sync too. Answering
+// them separately would not isolate keys, because an owner puts the reads of several keys into one call.
 func (b *replicaBatch) fetchAll(fetches []*wire.ReplicaCall) {
 	var ready []replicaAnswer
 	bytes := 0
