@@ -8,10 +8,10 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// Records are what a server has, by name in lower case with the last dot: A, AAAA and SRV.
+// Records holds a server's A, AAAA and SRV records, keyed by lowercase name with the trailing dot.
 type Records map[string][]dnsmessage.ResourceBody
 
-// Serve answers queries until the socket is closed. Other errors end it, too.
+// Serve answers queries until conn is closed, and then returns nil. It stops at any other error and returns that error.
 func (r Records) Serve(conn net.PacketConn) error {
 	query := make([]byte, 1500)
 	for {
@@ -61,7 +61,7 @@ func typeOf(body dnsmessage.ResourceBody) dnsmessage.Type {
 	return dnsmessage.TypeSRV
 }
 
-// SRV is the record of a port at a name with the last dot.
+// SRV returns an SRV record for target and port. The target must end with a dot.
 func SRV(target string, port uint16) *dnsmessage.SRVResource {
 	return &dnsmessage.SRVResource{Target: dnsmessage.MustNewName(target), Port: port}
 }

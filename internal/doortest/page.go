@@ -8,11 +8,12 @@ import (
 	"testing"
 )
 
-// Command is what the page says of a command: how it differs from that of the system whose clients come in, if it does.
+// Command is one entry in a documentation page's list of commands. Differs describes how the command differs from Redis
+// or memcached, and is empty if it behaves the same.
 type Command struct{ Name, Differs string }
 
-// CheckPage fails the test if the page does not say what the commands of a front door are. With rewrite it makes the
-// page say so. The place for it begins with a comment that names the package, as "./rpc/resp".
+// CheckPage fails the test if the documentation page's list of commands is out of date. With rewrite, it updates the
+// page instead. The list starts at a marker comment that names pkg, such as "./rpc/resp".
 func CheckPage(t *testing.T, pkg, system string, commands []Command, rewrite bool) {
 	t.Helper()
 	page := "../../docs/" + strings.ToLower(system) + ".md" // relative to the package under test
@@ -39,15 +40,15 @@ func CheckPage(t *testing.T, pkg, system string, commands []Command, rewrite boo
 	}
 }
 
-// list names the commands without a difference one after the other, and has a table of the others, in which those with
-// the same difference share a row.
+// list renders the compatible commands as a paragraph and the others as a table. Commands with the same difference
+// share a row.
 func list(system string, commands []Command) []byte {
 	var same, differences []string
 	names := make(map[string][]string) // by difference
 	for _, c := range commands {
 		name := "`" + c.Name + "`"
 		if c.Differs == "" {
-			if !strings.Contains(c.Name, " ") { // subcommands are for libraries
+			if !strings.Contains(c.Name, " ") { // subcommands are omitted, because mostly client libraries use them
 				same = append(same, name)
 			}
 			continue

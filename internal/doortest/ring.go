@@ -18,7 +18,7 @@ import (
 	"github.com/chordkv/chord/rpc/channels"
 )
 
-// Process is a member of a ring as a door at it sees the ring: a door.Ring.
+// Process is one server of a test ring. It implements door.Ring, the interface that the frontends use.
 type Process struct {
 	*rpc.Client // Scan, Watch, WatchPrefix
 	Core        *node.Process
@@ -30,11 +30,11 @@ type Process struct {
 	server *rpc.Server
 }
 
-// New returns a ring of one process, which takes part in no network, so that a synctest bubble can have it. It is gone
-// at the end of the test.
+// New returns a single-server ring that uses no real network, so it can run in a synctest bubble. The server stops when
+// the test ends.
 func New(t testing.TB) *Process {
 	t.Helper()
-	const addr = "127.0.0.1:1" // which nobody calls
+	const addr = "127.0.0.1:1" // never dialed
 	l := bufconn.Listen(1 << 20)
 	p := start(t, addr, l, l.DialContext, nil)
 	if err := p.Core.Create(); err != nil {
@@ -43,8 +43,7 @@ func New(t testing.TB) *Process {
 	return p
 }
 
-// Start returns the n processes of an encrypted ring, which call each other on this machine. They are gone at the end
-// of the test.
+// Start starts an encrypted ring of n servers that communicate over loopback. They stop when the test ends.
 func Start(t testing.TB, n int) []*Process {
 	t.Helper()
 	listeners := make([]net.Listener, n)
@@ -82,7 +81,7 @@ func StartOn(t testing.TB, listeners []net.Listener, dial func(ctx context.Conte
 	return processes
 }
 
-// start returns a process that is not a member of a ring yet. With keys that is to be an encrypted one.
+// start returns a server that has not joined a ring yet. If keys is not nil, the server uses encryption.
 func start(t testing.TB, addr string, l net.Listener, dial func(context.Context) (net.Conn, error), keys *access.Keys) *Process {
 	t.Helper()
 	identity := node.Identity{VNodes: 4, Incarnation: 1}
@@ -128,22 +127,22 @@ func start(t testing.TB, addr string, l net.Listener, dial func(context.Context)
 	return p
 }
 
-// Do is that of the process itself.
+// Do runs an operation directly on this server.
 func (p *Process) Do(ctx context.Context, op node.Op) (node.Result, error) { return p.Core.Do(ctx, op) }
 
-// DoAll does operations on one key in their order, others at once.
+// DoAll runs operations on the same key in order, and operations on different keys concurrently.
 func (p *Process) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 	return rpc.DoAll(ctx, p.Core.Do, ops)
 }
 
-// DoBatch is that of the process itself.
+// DoBatch runs a batch of operations directly on this server.
 func (p *Process) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
 	return p.Core.DoBatch(ctx, ops)
 }
 
-// Stop ends the process as a crash does: the others find out.
+// Stop stops the server without notifying the others, as in a crash.
 func (p *Process) Stop() {
-	_ = p.Client.Close() // its errors are those of connections that end anyway
+	_ = p.Client.Close() // the connections are being torn down anyway
 	p.Channels.Close()
 	p.server.Stop()
 	p.Core.Stop()

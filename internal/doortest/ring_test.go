@@ -14,7 +14,7 @@ import (
 
 var _ door.Ring = (*doortest.Process)(nil)
 
-// What one process writes the others read and find, whether there are any or not.
+// Every server can read and find what any server wrote, in a ring of one server or several.
 func TestRing(t *testing.T) {
 	t.Run("one", func(t *testing.T) {
 		raced.Bubble(t, func(t *testing.T) {

@@ -1,6 +1,5 @@
-// Package freeport gives tests the addresses of processes that are stopped and come back there.
+// Package freeport reserves loopback addresses for tests that stop a server and restart it at the same address.
 //
-// The port of a process that is stopped must stay free meanwhile, though many tests run at the same time, in several
-// programs. So the ports lie below the range from which the kernel takes those of outgoing connections, and of
-// listeners that leave the choice to it, and each program takes its own from a block that no other one has.
+// The port must stay free while the server is down, even though other tests and test binaries run at the same time. The
+// ports are therefore below the kernel's ephemeral range, and each test binary allocates them from a block of its own.
 package freeport

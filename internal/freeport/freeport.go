@@ -16,13 +16,13 @@ const (
 
 var (
 	mu    sync.Mutex
-	guard net.Listener // on the first port of the block as long as the program runs: the block is its own
-	base  int          // that port
+	guard net.Listener // listens on the block's first port until the binary exits, which reserves the block
+	base  int          // the block's first port
 	taken [blockSize]bool
 )
 
-// Take returns a loopback address with a port that nobody listens on, nor on the one after it, where a chordd gossips.
-// Both are the test's until it ends.
+// Take returns a loopback address with a free port. The next port, which chordd uses for gossip, is also free. Both
+// ports are reserved until the test ends.
 func Take(t testing.TB) string {
 	t.Helper()
 	mu.Lock()
@@ -45,7 +45,7 @@ func Take(t testing.TB) string {
 	return ""
 }
 
-// takeBlock begins to guard a block that no other program has. The caller holds mu.
+// takeBlock reserves a block that no other test binary is using. The caller must hold mu.
 func takeBlock() bool {
 	for _, b := range rand.Perm(blocks) {
 		port := lowest + b*blockSize
@@ -59,7 +59,7 @@ func takeBlock() bool {
 
 func address(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-// free reports whether nobody listens on a port of the loopback address.
+// free reports whether a loopback port is free for both TCP and UDP.
 func free(port int) bool {
 	l, err := net.Listen("tcp", address(port))
 	if err != nil {

@@ -7,8 +7,7 @@ import (
 	"github.com/chordkv/chord/internal/freeport"
 )
 
-// While a test has an address, nobody gets it, whether or not somebody listens there; and everybody can when the test
-// is over.
+// An address is reserved until its test ends, even if nothing listens on it. After that it can be reused.
 func TestAddressesBelongToTheirTest(t *testing.T) {
 	for range 3 {
 		t.Run("", func(t *testing.T) {

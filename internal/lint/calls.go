@@ -9,8 +9,8 @@ import (
 	"golang.org/x/tools/go/types/typeutil"
 )
 
-// callGraph has the calls by name of some packages, in the order of the source. Those in function literals count for
-// the function around them.
+// callGraph holds the static calls in a set of packages, in source order. A call in a function literal is attributed to
+// the enclosing function.
 type callGraph struct {
 	pkgs  []*packages.Package
 	edges []edge
@@ -40,9 +40,9 @@ func (g *callGraph) add(pkg *packages.Package) {
 	}
 }
 
-// reach returns a function that tells whether a function is, or leads through calls inside these packages to, a method
-// of one of their interfaces with the given names, and says which. A method of another interface of theirs leads where
-// the methods of the types do that implement it.
+// reach returns a function that reports whether f is a method of one of the named interfaces, or calls such a method
+// directly or indirectly within the graph's packages. That function also returns the method's name. A call through any
+// other interface of these packages is followed into every implementation.
 func (g *callGraph) reach(interfaces ...string) func(*types.Func) (string, bool) {
 	port := func(f *types.Func) (string, bool) {
 		if name := g.interfaceOf(f); slices.Contains(interfaces, name) {
@@ -50,7 +50,7 @@ func (g *callGraph) reach(interfaces ...string) func(*types.Func) (string, bool)
 		}
 		return "", false
 	}
-	via := make(map[*types.Func]string) // the port's method that a function of these packages leads to
+	via := make(map[*types.Func]string) // the interface method that each function reaches
 	leads := func(f *types.Func) (string, bool) {
 		if name, ok := port(f); ok {
 			return name, true
@@ -80,7 +80,8 @@ func (g *callGraph) reach(interfaces ...string) func(*types.Func) (string, bool)
 	}
 }
 
-// interfaceOf returns the name of the interface of these packages that declares a method, or nothing.
+// interfaceOf returns the name of the interface that declares f, or "" if f is not a method of an interface in the
+// graph's packages.
 func (g *callGraph) interfaceOf(f *types.Func) string {
 	recv := f.Signature().Recv()
 	if recv == nil || !types.IsInterface(recv.Type()) {
@@ -93,7 +94,7 @@ func (g *callGraph) interfaceOf(f *types.Func) string {
 	return named.Obj().Name()
 }
 
-// implementations returns an edge from each method of an interface that is called to that of each type that has it.
+// implementations returns an edge from each called interface method to each of its implementations.
 func (g *callGraph) implementations() (edges []edge) {
 	seen := make(map[*types.Func]bool)
 	for _, call := range g.edges {

@@ -12,7 +12,7 @@ import (
 
 const useTasks = "Runtime.Go or Runtime.Gather"
 
-// concurrency is rule 1: tasks are the Runtime's, so that the simulator can run them one at a time.
+// concurrency checks rule 1: only the Runtime starts tasks, so that the simulator can run them one at a time.
 func concurrency(p *pass) {
 	p.inspect(func(n ast.Node) {
 		switch n := n.(type) {
@@ -40,7 +40,7 @@ func concurrency(p *pass) {
 	})
 }
 
-// clocks says what to use in place of the functions of time and context that read or wait for the wall clock.
+// clocks maps each function that reads or waits for the wall clock to its replacement.
 var clocks = map[string]string{
 	"time.Now": "Runtime.Now", "time.Since": "Runtime.Now", "time.Until": "Runtime.Now",
 	"time.Sleep": "Runtime.Sleep", "time.After": "Runtime.Sleep", "time.AfterFunc": "Runtime.AfterFunc",
@@ -50,15 +50,16 @@ var clocks = map[string]string{
 	"context.AfterFunc": "Runtime.Go",
 }
 
-// outside says what to use in place of the packages that reach out of the process.
+// outside maps each package that accesses the operating system to its replacement.
 var outside = map[string]string{
 	"crypto/rand": "Runtime.Uint64", "os": "Store", "net": "Peers", "syscall": "Store",
 }
 
-// seeded are the functions of math/rand/v2 that draw nothing from the global source.
+// seeded lists the functions of math/rand/v2 that do not use the global source.
 var seeded = []string{"New", "NewPCG", "NewChaCha8", "NewZipf"}
 
-// clockAndRandomness is rule 2: time and chance come from the Runtime, the world outside through the ports.
+// clockAndRandomness checks rule 2: time and randomness come from the Runtime, and all I/O goes through Peers and
+// Store.
 func clockAndRandomness(p *pass) {
 	p.inspect(func(n ast.Node) {
 		switch n := n.(type) {
@@ -86,7 +87,7 @@ func clockAndRandomness(p *pass) {
 	})
 }
 
-// doneChannel is the checkable part of rule 10: the core asks a context for its error and never waits for it.
+// doneChannel checks part of rule 10: the core polls a context's Err method and never waits on its Done channel.
 func doneChannel(p *pass) {
 	p.inspect(func(n ast.Node) {
 		if call, ok := n.(*ast.CallExpr); ok {
@@ -99,9 +100,9 @@ func doneChannel(p *pass) {
 
 const sortKeys = "a slice, or slices.Sorted(maps.Keys(m))"
 
-// mapOrder is rule 3: the order of a map is random, and with it everything that follows.
+// mapOrder checks rule 3: deterministic code must not depend on map iteration order, which is random.
 func mapOrder(p *pass) {
-	sorted := make(map[ast.Node]bool) // maps.Keys(m) and the like as the argument of a sorting function
+	sorted := make(map[ast.Node]bool) // calls such as maps.Keys(m) that are passed directly to a sorting function
 	p.inspect(func(n ast.Node) {
 		switch n := n.(type) {
 		case *ast.RangeStmt:

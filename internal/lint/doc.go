@@ -1,7 +1,6 @@
-// Package lint checks what the compiler cannot: the rules that keep the core of Chord runnable under virtual time, and
-// the few habits of the house that a machine can judge. It speaks in sentences of one form, "X is banned in Y, use Z
-// (rule n)", with the rule as docs/design.md numbers it.
+// Package lint checks the rules that let Chord's core run in virtual time, and a few style conventions. A finding says
+// what is wrong and how to fix it, and cites the rule's number in docs/design.md if there is one.
 //
-// The checks run as a test of this package. They are tested themselves on the module in testdata/bad, where every
-// banned thing is done once and marked with the sentence that it must cause.
+// The checks run as a test of this package. A second test runs them on the module in testdata/bad, which violates every
+// rule and has a comment with the expected finding on each offending line.
 package lint

@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// ours says which packages of this module a package, or what lies below it, may import: the arrows of docs/design.md.
-// What is not listed here may not exist.
+// ours lists the packages of this module that each directory, including its subdirectories, may import. It encodes the
+// dependency graph in docs/design.md. Every package must be covered by a row.
 var ours = []struct {
 	dir     string
 	imports []string
 }{
-	{"", []string{"ring", "node", "rpc", "internal/host"}}, // what other programs import
+	{"", []string{"ring", "node", "rpc", "internal/host"}}, // the root package, which other programs import
 	{"ring", nil},
 	{"node/kv", []string{"ring", "internal/live"}}, // the packages below node, lowest first
 	{"node/internal/mutant", nil},
@@ -59,12 +59,12 @@ var ours = []struct {
 	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal"}},
 }
 
-// pureStd are the packages of the standard library that the ring does without, although they are harmless elsewhere: it
-// knows no time, chance, locks, goroutines, I/O.
+// pureStd lists the standard packages that package ring must not import, because it uses no clocks, randomness, locks,
+// goroutines or I/O.
 var pureStd = []string{"context", "io", "log", "math/rand", "math/rand/v2", "net", "os", "runtime", "sync", "sync/atomic", "syscall", "time"}
 
-// imports is rule 4: imports point one way, and the core stands on the standard library alone. It also keeps logging at
-// the rim.
+// imports checks rule 4: imports point in one direction, and the core depends only on the standard library. It also
+// restricts logging to the outer packages.
 func imports(p *pass) {
 	for _, f := range p.files {
 		for _, spec := range f.Imports {
@@ -78,7 +78,7 @@ func imports(p *pass) {
 	}
 }
 
-// checkOurs checks an import of a package of this module against the arrows.
+// checkOurs checks an import from this module against the table in ours.
 func (p *pass) checkOurs(spec *ast.ImportSpec, path string) {
 	rel, ok := strings.CutPrefix(path, p.module+"/")
 	if !ok {
@@ -88,16 +88,16 @@ func (p *pass) checkOurs(spec *ast.ImportSpec, path string) {
 		if !within(p.name, row.dir) {
 			continue
 		}
-		// A package may be imported if its own row's folder is allowed: "node" does not open "node/store".
+		// The import's own row must be listed. For example, allowing "node" does not allow "node/store".
 		if !slices.Contains(row.imports, folder(rel)) {
-			p.ban(spec.Pos(), 4, rel, "what stands left of it in ring <- node <- {rpc, sim} <- cmd")
+			p.ban(spec.Pos(), 4, rel, "only the lower layers of ring <- node <- {rpc, sim} <- cmd")
 		}
 		return
 	}
-	p.report(spec.Pos(), "%s has no place among the packages of docs/design.md (rule 4)", p.name)
+	p.report(spec.Pos(), "%s is missing from the import table in internal/lint/imports.go (rule 4)", p.name)
 }
 
-// folder returns the first folder of the table that holds a package.
+// folder returns the directory of the first row in ours that contains pkg.
 func folder(pkg string) string {
 	for _, row := range ours {
 		if within(pkg, row.dir) {
@@ -107,7 +107,8 @@ func folder(pkg string) string {
 	return pkg
 }
 
-// checkForeign checks an import from elsewhere: the core has none, and the ring not even all of the standard library.
+// checkForeign checks an import from outside this module. The core may import only the standard library, and package
+// ring only a part of it.
 func (p *pass) checkForeign(spec *ast.ImportSpec, path string) {
 	if !core(p.name) || strings.HasPrefix(path, p.module+"/") {
 		return

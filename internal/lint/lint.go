@@ -13,7 +13,7 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// Finding is one broken rule.
+// Finding is one violation of a rule.
 type Finding struct {
 	File string // relative to the root of the module, with slashes
 	Line int    // 0 if the finding is about the whole file
@@ -25,11 +25,11 @@ func (f Finding) String() string { return fmt.Sprintf("%s:%d: %s", f.File, f.Lin
 
 // rule is a check of one package.
 type rule struct {
-	in    func(pkg string) bool // by the package's path below the module's
+	in    func(pkg string) bool // whether the rule applies to a package, given its path within the module
 	check func(*pass)
 }
 
-// rules are all checks that need syntax and types. What needs only text is in text.go.
+// rules lists the checks that need syntax trees and types. The checks on plain text are in text.go.
 var rules = []rule{
 	{core, concurrency},        // 1
 	{core, clockAndRandomness}, // 2
@@ -43,16 +43,16 @@ var rules = []rule{
 	{library, documentation},
 }
 
-// core is what runs under virtual time: the ring and the node, without the stores, which run inside one call.
+// core reports whether pkg runs in virtual time. That is true of ring and node, but not of the stores.
 func core(pkg string) bool { return within(pkg, "ring") || nodeCore(pkg) }
 
-// nodeCore is node and the packages below it, without the stores.
+// nodeCore reports whether pkg is node or one of its subpackages, excluding the stores.
 func nodeCore(pkg string) bool { return within(pkg, "node") && !within(pkg, "node/store") }
 
-// deterministic is what must do the same for the same seed.
+// deterministic reports whether pkg must behave identically for the same seed.
 func deterministic(pkg string) bool { return core(pkg) || within(pkg, "sim") }
 
-// library is what other programs embed.
+// library reports whether pkg is library code that other programs embed.
 func library(pkg string) bool {
 	if within(pkg, "node/internal") {
 		return false
@@ -62,22 +62,22 @@ func library(pkg string) bool {
 
 func anywhere(string) bool { return true }
 
-// within reports whether pkg is dir or lies below it.
+// within reports whether pkg is dir or one of its subdirectories.
 func within(pkg, dir string) bool { return pkg == dir || strings.HasPrefix(pkg, dir+"/") }
 
-// pass is one rule at work on one package.
+// pass is the application of one rule to one package.
 type pass struct {
 	*packages.Package
-	name   string      // the package's path below the module's
+	name   string      // the package's path within the module
 	module string      // the module's path
-	files  []*ast.File // without what is generated
-	graph  *callGraph  // of all packages of nodeCore
+	files  []*ast.File // excludes generated files
+	graph  *callGraph  // covers all nodeCore packages
 	report func(pos token.Pos, format string, args ...any)
 }
 
-// ban reports that what is banned in this package and what to use in its place.
+// ban reports a forbidden construct and names its replacement.
 func (p *pass) ban(pos token.Pos, rule int, what, use string) {
-	p.report(pos, "%s is banned in %s, use %s (rule %d)", what, p.name, use, rule)
+	p.report(pos, "%s is banned in %s; use %s (rule %d)", what, p.name, use, rule)
 }
 
 // inspect visits every syntax node of the package.
@@ -92,7 +92,7 @@ func (p *pass) inspect(visit func(ast.Node)) {
 	}
 }
 
-// used returns the package path and name of the package-level object that an identifier stands for.
+// used returns the package path and name of the package-level object that id refers to.
 func (p *pass) used(id *ast.Ident) (pkg, name string, ok bool) {
 	obj := p.TypesInfo.Uses[id]
 	if obj == nil || obj.Pkg() == nil || obj.Parent() != obj.Pkg().Scope() {
@@ -101,8 +101,8 @@ func (p *pass) used(id *ast.Ident) (pkg, name string, ok bool) {
 	return obj.Pkg().Path(), obj.Name(), true
 }
 
-// Check applies all rules to the module in dir, also to what only the build tag "invariants" includes, and returns what
-// it found, sorted and without repetitions. Test files are read only as text.
+// Check applies all rules to the module in dir, with and without the build tag "invariants". It returns the findings
+// sorted and without duplicates. Only the text checks apply to test files.
 func Check(dir string) ([]Finding, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -168,12 +168,12 @@ func checkTyped(dir, tags string) ([]Finding, error) {
 	return findings, nil
 }
 
-// below returns a package's path below that of its module.
+// below returns a package's path within its module.
 func below(pkg *packages.Package) string {
 	return strings.TrimPrefix(strings.TrimPrefix(pkg.PkgPath, pkg.Module.Path), "/")
 }
 
-// relative returns a file's path below dir, with slashes.
+// relative returns a file's path relative to dir, with forward slashes.
 func relative(dir, file string) string {
 	rel, err := filepath.Rel(dir, file)
 	if err != nil {

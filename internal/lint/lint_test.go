@@ -25,8 +25,8 @@ func TestHouseRules(t *testing.T) {
 	}
 }
 
-// TestEachRuleReports runs the checks on a module that breaks every rule. They must report exactly the sentences that
-// its comments ask for, each on its line: a rule that went blind fails here.
+// TestEachRuleReports runs the checks on a module that violates every rule. The findings must match the module's "want"
+// comments exactly, so the test fails if a check stops working.
 func TestEachRuleReports(t *testing.T) {
 	const dir = "testdata/bad"
 	findings, err := lint.Check(dir)
@@ -50,7 +50,7 @@ func TestEachRuleReports(t *testing.T) {
 	}
 }
 
-// TestText writes its input itself, so that a search for unfinished work in this repository finds nothing.
+// TestText generates its input, so that the repository itself contains no markers of unfinished work.
 func TestText(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -74,9 +74,9 @@ func TestText(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []lint.Finding{
-		{File: "README.md", Line: 3, Text: "TO" + "DO is banned, use an issue, or do it now"},
-		{File: "ring/ring_test.go", Line: 3, Text: "a bare bubble is banned, use raced.Bubble"},
-		{File: "run.sh", Line: 1, Text: "a line of 122 characters is banned in comments, use at most 120"},
+		{File: "README.md", Line: 3, Text: "TO" + "DO is banned; finish the work or file an issue"},
+		{File: "ring/ring_test.go", Line: 3, Text: "do not call synctest.Test directly; use raced.Bubble"},
+		{File: "run.sh", Line: 1, Text: "comment line has 122 characters, want at most 120"},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("Check = %v, want %v", got, want)
@@ -88,7 +88,7 @@ var (
 	quoted      = regexp.MustCompile(`"[^"]*"`)
 )
 
-// wanted reads the findings that the comments of the files below dir ask for: one sentence in quotes for each.
+// wanted returns the findings that the "want" comments under dir expect. Each quoted string is one finding.
 func wanted(t *testing.T, dir string) []string {
 	t.Helper()
 	var want []string

@@ -11,15 +11,14 @@ import (
 	"golang.org/x/tools/go/types/typeutil"
 )
 
-// lockFile is the file of a package that takes its mutex. It may have others beside it, for other mutexes, whose names
-// begin with lockPart.
+// A package may lock its mutexes only in lockFile and in files whose names start with lockPart.
 const (
 	lockFile = "state.go"
 	lockPart = "state_"
 )
 
-// locks is rule 5: mutexes are taken only in the small methods of these files, and nothing that can wait is called from
-// there, neither directly nor through other functions, whichever package has them.
+// locks checks rule 5: mutexes are locked only in the state files, and code in those files calls nothing that can
+// block, either directly or indirectly.
 func locks(p *pass) {
 	ports := p.graph.reach("Peers", "Runtime", "Store")
 	for _, f := range p.files {
@@ -39,7 +38,7 @@ func locks(p *pass) {
 			}
 			if inLockFile {
 				if port, ok := ports(callee.Origin()); ok {
-					p.ban(call.Pos(), 5, "a call of "+port+" in "+file, "the caller, before or after the lock")
+					p.ban(call.Pos(), 5, "a call of "+port+" in "+file, "a call from outside the state file, where no lock is held")
 				}
 			}
 			return true
@@ -52,12 +51,12 @@ func isLock(f *types.Func) bool {
 	return f.Pkg() != nil && f.Pkg().Path() == "sync" && slices.Contains([]string{"Lock", "RLock", "TryLock", "TryRLock"}, f.Name())
 }
 
-// boundMark begins the comment that says what ends a loop, where its head does not.
+// boundMark starts a comment that explains why a loop terminates, if its header does not show that.
 const boundMark = "Bound: "
 
-// boundedLoops is rule 6: a loop that calls a peer ends by itself. Its head shows that, by a range over anything but a
-// function of unknown length or by a condition that compares integers, or a comment "Bound: ..." above it or behind its
-// head says it. That the bound comes from Config is for the reader to check.
+// boundedLoops checks rule 6: a loop that calls a peer must be bounded. A loop counts as bounded if it ranges over
+// anything but an iterator of unknown length, if its condition compares integers, or if it has a "Bound: ..." comment
+// above or on its first line. Reviewers must check that the bound comes from Config.
 func boundedLoops(p *pass) {
 	peers := p.graph.reach("Peers")
 	stated := p.linesWith(boundMark)
@@ -82,12 +81,12 @@ func boundedLoops(p *pass) {
 		}
 		if port, ok := p.firstCall(body, peers); ok {
 			p.ban(n.Pos(), 6, "an unbounded loop around "+port,
-				"a loop that counts up to a field of Config, or a comment `"+boundMark+"...` that says what ends it")
+				"a loop that counts up to a field of Config, or a comment `"+boundMark+"...` that explains why it terminates")
 		}
 	})
 }
 
-// firstCall returns the first call in a block that leads to a port.
+// firstCall finds the first call in body that ports matches, and returns the interface method that the call reaches.
 func (p *pass) firstCall(body *ast.BlockStmt, ports func(*types.Func) (string, bool)) (port string, found bool) {
 	ast.Inspect(body, func(n ast.Node) bool {
 		if call, ok := n.(*ast.CallExpr); ok && !found {
@@ -100,7 +99,8 @@ func (p *pass) firstCall(body *ast.BlockStmt, ports func(*types.Func) (string, b
 	return port, found
 }
 
-// isEndless reports whether a range is over a function that need not end. Those of package slices do.
+// isEndless reports whether e is an iterator that might not terminate. The iterators of package slices always
+// terminate.
 func (p *pass) isEndless(e ast.Expr) bool {
 	if _, ok := p.TypesInfo.TypeOf(e).Underlying().(*types.Signature); !ok {
 		return false
@@ -119,7 +119,7 @@ type position struct {
 	line int
 }
 
-// linesWith returns the lines where a comment ends that has a line with the given mark at its beginning.
+// linesWith returns the last line of each comment that contains a line starting with mark.
 func (p *pass) linesWith(mark string) map[position]bool {
 	lines := make(map[position]bool)
 	for _, f := range p.files {
@@ -133,7 +133,7 @@ func (p *pass) linesWith(mark string) map[position]bool {
 	return lines
 }
 
-// compares reports whether a loop's condition has a comparison of integers in it.
+// compares reports whether a loop condition contains an integer comparison.
 func (p *pass) compares(cond ast.Expr) (found bool) {
 	if cond == nil {
 		return false

@@ -2,10 +2,10 @@ package lint
 
 import "go/types"
 
-// mostFields bounds the fields of a struct that several tasks change.
+// mostFields is the maximum number of fields in a struct that is shared between goroutines.
 const mostFields = 20
 
-// sized reports whether the bound applies to a package.
+// sized reports whether mostFields applies to a package.
 func sized(pkg string) bool {
 	return within(pkg, "node") || within(pkg, "rpc") || within(pkg, "internal/host") || within(pkg, "internal/redis")
 }
@@ -18,12 +18,12 @@ func size(p *pass) {
 			continue
 		}
 		if s, ok := t.Type().Underlying().(*types.Struct); ok && s.NumFields() > mostFields && shared(s) {
-			p.report(t.Pos(), "%s has %d fields, want at most %d: some of them belong together", name, s.NumFields(), mostFields)
+			p.report(t.Pos(), "%s has %d fields, want at most %d; group related fields into their own types", name, s.NumFields(), mostFields)
 		}
 	}
 }
 
-// shared reports whether a struct has locks or atomic values among its own fields.
+// shared reports whether a struct directly contains a lock or an atomic value.
 func shared(s *types.Struct) bool {
 	for f := range s.Fields() {
 		if t, ok := f.Type().(*types.Named); ok && t.Obj().Pkg() != nil && within(t.Obj().Pkg().Path(), "sync") {

@@ -16,22 +16,22 @@ import (
 	"unicode/utf8"
 )
 
-// leftover matches the marks of unfinished work. Written in two halves, so that it does not match itself.
+// leftover matches markers of unfinished work. Each marker is split in two so that this file does not match.
 var leftover = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 
-// bare matches a bubble of virtual time that breaks the race detector.
+// bare matches a direct call of synctest.Test, which can break the race detector.
 var bare = regexp.MustCompile(`^[^/]*\bsynctest\.Test\(`)
 
-// textual are the endings of the files that people write, and of programs what a line of a comment begins with. YAML is
-// also what users write for themselves, scenarios and settings: their comments are their own.
+// textual maps the extensions of handwritten files to their comment prefix. The prefix is empty if comment width is not
+// checked. That includes YAML, because users also write scenarios and settings in it.
 var textual = map[string]string{".go": "// ", ".md": "", ".proto": "// ", ".sh": "# ", ".yaml": "", ".yml": ""}
 
-// widest is how many characters a line of a comment may have, indentation included.
+// widest is the maximum length of a comment line in characters, including indentation.
 const widest = 120
 
-// checkText reads the files of the module as text: no mark of unfinished work anywhere, no comment wider than a screen,
-// no bare bubble of virtual time, and a doc.go in every package. Walking the tree also tells `go test` what to watch:
-// its cached result ends when a file comes, goes or changes.
+// checkText runs the checks that need only text: no markers of unfinished work, no overlong comment lines, no direct
+// calls of synctest.Test, and a doc.go in every package. Walking the tree also makes `go test` discard its cached
+// result when a file is added, removed or changed.
 func checkText(dir string) ([]Finding, error) {
 	var findings []Finding
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -60,13 +60,13 @@ func checkText(dir string) ([]Finding, error) {
 		for n := 1; lines.Scan(); n++ {
 			line := lines.Text()
 			if mark := leftover.FindString(line); mark != "" {
-				findings = append(findings, Finding{rel, n, fmt.Sprintf("%s is banned, use an issue, or do it now", mark)})
+				findings = append(findings, Finding{rel, n, fmt.Sprintf("%s is banned; finish the work or file an issue", mark)})
 			}
 			if bare.MatchString(line) && !strings.HasPrefix(rel, "internal/raced/") {
-				findings = append(findings, Finding{rel, n, "a bare bubble is banned, use raced.Bubble"})
+				findings = append(findings, Finding{rel, n, "do not call synctest.Test directly; use raced.Bubble"})
 			}
 			if width := utf8.RuneCountInString(line); width > widest && comment != "" && strings.HasPrefix(strings.TrimSpace(line), comment) {
-				findings = append(findings, Finding{rel, n, fmt.Sprintf("a line of %d characters is banned in comments, use at most %d", width, widest)})
+				findings = append(findings, Finding{rel, n, fmt.Sprintf("comment line has %d characters, want at most %d", width, widest)})
 			}
 		}
 		return lines.Err()
@@ -74,12 +74,13 @@ func checkText(dir string) ([]Finding, error) {
 	return findings, err
 }
 
-// skipped reports whether a folder holds nothing of ours: hidden, input of tests, or made by running the programs.
+// skipped reports whether a directory is exempt from the checks because it is hidden, holds test data, or is created by
+// building or running the programs.
 func skipped(name string) bool {
 	return strings.HasPrefix(name, ".") && name != ".ci" || name == "testdata" || name == "bin" || name == "chord-data"
 }
 
-// packageDoc reports a folder with Go files that has no doc.go. Those that scripts build elsewhere do not count.
+// packageDoc reports a directory that has Go files but no doc.go. Files with the build tag "ignore" do not count.
 func packageDoc(path, rel string) ([]Finding, error) {
 	entries, err := os.ReadDir(path)
 	if err != nil {
@@ -105,10 +106,10 @@ func packageDoc(path, rel string) ([]Finding, error) {
 	if len(files) == 0 {
 		return nil, nil
 	}
-	return []Finding{{rel + "/" + files[0], 0, "a package without doc.go is banned, use doc.go for what the package is and knows nothing of"}}, nil
+	return []Finding{{rel + "/" + files[0], 0, "the package has no doc.go; add one that describes its purpose and scope"}}, nil
 }
 
-// printing keeps libraries silent: what they have to say is returned, or told through Events.
+// printing checks that libraries do not print. They must return information or report it through Events.
 func printing(p *pass) {
 	p.inspect(func(n ast.Node) {
 		id, ok := n.(*ast.Ident)
@@ -117,22 +118,22 @@ func printing(p *pass) {
 		}
 		switch pkg, name, _ := p.used(id); {
 		case pkg == "fmt" && strings.HasPrefix(name, "Print"), pkg == "os" && (name == "Stdout" || name == "Stderr"):
-			p.report(id.Pos(), "%s.%s is banned in %s, use an error, Events or an io.Writer that the caller passes", pkg, name, p.name)
+			p.report(id.Pos(), "%s.%s is banned in %s; use an error, Events or an io.Writer that the caller passes", pkg, name, p.name)
 		}
 		if b, ok := p.TypesInfo.Uses[id].(*types.Builtin); ok && strings.HasPrefix(b.Name(), "print") {
-			p.report(id.Pos(), "%s is banned in %s, use an error, Events or an io.Writer that the caller passes", b.Name(), p.name)
+			p.report(id.Pos(), "%s is banned in %s; use an error, Events or an io.Writer that the caller passes", b.Name(), p.name)
 		}
 	})
 }
 
-// selfEvident are the methods whose meaning is that of the interface of the same name.
+// selfEvident lists the methods that need no comment because they implement a standard interface.
 var selfEvident = []string{"Error", "Is", "String", "Unwrap"}
 
-// documentation wants a comment on every exported name of a library. That it begins with the name is checked by
-// staticcheck (ST1020 to ST1022).
+// documentation checks that every exported name of a library has a comment. staticcheck (ST1020 to ST1022) checks that
+// the comment starts with the name.
 func documentation(p *pass) {
 	missing := func(pos token.Pos, name string) {
-		p.report(pos, "exported %s without a comment is banned in %s, use one that says shapes, units, errors", name, p.name)
+		p.report(pos, "exported name %s in %s has no comment; document its meaning, units and errors", name, p.name)
 	}
 	for _, f := range p.files {
 		for _, decl := range f.Decls {
@@ -152,8 +153,8 @@ func documentation(p *pass) {
 	}
 }
 
-// undocumented returns the exported names of a type, const or var specification that neither it nor its group has a
-// comment for. An alias needs none: what it names has one.
+// undocumented returns the exported names in a type, const or var specification if neither the specification nor its
+// group has a comment. Aliases are exempt, because the original type is documented.
 func undocumented(d *ast.GenDecl, spec ast.Spec) []string {
 	var names []*ast.Ident
 	documented := d.Doc != nil
@@ -172,7 +173,7 @@ func undocumented(d *ast.GenDecl, spec ast.Spec) []string {
 	return missing
 }
 
-// exportedReceiver reports whether a function is no method, or one of an exported type.
+// exportedReceiver reports whether d is a plain function or a method of an exported type.
 func exportedReceiver(d *ast.FuncDecl) bool {
 	if d.Recv == nil {
 		return true

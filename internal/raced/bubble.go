@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 )
 
-// Bubble is synctest.Test. While the race detector looks on, the bubble has one processor: if two of its timers fire at
-// the same time, the detector of Go 1.26 breaks down (golang/go#78156). It finds races by what should have happened
-// before what, which one processor shows as well. Bubbles must not run in parallel tests.
+// Bubble runs f with synctest.Test. Under the race detector it sets GOMAXPROCS to 1, because the detector in Go 1.26
+// fails if two timers in a bubble fire at the same time (golang/go#78156). The detector still finds races on one
+// processor, because it tracks happens-before relations. Do not call Bubble from a parallel test.
 func Bubble(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	if Enabled {

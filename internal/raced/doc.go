@@ -1,4 +1,4 @@
-// Package raced tells tests whether the race detector looks on. It makes a program some ten times as slow, and looks at
-// goroutines that meet: tests that compare figures, or go through many cases one after the other, show it nothing in
-// the time that they take, and take fewer or none.
+// Package raced tells tests whether the race detector is enabled. The detector slows a program down about tenfold and
+// finds only concurrency bugs. Tests that compare measurements or run many sequential cases gain nothing from it, so
+// they use this package to run fewer cases or to skip themselves.
 package raced

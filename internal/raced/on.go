@@ -2,5 +2,5 @@
 
 package raced
 
-// Enabled says whether the race detector looks on.
+// Enabled reports whether the race detector is enabled.
 const Enabled = true

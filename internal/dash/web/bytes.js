@@ -1,9 +1,9 @@
-// Keys and values are other people's bytes. What is here shows them whole and unchanged: what cannot be seen, or would
-// change how the rest reads, is named instead of drawn.
+// Keys and values are arbitrary, untrusted bytes. This module displays them without loss. Characters that are
+// invisible, or that would change how the surrounding text is rendered, are shown by their code.
 
 export const utf8 = text => new TextEncoder().encode(text);
 
-/** Base64url without "=", as the API and the addresses of pages write keys and values. */
+/** Encodes bytes as unpadded base64url, which the API and page URLs use for keys and values. */
 export function toBase64url(bytes) {
   return toBase64(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 }
@@ -21,14 +21,14 @@ export function toBase64(bytes) {
 
 export const toHex = bytes => Array.from(bytes, b => b.toString(16).padStart(2, "0")).join("");
 
-/** Bytes of hex digits, which may be grouped by spaces; null if it is something else. */
+/** Decodes hex digits, which may be grouped by spaces. Returns null if the input is invalid. */
 export function fromHex(text) {
   const digits = text.replace(/\s+/g, "");
   if (digits.length % 2 || /[^0-9a-f]/i.test(digits)) return null;
   return Uint8Array.from(digits.match(/../g) ?? [], pair => parseInt(pair, 16));
 }
 
-/** The text that the bytes are, or null if they are not UTF-8. */
+/** Decodes bytes as UTF-8. Returns null if they are not valid UTF-8. */
 export function asText(bytes) {
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
@@ -37,14 +37,14 @@ export function asText(bytes) {
   }
 }
 
-// Characters without a shape of their own: controls, directions, joiners, fillers, spaces that are no space, private
-// and unassigned ones.
+// Invisible characters: controls, direction marks, joiners, fillers, unusual spaces, and private-use or unassigned code
+// points.
 const unseen = /[\p{Cc}\p{Cf}\p{Co}\p{Cn}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]|(?! )\p{Zs}/u;
 const named = c => `⟨U+${c.codePointAt(0).toString(16).toUpperCase().padStart(4, "0")}⟩`;
 
 /**
- * The bytes as pieces to show: {text} is to be read as it is, {mark} names what cannot be. Line ends and tabs stay text
- * where lines are wanted.
+ * Splits bytes into pieces for display: {text} is readable text, and {mark} is the code of an unreadable character or
+ * byte. In multi-line mode, line breaks and tabs count as text.
  */
 export function pieces(bytes, lines = false) {
   const found = [];
@@ -74,7 +74,7 @@ export function pieces(bytes, lines = false) {
   return found;
 }
 
-/** How many bytes a character has that begins with this one; 0 if none does. */
+/** The length of the UTF-8 sequence that starts with this byte, or 0 if the byte cannot start one. */
 function characterLength(first) {
   if (first < 0x80) return 1;
   if (first >= 0xc2 && first < 0xe0) return 2;
@@ -82,7 +82,7 @@ function characterLength(first) {
   return first >= 0xf0 && first < 0xf5 ? 4 : 0;
 }
 
-/** The first bytes of a longer text without the beginning of a character that was cut in two at their end. */
+/** Removes an incomplete UTF-8 sequence from the end of a truncated text. */
 export function wholeCharacters(bytes) {
   for (let back = 1; back <= 3 && back <= bytes.length; back++) {
     const length = characterLength(bytes[bytes.length - back]);

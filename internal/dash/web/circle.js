@@ -1,4 +1,4 @@
-// The geometry of the picture, which has 640 units a side. Places are in turns of the circle, from the top clockwise.
+// Geometry of the ring diagram, which is 640 units square. Positions are fractions of a turn, clockwise from the top.
 import { useEffect, useRef, useState } from "preact/hooks";
 
 export const middle = 320, ring = 262, band = 22, discs = 150, inner = ring - band / 2 - 7;
@@ -10,28 +10,28 @@ export const point = (at, r) => {
 
 const arcTo = (at, r, size) => `A${r} ${r} 0 ${size > 0.5 ? 1 : 0} 1 ${point(at, r)}`;
 
-/** The arc of a node: as long as size, and it ends there. */
+/** The arc of a node's key range, which has the given size and ends at the node's position. */
 export function arc(at, size, r) {
   const whole = size > 0.9999; // two halves, because an arc cannot end where it begins
   return `M${point(at - size, r)}${whole ? arcTo(at - 0.5, r, 0.5) + arcTo(at, r, 0.5) : arcTo(at, r, size)}`;
 }
 
-/** What parts two arcs. */
+/** The line that separates two arcs. */
 export const edge = at => `M${point(at, ring - band / 2 - 1)}L${point(at, ring + band / 2 + 1)}`;
 
-/** A line between two points that bends towards the middle: a little, or with 0 right through it. */
+/** A curve between two points that bends toward the center. With a factor of 0, it bends the most. */
 export function bow(from, r, to, s, pull = 0.8) {
   const a = point(from, r), b = point(to, s), by = [0, 1].map(i => middle + pull * ((a[i] + b[i]) / 2 - middle));
   return `M${a}Q${by} ${b}`;
 }
 
-/** From the disc of a process to an arc, as wide there as the arc. */
+/** A ribbon from a server's disc to one of its arcs, widening to the arc's width. */
 export function ribbon(at, size, disc) {
   const gap = Math.min(0.0006, size / 4), from = point(disc, discs), by = point(at - size / 2, 175);
   return `M${from}Q${by} ${point(at - size + gap, inner)}${arcTo(at - gap, inner, size - 2 * gap)}Q${by} ${from}Z`;
 }
 
-/** What tells the addresses of processes apart: without the port if all have the same, without the host likewise. */
+/** Shortens server addresses by omitting the host or the port if all servers share it. */
 export function shortNames(processes) {
   const split = processes.map(({ addr }) => [addr.slice(0, addr.lastIndexOf(":")), addr.slice(addr.lastIndexOf(":"))]);
   const [hosts, ports] = [0, 1].map(i => new Set(split.map(parts => parts[i])).size);
@@ -42,7 +42,7 @@ export function shortNames(processes) {
 
 const still = matchMedia("(prefers-reduced-motion: reduce)");
 
-/** Numbers by name that follow their targets within half a second, unless the reader wants no motion. */
+/** Animates named numbers toward their targets over half a second, unless the user prefers reduced motion. */
 export function useEased(targets, wanted) {
   const [, draw] = useState(0), now = useRef(targets);
   useEffect(() => {

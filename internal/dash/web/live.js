@@ -7,8 +7,8 @@ const hiddenFor = 5000; // browsers allow six connections to a server, over all 
 const redraw = 200;
 
 /**
- * Calls show(state) whenever it has changed, five times a second at most. state.lost is {since, failure} while nobody
- * answers; what it says of the ring is as of then.
+ * Calls show(state) after each change, at most five times a second. While the server is unreachable, state.lost is
+ * {since, failure}, and the rest of the state is the last known one.
  */
 export function follow(show) {
   let state = begin(), later = 0, hidden = 0, connection = new AbortController();

@@ -4,13 +4,13 @@ import { pieces } from "chord/bytes.js";
 import { duration, millis, rate } from "chord/format.js";
 import { html } from "chord/html.js";
 
-/** Somebody's bytes as text, nothing hidden: in a line for keys, with line ends for values. */
+/** Displays arbitrary bytes as text without hiding any: on one line for keys, with line breaks for values. */
 export function Bytes({ of, lines = false }) {
   if (!of.length) return html`<span class="bytes"><i>empty</i></span>`;
   return html`<bdi class="bytes">${pieces(of, lines).map(p => p.text ?? html`<i>${p.mark}</i>`)}</bdi>`;
 }
 
-/** The beginning of an id of the ring, which is enough to tell it from others. */
+/** The first digits of a ring ID, which are enough to distinguish it from other IDs. */
 export const Id = ({ of }) => html`<code title=${of}>${of.slice(0, 8)}</code>`;
 
 /** A command with a button that copies it. */
@@ -19,7 +19,7 @@ export function Command({ text }) {
   const copy = async () => {
     try {
       await navigator.clipboard.writeText(text);
-    } catch { // browsers allow that only to pages of this machine or with TLS
+    } catch { // browsers allow clipboard access only on localhost or over TLS
       getSelection().selectAllChildren(code.current);
       document.execCommand("copy");
     }
@@ -36,7 +36,7 @@ export function Command({ text }) {
 export const Problem = ({ of }) => html`
   <div class="problem" role="alert"><b>${of.message}</b>${of.hint && html`<p>${of.hint}</p>`}</div>`;
 
-/** Repeats a request while the part is shown. Returns the latest answer, and what went wrong since. */
+/** Repeats a request while the component is shown. Returns the latest response and any error since then. */
 export function usePolled(ask, every, inputs) {
   const [result, set] = useState({ answer: null, failure: null });
   useEffect(() => {
@@ -71,9 +71,9 @@ export function Rates({ history }) {
     </section>`;
 }
 
-const wide = 300, high = 56, every = 10000; // a value each ten seconds
+const wide = 300, high = 56, every = 10000; // one sample every ten seconds
 
-/** A number over time as a line, from when it was first known; what nobody knows since is a gap. */
+/** A line chart of a value over time, starting at its first sample. Missing samples appear as gaps. */
 function Chart({ name, values, show }) {
   const known = values.filter(v => v !== null);
   const last = known.length ? show(known.at(-1)) : "–";

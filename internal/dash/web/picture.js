@@ -13,8 +13,8 @@ const few = 8;
 export const open = id => { location.hash = `#/process/${id}`; };
 
 /**
- * selected is the id of a process, and select(id) is called to change it. A key shows as mark: {at, holders: ids of
- * processes, the owner first}; a lookup as hops, the nodes that it asked.
+ * selected is a server's ID, and select(id) is called to change it. mark highlights a key: {at, holders}, where holders
+ * lists the IDs of its servers, owner first. hops lists the nodes that a lookup contacted.
  */
 export function Picture({ state, selected, select, mark, hops = [], now }) {
   const { processes, nodes } = state, colored = processes.length <= few;
@@ -39,7 +39,7 @@ export function Picture({ state, selected, select, mark, hops = [], now }) {
     else return;
     e.preventDefault();
   };
-  // Drawn anew only when something in it has changed: a ring may have a thousand arcs.
+  // Redraw only after a change, because a ring may have a thousand arcs.
   const arcs = useMemo(() => html`<${Arcs} nodes=${nodes} colored=${colored} selected=${selected} select=${select}
     at=${at} hue=${hue} look=${look} names=${names} />`,
   [nodes, eased, selected, names, colored || [...looks.values()].join()]);
@@ -73,7 +73,7 @@ export function Picture({ state, selected, select, mark, hops = [], now }) {
 const steps = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 };
 const troubled = look => look !== "alive" && look !== "left";
 
-/** What the nodes own: an arc each, and in a small ring a ribbon to the process. */
+/** One arc for each node's key range and, in a small ring, a ribbon from the arc to its server. */
 function Arcs({ nodes, colored, selected, select, at, hue, look, names }) {
   const serving = nodes.filter(n => n.serving), on = n => (selected === n.process ? "on" : "");
   const size = n => at(n.id) || n.size;

@@ -1,18 +1,18 @@
-// What the page knows of the ring: a state and an event in, a state out. No clock, no network, so that the same
-// function can play what was recorded.
+// The page's view of the ring, as pure functions from a state and an event to a new state. They use no clock or
+// network, so they can also replay recorded events.
 import { tell } from "chord/story.js";
 
 const colors = 8; // more colors would be hard to tell apart
 const gone = new Set(["dead", "stopped", "left"]);
-const flowing = 3000; // how long, in milliseconds, records on their way are drawn
+const flowing = 3000; // how long a transfer stays visible, in milliseconds
 
 export const begin = () => ({
   known: false, lost: null, processes: [], nodes: [], flows: [], findings: [], lines: [], slots: new Map(),
 });
 
-/** The state after GET ring, which also tells what happened lately. */
+/** The state after a response to GET ring, which includes recent events. */
 export function load(state, { events = [], ...ring }) {
-  const same = state.cluster === ring.cluster && state.self === ring.self && state.seq <= ring.seq; // not started anew
+  const same = state.cluster === ring.cluster && state.self === ring.self && state.seq <= ring.seq; // no restart
   const { processes } = ring, slots = colored(state.slots, processes);
   const next = { ...state, ...ring, known: true, lost: null, nodes: layout(processes), slots };
   next.lines = events.filter(e => !same || e.seq > state.seq)
@@ -64,7 +64,7 @@ function colored(old, processes) {
   return slots;
 }
 
-/** The color of a process, 0 to 7, or null in a ring of so many that all are gray. */
+/** A server's color, 0 to 7, or null if the ring is so large that all servers are gray. */
 export const colorOf = (state, id) => (state.processes.length > colors ? null : (state.slots.get(id) ?? 0) % colors);
 
 /**
@@ -84,7 +84,7 @@ function layout(processes) {
   return nodes;
 }
 
-/** Where an id of the ring lies, in turns from the top, clockwise. */
+/** The position of a ring ID, as a fraction of a turn clockwise from the top. */
 export const turn = id => parseInt(id.slice(0, 12), 16) / 16 ** 12;
 
 function flow(state, e) {
@@ -95,7 +95,7 @@ function flow(state, e) {
   return [...others, { from, to, records, bytes, at: e.at }];
 }
 
-/** The records that are on their way now, by the clock of the server. */
+/** The transfers in progress at the given time, which is read from the server's clock. */
 export const flowsAt = (state, now) => state.flows.filter(f => f.at > now - flowing);
 
 export const addressOf = (state, id) => state.processes.find(p => p.id === id)?.addr ?? id.slice(0, 8);

@@ -27,7 +27,7 @@ export function TourPage({ state, now }) {
   useEffect(() => {
     doing(async () => setName(await keyElsewhere(self.addr)));
   }, []);
-  useEffect(() => { // reads on while the ring heals, as a client would
+  useEffect(() => { // keep reading during the failover, as a client would
     if (!killed) return;
     const timer = setInterval(async () => {
       const began = performance.now(), record = await get(`keys/${tour.record.key}`).catch(() => null);
@@ -52,7 +52,7 @@ export function TourPage({ state, now }) {
   const again = () => set(nothing);
 
   const alive = state.processes.filter(p => p.state === "alive").length, wanted = Math.min(self.replicas, alive);
-  const dead = tour.healed ? null : killed; // a process that is started later may get its address, and the key
+  const dead = tour.healed ? null : killed; // a new server may reuse the address and take over the key
   const copies = record?.replicas.filter(r => r.found && r.version === record.version && r.addr !== dead).length;
   const moved = killed && record.owner.addr !== dead, healed = tour.healed || moved && copies >= wanted;
   useEffect(() => {

@@ -1,5 +1,5 @@
-// A value as text, JSON, hex or base64. What is shown are its bytes: JSON gets colors and line breaks between its
-// parts, but no number or string in it is read and written anew.
+// Displays a value as text, JSON, hex or base64. JSON is colored and indented, but its numbers and strings are never
+// parsed and re-encoded, so they appear exactly as stored.
 import { useState } from "preact/hooks";
 import { send } from "chord/api.js";
 import { asText, fromBase64url, pieces, toBase64, utf8, wholeCharacters } from "chord/bytes.js";
@@ -66,7 +66,7 @@ function dump(data) {
 
 const token = /"(?:[^"\\]|\\.)*"|[^\s"[\]{},:]+|[[\]{},:]/gs;
 
-/** The parts of a JSON text as they stand there; only the space between them is ours. */
+/** Splits JSON text into its original tokens. Only the whitespace between them is changed. */
 function JSONText({ text }) {
   const parts = text.match(token), shown = [];
   let depth = 0;

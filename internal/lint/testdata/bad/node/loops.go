@@ -3,7 +3,7 @@ package node
 import "slices"
 
 func (p *Process) locksHere() {
-	p.mu.Lock() // want "taking a mutex outside state.go is banned in node, use a small method of node/state.go (rule 5)"
+	p.mu.Lock() // want "taking a mutex outside state.go is banned in node; use a small method of node/state.go (rule 5)"
 	p.mu.Unlock()
 }
 
@@ -35,13 +35,13 @@ func (p *Process) loops(hops int, more func() bool, seq func(func(int) bool)) {
 	for more() {
 		p.ask()
 	}
-	for { // want "an unbounded loop around Peers.Neighbors is banned in node, use a loop that counts up to a field of Config, or a comment `Bound: ...` that says what ends it (rule 6)"
+	for { // want "an unbounded loop around Peers.Neighbors is banned in node; use a loop that counts up to a field of Config, or a comment `Bound: ...` that explains why it terminates (rule 6)"
 		p.peers.Neighbors()
 	}
-	for more() { // want "an unbounded loop around Peers.Neighbors (through askAgain) is banned in node, use a loop that counts up to a field of Config, or a comment `Bound: ...` that says what ends it (rule 6)"
+	for more() { // want "an unbounded loop around Peers.Neighbors (through askAgain) is banned in node; use a loop that counts up to a field of Config, or a comment `Bound: ...` that explains why it terminates (rule 6)"
 		p.askAgain()
 	}
-	for range seq { // want "an unbounded loop around Peers.Neighbors (through ask) is banned in node, use a loop that counts up to a field of Config, or a comment `Bound: ...` that says what ends it (rule 6)"
+	for range seq { // want "an unbounded loop around Peers.Neighbors (through ask) is banned in node; use a loop that counts up to a field of Config, or a comment `Bound: ...` that explains why it terminates (rule 6)"
 		func() { p.ask() }()
 	}
 }

@@ -7,5 +7,5 @@ func (p *Process) countMore() int {
 }
 
 func (p *Process) waitsMore() int {
-	return p.store.Get() // want "a call of Store.Get in state_more.go is banned in node, use the caller, before or after the lock (rule 5)"
+	return p.store.Get() // want "a call of Store.Get in state_more.go is banned in node; use a call from outside the state file, where no lock is held (rule 5)"
 }

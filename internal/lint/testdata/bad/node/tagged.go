@@ -4,4 +4,4 @@ package node
 
 import "time"
 
-var since = time.Since // want "time.Since is banned in node, use Runtime.Now (rule 2)"
+var since = time.Since // want "time.Since is banned in node; use Runtime.Now (rule 2)"

@@ -14,7 +14,7 @@ var mu sync.Mutex
 func Open() {
 	mu.Lock()
 	defer mu.Unlock()
-	log.SetOutput(os.Stdout) // want "os.Stdout is banned in node/store, use an error, Events or an io.Writer that the caller passes"
-	println("here")          // want "println is banned in node/store, use an error, Events or an io.Writer that the caller passes"
+	log.SetOutput(os.Stdout) // want "os.Stdout is banned in node/store; use an error, Events or an io.Writer that the caller passes"
+	println("here")          // want "println is banned in node/store; use an error, Events or an io.Writer that the caller passes"
 	go time.Now()
 }

@@ -15,5 +15,5 @@ type Overlay struct {
 func (o *Overlay) Change() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.above.Changed() // want "a call of Peers.Neighbors (through Changed) in state.go is banned in node/internal/overlay, use the caller, before or after the lock (rule 5)"
+	o.above.Changed() // want "a call of Peers.Neighbors (through Changed) in state.go is banned in node/internal/overlay; use a call from outside the state file, where no lock is held (rule 5)"
 }
