@@ -110,9 +110,9 @@ func TestManyProcesses(t *testing.T) {
 	}
 	after, err := page.Computed()
 	must(t, err)
-	t.Logf("%v a click, everything that happens meanwhile included", (after-before)/clicks)
+	t.Logf("%v of CPU time per click, including background work", (after-before)/clicks)
 	if a := (after - before) / clicks; a > time.Second {
-		t.Errorf("the browser computes for %v a click, want less than a second", a)
+		t.Errorf("the browser uses %v of CPU time per click, want less than a second", a)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestTransfers(t *testing.T) {
 	}
 }
 
-// TestBytes: what cannot be seen is named, what is there stays.
+// TestBytes: invisible characters and invalid bytes are shown by their code, and other text is unchanged.
 func TestBytes(t *testing.T) {
 	t.Parallel()
 	page := tab(t, canned(t, 5), 800, 600)
@@ -179,11 +179,11 @@ func TestBytes(t *testing.T) {
 	})`)
 	must(t, err)
 	if !same {
-		t.Error("bytes are not the same after a way through base64url or hex")
+		t.Error("bytes changed in a round trip through base64url or hex")
 	}
 }
 
-// TestStory: what many nodes report of one matter is one line, and what happens again is told again.
+// TestStory: reports of one incident from many nodes become one line, and a repeated incident gets a new line.
 func TestStory(t *testing.T) {
 	t.Parallel()
 	page := tab(t, canned(t, 5), 800, 600)

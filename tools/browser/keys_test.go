@@ -14,13 +14,13 @@ import (
 	"github.com/chordkv/chord/tools/browser"
 )
 
-// says waits until an element has a text.
+// says returns a JavaScript expression that is true if the selected element contains text.
 func says(selector, text string) string {
 	return fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, text)
 }
 
-// TestKey creates a key, edits it, meets somebody else's change, and deletes it. Key and value are markup, which stays
-// text.
+// TestKey creates and edits a key, and then runs into a concurrent change. The key and value contain HTML, which must
+// be displayed as text.
 func TestKey(t *testing.T) {
 	t.Parallel()
 	const key, value = "<img src=x onerror=alert(1)>\u202e", `{"id": 12345678901234567890, "html": "<script>alert(1)</script>"}`
@@ -35,12 +35,12 @@ func TestKey(t *testing.T) {
 		return page.Do(chromedp.Click(chromedp.CSS(`.edit > button`)), chromedp.SetValue(chromedp.CSS(`textarea`), text), chromedp.Click(chromedp.CSS(`.edit .primary`)))
 	}
 	must(t, page.Do(chromedp.Click(chromedp.CSS(`.edit > button`))))
-	must(t, page.Until(`document.activeElement.matches("textarea")`)) // who has no mouse can type at once
+	must(t, page.Until(`document.activeElement.matches("textarea")`)) // keyboard users can start typing immediately
 	must(t, page.Do(chromedp.Click(chromedp.CSS(`.edit button:not(.primary)`))))
 	must(t, edit(value))
 	must(t, page.Until(says("pre", `"id": 12345678901234567890`)+` && `+says("pre", `<script>alert(1)</script>`)))
 	if n, err := browser.Eval[int](page, `document.querySelectorAll("main img, main script").length`); err != nil || n != 0 {
-		t.Errorf("%d elements were made of a key or value, %v", n, err)
+		t.Errorf("a key or value was rendered as %d HTML elements, %v", n, err)
 	}
 
 	must(t, page.Do(chromedp.Click(chromedp.CSS(`.edit > button`)), chromedp.WaitVisible(chromedp.CSS(`textarea`))))
@@ -53,7 +53,7 @@ func TestKey(t *testing.T) {
 	must(t, page.Until(says("pre", "theirs")))
 }
 
-// TestCollection shows what clients of Redis have put into a hash and a sorted set.
+// TestCollection checks that the dashboard displays a Redis hash and a sorted set.
 func TestCollection(t *testing.T) {
 	t.Parallel()
 	r := ring(t)
@@ -69,14 +69,14 @@ func TestCollection(t *testing.T) {
 	must(t, err)
 	must(t, page.Until(says(".elements tr:last-child td:last-child", "20")))
 	if edit, err := browser.Eval[bool](page, `!!document.querySelector(".edit input")`); edit || err != nil {
-		t.Errorf("it can be replaced by bytes, %v", err)
+		t.Errorf("the page offers to replace a collection with a file, %v", err)
 	}
 	_, err = browser.Eval[string](page, "location.hash = '#/keys/'")
 	must(t, err)
 	must(t, page.Until(says("tbody", "sorted set")+` && `+says("tbody", "hash")+` && !`+says("tbody", "?")))
 }
 
-// TestFingers follows a lookup through a ring in which processes know few others.
+// TestFingers traces a lookup in a ring with short successor lists, so that it takes several hops.
 func TestFingers(t *testing.T) {
 	t.Parallel()
 	r := ring(t, "--dev-nodes", "12", "--vnodes", "1", "--successors", "3")
@@ -95,16 +95,16 @@ func TestFingers(t *testing.T) {
 	silent, err := browser.Eval[int](page, `[...document.querySelectorAll(".hops li p")].filter(p => !p.textContent).length`)
 	must(t, err)
 	if silent > 0 {
-		t.Errorf("%d steps do not say why they are taken", silent)
+		t.Errorf("%d hops have no explanation", silent)
 	}
 }
 
-// TestTour takes the tour with the keyboard alone.
+// TestTour completes the guided tour using only the keyboard.
 func TestTour(t *testing.T) {
 	t.Parallel()
 	page := tab(t, ring(t).Page+"#/tour", 1240, 1000)
 	must(t, page.Until(`document.querySelector(".tour input")?.value && `+alive(5)))
-	press := func(selector string) error { // Tab until it has the focus, then Enter
+	press := func(selector string) error { // presses Tab until the element has the focus, then Enter
 		for range 60 {
 			if err := page.Do(chromedp.KeyEvent(kb.Tab)); err != nil {
 				return err
@@ -122,6 +122,6 @@ func TestTour(t *testing.T) {
 	if text, err := browser.Eval[string](page, `document.querySelector(".checks").innerText`); err != nil || text == "" {
 		t.Errorf("%q, %v", text, err)
 	}
-	must(t, press(`.tour .here button`)) // starts a process, which may take over the address and the key
+	must(t, press(`.tour .here button`)) // starts a server, which may take over the address and the key
 	must(t, page.Until(alive(5)+` && `+says(".checks", "3 of 3 replicas")+` && `+says(".tour .here h2", "No data was lost")))
 }

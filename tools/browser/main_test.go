@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/tools/browser"
 )
 
-// dir is where this run keeps chordd.
+// dir is the temporary directory for the compiled programs.
 var dir string
 
 func TestMain(m *testing.M) {
@@ -42,7 +42,7 @@ func ring(t *testing.T, args ...string) *browser.Ring {
 	return r
 }
 
-// tab opens a page, which may not complain in the console.
+// tab opens a page. The test fails if the page logs an error to the console.
 func tab(t *testing.T, page string, width, height int64) *browser.Tab {
 	t.Helper()
 	chromium(t)

@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// patience is how long anything may take on a busy machine.
+// patience is the timeout for each step. It is long enough for a busy machine.
 const patience = 60 * time.Second
 
-// Build makes chordd and chord of the tree that the working directory is in, and returns the path of chordd.
+// Build compiles chordd and chord from the current repository into dir, and returns the path of chordd.
 func Build(dir string) (string, error) {
 	root, err := Root()
 	if err != nil {
@@ -29,7 +29,7 @@ func Build(dir string) (string, error) {
 	return filepath.Join(dir, "chordd"), nil
 }
 
-// Root returns the folder of the repository that the working directory is in.
+// Root returns the root of the repository that contains the working directory.
 func Root() (string, error) {
 	dir, err := os.Getwd()
 	for err == nil {
@@ -46,8 +46,8 @@ func Root() (string, error) {
 
 // Ring is a running chordd --dev.
 type Ring struct {
-	Page   string // the address of the first process's dashboard
-	Listen string // where that process serves clients
+	Page   string // URL of the first server's dashboard
+	Listen string // the first server's client address
 	cmd    *exec.Cmd
 	output safeBuffer
 }
@@ -55,10 +55,10 @@ type Ring struct {
 // first matches the first server's line of the startup banner: server 1   127.0.0.1:7400   http://127.0.0.1:7402/
 var first = regexp.MustCompile(`(?:process|server) 1\s+(\S+)\s+(http://\S+/)`)
 
-// Free are the arguments for ports of loopback that nobody else has.
+// Free holds the chordd flags that select free loopback ports.
 var Free = []string{"--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--gossip", "127.0.0.1:0"}
 
-// Start begins a ring in memory.
+// Start starts an in-memory ring with chordd --dev.
 func Start(program string, args ...string) (*Ring, error) {
 	r := &Ring{cmd: exec.Command(program, append([]string{"--dev"}, args...)...)}
 	r.cmd.Stdout, r.cmd.Stderr = &r.output, &r.output
@@ -75,13 +75,13 @@ func Start(program string, args ...string) (*Ring, error) {
 	return nil, fmt.Errorf("chordd --dev did not print its dashboard URL:\n%s", r.output.String())
 }
 
-// Stop ends the ring at once.
+// Stop kills the ring.
 func (r *Ring) Stop() {
-	_ = r.cmd.Process.Kill() // it may have ended
+	_ = r.cmd.Process.Kill() // it may have exited already
 	_ = r.cmd.Wait()
 }
 
-// safeBuffer takes what a program writes while others read it.
+// safeBuffer collects a program's output and is safe for concurrent use.
 type safeBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer

@@ -16,19 +16,19 @@ import (
 
 const well = `document.querySelector(".verdict.ok")`
 
-// alive is how many processes do well, as the picture shows it.
+// alive returns a JavaScript expression that is true if the diagram shows exactly n healthy servers.
 func alive(n int) string {
 	return fmt.Sprintf(`document.querySelectorAll(".disc.alive").length === %d`, n)
 }
 
-// TestKillAndStart: a click kills a process, the page shows it and tells what happened, and with one more process all
-// is well again.
+// TestKillAndStart kills a server with a click and checks that the page reports the failure. After another server is
+// added, five are healthy again.
 func TestKillAndStart(t *testing.T) {
 	t.Parallel()
 	r := ring(t)
 	page := tab(t, r.Page, 1240, 1000)
 	must(t, page.Until(well+` && `+alive(5)))
-	other := fmt.Sprintf(`.disc:not([aria-label^=%q])`, r.Listen) // that one serves the page
+	other := fmt.Sprintf(`.disc:not([aria-label^=%q])`, r.Listen) // any server but the one that hosts the page
 	must(t, page.Do(chromedp.Click(chromedp.CSS(other)), chromedp.Click(chromedp.CSS(`p.chosen .danger`))))
 	must(t, page.Until(`document.querySelector(".disc.dead")`))
 	must(t, page.Until(`document.querySelector(".happened").innerText.includes("is not responding")`))
@@ -36,7 +36,7 @@ func TestKillAndStart(t *testing.T) {
 	must(t, page.Until(alive(5)))
 }
 
-// TestEverywhere opens every page on a phone and on a desk, in both themes: nothing may be wider than the screen.
+// TestEverywhere opens every page at phone and desktop width, in both themes. No page may be wider than the screen.
 func TestEverywhere(t *testing.T) {
 	t.Parallel()
 	r := ring(t)

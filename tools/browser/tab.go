@@ -16,7 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// Installed returns the path of a Chromium, or "".
+// Installed returns the path of Chromium, or "" if it is not installed.
 func Installed() string {
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
@@ -26,22 +26,22 @@ func Installed() string {
 	return ""
 }
 
-// Tab is a page in a browser of its own.
+// Tab is a page in its own browser instance.
 type Tab struct {
 	ctx    context.Context
 	cancel func()
 }
 
-// Open starts a headless browser with a new profile, as wide and high as given.
+// Open starts a headless browser with a new profile and the given viewport size.
 func Open(width, height int64) (*Tab, error) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(Installed()))
 	if os.Geteuid() == 0 {
-		options = append(options, chromedp.NoSandbox) // Chromium has none for root
+		options = append(options, chromedp.NoSandbox) // Chromium's sandbox does not work as root
 	}
 	ctx, endBrowser := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, endTab := chromedp.NewContext(ctx)
 	t := &Tab{ctx, func() { endTab(); endBrowser() }}
-	err := chromedp.Do(ctx, chromedp.EmulateViewport(width, height)) // the browser ends with the context of the first step
+	err := chromedp.Do(ctx, chromedp.EmulateViewport(width, height)) // the first action's context determines the browser's lifetime
 	if err == nil {
 		_, err = chromedp.Call(t.ctx, performance.Enable, performance.EnableParams{TimeDomain: performance.EnableTimeDomainThreadTicks})
 	}
@@ -52,11 +52,11 @@ func Open(width, height int64) (*Tab, error) {
 	return t, nil
 }
 
-// Go opens an address.
+// Go navigates to a URL.
 func (t *Tab) Go(address string) error { return t.Do(chromedp.Navigate(address)) }
 
-// Complaints watches the console, and returns a function that returns what it has said of exceptions, of rules that the
-// page broke, and other errors. A server that does not answer is none.
+// Complaints starts watching the console, and returns a function that lists the errors logged so far, such as
+// exceptions and policy violations. Network errors are ignored.
 func (t *Tab) Complaints() func() []string {
 	var mu sync.Mutex
 	var found []string
@@ -80,10 +80,10 @@ func (t *Tab) Complaints() func() []string {
 	}
 }
 
-// Close ends the browser.
+// Close shuts down the browser.
 func (t *Tab) Close() { t.cancel() }
 
-// Prefer sets what the reader prefers: prefers-color-scheme dark, prefers-reduced-motion reduce.
+// Prefer emulates CSS media features, given as name and value pairs such as "prefers-color-scheme", "dark".
 func (t *Tab) Prefer(features ...string) error {
 	var params emulation.SetEmulatedMediaParams
 	for i := 0; i+1 < len(features); i += 2 {
@@ -93,14 +93,14 @@ func (t *Tab) Prefer(features ...string) error {
 	return err
 }
 
-// Do does what a person would, one after the other, and waits for what it needs.
+// Do performs user actions in order. Each action waits for the element that it needs.
 func (t *Tab) Do(steps ...chromedp.Action[chromedp.Void]) error {
 	ctx, cancel := context.WithTimeout(t.ctx, patience)
 	defer cancel()
 	return chromedp.Do(ctx, steps...)
 }
 
-// Until waits until an expression in the page is true.
+// Until waits until a JavaScript expression evaluates to true in the page.
 func (t *Tab) Until(expression string) error {
 	var err error
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
@@ -110,24 +110,24 @@ func (t *Tab) Until(expression string) error {
 		}
 	}
 	text, _ := Eval[string](t, "document.body.innerText")
-	return fmt.Errorf("never true: %s (%v)\nThe page says:\n%s", expression, err, text)
+	return fmt.Errorf("timed out waiting for %s (last error: %v)\nPage text:\n%s", expression, err, text)
 }
 
-// Eval returns the value of an expression in the page, of a promise what it becomes.
+// Eval evaluates a JavaScript expression in the page. If the result is a promise, Eval waits for its value.
 func Eval[T any](t *Tab, expression string) (T, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, patience)
 	defer cancel()
 	return chromedp.Run(ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 }
 
-// Screenshot returns what is on the screen as PNG.
+// Screenshot captures the viewport as a PNG.
 func (t *Tab) Screenshot() ([]byte, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, patience)
 	defer cancel()
 	return chromedp.Run(ctx, chromedp.CaptureScreenshot())
 }
 
-// Computed returns how long the page's main thread has computed since the tab was opened.
+// Computed returns the CPU time that the page's main thread has used since the tab was opened.
 func (t *Tab) Computed() (time.Duration, error) {
 	m, err := chromedp.Call(t.ctx, performance.GetMetrics, cdp.Empty{})
 	if err != nil {
@@ -138,5 +138,5 @@ func (t *Tab) Computed() (time.Duration, error) {
 			return time.Duration(metric.Value * float64(time.Second)), nil
 		}
 	}
-	return 0, errors.New("the browser does not say how long it computes")
+	return 0, errors.New("the browser did not report the TaskDuration metric")
 }

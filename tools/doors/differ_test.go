@@ -10,8 +10,8 @@ import (
 
 var (
 	firstSeed = flag.Uint64("first", 1, "first seed of the random commands")
-	seeds     = flag.Uint64("seeds", 5, "how many seeds")
-	commands  = flag.Int("commands", 5000, "how many commands with each seed, in each protocol")
+	seeds     = flag.Uint64("seeds", 5, "number of seeds")
+	commands  = flag.Int("commands", 5000, "number of commands per seed and protocol")
 )
 
 func TestSameRepliesAsRedis(t *testing.T) {
@@ -24,7 +24,7 @@ func TestSameRepliesAsMemcached(t *testing.T) {
 	same(t, endpoint{"tcp", sharedRing(t)[1].Memcached}, want, differ.Memcached(), differ.Meta())
 }
 
-// same compares a door with the yardstick, and the differences that come up with those that are documented.
+// same compares a frontend with the reference server, and checks that every documented difference still occurs.
 func same(t *testing.T, door, yardstick endpoint, protocols ...differ.Protocol) {
 	t.Run("all", func(t *testing.T) {
 		for _, p := range protocols {
@@ -34,18 +34,18 @@ func same(t *testing.T, door, yardstick endpoint, protocols ...differ.Protocol) 
 		}
 	})
 	if *seeds < 5 {
-		return // too few to need all of them
+		return // too few commands to trigger every difference
 	}
 	for _, p := range protocols {
 		for _, d := range p.Documented {
 			if !d.Seen() {
-				t.Errorf("%s: no run needs this difference any more: %s", p.Name, d.Reason)
+				t.Errorf("%s: this documented difference no longer occurs: %s", p.Name, d.Reason)
 			}
 		}
 	}
 }
 
-// compare fails if a server's replies differ from those of the yardstick.
+// compare fails the test if a server's replies differ from those of the reference server.
 func compare(t *testing.T, p differ.Protocol, got, want endpoint, seed uint64, commands int) {
 	t.Run(fmt.Sprint(p.Name, "/", seed), func(t *testing.T) {
 		t.Parallel()

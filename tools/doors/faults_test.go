@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// TestKilledUnderLoad ends one of three processes while clients count and append at the others.
+// TestKilledUnderLoad kills one of three servers while clients increment and append through the other two.
 func TestKilledUnderLoad(t *testing.T) {
 	ring := startRing(t)
 	l, stop := startLoad(t, ring[0].Resp, ring[1].Resp)
 	l.wait(t, 300)
 	ring[2].Kill()
 
-	// As soon as the command line has written keys of all owners, the door writes them too.
+	// Once the command-line client can write keys of every owner, the Redis frontend must be able to write them too.
 	var pairs strings.Builder
 	for i := range 200 {
 		fmt.Fprintf(&pairs, "after:%d\tvalue\n", i)
@@ -31,7 +31,7 @@ func TestKilledUnderLoad(t *testing.T) {
 	c := goRedis(t, endpoint{"tcp", ring[0].Resp})
 	for i := range 200 {
 		if err := c.Set(t.Context(), fmt.Sprint("after:", i), "another", 0).Err(); err != nil {
-			t.Errorf("the command line can write, the door cannot: %v", err)
+			t.Errorf("the chord command can write, but the Redis frontend cannot: %v", err)
 		}
 	}
 
@@ -40,14 +40,14 @@ func TestKilledUnderLoad(t *testing.T) {
 	l.check(t, c)
 }
 
-// TestStoppedUnderLoad stops one of three processes for ten seconds, as a virtual machine that is moved, while clients
-// count and append at the others.
+// TestStoppedUnderLoad pauses one of three servers for ten seconds, like a migrating virtual machine, while clients
+// increment and append through the other two.
 func TestStoppedUnderLoad(t *testing.T) {
 	ring := startRing(t)
 	l, stop := startLoad(t, ring[0].Resp, ring[1].Resp)
 	l.wait(t, 300)
 	must(t, ring[2].Signal(syscall.SIGSTOP))
-	time.Sleep(10 * time.Second) // that is what is tested
+	time.Sleep(10 * time.Second) // the pause under test
 	must(t, ring[2].Signal(syscall.SIGCONT))
 	l.wait(t, 300)
 	stop()

@@ -11,11 +11,11 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// hear returns the next message that a client gets.
+// hear returns the next message that a subscriber receives.
 func hear(t *testing.T, from *redis.PubSub) string {
 	t.Helper()
 	got, err := from.ReceiveTimeout(t.Context(), 20*time.Second)
-	if err != nil { // its connection has broken, and the next call makes another
+	if err != nil { // the connection broke, and the next call reconnects
 		got, err = from.ReceiveTimeout(t.Context(), 20*time.Second)
 	}
 	if err != nil {
@@ -40,7 +40,7 @@ func TestGoRedisChannels(t *testing.T) {
 				got = append(got, hear(t, s))
 				for i := range 3 {
 					if n, err := c.Publish(ctx, "news", i).Result(); n != 2 || err != nil {
-						t.Errorf("%d have heard it, %v", n, err)
+						t.Errorf("%d subscribers received the message, %v", n, err)
 					}
 					got = append(got, hear(t, s), hear(t, s))
 				}
@@ -57,11 +57,12 @@ func TestGoRedisChannels(t *testing.T) {
 	})
 }
 
-// Subscriptions outlive the process at which others publish, and a client whose own process dies goes on at another.
+// Subscriptions survive the failure of the publisher's server. A subscriber whose own server fails continues on
+// another.
 func TestChannelsOutliveProcesses(t *testing.T) {
 	ring := startRing(t)
 	ctx := t.Context()
-	client := func(at ...int) *redis.Client { // the first that lives
+	client := func(at ...int) *redis.Client { // connects to the first of these servers that is up
 		c := redis.NewClient(&redis.Options{Dialer: func(context.Context, string, string) (conn net.Conn, err error) {
 			for _, i := range at {
 				if conn, err = net.Dial("tcp", ring[i].Resp); err == nil {
@@ -79,7 +80,7 @@ func TestChannelsOutliveProcesses(t *testing.T) {
 	publish := func(at int, text string, want int64) {
 		t.Helper()
 		if n, err := client(at).Publish(ctx, "news", text).Result(); n != want || err != nil {
-			t.Errorf("%s: %d have heard it, want %d, %v", text, n, want, err)
+			t.Errorf("%s: %d subscribers received the message, want %d, %v", text, n, want, err)
 		}
 	}
 	publish(2, "a", 2)
@@ -99,7 +100,8 @@ func TestChannelsOutliveProcesses(t *testing.T) {
 	}
 }
 
-// A session store asks for events of keys as Spring Session does, and hears of those that are deleted or expire.
+// A session store subscribes to keyspace notifications as Spring Session does, and is notified when keys are deleted or
+// expire.
 func TestGoRedisEvents(t *testing.T) {
 	eachRedis(t, func(t *testing.T, at endpoint) {
 		c, ctx := redis.NewClient(&redis.Options{Network: at.network, Addr: at.address, DB: 9}), t.Context()
@@ -125,7 +127,7 @@ func TestGoRedisEvents(t *testing.T) {
 		must(t, c.HSet(ctx, "gone", "user", "ann").Err())
 		must(t, c.HDel(ctx, "gone", "user").Err())
 		for len(got) < 3 || !strings.HasSuffix(got[len(got)-1], "gone") {
-			if m := hear(t, s); !strings.Contains(m, "hset") && !strings.Contains(m, "hdel") { // Redis tells of more
+			if m := hear(t, s); !strings.Contains(m, "hset") && !strings.Contains(m, "hdel") { // Redis sends more kinds of events
 				got = append(got, m)
 			}
 		}

@@ -30,7 +30,7 @@ func testGomemcache(t *testing.T, address string) {
 		t.Errorf("swapped again: %v, want %v", err, memcache.ErrCASConflict)
 	}
 	if err := c.Add(&memcache.Item{Key: "item"}); !errors.Is(err, memcache.ErrNotStored) {
-		t.Errorf("added a key that is there: %v, want %v", err, memcache.ErrNotStored)
+		t.Errorf("add of an existing key: %v, want %v", err, memcache.ErrNotStored)
 	}
 
 	var keys []string

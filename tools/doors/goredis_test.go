@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// eachRedis runs a test with a client in its default settings, at a ring and, as a check of the test, at a real Redis.
+// eachRedis runs a test against a ring and then, to validate the test itself, against a real Redis.
 func eachRedis(t *testing.T, test func(t *testing.T, at endpoint)) {
 	t.Run("chordd", func(t *testing.T) { test(t, endpoint{"tcp", sharedRing(t)[2].Resp}) })
 	t.Run("redis-server", func(t *testing.T) { test(t, redisServer(t)) })
@@ -86,7 +86,7 @@ func TestGoRedisWatch(t *testing.T) {
 		}
 		must(t, change(func() {}))
 		if err := change(func() { c.Set(ctx, "watched", 10, 0) }); !errors.Is(err, redis.TxFailedErr) {
-			t.Errorf("of a key that has changed: %v, want %v", err, redis.TxFailedErr)
+			t.Errorf("transaction on a watched key that has changed: %v, want %v", err, redis.TxFailedErr)
 		}
 		if got := c.Get(ctx, "watched").Val(); got != "10" {
 			t.Errorf("got %s, want 10", got)
@@ -94,7 +94,7 @@ func TestGoRedisWatch(t *testing.T) {
 	})
 }
 
-// TestGoRedisLock is the lock that Redis's own documentation describes.
+// TestGoRedisLock uses the locking pattern from the Redis documentation.
 func TestGoRedisLock(t *testing.T) {
 	release := redis.NewScript(`if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end`)
 	eachRedis(t, func(t *testing.T, at endpoint) {

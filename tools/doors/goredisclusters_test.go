@@ -14,8 +14,8 @@ import (
 	"github.com/chordkv/chord/tools/doors/servers"
 )
 
-// A client of clusters goes to the owners of keys at once, also when a process has joined and another has died. What it
-// writes meanwhile is there, once and in order.
+// A Redis Cluster client sends commands directly to each key's owner, even after one server has joined and another has
+// failed. Its writes during that time are applied exactly once and in order.
 func TestGoRedisCluster(t *testing.T) {
 	own := []string{"--resp-cluster", "127.0.0.1:0"}
 	ring := startRing(t, own...)
@@ -44,7 +44,7 @@ func TestGoRedisCluster(t *testing.T) {
 	}
 	toOwners(t, c, []*servers.Chordd{ring[0], ring[2], joined})
 	if n, err := c.DBSize(ctx).Result(); err != nil || n < 200 || n > 200+100+2*loadedKeys {
-		t.Errorf("%d keys, %v: as many as there are, not once for each process", n, err)
+		t.Errorf("%d keys, %v; want each key counted once, not once per server", n, err)
 	}
 }
 
@@ -60,13 +60,13 @@ func toOwners(t *testing.T, c *redis.ClusterClient, ring []*servers.Chordd) {
 		}
 		after := ways(t, ring)
 		if n := after["owner"] - before["owner"]; n != 100 {
-			return fmt.Errorf("%d of 100 commands came to the owners: %v, then %v", n, before, after)
+			return fmt.Errorf("%d of 100 commands reached the owners directly: %v, then %v", n, before, after)
 		}
 		return nil
 	})
 }
 
-// ways returns how many commands of cluster clients came to the owners of their keys, and how many did not.
+// ways counts the commands from cluster clients that reached their key's owner directly, and those that did not.
 func ways(t *testing.T, ring []*servers.Chordd) map[string]int {
 	t.Helper()
 	sum := map[string]int{}
@@ -87,7 +87,7 @@ func ways(t *testing.T, ring []*servers.Chordd) map[string]int {
 	return sum
 }
 
-// eventually waits until there is nothing left to complain about.
+// eventually waits until complaint returns nil.
 func eventually(t *testing.T, complaint func() error) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// logged are commands of which Redis writes down what they did, often in other words. Words in capitals stand for keys,
-// elements, scores and small numbers.
+// logged lists commands that Redis writes to its append-only file, often in a rewritten form. Uppercase words stand for
+// keys, elements, scores and small numbers.
 var logged = strings.Split(strings.ReplaceAll(`rpush K E E E|lpush K E E|lpop K|rpop K N|lset K 0 E|linsert K before E E|lrem K N E|ltrim K N 5|lmove K K left right
 rpoplpush K K|lmpop 2 K K left count 2|blpop K K 0.001|hset K E E E E|hset K n N|hincrby K n N|hincrbyfloat K n 0.1|hdel K E E|hsetnx K E E
 sadd K E E E|sadd K N|srem K E|spop K|spop K 2|smove K K E|sunionstore K K K|sinterstore K K K|sdiffstore K K K|zadd K S E S E|zadd K gt S E
@@ -20,8 +20,8 @@ zincrby K S E|zrem K E|zpopmin K|zmpop 2 K K max count 2|bzpopmin K 0.001|zunion
 zdiffstore K 2 K K|zrangestore K K 0 2 rev|zremrangebyscore K -inf (1|zremrangebylex K [b [c|del K|del K|del K|rename K K|copy K K replace
 set K E|expire K 100000|persist K`, "\n", "|"), "|")
 
-// TestImportOfRedis imports the append-only file of a Redis that random commands have changed: then each key has what
-// it has there.
+// TestImportOfRedis runs random commands on Redis and imports its append-only file. Every key must then have the same
+// value in Chord as in Redis.
 func TestImportOfRedis(t *testing.T) {
 	want := goRedis(t, redisServer(t))
 	must(t, want.ConfigSet(t.Context(), "aof-use-rdb-preamble", "no").Err())
@@ -42,7 +42,7 @@ func TestImportOfRedis(t *testing.T) {
 				args = append(args, word)
 			}
 		}
-		_ = want.Do(t.Context(), args...).Err() // often the key is of another type
+		_ = want.Do(t.Context(), args...).Err() // type errors are common and expected
 	}
 	programs, err := programs()
 	must(t, err)

@@ -16,7 +16,7 @@ import (
 	"github.com/chordkv/chord/tools/doors/servers"
 )
 
-// alone starts one process, whose memory is that of its doors.
+// alone starts a single server, so that its memory use reflects only its frontends.
 func alone(t *testing.T) *servers.Chordd {
 	t.Helper()
 	b, err := programs()
@@ -27,12 +27,12 @@ func alone(t *testing.T) *servers.Chordd {
 	return c
 }
 
-// memory returns the most bytes that a process has had in memory.
+// memory returns a server's peak memory use in bytes.
 func memory(t *testing.T, c *servers.Chordd) int {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.Pid()))
 	if err != nil {
-		t.Skip("this system does not tell how much memory a process has")
+		t.Skip("this system does not report a process's memory use")
 	}
 	m := regexp.MustCompile(`VmHWM:\s*(\d+) kB`).FindSubmatch(status)
 	n, err := strconv.Atoi(string(m[1]))
@@ -49,7 +49,8 @@ func dial(t *testing.T, address string) net.Conn {
 	return c
 }
 
-// TestIdleConnections wants no more of each than a quarter of what a goroutine with a buffer for a value takes.
+// TestIdleConnections checks that an idle connection uses at most a quarter of the memory of a goroutine with a value
+// buffer.
 func TestIdleConnections(t *testing.T) {
 	c := alone(t)
 	before := memory(t, c)
@@ -65,11 +66,11 @@ func TestIdleConnections(t *testing.T) {
 	each := (memory(t, c) - before) / count
 	t.Logf("%d KiB each", each>>10)
 	if each > 40<<10 {
-		t.Errorf("an idle connection takes %d bytes", each)
+		t.Errorf("an idle connection uses %d bytes", each)
 	}
 }
 
-// TestClientThatNeverReads asks for two million values of a megabyte.
+// TestClientThatNeverReads requests a one-megabyte value two million times without reading the replies.
 func TestClientThatNeverReads(t *testing.T) {
 	c := alone(t)
 	must(t, goRedis(t, endpoint{"tcp", c.Resp}).Set(t.Context(), "large", strings.Repeat("x", 1<<20), 0).Err())
@@ -78,14 +79,14 @@ func TestClientThatNeverReads(t *testing.T) {
 		conn := dial(t, address)
 		must(t, conn.SetWriteDeadline(time.Now().Add(3*time.Second)))
 		if _, err := io.WriteString(conn, strings.Repeat(question, 2_000_000)); err == nil {
-			t.Errorf("%s: the door reads on though nobody takes its replies", address)
+			t.Errorf("%s: the server keeps reading requests although the client reads no replies", address)
 		}
 	}
-	must(t, goRedis(t, endpoint{"tcp", c.Resp}).Get(t.Context(), "large").Err()) // others are served
+	must(t, goRedis(t, endpoint{"tcp", c.Resp}).Get(t.Context(), "large").Err()) // other clients are still served
 	more := memory(t, c) - before
 	t.Logf("%d MiB", more>>20)
 	if more > 512<<20 {
-		t.Errorf("it takes %d MiB more", more>>20)
+		t.Errorf("memory use grew by %d MiB", more>>20)
 	}
 }
 
@@ -106,7 +107,7 @@ func TestTooMuchAnnounced(t *testing.T) {
 		}
 	}
 	if more := memory(t, c) - before; more > 64<<20 {
-		t.Errorf("it takes %d MiB more", more>>20)
+		t.Errorf("memory use grew by %d MiB", more>>20)
 	}
 }
 
@@ -116,15 +117,15 @@ func TestLineWithoutEnd(t *testing.T) {
 	for _, address := range []string{c.Resp, c.Memcached} {
 		conn := dial(t, address)
 		if _, err := io.Copy(conn, endless{}); errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("%s: it is not cut", address)
+			t.Errorf("%s: the client was not disconnected", address)
 		}
 	}
 	if more := memory(t, c) - before; more > 64<<20 {
-		t.Errorf("it takes %d MiB more", more>>20)
+		t.Errorf("memory use grew by %d MiB", more>>20)
 	}
 }
 
-// endless is a line without an end.
+// endless is a reader that yields one infinitely long line.
 type endless struct{}
 
 func (endless) Read(b []byte) (int, error) { return copy(b, bytes.Repeat([]byte("x"), len(b))), nil }

@@ -15,17 +15,17 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-const loadedKeys = 50 // counters, and as many texts
+const loadedKeys = 50 // number of counters, and also of strings to append to
 
-// load is what several clients did with counters and texts, and may have done.
+// load records the increments and appends of several clients, including those with an unknown outcome.
 type load struct {
 	runs atomic.Int64 // pipelines without an error
 
 	mu      sync.Mutex
 	least   [loadedKeys]int64 // acknowledged increments
-	most    [loadedKeys]int64 // and those of which nobody knows
-	words   map[string]fate   // appended: each only once
-	replies map[string]int    // how often each error, or none, came for an increment
+	most    [loadedKeys]int64 // acknowledged increments plus those with an unknown outcome
+	words   map[string]fate   // the appended words, each of which is unique
+	replies map[string]int    // counts the results of increments, by error
 }
 
 type fate byte
@@ -36,7 +36,7 @@ const (
 	refused // nothing was applied
 )
 
-// fateOf reads the reply to a write.
+// fateOf classifies the reply to a write.
 func fateOf(err error) fate {
 	var reply redis.Error
 	switch {
@@ -44,12 +44,12 @@ func fateOf(err error) fate {
 		return acknowledged
 	case errors.As(err, &reply) && strings.HasPrefix(reply.Error(), "UNAVAILABLE "):
 		return refused
-	default: // also a broken connection
+	default: // includes a broken connection
 		return unknown
 	}
 }
 
-// work sends pipelines of 16 until the context ends.
+// work sends pipelines of 16 commands until ctx is done.
 func (l *load) work(ctx context.Context, c redis.UniversalClient, worker int) {
 	for n := 0; ctx.Err() == nil; n += 8 {
 		var counters, texts [8]int
@@ -81,7 +81,7 @@ func (l *load) work(ctx context.Context, c redis.UniversalClient, worker int) {
 	}
 }
 
-// startLoad has clients work at the addresses until stop is called.
+// startLoad runs clients against the addresses until stop is called.
 func startLoad(t *testing.T, addrs ...string) (l *load, stop func()) {
 	var clients []redis.UniversalClient
 	for _, addr := range addrs {
@@ -90,7 +90,7 @@ func startLoad(t *testing.T, addrs ...string) (l *load, stop func()) {
 	return startLoadWith(t, clients...)
 }
 
-// startLoadWith is startLoad for clients of any kind, each of which several workers share.
+// startLoadWith is like startLoad, but uses the given clients. Several workers share each client.
 func startLoadWith(t *testing.T, clients ...redis.UniversalClient) (l *load, stop func()) {
 	l = &load{words: make(map[string]fate), replies: make(map[string]int)}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -104,7 +104,7 @@ func startLoadWith(t *testing.T, clients ...redis.UniversalClient) (l *load, sto
 	}
 }
 
-// wait waits until so many more pipelines have had no error.
+// wait waits until the given number of additional pipelines have succeeded.
 func (l *load) wait(t *testing.T, runs int64) {
 	t.Helper()
 	begin, deadline := l.runs.Load(), time.Now().Add(time.Minute)
@@ -116,7 +116,7 @@ func (l *load) wait(t *testing.T, runs int64) {
 	}
 }
 
-// check compares what is there with what was acknowledged.
+// check compares the stored values with the acknowledged writes.
 func (l *load) check(t *testing.T, c *redis.Client) {
 	t.Helper()
 	t.Logf("%d pipelines without an error, %d writes; replies: %v", l.runs.Load(), 2*len(l.words), l.replies)
@@ -128,7 +128,7 @@ func (l *load) check(t *testing.T, c *redis.Client) {
 		}
 		text, err := c.Get(t.Context(), fmt.Sprint("text:", i)).Result()
 		must(t, err)
-		last := make(map[string]int) // of each worker
+		last := make(map[string]int) // by worker
 		for word := range strings.FieldsSeq(text) {
 			there[word]++
 			if l.words[word] != acknowledged {
@@ -137,14 +137,14 @@ func (l *load) check(t *testing.T, c *redis.Client) {
 			worker, number, _ := strings.Cut(word, ":")
 			n, _ := strconv.Atoi(number)
 			if n < last[worker] {
-				t.Errorf("text %d has %s behind the worker's next one, %d", i, word, last[worker])
+				t.Errorf("string %d has %s after the same worker's later word %d", i, word, last[worker])
 			}
 			last[worker] = n
 		}
 	}
 	for word, f := range l.words {
 		if n := there[word]; n > 1 || n == 0 && f == acknowledged || n == 1 && f == refused {
-			t.Errorf("%s: it is there %d times, the reply was %q", word, n, [...]string{"OK", "unknown", "nothing applied"}[f])
+			t.Errorf("%s: stored %d times, but the reply was %q", word, n, [...]string{"OK", "unknown", "nothing applied"}[f])
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/tools/doors/differ"
 )
 
-var luaPrograms = flag.Uint64("programs", 1000, "how many random Lua programs, with seeds from -first on")
+var luaPrograms = flag.Uint64("programs", 1000, "number of random Lua programs, with consecutive seeds starting at -first")
 
 // TestSameLuaResultsAsRedis runs random programs on Chord and on a real Redis.
 func TestSameLuaResultsAsRedis(t *testing.T) {

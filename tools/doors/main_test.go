@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/tools/doors/servers"
 )
 
-// dir is where this run keeps its files: the paths of sockets have to be short.
+// dir holds this run's files. Its path is short, because Unix socket paths have a length limit.
 var dir string
 
 func TestMain(m *testing.M) {
@@ -43,10 +43,10 @@ type endpoint struct{ network, address string }
 
 func (e endpoint) dial() (net.Conn, error) { return net.Dial(e.network, e.address) }
 
-// redisServer starts a real Redis for a test, which is skipped if there is none.
+// redisServer starts a real Redis, or skips the test if it is not installed.
 func redisServer(t *testing.T) endpoint { return yardstick(t, "redis-server", servers.Redis) }
 
-// memcachedServer starts a real memcached for a test, which is skipped if there is none.
+// memcachedServer starts a real memcached, or skips the test if it is not installed.
 func memcachedServer(t *testing.T) endpoint { return yardstick(t, "memcached", servers.Memcached) }
 
 func yardstick(t *testing.T, program string, start func(dir string) (*servers.Process, string, error)) endpoint {
@@ -64,7 +64,7 @@ func yardstick(t *testing.T, program string, start func(dir string) (*servers.Pr
 
 var programs = sync.OnceValues(func() (servers.Programs, error) { return servers.Build(dir) })
 
-// startRing starts a ring of three for a test that ends some of its processes.
+// startRing starts a ring of three servers for a test that kills some of them.
 func startRing(t *testing.T, args ...string) []*servers.Chordd {
 	t.Helper()
 	b, err := programs()
@@ -97,7 +97,7 @@ var (
 	})
 )
 
-// sharedRing returns a ring for all tests that leave it as it is but for keys of their own.
+// sharedRing returns a ring that is shared by all tests that change only their own keys.
 func sharedRing(t *testing.T) []*servers.Chordd {
 	t.Helper()
 	if err := startShared(); err != nil {

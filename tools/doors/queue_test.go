@@ -12,8 +12,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestQueueKilled ends one of three processes while clients of the others wait for what yet others push into two lists.
-// Whatever was pushed comes to one of them, once. Only who is told that an outcome is unknown may have lost an element.
+// TestQueueKilled kills one of three servers while producers push to two lists and consumers block on them. Each
+// element must reach exactly one consumer. An element may be lost only if a consumer was told that the outcome is
+// unknown.
 func TestQueueKilled(t *testing.T) {
 	ring := startRing(t)
 	const pushers, workers, each, backlog = 4, 6, 150, 300
@@ -27,7 +28,7 @@ func TestQueueKilled(t *testing.T) {
 		pushed sync.WaitGroup
 		all    sync.WaitGroup
 	)
-	long := strings.Repeat("x", 400) // so that the backlog, which is there before anybody comes, takes many pages
+	long := strings.Repeat("x", 400) // so that the initial backlog spans many pages
 	first := goRedis(t, endpoint{"tcp", ring[0].Resp})
 	for n := range backlog {
 		job := fmt.Sprint("backlog:", n, ":", long)
@@ -83,14 +84,14 @@ func TestQueueKilled(t *testing.T) {
 		replies[f]++
 		n := popped[job]
 		if n > 1 || n == 1 && f == refused {
-			t.Errorf("%s was popped %d times; pushing it: %q", job, n, [...]string{"OK", "unknown", "nothing applied"}[f])
+			t.Errorf("%s was popped %d times; the reply to its push was %q", job, n, [...]string{"OK", "unknown", "nothing applied"}[f])
 		}
 		if n == 0 && f == acknowledged {
 			missing++
 		}
 	}
 	if missing > doubts.Load() {
-		t.Errorf("%d elements are lost, and only %d workers were told that they may be", missing, doubts.Load())
+		t.Errorf("%d elements were lost, but only %d pops had an unknown outcome", missing, doubts.Load())
 	}
 	t.Logf("%d popped, %d in doubt, %d missing; pushed, unknown and refused: %v", len(popped), doubts.Load(), missing, replies)
 }

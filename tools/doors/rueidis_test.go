@@ -10,8 +10,8 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// TestRueidis uses the client as its documentation says for a server without client-side caching: that is the one thing
-// that it cannot have here.
+// TestRueidis configures the client as its documentation recommends for servers without client-side caching, which
+// Chord does not support.
 func TestRueidis(t *testing.T) {
 	eachRedis(t, func(t *testing.T, at endpoint) {
 		c, err := rueidis.NewClient(rueidis.ClientOption{
@@ -46,7 +46,7 @@ func TestRueidis(t *testing.T) {
 				t.Errorf("script: %d, %v", n, err)
 			}
 		}
-		// A client that takes the server for a cluster panics here, because the keys are in different slots.
+		// A client that mistakes the server for a Redis Cluster panics here, because the keys are in different slots.
 		must(t, c.Do(ctx, c.B().Mget().Key("rueidis", "missing").Build()).Error())
 		kv, err := rueidis.MGet(c, ctx, []string{"rueidis", "missing"})
 		must(t, err)

@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/tools/doors/differ"
 )
 
-// TestTesterFindsNothingBetweenEqualServers checks that replies that differ from one time to the next, which are those
-// of clocks, are no differences.
+// TestTesterFindsNothingBetweenEqualServers checks that replies that depend on the clock are not reported as
+// differences.
 func TestTesterFindsNothingBetweenEqualServers(t *testing.T) {
 	for _, p := range []differ.Protocol{differ.RESP(2), differ.RESP(3)} {
 		compare(t, p, redisServer(t), redisServer(t), 1, 5000)
@@ -20,7 +20,7 @@ func TestTesterFindsNothingBetweenEqualServers(t *testing.T) {
 	}
 }
 
-// TestTesterNoticesAndShortens puts a fault between the tester and a server that has none: GETDEL does not delete.
+// TestTesterNoticesAndShortens injects a fault between the tester and a correct server, so that GETDEL does not delete.
 func TestTesterNoticesAndShortens(t *testing.T) {
 	t.Parallel()
 	server, yardstick := redisServer(t), redisServer(t)
@@ -43,7 +43,7 @@ func TestTesterNoticesAndShortens(t *testing.T) {
 	}
 }
 
-// rewritten is a connection that changes what is written to it.
+// rewritten is a connection that modifies the data written to it.
 type rewritten struct {
 	net.Conn
 	change *strings.Replacer

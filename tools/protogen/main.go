@@ -26,7 +26,7 @@ import (
 const protoDir = "../proto"
 
 func main() {
-	check := flag.Bool("check", false, "write nothing, fail if a generated file is not up to date")
+	check := flag.Bool("check", false, "write nothing, and fail if a generated file is not up to date")
 	flag.Parse()
 	if err := run(*check); err != nil {
 		fmt.Fprintln(os.Stderr, "protogen:", err)
@@ -63,8 +63,8 @@ func run(check bool) error {
 	return nil
 }
 
-// outdated returns, sorted, the generated files that are missing or have another content, and those that no .proto
-// stands for any more.
+// outdated returns the sorted names of the generated files that are missing, have changed, or no longer correspond to a
+// .proto file.
 func outdated(generated map[string]string) ([]string, error) {
 	present, err := files("*.pb.go")
 	if err != nil {
@@ -89,7 +89,7 @@ func outdated(generated map[string]string) ([]string, error) {
 	return names, nil
 }
 
-// files returns the files of the wire package that match a pattern, by their paths below protoDir.
+// files returns the files in proto/chord/v1 that match pattern, as paths relative to protoDir.
 func files(pattern string) ([]string, error) {
 	paths, err := filepath.Glob(filepath.Join(protoDir, "chord", "v1", pattern))
 	if err != nil {
@@ -106,7 +106,7 @@ func files(pattern string) ([]string, error) {
 	return names, nil
 }
 
-// generateAll returns the content of every generated file, by its path below protoDir.
+// generateAll returns the contents of all generated files, keyed by path relative to protoDir.
 func generateAll() (map[string]string, error) {
 	names, err := files("*.proto")
 	if err != nil {
@@ -163,7 +163,7 @@ func generate(plugin, parameter string, names []string, compiled linker.Files) (
 	return resp.File, nil
 }
 
-// withImports returns the files and all that they import, each after its imports, as plugins demand.
+// withImports returns the files and their transitive imports in dependency order, as plugins require.
 func withImports(files linker.Files) []*descriptorpb.FileDescriptorProto {
 	var all []*descriptorpb.FileDescriptorProto
 	seen := make(map[string]bool)

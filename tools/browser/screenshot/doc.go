@@ -4,8 +4,4 @@
 //	go -C tools run ./browser/screenshot
 //
 // The page is rendered with the machine's fonts and looks best with Inter (Debian package fonts-inter).
-//
-//	go -C tools run ./browser/screenshot
-//
-// It is drawn with the fonts of this machine, best with Inter (Debian's fonts-inter).
 package main

@@ -20,7 +20,7 @@ import (
 	"github.com/chordkv/chord/tools/browser"
 )
 
-// picture is where the README looks for it.
+// picture is the path of the screenshot, relative to the repository root.
 const picture = "docs/dashboard.png"
 
 func main() {
@@ -44,7 +44,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	ring, err := browser.Start(program) // on the usual ports, which look familiar
+	ring, err := browser.Start(program) // the default ports look familiar to readers
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func run() error {
 		return err
 	}
 	defer func() {
-		_ = load.Process.Kill() // it may have ended
+		_ = load.Process.Kill() // it may have exited already
 		_ = load.Wait()
 	}()
 	tab, err := browser.Open(1240, 830)
@@ -65,7 +65,7 @@ func run() error {
 	if err := tab.Go(ring.Page); err != nil {
 		return err
 	}
-	time.Sleep(2 * time.Minute) // for something to be seen in the charts
+	time.Sleep(2 * time.Minute) // let the charts fill with data
 	shot, err := afterKill(tab)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func run() error {
 	return os.WriteFile(filepath.Join(root, picture), small, 0o644)
 }
 
-// afterKill kills the third process by a click, and takes the picture while the others make new copies.
+// afterKill kills the third server with a click, and takes the screenshot while the others re-replicate its keys.
 func afterKill(tab *browser.Tab) ([]byte, error) {
 	err := tab.Do(chromedp.Click(chromedp.CSS(`.disc[aria-label*=":7420"]`)), chromedp.Click(chromedp.CSS(`p.chosen .danger`)))
 	if err == nil {
@@ -89,7 +89,7 @@ func afterKill(tab *browser.Tab) ([]byte, error) {
 	return tab.Screenshot()
 }
 
-// fewColors makes a PNG a third as large: with 256 colors, the most common ones that differ visibly.
+// fewColors shrinks a PNG to about a third of its size by keeping only the 256 most common, visibly distinct colors.
 func fewColors(file []byte) ([]byte, error) {
 	full, err := png.Decode(bytes.NewReader(file))
 	if err != nil {

@@ -20,7 +20,7 @@ const keys = 30_000
 
 var value = strings.Repeat("v", 100)
 
-// load is a command, and how many of them are sent at once.
+// load is a command and its pipeline depth.
 type load struct {
 	command string
 	depth   int
@@ -33,21 +33,21 @@ func (l load) String() string {
 	return fmt.Sprintf("%s, %d at once", l.command, l.depth)
 }
 
-// system is what is measured: connections to its processes.
+// system is a system under test, represented by connections to its servers.
 type system struct {
 	clients []*client
-	confirm string // sent behind the SETs that are sent at once; its reply has to be :1
+	confirm string // sent after each pipeline of SETs; the reply must be :1
 }
 
-// client is a connection with the keys that the process at its other end is said to own. A Go library for Redis would
-// take more of the processor than the servers do.
+// client is a connection to one server, with the keys that the server owns. It speaks RESP directly, because a Go
+// client library would use more CPU than the servers do.
 type client struct {
 	conn net.Conn
 	in   *bufio.Reader
 	keys []string
 }
 
-// slots asks a Redis Cluster for the slots of all keys: they are the same in any.
+// slots asks a Redis Cluster for the hash slot of each key. The slots are the same in both systems.
 func slots(address string) ([]int64, error) {
 	ctx := context.Background()
 	c := redis.NewClient(&redis.Options{Addr: address})
@@ -67,7 +67,7 @@ func slots(address string) ([]int64, error) {
 
 func key(i int) string { return fmt.Sprint("key:", i) }
 
-// connect asks a process who owns which slots, and spreads n clients over the owners.
+// connect fetches the slot map from a server, and distributes n clients over the slot owners.
 func connect(address string, slots []int64, n int, confirm string) (*system, error) {
 	c := redis.NewClient(&redis.Options{Addr: address})
 	defer c.Close()
@@ -102,7 +102,7 @@ func connect(address string, slots []int64, n int, confirm string) (*system, err
 	return sys, nil
 }
 
-// measure has all clients send for a while, and returns how many commands a second were answered.
+// measure runs all clients for duration d, and returns the throughput in commands per second.
 func (s *system) measure(l load, d time.Duration) (float64, error) {
 	var done atomic.Int64
 	errs := make([]error, len(s.clients))
@@ -118,7 +118,7 @@ func (s *system) measure(l load, d time.Duration) (float64, error) {
 	}
 	wait.Wait()
 	i := max(0, slices.IndexFunc(errs, func(err error) bool { return err != nil }))
-	return float64(done.Load()) / time.Since(begin).Seconds(), errs[i] // one says it all
+	return float64(done.Load()) / time.Since(begin).Seconds(), errs[i] // the first error is enough
 }
 
 // send sends commands with random keys, and reads the replies.
@@ -164,7 +164,7 @@ func (c *client) reply() error {
 		return err
 	case line[0] == '-':
 		return fmt.Errorf("%s", bytes.TrimSpace(line))
-	case line[0] == '$' && line[1] != '-': // a value, or nothing
+	case line[0] == '$' && line[1] != '-': // a non-nil bulk string, whose data follows
 		_, err = c.in.Discard(len(value) + 2)
 		return err
 	}

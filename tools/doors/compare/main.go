@@ -63,7 +63,8 @@ func run() error {
 	return table(chordd, redis)
 }
 
-// table measures both in turns, and prints a row for each load: medians, and the ratio with its range over the rounds.
+// table measures the two systems alternately. For each load, it prints the median throughputs, their ratio, and the
+// range of the ratio over the rounds.
 func table(chordd, redis *system) error {
 	fmt.Printf("%-14s %12s %12s %8s   %s\n", "", "chordd [/s]", "Redis [/s]", "ratio", "range")
 	for _, l := range []load{{"SET", 1}, {"GET", 1}, {"SET", 16}, {"GET", 16}} {

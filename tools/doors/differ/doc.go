@@ -1,6 +1,7 @@
-// Package differ sends the same random commands to two servers, and reports where the replies of one differ from those
-// of the other, which is the yardstick, to the letter.
+// Package differ is a differential tester. It sends the same random commands to a server under test and to a reference
+// server, and reports where their replies differ.
 //
-// Commands come in chapters. Each has keys, connections and a random source of its own, so a difference in one is
-// reproduced by that chapter alone, which is then shortened to the few commands that it takes.
+// Commands are grouped into independent sequences called chapters. Each chapter has its own keys, connections and
+// random source, so a difference can be reproduced by replaying just that chapter. The tester then shrinks the chapter
+// to the few commands that trigger the difference.
 package differ

@@ -1,6 +1,6 @@
 package differ
 
-// onHashes are commands on hashes, as respCommands has them.
+// onHashes is the grammar of the hash commands. See respCommands for the notation.
 var onHashes = grammar(`
 	HSET key field value
 	HSET key field number

@@ -1,6 +1,6 @@
 package differ
 
-// onLists are commands on lists, as respCommands has them.
+// onLists is the grammar of the list commands. See respCommands for the notation.
 var onLists = grammar(`
 	LPUSH key listvalue
 	LPUSH key listvalue listvalue listvalue

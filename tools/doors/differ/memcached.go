@@ -26,7 +26,8 @@ func memcached(name string, forms []form, documented []*Difference) Protocol {
 	}
 }
 
-// mark ends what is sent as one command: how many lines a reply has, or whether there is one, is up to the server.
+// mark is a no-op that follows every command. Its reply delimits the command's reply, which may have any number of
+// lines, or none.
 const (
 	mark      = "mn\r\n"
 	markReply = "MN\r\n"
@@ -46,13 +47,13 @@ func readMemcached(in *bufio.Reader) (string, error) {
 	}
 }
 
-// A classic and a meta reply with the number of a version.
+// These patterns match the CAS token in a classic reply and in a meta reply.
 var (
 	classicCAS = regexp.MustCompile(`VALUE (\S+ \d+ \d+) (\d+)`)
 	metaCAS    = regexp.MustCompile(`^((?:HD|VA)\b[^\r\n]*) c(\d+)`)
 )
 
-// casOf returns the number of the version in a reply, or "".
+// casOf returns the CAS token in a reply, or "" if there is none.
 func casOf(reply string) string {
 	for _, form := range []*regexp.Regexp{classicCAS, metaCAS} {
 		if m := form.FindStringSubmatch(reply); m != nil {
@@ -62,16 +63,17 @@ func casOf(reply string) string {
 	return ""
 }
 
-// withoutCAS returns a reply without the numbers of versions, which are each server's own.
+// withoutCAS removes the CAS tokens from a reply, because they differ between servers.
 func withoutCAS(_ Command, reply string) string {
 	return metaCAS.ReplaceAllString(classicCAS.ReplaceAllString(reply, "VALUE $1 CAS"), "$1 CAS")
 }
 
-// renews are the commands that make a new version of a key, and do not in memcached: what was known before is no use.
+// renews matches the commands that change a key's CAS token in Chord but not in memcached. The saved token cannot be
+// used after such a command.
 var renews = regexp.MustCompile(`^(touch|gats?|mg)\b`)
 
-// sameSeconds reports whether two replies differ only by how long a key has, or since when it was not read: a moment
-// lies between them.
+// sameSeconds reports whether two replies differ only slightly in a remaining TTL or a time since last access, as
+// happens when the servers respond a moment apart.
 func sameSeconds(_ Command, got, want string) bool {
 	first, rest, _ := strings.Cut(got, "\n")
 	expected, body, _ := strings.Cut(want, "\n")
@@ -93,8 +95,8 @@ func near(a, b string) bool {
 	return err == nil && also == nil && x >= 0 && y >= 0 && max(x-y, y-x) <= 20
 }
 
-// memcachedCommand makes up a command. The words of memcachedData in a form are the length of a value, which
-// follows the line.
+// memcachedCommand generates a random command. A word of memcachedData in the form is replaced by the length of a
+// value, and that value is sent as the data block.
 func memcachedCommand(r *rand.Rand, forms []form, keys []string) Command {
 	var c Command
 	var body string
@@ -139,8 +141,9 @@ func memcachedCommand(r *rand.Rand, forms []form, keys []string) Command {
 	return c
 }
 
-// Words in small letters stand for one of memcachedValues, "key" and "counter" for keys. Nothing is appended to
-// counters, nor are they asked for their size: when a number gets shorter, memcached sometimes leaves spaces behind it.
+// classicCommands is the grammar of the classic commands. A lowercase word stands for a value from memcachedValues, and
+// "key" and "counter" stand for keys. No command appends to a counter or asks for its size, because memcached sometimes
+// pads a number with spaces when it gets shorter.
 var classicCommands = grammar(`
 	get key
 	get key counter key
@@ -179,7 +182,8 @@ var classicCommands = grammar(`
 	odd key
 `)
 
-// metaCommands have no T for ma: memcached forgets it when the number gets longer.
+// metaCommands is the grammar of the meta commands. It omits the T flag of ma, because memcached ignores that flag when
+// the number gets longer.
 var metaCommands = grammar(`
 	get key
 	gets key
@@ -210,9 +214,9 @@ var memcachedValues = map[string][]string{
 	"odd":    {"nosuch", "GET", "Z", strings.Repeat("k", 251), "\x01"},
 }
 
-// memcachedData are values, by the words that stand for their lengths.
+// memcachedData holds the data blocks, keyed by the grammar word that stands for their length.
 var memcachedData = map[string][]string{
 	"data":   {"0", "12 ", "abc", "", "-5", "a\r\nb\x00\xff", strings.Repeat("x", 200)},
-	"large":  {strings.Repeat("long\r\n", 3_000)}, // only where its lines are not taken for commands
+	"large":  {strings.Repeat("long\r\n", 3_000)}, // used only where its lines cannot be parsed as commands
 	"number": {"0", "1", "9", "10", "100", "1000000", "18446744073709551615"},
 }

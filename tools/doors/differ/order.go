@@ -6,16 +6,18 @@ import (
 	"strings"
 )
 
-// anyOrder are the commands to which a server may reply in any order, and how many parts of a reply belong together.
+// anyOrder lists the commands whose reply elements may come in any order. The value is the number of consecutive
+// elements that belong together.
 var anyOrder = map[string]int{
 	"KEYS": 1, "HGETALL": 2, "HKEYS": 1, "HVALS": 1, "HRANDFIELD": 1, "HSCAN": 1,
 	"SMEMBERS": 1, "SPOP": 1, "SRANDMEMBER": 1, "SSCAN": 1, "SINTER": 1, "SUNION": 1, "SDIFF": 1,
 }
 
-// byChance are those that choose for themselves if their last argument is left out.
+// byChance lists the commands that return a random element if their last argument is omitted.
 var byChance = []string{"SPOP", "SRANDMEMBER", "HRANDFIELD"}
 
-// inOrder sorts a reply that may have any order. Of one to EXEC that is each list in it: the commands are not known.
+// inOrder sorts a reply whose order is unspecified. In a reply to EXEC it sorts every nested list, because the queued
+// commands are not known here.
 func inOrder(c Command, reply string) string {
 	name := c.name()
 	if width := anyOrder[name]; width > 0 {
@@ -28,7 +30,7 @@ func inOrder(c Command, reply string) string {
 	return reply
 }
 
-// sorted puts the parts of a reply in order, so many at a time, and what is in them.
+// sorted recursively sorts the elements of a reply. At the top level, it keeps groups of width elements together.
 func sorted(reply string, width int) string {
 	head, parts := partsOf(reply)
 	var groups []string
@@ -39,7 +41,8 @@ func sorted(reply string, width int) string {
 	return head + strings.Join(groups, "")
 }
 
-// partsOf returns the first line of a reply, and the replies in it, each sorted. Without any, the reply is all head.
+// partsOf splits an aggregate reply into its header line and its elements, and sorts each element. Any other reply is
+// returned whole as head.
 func partsOf(reply string) (head string, parts []string) {
 	if reply == "" || !strings.Contains("*~%", reply[:1]) {
 		return reply, nil
@@ -49,7 +52,7 @@ func partsOf(reply string) (head string, parts []string) {
 	for {
 		part, err := readRESP(in)
 		if err != nil {
-			return head + "\n", append(parts, part) // nothing, unless the connection has ended
+			return head + "\n", append(parts, part) // part is empty unless the reply was truncated
 		}
 		parts = append(parts, sorted(part, 1))
 	}

@@ -23,7 +23,7 @@ func RESP(version int) Protocol {
 	}
 }
 
-// respCommand encodes a command. keys are those that it may name.
+// respCommand encodes a command. keys lists the keys that it may refer to.
 func respCommand(words []string, keys ...string) Command {
 	var text, wire strings.Builder
 	fmt.Fprintf(&wire, "*%d\r\n", len(words))
@@ -42,7 +42,7 @@ func respCommand(words []string, keys ...string) Command {
 	return c
 }
 
-// shown is a word as redis-cli takes it.
+// shown quotes a word in the syntax of redis-cli.
 func shown(w string) string {
 	if len(w) > 100 {
 		return fmt.Sprintf("%q...(%d bytes)", w[:10], len(w))
@@ -53,13 +53,13 @@ func shown(w string) string {
 	return w
 }
 
-// readRESP returns a reply as it came.
+// readRESP reads one reply and returns its raw bytes.
 func readRESP(in *bufio.Reader) (string, error) {
 	line, err := in.ReadString('\n')
 	if err != nil || len(line) < 3 {
 		return line, err
 	}
-	n, _ := strconv.Atoi(strings.TrimSpace(line[1:])) // a reply that ought to have a number, and has none, differs
+	n, _ := strconv.Atoi(strings.TrimSpace(line[1:])) // a malformed length shows up later as a difference
 	switch line[0] {
 	case '$', '=':
 		if n < 0 {
@@ -86,13 +86,13 @@ func readRESP(in *bufio.Reader) (string, error) {
 	return all.String(), nil
 }
 
-// name returns the first word of a command in capitals.
+// name returns the first word of a command in uppercase.
 func (c Command) name() string {
 	word, _, _ := strings.Cut(c.Text, " ")
 	return strings.ToUpper(word)
 }
 
-// sameClock reports whether two replies are times of a key as one sees them a moment apart.
+// sameClock reports whether two replies could be the same key's TTL or expiry time, read a moment apart.
 func sameClock(c Command, got, want string) bool {
 	unit := int64(1)
 	switch c.name() {
@@ -100,7 +100,7 @@ func sameClock(c Command, got, want string) bool {
 	case "PTTL", "PEXPIRETIME":
 		unit = 1000
 	case "EXEC":
-		return sameNumbers(got, want, func(g, w int64) bool { // some may be times: one cannot see which
+		return sameNumbers(got, want, func(g, w int64) bool { // any of the integers could be a TTL
 			return min(g, w) > 50 && max(g-w, w-g) <= w/5
 		})
 	default:
@@ -111,7 +111,7 @@ func sameClock(c Command, got, want string) bool {
 	})
 }
 
-// sameNumbers reports whether two replies differ only by integers that are as good as each other.
+// sameNumbers reports whether two replies differ only in integers that asGood accepts as equivalent.
 func sameNumbers(got, want string, asGood func(g, w int64) bool) bool {
 	return slices.EqualFunc(strings.Split(got, "\r\n"), strings.Split(want, "\r\n"), func(a, b string) bool {
 		g, ok := number(a)
@@ -120,7 +120,7 @@ func sameNumbers(got, want string, asGood func(g, w int64) bool) bool {
 	})
 }
 
-// number returns the integer that a reply is.
+// number parses an integer reply.
 func number(reply string) (int64, bool) {
 	n, err := strconv.ParseInt(strings.TrimSpace(strings.TrimPrefix(reply, ":")), 10, 64)
 	return n, err == nil && strings.HasPrefix(reply, ":")

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// respCommands are the commands that are made up. Words in small letters stand for one of respValues, "key" for a key,
-// "same" for the one before it; of what is in brackets some are taken, in any order, also such as do not go together.
+// respCommands is the grammar of the generated commands. A lowercase word stands for a value from respValues, "key" for
+// a key, and "same" for a repeat of the previous key. Options in brackets are picked at random and in any order,
+// including invalid combinations.
 var respCommands = slices.Concat(onHashes, onLists, onSets, onSortedSets, grammar(`
 	GET key
 	GET key
@@ -81,11 +82,11 @@ var respValues = map[string][]string{
 	"database":   {"0", "0", "0", "1", "15", "16", "-1", "x"},
 	"listcount":  {"0", "1", "2", "3", "-1", "-2", "100", "9223372036854775807", "-9223372036854775808", "x", ""},
 	"listrank":   {"0", "1", "2", "-1", "-2", "9223372036854775807", "x"},
-	"listvalue":  {"a", "b", "c", "d", "10", ""}, // few, so that some are equal
+	"listvalue":  {"a", "b", "c", "d", "10", ""}, // few values, so that duplicates occur
 	"word":       {"NOSUCH", "foo", "", "GET\r\n", strings.Repeat("y", 200)},
 }
 
-// respWords makes up a command.
+// respWords generates a random command.
 func respWords(r *rand.Rand, keys []string) []string {
 	var words []string
 	add := func(phrase []string) {
@@ -96,9 +97,9 @@ func respWords(r *rand.Rand, keys []string) []string {
 			switch w {
 			case "key":
 				w = one(r, keys)
-			case "same": // the key before it
+			case "same": // repeat the previous key
 				w = words[len(words)-1]
-			case "someseconds", "somemillis": // no two alike: which is later would be a matter of milliseconds
+			case "someseconds", "somemillis": // distinct TTLs, so that their order does not depend on timing
 				w = strconv.Itoa(1_000_000 + r.IntN(1_000_000_000))
 			}
 			words = append(words, w)
@@ -114,8 +115,8 @@ func respWords(r *rand.Rand, keys []string) []string {
 	switch r.IntN(40) {
 	case 0:
 		switch words[0] {
-		case "EXEC": // with an argument, it ends a transaction of Redis, and none here
-		case "ZRANK", "ZREVRANK": // they have an option since Redis 7.2
+		case "EXEC": // an extra argument ends the transaction in Redis, but not in Chord
+		case "ZRANK", "ZREVRANK": // Redis 7.2 added an optional argument
 		default:
 			words = append(words, one(r, keys))
 		}
@@ -127,7 +128,7 @@ func respWords(r *rand.Rand, keys []string) []string {
 		words[0] = strings.ToLower(words[0])
 	case 5:
 		for i, w := range words {
-			if len(w) < 9 { // an option
+			if len(w) < 9 { // probably an option
 				words[i] = strings.ToLower(w)
 			}
 		}

@@ -1,6 +1,6 @@
 package differ
 
-// onSets are commands on sets, as respCommands has them.
+// onSets is the grammar of the set commands. See respCommands for the notation.
 var onSets = grammar(`
 	SADD key field
 	SADD key field number

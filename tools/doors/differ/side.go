@@ -11,17 +11,17 @@ import (
 	"time"
 )
 
-// casMark stands in a command for the number that the server itself last gave as the version of the command's key.
+// casMark is a placeholder in a command for the last CAS token that the server returned for the command's key.
 const casMark = "{cas}"
 
-// noCAS is a version that no key has. Small numbers are the first ones of a memcached that has just been started.
+// noCAS is a CAS token that no key has. It is large because a freshly started memcached issues small tokens.
 const noCAS = "7777777777"
 
-// silence is how long a server may take to answer: more than any deadline of its own.
+// silence is the timeout for a reply. It exceeds all of the servers' own timeouts.
 const silence = 20 * time.Second
 
-// side is a connection to one of the two servers. When it is closed, or no reply comes, that is the reply to all that
-// follows.
+// side is a connection to one of the two servers. After it closes or times out, that outcome is recorded as the reply
+// to every later command.
 type side struct {
 	protocol Protocol
 	conn     net.Conn
@@ -47,7 +47,8 @@ func (s *side) close() {
 	}
 }
 
-// broken returns why there was no connection, or no reply. That the server closed it is no such reason.
+// broken returns the error if connecting failed or a reply timed out. It returns nil if the server closed the
+// connection.
 func (s *side) broken() error {
 	if s.err == nil || errors.Is(s.err, io.EOF) {
 		return nil
@@ -55,7 +56,7 @@ func (s *side) broken() error {
 	return s.err
 }
 
-// send sends commands together and returns their replies.
+// send pipelines commands and returns their replies.
 func (s *side) send(run []Command) []string {
 	var wire strings.Builder
 	for _, c := range run {
@@ -68,9 +69,9 @@ func (s *side) send(run []Command) []string {
 	}
 	written := make(chan struct{}, 1)
 	if s.err == nil {
-		_ = s.conn.SetDeadline(time.Now().Add(silence)) // fails only when closed
-		go func() {                                     // meanwhile the server may wait for us to read
-			_, _ = io.WriteString(s.conn, wire.String()) // it may have closed, and the replies until then are there
+		_ = s.conn.SetDeadline(time.Now().Add(silence)) // fails only if the connection is closed
+		go func() {                                     // write concurrently, because the server may block until we read
+			_, _ = io.WriteString(s.conn, wire.String()) // if the server has closed, its earlier replies are still readable
 			written <- struct{}{}
 		}()
 		defer func() { <-written }()
@@ -88,7 +89,7 @@ func (s *side) send(run []Command) []string {
 	return replies
 }
 
-// note keeps the version of a command's key that a reply has named, if any.
+// note saves the CAS token from a reply, if there is one, for the command's key.
 func (s *side) note(c Command, cas string) {
 	switch {
 	case len(c.Keys) == 1 && cas != "":
@@ -100,7 +101,7 @@ func (s *side) note(c Command, cas string) {
 	}
 }
 
-// ending says how the connection ended, in the same words for each kind of connection.
+// ending describes how the connection ended, in words that do not depend on the type of connection.
 func (s *side) ending() string {
 	var timeout net.Error
 	switch {

@@ -1,7 +1,9 @@
 package differ
 
-// onSortedSets are commands on sorted sets, as respCommands has them. Members are short, since Redis keeps others in
-// another order; ZRANDMEMBER asks for all of them; and scores are those that Redis 7.0 and later versions print alike.
+// onSortedSets is the grammar of the sorted set commands. See respCommands for the notation.
+//
+// Members are short, because Redis stores long members in a different order. ZRANDMEMBER always asks for all members.
+// The scores are values that Redis 7.0 and later versions format identically.
 var onSortedSets = grammar(`
 	ZADD key score member
 	ZADD key score member score member score member

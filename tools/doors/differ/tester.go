@@ -15,52 +15,52 @@ import (
 )
 
 const (
-	chapter  = 500 // commands with the same keys
+	chapter  = 500 // commands per chapter
 	pipeline = 16  // commands that are sent before their replies are read
-	keys     = 8   // in a chapter: few, so that commands meet
-	atOnce   = 4   // chapters
+	keys     = 8   // keys per chapter; few, so that commands interact
+	atOnce   = 4   // chapters that run concurrently
 )
 
-// program tells the keys of this program's runs from those of earlier ones, which a server may still have.
+// program distinguishes this process's keys from those of earlier runs, which may still be on a server.
 var program = crand.Text()[:8]
 
-// patience is how often a chapter is played again in which a command took longer than the door has time for, as happens
-// when the machine is busy with other things. What always takes too long is a difference.
+// patience is how often a chapter is retried after a command timed out in the server, which happens on a busy machine.
+// A command that times out every time is reported as a difference.
 const patience = 10
 
-// tired is a reply that says so.
+// tired matches the replies that indicate such a timeout.
 var tired = regexp.MustCompile(`^-(UNKNOWN|UNAVAILABLE) |(^|\n)SERVER_ERROR (outcome unknown|try again)`)
 
 // Tester compares two servers.
 type Tester struct {
 	Protocol
 	Got  func() (net.Conn, error) // connects to the server under test
-	Want func() (net.Conn, error) // connects to the yardstick
-	run  atomic.Int64             // of a chapter or a part of it: each has keys that no other has had
+	Want func() (net.Conn, error) // connects to the reference server
+	run  atomic.Int64             // counts the runs of chapters, so that each run gets fresh keys
 }
 
 // Finding is a difference that is not documented.
 type Finding struct {
 	Seed      uint64
 	Chapter   int
-	Commands  []string // that show it
-	Last      int      // the one whose reply differs; those behind it were sent together with it
-	Once      bool     // it did not come again
+	Commands  []string // the commands that reproduce the difference
+	Last      int      // index of the command whose reply differs; later ones were in its pipeline
+	Once      bool     // the difference could not be reproduced
 	Got, Want string
 }
 
 func (f Finding) String() string {
 	note, first := "", 0
 	if f.Once {
-		note, first = ", once only", max(0, f.Last-20)
+		note, first = ", not reproducible", max(0, f.Last-20)
 	}
 	lines := slices.Clone(f.Commands[first:])
-	lines[f.Last-first] += "   <-- got, and want:"
+	lines[f.Last-first] += "   <-- replies (got, then want):"
 	return fmt.Sprintf("seed %d, chapter %d%s\n    %s\n  %.300q\n  %.300q", f.Seed, f.Chapter, note, strings.Join(lines, "\n    "), f.Got, f.Want)
 }
 
-// Run sends about so many commands, and returns the first difference of each sort of command. An error is of the
-// yardstick: what the server under test does wrong is a Finding.
+// Run sends approximately the given number of commands, and returns the first difference of each kind. An error means
+// that the reference server failed. Failures of the server under test are returned as findings.
 func (t *Tester) Run(seed uint64, commands int) ([]Finding, error) {
 	whole := make([]int, chapter)
 	for i := range whole {
@@ -82,7 +82,7 @@ func (t *Tester) Run(seed uint64, commands int) ([]Finding, error) {
 	for i, f := range failures {
 		var err error
 		for try := 0; f != nil && err == nil && tired.MatchString(f.Got) && try < patience; try++ {
-			f, err = t.play(seed, i, whole) // now that the others are done
+			f, err = t.play(seed, i, whole) // the other chapters have finished, so the load is lower
 		}
 		if err != nil {
 			return found, err
@@ -100,19 +100,20 @@ func (t *Tester) Run(seed uint64, commands int) ([]Finding, error) {
 	return found, errors.Join(errs...)
 }
 
-// failure is a Finding with the commands of the chapter that led to it, by their numbers.
+// failure is a Finding plus the indexes of the chapter's commands that led to it.
 type failure struct {
 	Finding
 	keep []int
 }
 
-// sort tells failures apart that are worth a look each: by the command's first word, and the beginning of the replies.
+// sort returns a key for deduplicating failures. It consists of the command's name and the start of each reply.
 func (f *failure) sort() string {
 	word, _, _ := strings.Cut(f.Commands[f.Last], " ")
 	return fmt.Sprintf("%s %.2s %.2s", strings.ToUpper(word), f.Got, f.Want)
 }
 
-// shorten leaves out commands as long as replies differ: half of them, a quarter and so on.
+// shorten removes commands for as long as the replies still differ. It tries removing half of them, then a quarter, and
+// so on.
 func (t *Tester) shorten(f *failure) (*failure, error) {
 	again, err := t.play(f.Seed, f.Chapter, f.keep)
 	if again == nil {
@@ -136,7 +137,7 @@ func (t *Tester) shorten(f *failure) (*failure, error) {
 	return f, nil
 }
 
-// play sends the commands of a chapter that are to be kept, and returns the first difference, or nil.
+// play sends the chapter's commands whose indexes are in keep, and returns the first difference, or nil.
 func (t *Tester) play(seed uint64, number int, keep []int) (*failure, error) {
 	prefix := fmt.Sprintf("%s:%s:%d:%d:", program, t.Name, seed, t.run.Add(1))
 	names := make([]string, keys)
@@ -155,7 +156,7 @@ func (t *Tester) play(seed uint64, number int, keep []int) (*failure, error) {
 	parted := make(map[string]bool) // keys whose contents differ for a documented reason
 	for at, next := 0, 0; at < len(keep) && want.err == nil; at = next {
 		var run []Command
-		for ; next < len(keep) && keep[next]/pipeline == keep[at]/pipeline; next++ { // together whatever was left out
+		for ; next < len(keep) && keep[next]/pipeline == keep[at]/pipeline; next++ { // keep the original pipeline boundaries
 			run = append(run, all[keep[next]])
 		}
 		var answers []string
@@ -180,10 +181,10 @@ func (t *Tester) play(seed uint64, number int, keep []int) (*failure, error) {
 	return nil, want.broken()
 }
 
-// same reports whether two replies are equal, or differ as they may.
+// same reports whether two replies are equal or differ only in an accepted way.
 func (t *Tester) same(c Command, got, want string, parted map[string]bool) bool {
 	if slices.ContainsFunc(c.Keys, func(k string) bool { return parted[k] }) {
-		for _, k := range c.Keys { // what it has written may be of both sorts now
+		for _, k := range c.Keys { // the divergence may spread to the command's other keys
 			parted[k] = true
 		}
 		return true

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Build makes chordd and chord of the tree that the working directory is in, and returns them.
+// Build compiles chordd and chord from the current repository.
 func Build(dir string) (Programs, error) {
 	root, err := os.Getwd()
 	for err == nil && !mainModule(root) {
@@ -30,37 +30,38 @@ func Build(dir string) (Programs, error) {
 	return Programs(dir), nil
 }
 
-// mainModule reports whether dir is the root of the repository: its module is the one that has chordd.
+// mainModule reports whether dir is the root of the repository, whose module contains chordd.
 func mainModule(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "cmd", "chordd"))
 	return err == nil
 }
 
-// Programs is the directory of a chordd and a chord.
+// Programs is a directory that contains chordd and chord.
 type Programs string
 
-// Chord returns a command of the command line.
+// Chord returns a command that runs the chord client.
 func (b Programs) Chord(args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(string(b), "chord"), args...)
 	cmd.Env = environment()
 	return cmd
 }
 
-// Chordd is a process of a ring.
+// Chordd is a running server.
 type Chordd struct {
 	*Process
 	Addresses
 }
 
-// Addresses are where a process listens, by its log.
+// Addresses holds a server's listen addresses, as reported in its log.
 type Addresses struct {
 	Listen    string `json:"listen"`
 	Resp      string `json:"resp"`      // where Redis clients connect
 	Memcached string `json:"memcached"` // where memcached clients connect
-	Admin     string `json:"admin"`     // the URL for operators
+	Admin     string `json:"admin"`     // URL of the admin port
 }
 
-// Ring starts n processes in memory, all with both doors, and waits until they are ready. More arguments are for each.
+// Ring starts n in-memory servers with the Redis and memcached frontends, and waits until they are ready. It passes
+// args to every server.
 func (b Programs) Ring(dir string, n int, args ...string) ([]*Chordd, error) {
 	var ring []*Chordd
 	for i := range n {
@@ -80,7 +81,7 @@ func (b Programs) Ring(dir string, n int, args ...string) ([]*Chordd, error) {
 	return ring, nil
 }
 
-// Chordd starts one process, and waits until it is ready.
+// Chordd starts one server and waits until it is ready.
 func (b Programs) Chordd(dir string, args ...string) (*Chordd, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -101,7 +102,7 @@ func (b Programs) Chordd(dir string, args ...string) (*Chordd, error) {
 	return c, nil
 }
 
-// ready takes the addresses from the line of the log that says that the process is ready, if it has said so.
+// ready reads the server's addresses from its "ready" log line. It returns an error if that line has not appeared yet.
 func (c *Chordd) ready() error {
 	for line := range strings.Lines(c.output.String()) {
 		if strings.Contains(line, `"message":"ready"`) {

@@ -11,10 +11,10 @@ import (
 	"strings"
 )
 
-// busOffset lies between the port of a member of a Redis Cluster and that on which the members talk.
+// busOffset is the distance from a Redis Cluster node's client port to its cluster bus port.
 const busOffset = 10_000
 
-// RedisCluster starts a Redis Cluster of three masters with a replica each, in memory, and returns the masters'
+// RedisCluster starts an in-memory Redis Cluster of three masters with one replica each, and returns the masters'
 // addresses.
 func RedisCluster(dir string) (all []*Process, masters []string, err error) {
 	defer func() {
@@ -61,7 +61,7 @@ func connects(address string) error {
 	return err
 }
 
-// replicated returns nil when a master's replica has all that the master has.
+// replicated returns nil once a master's replica has caught up.
 func replicated(master string) error {
 	_, port, _ := net.SplitHostPort(master)
 	out, err := exec.Command("redis-cli", "-p", port, "info", "replication").Output()
@@ -71,8 +71,8 @@ func replicated(master string) error {
 	return err
 }
 
-// clusterPort returns a port that is free, and whose other one is too. Both lie outside those that the system gives to
-// outgoing connections, or one of these might take it before the server does.
+// clusterPort returns a free port whose cluster bus port is also free. Both are outside the ephemeral range, so that an
+// outgoing connection cannot take them before the server does.
 func clusterPort() int {
 	for {
 		port := 12_000 + rand.IntN(10_000)

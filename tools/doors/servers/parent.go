@@ -4,5 +4,5 @@ package servers
 
 import "syscall"
 
-// endsWithParent is for systems whose kernel does not do that.
+// endsWithParent does nothing on systems that cannot kill a child process when its parent exits.
 func endsWithParent() *syscall.SysProcAttr { return nil }

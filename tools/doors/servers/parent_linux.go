@@ -2,5 +2,6 @@ package servers
 
 import "syscall"
 
-// endsWithParent has the kernel end a program with this one, also when a test takes too long and nothing cleans up.
+// endsWithParent makes the kernel kill a child process when this one exits, even if a test times out and skips its
+// cleanup.
 func endsWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }

@@ -11,18 +11,18 @@ import (
 	"time"
 )
 
-// patience is how long a program may take to start on a machine that is busy with other things.
+// patience is how long a program may take to start on a busy machine.
 const patience = time.Minute
 
-// Process is a program that was started and may have ended.
+// Process is a child process, which may have exited.
 type Process struct {
 	Name   string
 	cmd    *exec.Cmd
-	ended  chan struct{} // closed when it has
+	ended  chan struct{} // closed when the process has exited
 	output output
 }
 
-// start runs a program in a directory of its own.
+// start runs a program in its own directory.
 func start(dir, program string, args ...string) (*Process, error) {
 	p := &Process{Name: program, cmd: exec.Command(program, args...), ended: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Env, p.cmd.SysProcAttr = dir, environment(), endsWithParent()
@@ -31,13 +31,13 @@ func start(dir, program string, args ...string) (*Process, error) {
 		return nil, err
 	}
 	go func() {
-		_ = p.cmd.Wait() // how it ended is in its output
+		_ = p.cmd.Wait() // the output shows why it exited
 		close(p.ended)
 	}()
 	return p, nil
 }
 
-// environment is that of this program without what would configure chordd and chord.
+// environment returns this process's environment without the variables that configure chordd and chord.
 func environment() []string {
 	var env []string
 	for _, e := range os.Environ() {
@@ -48,25 +48,25 @@ func environment() []string {
 	return append(env, "NO_COLOR=1")
 }
 
-// Signal sends a signal to the process. It fails if that has ended.
+// Signal sends a signal to the process. It fails if the process has exited.
 func (p *Process) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
 
-// Pid is the process's id.
+// Pid returns the process ID.
 func (p *Process) Pid() int { return p.cmd.Process.Pid }
 
-// Kill ends the process as a crash does, and waits until it has ended.
+// Kill kills the process, as in a crash, and waits until it has exited.
 func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill() // fails if it has ended
+	_ = p.cmd.Process.Kill() // fails if the process has already exited
 	<-p.ended
 }
 
-// Output returns the end of what the process has printed.
+// Output returns the last part of the process's output.
 func (p *Process) Output() string {
 	text := p.output.String()
 	return text[max(0, len(text)-4096):]
 }
 
-// until waits for a condition of a process that has just been started.
+// until waits until a newly started process meets a condition.
 func (p *Process) until(condition func() error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()

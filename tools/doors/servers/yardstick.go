@@ -5,22 +5,22 @@ import (
 	"path/filepath"
 )
 
-// Redis starts a redis-server that listens on a Unix socket in dir alone, and returns the socket's path, which may have
-// some 100 bytes.
+// Redis starts a redis-server that listens only on a Unix socket in dir, and returns the socket's path. The path is
+// limited to about 100 bytes.
 func Redis(dir string) (*Process, string, error) {
 	socket := filepath.Join(dir, "redis.sock")
 	p, err := start(dir, "redis-server", "--port", "0", "--unixsocket", socket, "--save", "", "--dir", dir)
 	return listening(p, socket, err)
 }
 
-// Memcached starts a memcached that listens on a Unix socket in dir alone, and returns the socket's path.
+// Memcached starts a memcached that listens only on a Unix socket in dir, and returns the socket's path.
 func Memcached(dir string) (*Process, string, error) {
 	socket := filepath.Join(dir, "memcached.sock")
-	p, err := start(dir, "memcached", "-s", socket, "-m", "256", "-R", "1000", "-u", "root") // which matters only to root
+	p, err := start(dir, "memcached", "-s", socket, "-m", "256", "-R", "1000", "-u", "root") // -u is ignored unless run as root
 	return listening(p, socket, err)
 }
 
-// listening waits until a process that was started, if err is nil, takes connections at its socket.
+// listening waits until a newly started process accepts connections on its socket. If err is not nil, it returns err.
 func listening(p *Process, socket string, err error) (*Process, string, error) {
 	if err != nil {
 		return nil, "", err
