@@ -90,7 +90,7 @@ func TestSectionsExist(t *testing.T) {
 			t.Fatal(err)
 		}
 		heading := `^#+ ` + strings.ReplaceAll(anchor, "-", "[ ,?-]+") + `\??$`
-		if anchor != "" && !regexp.MustCompile(`(?mi)` + heading + `|<a (id|name)="` + anchor + `">`).Match(page) {
+		if anchor != "" && !regexp.MustCompile(`(?mi)`+heading+`|<a (id|name)="`+anchor+`">`).Match(page) {
 			t.Errorf("%s has no section %q", name, anchor)
 		}
 	}
