@@ -1,5 +1,5 @@
-# A ring of 5,000 servers has one quiet minute. Then, for one minute, 30 servers crash and 30 new ones join every
-# second, which replaces about a third of the ring. The plot of lookup latency shows the storm and the recovery.
+# A ring of 5,000 servers runs without churn for a minute. For the next minute, 30 servers crash and 30 new ones join
+# every second, which replaces about a third of the ring. The plot of lookup latency shows the storm and the recovery.
 name: churn-storm
 description: A third of a large ring is replaced within one minute.
 nodes: 5000

@@ -1,6 +1,7 @@
 # Whole replica sets lose power while writes wait for a slow sync. A sync takes much longer than a round trip, so reads
 # reach replicas that have a write in memory but not on disk. A read must not return such a write, because the crash
-# would take it back. Writes are rare enough that a lost one is usually read again before it is overwritten.
+# would lose a value that a client has seen. Writes are rare, so a key whose write was lost is usually read again before
+# it is overwritten, which lets the checks notice the loss.
 name: crash-during-sync
 description: All servers lose power during slow syncs.
 nodes: 5

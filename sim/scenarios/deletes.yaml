@@ -1,6 +1,6 @@
-# Tombstones are purged after eight minutes. Servers that are down for less than half of that time return with their
-# data, and those that are down for longer start empty. Some servers are partitioned for that long, and find out when
-# they reconnect. No deleted key may reappear, and no tombstone may remain at the end.
+# Tombstones are purged after eight minutes. Meanwhile, servers are down or partitioned for two to seven minutes, and
+# return with their old data, which includes keys that have since been deleted. No deleted key may reappear, and no
+# tombstone may remain at the end.
 name: deletes
 description: Tombstones are purged while servers are down for short and long periods.
 nodes: 16

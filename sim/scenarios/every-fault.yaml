@@ -1,4 +1,4 @@
-# A template to copy from: one fault after another, each with a different kind or way of selecting servers.
+# A template to copy from: a sequence of faults that shows the kinds of fault and the ways to select servers.
 name: every-fault
 nodes: 40
 groups: 4

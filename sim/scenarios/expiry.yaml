@@ -1,6 +1,6 @@
-# Keys expire after seconds or minutes, while servers are down past their TTLs and clocks differ by 400 ms. A value that
-# was overwritten by an expired one must not reappear, no key may expire too early or too late, and no expired record
-# may remain at the end.
+# Keys have TTLs of seconds or minutes. Some servers are down for longer than the TTLs, and clocks differ by 400 ms.
+# When a value expires, the older value that it overwrote must not reappear. No key may expire too early or too late,
+# and no expired record may remain at the end.
 name: expiry
 description: Keys expire while servers are down and clocks are skewed.
 nodes: 16

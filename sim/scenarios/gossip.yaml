@@ -1,6 +1,6 @@
 # With gossip, every server knows the members of the ring, so a lookup takes one hop. One membership change in ten also
-# causes a false report, and one update in ten arrives 30 seconds late. That costs extra RPCs, but no lookup may return
-# a wrong node.
+# causes a live server to be reported dead, and one update in ten arrives 30 seconds late. These faults cost extra RPCs,
+# but no lookup may return a wrong node.
 name: gossip
 description: One-hop lookups under churn, with false and late gossip.
 nodes: 200

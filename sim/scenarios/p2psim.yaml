@@ -10,7 +10,7 @@ series: 5m
 node:
   stabilize-interval: 36s
   fix-fingers-interval: 36s
-  sweep-interval: 10m # nothing is stored
+  sweep-interval: 10m # sweeps can be rare because no keys are stored
   repair-interval: 10m
   replicas: 1
   write-quorum: 1

@@ -1,5 +1,6 @@
-# Rings smaller than the r + 1 nodes that the protocol's proof requires. Servers join and crash at random, crashed
-# servers restart, and a partition splits the ring for two minutes. In the end there must be one ideal ring.
+# The protocol's correctness proof requires more nodes than a successor list has entries, and this ring is smaller than
+# that. Servers join and crash at random, crashed servers restart, and a partition splits the ring for two minutes. In
+# the end there must be one ideal ring.
 name: small-rings
 description: Rings smaller than a successor list, with churn and a partition.
 nodes: 3
