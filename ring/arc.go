@@ -11,7 +11,7 @@ type Arc struct {
 	After, Through ID
 }
 
-// FullArc returns the whole ring as the arc from identifier 0 through the largest identifier.
+// FullArc returns the arc that covers the whole ring. It starts at identifier 0 and ends at the largest identifier.
 func FullArc() Arc {
 	last := ID{}.Prev()
 	return Arc{After: last, Through: last}
@@ -66,10 +66,12 @@ func (a Arc) Overlap(b Arc) []Arc {
 
 // Split divides the arc deterministically, so two nodes that split the same arc get the same parts.
 //
-// The ring is divided into 2^bits equal blocks (bits is 2 or 4), each block into 2^bits smaller ones, and so on. Split
-// picks the largest block size that is smaller than the arc, and cuts the arc at every boundary between such blocks.
-// All parts except the first and last are therefore whole blocks, for which a store can cache digests. An arc that is
-// itself a block splits into its 2^bits subblocks. An arc of a single identifier is returned unchanged.
+// The ring is divided into 2^bits equal blocks, each block into 2^bits smaller blocks, and so on. The argument bits is
+// 2 or 4. Split picks the largest block size that is smaller than the arc, and cuts the arc at every boundary between
+// blocks of that size. All parts except the first and last are therefore whole blocks, whose digests a store can cache.
+//
+// An arc that is itself a block splits into its 2^bits subblocks. An arc that contains a single identifier is returned
+// unchanged.
 func (a Arc) Split(bits int) []Arc {
 	size := Distance(a.After, a.Through) // 0 means 2^160
 	length := size.Prev().bitLen()       // the smallest k with size <= 2^k

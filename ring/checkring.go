@@ -6,10 +6,13 @@ import (
 	"sort"
 )
 
-// Property names a predicate over a snapshot of the views of all live nodes. The names and terms are those of [Zave]
-// sections V and VI. A member is a live node. An ESL (extended successor list) is a member followed by its successor
-// list. A member's best successor is the first live entry in its list. Two adjacent ESL entries skip the members that
-// lie between them on the ring, and a principal is a member that no ESL skips.
+// Property names a correctness condition of the ring, which is evaluated over a snapshot of the views of all live
+// nodes. The names come from [Zave] sections V and VI, as do the following terms.
+//
+// A member is a live node. A member's best successor is the first live entry in its successor list.
+//
+// An extended successor list (ESL) is a member followed by its successor list. An ESL skips a member if that member
+// lies on the ring between two adjacent entries of the ESL. A principal is a member that no ESL skips.
 type Property string
 
 // OneLiveSuccessor and SufficientPrincipals form the inductive invariant of [Zave]. The invariant implies all other
@@ -17,22 +20,25 @@ type Property string
 const (
 	// OneLiveSuccessor requires every member's successor list to have a live entry.
 	OneLiveSuccessor Property = "OneLiveSuccessor"
-	// SufficientPrincipals requires at least r+1 principals. A ring with fewer members cannot satisfy it.
+	// SufficientPrincipals requires at least r+1 principals (see [Property]), where r is the length of a full successor
+	// list. A ring with fewer than r+1 members cannot satisfy it.
 	SufficientPrincipals Property = "SufficientPrincipals"
-	// NoDuplicates requires the entries of every ESL to be distinct.
+	// NoDuplicates requires that no node appears twice in a successor list, and that no member lists itself.
 	NoDuplicates Property = "NoDuplicates"
-	// OrderedSuccessorLists requires any three entries of an ESL to be in clockwise order.
+	// OrderedSuccessorLists requires any three entries of an extended successor list (a member followed by its successor
+	// list) to be in clockwise order.
 	OrderedSuccessorLists Property = "OrderedSuccessorLists"
-	// AtLeastOneRing requires that following best successors from some member leads back to that member. Such members
-	// are called ring members.
+	// AtLeastOneRing requires a cycle: following best successors (see [Property]) from some member must lead back to that
+	// member. The members on such a cycle are called ring members.
 	AtLeastOneRing Property = "AtLeastOneRing"
-	// AtMostOneRing requires all ring members to be reachable from each other.
+	// AtMostOneRing requires all ring members (see AtLeastOneRing) to be on the same cycle.
 	AtMostOneRing Property = "AtMostOneRing"
-	// OrderedRing requires that no ring member lies between another ring member and its best successor.
+	// OrderedRing requires the cycle to be in identifier order: no ring member may lie between another ring member and
+	// that member's best successor.
 	OrderedRing Property = "OrderedRing"
-	// PrincipalsInRing requires all principals to be ring members.
+	// PrincipalsInRing requires every principal (see [Property]) to be on a cycle of best successors.
 	PrincipalsInRing Property = "PrincipalsInRing"
-	// ConnectedAppendages requires every member to reach a ring member.
+	// ConnectedAppendages requires that following best successors from any member leads to a cycle.
 	ConnectedAppendages Property = "ConnectedAppendages"
 	// Ideal requires every member to have the predecessor and successor list that State.Ideal would give it.
 	Ideal Property = "Ideal"
@@ -40,7 +46,7 @@ const (
 	DistinctMembers Property = "DistinctMembers"
 )
 
-// Broken is a violated property together with a counterexample.
+// Broken is an error that describes a violated [Property]. Witness is a counterexample.
 type Broken struct {
 	Property Property
 	Witness  string
@@ -49,9 +55,9 @@ type Broken struct {
 // Error returns the property's name and the counterexample.
 func (b Broken) Error() string { return string(b.Property) + ": " + b.Witness }
 
-// CheckRing evaluates every property except Ideal over a snapshot of the views of all live nodes. It returns the
-// violated properties in the order of the constants, each with at most one counterexample. r is the length of a full
-// successor list.
+// CheckRing checks a snapshot of the views of all live nodes against every [Property] except Ideal. The argument r is
+// the length of a full successor list. CheckRing returns the violated properties in the order in which their constants
+// are declared. Each comes with at most one counterexample.
 //
 // CheckRing extends [Zave] in three ways:
 //
@@ -80,8 +86,9 @@ func CheckRing(views []View, r int) []Broken {
 	return append(broken, s.connectedAppendages()...)
 }
 
-// CheckIdeal returns nil if every member has the correct predecessor and lists the next r members as its successors, or
-// all other members if there are fewer. Otherwise it returns a Broken with a counterexample.
+// CheckIdeal checks that the ring has converged. Every member must have the correct predecessor, and must list the next
+// r members as its successors. In a ring of r or fewer members, every member must list all the others. CheckIdeal
+// returns nil, or a [Broken] with a counterexample.
 func CheckIdeal(views []View, r int) error {
 	s := newSnapshot(views)
 	if b := s.distinctMembers(); b != nil {

@@ -3,9 +3,9 @@
 // a lookup, and which servers replicate a key. As in the papers, a node is one position on the ring. A server hosts
 // several of them as its virtual nodes.
 //
-// Nothing in this package blocks, reads a clock, uses randomness, takes a lock or starts a goroutine. What a node has
-// learned from a peer comes in as a [View], and each decision comes out as an updated [State] or a [Step]. The same
-// code therefore runs in production, in exhaustive model checks, and in simulations of a million nodes.
+// Nothing in this package blocks, reads a clock, uses randomness, takes a lock or starts a goroutine. The input is a
+// [View] that a node has received from a peer, and the output is an updated [State] or a [Step]. The same code
+// therefore runs in production, in exhaustive model checks, and in simulations of a million nodes.
 //
 // The protocol is the corrected version from Pamela Zave, "Reasoning about identifier spaces: How to make Chord
 // correct" (IEEE TSE 43(12), 2017), cited as [Zave]. Other terms come from Stoica et al., "Chord: a scalable

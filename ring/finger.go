@@ -17,11 +17,12 @@ import (
 // chosen [ToN, section V-F]. And intervals may be narrower: with a base b of more than 2 there are b-1 fingers for each
 // digit of the distance, and fewer hops [Li et al., INFOCOM 2005].
 
-// Fingers returns the distinct fingers beyond the successor list, in clockwise order. The caller must not modify the
-// slice, and the State does not either.
+// Fingers returns the finger table: the distinct nodes beyond the successor list that lookups use as shortcuts, in
+// clockwise order. The caller must not modify the slice. The State never modifies it either.
 func (s *State) Fingers() []Ref { return slices.Clip(s.fingers) }
 
-// Reach returns the identifier of the last node in the successor list. No fingers are needed up to that point.
+// Reach returns the identifier of the last node in the successor list, or the node's own identifier if the list is
+// empty. The node needs fingers only for identifiers beyond that point.
 func (s *State) Reach() ID {
 	if len(s.succs) == 0 {
 		return s.self.ID
@@ -29,9 +30,11 @@ func (s *State) Reach() ID {
 	return s.succs[len(s.succs)-1].ID
 }
 
-// SpaceFingers sets the base of the finger table. Finger intervals run from self + d*base^k to self + (d+1)*base^k, for
-// every k and every d from 1 to base-1. The base is a power of two from 2 (the default) to MaxFingerBase. Fingers that
-// do not fit the new intervals remain until the next fix_fingers pass.
+// SpaceFingers sets the base of the finger table, which determines how closely the fingers are spaced. The base must be
+// a power of two from 2 (the default) to MaxFingerBase.
+//
+// A finger interval runs from self + d*base^k to self + (d+1)*base^k. There is one interval for every k and every d
+// from 1 to base-1. Existing fingers that do not fit the new intervals remain until the finger table is next refreshed.
 func (s *State) SpaceFingers(base int) {
 	if base < 2 || base > MaxFingerBase || base&(base-1) != 0 {
 		panic(fmt.Sprintf("ring: invalid finger base %d", base))
@@ -42,17 +45,17 @@ func (s *State) SpaceFingers(base int) {
 // MaxFingerBase is the largest base of a finger table.
 const MaxFingerBase = 256
 
-// NextFinger returns the start of the first finger interval that lies entirely after the given identifier. It returns
-// false if there is no such interval before the ring wraps around to this node.
-func (s *State) NextFinger(behind ID) (ID, bool) {
-	distance, digit := Distance(s.self.ID, behind), 1+s.extra
+// NextFinger returns the start of the first finger interval that lies entirely after the identifier pos. It returns
+// false if no such interval starts before the ring wraps around to this node.
+func (s *State) NextFinger(pos ID) (ID, bool) {
+	distance, digit := Distance(s.self.ID, pos), 1+s.extra
 	low := max(0, distance.bitLen()-1) / digit * digit // bits behind its first digit
 	next := distance.floor(low).Add(PowerOfTwo(low))
 	return s.self.ID.Add(next), !next.IsZero()
 }
 
-// Candidates returns up to n nodes from which the finger of an interval can be chosen. The argument first is the view
-// of the node that owns the start of the interval. The candidates are that node and those of its successors that lie in
+// Candidates returns up to n nodes that could serve as the finger for one finger interval. The argument first is the
+// view of the node that owns the start of the interval. The result is that node, followed by its successors that lie in
 // the interval.
 func (s *State) Candidates(first View, n int) []Ref {
 	end, more := s.NextFinger(first.Self.ID)
@@ -69,26 +72,29 @@ func (s *State) Candidates(first View, n int) []Ref {
 	return nodes
 }
 
-// SetFinger performs one step of a fix_fingers pass, which refreshes the fingers in clockwise order. The argument
-// behind is the identifier that the pass has reached, and f becomes the first finger after it. f is the owner of
-// NextFinger(behind), or one of the Candidates chosen instead. SetFinger drops all fingers that lie between the
-// identifier behind and f. A finger that follows f in the same interval is dropped when the pass sets the next finger.
+// SetFinger stores f in the finger table as the first finger after the identifier pos, and drops all fingers between
+// pos and f. It reports whether the caller should continue with the next finger.
 //
-// If no node lies between NextFinger(behind) and this node, the pass is complete: SetFinger drops all remaining fingers
-// and returns false. If the successor list has grown past f since the lookup started, f is not needed and the pass
-// continues.
-func (s *State) SetFinger(behind ID, f Ref) bool {
-	target, ok := s.NextFinger(behind)
+// SetFinger is one step of a clockwise pass that refreshes the finger table (fix_fingers in [ToN]). The argument pos is
+// the identifier that the pass has reached. The node f is either the owner of NextFinger(pos) or another of the
+// Candidates. If an old finger follows f in the same interval, the next step of the pass drops it.
+//
+// If no node lies between NextFinger(pos) and this node, the pass is complete. SetFinger then drops all fingers after
+// pos and returns false.
+//
+// If the successor list has grown past f since f was looked up, SetFinger does not store f, and the pass continues.
+func (s *State) SetFinger(pos ID, f Ref) bool {
+	target, ok := s.NextFinger(pos)
 	if !ok || !s.starts(target, f) {
-		s.dropFingers(behind, s.self.ID)
+		s.dropFingers(pos, s.self.ID)
 		return false
 	}
-	if at, n := s.between(behind, f.ID.Next()); n != 1 || s.fingers[at] != f {
-		s.dropFingers(behind, f.ID.Next())
+	if at, n := s.between(pos, f.ID.Next()); n != 1 || s.fingers[at] != f {
+		s.dropFingers(pos, f.ID.Next())
 		if len(s.succs) > 0 && (Arc{After: s.self.ID, Through: s.Reach()}).Contains(f.ID) {
 			return true
 		}
-		at, _ = s.between(behind, s.self.ID)
+		at, _ = s.between(pos, s.self.ID)
 		s.fingers = slices.Concat(s.fingers[:at], []Ref{f}, s.fingers[at:])
 	}
 	s.dropBeyond(f.ID)

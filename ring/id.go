@@ -8,15 +8,16 @@ import (
 	"math/bits"
 )
 
-// Bits is the length of an identifier (m in [ToN]).
+// Bits is the length of an identifier in bits. [ToN] calls it m.
 const Bits = 160
 
 // ID is a position on the ring: an integer modulo 2^160, most significant byte first.
 type ID [Bits / 8]byte
 
-// Hash returns the first 20 bytes of the SHA-256 of key. Node identifiers are derived with it. It gives a key's
-// position only in rings whose Placement is BySHA256. Clients should use rpc.Client.Place, which works with any
-// placement.
+// Hash returns the first 20 bytes of the SHA-256 of key. Node identifiers are derived with Hash.
+//
+// The result is the key's ring position only if the ring's [Placement] is BySHA256. To find a key's position under any
+// placement, clients should use rpc.Client.Place.
 func Hash(key []byte) ID {
 	sum := sha256.Sum256(key)
 	return ID(sum[:len(ID{})])
@@ -120,7 +121,7 @@ func Distance(a, b ID) ID {
 	return fromWords(hi, mid, lo)
 }
 
-// Add returns a + b modulo 2^160.
+// Add returns id + b modulo 2^160.
 func (id ID) Add(b ID) ID {
 	ah, am, al := id.words()
 	bh, bm, bl := b.words()

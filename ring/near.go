@@ -7,8 +7,8 @@ import "math"
 // whole successor list to choose from [Gummadi et al., SIGCOMM 2003: proximity route selection]. So State.cheapest
 // compares ways by what their first hop takes and by how many hops will follow.
 
-// Toll returns the cost of a hop to a node, such as its round-trip time, in any unit. It returns 0 if the cost is
-// unknown.
+// Toll is a cost function for routing. It returns the cost of a hop to a node, such as the round-trip time, in any
+// unit. It returns 0 if the cost is unknown.
 type Toll func(Ref) float64
 
 // patience is the factor by which hops after the first count more than the usual toll. With less than 1.25, lookups

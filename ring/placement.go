@@ -6,15 +6,20 @@ import (
 	"fmt"
 )
 
-// Placement is the rule that maps keys to ring positions. All servers of a ring use the same rule, and it never
-// changes. The zero value, BySHA256, is used by the simulator and by rings that were created before there was a choice.
+// Placement is the rule that maps keys to ring positions. All servers of a ring use the same rule, and a ring's rule
+// never changes. The zero value is BySHA256. The simulator uses BySHA256, and so do rings that were created before
+// BySlot existed.
 type Placement uint8
 
 // The placement rules.
 const (
-	BySHA256 Placement = iota // a key's position is its Hash
-	BySlot                    // the position starts with the slot and hash of the key's Tag, so keys with one tag are adjacent
-	Unplaced                  // the server has not joined a ring yet, so keys have no positions
+	// BySHA256 places a key at its [Hash].
+	BySHA256 Placement = iota
+	// BySlot places a key by its Redis Cluster hash slot, so that keys with the same hash tag are adjacent on the ring.
+	// See [Placement.Of].
+	BySlot
+	// Unplaced means that the server has not joined a ring yet, so keys have no positions.
+	Unplaced
 )
 
 var placements = [...]string{"sha256", "slot"}
@@ -119,8 +124,8 @@ func crc16(b []byte) (crc uint16) {
 	return crc
 }
 
-// TagArc returns the key range that contains all keys with the same tag as key. It returns false if such keys can be
-// anywhere on the ring.
+// TagArc returns the key range that contains all keys with the same hash tag as key. It returns false unless p is
+// BySlot, because only BySlot keeps those keys together.
 func (p Placement) TagArc(key []byte) (Arc, bool) {
 	if p != BySlot {
 		return Arc{}, false

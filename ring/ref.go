@@ -6,11 +6,12 @@ import (
 	"slices"
 )
 
-// Ref refers to a node by its identifier, which is its ring position, and by the zone and address of its server. Only
-// the identifier is permanent: a server that restarts at a new address keeps its node identifiers.
+// Ref is a reference to a node. It holds the node's identifier, which is its ring position, and the zone and address of
+// the node's server. Only the identifier is permanent: a server that restarts at a new address keeps its node
+// identifiers.
 type Ref struct {
 	ID   ID
-	Zone Zone // fits into the padding between the other two fields
+	Zone Zone // the server's zone; declared here to use the padding between ID and Addr
 	Addr string
 }
 
@@ -44,7 +45,8 @@ type View struct {
 // Arc returns the key range that the node owns: (predecessor, self].
 func (v View) Arc() Arc { return Arc{After: v.Pred.ID, Through: v.Self.ID} }
 
-// Reach returns the range in which the view shows every node: from the predecessor to the end of the successor list.
+// Reach returns the part of the ring that the view covers, from the predecessor to the last node in the successor list.
+// The view lists every node in that range.
 func (v View) Reach() Arc {
 	if len(v.Succs) == 0 {
 		return v.Arc()
@@ -52,7 +54,8 @@ func (v View) Reach() Arc {
 	return Arc{After: v.Pred.ID, Through: v.Succs[len(v.Succs)-1].ID}
 }
 
-// With returns the view that the node will have once r has joined the ring somewhere after it.
+// With returns the view that results when the node r joins the ring: r is inserted into the successor list in clockwise
+// order. With does not modify v.
 func (v View) With(r Ref) View {
 	at, known := slices.BinarySearchFunc(v.Succs, r, func(s, r Ref) int { return Distance(v.Self.ID, s.ID).Compare(Distance(v.Self.ID, r.ID)) })
 	if !known {
@@ -61,21 +64,25 @@ func (v View) With(r Ref) View {
 	return v
 }
 
-// Group returns the replica set for the keys that this view's node owns. The set has n distinct servers, each
-// represented by its first node clockwise from the owner. The servers are spread over zones as evenly as the view
-// allows: first the nearest server of each zone, then the second nearest, and so on. With a single zone, they are
-// simply the n nearest. The set is smaller if the view contains fewer than n servers. For m < n, Group(m) is a prefix
-// of Group(n).
+// Group returns the replica set for the keys that v.Self owns. The set consists of n distinct servers. Each server is
+// represented by its first node clockwise from v.Self. If the view contains fewer than n servers, the set is smaller.
+//
+// The servers are spread over zones as evenly as the view allows. Group first picks the nearest server of each zone,
+// then the second nearest of each zone, and so on. With a single zone, it picks the n nearest servers.
+//
+// For m < n, Group(m) is a prefix of Group(n).
 func (v View) Group(n int) []Ref {
 	return v.pick(n, nil)
 }
 
-// Candidates returns up to 2n servers, as two replica sets of size n. The first is the set that Group would choose if
-// the servers in without did not exist. The second is the set that it would choose if the servers of the first set did
-// not exist either. After any single server has joined or left, the result includes the whole previous replica set.
-func (v View) Candidates(n int, without ...Ref) []Ref {
-	group := v.pick(n, without)
-	return append(group, v.pick(n, slices.Concat(without, group))...)
+// Candidates returns a replica set of n servers, followed by up to n alternate servers. It ignores the servers listed
+// in exclude. The replica set is chosen as in [View.Group]. The alternates are chosen in the same way from the
+// remaining servers.
+//
+// After a single server has joined or left the ring, the result still includes the whole previous replica set.
+func (v View) Candidates(n int, exclude ...Ref) []Ref {
+	group := v.pick(n, exclude)
+	return append(group, v.pick(n, slices.Concat(exclude, group))...)
 }
 
 // pick returns the replica group of n processes that there would be without the given ones.

@@ -4,9 +4,9 @@ import "slices"
 
 // Step is a node's response to a routing request for an identifier.
 type Step struct {
-	// Covered reports that the node's own range or its successor list covers the identifier. Nodes then lists the
-	// identifier's successors, starting with the presumed owner. Otherwise Nodes lists nodes that precede the
-	// identifier, closest first.
+	// Covered reports whether the identifier lies in the node's own key range or within its successor list. If Covered is
+	// true, Nodes lists the identifier's successors, starting with the presumed owner. If Covered is false, Nodes lists
+	// possible next hops: nodes that precede the identifier, closest first.
 	Covered bool
 	Nodes   []Ref
 }
@@ -14,13 +14,15 @@ type Step struct {
 // maxAlternatives bounds the nodes that a step offers: one to go to and some to fall back on if it does not answer.
 const maxAlternatives = 4
 
-// Route returns the next hops toward x. It implements closest_preceding_node from [ToN] Fig. 5 over the fingers and the
-// successor list, and ends the lookup as soon as the successor list covers x. It skips nodes for which avoid returns
-// true. avoid may be nil.
+// Route returns the next hops of a lookup for the identifier x. It searches the fingers and the successor list for the
+// nodes that most closely precede x (closest_preceding_node in [ToN] Fig. 5). If the successor list covers x, Route
+// returns the successors of x instead, which ends the lookup. Route skips nodes for which avoid returns true. The
+// function avoid may be nil.
 //
-// Nodes is empty only if avoid excludes every known node between this node and x, and every successor from x on. The
-// caller must then backtrack to a node farther from x. If Step.Covered is set, Nodes may share memory with the
-// successor list and must not be modified.
+// Step.Nodes is empty only if avoid excludes all usable nodes: every known node between this node and x, and every
+// successor at or after x. The caller must then backtrack to a node farther from x.
+//
+// If Step.Covered is set, Step.Nodes may share memory with the successor list and must not be modified.
 func (s *State) Route(x ID, avoid func(ID) bool) Step { return s.RouteNear(x, avoid, nil) }
 
 // RouteNear is like Route, but orders the nodes that precede x by the estimated cost of the whole path to x, instead of

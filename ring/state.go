@@ -5,10 +5,12 @@ import (
 	"slices"
 )
 
-// State is one node's knowledge of the ring. Its methods are the operations of [Zave] section IV, and take what was
-// read from another node as a [View]. Anything that a node read before waiting may be stale, so each method is a
-// compare-and-set: if the state has changed in a conflicting way, it does nothing and returns false. A State is not
-// safe for concurrent use.
+// State is one node's routing state: its predecessor, successor list and finger table. A State is not safe for
+// concurrent use.
+//
+// The methods are the operations of [Zave] section IV. They receive another node's state as a [View]. A View may be
+// stale by the time it arrives, so each operation is a compare-and-set. If the State has changed in a conflicting way,
+// the operation does nothing and returns false.
 //
 // Check verifies these invariants:
 //
@@ -18,13 +20,13 @@ import (
 //   - The fingers are distinct, in clockwise order, and beyond the successor list. A finger may be any node in its
 //     interval, because routing makes progress with each of them.
 //
-// Deviation: when the first successor fails, [Zave] pads the list with the artificial entry "last + 1". Here the list
-// just gets shorter until the next stabilization refills it. No node lies between last and last + 1, so both forms skip
-// the same nodes. The model checker runs both.
+// Deviation: when the first successor fails, [Zave] pads the successor list with an artificial entry, the last entry's
+// identifier plus 1. Here the list is shorter until the next stabilization refills it. The two forms are equivalent,
+// because no node lies between the last entry and the artificial entry. The model checker runs both forms.
 //
-// Deviation: in a ring of fewer than r+1 nodes, the list would wrap around. It is therefore cut before the first entry
-// that does not lie strictly between the previous entry and the node itself. This never happens in a ring that
-// satisfies the invariant of [Zave], which requires r+1 principals.
+// Deviation: in a ring of fewer than r+1 nodes, a successor list of r entries would wrap around. The list therefore
+// ends before it would reach or pass the node itself. This never happens in a ring that satisfies the invariant of
+// [Zave], which requires r+1 principals (see [Property]).
 type State struct {
 	self    Ref
 	pred    Ref
@@ -34,8 +36,8 @@ type State struct {
 	extra   int // the base of the finger intervals is 2^(1+extra): see SpaceFingers
 }
 
-// NewState returns the state of a node that is alone (create in [ToN] Fig. 6). r is the length of the successor list
-// and must be at least 1.
+// NewState returns the state of a node that forms a ring by itself (the create operation in [ToN] Fig. 6). The argument
+// r is the length of a full successor list and must be at least 1.
 func NewState(self Ref, r int) *State {
 	if r < 1 {
 		panic(fmt.Sprintf("ring: successor list of length %d", r))
@@ -43,10 +45,12 @@ func NewState(self Ref, r int) *State {
 	return &State{self: self, pred: self, r: r}
 }
 
-// Ideal sets every pointer to its correct value in the ring of the given members, which must be sorted by identifier
-// and include this node. The successor list may share memory with members, so that a million states can share one
-// slice. The caller must therefore not modify members afterward. Calling Ideal on at least r+1 nodes creates the
-// initial ring that the proof in [Zave] assumes.
+// Ideal sets the predecessor, successor list and fingers to the values that they have in a converged ring of the given
+// members. The members must be sorted by identifier and must include this node. Calling Ideal on at least r+1 nodes
+// creates the initial ring that the proof in [Zave] assumes.
+//
+// The caller must not modify members afterward, because the successor list may share memory with it. This lets a
+// million states share one slice.
 func (s *State) Ideal(members []Ref) {
 	i, ok := slices.BinarySearchFunc(members, s.self.ID, func(m Ref, id ID) int { return m.ID.Compare(id) })
 	if !ok {
@@ -63,8 +67,8 @@ func (s *State) Ideal(members []Ref) {
 	s.fingers = s.idealFingers(members, func(at int) Ref { return members[at] })
 }
 
-// IdealFingers sets the fingers that a fix_fingers pass would find in the ideal ring of the given members. choose picks
-// each finger from up to n Candidates.
+// IdealFingers sets the fingers to the values that they have in a converged ring of the given members. For each finger,
+// it calls choose to pick one of up to n candidates (see [State.Candidates]).
 func (s *State) IdealFingers(members []Ref, n int, choose func(candidates []Ref) Ref) {
 	s.fingers = s.idealFingers(members, func(at int) Ref {
 		end := min(at+n, len(members))
@@ -111,8 +115,8 @@ func (s *State) Successor() Ref {
 	return s.succs[0]
 }
 
-// View returns a snapshot of the node's neighbors. The caller may keep it but must not modify its successor list, which
-// it shares with the State. The State never modifies that list in place.
+// View returns a snapshot of the node's neighbors. The caller may keep the snapshot. The snapshot shares its successor
+// list with the State, so the caller must not modify the list. The State never modifies the list in place.
 func (s *State) View() View {
 	return View{Self: s.self, Pred: s.pred, Succs: slices.Clip(s.succs)}
 }
@@ -121,8 +125,8 @@ func (s *State) View() View {
 // and makes m.Self the predecessor [Zave, Join]. If this node does not lie between m.Self and m's first successor, Join
 // returns false, and the caller must repeat the lookup that found m.
 //
-// A node that restarts with its old identifier may still be the first entry of m's list. It then copies the rest of the
-// list.
+// If this node has restarted with its old identifier, it may still be the first entry of m's successor list. Join then
+// skips that entry and copies the rest.
 func (s *State) Join(m View) bool {
 	succs := m.Succs
 	if len(succs) > 0 && succs[0].ID == s.self.ID {
@@ -144,13 +148,13 @@ func (s *State) Join(m View) bool {
 	return true
 }
 
-// AdoptSuccessor makes v's node the first successor, followed by v's successor list. v must be a fresh response from
-// that node. The node must be the current successor [Zave, StabilizeFromSuccessor] or a closer one
+// AdoptSuccessor replaces the successor list with v.Self followed by v.Succs. The view v must be a fresh response from
+// v.Self. That node must be either the current successor [Zave, StabilizeFromSuccessor] or a closer node
 // [StabilizeFromPredecessor]. Otherwise AdoptSuccessor returns false.
 //
-// A node that was alone also makes the last node in its new list its predecessor, since it knows no closer one.
-// Otherwise it would claim the whole ring until another node notified it. The proof in [Zave] holds for any
-// predecessor.
+// If this node was alone, AdoptSuccessor also sets the predecessor to the last node in the new list, which is the
+// closest predecessor known. Without a predecessor, this node would claim the whole ring until another node notified
+// it. The proof in [Zave] holds for any predecessor.
 func (s *State) AdoptSuccessor(v View) bool {
 	succ := s.Successor()
 	if v.Self.ID != succ.ID && !Between(s.self.ID, v.Self.ID, succ.ID) && !mutantAdoptAny.on() {
@@ -170,9 +174,9 @@ func (s *State) AdoptSuccessor(v View) bool {
 	return true
 }
 
-// Closer checks whether a node has joined between this node and its successor. Given the successor's view, it returns
-// the successor's predecessor, and reports whether that node lies between the two. If so, it may be the correct
-// successor, but the caller must contact it before adopting it.
+// Closer checks whether another node has joined between this node and its successor. The argument v is the successor's
+// view. Closer returns v.Pred and reports whether v.Pred lies between this node and v.Self. If so, v.Pred may be the
+// correct successor, but the caller must contact v.Pred before adopting it.
 func (s *State) Closer(v View) (Ref, bool) {
 	return v.Pred, Between(s.self.ID, v.Pred.ID, v.Self.ID)
 }
@@ -197,9 +201,11 @@ func (s *State) AdoptPredecessor(p Ref) bool {
 	return true
 }
 
-// ReplacePredecessor replaces an unresponsive predecessor with p [Zave, Rectify]. It returns false if the unresponsive
-// node is no longer the predecessor. p may be the node itself only if the successor list is empty, because a node that
-// still has a successor must not claim the whole ring.
+// ReplacePredecessor replaces the unresponsive predecessor dead with p [Zave, Rectify]. It returns false if dead is no
+// longer the predecessor.
+//
+// The replacement p may be this node itself only if the successor list is empty. A node that is its own predecessor
+// claims the whole ring, which is wrong while it has a successor.
 func (s *State) ReplacePredecessor(dead, p Ref) bool {
 	if s.pred != dead || p == dead || p.ID == s.self.ID && len(s.succs) > 0 || mutantPredecessorKept.on() {
 		return false

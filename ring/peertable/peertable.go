@@ -2,20 +2,22 @@ package peertable
 
 import "sync/atomic"
 
-// Table holds one 64-bit word per peer: a non-zero 24-bit hash of its address, followed by 40 bits of data. A zero word
-// is an empty slot.
+// Table is a cache that holds one 64-bit word per peer. The word consists of a non-zero 24-bit hash of the peer's
+// address, followed by 40 bits of data. A zero word is an empty slot.
 //
-// Table is a lossy, set-associative cache. The hash selects a row of slots, peers with equal hashes share a word, and
-// the caller decides whether a new peer evicts another from a full row. This keeps it small enough for a million
-// simulated servers, and lets reads proceed without a lock.
+// The cache is lossy and set-associative: the hash selects a row of slots, and peers with equal hashes share a word. If
+// a row is full, the caller decides whether a new peer evicts an existing peer. This design keeps tables small enough
+// for a million simulated servers, and lets reads proceed without a lock.
 type Table struct {
 	rows atomic.Pointer[[]Row] // its length is a power of two
 }
 
-// Row is the set of slots that a peer can occupy, and fills one cache line. A table grows when a row is full.
+// Row is the set of slots in which a given peer can be stored. A Row fills one cache line. The table grows when a row
+// is full.
 type Row [8]atomic.Uint64
 
-// MostRows is the maximum number of rows. They take 32 KB and hold as many peers as the default routing table.
+// MostRows is the maximum number of rows in a Table. A table of that size takes 32 KB and holds as many peers as the
+// default routing table.
 const MostRows = 512
 
 // Bits is the number of data bits in a word.
@@ -40,7 +42,7 @@ func (t *Table) Rows() []Row {
 	return nil
 }
 
-// Find returns a peer's word, or zero if it has none.
+// Find returns the word of the peer with the given hash, or zero if the peer is not in the table.
 func (t *Table) Find(hash uint64) uint64 {
 	table := t.rows.Load()
 	if table == nil {
@@ -71,13 +73,14 @@ func findIn(table []Row, hash uint64) (uint64, *atomic.Uint64) {
 // rowOf returns the row of a table that has the places of a peer.
 func rowOf(table []Row, hash uint64) *Row { return &table[hash>>1&uint64(len(table)-1)] }
 
-// Taken returns the slot that a new peer should evict when its row is full.
+// Taken returns the slot to evict when the row for the given hash is full.
 func (t *Table) Taken(hash uint64) *atomic.Uint64 {
 	return &rowOf(*t.rows.Load(), hash)[hash>>21&7]
 }
 
-// Place returns a peer's word and its slot. For a new peer it returns zero and a free slot, growing the table if
-// necessary. The slot is nil if the row is full and the table cannot grow.
+// Place finds or allocates the slot for the peer with the given hash. For a known peer, it returns the peer's word and
+// slot. For a new peer, it returns zero and a free slot, and grows the table if necessary. The slot is nil if the row
+// is full and the table cannot grow.
 func (t *Table) Place(hash uint64) (uint64, *atomic.Uint64) {
 	// Bound: the table is larger each time around.
 	for rows := 1; ; rows *= 2 {

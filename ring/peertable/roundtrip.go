@@ -2,14 +2,17 @@ package peertable
 
 import "time"
 
-// RoundTrips tracks the mean and mean deviation of each peer's round-trip time, as TCP does [Jacobson 1988]. RPC
-// timeouts are derived from it as the mean plus four deviations. Bamboo found such adaptive timeouts necessary under
-// churn, where a fixed timeout doubled lookup latency [Rhea et al. 2004, section 4.3]. A new peer evicts another if its
-// row is full.
+// RoundTrips tracks the mean and mean deviation of each peer's round-trip time, as TCP does [Jacobson 1988]. If a new
+// peer's row of the table is full, the new peer evicts an existing peer.
+//
+// An RPC's timeout is derived from the mean plus four deviations. Measurements of the Bamboo DHT showed that such
+// adaptive timeouts are necessary under churn, where a fixed timeout doubled lookup latency [Rhea et al. 2004, section
+// 4.3].
 type RoundTrips struct{ Table }
 
-// Estimate packs a peer's address hash with its mean round-trip time and mean deviation, each 20 bits in units of
-// TripUnit. Zero means no estimate.
+// Estimate is a peer's estimated round-trip time, packed into one word. It holds the hash of the peer's address, the
+// mean and the mean deviation. The mean and the deviation take 20 bits each and are in units of TripUnit. Zero means no
+// estimate.
 type Estimate uint64
 
 // TripUnit is the resolution of an Estimate.
@@ -52,7 +55,8 @@ func (t *RoundTrips) Of(addr string) Estimate {
 // Observe records a round-trip time for a peer.
 func (t *RoundTrips) Observe(addr string, rtt time.Duration) { t.note(addr, rtt, true) }
 
-// Glimpse is like Observe, but never evicts another peer. Use it for peers that are contacted only in passing.
+// Glimpse records a round-trip time like Observe, but never evicts another peer to make room. Use it for peers that are
+// contacted only occasionally.
 func (t *RoundTrips) Glimpse(addr string, rtt time.Duration) { t.note(addr, rtt, false) }
 
 func (t *RoundTrips) note(addr string, rtt time.Duration, evicts bool) {

@@ -5,9 +5,11 @@ import (
 	"time"
 )
 
-// Coordinate packs a server's position and its estimated error into 40 bits: 13 bits for each axis and 10 for the
-// height, in units of Unit, and 4 for the relative error, in fifteenths. An error of 0 means no coordinate. Every bit
-// pattern is a position within a few seconds of the origin, so a peer cannot send an invalid one.
+// Coordinate is a server's network coordinate, packed into 40 bits. Each axis takes 13 bits and the height takes 10
+// bits, all in units of [Unit]. The remaining 4 bits hold the estimated relative error, in fifteenths. If those 4 bits
+// are 0, the value holds no coordinate.
+//
+// A peer cannot send an invalid Coordinate, because every bit pattern is a position within a few seconds of the origin.
 type Coordinate uint64
 
 // Unit is the resolution of a Coordinate, as a round-trip time.
@@ -71,15 +73,16 @@ func (p Position) span(to Position) (apart, dx, dy float64) {
 	return math.Sqrt(float64(dx*dx)+float64(dy*dy)) + p.Height + to.Height, dx, dy
 }
 
-// Observe returns the position updated with a measured round trip to a peer with the given coordinate. The argument
-// direction is an arbitrary number that selects which way to move if the two positions coincide.
+// Observe returns the position updated with one measurement. The argument rtt is the round-trip time to a peer, and to
+// is that peer's coordinate. The argument direction is an arbitrary number that selects which way to move if the two
+// positions coincide.
 //
 // Explicit float64 conversions prevent fused multiply-add, which only some processors have, so a seed gives the same
 // simulation on every machine.
 //
-// Deviations: round trips below a millisecond count as one millisecond, because of the limited resolution. A peer whose
-// coordinate predicts more than three times the measured round trip is treated as if it predicted exactly three times,
-// so a false coordinate moves a server by at most half a round trip.
+// Observe deviates from the paper in two ways. First, a round trip below one millisecond counts as one millisecond,
+// because the resolution is limited. Second, the predicted round trip is capped at three times the measured round trip.
+// A false coordinate therefore moves a server by at most half a round trip.
 func (p Position) Observe(rtt time.Duration, to Coordinate, direction uint64) Position {
 	trip := max(float64(rtt)/float64(Unit), 2)
 	other := to.position()
