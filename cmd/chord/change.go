@@ -109,7 +109,7 @@ does not exist, nothing changes and the exit code is 4.
 
 As with put, OLD and NEW can each be a literal value, - for standard input, or @FILE. To compare
 versions instead of values, use "chord put --if-version".`,
-		Example: `  chord cas leader none node-7
+		Example: `  chord cas leader node-3 node-7
   chord cas settings @old.json @new.json`,
 		Args: key.count(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

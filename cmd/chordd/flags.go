@@ -57,7 +57,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f := pflag.NewFlagSet("chordd", pflag.ContinueOnError)
 	f.SortFlags = false
 
-	f.StringVar(&cfg.Listen, flagListen, d.Listen, "`HOST:PORT` to listen on for clients and other servers; port 0 picks a free port. If the server joins with a token, the default host is this machine's address on the route to --join")
+	f.StringVar(&cfg.Listen, flagListen, d.Listen, "`HOST:PORT` to listen on for clients and other servers; port 0 picks a free port. If the server joins with a token, the host defaults to the local IP address that reaches the --join server")
 	f.StringVar(&cfg.Advertise, "advertise", d.Advertise, "`HOST:PORT` that clients and other servers use to reach this server, if it differs from --listen")
 	f.Var(cli.NewList(&cfg.Join), "join", "`HOST:PORT` of any server in the ring, or a discovery source: dns://NAME[:PORT], dnssrv://_SERVICE._PROTO.NAME, or file://PATH with one address per line. Can be repeated")
 	f.IntVar(&cfg.Bootstrap, "bootstrap-expect", d.Bootstrap, "create a new ring once `N` servers have found each other through --join. Use the same N on all of them; a server that is already in a ring ignores it")
@@ -92,7 +92,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.IntVar(&cfg.VNodes, "vnodes", d.VNodes, "number of virtual nodes (positions on the ring) of this server; fixed at its first start")
 	f.DurationVar(&cfg.RepairEvery, "repair-interval", d.RepairEvery, "how often to compare replicas and repair differences while the ring is stable")
 	f.IntVar(&cfg.RepairRate, "repair-rate", d.RepairRate, "limit repair traffic to this many `BYTES` per second, for example 20M; 0 means no fixed limit, but client requests still have priority")
-	f.DurationVar(&cfg.ScrubEvery, "scrub-interval", d.ScrubEvery, "read all data on disk once per this interval to detect corruption; 0 disables scrubbing")
+	f.DurationVar(&cfg.ScrubEvery, "scrub-interval", d.ScrubEvery, "how often to read all data on disk to detect corruption; 0 disables scrubbing")
 	f.IntVar(&cfg.MaxKeyBytes, "max-key-bytes", d.MaxKeyBytes, "maximum key size in `BYTES`")
 	f.IntVar(&cfg.MaxValueBytes, "max-value-bytes", d.MaxValueBytes, "maximum value size in `BYTES`")
 

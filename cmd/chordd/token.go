@@ -149,7 +149,7 @@ program, which reads the token from CHORD_TOKEN.`,
 	f.StringArrayVar(&grant.Write, "write", nil, "key `PREFIX` that the client may read and write; can be repeated")
 	f.BoolVar(&all, "all", false, "allow the client to read and write all keys")
 	f.BoolVar(&readAll, "read-all", false, "allow the client to read all keys")
-	f.StringVar(&ttl, "ttl", "", "lifetime of the token: a `TIME` such as 720h, or never if it should not expire. Use this flag for programs, which cannot log in")
+	f.StringVar(&ttl, "ttl", "", "lifetime of the token: a `TIME` such as 720h, or never if it should not expire. Use this flag to create tokens for applications, because they cannot log in interactively")
 	registerCompletions(cmd, f)
 	return cmd
 }

@@ -62,7 +62,7 @@ func newExperiment(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.SortFlags = false
-	fl.BoolVar(&f.quick, "quick", false, "run a small version, for a first look or a test")
+	fl.BoolVar(&f.quick, "quick", false, "use fewer nodes and runs, for a first look or a test")
 	fl.Uint64Var(&f.seed, "seed", 1, "random seed; experiments with several runs use consecutive seeds")
 	fl.StringArrayVar(&f.set, "set", nil, "set a parameter, as `NAME=VALUE` or NAME=VALUE,VALUE,...; repeatable")
 	fl.BoolVar(&f.all, "all", false, "run all experiments in turn, each in its own subdirectory of --out")
