@@ -42,14 +42,12 @@ func _() (Self gossip.Member, Cluster string, Advertise string, Certificates *ac
 var (
 	_ map[gossip.Config]bool
 	_ func(gossip.Config) error = gossip.Config.Validate
-)
-
-func _() (Joined atomic.Uint64, Changed atomic.Uint64, Dead atomic.Uint64, Left atomic.Uint64, Conflicts atomic.Uint64) {
-	v := gossip.Counts{Joined: Joined, Changed: Changed, Dead: Dead, Left: Left, Conflicts: Conflicts}
-	return v.Joined, v.Changed, v.Dead, v.Left, v.Conflicts
-}
-
-var (
+	_ *atomic.Uint64            = &new(gossip.Counts).Joined
+	_ *atomic.Uint64            = &new(gossip.Counts).Changed
+	_ *atomic.Uint64            = &new(gossip.Counts).Dead
+	_ *atomic.Uint64            = &new(gossip.Counts).Left
+	_ *atomic.Uint64            = &new(gossip.Counts).Conflicts
+	_ gossip.Counts             = gossip.Counts{}
 	_ map[gossip.Counts]bool
 	_ func() gossip.Config = gossip.DefaultConfig
 )
@@ -116,14 +114,12 @@ var (
 	_ func(gossip.Member) []ring.Ref                                                                                = gossip.Member.Nodes
 	_ func(time.Duration) gossip.Config                                                                             = gossip.PacedConfig
 	_ func(context.Context, *gossip.Listener, gossip.Config, gossip.Events, zerolog.Logger) (*gossip.Gossip, error) = gossip.Start
+	_ *atomic.Uint64                                                                                                = &new(gossip.Traffic).SentBytes
+	_ *atomic.Uint64                                                                                                = &new(gossip.Traffic).ReceivedBytes
+	_ *atomic.Uint64                                                                                                = &new(gossip.Traffic).Refused
+	_ gossip.Traffic                                                                                                = gossip.Traffic{}
+	_ map[gossip.Traffic]bool
 )
-
-func _() (SentBytes atomic.Uint64, ReceivedBytes atomic.Uint64, Refused atomic.Uint64) {
-	v := gossip.Traffic{SentBytes: SentBytes, ReceivedBytes: ReceivedBytes, Refused: Refused}
-	return v.SentBytes, v.ReceivedBytes, v.Refused
-}
-
-var _ map[gossip.Traffic]bool
 
 func TestGossip(t *testing.T) {
 	sameValues(t, []value{

@@ -19,19 +19,13 @@ const (
 )
 
 var (
-	_ *uint64                                                    = (*uint64)((*peertable.Estimate)(nil))
-	_ func(peertable.Estimate) time.Duration                     = peertable.Estimate.Dev
-	_ func(peertable.Estimate) time.Duration                     = peertable.Estimate.Mean
-	_ func(peertable.Estimate, time.Duration) peertable.Estimate = peertable.Estimate.Observe
-	_ func(string) uint64                                        = peertable.Hash
-)
-
-func _() (Table peertable.Table) {
-	v := peertable.RoundTrips{Table: Table}
-	return v.Table
-}
-
-var (
+	_ *uint64                                                      = (*uint64)((*peertable.Estimate)(nil))
+	_ func(peertable.Estimate) time.Duration                       = peertable.Estimate.Dev
+	_ func(peertable.Estimate) time.Duration                       = peertable.Estimate.Mean
+	_ func(peertable.Estimate, time.Duration) peertable.Estimate   = peertable.Estimate.Observe
+	_ func(string) uint64                                          = peertable.Hash
+	_ *peertable.Table                                             = &new(peertable.RoundTrips).Table
+	_ peertable.RoundTrips                                         = peertable.RoundTrips{}
 	_ func(*peertable.RoundTrips, uint64) uint64                   = (*peertable.RoundTrips).Find
 	_ func(*peertable.RoundTrips, string, time.Duration)           = (*peertable.RoundTrips).Glimpse
 	_ func(*peertable.RoundTrips, string, time.Duration)           = (*peertable.RoundTrips).Observe

@@ -193,6 +193,10 @@ func (f *file) structType(name string, t *types.Struct) {
 			f.variable("any", name+"{}."+field.Name())
 			continue
 		}
+		if locks(field.Type()) {
+			f.variable("*"+f.spell(field.Type()), fmt.Sprintf("&new(%s).%s", name, field.Name()))
+			continue
+		}
 		literal = append(literal, field.Name()+": "+field.Name())
 		read(field)
 	}
@@ -212,6 +216,15 @@ func (f *file) structType(name string, t *types.Struct) {
 		return
 	}
 	fmt.Fprintf(&f.uses, "\nfunc _() (%s) {\nv := %s{%s}\nreturn %s\n}\n\n", wrap(results), name, wrap(literal), wrap(reads))
+}
+
+// locks reports whether a type contains a lock or an atomic value, which go vet forbids to copy.
+func locks(t types.Type) bool {
+	s, ok := t.Underlying().(*types.Struct)
+	if !ok {
+		return false
+	}
+	return strings.HasPrefix(t.String(), "sync") || slices.ContainsFunc(slices.Collect(s.Fields()), func(f *types.Var) bool { return locks(f.Type()) })
 }
 
 func exportedFields(t *types.Struct) iter.Seq[*types.Var] {
