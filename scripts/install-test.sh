@@ -15,12 +15,10 @@ git push -q "$work/chord.git" HEAD:refs/heads/main
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$work/chord.git.insteadOf" GIT_CONFIG_VALUE_0="https://$module"
 export GOPRIVATE=$module GOBIN=$work/bin
 
-# A user has no GOFLAGS. Keep only -trimpath, which is part of every key in Go's build cache: dropping it would
-# recompile the standard library and all dependencies.
-case " ${GOFLAGS-} " in
-  *" -trimpath "*) export GOFLAGS=-trimpath ;;
-  *) export GOFLAGS= ;;
-esac
+# A user has no GOFLAGS. Keep only those that are part of every key in Go's build cache: dropping them would recompile
+# the standard library and all dependencies.
+GOFLAGS=$(tr ' ' '\n' <<<"${GOFLAGS-}" | awk '/^-(trimpath|gcflags=)/' | xargs)
+export GOFLAGS
 
 install=$(grep -m 1 "^go install $module" README.md)
 (cd "$work" && $install)

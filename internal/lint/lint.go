@@ -112,8 +112,9 @@ func Check(dir string) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, tags := range []string{"", "invariants"} {
-		typed, err := checkTyped(dir, tags)
+	// Only ring and node have files with the tag. Loading the other packages with it would compile them a second time.
+	for tags, patterns := range map[string][]string{"": {"./..."}, "invariants": {"./ring/...", "./node/..."}} {
+		typed, err := checkTyped(dir, tags, patterns)
 		if err != nil {
 			return nil, err
 		}
@@ -126,14 +127,14 @@ func Check(dir string) ([]Finding, error) {
 }
 
 // checkTyped type-checks the packages of the module as built with the given tags and applies the rules to them.
-func checkTyped(dir, tags string) ([]Finding, error) {
+func checkTyped(dir, tags string, patterns []string) ([]Finding, error) {
 	fset := token.NewFileSet()
 	pkgs, err := packages.Load(&packages.Config{
 		Mode:       packages.LoadSyntax | packages.NeedModule,
 		Dir:        dir,
 		Fset:       fset,
 		BuildFlags: []string{"-tags=" + tags},
-	}, "./...")
+	}, patterns...)
 	if err != nil {
 		return nil, fmt.Errorf("load the packages of %s: %w", dir, err)
 	}
