@@ -19,26 +19,29 @@ import (
 	"github.com/chordkv/chord/rpc/chunk"
 )
 
-// Client reads and writes the keys of a ring. It is safe for concurrent use. Its methods retry for up to 5 seconds or
-// until the context ends, and a retry never applies a write twice.
+// Client reads and writes the keys of a ring. It is safe for concurrent use.
+//
+// Each method retries a failed operation for up to 5 seconds, or until the context ends if that is sooner. A retry
+// never applies a write twice.
 type Client struct {
 	ring *rpc.Client
 }
 
 // Dial returns a client for the ring at the given addresses (HOST or HOST:PORT). One reachable server is enough,
-// because the client discovers the others. It connects on first use, without encryption. For an encrypted ring, use
-// [DialAs].
+// because the client discovers the other servers. The client connects on first use.
+//
+// Dial does not use encryption. For an encrypted ring, use [DialAs].
 func Dial(addrs ...string) (*Client, error) { return newClient(rpc.DefaultClientConfig(addrs...)) }
 
-// DialAs is like [Dial], but for an encrypted ring. The argument who supplies the credential, and is one of the
-// following: a token, created with "chordd token --for client:NAME --ttl never"; the name of a context saved by "chord
-// login", which also supplies the addresses; or, on one of the ring's machines, the path of a server's data directory
-// or of the secret file.
+// DialAs is like [Dial], but connects to an encrypted ring. The credential is one of the following:
+//   - A token, created with "chordd token --for client:NAME --ttl never".
+//   - The name of a context saved by "chord login". The context also supplies the server addresses.
+//   - The path of a server's data directory or of the ring's secret file, on one of the ring's machines.
 //
-// If who is empty, DialAs uses CHORD_CONTEXT or CHORD_TOKEN, and otherwise the credential that the chord command would
-// use.
-func DialAs(who string, addrs ...string) (*Client, error) {
-	as, err := access.Choose(who, addrs...)
+// If credential is empty, DialAs uses the environment variable CHORD_CONTEXT or CHORD_TOKEN. If neither is set, DialAs
+// uses the credential that the chord command would use.
+func DialAs(credential string, addrs ...string) (*Client, error) {
+	as, err := access.Choose(credential, addrs...)
 	if err != nil {
 		return nil, err
 	}
@@ -73,8 +76,9 @@ func (c *Client) Get(ctx context.Context, key string, options ...Option) ([]byte
 
 // Put sets the value of a key.
 //
-// A value above the ring's size limit (1 MiB by default) is stored in blocks. Such a Put cannot use [ExpireIn] or
-// [IfVersion], and Append, Increment and Touch on the key fail with [ErrConflict].
+// A value larger than the ring's value size limit (1 MiB by default) is split into blocks. A Put of such a large value
+// cannot use [ExpireIn] or [IfVersion]. While a key holds a large value, Append, Increment and Touch fail with
+// [ErrConflict].
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...Option) error {
 	return c.do(ctx, Put(key, value, options...)).Err
 }
@@ -89,8 +93,10 @@ func (c *Client) Add(ctx context.Context, key string, value []byte, options ...O
 	return c.do(ctx, Add(key, value, options...)).Err
 }
 
-// CompareAndSwap sets a key to value if its current value equals old, and fails with [ErrConflict] otherwise. It reads
-// the key first. If you already know the key's version, Put with [IfVersion] saves that read.
+// CompareAndSwap sets a key to value if the key's current value equals old. Otherwise it fails with [ErrConflict].
+//
+// CompareAndSwap reads the key before writing it. If you already know the key's version, use Put with [IfVersion] to
+// avoid the read.
 func (c *Client) CompareAndSwap(ctx context.Context, key string, old, value []byte, options ...Option) error {
 	var v Version
 	now, err := c.Get(ctx, key, ReadVersion(&v))
@@ -103,17 +109,17 @@ func (c *Client) CompareAndSwap(ctx context.Context, key string, old, value []by
 	return fmt.Errorf("compare and swap %q: %w", key, err)
 }
 
-// Increment adds an amount, which may be negative, to the decimal integer stored in a key and returns the result. A
-// missing key counts as 0. Increment fails with [ErrConflict] if the value is not an integer or the result overflows an
-// int64.
-func (c *Client) Increment(ctx context.Context, key string, by int64, options ...Option) (int64, error) {
-	a := c.do(ctx, Increment(key, by, options...))
+// Increment adds delta to the decimal integer stored in a key, and returns the new value. The delta may be negative. A
+// missing key counts as 0. Increment fails with [ErrConflict] if the value is not an integer or if the result overflows
+// an int64.
+func (c *Client) Increment(ctx context.Context, key string, delta int64, options ...Option) (int64, error) {
+	a := c.do(ctx, Increment(key, delta, options...))
 	return a.Number, a.Err
 }
 
-// Append adds bytes to the end of a key's value. A missing key is created.
-func (c *Client) Append(ctx context.Context, key string, more []byte, options ...Option) error {
-	return c.do(ctx, Append(key, more, options...)).Err
+// Append adds data to the end of a key's value. If the key does not exist, Append creates it.
+func (c *Client) Append(ctx context.Context, key string, data []byte, options ...Option) error {
+	return c.do(ctx, Append(key, data, options...)).Err
 }
 
 // Touch replaces the TTL of a key. It fails with [ErrNotFound] if the key does not exist.
@@ -126,12 +132,13 @@ type Answer struct {
 	Value   []byte  // the value that a Get read
 	Number  int64   // the result of an Increment
 	Version Version // the version that was read or written
-	Err     error
+	Err     error   // the operation's error, or nil if it succeeded
 }
 
-// Batch executes operations concurrently, except that operations on the same key run in order. It returns one answer
-// per operation, in the same order. A batch is not atomic: each operation succeeds or fails independently. For
-// atomicity, use [Client.Txn].
+// Batch executes several operations and returns one [Answer] per operation, in the order of ops. Operations on
+// different keys run concurrently. Operations on the same key run in order.
+//
+// A batch is not atomic: each operation succeeds or fails independently. For atomicity, use [Client.Txn].
 func (c *Client) Batch(ctx context.Context, ops ...Op) []Answer {
 	all := make([]node.Op, len(ops))
 	for i, o := range ops {
@@ -221,8 +228,8 @@ type Entry struct {
 	Key     string
 	Value   []byte
 	Version Version
-	Deleted bool // watches only: the key was deleted or has expired
-	Undone  bool // watches only: the ring was restored from a backup, so this entry is older than the previous one
+	Deleted bool // set by a watch if the key was deleted or has expired
+	Undone  bool // set by a watch if a restore from backup rolled the key back to an older version
 
 	// Collection is true if the key holds a hash, list, set or sorted set. Value is then empty, because only a Redis
 	// client can read a collection.
@@ -232,10 +239,11 @@ type Entry struct {
 // errEnough stops a scan or watch when the caller has left the loop.
 var errEnough = errors.New("enough")
 
-// Watch yields the current value of a key, if it exists, and then each change. If changes come in quick succession, it
-// may yield only the latest. The sequence ends with an error when ctx ends or the watch fails.
+// Watch returns an iterator over the changes to a key. If the key exists, the first entry is its current value. If
+// several changes happen in quick succession, the iterator may yield only the latest one. The iterator ends with an
+// error when ctx ends or the watch fails.
 //
-// While the key holds a collection, Watch yields entries that have Collection set and no value.
+// While the key holds a collection, each entry has Collection set to true and an empty Value.
 func (c *Client) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		tell = c.unlessReplaced(ctx, tell)
@@ -243,8 +251,10 @@ func (c *Client) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] 
 	})
 }
 
-// WatchPrefix is like [Client.Watch] for all keys with a prefix. If the ring is restored from a backup, the sequence
-// ends with [rpc.ErrRestored], because the entries yielded so far may no longer exist.
+// WatchPrefix is like [Client.Watch], but watches all keys that start with prefix.
+//
+// If the ring is restored from a backup, the iterator ends with [rpc.ErrRestored], because the entries that it has
+// already yielded may no longer exist.
 func (c *Client) WatchPrefix(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		return c.ring.WatchPrefix(ctx, []byte(prefix), rpc.PrefixOptions{Only: withPrefix(prefix)}, c.unlessReplaced(ctx, tell))
@@ -264,10 +274,12 @@ func (c *Client) unlessReplaced(ctx context.Context, tell func([]byte, node.Resu
 	}
 }
 
-// Scan yields every key with the given prefix once, in hash order rather than sorted. It examines every key in the
-// ring, so a longer prefix does not reduce that work. If the scan fails, the sequence ends with an error.
+// Scan returns an iterator over the keys that start with prefix. Each key appears once. The keys are in hash order, not
+// sorted. If the scan fails, the iterator ends with an error.
 //
-// For a key that holds a collection, Scan yields an entry that has Collection set and no value.
+// Scan examines every key in the ring, however long the prefix is.
+//
+// If a key holds a collection, its entry has Collection set to true and an empty Value.
 func (c *Client) Scan(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		return c.ring.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Only: withPrefix(prefix)}, func(found node.Record) error {

@@ -17,12 +17,12 @@ var (
 	// ErrConflict means that the write's condition did not hold. Nothing was changed. Read the key again before
 	// retrying.
 	ErrConflict = node.ErrCondition
-	// ErrUnknown means that the write may or may not have taken effect. A write that fails with an error that does not
-	// match ErrUnknown has changed nothing.
+	// ErrUnknown means that the write may or may not have taken effect. If a write fails with an error that does not
+	// match ErrUnknown, the write changed nothing.
 	ErrUnknown = node.ErrUnknown
 	// ErrUnavailable means that the ring could not serve the operation in time: the key has lost its quorum, no server
-	// is reachable, or the deadline passed. A later attempt may succeed. The error of a write can also match
-	// [ErrUnknown], so check that before you retry one.
+	// is reachable, or the deadline passed. A later attempt may succeed. Before you retry a write, check whether its
+	// error also matches [ErrUnknown].
 	ErrUnavailable = errors.New("unavailable")
 	// ErrWrongType means that the key holds a hash, list, set or sorted set, which only a Redis client can read. When
 	// Increment or Append fails for this reason, the error also matches [ErrConflict].
@@ -34,8 +34,8 @@ var (
 	ErrLogin = access.ErrLogin
 	// ErrDenied means that the client's token does not permit the operation or the key.
 	ErrDenied = access.ErrDenied
-	// ErrStranger means that the server belongs to a different cluster than the token, or does not use TLS. The client
-	// sent it nothing but a handshake. Check the address and the token.
+	// ErrStranger means that the client reached the wrong server. Either the server is not in the cluster that issued
+	// the token, or the server does not use TLS. The client sent only a handshake. Check the address and the token.
 	ErrStranger = access.ErrStranger
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Version identifies a value of a key. Each write gives the key a newer version.
+// Version identifies one revision of a key's value. Each write gives the key a newer version.
 type Version = node.Version
 
 // Level is a consistency level: the number of replicas that an operation waits for.
@@ -20,8 +20,8 @@ const (
 	All    = node.LevelAll
 )
 
-// Op is an operation on one key, for [Client.Batch] and [Client.Txn]. Each function that returns an Op corresponds to
-// the [Client] method of the same name.
+// Op is an operation on one key, to be passed to [Client.Batch] or [Client.Txn]. Create an Op with a function such as
+// [Get] or [Put]. Each of these functions corresponds to the [Client] method of the same name.
 type Op struct {
 	op      node.Op
 	version *Version // gets that of the value
@@ -36,8 +36,10 @@ func WithLevel(l Level) Option { return func(o *Op) { o.op.Level = l } }
 // Forever is the TTL of a key that never expires.
 const Forever = node.Forever
 
-// ExpireIn sets the TTL of the key, which must be at least one millisecond. Without this option, Put and Add create a
-// key that does not expire, while all other writes, including Put with [IfVersion], keep the current TTL.
+// ExpireIn sets the TTL of the key. The TTL must be at least one millisecond.
+//
+// Without this option, Add and an unconditional Put store a key that never expires. All other writes, including Put
+// with [IfVersion], keep the key's current TTL.
 func ExpireIn(d time.Duration) Option {
 	if d == 0 {
 		d = 1 // is refused as too short, when 0 would be taken for no time at all
@@ -45,8 +47,8 @@ func ExpireIn(d time.Duration) Option {
 	return func(o *Op) { o.op.TTL = d }
 }
 
-// IfVersion makes a write conditional: the key must have version v or, if v is zero, must not exist. Otherwise the
-// operation fails with [ErrConflict]. Touch accepts this option too.
+// IfVersion makes a write or a Touch conditional on the key having version v. A zero v requires that the key does not
+// exist. If the condition does not hold, the operation fails with [ErrConflict].
 func IfVersion(v Version) Option {
 	return func(o *Op) {
 		if o.op.If, o.op.Version = node.IfVersion, v; v.IsZero() {
@@ -55,7 +57,8 @@ func IfVersion(v Version) Option {
 	}
 }
 
-// ReadVersion stores in v the version that the operation read or wrote. If the key does not exist, it stores zero.
+// ReadVersion makes the operation store in *v the version that it read or wrote. If the key does not exist, *v is set
+// to the zero Version.
 func ReadVersion(v *Version) Option { return func(o *Op) { o.version = v } }
 
 func newOp(op node.Op, key string, options []Option) Op {
@@ -86,13 +89,13 @@ func Add(key string, value []byte, options ...Option) Op {
 }
 
 // Increment returns an operation that adds to the integer stored in a key. See [Client.Increment].
-func Increment(key string, by int64, options ...Option) Op {
-	return newOp(node.Op{Kind: node.OpIncrement, Add: by}, key, options)
+func Increment(key string, delta int64, options ...Option) Op {
+	return newOp(node.Op{Kind: node.OpIncrement, Add: delta}, key, options)
 }
 
 // Append returns an operation that appends to the value of a key. See [Client.Append].
-func Append(key string, more []byte, options ...Option) Op {
-	return newOp(node.Op{Kind: node.OpAppend, Value: more}, key, options)
+func Append(key string, data []byte, options ...Option) Op {
+	return newOp(node.Op{Kind: node.OpAppend, Value: data}, key, options)
 }
 
 // Touch returns an operation that replaces the TTL of a key. See [Client.Touch].

@@ -18,59 +18,69 @@ import (
 
 // Config configures an embedded server. The zero Config starts a single in-memory server on 127.0.0.1:7400.
 //
-// With Token or SecretFile, the server is part of an encrypted ring, which authenticates clients by token. The data
-// directory remembers this for later starts. Otherwise there is no encryption or authentication, and anyone who can
-// reach a server can read and modify all data. A new unencrypted ring must therefore listen on a loopback address
-// unless Insecure is set.
+// If Token or SecretFile is set, the server is part of an encrypted ring, which authenticates clients by token. The
+// data directory records that the ring is encrypted, so the server stays encrypted after a restart.
+//
+// An unencrypted ring has no authentication: anyone who can reach a server can read and modify all data. A server that
+// creates an unencrypted ring must therefore listen on a loopback address. Set Insecure to lift this restriction.
 type Config struct {
 	// Data is the directory that holds the server's data and identity. It is created if missing. If Data is empty,
 	// everything is kept in memory.
 	Data string
-	// MaxMemory is the number of bytes that an in-memory server may store before it rejects writes. 0 means 40% of the
-	// machine's or cgroup's memory, shared by all servers in the program.
+	// MaxMemory is the number of bytes that an in-memory server may store before it rejects writes. If MaxMemory is 0,
+	// all servers in the program share a limit of 40% of the machine's or cgroup's memory.
 	MaxMemory int
-	// Join lists the addresses (HOST:PORT) of other servers. One ring member is enough, and the others may start later.
-	// The discovery sources dns://NAME, dnssrv://_SERVICE._PROTO.NAME and file://PATH are resolved on every attempt.
+	// Join lists the addresses (HOST:PORT) of other servers. It is enough that one of them is a member of the ring; the
+	// rest may start later. An entry can also be a discovery source: dns://NAME, dnssrv://_SERVICE._PROTO.NAME or
+	// file://PATH. Discovery sources are resolved again on every attempt to join.
 	Join []string
-	// Expect is the number of servers that must find each other through Join before they create a new ring. With 0, the
-	// first server does not wait.
+	// Expect is the number of servers that must find each other through Join before they create a new ring. If Expect
+	// is 0, the first server creates the ring without waiting.
 	Expect int
 
-	// Token lets the server join the encrypted ring at Join. Create one with "chordd token". If Data is set, the token
-	// is only needed on the first start.
+	// Token is a join token, which lets the server join an encrypted ring. Create one with "chordd token". If Data is
+	// set, the token is needed only on the first start.
 	Token string
 	// SecretFile is the path of a file with the secret of a new or existing encrypted ring: 64 hexadecimal digits, as
 	// printed by "openssl rand -hex 32". A server that has the secret needs no Token.
 	SecretFile string
 
-	// Insecure allows the server to create an unencrypted ring that other machines can reach. It is not needed to join
-	// or restart such a ring.
+	// Insecure allows the server to create an unencrypted ring that other machines can reach. Insecure is not needed to
+	// join such a ring or to restart one of its servers.
 	Insecure bool
 
-	// Listen is the HOST:PORT for other servers and clients. Gossip uses the next port (TCP and UDP), or a free port if
-	// that one is taken. By default, the server listens on the local address that it uses to reach the first Join address,
-	// on port 7400 or, if that is taken, on a free port.
+	// Listen is the HOST:PORT on which the server accepts connections from other servers and from clients.
+	//
+	// If Listen is empty, the host is the local address that the server uses to reach the first Join address, and the
+	// port is 7400. If port 7400 is taken, the server picks a free port.
+	//
+	// Gossip uses the next higher port, for both TCP and UDP. If that port is taken, gossip picks a free port.
 	Listen string
-	// Listener, if set, is used instead of Listen. Close closes it, and so does a Start that fails.
+	// Listener, if set, is used instead of Listen. [Ring.Close] closes the listener. [Start] closes it if the server
+	// fails to start.
 	Listener net.Listener
-	// Advertise is the HOST:PORT at which others reach the server, if it differs from the listen address.
+	// Advertise is the HOST:PORT that other servers and clients use to reach this server. Set it if it differs from the
+	// listen address.
 	Advertise string
 	// Admin is the HOST:PORT for the dashboard, /metrics, /readyz and "chord --admin". Empty disables it.
 	Admin string
 	// Resp and Memcached are the HOST:PORT addresses for Redis and memcached clients. Empty disables the protocol.
 	Resp, Memcached string
 
-	// Replicas is the number of servers that store each key, 3 by default. WriteQuorum and ReadQuorum are the numbers
-	// of replicas that must respond, a majority by default. Use the same values on every server.
+	// Replicas is the number of servers that store each key. The default is 3. WriteQuorum and ReadQuorum are the
+	// numbers of replicas that must respond to a write and to a read. Both default to a majority. Use the same values
+	// on every server.
 	Replicas, WriteQuorum, ReadQuorum int
 	// Zone is the server's failure domain, such as a rack. The replicas of a key are spread across zones.
 	Zone string
-	// Leave makes Close hand off all data and leave the ring. Set it for a server that will not come back.
+	// Leave makes [Ring.Close] hand off the server's data and remove the server from the ring. Set it for a server that
+	// will not be restarted.
 	Leave bool
 
 	// Log receives the server's log. The zero Logger discards it. Use [Slog] to log to a slog.Logger.
 	Log zerolog.Logger
-	// Metrics, if set, receives the server's metrics, labeled with its address. They are also served on Admin.
+	// Metrics, if set, is the registry for the server's metrics, which are labeled with the server's address. The
+	// metrics are also served on the Admin address.
 	Metrics prometheus.Registerer
 }
 
@@ -85,8 +95,9 @@ type Ring struct {
 	err  error // once done is closed
 }
 
-// Start starts an embedded server and returns once it has joined or created a ring. ctx limits only the startup.
-// Without a deadline, Start waits indefinitely for the servers in Join and Expect.
+// Start starts an embedded server and returns once the server has joined or created a ring. The context applies only to
+// the startup. If the context has no deadline, Start waits indefinitely for the servers that Config.Join and
+// Config.Expect require.
 func Start(ctx context.Context, cfg Config) (*Ring, error) {
 	own, options, err := cfg.settings(ctx)
 	if err != nil {
@@ -152,14 +163,17 @@ func (r *Ring) enter() (err error) {
 // Addr returns the server's HOST:PORT, for use in Config.Join and [Dial].
 func (r *Ring) Addr() string { return r.addr }
 
-// Done returns a channel that is closed when the server has stopped, after Close or a fatal error. Close returns that
-// error.
+// Done returns a channel that is closed when the server has stopped, either because Close was called or because of a
+// fatal error. After a fatal error, [Ring.Close] returns the error.
 func (r *Ring) Done() <-chan struct{} { return r.done }
 
-// Close stops the server. Unless Config.Leave is set, the server remains a member of the ring and is expected back.
-// Notifying the other servers takes about a second. When Close returns, all resources are released, except that one
-// goroutine may wait a few more seconds for a gossip probe. Close may be called on the nil Ring that a failed Start
-// returns.
+// Close stops the server. It takes about a second, because the server notifies the other servers. The server remains a
+// member of the ring, which expects it to restart. To remove the server from the ring instead, set Config.Leave.
+//
+// When Close returns, the server's resources have been released. One goroutine may keep waiting for a gossip probe for
+// a few more seconds.
+//
+// It is safe to call Close on a nil Ring, which is what Start returns on failure.
 func (r *Ring) Close() error {
 	if r == nil {
 		return nil

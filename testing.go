@@ -14,8 +14,8 @@ type TB interface {
 	Cleanup(func())
 }
 
-// Test starts a ring of n in-memory servers on free ports, and stops them when the test ends. Close one of them to test
-// how your code copes with losing a server.
+// Test starts a ring of n in-memory servers on free ports, and stops the servers when the test ends. To test how your
+// code copes with losing a server, close one of the returned servers.
 func Test(t TB, n int) []*Ring {
 	t.Helper()
 	cfgs := make([]host.Config, n)

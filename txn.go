@@ -11,10 +11,12 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Txn applies puts, adds, deletes and touches atomically. All keys must have the same hash tag, such as "{cart:7}items"
-// and "{cart:7}sum". If any condition does not hold, nothing is applied and Txn returns [ErrConflict]. No reader sees a
-// partly applied transaction. A [Get] with [IfVersion] only adds a condition. The values may total at most twice the
-// ring's value size limit.
+// Txn applies several operations atomically, so that no reader sees a partly applied transaction. The operations can be
+// [Put], [Add], [Delete] and [Touch]. A [Get] with [IfVersion] is also allowed: it returns no value, and only makes the
+// transaction conditional on the key's version. If any condition fails, Txn applies nothing and returns [ErrConflict].
+//
+// All keys must have the same hash tag, which is the part of the key in braces. For example, "{cart:7}items" and
+// "{cart:7}sum" have the same hash tag. The total size of the values must not exceed twice the ring's value size limit.
 func (c *Client) Txn(ctx context.Context, ops ...Op) error {
 	parts := make([]node.Op, len(ops))
 	for i, o := range ops {
@@ -32,7 +34,8 @@ func (c *Client) Txn(ctx context.Context, ops ...Op) error {
 // Together is the former name of [Client.Txn].
 func (c *Client) Together(ctx context.Context, ops ...Op) error { return c.Txn(ctx, ops...) }
 
-// Tx holds the keys of a [Client.Update]. Its writes are buffered until the update function returns.
+// Tx is a transaction in progress, which [Client.Update] passes to its callback. Writes to a Tx are buffered until the
+// callback returns.
 type Tx struct {
 	keys  map[string]*txKey
 	order []string
@@ -45,8 +48,8 @@ type txKey struct {
 	write   *Op
 }
 
-// Get returns the value of a key, including any change made in this transaction, or [ErrNotFound]. If the key
-// holds a collection, Get returns [ErrWrongType].
+// Get returns the value of a key, including any change made in this transaction. It returns [ErrNotFound] if the key
+// does not exist, and [ErrWrongType] if the key holds a collection.
 func (t *Tx) Get(key string) ([]byte, error) {
 	switch k, err := t.key(key); {
 	case err != nil:
@@ -84,10 +87,13 @@ func (t *Tx) key(key string) (*txKey, error) {
 	return k, nil
 }
 
-// Update runs a read-modify-write transaction. It reads the keys, calls f, and applies the writes of f atomically if no
-// key has changed in the meantime. Otherwise it calls f again with the new values, for up to 5 seconds, so f should
-// have no side effects. Multiple keys must share a hash tag; see [Client.Txn]. If f returns an error, Update writes
-// nothing and returns that error.
+// Update runs an optimistic read-modify-write transaction. It reads the keys, calls f, and then applies the writes that
+// f made atomically. All keys must have the same hash tag; see [Client.Txn].
+//
+// If one of the keys changes after Update has read it, Update discards the writes and calls f again with the new
+// values. Update retries in this way for up to 5 seconds, so f should have no side effects.
+//
+// If f returns an error, Update writes nothing and returns that error.
 func (c *Client) Update(ctx context.Context, f func(t *Tx) error, keys ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTime)
 	defer cancel()

@@ -25,40 +25,45 @@ import (
 // Hello is a server's description of itself: its identity, cluster, protocol version and limits.
 type Hello = node.Hello
 
-// ClusterID identifies a ring. It is chosen when the ring is created, and every server that joins stores it.
+// ClusterID identifies a ring. The ID is chosen when the ring is created, and is stored by every server that joins.
 type ClusterID = node.ClusterID
 
 // Candidate is a server that is waiting to bootstrap a ring.
 type Candidate = node.Candidate
 
-// RingExistsError is an ErrRingExists that names the ring to join instead.
+// RingExistsError is an error that matches [ErrRingExists] and identifies the existing ring that the server should
+// join.
 type RingExistsError = node.RingExistsError
 
-// Local describes a server to other servers and to clients. The server's Peers and Server share it, and its exported
-// fields must not change once either exists.
+// Local holds the identity of the local server, as presented to other servers and to clients. The server's [Peers] and
+// [Server] share one Local. Do not change its exported fields after creating the Peers or the Server.
 type Local = self.Local
 
-// Metrics is a prometheus.Collector of RPC and traffic metrics. A server's Server and Peers share one Metrics. A nil
-// *Metrics counts nothing.
+// Metrics is a prometheus.Collector of RPC and traffic metrics. The [Server] and the [Peers] of one server share a
+// Metrics. A nil *Metrics records nothing.
 type Metrics = metrics.Metrics
 
 // RemoteError is an error returned by another server. It wraps the same sentinel errors as the original.
 type RemoteError = wire.RemoteError
 
-// Wire round-trips the arguments and results of node.Peers through their protobuf messages, with the same conversions
-// and validation as Peers and Server. It is meant for a simulator that has no connections.
+// Wire simulates the encoding of RPCs, for a simulator that has no real connections. It converts the arguments and
+// results of node.Peers methods to protobuf messages and back, with the same conversions and validation as [Peers] and
+// [Server].
 //
-// Each method returns the values as the receiver would see them, and the encoded size in bytes. The size excludes gRPC
-// and HTTP/2 framing, which adds a few bytes on an open connection. A call that Peers would batch counts as a batch of
-// one. A Neighbors response is always counted in full, although a real server omits an unchanged one.
+// Each method returns the values as the receiving server would see them, and the encoded size in bytes. The size
+// excludes gRPC and HTTP/2 framing, which adds a few bytes on an open connection. If Peers would send a call in a
+// batch, the size is that of a batch with only this call. The size of a Neighbors response is always the full size,
+// although a real server omits a response that has not changed.
 //
 // The zero Wire is ready to use and safe for concurrent use.
 type Wire = wire.Wire
 
-// Client is a client of a ring. It connects to any server, learns from the responses which server owns which key range,
-// and then sends operations directly to the owners. It keeps working if the servers in its configuration fail. A Client
-// is safe for concurrent use, and concurrent operations share one stream per server. Its methods return errors of type
-// *OpError.
+// Client is the low-level client of a ring. It first connects to any server. It learns from the responses which server
+// owns which key range, and then sends operations directly to the owners. The client keeps working even if the servers
+// listed in its configuration fail.
+//
+// A Client is safe for concurrent use. Concurrent operations share one stream per server. The methods return errors of
+// type *OpError.
 type Client = client.Client
 
 // ClientConfig configures a Client. Start from DefaultClientConfig.
@@ -67,8 +72,9 @@ type ClientConfig = client.ClientConfig
 // ErrRetryBudget means that an operation was not retried because too many of the client's operations were failing.
 var ErrRetryBudget = client.ErrRetryBudget
 
-// Here connects a Client to a server in the same program. The client passes operations directly to that server, and
-// RPCs to its address travel through memory. While that server is not ready, the client uses others.
+// Here is an in-process connection from a [Client] to a server in the same program. The client passes operations
+// directly to this local server, and RPCs to the server's address bypass the network. While the local server is not
+// ready, the client uses other servers.
 type Here = client.Here
 
 // Hop is one RPC of a lookup, as the client observed it.
@@ -77,11 +83,11 @@ type Hop = client.Hop
 // Member is a virtual node found by Client.Ring.
 type Member = client.Member
 
-// OpError is the error type of Client operations. It wraps the error of the last attempt. errors.Is(err,
-// node.ErrUnknown) is true exactly when Outcome is OutcomeUnknown.
+// OpError is the error type of Client operations. It wraps the error of the last attempt. An OpError matches
+// node.ErrUnknown if and only if its Outcome is [OutcomeUnknown].
 type OpError = client.OpError
 
-// Outcome is what is known about the effect of a failed write.
+// Outcome tells whether a failed write may have taken effect.
 type Outcome = client.Outcome
 
 // Pair is a key and its value.
@@ -97,8 +103,8 @@ type ScanOptions = client.ScanOptions
 type Trace = client.Trace
 
 // Peers sends a server's RPCs to other servers. It connects to an address on first use and closes idle connections.
-// Ring maintenance uses unary RPCs; calls on records and client operations are batched. Peers is safe for concurrent
-// use.
+// Ring maintenance uses unary RPCs. Replica requests and client operations are sent in batches. Peers is safe for
+// concurrent use.
 type Peers = peers.Peers
 
 // PeersOption configures NewPeers.
@@ -110,8 +116,8 @@ const (
 	OutcomeUnknown = client.OutcomeUnknown // the write may take effect, now or later; a retry with the same request ID is safe
 )
 
-// AdminOptions supplies the parts of AdminService that depend on the program that hosts the Server. Every function may
-// be nil if the program does not support the feature.
+// AdminOptions holds the callbacks that AdminService needs from the program that hosts the Server. Leave a callback nil
+// if the program does not support the feature.
 type AdminOptions = server.AdminOptions
 
 // Observer handles ObserveService requests. It must not block.
@@ -121,9 +127,10 @@ type Observer = server.Observer
 type Processor = server.Processor
 
 // Server handles RPCs from other servers, clients and operators. It always serves RingService, ReplicaService,
-// KVService, gRPC health and reflection, and ServerOptions enables the other services. Until it has a Processor, it
-// fails every ring, replica and key RPC except Hello with node.ErrNotReady. It fails operations that need forwarding in
-// the same way until that Processor is ready.
+// KVService, gRPC health and reflection. [ServerOptions] enables the other services.
+//
+// Until the Server has a [Processor], all ring, replica and key RPCs other than Hello fail with node.ErrNotReady. Until
+// the Processor is ready, operations that must be forwarded to another server also fail with node.ErrNotReady.
 type Server = server.Server
 
 // Listener receives self-check notes from another server. It must not block.
@@ -140,33 +147,35 @@ var (
 	// ErrWrongCluster means that the server belongs to a different cluster. Nothing was applied. The address is
 	// misconfigured, so retrying does not help.
 	ErrWrongCluster = wire.ErrWrongCluster
-	// ErrWrongProcess means that an admin RPC reached a server other than the one named with ForProcess. Nothing was done.
-	// Check which server has the address before trying again.
+	// ErrWrongProcess means that an admin RPC reached a different server than the one specified with [ForProcess]. The
+	// RPC had no effect. Before you retry, check which server is listening at the address.
 	ErrWrongProcess = wire.ErrWrongProcess
-	// ErrRestored ends a prefix watch when the ring has been restored from a backup. Keys that were reported may be gone
-	// or have older values, so discard them and start a new watch.
+	// ErrRestored means that a prefix watch ended because the ring was restored from a backup. The keys that the watch
+	// has reported may no longer exist, or may have older values. Discard them and start a new watch.
 	ErrRestored = wire.ErrRestored
 	// ErrClosed means that the Peers or Client was closed before or during the call.
 	ErrClosed = wire.ErrClosed
 )
 
-// MaybeApplied reports whether a call that returned err may still have taken effect. If not, the call is safe to retry
-// on any server. If so, a write is safe to retry only with the same request ID.
+// MaybeApplied reports whether a call that failed with err may still have taken effect. If it returns false, the call
+// is safe to retry on any server. If it returns true, a write is safe to retry only with the same request ID.
 func MaybeApplied(err error) bool { return wire.MaybeApplied(err) }
 
-// Answered returns the error that the server at addr itself returned for a gRPC call that failed with err. It returns
-// nil if err came from the transport or a proxy, in which case the call may not have reached the server.
+// Answered extracts the server's own error from err, the error of a failed gRPC call to addr. It returns nil if err
+// came from the transport or from a proxy. In that case the call may not have reached the server.
 func Answered(addr string, err error) *RemoteError { return wire.Answered(addr, err) }
 
 // ParseClusterID parses the output of ClusterID.String.
 func ParseClusterID(s string) (ClusterID, error) { return self.ParseClusterID(s) }
 
-// NewMetrics returns a new set of metrics. Register it once.
+// NewMetrics returns a new set of metrics. The caller should register it with Prometheus once.
 func NewMetrics() *Metrics { return metrics.NewMetrics() }
 
-// NewConn returns a gRPC connection to addr, which may be any host:port. It connects on first use. Every connection
-// attempt resolves the host name again and tries all its addresses, so the connection follows a server that has moved.
-// Unless opts say otherwise, it uses plaintext and ignores proxy settings.
+// NewConn returns a gRPC connection to addr, which may be any host:port. The connection is established on first use.
+// Every connection attempt resolves the host name again and tries all of its IP addresses, so the connection keeps
+// working when a server's IP address changes.
+//
+// By default, the connection uses plaintext and ignores proxy settings. Pass opts to change the defaults.
 func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return link.NewConn(addr, opts...)
 }
@@ -174,14 +183,14 @@ func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 // WithPass returns the NewConn options for connecting to an encrypted ring. A nil pass selects plaintext.
 func WithPass(p *access.Pass) []grpc.DialOption { return link.WithPass(p) }
 
-// Enter uses a join token to fetch the ring's secrets from the server at addr (HOST:PORT). The first secret is the
-// active one. Enter also returns the name of the ring.
+// Enter exchanges a join token for the ring's secrets and the ring's name, which it fetches from the server at addr
+// (HOST:PORT). The first secret in the result is the active one.
 func Enter(ctx context.Context, addr string, token access.Token) (secrets []access.Secret, ring string, err error) {
 	return link.Enter(ctx, addr, token)
 }
 
-// Greet sends a Hello to the server at addr with the given credentials and returns the error, if any. An error that
-// wraps access.ErrStranger means that the server does not belong to the ring of the credentials.
+// Greet checks that the server at addr accepts the given credentials, by sending it a Hello RPC. If the error wraps
+// access.ErrStranger, the server is not a member of the ring that issued the credentials.
 func Greet(ctx context.Context, addr string, pass *access.Pass) error {
 	return link.Greet(ctx, addr, pass)
 }
@@ -194,24 +203,25 @@ func DefaultClientConfig(servers ...string) ClientConfig {
 	return client.DefaultClientConfig(servers...)
 }
 
-// DoAll is like Client.DoAll, but executes each operation by calling the given function. Operations on unavailable keys
-// are deferred until the end, so that they do not hold up the others.
+// DoAll is like Client.DoAll, but executes each operation by calling do. Operations on unavailable keys are deferred
+// until the end, so that they do not delay operations on other keys.
 func DoAll(ctx context.Context, do func(context.Context, node.Op) (node.Result, error), ops []node.Op) []node.Answer {
 	return client.DoAll(ctx, do, ops)
 }
 
-// NewClient returns a client that connects on first use. It returns an error if cfg.Validate does.
+// NewClient returns a client that connects on first use. It returns an error if cfg.Validate fails.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	return client.NewClient(cfg)
 }
 
-// Assemble waits until the expected number of servers have found each other to bootstrap a new ring; see
-// node.Assembly.Gather. Every server must call it with the same expected number, and must be reachable from the others
-// through the seed addresses, directly or indirectly. Each server gets the same cluster ID and the same members, to
-// pass to node.Process.Bootstrap.
+// Assemble waits until expect servers have found each other and can bootstrap a new ring; see node.Assembly.Gather. It
+// returns the same members and the same cluster ID on every server. Pass them to node.Process.Bootstrap.
 //
-// The Server must already be serving, because the other servers call it. If progress is not nil, it is called whenever
-// the number of known servers changes.
+// Every server must call Assemble with the same value of expect. The servers must be able to reach each other through
+// the seed addresses, directly or indirectly. The local [Server] must already be serving, because the other servers
+// send RPCs to it.
+//
+// If progress is not nil, Assemble calls it whenever the number of known servers changes.
 func Assemble(
 	ctx context.Context, local *Local, calls *Peers, seeds func(context.Context) []string, expect int, progress func(known int),
 ) (members []ring.Ref, cluster ClusterID, err error) {
@@ -223,8 +233,8 @@ func NewPeers(local *Local, opts ...PeersOption) *Peers {
 	return peers.NewPeers(local, opts...)
 }
 
-// WithConnectionLost sets a function to call when a connection to another server breaks. A connection that is closed
-// for being idle does not count. The function must not block.
+// WithConnectionLost sets a function that is called when a connection to another server breaks. The function is not
+// called when an idle connection is closed. It must not block.
 func WithConnectionLost(lost func(addr string)) PeersOption {
 	return peers.WithConnectionLost(lost)
 }
@@ -234,7 +244,7 @@ func WithIdleTimeout(d time.Duration) PeersOption {
 	return peers.WithIdleTimeout(d)
 }
 
-// WithPeerAccess connects to the servers of an encrypted ring with the given certificates.
+// WithPeerAccess sets the certificates that [Peers] uses to connect to the servers of an encrypted ring.
 func WithPeerAccess(c *access.Certificates) PeersOption {
 	return peers.WithPeerAccess(c)
 }
@@ -244,14 +254,17 @@ func WithPeerCredentials(creds credentials.TransportCredentials) PeersOption {
 	return peers.WithPeerCredentials(creds)
 }
 
-// WithPeerMetrics counts the traffic of outgoing connections in m.
+// WithPeerMetrics makes [Peers] record the traffic of its outgoing connections in m.
 func WithPeerMetrics(m *Metrics) PeersOption {
 	return peers.WithPeerMetrics(m)
 }
 
-// ForProcess returns a context that restricts AdminService RPCs to the server with the given ID, as reported in its
-// StatusResponse and Hello. Any other server refuses them with ErrWrongProcess. Older versions ignore the restriction,
-// so also compare the ID in StatusResponse before changing anything.
+// ForProcess returns a context that addresses AdminService RPCs to one specific server. The argument process is the ID
+// that the server reports in its StatusResponse and Hello. A server with a different ID rejects the RPCs with
+// [ErrWrongProcess].
+//
+// Servers that run an older version do not check the ID. Before you change anything on a server, therefore, also check
+// the ID in its StatusResponse.
 func ForProcess(ctx context.Context, process []byte) context.Context {
 	return server.ForProcess(ctx, process)
 }
@@ -261,9 +274,9 @@ func NewServer(local *Local, proc Processor, opts ServerOptions) *Server {
 	return server.NewServer(local, proc, opts)
 }
 
-// Allow returns an error wrapping access.ErrDenied unless the grant permits the operation. Code that executes
-// operations for a client must call Allow before it reads anything, so that a refusal does not reveal whether a key
-// exists.
-func Allow(by *access.Grant, op *node.Op) error {
-	return gate.Allow(by, op)
+// Allow checks whether a grant permits an operation. If not, it returns an error that wraps access.ErrDenied. Code that
+// executes operations for a client must call Allow before reading any data, so that a denial does not reveal whether a
+// key exists.
+func Allow(grant *access.Grant, op *node.Op) error {
+	return gate.Allow(grant, op)
 }

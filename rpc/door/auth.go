@@ -28,7 +28,8 @@ const (
 	MaxUnauthenticated = 4 << 10
 )
 
-// Visitor returns the authentication state of a new connection. The caller must call [Visitor.Leave] when it closes.
+// Visitor returns the authentication state of a new connection. The caller must call [Visitor.Leave] when the
+// connection closes.
 func (k *Keys) Visitor(c net.Conn) *Visitor {
 	v := &Visitor{guard: k.Guard, conn: c}
 	if v.Asked() {
@@ -40,14 +41,15 @@ func (k *Keys) Visitor(c net.Conn) *Visitor {
 // Asked reports whether the ring requires clients to log in.
 func (v *Visitor) Asked() bool { return v.guard != nil }
 
-// Known reports whether the client may run commands, because it has logged in or does not have to.
+// Known reports whether the client may run commands. It returns true if the client has logged in, or if the ring
+// requires no login.
 func (v *Visitor) Known() bool { return !v.Asked() || v.visit != nil }
 
-// AnyName is the user name of clients that send only a password.
+// AnyName is the user name that is assumed when a client sends only a password. It is valid with any token.
 const AnyName = "default"
 
-// Login authenticates the client with a token as its password. name must be the token's name or [AnyName]. The
-// connection is closed when the token expires or is revoked.
+// Login authenticates the client, which sends a token as its password. The user name must be either the name in the
+// token or [AnyName]. After a successful login, the connection is closed when the token expires or is revoked.
 func (v *Visitor) Login(name, token string) error {
 	t, err := v.guard.VerifyClient(token)
 	if err == nil && name != AnyName && name != t.Grant.Name {
@@ -89,13 +91,17 @@ func (v *Visitor) Operates() bool {
 	return !v.Asked() || v.visit != nil && v.visit.Token.Grant.Role == access.Operator
 }
 
-// ReadsAll reports whether the client may read every key. Other clients must not learn how many keys exist.
+// ReadsAll reports whether the client may read every key. A client without this permission must not be told how many
+// keys exist.
 func (v *Visitor) ReadsAll() bool {
 	return !v.Asked() || v.visit != nil && v.visit.Token.Grant.ReadsAll()
 }
 
-// MayHear returns an error unless the client may subscribe to a channel, which requires read access to the key of the
-// same name. For a pattern, pass its fixed prefix: the client needs read access to all keys with that prefix.
+// MayHear checks whether the client may subscribe to a channel, and returns an error if not. Subscribing requires read
+// access to the key that has the same name as the channel.
+//
+// To check a pattern subscription, pass the pattern's literal prefix. The client then needs read access to all keys
+// with that prefix.
 func (v *Visitor) MayHear(channel []byte) error {
 	if !v.Asked() {
 		return nil
@@ -103,8 +109,8 @@ func (v *Visitor) MayHear(channel []byte) error {
 	return v.grant().AllowRead(channel)
 }
 
-// MayPublish returns an error unless the client may publish to a channel, which requires write access to the key of the
-// same name.
+// MayPublish checks whether the client may publish to a channel, and returns an error if not. Publishing requires write
+// access to the key that has the same name as the channel.
 func (v *Visitor) MayPublish(channel []byte) error {
 	if !v.Asked() {
 		return nil
@@ -112,10 +118,10 @@ func (v *Visitor) MayPublish(channel []byte) error {
 	return v.grant().AllowWrite(channel)
 }
 
-// Rights are a client's permissions.
+// Rights is the set of permissions that a client has.
 type Rights = access.Grant
 
-// Rights returns the client's permissions, which must not be modified. It returns nil if the ring requires no login.
+// Rights returns the client's permissions, or nil if the ring requires no login. The caller must not modify the result.
 func (v *Visitor) Rights() *Rights {
 	if !v.Asked() {
 		return nil
@@ -157,7 +163,8 @@ func (k *Keys) allow(ctx context.Context, op *node.Op) error {
 	return rpc.Allow(grant, op)
 }
 
-// Changes reports whether the client in ctx may both read and write a key.
+// Changes reports whether the client has permission to both read and write a key. The client is identified by ctx; see
+// [Visitor.Context].
 func (k *Keys) Changes(ctx context.Context, key []byte) bool {
 	return k.allow(ctx, &node.Op{Kind: node.OpGet, Key: key}) == nil && k.allow(ctx, &node.Op{Kind: node.OpPut, Key: key}) == nil
 }
@@ -172,7 +179,7 @@ func Own(ctx context.Context) context.Context {
 	return context.WithValue(ctx, grantKey{}, &access.Grant{Role: access.Process})
 }
 
-// Scan implements Ring.
+// Scan calls Scan on the underlying [Ring], after checking that the client may read all keys.
 func (k *Keys) Scan(ctx context.Context, arc ring.Arc, after node.Cursor, opts rpc.ScanOptions, fn func(r node.Record) error) error {
 	if err := k.allowAll(ctx); err != nil {
 		return err
@@ -180,7 +187,7 @@ func (k *Keys) Scan(ctx context.Context, arc ring.Arc, after node.Cursor, opts r
 	return k.Ring.Scan(ctx, arc, after, opts, fn)
 }
 
-// Watch implements Ring.
+// Watch calls Watch on the underlying [Ring], after checking that the client may read the key.
 func (k *Keys) Watch(ctx context.Context, key []byte, after node.Version, fn func(node.Result) error) error {
 	if err := k.allow(ctx, &node.Op{Kind: node.OpGet, Key: key}); err != nil {
 		return err
@@ -188,7 +195,8 @@ func (k *Keys) Watch(ctx context.Context, key []byte, after node.Version, fn fun
 	return k.Ring.Watch(ctx, key, after, fn)
 }
 
-// WatchPrefix implements Ring.
+// WatchPrefix calls WatchPrefix on the underlying [Ring], after checking that the client may read the keys with the
+// prefix.
 func (k *Keys) WatchPrefix(ctx context.Context, prefix []byte, opts rpc.PrefixOptions, fn func(key []byte, r node.Result) error) error {
 	if err := k.allow(ctx, &node.Op{Kind: node.OpGet, Key: prefix}); err != nil {
 		return err

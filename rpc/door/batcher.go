@@ -11,12 +11,12 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Batcher combines the concurrent operations of all connections into one call of the function Batcher.Each, and
-// therefore into one message for each owner. A batch costs little more than a single operation. Set Each before the
-// first use.
+// Batcher combines concurrent operations from all connections into batches. It passes each batch to the Each function,
+// which results in one message to each server that owns some of the keys. A batch costs little more than a single
+// operation. Set Each before using the Batcher.
 type Batcher struct {
-	// Each starts one attempt at every operation and returns without waiting. It calls answer once per operation, from
-	// any goroutine. See node.Process.DoEach.
+	// Each starts executing a batch of operations and returns without waiting for the results. It does not retry. It
+	// calls answer once per operation, from any goroutine. See node.Process.DoEach.
 	Each func(ctx context.Context, ops []node.Op, answer func(i int, r node.Result, err error))
 
 	// singles holds idle requests of one operation. It is not global, because a request contains a channel, which must
@@ -48,7 +48,7 @@ func newRequest(ops []node.Op) *request {
 	}
 }
 
-// Do makes one attempt at an operation.
+// Do executes an operation as part of a batch and returns the result. It does not retry.
 func (b *Batcher) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	r, ok := b.singles.Get().(*request)
 	if !ok {

@@ -15,8 +15,9 @@ const Reserved = "\x00chord."
 
 const clearBatch = 512
 
-// Clear deletes every key for which wanted returns true. It is not atomic, so keys written meanwhile may survive.
-func (k *Keys) Clear(ctx context.Context, wanted func(key []byte) bool) error {
+// Clear deletes every key for which match returns true. Clear is not atomic, so keys that are written while it runs may
+// survive.
+func (k *Keys) Clear(ctx context.Context, match func(key []byte) bool) error {
 	var batch []node.Op
 	remove := func() error {
 		for _, a := range k.DoAll(ctx, batch) {
@@ -27,7 +28,7 @@ func (k *Keys) Clear(ctx context.Context, wanted func(key []byte) bool) error {
 		batch = batch[:0]
 		return nil
 	}
-	err := k.Scan(ctx, ring.Arc{}, node.Cursor{}, rpc.ScanOptions{Bare: true, Only: wanted}, func(r node.Record) error {
+	err := k.Scan(ctx, ring.Arc{}, node.Cursor{}, rpc.ScanOptions{Bare: true, Only: match}, func(r node.Record) error {
 		batch = append(batch, node.Op{Kind: node.OpDelete, Key: r.Key, If: node.IfPresent})
 		if len(batch) < clearBatch {
 			return nil

@@ -9,7 +9,7 @@ import (
 const Databases = 16
 
 // DatabasePrefix returns the prefix under which the keys of a Redis database are stored. Database 0 has no prefix, so
-// all other clients of the ring share its keys.
+// its keys are the same keys that the ring's non-Redis clients see.
 func DatabasePrefix(db int) string {
 	if db == 0 {
 		return ""

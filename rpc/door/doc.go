@@ -1,6 +1,8 @@
-// Package door contains what Chord's protocol frontends share. A door is a listener for clients of another system:
-// package resp implements the Redis protocol, and package memcache the memcached protocol.
+// Package door contains the code that Chord's protocol frontends share. A frontend, called a door in this API, serves
+// clients of another system. Package resp is the frontend for Redis clients, and package memcache is the frontend for
+// memcached clients.
 //
-// A [Server] accepts connections and passes their input to a [Session], which parses commands and executes them through
-// [Keys], whichever server owns the keys. A [Batcher] combines the operations of all connections into shared messages.
+// A [Server] accepts connections and passes the input of each connection to a [Session]. The Session parses commands
+// and executes them through [Keys], which can reach every key in the ring. A [Batcher] combines the operations of all
+// connections into batches.
 package door

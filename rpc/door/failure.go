@@ -10,8 +10,10 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// Failure classifies why a command failed. Each protocol maps it to an error reply. That reply must not trigger a
-// client's automatic retry, because the client would resend the whole pipeline, including the commands that succeeded.
+// Failure classifies why a command failed. Each protocol maps a Failure to an error reply.
+//
+// A protocol must not choose a reply that clients retry automatically. A client would resend its whole pipeline,
+// including the commands that succeeded.
 type Failure uint8
 
 // The failure classes. Every class except Unknown guarantees that nothing was applied.
@@ -71,8 +73,8 @@ var failures = []struct {
 	{context.Canceled, Unavailable},
 }
 
-// WhyClosed returns the message for a [Closed] failure: which servers are missing, and when the key is expected to be
-// available again.
+// WhyClosed returns the error message for a key that has lost quorum (a [Closed] failure). The message says which
+// servers are missing, and when the key is expected to be available again.
 func WhyClosed(err error) string {
 	var closed *node.ClosedError
 	if !errors.As(err, &closed) {

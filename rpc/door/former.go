@@ -14,7 +14,8 @@ func (b *Batcher) DoTogether(ctx context.Context, ops []node.Op) []node.Answer {
 	return b.DoBatch(ctx, ops)
 }
 
-// Together is the former name of [BatchRing], with the former name of its method. Keys accepts either interface.
+// Together is the former name of [BatchRing], and DoTogether is the former name of DoBatch. [Keys] accepts a Ring that
+// implements either interface.
 type Together interface {
 	DoTogether(ctx context.Context, ops []node.Op) []node.Answer
 }

@@ -16,9 +16,10 @@ import (
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// Keys executes operations on a ring and retries them until the outcome is certain or the context ends, since Redis and
-// memcached clients cannot retry safely. All doors of a server should share one Keys, so that their updates of a key
-// are serialized.
+// Keys executes operations on a ring on behalf of Redis and memcached clients. These clients cannot retry safely, so
+// Keys retries each operation until its outcome is certain or the context ends.
+//
+// All protocol frontends of a server should share one Keys, so that their updates to the same key are serialized.
 type Keys struct {
 	Ring
 	MaxValue int           // maximum value size in bytes; 0 means 1 MiB
@@ -29,7 +30,7 @@ type Keys struct {
 	freeing chan struct{} // semaphore for large values whose blocks are being deleted
 }
 
-// NewKeys returns Keys that execute operations on r.
+// NewKeys returns a Keys that executes operations on r.
 func NewKeys(r Ring) *Keys {
 	return &Keys{Ring: r, locks: keyLocks{byKey: make(map[string]*keyLock)}, freeing: make(chan struct{}, maxFreeing)}
 }
@@ -50,8 +51,8 @@ const (
 	freeTimeout = time.Minute
 )
 
-// Do implements [KV]. No attempt starts after Do has returned, because a late retry could overwrite the client's next
-// write.
+// Do executes one operation, with retries. It implements [KV]. Do never starts a retry after it has returned, because a
+// late retry could overwrite the client's next write.
 func (k *Keys) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return node.Result{}, fmt.Errorf("deadline passed before the operation started: %w", err) // an earlier command has used up the time
@@ -101,7 +102,7 @@ func (k *Keys) reads() (n, bytes int) {
 // ErrTooMuch reports that the values read by one command exceed the reply size limit of 32 MiB.
 var ErrTooMuch = errors.New("the values exceed the reply size limit")
 
-// DoAll implements KV.
+// DoAll executes several operations and returns one answer per operation. It implements [KV].
 func (k *Keys) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 	if len(ops) == 1 { // handled here to keep the stack of each connection small
 		answers := make([]node.Answer, 1)

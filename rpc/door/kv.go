@@ -9,14 +9,20 @@ import (
 	"github.com/chordkv/chord/rpc/chunk"
 )
 
-// KV executes operations on individual keys. A write that may or may not have taken effect returns node.ErrUnknown.
-// Callers must not modify the slices in an Op or a Result afterward, because the store may share them.
+// KV executes operations on individual keys. If a write may or may not have taken effect, its error is node.ErrUnknown.
+//
+// The store may keep references to the slices in an Op or a Result, so callers must not modify those slices after the
+// call.
 type KV interface {
+	// Do executes one operation.
 	Do(ctx context.Context, op node.Op) (node.Result, error)
-	DoAll(ctx context.Context, ops []node.Op) []node.Answer // in order per key, concurrently across keys
+	// DoAll executes several operations and returns one answer per operation. Operations on different keys run
+	// concurrently. Operations on the same key run in order.
+	DoAll(ctx context.Context, ops []node.Op) []node.Answer
 }
 
-// Ring is what a door needs from the ring: the operations of [KV], plus the scans and watches of an rpc.Client.
+// Ring is the interface through which a protocol frontend accesses the ring. It has the operations of [KV], plus the
+// scans and watches of an rpc.Client.
 type Ring interface {
 	KV
 	chunk.Ring

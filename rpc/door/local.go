@@ -8,20 +8,21 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Local is a server in the same program, which executes operations without a connection.
+// Local is a server that runs in the same program, and so can execute operations without a network connection.
 type Local interface {
-	// Do makes one attempt at an operation, and returns no later than ctx ends.
+	// Do executes an operation without retrying. It returns early if ctx ends.
 	Do(ctx context.Context, op node.Op) (node.Result, error)
-	// DoEach has the contract of [Batcher.Each].
+	// DoEach starts executing a batch of operations, as described for [Batcher.Each].
 	DoEach(ctx context.Context, ops []node.Op, answer func(i int, r node.Result, err error))
 }
 
-// LargeValue is the size in bytes from which a value bypasses the batcher and goes to [Local.Do]. Such a value gains
-// nothing from sharing a message, and the server has to account for its memory until the write has finished.
+// LargeValue is the size in bytes at which a value is considered too large to batch. An operation with a value of at
+// least this size goes directly to [Local.Do]. Batching would not make it cheaper, and the server must account for the
+// value's memory until the write has finished.
 const LargeValue = 16 << 10
 
-// NewLocalKeys returns Keys that batch the operations of all connections and hand them to a server in the same program.
-// Scans and watches go through r.
+// NewLocalKeys returns a Keys that batches the operations of all connections and passes them to a server in the same
+// program. Scans and watches use r instead of the local server.
 func NewLocalKeys(r Ring, server Local) *Keys {
 	return NewKeys(&localRing{Ring: r, server: server, batcher: Batcher{Each: server.DoEach}})
 }

@@ -14,13 +14,15 @@ const slowReader = time.Second
 // defaultMemory is the default size of each budget.
 const defaultMemory = 256 << 20
 
-// Memory limits the bytes that connections hold for their clients. It has three budgets of equal size: unread replies,
-// large commands (from when their length is known until they have run), and replies under construction. The budgets are
-// separate so that connections cannot deadlock.
+// Memory limits the memory that client connections use for buffering. It has three budgets of equal size, which are
+// separate so that connections cannot deadlock:
+//   - Replies that clients have not read yet.
+//   - Large commands. A command counts from the time its length is known until it has been executed.
+//   - Replies that are being built.
 //
-// A connection's unread replies may use at most half of the budget that other connections have left free. A client that
-// stops reading therefore blocks only itself, and some of the budget always remains for other clients. For the other
-// two budgets, connections wait in a queue.
+// For unread replies, a connection may use at most half of what the other connections have left free. A client that
+// stops reading therefore blocks only itself, and part of the budget always remains for other clients. When one of the
+// other two budgets is exhausted, connections wait in a queue.
 type Memory struct {
 	most   int64
 	unread atomic.Int64
@@ -29,12 +31,12 @@ type Memory struct {
 	waiting          atomic.Int32 // connections waiting for memory for a command
 }
 
-// NewMemory returns a Memory whose three budgets each have the given size in bytes. 0 means 256 MiB.
-func NewMemory(most int64) *Memory {
-	if most == 0 {
-		most = defaultMemory
+// NewMemory returns a Memory in which each of the three budgets is limit bytes. A limit of 0 means 256 MiB.
+func NewMemory(limit int64) *Memory {
+	if limit == 0 {
+		limit = defaultMemory
 	}
-	return &Memory{most: most, commands: semaphore.NewWeighted(most), making: semaphore.NewWeighted(most)}
+	return &Memory{most: limit, commands: semaphore.NewWeighted(limit), making: semaphore.NewWeighted(limit)}
 }
 
 // hold adds bytes, which may be negative, to the unread replies.

@@ -79,11 +79,11 @@ type usedCommand struct {
 	seconds   prometheus.Observer
 }
 
-// Command returns the recorder for the named command. Call it once per command and keep the result.
+// Command returns the recorder for the named command. Call it once for each command name, and reuse the result.
 func (m *Metrics) Command(name string) *Command { return &Command{m: m, name: name} }
 
-// Done records a finished command. The argument how is the failure class, or 0 if the command succeeded.
-func (c *Command) Done(took time.Duration, how Failure) {
+// Done records the duration and the outcome of a finished command. Pass 0 as failure if the command succeeded.
+func (c *Command) Done(took time.Duration, failure Failure) {
 	if c.m == nil {
 		return
 	}
@@ -93,14 +93,15 @@ func (c *Command) Done(took time.Duration, how Failure) {
 		c.used.Store(u)
 	}
 	u.seconds.Observe(took.Seconds())
-	if how == 0 {
+	if failure == 0 {
 		u.succeeded.Inc()
 	} else {
-		c.m.commands.WithLabelValues(c.name, how.String()).Inc()
+		c.m.commands.WithLabelValues(c.name, failure.String()).Inc()
 	}
 }
 
-// Lost records a write that failed or may have failed, and whose client had asked for no reply.
+// Lost counts a write whose error cannot be reported, because the client asked for no reply. The write failed or may
+// have failed.
 func (m *Metrics) Lost() {
 	if m != nil {
 		m.lost.Inc()

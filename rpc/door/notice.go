@@ -14,11 +14,12 @@ type Notice struct {
 // NewNotice returns a Notice with the given content, which must not be modified afterward.
 func NewNotice(bytes []byte) *Notice { return &Notice{bytes: bytes} }
 
-// Teller is a connection that can receive push messages. Tell queues a message after the replies sent so far, never in
-// the middle of one, and does not block. A client is disconnected when its backlog exceeds 32 MiB or its share of the
-// [Memory].
+// Teller is a connection on which the server can send push messages to the client.
 type Teller interface {
 	net.Conn
+	// Tell queues a push message and returns without blocking. The message follows the replies sent so far, and is
+	// never inserted in the middle of a reply. The client is disconnected if its backlog exceeds 32 MiB or its share of
+	// the [Memory].
 	Tell(n *Notice)
 }
 

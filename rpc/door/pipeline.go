@@ -9,9 +9,11 @@ import (
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// BatchRing is implemented by a Ring that can attempt many operations for little more than the cost of one.
+// BatchRing is an optional interface for a [Ring] that can execute a batch of operations at little more than the cost
+// of one operation.
 type BatchRing interface {
-	// DoBatch makes one attempt at each operation. No two operations may have the same key. The batch is not atomic.
+	// DoBatch executes the operations without retrying. The operations must all have different keys. The batch is not
+	// atomic.
 	DoBatch(ctx context.Context, ops []node.Op) []node.Answer
 }
 

@@ -15,12 +15,14 @@ const DefaultMaxConns = 10_000
 
 // Config configures a [Server]. Only Open is required.
 type Config struct {
-	Open     func(net.Conn) Session // creates a connection's session, which may close the connection or use it as a Teller, but must not read or write it
-	Full     string                 // reply to clients that connect when MaxConns is reached
-	Timeout  time.Duration          // time limit for each Run; 0 means 1.5 s
-	MaxConns int                    // 0 means DefaultMaxConns
-	Memory   *Memory                // shared by all doors of a server; nil creates a private one
-	Metrics  *Metrics               // nil records nothing
+	// Open creates the Session for a new connection. The session may close the connection or use it as a [Teller]. The
+	// session must not read from the connection or write to it.
+	Open     func(net.Conn) Session
+	Full     string        // reply to clients that connect when MaxConns is reached
+	Timeout  time.Duration // time limit for each call of Session.Serve; 0 means 1.5 s
+	MaxConns int           // maximum number of concurrent connections; 0 means DefaultMaxConns
+	Memory   *Memory       // memory limits, shared by all frontends of a server; nil gives this Server its own
+	Metrics  *Metrics      // nil records nothing
 	Log      zerolog.Logger
 }
 
@@ -129,8 +131,9 @@ func (s *Server) forget(c *conn) {
 	delete(s.open, c)
 }
 
-// Stop stops accepting connections and reading commands. It returns once the commands already read are answered and all
-// connections are closed. When ctx ends, it closes the remaining connections at once.
+// Stop shuts the server down gracefully. The server stops accepting connections and reading commands. Stop returns once
+// the server has replied to the commands that it had already read and has closed all connections. If ctx ends first,
+// Stop closes the remaining connections immediately.
 func (s *Server) Stop(ctx context.Context) {
 	s.mu.Lock()
 	s.stopping = true

@@ -8,13 +8,17 @@ import (
 
 // Session implements a protocol for one connection. The Server never calls its methods concurrently.
 type Session interface {
-	// Serve executes complete commands from the start of the input buffer in, appends their replies to r.Out, and returns
-	// the number of bytes consumed. Unconsumed input is passed again when more has arrived, so an incomplete command
-	// consumes nothing. If the session knows how many bytes that command needs, it sets r.Need.
+	// Serve executes the complete commands at the start of the input buffer. It appends their replies to r.Out and
+	// returns the number of bytes that it consumed.
 	//
-	// The input buffer is only valid until Serve returns, so anything that outlives the call, such as an operation's key
-	// and value, must be copied. Serve should return after 1,024 commands, after 1 MiB of arguments, or when [Run.Enough]
-	// reports true, so that the replies can be sent.
+	// Serve must not consume any part of an incomplete command. The Server passes the unconsumed input again when more
+	// data has arrived. If the session knows the length of the incomplete command, it sets r.Need.
+	//
+	// The input buffer is valid only until Serve returns. The session must copy any data that it needs for longer, such
+	// as an operation's key and value.
+	//
+	// So that replies are sent promptly, Serve should return after 1,024 commands, after 1 MiB of arguments, or when
+	// [Run.Enough] reports true.
 	Serve(ctx context.Context, in []byte, r *Run) (taken int)
 	// Close is called once, after the last Serve.
 	Close()
@@ -23,17 +27,20 @@ type Session interface {
 // Run holds the results of one call of Session.Serve.
 type Run struct {
 	Out   []byte // the replies; the session appends to it
-	Need  int    // unconsumed bytes required before the next call; 0 means any new input
+	Need  int    // bytes of unconsumed input to wait for before calling Serve again; 0 waits for any new input
 	Skip  int64  // bytes to discard after the consumed input, such as an oversized value
 	Close bool   // close the connection after the replies, as after QUIT or a protocol error
 
-	// Wait, if set, completes the last consumed command, which may block indefinitely. It is called after Out has been
-	// sent, and returns one more reply. Its context ends when the client disconnects or the server stops. In that case
-	// the connection is closed and later commands are not executed.
+	// Wait is set by the session if the last command that it consumed is a blocking command. The Server sends Out and
+	// then calls Wait, which may block indefinitely and returns the command's reply.
+	//
+	// The context ends when the client disconnects or the server stops. The Server then closes the connection without
+	// executing any later commands.
 	Wait func(ctx context.Context) (reply []byte)
 
-	// OwnTimeout reports that the deadline passed during a command that has a longer timeout of its own, such as
-	// FLUSHALL. The commands behind it then get a new deadline. Otherwise they keep the expired one, and fail.
+	// OwnTimeout is set by the session if the deadline passed during a command that has its own, longer timeout, such
+	// as FLUSHALL. If OwnTimeout is true, the following commands get a new deadline. If it is false, they keep the
+	// expired deadline and fail.
 	OwnTimeout bool
 
 	reads int // values that may be read; 0: maxReads
@@ -55,9 +62,11 @@ const (
 	firstRunReplies = 256 << 10 // expected size of a client's first replies
 )
 
-// Enough reports whether the session should return and send its replies before it executes another command. The
-// argument reads is the number of values that the pending commands will read, and replies is the size of the replies so
-// far in bytes. Enough also reports true after a slow command, so that the next one gets its own deadline.
+// Enough reports whether Session.Serve should return now, so that its replies are sent before it executes another
+// command. The argument reads is the number of values that the pending commands will read. The argument replies is the
+// size in bytes of the replies so far.
+//
+// Enough also reports true after a slow command, so that the next command gets a new deadline.
 func (r *Run) Enough(reads, replies int) bool {
 	slow := r.started && r.slow > 0 && time.Since(r.began) > r.slow
 	r.started = true

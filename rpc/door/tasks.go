@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// Tasks is a sync.WaitGroup that forwards panics. A task's panic is raised again in the connection's goroutine, where
-// it closes that connection instead of crashing the server.
+// Tasks is like a sync.WaitGroup, but propagates panics. If a task panics, the panic is raised again in the
+// connection's goroutine. The panic then closes only that connection instead of crashing the server.
 type Tasks struct {
 	group sync.WaitGroup
 	bug   atomic.Pointer[string]

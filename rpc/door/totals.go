@@ -5,7 +5,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Totals are a door's connection counts and byte counts, for INFO and stats. All but Open are cumulative.
+// Totals holds the connection and byte counts of a frontend, for the Redis INFO and memcached stats commands. Open is
+// the current number of connections. The other fields are cumulative.
 type Totals struct{ Open, Accepted, Refused, Received, Sent int64 }
 
 // Totals returns the current totals.

@@ -14,15 +14,19 @@ import (
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// TxnChange is a [Change] for several keys. It receives each key's current value, and returns one write or nil per key.
+// TxnChange is like [Change], but for several keys. It receives the current value of each key and returns one write per
+// key. A nil write leaves the key unchanged.
 type TxnChange func(old []node.Result) ([]*node.Op, error)
 
 // errUnconfirmed replaces an unknown outcome if the transaction only read keys, since nothing can have been applied.
 var errUnconfirmed = fmt.Errorf("%w: the owner did not confirm that the keys are unchanged", node.ErrUnreachable)
 
-// UpdateTxn is [Keys.Update] for several distinct keys with the same hash tag. It applies all writes atomically, and
-// only if no key has changed since it was read, so the values that were passed to the function change form a consistent
-// snapshot. It returns node.ErrApart if the ring does not support transactions.
+// UpdateTxn is like [Keys.Update], but updates several keys atomically. The keys must be distinct and must have the
+// same hash tag.
+//
+// The writes are applied only if none of the keys has changed since it was read. The values on which the writes are
+// based therefore form a consistent snapshot. UpdateTxn returns node.ErrApart if the ring does not support
+// transactions.
 func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (node.Result, error) {
 	leave, err := k.lockKeys(ctx, keys)
 	defer leave()
@@ -123,8 +127,8 @@ type txnSupport struct {
 // txnRecheck is how long txnSupport is valid. The ring may be upgraded, or a server of an older version may join.
 const txnRecheck = 10 * time.Second
 
-// SupportsTxn reports whether the ring can run transactions on keys with the hash tag of key. The result is cached for
-// ten seconds. If the ring cannot be asked, SupportsTxn returns true.
+// SupportsTxn reports whether the ring can run transactions on keys that have the same hash tag as key. The result is
+// cached for ten seconds. If the request to the ring fails, SupportsTxn returns true.
 func (k *Keys) SupportsTxn(ctx context.Context, key []byte) bool {
 	now := time.Now().UnixMilli()
 	if now-k.txn.at.Load() < txnRecheck.Milliseconds() {

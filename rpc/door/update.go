@@ -13,13 +13,16 @@ import (
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// Change computes a write from a key's current value. It returns a put, delete or touch without a key, condition or
-// request ID, or nil to write nothing. Deleting or touching a missing key also writes nothing. The key keeps its TTL
-// unless the write sets one; node.Forever clears it.
+// Change is the callback of [Keys.Update]. It receives a key's current value and returns the write to apply: a put, a
+// delete or a touch. It must leave the write's key, condition and request ID unset, and must not modify old.Value.
 //
-// A Change is called again if the key was modified concurrently, so only its last call may have any effect. It must not
-// modify old.Value. If a large collection has changed since old was read, so that its pages cannot be read, the Change
-// should return collection.ErrStale, and is then called again.
+// If the Change returns nil, nothing is written. Deleting or touching a missing key also writes nothing. The key keeps
+// its TTL unless the write sets a new one. A TTL of node.Forever removes the expiry.
+//
+// Update calls the Change again if the key was modified concurrently, so only the last call may have any effect.
+//
+// A concurrent write to a large collection can replace the pages that old refers to. If the Change cannot read a page
+// for this reason, it should return collection.ErrStale. Update then calls it again.
 type Change func(old *node.Result) (*node.Op, error)
 
 // ErrBusy reports that an update kept conflicting with concurrent writes. Nothing was applied.
@@ -30,9 +33,11 @@ const (
 	maxBackoff = 64 * time.Millisecond
 )
 
-// Update reads a key, calls change, and applies the resulting write if the key has not changed since the read.
-// Otherwise it starts over. It returns the result of the write, or of the read if there was no write. The error is one
-// from [Keys.Do], [ErrBusy], or the unwrapped error from change.
+// Update performs an atomic read-modify-write of a key. It reads the key, calls change, and applies the write that
+// change returns. If the key has been modified since the read, Update starts over.
+//
+// Update returns the result of the write. If there was nothing to write, it returns the result of the read. The error
+// is an error from [Keys.Do], [ErrBusy], or exactly the error that change returned.
 func (k *Keys) Update(ctx context.Context, key []byte, change Change) (node.Result, error) {
 	done, err := k.locks.lock(ctx, string(key))
 	if err != nil {
@@ -85,13 +90,14 @@ func (k *Keys) doConditional(ctx context.Context, op node.Op, pinned bool) (node
 	return r, err
 }
 
-// Staleness tells apart the two reasons why a page of a large collection can be missing: a concurrent write has
-// replaced it, or it is lost. It remembers the versions that the keys had when a page was last found missing.
+// Staleness detects lost pages of a large collection. A page can be missing for two reasons: a concurrent write has
+// replaced it, or it has been lost. To tell which, Staleness stores the versions that the keys had the last time a page
+// was missing.
 type Staleness []node.Version
 
-// Check normally returns err unchanged. If err is collection.ErrStale and the keys have the same versions as at the
-// previous such error, no write can have replaced the missing page. The page is then lost, and Check returns
-// node.ErrCorrupt.
+// Check decides whether a collection.ErrStale error indicates a lost page. It compares the versions in old with the
+// versions at the previous ErrStale. If they are equal, no write can have replaced the missing page, so Check returns
+// node.ErrCorrupt. In all other cases, Check returns err unchanged.
 func (s *Staleness) Check(err error, old ...node.Result) error {
 	if !errors.Is(err, collection.ErrStale) {
 		return err
