@@ -143,10 +143,12 @@ func (d *Dir) Clock() time.Time {
 	return d.clock.upTo
 }
 
-// NoteClock durably records that the server may have assigned versions up to the given time. It costs one disk sync, or
-// nothing if that time is not later than the saved one. Errors wrap kv.ErrStore, kv.ErrStoreFull or kv.ErrClockSkew.
+// NoteClock durably saves upTo as an upper bound on the timestamps of the versions that the server assigns. This costs
+// one disk sync. If upTo is not later than the saved time, NoteClock does nothing. Errors wrap kv.ErrStore,
+// kv.ErrStoreFull or kv.ErrClockSkew.
 func (d *Dir) NoteClock(upTo time.Time) error { return d.clock.note(upTo) }
 
-// EndClock lowers the saved time to upTo at shutdown, once the server assigns no more versions. Otherwise the next run
-// would have to wait until the time reserved by NoteClock has passed. EndClock never raises the saved time.
+// EndClock lowers the time saved by NoteClock to upTo. It never raises the saved time. Call it at shutdown, once the
+// server has stopped assigning versions. Without EndClock, the restarted server would have to wait until the saved time
+// has passed.
 func (d *Dir) EndClock(upTo time.Time) error { return d.clock.end(upTo) }

@@ -47,19 +47,26 @@ type Dir struct {
 
 // DirOptions configures OpenDir.
 type DirOptions struct {
-	// VNodes is the number of virtual nodes, which is fixed when the directory is created. 0 means the stored number,
-	// or 1 for a new directory.
+	// VNodes is the server's number of virtual nodes. The number is fixed when the directory is created. If VNodes is 0,
+	// an existing directory keeps its number and a new directory gets 1.
 	VNodes int
-	// Cluster is the required cluster ID, if the directory already has one. Zero accepts any cluster.
+	// Cluster is the expected cluster ID. OpenDir fails if the directory belongs to a different cluster. Zero accepts any
+	// cluster.
 	Cluster [16]byte
 	Random  io.Reader        // source of a new server ID, normally crypto/rand.Reader
 	Now     func() time.Time // the wall clock, normally time.Now
 }
 
-// OpenDir opens a data directory, creating it if necessary. It locks the directory and increments the server's
-// incarnation. It fails without changing anything if the directory is in use, is neither empty nor a data directory,
-// belongs to a different cluster, has a different number of virtual nodes, was written by a newer release, or has a
-// corrupt chord.json.
+// OpenDir opens and locks a data directory, creating it if necessary. It increments the server's incarnation number,
+// which counts the server's starts.
+//
+// OpenDir fails without changing anything in these cases:
+//
+//   - The directory is in use.
+//   - The directory is not empty and is not a data directory.
+//   - The directory belongs to a different cluster, or has a different number of virtual nodes.
+//   - A newer release wrote the directory.
+//   - The file chord.json is corrupt.
 //
 // If the disk is full, OpenDir deletes the store's ballast file (see PebbleOptions) to make space.
 func OpenDir(path string, opts DirOptions) (*Dir, error) {
@@ -243,7 +250,7 @@ func (d *Dir) Placement() ring.Placement {
 	return d.id.Placement
 }
 
-// SetCluster is SetRing with ring.BySHA256.
+// SetCluster permanently stores the server's cluster ID. It is equivalent to SetRing(cluster, ring.BySHA256).
 func (d *Dir) SetCluster(cluster [16]byte) error { return d.SetRing(cluster, ring.BySHA256) }
 
 // SetRing permanently stores the server's cluster ID and key placement.
@@ -282,13 +289,14 @@ func (d *Dir) LastAlive() time.Time { return d.alive }
 // Deprecated: a server may be down for any length of time.
 func (d *Dir) Contact() kv.Contact { return kv.Contact{Until: d.alive} }
 
-// Touch records that the server is alive, which costs two syncs. The second argument is ignored.
+// Touch saves now as the last time at which the server was alive; see [Dir.LastAlive]. This costs two disk syncs. The
+// second argument is ignored.
 func (d *Dir) Touch(now time.Time, _ kv.Contact) error {
 	return d.update(func(id *identity) { id.LastAlive, id.Contact = now.UTC(), nil })
 }
 
-// SetAside moves the record store, which must not be open, to a new path and returns that path. The server then belongs
-// to no cluster. Use it when the ring was re-created without this server.
+// SetAside renames the directory's Pebble store, clears the server's cluster ID, and returns the store's new path. The
+// store must not be open. Use SetAside when the ring was re-created without this server.
 func (d *Dir) SetAside(now time.Time) (path string, err error) {
 	path = filepath.Join(d.path, recordsName+"-stale-"+now.UTC().Format("20060102T150405.000Z"))
 	if err := os.Rename(d.RecordsPath(), path); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -301,8 +309,8 @@ func (d *Dir) SetAside(now time.Time) (path string, err error) {
 	return path, errors.Join(err, d.forgetFounders())
 }
 
-// Keep atomically and durably writes a file in the data directory on behalf of the caller, replacing any earlier
-// contents. Backups do not include such files.
+// Keep writes content to the named file in the data directory, atomically and durably. It replaces any earlier
+// contents. Backups do not include files written by Keep.
 func (d *Dir) Keep(name string, content []byte) error {
 	return replaceFile(filepath.Join(d.path, name), content)
 }

@@ -1,29 +1,32 @@
 // Package store holds a server's records. [Memory] and [Pebble] implement kv.Store, and [Dir] manages the data
 // directory that contains a Pebble store.
 //
-// Both stores order records by ring position and then by key, so a key range is contiguous unless it wraps around
-// identifier 0. Both compute the same [EntryHash] sums, so replicas with different stores can compare digests.
+// Both stores order records by ring position and then by key. The records of a key range are therefore contiguous,
+// unless the range wraps around identifier 0. Both stores summarize a key range as the sum of its records' [EntryHash]
+// values, so replicas with different stores can compare digests.
 //
-// Both maintain a hash tree of these sums, so a digest reads records only from the two leaves at the ends of a key
-// range. Pebble keeps its tree in memory, backed by a checkpoint and a journal on disk.
+// Both stores also keep these sums in a hash tree. To compute the digest of a key range, a store reads only the records
+// of the two leaves at the ends of the range. Pebble keeps its tree in memory, backed by a checkpoint and a journal on
+// disk.
 //
 // # Durability
 //
 // With SyncAlways, Pebble's Apply and Drop return only after everything that their result depends on has been synced:
 //
-//   - They wait for their own commit. That also makes all earlier commits durable, because the write-ahead log is
-//     sequential, and Pebble syncs each log file before it opens the next.
-//   - They wait for any commit that they have observed. Reporting that a newer version is already stored is also a
-//     durability promise, because the caller then stops sending the older one. The newer version may come from a commit
-//     that is visible but not synced yet. The store therefore counts unsynced commits per lock stripe. If the count is
-//     not zero, the call commits an empty log record and waits for it.
+//   - A call waits for its own commit. Syncing that commit also makes all earlier commits durable, because the
+//     write-ahead log is sequential, and Pebble syncs each log file before it opens the next.
+//   - A call waits for any commit that it has observed. Suppose that Apply reports that a newer version is already
+//     stored. The caller then stops sending the older version, so the newer version must be durable. But its commit may
+//     be visible and not yet synced. The store therefore counts unsynced commits per lock stripe (a group of keys that
+//     share a lock). If the count is not zero, the call commits an empty log record and waits for it.
 //
-// A write compares versions and commits while it holds the key's stripe lock, and waits for the disk after releasing
-// it. Of two concurrent writes to a key, the later one therefore sees the earlier one's commit, and the log has them in
-// that order. An older version can never replace a newer one, even after a crash.
+// A write compares versions and commits while it holds the lock for the key's stripe. It releases the lock before it
+// waits for the disk. If two writes to a key are concurrent, the second write therefore sees the commit of the first,
+// and the log records them in that order. An older version can never replace a newer version, even after a crash.
 //
-// Get does not wait. It can return a version whose Apply or Replace call is still waiting for the disk, and which a
-// crash would roll back. Package node therefore waits for that call before it counts the version toward a quorum.
+// Get does not wait for the disk. It can return a version that an Apply or Replace call is still syncing, and that a
+// crash would roll back. Package node therefore waits for the Apply or Replace call to return before it counts the
+// version toward a quorum.
 //
 // # Full disks
 //

@@ -31,9 +31,11 @@ type founder struct {
 	Addr        string `json:"addr"`
 }
 
-// Founders returns what SetFounders saved: the servers with which this one bootstrapped its ring, and old, the cluster
-// that the directory belonged to at that time. If the directory's cluster now differs from old, the bootstrap is
-// complete. The list is empty for a server that joined an existing ring.
+// Founders returns the list saved by SetFounders: the servers that bootstrapped a ring together with this server. The
+// list is empty if this server joined an existing ring.
+//
+// The result old is the directory's cluster ID at the time of the SetFounders call. If the current cluster ID differs
+// from old, the bootstrap is complete.
 func (d *Dir) Founders() (list []kv.Candidate, old [16]byte, err error) {
 	name := filepath.Join(d.path, foundersName)
 	raw, err := os.ReadFile(name)
@@ -54,8 +56,8 @@ func (d *Dir) Founders() (list []kv.Candidate, old [16]byte, err error) {
 	return list, noted.Old, nil
 }
 
-// SetFounders durably saves the servers with which this one bootstraps a ring. That ring replaces any ring that the
-// directory currently belongs to.
+// SetFounders durably saves the list of servers that are bootstrapping a new ring together with this server. The new
+// ring replaces any ring that the directory currently belongs to.
 func (d *Dir) SetFounders(list []kv.Candidate) error {
 	old, _ := d.Cluster()
 	noted := founders{Old: old}
@@ -69,9 +71,9 @@ func (d *Dir) SetFounders(list []kv.Candidate) error {
 	return d.Keep(foundersName, append(raw, '\n'))
 }
 
-// Refound permanently stores the cluster ID that the server has after its ring was re-created, for example from a
-// backup. The server's store must already hold promises. The new ID equals the old one if other servers were still
-// running the old ring.
+// Refound permanently stores the server's cluster ID after its ring has been re-created, for example from a backup.
+// Unlike SetRing, it can replace an existing ID. The server's store must already hold promises (see kv.Promise). If
+// other servers were still running the old ring, the new ID is the same as the old ID.
 func (d *Dir) Refound(cluster [16]byte) error {
 	return d.update(func(id *identity) { id.Cluster, id.Format = cluster, identityFormat })
 }

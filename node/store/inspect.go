@@ -28,25 +28,25 @@ type Inspection struct {
 	Created   time.Time
 	LastAlive time.Time
 	Peers     []string
-	Listed    bool // the directory is a backup with a file list, and every listed file is present
+	Listed    bool // true if the directory is a backup with a file list, and every listed file is present
 
 	Records    int64 // readable records, including tombstones
 	Tombstones int64
-	Expiring   int64 // values with an expiry, whether or not it has passed
+	Expiring   int64 // values with a TTL, whether or not they have expired
 	KeyBytes   int64
 	ValueBytes int64
 	DiskBytes  int64
-	Oldest     kv.Version // zero, like Newest, if there are no records
+	Oldest     kv.Version // oldest version of any record; Oldest and Newest are zero if there are no records
 	Newest     kv.Version
 	Arcs       []NodeRecords // one entry per virtual node
 
-	Corrupt     int64    // records or blocks that are unreadable, or were removed for that reason
+	Corrupt     int64    // records or blocks that are unreadable, or were removed as unreadable
 	CorruptKeys [][]byte // the first few corrupt keys, where they are known
 	Tree        string   // what is wrong with the hash tree; empty if it matches the records
 }
 
-// NodeRecords counts the stored records whose positions lie after the server's previous virtual node, up to and
-// including Node.
+// NodeRecords is the number of stored records in one section of the ring. The section starts just after the same
+// server's previous virtual node and ends at Node, inclusive.
 type NodeRecords struct {
 	Node    ring.ID
 	Records int64
@@ -56,8 +56,8 @@ type NodeRecords struct {
 const mostCorruptKeys = 10
 
 // Inspect reads a whole data directory and verifies its checksums. It changes nothing, so it works on read-only media.
-// Like OpenDir, it rejects a directory that is in use. To report progress, it keeps the counter read up to date with
-// the number of records read so far.
+// Like OpenDir, it rejects a directory that is in use. To report progress, Inspect updates *read with the number of
+// records read so far.
 func Inspect(ctx context.Context, path string, read *atomic.Int64) (Inspection, error) {
 	r, err := inspect(ctx, path, read)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Capacity limits the memory that records may use. Several Memory stores can share one Capacity, as the servers in one
-// program do.
+// Capacity is a limit on the memory that records may use. Several Memory stores can share one Capacity. Servers that
+// run in the same program share a limit in this way.
 type Capacity struct {
 	limit int64
 	used  atomic.Int64
@@ -29,9 +29,9 @@ const (
 // NewCapacity returns a Capacity of limit bytes. limit must be positive.
 func NewCapacity(limit int64) *Capacity { return &Capacity{limit: limit} }
 
-// SetShort records whether the machine is nearly out of memory, whichever program is using it. While it is, the stores
-// accept only deletes. SetShort reports whether the state has changed.
-func (r *Capacity) SetShort(short bool) (news bool) { return r.short.Swap(short) != short }
+// SetShort records whether the machine as a whole is low on memory. While short is true, the stores that use this
+// Capacity accept only deletes. SetShort reports whether the setting has changed.
+func (r *Capacity) SetShort(short bool) (changed bool) { return r.short.Swap(short) != short }
 
 // below returns a kv.ErrStoreFull unless less is used than so many eighths of the limit. Nil has no limit.
 func (r *Capacity) below(eighths int64) error {

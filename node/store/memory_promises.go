@@ -23,7 +23,7 @@ func (m *Memory) own() *memoryPromises {
 	return m.promises.Load()
 }
 
-// Birth implements kv.Store.
+// Birth returns the replica ID last passed to SetBirth, or 0. It implements kv.Store.
 func (m *Memory) Birth() uint64 {
 	d := m.promises.Load()
 	if d == nil {
@@ -34,7 +34,7 @@ func (m *Memory) Birth() uint64 {
 	return d.birth
 }
 
-// SetBirth implements kv.Store.
+// SetBirth stores a new replica ID and drops all promises. It implements kv.Store.
 func (m *Memory) SetBirth(birth uint64) error {
 	d := m.own()
 	d.mu.Lock()
@@ -43,7 +43,7 @@ func (m *Memory) SetBirth(birth uint64) error {
 	return nil
 }
 
-// Deeds implements kv.Store.
+// Deeds returns the stored promises. It implements kv.Store.
 func (m *Memory) Deeds() ([]kv.Promise, error) {
 	d := m.promises.Load()
 	if d == nil {
@@ -54,7 +54,7 @@ func (m *Memory) Deeds() ([]kv.Promise, error) {
 	return slices.Clone(d.all), nil
 }
 
-// SetDeeds implements kv.Store.
+// SetDeeds atomically removes and stores promises. It implements kv.Store.
 func (m *Memory) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	d := m.own()
 	d.mu.Lock()

@@ -6,12 +6,12 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Metrics holds a Pebble store's monitoring figures beyond kv.StoreStats. Counters restart at 0 when the store is
-// opened.
+// Metrics holds the metrics of a Pebble store that kv.StoreStats does not include. Counters restart at 0 when the store
+// is opened.
 type Metrics struct {
 	CorruptRecords int64 // reads in which a record or table block failed its checksum
-	Lost           int   // key ranges from which corrupt data was removed and has not been restored yet
-	TreeErrors     int64 // hash tree leaves that a scrub found not to match their records
+	Lost           int   // key ranges whose corrupt records have been removed but not yet restored
+	TreeErrors     int64 // hash tree leaves that did not match their records during a scrub
 	Full           bool  // writes are being rejected for lack of space
 	BallastBytes   int64 // size of the ballast file
 	SlowWrites     int64 // writes that waited more than 5 s for the disk

@@ -17,27 +17,29 @@ type PebbleOptions struct {
 	SyncEvery time.Duration // time between syncs with SyncInterval
 
 	CacheBytes    int64 // block cache size
-	MemTableBytes int64 // memtable size; up to four times as much is held in memory and in the log
+	MemTableBytes int64 // size of one memtable; memory and the log can hold up to four times this much
 
-	// OpenTables is the maximum number of open table files. 0 means 1,000, and other values below 64 mean 64.
+	// OpenTables is the maximum number of open table files. 0 selects the default of 1,000. Values from 1 to 63 are raised
+	// to 64.
 	OpenTables int
 
-	// ReserveBytes is the free disk space below which writes fail with kv.ErrStoreFull. Writes resume once free space is
-	// 25% above this value. Flushes and compactions use the reserve, so it should hold several memtables. 0 disables the
-	// check.
+	// ReserveBytes is the disk space to keep free for flushes and compactions. It should be large enough for several
+	// memtables. When free space falls below ReserveBytes, writes fail with kv.ErrStoreFull. Writes resume once free space
+	// is 25% above ReserveBytes. 0 disables the check.
 	ReserveBytes int64
-	// BallastBytes is the size of the ballast file. The store deletes that file to finish writes in flight when the
-	// disk suddenly fills up, or to open on a full disk. 0 disables it.
+	// BallastBytes is the size of the ballast file, which reserves disk space for emergencies. If the disk suddenly fills
+	// up, the store deletes the file so that writes in flight can finish. The store also deletes the file in order to open
+	// on a full disk. 0 disables the ballast file.
 	BallastBytes int64
 
-	// ScrubInterval is the duration of one background pass that reads all records to detect corruption. 0 disables
+	// ScrubInterval is how long one background scrub takes. A scrub reads all records to detect corruption. 0 disables
 	// scrubbing.
 	ScrubInterval time.Duration
 
 	Log zerolog.Logger
-	// Fatal is called when the store cannot continue, for example after a failed log sync. Such a sync cannot be
-	// retried, because it is unknown what the operating system has kept. The server should exit and reopen the store.
-	// The default panics. If Fatal returns, all later calls to the store fail.
+	// Fatal is called when the store cannot continue, for example after a sync of the write-ahead log has failed. A failed
+	// sync cannot be retried, because the operating system may have discarded the data. The server should exit and reopen
+	// the store. If Fatal returns, all later calls to the store fail. The default is to panic.
 	Fatal func(err error)
 	// FS is the file system. nil means the operating system's.
 	FS vfs.FS

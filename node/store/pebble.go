@@ -71,11 +71,11 @@ var _ kv.Store = (*Pebble)(nil)
 // slowDisk is how long a write may wait for the disk without a line in the log.
 const slowDisk = 5 * time.Second
 
-// OpenPebble opens or creates the store in dir, which must hold nothing else. The error wraps kv.ErrStore, or
-// kv.ErrStoreFull if there is too little space even to open the store.
+// OpenPebble opens or creates a store in the directory dir, which must contain no other files. If the disk is too full
+// to open the store, the error wraps kv.ErrStoreFull. Other errors wrap kv.ErrStore.
 //
-// If an earlier release created the store without a hash tree or time index, OpenPebble builds them first, which takes
-// about a second per few million records.
+// A store created by an earlier release may lack the hash tree or the time index. OpenPebble then builds them first,
+// which takes about one second for every few million records.
 func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, fmt.Errorf("%w: options: %w", kv.ErrStore, err)

@@ -122,7 +122,7 @@ func (p *Pebble) missed(d damage) {
 	}
 }
 
-// Lost implements kv.Store.
+// Lost returns the key ranges that may be missing records because of corruption. It implements kv.Store.
 func (p *Pebble) Lost() []ring.Arc {
 	var arcs []ring.Arc
 	for _, s := range p.lost.all() {
@@ -131,7 +131,8 @@ func (p *Pebble) Lost() []ring.Arc {
 	return arcs
 }
 
-// Refilled implements kv.Store. It fails while any record in the range is still unreadable.
+// Refilled records that a key range returned by Lost is complete again. It implements kv.Store. It fails while any
+// record in the range is still unreadable.
 func (p *Pebble) Refilled(arc ring.Arc) error {
 	s := span{arc.After.Next(), arc.Through}
 	if !slices.Contains(p.lost.all(), s) {

@@ -71,9 +71,11 @@ func (p *Pebble) disown() error {
 	return nil
 }
 
-// WasAt returns the address that the server with the given identity had when this store was copied from it, or "" if
-// that is unknown. The address comes from the replica sets in the stored promises. After a server has moved, its
-// address is updated there, first for the key ranges that it owns.
+// WasAt returns the former address of the server id, for a store that was copied from that server, such as a restored
+// backup. It returns "" if the address is unknown.
+//
+// WasAt finds the address in the replica sets of the stored promises, and uses the most recently settled promise that
+// names the server. When a server's address changes, the promises for the key ranges that it owns are updated first.
 func (p *Pebble) WasAt(id kv.Identity) (addr string) {
 	if p.Birth() != 0 {
 		return ""
@@ -130,10 +132,10 @@ func (p *Pebble) readPromises() error {
 	})
 }
 
-// Birth implements kv.Store.
+// Birth returns the replica ID last passed to SetBirth. It implements kv.Store, which says when the ID is 0.
 func (p *Pebble) Birth() uint64 { return p.promises.birth.Load() }
 
-// SetBirth implements kv.Store.
+// SetBirth durably stores a new replica ID and drops all promises. It implements kv.Store.
 func (p *Pebble) SetBirth(birth uint64) error {
 	if err := p.usable(); err != nil {
 		return err
@@ -163,7 +165,7 @@ func (p *Pebble) writePromises(b *pebble.Batch) error {
 	return err
 }
 
-// Deeds implements kv.Store.
+// Deeds returns the stored promises. It implements kv.Store.
 func (p *Pebble) Deeds() ([]kv.Promise, error) {
 	if p.Birth() == 0 {
 		return nil, nil
@@ -184,7 +186,8 @@ func (p *Pebble) Deeds() ([]kv.Promise, error) {
 
 func byThrough(a, b kv.Promise) int { return a.Arc.Through.Compare(b.Arc.Through) }
 
-// SetDeeds implements kv.Store. It works even when the disk is too full for Apply, as long as the log has space.
+// SetDeeds atomically removes and stores promises. It implements kv.Store. It works even when the disk is too full for
+// Apply, as long as the write-ahead log has space.
 func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	if err := p.usable(); err != nil {
 		return err

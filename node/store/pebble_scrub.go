@@ -7,13 +7,16 @@ import (
 
 // ScrubReport is the result of a Scrub.
 type ScrubReport struct {
-	Records   int64 // readable records
-	Corrupt   int64 // unreadable records
-	Corrected int   // hash tree leaves that did not match their records; unless records are corrupt, this indicates a bug
+	Records int64 // readable records
+	Corrupt int64 // unreadable records
+	// Corrected is the number of hash tree leaves that did not match their records. If no records are corrupt, a mismatch
+	// indicates a bug.
+	Corrected int
 }
 
-// Scrub verifies the checksums of all records and compares each hash tree leaf with them, concurrently with other reads
-// and writes. It corrects leaves that do not match, so that repair detects the difference.
+// Scrub verifies the checksums of all records and checks each hash tree leaf against its records. If a leaf does not
+// match, Scrub corrects the leaf, so that repair detects any difference from other replicas. Reads and writes continue
+// during a scrub.
 func (p *Pebble) Scrub(ctx context.Context) (ScrubReport, error) { return p.scrub(ctx, 0) }
 
 // scrub is a Scrub that takes about as long as it is given.

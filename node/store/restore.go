@@ -13,10 +13,12 @@ import (
 	"syscall"
 )
 
-// Restore copies a backup, or any data directory that is not in use, to the directory to, which must be empty or not
-// exist. The source is not modified and may be on read-only media. To report progress, Restore adds the number of bytes
-// to the counter copied as it copies them. When run as root, it changes the files' owner to that of the target
-// directory, or of its parent if the target is new, because the server rarely runs as root.
+// Restore copies a backup from the path from to the path to. The source may also be any data directory that is not in
+// use. The source is not modified and may be on read-only media. The target must be an empty directory or must not
+// exist. To report progress, Restore adds the bytes that it copies to *copied.
+//
+// When Restore runs as root, it gives the files to the owner of the target directory, because the server rarely runs as
+// root. If the target is new, Restore uses the owner of the parent directory.
 func Restore(ctx context.Context, from, to string, copied *atomic.Int64) error {
 	if err := restore(ctx, from, to, copied); err != nil {
 		return fmt.Errorf("restore %s to %s: %w", from, to, err)

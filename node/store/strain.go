@@ -26,8 +26,8 @@ const (
 
 var _ kv.Strainer = (*Pebble)(nil)
 
-// Strained implements kv.Strainer. With SyncInterval or SyncNever, writes do not wait for syncs, so slow syncs do not
-// count.
+// Strained returns an error if the store cannot accept writes or its disk is slow. It implements kv.Strainer. Slow
+// syncs count only with SyncAlways, because writes do not wait for syncs in the other modes.
 func (p *Pebble) Strained() error {
 	if err := p.Writable(); err != nil {
 		return err

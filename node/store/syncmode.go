@@ -8,9 +8,9 @@ type SyncMode uint8
 const (
 	// SyncAlways syncs before a write is acknowledged. Concurrent writes share a sync.
 	SyncAlways SyncMode = iota
-	// SyncInterval acknowledges writes at once and syncs every PebbleOptions.SyncEvery. A power loss or server crash
-	// loses at most the writes acknowledged since the last completed sync began: one interval plus the duration of a
-	// sync.
+	// SyncInterval acknowledges writes immediately and syncs periodically, at the interval PebbleOptions.SyncEvery. A
+	// power loss or server crash can lose the writes that were acknowledged after the last completed sync began. That
+	// window is one interval plus the duration of a sync.
 	SyncInterval
 	// SyncNever leaves syncing to the operating system and to Pebble, which syncs a log file when it is full. Even a
 	// server crash can lose the last 32 KiB of writes, because Pebble passes its log to the operating system in blocks
