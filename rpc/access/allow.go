@@ -10,7 +10,7 @@ import (
 // Reserved is the prefix of the keys that store the revocation list. Only servers may write them.
 const Reserved = ringKeys + "access."
 
-// ID returns the holder's name as used in revocations, such as client:web.
+// ID returns the role and name of the grant's holder in the form that revocations use, such as client:web.
 func (g *Grant) ID() string {
 	if g.Name == "" {
 		return g.Role.String()
@@ -18,7 +18,7 @@ func (g *Grant) ID() string {
 	return g.Role.String() + ":" + g.Name
 }
 
-// Who returns the holder's name as used in messages, such as client "web".
+// Who returns the role and name of the grant's holder in the form that messages use, such as client "web".
 func (g *Grant) Who() string {
 	if g.Name == "" {
 		return "a " + g.Role.String()
@@ -26,9 +26,10 @@ func (g *Grant) Who() string {
 	return fmt.Sprintf("%v %q", g.Role, g.Name)
 }
 
-// AllowRead returns an error wrapping ErrDenied unless the grant permits reading key. The key may also be a prefix,
-// which is permitted if every key with that prefix is; an empty prefix stands for all keys. Call AllowRead before
-// reading anything, so that a refusal does not reveal whether a key exists.
+// AllowRead checks whether the grant permits reading key. If not, it returns an error that wraps ErrDenied. Call
+// AllowRead before reading any data, so that a denial does not reveal whether a key exists.
+//
+// To check access to all keys with a prefix, pass the prefix as key. An empty prefix checks access to every key.
 func (g *Grant) AllowRead(key []byte) error {
 	if g.MayRead(key) {
 		return nil
@@ -36,7 +37,7 @@ func (g *Grant) AllowRead(key []byte) error {
 	return g.denied("read", slices.Concat(g.Write, g.Read))
 }
 
-// AllowWrite returns an error wrapping ErrDenied unless the grant permits writing key.
+// AllowWrite checks whether the grant permits writing key. If not, it returns an error that wraps ErrDenied.
 func (g *Grant) AllowWrite(key []byte) error {
 	switch {
 	case g.Role != Process && strings.HasPrefix(string(key), Reserved):

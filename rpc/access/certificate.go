@@ -17,17 +17,17 @@ import (
 	"time"
 )
 
-// RingName is the DNS name in every server's certificate, and the name that callers verify. Servers are identified by
-// their IDs, not by their addresses.
+// RingName is the DNS name in every server's certificate. Clients and servers verify this name instead of the host
+// name, because a server is identified by its ID and not by its address.
 const RingName = "ring.chord.invalid"
 
-// ProcessID is the ID of a server. It is the same on all ports and in the ring.
+// ProcessID is the ID of a server. A server uses the same ID on all of its ports and as a member of the ring.
 type ProcessID [16]byte
 
 const processURI = "spiffe://chord/process/"
 
-// Certificates issues and renews a server's TLS certificates. The server signs them itself, and their private keys
-// exist only in memory.
+// Certificates issues and renews a server's TLS certificates. The server signs its own certificates with the ring's
+// certificate authority. The certificates' private keys exist only in memory.
 type Certificates struct {
 	keys    *Keys
 	options CertificateOptions
@@ -43,7 +43,7 @@ type CertificateOptions struct {
 	Ring    func() string    // returns the name of the ring, once it is known
 	Hosts   []string         // additional host names and IP addresses, for clients that verify them
 	Now     func() time.Time // returns the current time
-	Renew   time.Duration    // age at which a certificate is replaced; default 24h. It expires at seven times this age
+	Renew   time.Duration    // age at which a certificate is replaced, 24h by default; a certificate is valid for 7 × Renew
 }
 
 // slack is how long before it was made a certificate is good, so that clocks that differ are reported as that.
@@ -112,8 +112,8 @@ func (c *Certificates) sign(now time.Time) (*tls.Certificate, error) {
 // Packets returns the cipher for the server's gossip packets.
 func (c *Certificates) Packets() *Packets { return NewPackets(c.keys.secrets, c.options.Now) }
 
-// Server returns the TLS configuration for accepting connections with the given ALPN protocols. Other servers present a
-// client certificate; clients do not.
+// Server returns the TLS configuration for accepting connections with the given ALPN protocols. A client certificate is
+// optional: other servers of the ring present one, but clients do not.
 func (c *Certificates) Server(protocols ...string) *tls.Config {
 	cfg := c.config(protocols)
 	cfg.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.get() }
@@ -137,8 +137,8 @@ func (c *Certificates) config(protocols []string) *tls.Config {
 	}
 }
 
-// ProcessOf returns the ID of the server at the other end of a TLS connection, or false if the peer did not present a
-// certificate of the ring. It considers only verified chains.
+// ProcessOf returns the ID of the server at the other end of a TLS connection. It returns false if the peer did not
+// present a certificate issued by the ring. Only verified certificate chains are considered.
 func ProcessOf(state *tls.ConnectionState) (ProcessID, bool) {
 	if len(state.VerifiedChains) == 0 {
 		return ProcessID{}, false

@@ -20,13 +20,13 @@ func RingOf(cert *x509.Certificate) string {
 	return ""
 }
 
-// These errors mean that the server does not belong to the intended ring, or cannot prove that it does. The client has
-// sent it nothing but the start of a handshake.
+// These errors mean that the server is not a member of the ring that the client expects, or cannot prove its
+// membership. The client has sent only the start of a TLS handshake.
 var (
-	// ErrStranger means that the server is not a member of the intended ring. ErrPlaintext and OtherRingError also match
-	// it. Use a different address or a different token.
+	// ErrStranger means that the server is not a member of the ring that the client expects. Check the address and the
+	// token. [ErrPlaintext] and [OtherRingError] both match ErrStranger.
 	ErrStranger = errors.New("not a server of this ring")
-	// ErrPlaintext is an ErrStranger for a server that does not use TLS.
+	// ErrPlaintext means that the server does not use TLS. It matches ErrStranger.
 	ErrPlaintext error = plaintextError{}
 )
 
@@ -35,8 +35,8 @@ type plaintextError struct{}
 func (plaintextError) Error() string { return "the server does not use TLS" }
 func (plaintextError) Unwrap() error { return ErrStranger }
 
-// OtherRingError is an ErrStranger for a server that belongs to another ring, or to the same ring after its secret was
-// replaced.
+// OtherRingError means that the server belongs to a different ring than the client's token. It is also returned if the
+// ring's secret was replaced after the token was issued. It matches [ErrStranger].
 type OtherRingError struct {
 	Ring     string    // name of the server's ring; empty if unknown
 	Replaced time.Time // when that ring's secret was last replaced; zero if never
@@ -56,7 +56,7 @@ func (e *OtherRingError) Error() string {
 // Unwrap returns ErrStranger.
 func (*OtherRingError) Unwrap() error { return ErrStranger }
 
-// Moment formats a time as this package's messages do.
+// Moment formats a time for use in a message, such as "2006-01-02 at 15:04:05 UTC".
 func Moment(t time.Time) string { return t.UTC().Format("2006-01-02 at 15:04:05 UTC") }
 
 // replacedUnit begins the unit by which certificates say when the ring's secret was replaced, in seconds since 1970.
@@ -76,7 +76,7 @@ func replacedOf(cert *x509.Certificate) time.Time {
 // TLS returns the TLS configuration for a client that holds the token.
 func (t *Token) TLS(protocols ...string) *tls.Config { return Trust(t.Ring, time.Now, protocols...) }
 
-// Trust returns a TLS configuration that accepts only servers certified by the authority with the given fingerprint.
+// Trust returns a client TLS configuration that trusts only the certificate authority with the given fingerprint.
 func Trust(ring Fingerprint, now func() time.Time, protocols ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: protocols, Time: now, DynamicRecordSizingDisabled: true,

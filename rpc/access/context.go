@@ -13,7 +13,8 @@ import (
 	"github.com/chordkv/chord/internal/plaintext"
 )
 
-// Context is a login to an encrypted ring: a token and the addresses of the ring's servers.
+// Context holds what a client needs to connect to an encrypted ring: a token and the addresses of the ring's servers.
+// It is unrelated to context.Context.
 type Context struct {
 	Name    string    // name in Contexts; empty if the context is not saved there
 	Ring    string    // name of the ring; empty if unknown
@@ -33,26 +34,29 @@ const (
 // ErrNoContext means that no credentials are configured. Log in, or supply a token.
 var ErrNoContext = errors.New(`no token and no context: set ` + TokenVariable + `, or run "chord login"`)
 
-// Load returns the credentials for an encrypted ring, for use as rpc.ClientConfig.Access. The argument who is any value
-// that Contexts.Find accepts. If who is empty, Load tries CHORD_CONTEXT, then CHORD_TOKEN, then the current context. It
-// returns ErrNoContext if none is set.
-func Load(who string) (*Pass, error) {
-	c, err := Choose(who)
+// Load returns the credentials for an encrypted ring, for use as rpc.ClientConfig.Access. The credential argument is a
+// token, the name of a saved context, or a path; see [Contexts.Find].
+//
+// If credential is empty, Load tries CHORD_CONTEXT, then CHORD_TOKEN, and then the current context. If none of them is
+// set, Load returns [ErrNoContext].
+func Load(credential string) (*Pass, error) {
+	c, err := Choose(credential)
 	if err != nil {
 		return nil, err
 	}
 	return c.Pass(), nil
 }
 
-// Choose is like Load, but returns the whole context, including the server addresses. A saved context that lists one of
-// the given servers takes precedence over the current context.
-func Choose(who string, servers ...string) (*Context, error) {
-	if who == "" {
-		who = os.Getenv(ContextVariable)
+// Choose is like [Load], but returns the whole [Context], including the server addresses.
+//
+// Before falling back to the current context, Choose looks for a saved context that lists one of the given servers.
+func Choose(credential string, servers ...string) (*Context, error) {
+	if credential == "" {
+		credential = os.Getenv(ContextVariable)
 	}
 	contexts := UserContexts()
-	if who != "" {
-		return contexts.Find(who)
+	if credential != "" {
+		return contexts.Find(credential)
 	}
 	if token := os.Getenv(TokenVariable); token != "" {
 		return OfToken(token)
@@ -70,7 +74,7 @@ func Choose(who string, servers ...string) (*Context, error) {
 // Pass returns the credentials of the context.
 func (c *Context) Pass() *Pass { return c.Token.Pass() }
 
-// String returns the name of the context as used in messages, such as context "test".
+// String describes the context for use in messages. For a saved context named test, it returns: context "test".
 func (c *Context) String() string {
 	if c.Name != "" {
 		return fmt.Sprintf("context %q", c.Name)
@@ -78,12 +82,12 @@ func (c *Context) String() string {
 	return c.origin
 }
 
-// Knows reports whether the context lists any of the servers.
+// Knows reports whether c.Servers contains any of the given addresses.
 func (c *Context) Knows(servers []string) bool {
 	return slices.ContainsFunc(servers, func(s string) bool { return slices.Contains(c.Servers, s) })
 }
 
-// OfToken returns a context for a token. An error never contains the token.
+// OfToken parses a token and returns a Context that holds it. The error message never includes the token.
 func OfToken(text string) (*Context, error) {
 	t, err := ParseToken(strings.TrimSpace(text))
 	if err != nil {
@@ -92,29 +96,34 @@ func OfToken(text string) (*Context, error) {
 	return &Context{Token: t, origin: "the token"}, nil
 }
 
-// Find returns the context for a credential, which is a token, the name of a saved context, the path of a server's data
-// directory or the path of a secret file. The two paths give operator permissions, so a user who can read the ring's
-// secret does not need to log in.
-func (c Contexts) Find(who string) (*Context, error) {
-	if strings.HasPrefix(who, tokenPrefix) {
-		return OfToken(who)
+// Find returns the Context for a credential, which is one of the following:
+//   - A token.
+//   - The name of a saved context.
+//   - The path of a server's data directory.
+//   - The path of a secret file.
+//
+// With either kind of path, the Context has operator permissions. A user who can read the ring's secret therefore does
+// not need to log in.
+func (c Contexts) Find(credential string) (*Context, error) {
+	if strings.HasPrefix(credential, tokenPrefix) {
+		return OfToken(credential)
 	}
-	if checkContextName(who) == nil {
-		if found, err := c.read(who); !errors.Is(err, fs.ErrNotExist) {
+	if checkContextName(credential) == nil {
+		if found, err := c.read(credential); !errors.Is(err, fs.ErrNotExist) {
 			return found, err
 		}
 	}
-	if info, err := os.Stat(who); err == nil && info.IsDir() {
-		return ofDirectory(who)
+	if info, err := os.Stat(credential); err == nil && info.IsDir() {
+		return ofDirectory(credential)
 	}
-	secrets, err := ReadSecrets(who)
+	secrets, err := ReadSecrets(credential)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, c.unknown(who)
+		return nil, c.unknown(credential)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return ofSecrets(who, secrets)
+	return ofSecrets(credential, secrets)
 }
 
 // ReadSecrets reads a secret file.

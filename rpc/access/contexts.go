@@ -31,8 +31,8 @@ const (
 // NewContexts returns the contexts in dir, which need not exist.
 func NewContexts(dir string) Contexts { return Contexts{dir: dir} }
 
-// UserContexts returns the current user's contexts. The result is empty if the user has no readable configuration
-// directory: a service may have no HOME, and after su, HOME may belong to another user.
+// UserContexts returns the current user's saved contexts. The result is empty if the user has no readable configuration
+// directory. This can happen to a service that has no HOME, or after su, when HOME may belong to another user.
 func UserContexts() Contexts {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -122,8 +122,8 @@ func (c Contexts) List() ([]*Context, error) {
 	return all, errors.Join(errs...)
 }
 
-// Knowing returns a context that lists one of the servers, preferring the current context. It returns nil if there is
-// none.
+// Knowing returns a saved context that lists one of the given server addresses, or nil if there is none. If several
+// contexts match, it prefers the current context.
 func (c Contexts) Knowing(servers []string) (*Context, error) {
 	all, err := c.List()
 	all = slices.DeleteFunc(all, func(one *Context) bool { return !one.Knows(servers) })
@@ -137,7 +137,8 @@ func (c Contexts) Knowing(servers []string) (*Context, error) {
 	return all[0], nil
 }
 
-// InUse returns the current context, which applies when no other is named. It returns nil if none is set.
+// InUse returns the current context, which is used when the caller does not specify a context. It returns nil if no
+// current context is set.
 func (c Contexts) InUse() (*Context, error) {
 	name := c.nameInUse()
 	if name == "" {
@@ -204,8 +205,8 @@ func (c Contexts) unknown(name string) error {
 	return fmt.Errorf("no context %q (available: %s)", name, strings.Join(names, ", "))
 }
 
-// Save stores a context under its name. It refuses to overwrite a context for a different ring or a different token
-// holder.
+// Save stores a context under its name. It returns an error if a context with that name already exists and belongs to a
+// different ring or a different token holder.
 func (c Contexts) Save(s *Context) error {
 	if err := checkContextName(s.Name); err != nil {
 		return err
@@ -228,7 +229,8 @@ func (c Contexts) save(s *Context) error {
 	return c.write(c.file(s.Name), append(text, '\n'))
 }
 
-// Learn updates the server addresses of a saved context, unless the context has since been removed or replaced.
+// Learn updates the server addresses of the saved context s. It changes nothing if the saved context has been removed
+// or replaced since s was read.
 func (c Contexts) Learn(s *Context, servers []string) error {
 	now, err := c.read(s.Name)
 	if err != nil || now.Token.Text() != s.Token.Text() {
@@ -238,7 +240,7 @@ func (c Contexts) Learn(s *Context, servers []string) error {
 	return c.save(now)
 }
 
-// Remove deletes a saved context. It does not revoke the token, so other copies keep working.
+// Remove deletes a saved context. It does not revoke the context's token, so other copies of the token keep working.
 func (c Contexts) Remove(name string) error {
 	if err := checkContextName(name); err != nil {
 		return err

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// FileName is the file in a server's data directory that stores its access state across restarts. Backups do not
-// include it.
+// FileName is the name of the file in which a server stores its access control state across restarts. The file is in
+// the data directory, and is not included in backups.
 const FileName = "access.json"
 
-// File is the content of the file named FileName.
+// File is the access control state that a server stores in its data directory. See [FileName].
 type File struct {
 	Secrets  []Secret     // the active secret comes first; empty if the secrets are supplied separately
 	Names    []string     // names of the secrets that the server last used

@@ -24,21 +24,21 @@ func (r Role) String() string {
 	return [...]string{"nobody", "client", "operator", "process"}[min(r, Process)]
 }
 
-// Grant is a principal's name and permissions. Only clients and operators have names, and only clients can be limited
-// to key prefixes.
+// Grant holds a principal's role, name and permissions. Only clients and operators have a name. Only clients can be
+// restricted to key prefixes.
 type Grant struct {
 	Role  Role
 	Name  string
-	Login bool     // the token can only be exchanged for a permanent one with the same permissions
+	Login bool     // a login token, whose only use is to be exchanged for a permanent token with the same permissions
 	Read  []string // key prefixes that may be read
 	Write []string // key prefixes that may be read and written
 	All   Reach    // permission on all keys
 }
 
-// Reach is a permission that applies to all keys.
+// Reach is a client's level of access to all keys, regardless of prefix.
 type Reach uint8
 
-// The permissions on all keys. WriteAll includes reading.
+// The levels of access to all keys. WriteAll includes read access.
 const (
 	None Reach = iota
 	ReadAll

@@ -14,7 +14,7 @@ var (
 	ErrDenied = errors.New("not allowed")
 )
 
-// Refusal is an error with a message for the refused client.
+// Refusal is an error that rejects a client's request. Text is the message for the client.
 type Refusal struct {
 	Text string
 	Err  error
@@ -65,7 +65,8 @@ func (g *Guard) Verify(text string) (Token, error) {
 	return t, g.Check(&t)
 }
 
-// VerifyClient is Verify for ports that read and write keys. It also refuses join tokens and login tokens.
+// VerifyClient is like [Guard.Verify], but also rejects join tokens and login tokens. Use it on ports where clients
+// read and write keys.
 func (g *Guard) VerifyClient(text string) (Token, error) {
 	t, err := g.Verify(text)
 	switch {
@@ -79,8 +80,8 @@ func (g *Guard) VerifyClient(text string) (Token, error) {
 	return t, nil
 }
 
-// Check reports whether a verified token is still valid. It returns a *Refusal if the token has expired, and a
-// *RevokedError if it has been revoked.
+// Check returns an error if a previously verified token is no longer valid. The error is a *Refusal if the token has
+// expired, and a *RevokedError if the token has been revoked.
 func (g *Guard) Check(t *Token) error {
 	if err := t.over(g.Now()); err != nil {
 		return &Refusal{err.Error(), ErrLogin}

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Keys holds the key material derived from a ring's secrets. The first secret signs and encrypts, and all secrets are
-// accepted, so a secret can be rotated one server at a time.
+// Keys holds the cryptographic keys derived from a ring's secrets. Only the first secret is used to sign and encrypt,
+// but any of the secrets can verify and decrypt. This allows the secret to be rotated one server at a time.
 type Keys struct {
 	secrets     []Secret
 	authorities []*authority
@@ -19,7 +19,7 @@ type Keys struct {
 	replaced    time.Time
 }
 
-// NewKeys derives the keys of one or more secrets.
+// NewKeys derives the cryptographic keys from one or more secrets.
 func NewKeys(secrets []Secret) *Keys {
 	k := &Keys{secrets: slices.Clone(secrets), pool: x509.NewCertPool()}
 	for _, s := range secrets {
@@ -37,14 +37,14 @@ func NewKeys(secrets []Secret) *Keys {
 	return k
 }
 
-// ReplacedAt records when the ring's secret was replaced, so that errors can explain why an older token fails. Call it
-// before any other method.
+// ReplacedAt records when the ring's secret was replaced. Error messages use this time to explain why an older token is
+// rejected. Call ReplacedAt before any other method.
 func (k *Keys) ReplacedAt(t time.Time) { k.replaced = t }
 
 // Secrets returns the secrets, starting with the active one.
 func (k *Keys) Secrets() []Secret { return slices.Clone(k.secrets) }
 
-// Names returns the names of the secrets.
+// Names returns the name of each secret. See [Secret.Name].
 func (k *Keys) Names() []string {
 	names := make([]string, len(k.secrets))
 	for i, s := range k.secrets {
@@ -53,8 +53,8 @@ func (k *Keys) Names() []string {
 	return names
 }
 
-// Authorities returns the CA certificates in PEM format, for clients that cannot verify a server from a token, such as
-// Redis clients.
+// Authorities returns the ring's CA certificates in PEM format. They are needed by clients, such as Redis clients, that
+// cannot use the fingerprint in a token to verify a server.
 func (k *Keys) Authorities() (text []byte) {
 	for _, a := range k.authorities {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw})...)

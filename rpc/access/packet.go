@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// Packets encrypts UDP gossip packets with a key that changes daily. It also accepts the keys of the previous and the
-// next day, to tolerate clock skew. The first secret encrypts, and all secrets decrypt.
+// Packets encrypts and decrypts UDP gossip packets with a key that changes daily. To tolerate clock skew, it also
+// accepts packets encrypted with the previous or the next day's key. It encrypts with the first secret, and can decrypt
+// with any of the secrets.
 //
 // A packet consists of the byte 0xe1, the low byte of the day number, a random 12-byte nonce and the AES-256-GCM
 // ciphertext. The ring's label and the first two bytes are authenticated as additional data.
@@ -32,12 +33,12 @@ const packetMark = 0xe1
 // errForged is a packet of somebody who does not have the secret, or an old one.
 var errForged = errors.New("not encrypted by a server of this ring")
 
-// NewPackets returns a cipher for one or more secrets. now returns the current time.
+// NewPackets returns a cipher that uses one or more secrets. The function now must return the current time.
 func NewPackets(secrets []Secret, now func() time.Time) *Packets {
 	return &Packets{secrets: secrets, now: now}
 }
 
-// Seal appends the encrypted packet to dst.
+// Seal encrypts text, appends the resulting packet to dst, and returns the extended slice.
 func (p *Packets) Seal(dst []byte, label string, text []byte) []byte {
 	day, keys := p.today()
 	head := []byte{packetMark, byte(day)}

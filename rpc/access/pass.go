@@ -2,8 +2,8 @@ package access
 
 import "crypto/tls"
 
-// Pass holds the credentials for connecting to an encrypted ring: certificates for a server, or a token for anyone
-// else.
+// Pass holds the credentials for connecting to an encrypted ring. A server's Pass holds certificates. A client's or
+// operator's Pass holds a token.
 type Pass struct {
 	connect func(protocols ...string) *tls.Config
 	token   string
@@ -12,7 +12,7 @@ type Pass struct {
 // Pass returns the server's credentials.
 func (c *Certificates) Pass() *Pass { return &Pass{connect: c.Peer} }
 
-// Pass returns credentials that connect only to the ring that issued the token.
+// Pass returns the token as connection credentials. They can be used to connect only to the ring that issued the token.
 func (t Token) Pass() *Pass { return &Pass{connect: t.TLS, token: t.text} }
 
 // TLS returns the client TLS configuration for the given ALPN protocols.

@@ -22,7 +22,7 @@ func CheckID(id string) error {
 	return fmt.Errorf("%q: want client:NAME or operator:NAME", id)
 }
 
-// RevokedError is an ErrLogin for a revoked token.
+// RevokedError means that a token has been revoked. It matches [ErrLogin].
 type RevokedError struct {
 	Who string // the token's holder, such as client "web"
 	At  time.Time
@@ -42,7 +42,8 @@ func (r *Revocation) ends(t *Token) bool {
 	return (r.Name == "" || r.Name == t.Grant.ID()) && !t.Made.After(r.Before)
 }
 
-// MergeRevocations returns the newest revocation for each name, sorted by name.
+// MergeRevocations merges two lists of revocations, keeping the newest revocation for each name. The result is sorted
+// by name.
 func MergeRevocations(a, b []Revocation) []Revocation {
 	all := slices.Concat(a, b)
 	slices.SortFunc(all, func(a, b Revocation) int {
@@ -54,8 +55,8 @@ func MergeRevocations(a, b []Revocation) []Revocation {
 	return slices.CompactFunc(all, func(a, b Revocation) bool { return a.Name == b.Name })
 }
 
-// Recall loads the revocations that were saved before a restart. From then on, the Guard calls save with the complete
-// list whenever the list changes.
+// Recall restores the revocations that were saved before a restart, and registers a function that saves future changes.
+// The Guard calls save with the complete list whenever the list changes.
 func (g *Guard) Recall(revoked []Revocation, save func([]Revocation)) {
 	g.Revoke(revoked)
 	g.saving.Lock()

@@ -18,8 +18,8 @@ func NewSecret() (s Secret) {
 	return s
 }
 
-// ParseSecrets parses a secret file, which has one secret per line as 64 hexadecimal digits. The first secret is the
-// active one, and all are accepted.
+// ParseSecrets parses the contents of a secret file. Each line holds one secret as 64 hexadecimal digits. The first
+// secret is the active one, which signs and encrypts. The other secrets are accepted too.
 func ParseSecrets(text []byte) ([]Secret, error) {
 	var secrets []Secret
 	for i, line := range bytes.Split(text, []byte("\n")) {
@@ -55,7 +55,7 @@ func (s Secret) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "secret %s",
 // Name returns 8 hexadecimal digits that identify the secret without revealing it.
 func (s Secret) Name() string { return hex.EncodeToString(s.derive("chord name")[:4]) }
 
-// ForNotes returns the key with which the self-check hashes keys and values.
+// ForNotes returns the hash key for the self-check, which records hashes of keys and values.
 func (s Secret) ForNotes() []byte { return s.derive("chord notes") }
 
 // derive returns 32 bytes for one purpose.

@@ -38,7 +38,7 @@ var tokenDigits = base32.StdEncoding.WithPadding(base32.NoPadding)
 var (
 	// ErrDamaged means that the token is incomplete or was modified. Copy it again.
 	ErrDamaged = errors.New("the token is corrupt")
-	// ErrShort accompanies ErrDamaged if the token is truncated.
+	// ErrShort means that the token is truncated. An error that matches ErrShort also matches ErrDamaged.
 	ErrShort = errors.New("it is truncated")
 	// ErrOver means that the token has expired. Create a new one with "chordd token".
 	ErrOver = errors.New("the token expired")
@@ -71,8 +71,8 @@ func newToken(s Secret, a *authority, g Grant, now time.Time, ttl time.Duration)
 	return t, nil
 }
 
-// ParseToken decodes a token without verifying its signature, which requires the ring's secret. It ignores spaces and
-// line breaks.
+// ParseToken decodes a token, ignoring spaces and line breaks. It does not verify the signature, because verification
+// requires the ring's secret.
 func ParseToken(text string) (Token, error) {
 	t, _, err := parseToken(strings.Join(strings.Fields(text), ""))
 	return t, err

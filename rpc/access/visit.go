@@ -22,11 +22,13 @@ const maxVisits = 2 * 256
 // server.
 var ErrCrowded = fmt.Errorf("more than %d connections", maxVisits)
 
-// Enter registers a connection until Leave is called. When the token becomes invalid, the Guard calls the function end,
-// which must close the connection and may be called more than once. Enter returns ErrCrowded if the token's holder has
-// too many connections.
-func (g *Guard) Enter(t Token, addr string, end func()) (*Visit, error) {
-	v := &Visit{Token: t, Addr: addr, Since: g.Now(), end: end}
+// Enter registers an authenticated connection. The caller must call [Guard.Leave] when the connection closes. Enter
+// returns [ErrCrowded] if the token's holder has too many connections.
+//
+// The Guard calls disconnect when the token expires or is revoked. This function must close the connection, and must be
+// safe to call more than once.
+func (g *Guard) Enter(t Token, addr string, disconnect func()) (*Visit, error) {
+	v := &Visit{Token: t, Addr: addr, Since: g.Now(), end: disconnect}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	id := t.Grant.ID()

@@ -30,14 +30,14 @@ const (
 	maxNames      = 1 << 20  // bytes of names in an answer
 )
 
-// Setup connects a [Bus] to its server. With the zero Setup, the Bus serves only local clients.
+// Setup configures a [Bus] and connects it to its server. With the zero Setup, the Bus serves only local clients.
 type Setup struct {
 	Addr    string // the address that other servers use for this one
 	Process Process
 	Peers   Peers
 }
 
-// Process is the local server, from which a [Bus] learns its neighbors in the ring.
+// Process is the interface to the local server. A [Bus] uses it to find the server's neighbors in the ring.
 type Process interface {
 	Nodes() []ring.Ref
 	Neighbors(node ring.ID) (ring.View, error)
@@ -51,8 +51,8 @@ type Peers interface {
 	Subscriptions(ctx context.Context, addr string, request *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error)
 }
 
-// Bus implements publish/subscribe on one server, and exchanges messages with the Bus of each other server. It is idle
-// until a client of some server uses a channel. A Bus is safe for concurrent use.
+// Bus implements publish/subscribe on one server, and exchanges messages with the buses of the other servers. It stays
+// idle until a client on any server uses a channel. A Bus is safe for concurrent use.
 type Bus struct {
 	chordv1.UnimplementedChannelServiceServer
 	setup   Setup

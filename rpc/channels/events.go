@@ -25,7 +25,8 @@ type events struct {
 	telling  bool // a task publishes them
 }
 
-// Heeded reports whether a client of any server has subscribed to keyspace notifications. It is one atomic load.
+// Heeded reports whether any client in the ring has subscribed to keyspace notifications. It costs only one atomic
+// load.
 func (b *Bus) Heeded() bool { return b.heeded.Load() }
 
 // heed finds out what Heeded reports. The caller holds the lock, and has changed what somebody wants to hear.
@@ -38,7 +39,7 @@ func (b *Bus) heed() {
 }
 
 // Gone publishes a keyspace notification for a key that was deleted or has expired. It ignores internal keys and does
-// not block. Notifications are dropped while more than 64 MiB of them are waiting.
+// not block. If more than 64 MiB of notifications are already queued, the new notification is dropped.
 func (b *Bus) Gone(key []byte, expired bool) {
 	db := door.DatabaseOf(key)
 	if db < 0 {
@@ -79,8 +80,8 @@ func (b *Bus) tellEvents() {
 	}
 }
 
-// Key returns the key that a keyspace notification is about, with its database prefix. It returns nil for other
-// messages.
+// Key returns the key that a keyspace notification refers to, including the key's database prefix. It returns nil if m
+// is not a keyspace notification.
 func (m *Message) Key() []byte {
 	if !bytes.HasPrefix(m.Channel, []byte(eventChannels)) {
 		return nil
@@ -101,7 +102,8 @@ func (m *Message) Key() []byte {
 	return append([]byte(door.DatabasePrefix(db)), rest...)
 }
 
-// Events reports whether the topic covers only channels that begin with "__key", as those of keyspace notifications do.
+// Events reports whether t is a subscription to keyspace notifications. This is the case if every channel that t
+// matches begins with "__key".
 func (t Topic) Events() bool {
 	return t.Kind != Shard && strings.HasPrefix(t.Beginning(), eventChannels)
 }

@@ -23,8 +23,8 @@ type Topic struct {
 	Name string
 }
 
-// Beginning returns the prefix that all of the topic's channels share: the literal start of a pattern, or else the
-// whole name.
+// Beginning returns the prefix that is common to all channels that the topic matches. For a pattern, this is the text
+// before the first special character. For a channel, it is the whole name.
 func (t Topic) Beginning() string {
 	if end := strings.IndexAny(t.Name, `*?[\`); t.Kind == Pattern && end >= 0 {
 		return t.Name[:end]
@@ -43,7 +43,8 @@ type News struct {
 	Topic Topic
 	*Message
 
-	// Notices caches the message encoded in RESP2 and RESP3. The first subscriber that needs an encoding fills it in.
+	// Notices caches the RESP2 and RESP3 encodings of the message. Each encoding is created by the first subscriber
+	// that needs it.
 	Notices [2]*door.Notice
 }
 

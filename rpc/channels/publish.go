@@ -21,9 +21,11 @@ func (p *publishing) answered(i, receivers int) {
 	}
 }
 
-// Publish delivers messages to their subscribers on all servers, and returns the number of deliveries for each. One
-// caller's messages arrive in order, and at most once. Publish waits up to one second for a server. After that, the
-// server's subscribers are not counted, and get the message late or not at all.
+// Publish delivers messages to their subscribers on all servers, and returns the number of deliveries of each message.
+// Messages from the same caller arrive in order. Each message is delivered at most once.
+//
+// Publish waits up to one second for other servers to respond. If a server does not respond in time, its subscribers
+// are not counted. They may receive the messages late or not at all.
 func (b *Bus) Publish(messages []*Message) (receivers []int) {
 	ctx, cancel := b.promptly()
 	defer cancel()

@@ -14,8 +14,8 @@ var _ chordv1.ChannelServiceServer = (*Bus)(nil)
 
 var errLate = errors.New("the request was overtaken by a later one")
 
-// Relay implements ChannelService. It records the caller's subscriptions and delivers the caller's messages to local
-// subscribers.
+// Relay implements ChannelService. It records the subscriptions of the calling server, and delivers the messages in the
+// request to local subscribers.
 func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayResponse, error) {
 	p, err := b.caller(q.GetAddr())
 	if err != nil {
@@ -88,7 +88,8 @@ func (b *Bus) unwanted(p *peer, m *Message) {
 
 var errNames = errors.New("the channel names exceed 1 MiB; use a pattern to select fewer")
 
-// Subscriptions implements ChannelService. It lists this server's topics, or counts the subscribers of the given ones.
+// Subscriptions implements ChannelService. If the request names topics, it counts the local subscribers of each.
+// Otherwise it lists the topics that have local subscribers.
 func (b *Bus) Subscriptions(_ context.Context, q *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error) {
 	kind := Kind(q.GetKind())
 	if kind > Shard {
@@ -105,11 +106,12 @@ func (b *Bus) Subscriptions(_ context.Context, q *chordv1.SubscriptionsRequest) 
 	return answer, nil
 }
 
-// Names returns the sorted names of the topics of one kind that have subscribers on any reachable server and match the
-// given glob pattern. A nil pattern matches all names. Names fails if one server's names exceed 1 MiB.
-func (b *Bus) Names(kind Kind, like []byte) ([]string, error) {
+// Names returns the sorted names of the active topics of the given kind. A topic is active if it has a subscriber on
+// any reachable server. If pattern is not nil, only names that match this glob pattern are returned. Names fails if the
+// names from any one server exceed 1 MiB in total.
+func (b *Bus) Names(kind Kind, pattern []byte) ([]string, error) {
 	var all []string
-	for _, a := range b.everywhere(&chordv1.SubscriptionsRequest{Kind: uint32(kind), Pattern: like}) {
+	for _, a := range b.everywhere(&chordv1.SubscriptionsRequest{Kind: uint32(kind), Pattern: pattern}) {
 		if a.GetMore() {
 			return nil, errNames
 		}
@@ -164,8 +166,8 @@ func (b *Bus) answering() (addrs []string) {
 }
 
 // LocalNames is like [Bus.Names], but covers only this server's subscribers.
-func (b *Bus) LocalNames(kind Kind, like []byte) ([]string, error) {
-	names, more := b.here.names(kind, like)
+func (b *Bus) LocalNames(kind Kind, pattern []byte) ([]string, error) {
+	names, more := b.here.names(kind, pattern)
 	if more {
 		return nil, errNames
 	}

@@ -8,10 +8,11 @@ import (
 // errMany is the error for a subscription that would exceed maxSubscribed.
 var errMany = errors.New("this server has reached its memory limit for subscriptions")
 
-// Subscribe subscribes l to topics. It waits up to one second until all reachable servers know about them. It calls the
-// function told for each topic before l receives any message on it. It fails if the server's subscriptions would exceed
-// 64 MiB.
-func (b *Bus) Subscribe(l Listener, topics []Topic, told func(t Topic)) error {
+// Subscribe subscribes l to topics. It waits up to one second for all reachable servers to learn of the subscriptions.
+// It calls onSubscribed once per topic, before l receives any message on that topic.
+//
+// Subscribe fails if the total size of this server's subscriptions would exceed 64 MiB.
+func (b *Bus) Subscribe(l Listener, topics []Topic, onSubscribed func(t Topic)) error {
 	size := 0
 	for _, t := range topics {
 		size += len(t.Name) + overhead
@@ -24,7 +25,7 @@ func (b *Bus) Subscribe(l Listener, topics []Topic, told func(t Topic)) error {
 	b.enter(ctx)
 	b.want(ctx, topics)
 	for _, t := range topics {
-		if !b.here.add(l, t, func() { told(t) }) {
+		if !b.here.add(l, t, func() { onSubscribed(t) }) {
 			b.unwant(t)
 		}
 	}

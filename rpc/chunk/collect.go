@@ -22,9 +22,9 @@ type Scanner interface {
 
 var _ Scanner = (*rpc.Client)(nil)
 
-// Leftover is the stored blocks of a large value that no key refers to, either because their upload was interrupted or
-// because the client that replaced the value could not free them all. It can also be the pages of a large collection
-// that no key refers to.
+// Leftover describes garbage in the ring: the blocks of a large value, or the pages of a large collection, that no key
+// refers to. Blocks are left behind when an upload is interrupted, or when a client replaces a value and cannot delete
+// all of the old blocks.
 type Leftover struct {
 	Key    []byte // the user's key; nil if it is no longer known
 	Upload UploadID
@@ -48,10 +48,12 @@ type CollectOptions struct {
 	Progress  func(done float64, keys int64) // called with the scanned fraction of the ring and the number of internal keys found
 }
 
-// Leftovers finds the uploads that no key refers to. It lists every key in the ring but reads no blocks. It fails while
-// any replica of an upload record or of the upload's key is down.
-// It skips the uploads of a key whose upload record or manifest is corrupt.
-func Leftovers(ctx context.Context, ringOf Scanner, opts CollectOptions) ([]Leftover, error) {
+// Leftovers finds the uploads that no key refers to. It lists every key in the ring, but does not read any blocks.
+//
+// To decide whether an upload is in use, Leftovers reads the upload's record and the user's key from all replicas. It
+// therefore fails if one of those replicas is down. If a key's upload record or manifest is corrupt, Leftovers skips
+// the uploads of that key.
+func Leftovers(ctx context.Context, scanner Scanner, opts CollectOptions) ([]Leftover, error) {
 	found := make(map[uploadRef]*Leftover)
 	note := func(id ring.ID, u UploadID, v node.Version) *Leftover {
 		l := found[uploadRef{id, u}]
@@ -64,8 +66,8 @@ func Leftovers(ctx context.Context, ringOf Scanner, opts CollectOptions) ([]Left
 		}
 		return l
 	}
-	c := caller{ring: ringOf, opts: Options{Level: node.LevelAll}.withDefaults()}
-	err := scan(ctx, ringOf, opts, func(key []byte, version node.Version) error {
+	c := caller{ring: scanner, opts: Options{Level: node.LevelAll}.withDefaults()}
+	err := scan(ctx, scanner, opts, func(key []byte, version node.Version) error {
 		if id, u, ok := parseBlockKey(key); ok {
 			note(id, u, version).Blocks++
 		} else if u, ok := uploadOfPage(key); ok {
@@ -157,12 +159,13 @@ func (l *Leftover) used(ctx context.Context, c *caller) (bool, error) {
 	return err != nil || m.Upload == l.Upload, nil
 }
 
-// Collect deletes leftovers that are still unused, and returns the number of blocks deleted.
-func Collect(ctx context.Context, ringOf Scanner, left []Leftover, opts CollectOptions) (blocks int64, err error) {
-	c := caller{ring: ringOf, opts: Options{Level: node.LevelAll}.withDefaults()}
+// Collect deletes the given leftovers and returns the number of blocks deleted. It first checks each leftover again,
+// and skips any that is now in use.
+func Collect(ctx context.Context, scanner Scanner, leftovers []Leftover, opts CollectOptions) (blocks int64, err error) {
+	c := caller{ring: scanner, opts: Options{Level: node.LevelAll}.withDefaults()}
 	unused := make(map[uploadRef]bool)
-	for i := range left {
-		l := &left[i]
+	for i := range leftovers {
+		l := &leftovers[i]
 		used, err := l.used(ctx, &c)
 		if err != nil {
 			return 0, err
@@ -187,7 +190,7 @@ func Collect(ctx context.Context, ringOf Scanner, left []Leftover, opts CollectO
 		page = page[:0]
 		return err
 	}
-	err = scan(ctx, ringOf, opts, func(key []byte, _ node.Version) error {
+	err = scan(ctx, scanner, opts, func(key []byte, _ node.Version) error {
 		id, u, ok := parseBlockKey(key)
 		if !ok {
 			u, ok = uploadOfPage(key)

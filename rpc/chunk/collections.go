@@ -19,10 +19,15 @@ func pagesOf(ctx context.Context, ring Ring) collection.Ring {
 	return func(ops []node.Op) []node.Answer { return rpc.DoAll(ctx, ring.Do, ops) }
 }
 
-// Whole loads all elements of a large collection, given the result r of a get or scan of its key. It reads all pages
-// and returns a consistent snapshot, encoded like a small collection. If the collection has changed since r was read,
-// Whole returns a newer state. If a hash, set or sorted set changes faster than it can be read, the result is not a
-// snapshot, but each element had its returned value at some time. Whole returns other results unchanged.
+// Whole loads all elements of a large collection. The argument r is the result of a get or a scan of the collection's
+// key. Whole reads all pages and returns the elements in the encoding of a small collection. If r is not a large
+// collection, Whole returns r unchanged.
+//
+// The result is normally a consistent snapshot. If the collection has changed since r was read, the snapshot is newer
+// than r.
+//
+// If a hash, set or sorted set changes faster than Whole can read it, the result is not a snapshot. Each element then
+// has a value that it held at some point.
 func Whole(ctx context.Context, ring Ring, key []byte, r node.Result) (node.Result, error) {
 	whole, err := wholeOf(pagesOf(ctx, ring), key, r)
 	if err != nil {
@@ -96,8 +101,8 @@ func inPieces(ask collection.Ring, key []byte, first node.Result) (node.Result, 
 // maxWhole is how many bytes of elements are in memory at most, as with collection.Whole.
 const maxWhole = 256 << 20
 
-// Spread prepares the put of a whole collection. If the collection is large, Spread writes its pages and returns a put
-// that refers to them. It returns other operations unchanged.
+// Spread splits a large collection into pages. If op is a put of a large collection, Spread writes the pages and
+// returns a new put whose value refers to them. Otherwise it returns op unchanged.
 func Spread(ctx context.Context, ring Ring, op node.Op) (node.Op, error) {
 	if op.Kind != node.OpPut || op.Form == node.Plain || collection.Large(op.Value) {
 		return op, nil
@@ -113,10 +118,12 @@ func Spread(ctx context.Context, ring Ring, op node.Op) (node.Op, error) {
 	return spread, nil
 }
 
-// Changes wraps a watch callback so that the callback, tell, receives all elements of a large collection, as from
-// Whole. If a collection changes again while it is being read, tell receives the newer state, and is not called again
-// when the watch reaches that version.
-func Changes(ctx context.Context, ring Ring, tell func(key []byte, r node.Result) error) func(key []byte, r node.Result) error {
+// Changes returns a watch callback that loads all elements of a large collection, as [Whole] does, and passes the
+// result to fn.
+//
+// If the collection changes again while it is being loaded, fn receives the newer version. When the watch later reports
+// that version, fn is not called a second time.
+func Changes(ctx context.Context, ring Ring, fn func(key []byte, r node.Result) error) func(key []byte, r node.Result) error {
 	ahead := make(map[string]node.Version)
 	return func(key []byte, r node.Result) error {
 		if told, ok := ahead[string(key)]; ok && !r.Undone && !r.Version.Newer(told) {
@@ -130,6 +137,6 @@ func Changes(ctx context.Context, ring Ring, tell func(key []byte, r node.Result
 		if whole.Undone = r.Undone; whole.Version != r.Version {
 			ahead[string(key)] = whole.Version
 		}
-		return tell(key, whole)
+		return fn(key, whole)
 	}
 }

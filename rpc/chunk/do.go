@@ -26,8 +26,8 @@ var (
 	// ErrReplaced means that the value was overwritten or deleted during the download, and its blocks were freed. Read the
 	// key again.
 	ErrReplaced = errors.New("the value was replaced while it was being read")
-	// ErrTakenOver means that another client has resumed this upload or started a new one to the same key. This client has
-	// not changed the key.
+	// ErrTakenOver means that another client has resumed this upload, or has started a new upload to the same key. The
+	// failed upload has not changed the key.
 	ErrTakenOver = errors.New("another client is uploading to this key")
 )
 
@@ -115,9 +115,11 @@ func (c *caller) get(ctx context.Context, key []byte) (node.Result, error) {
 	return c.do(ctx, node.Op{Kind: node.OpGet, Key: key})
 }
 
-// Do calls ring.Do and then frees the blocks or pages of the large value or collection that the operation replaced, if
-// any. A failure to free them is not an error, because the operation itself succeeded. In that case Result.Replaced
-// stays set, and Collect can delete the remains.
+// Do executes an operation with ring.Do. If the operation replaced a large value or a large collection, Do then deletes
+// the old blocks or pages.
+//
+// Do does not return an error if the deletion fails, because the operation itself succeeded. Result.Replaced then
+// remains set, and [Collect] can delete the blocks or pages later.
 func Do(ctx context.Context, ring Ring, op node.Op) (node.Result, error) {
 	r, err := ring.Do(ctx, op)
 	if err == nil {
@@ -126,8 +128,9 @@ func Do(ctx context.Context, ring Ring, op node.Op) (node.Result, error) {
 	return r, err
 }
 
-// Freed frees the blocks or pages that op replaced, given the operation's result r. Use it instead of Do for an
-// operation that has already been executed.
+// Freed deletes the old blocks or pages after op has replaced a large value or a large collection. Use it instead of
+// [Do] if op has already been executed, and pass its result as r. Freed returns r, with Replaced cleared if the
+// deletion succeeded.
 func Freed(ctx context.Context, ring Ring, op node.Op, r node.Result) node.Result {
 	if r.Replaced != nil && (op.Kind == node.OpManifest && sameUpload(op, r.Replaced) || free(ctx, ring, op.Key, op.Level, r, r.Replaced) == nil) {
 		r.Replaced = nil

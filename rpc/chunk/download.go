@@ -25,7 +25,8 @@ type Value struct {
 	hashes []byte
 }
 
-// Open returns the large value of key. r is the result of a get, and must have Manifest set.
+// Open returns a handle for downloading the large value stored at key. The argument r is the result of a get of the
+// key, and must have Manifest set.
 func Open(ring Ring, key []byte, r node.Result, opts Options) (*Value, error) {
 	m, err := ParseManifest(r.Value)
 	if err != nil {
@@ -38,8 +39,8 @@ func open(ringOf Ring, key []byte, m *Manifest, v node.Version, opts Options) *V
 	return &Value{Manifest: *m, Key: key, Version: v, caller: caller{ringOf, opts.withDefaults(), key}, id: ring.Hash(key), cached: -1}
 }
 
-// Have returns the number of leading blocks of the value that r already contains. Pass it to Download to resume an
-// interrupted download.
+// Have reads a partial download from r, and returns how many blocks at its start match the value. Pass this number to
+// [Value.Download] to resume the download.
 func (v *Value) Have(ctx context.Context, r io.Reader) (blocks int64, err error) {
 	buffer := make([]byte, v.BlockBytes)
 	for ; blocks < v.Blocks(); blocks++ {
@@ -61,11 +62,12 @@ func (v *Value) Have(ctx context.Context, r io.Reader) (blocks int64, err error)
 	return blocks, nil
 }
 
-// Download writes the value to w, starting at the block whose number is given by from. It verifies each block before
-// writing it. It returns ErrReplaced if the value was replaced meanwhile, an error wrapping node.ErrCorrupt if a block
-// is missing or corrupt, or an error from w.
-func (v *Value) Download(ctx context.Context, w io.Writer, from int64) error {
-	if err := v.write(ctx, w, from); err != nil {
+// Download writes the value to w, starting at block number firstBlock. It verifies each block before writing it.
+//
+// Download returns [ErrReplaced] if the value was replaced during the download. If a block is missing or corrupt, the
+// error wraps node.ErrCorrupt. Errors from w are returned too.
+func (v *Value) Download(ctx context.Context, w io.Writer, firstBlock int64) error {
+	if err := v.write(ctx, w, firstBlock); err != nil {
 		return fmt.Errorf("get %.64q: %w", v.Key, err)
 	}
 	return nil

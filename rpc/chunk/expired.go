@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Orphans deletes the pages of expired large collections in the background.
+// Orphans is a queue of expired large collections whose pages are deleted in the background.
 type Orphans struct{ waits chan orphan }
 
 // orphan is a key whose time is over, and the name of the pages that its value had.
@@ -27,8 +27,8 @@ const maxOrphans = 4096
 // NewOrphans returns an Orphans with an empty queue.
 func NewOrphans() *Orphans { return &Orphans{make(chan orphan, maxOrphans)} }
 
-// Add queues the pages of an expired key for deletion, without blocking. If the queue is full, they are left for "chord
-// gc-chunks". See node.Events.Orphaned.
+// Add queues the pages of an expired key for deletion. It does not block. If the queue is full, the pages remain stored
+// until "chord gc-chunks" deletes them. See node.Events.Orphaned.
 func (o *Orphans) Add(key []byte, pages uint64) {
 	one := orphan{key: bytes.Clone(key)}
 	binary.BigEndian.PutUint64(one.pages[:], pages)
@@ -38,22 +38,22 @@ func (o *Orphans) Add(key []byte, pages uint64) {
 	}
 }
 
-// Run deletes queued pages until ctx ends. For each key, it obtains a client from the function client, and closes that
-// client afterward. The function rule must return the ring's key placement. The function failed is called if some pages
-// could not be deleted.
-func (o *Orphans) Run(ctx context.Context, client func() (*rpc.Client, error), rule func() ring.Placement, failed func(error)) {
+// Run deletes queued pages until ctx ends. For each key, Run calls newClient to obtain a client, and closes the client
+// afterward. The placement function must return the ring's key placement. Run calls onError if some pages could not be
+// deleted.
+func (o *Orphans) Run(ctx context.Context, newClient func() (*rpc.Client, error), placement func() ring.Placement, onError func(error)) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case one := <-o.waits:
-			c, err := client()
+			c, err := newClient()
 			if err == nil {
-				err = one.free(ctx, c, rule())
+				err = one.free(ctx, c, placement())
 				_ = c.Close()
 			}
 			if err != nil && ctx.Err() == nil {
-				failed(err)
+				onError(err)
 			}
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// BlockBytes is the size of a block. The last block of a value may be shorter, and all blocks are smaller if the ring's
-// value size limit requires it.
+// BlockBytes is the size of a block in bytes. The last block of a value may be shorter. If the ring's value size limit
+// is too low for blocks of this size, all blocks are smaller.
 const BlockBytes = 256 << 10
 
 // Keys that begin with these belong to this package:
@@ -121,7 +121,7 @@ func (m *Manifest) encode() []byte {
 	return b
 }
 
-// ParseManifest decodes a manifest. An error wraps node.ErrCorrupt.
+// ParseManifest decodes a manifest. If the manifest is invalid, the error wraps node.ErrCorrupt.
 func ParseManifest(b []byte) (*Manifest, error) {
 	corrupt := func(format string, args ...any) (*Manifest, error) {
 		return nil, fmt.Errorf("%w: manifest: %s", node.ErrCorrupt, fmt.Sprintf(format, args...))

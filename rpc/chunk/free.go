@@ -12,9 +12,11 @@ import (
 // maxFreed is how many blocks are deleted at a time.
 const maxFreed = 64
 
-// Free deletes the blocks of a large value. Call it only after the write that replaced the value has reached a quorum,
-// so that the value can never return. Free is idempotent and deletes as much as it can. If it returns an error, some
-// blocks may remain for Collect.
+// Free deletes the blocks of a large value that has been replaced. Call Free only after the replacing write has reached
+// a quorum, because until then the old value could reappear.
+//
+// Free is idempotent, and deletes as many blocks as it can. If it returns an error, some blocks may remain; [Collect]
+// can delete them later.
 func Free(ctx context.Context, ringOf Ring, key []byte, m *Manifest) error {
 	v := open(ringOf, key, m, node.Version{}, Options{})
 	var errs []error

@@ -24,13 +24,15 @@ type Uploaded struct {
 	Known    int64       // bytes that an earlier, interrupted upload had already stored
 }
 
-// Upload stores the contents of src under key. size is the length of src, or -1 if it is unknown. If an earlier upload
-// of the same data to this key was interrupted, Upload resumes it and sends only the missing blocks. The key keeps its
-// old value until all blocks are stored, and then changes atomically. Writes to the key during the upload are
-// overwritten.
+// Upload stores the contents of src under key. The size is the length of src in bytes, or -1 if the length is unknown.
+// If an earlier upload of the same data to this key was interrupted, Upload resumes it and sends only the missing
+// blocks.
 //
-// If Upload fails, the stored blocks remain for a later Upload to resume or for Collect to delete. The error wraps
-// node.ErrUnknown if the new value may have been stored.
+// The key keeps its old value until all blocks are stored, and then changes atomically. The new value overwrites any
+// write that was made to the key during the upload.
+//
+// If Upload fails, the blocks that it has stored remain in the ring. A later Upload can reuse them, or [Collect] can
+// delete them. If the new value may have been stored despite the failure, the error wraps node.ErrUnknown.
 func Upload(ctx context.Context, ring Ring, key []byte, src io.Reader, size int64, opts Options) (Uploaded, error) {
 	if opts.Level == node.LevelOne {
 		opts.Level = node.LevelQuorum

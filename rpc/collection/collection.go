@@ -19,14 +19,15 @@ var (
 	ErrTooMuch = collection.ErrTooMuch
 )
 
-// Collection is an open hash, list, set or sorted set. It loads pages on demand, so check its Err method before using
-// a result.
+// Collection is a handle for reading and modifying a hash, list, set or sorted set. It loads pages on demand, and
+// loading can fail. Check its Err method before using a result.
 type Collection = collection.Collection
 
-// ID identifies a paged collection.
+// ID identifies a large collection, which is stored in pages.
 type ID = collection.ID
 
-// Ring executes operations on keys and returns one answer for each. A collection reads and writes its pages with it.
+// Ring is the interface through which a collection reads and writes its pages. It executes operations on keys and
+// returns one answer per operation.
 type Ring = collection.Ring
 
 // Sizes holds the size limits of a collection, in bytes.
@@ -35,7 +36,8 @@ type Sizes = collection.Sizes
 // Append encodes items as a small collection and appends the encoding to dst, which must be empty.
 func Append(dst []byte, items [][]byte) []byte { return collection.Append(dst, items) }
 
-// Parse decodes a small collection. The items alias value. It reports false if value is not a small collection.
+// Parse decodes a small collection. The returned items share memory with value. Parse returns false if value is not a
+// small collection.
 func Parse(value []byte) (items [][]byte, ok bool) { return collection.Parse(value) }
 
 // AppendScore encodes the score of a sorted set member and appends it to dst.
@@ -44,35 +46,38 @@ func AppendScore(dst []byte, score float64) []byte { return collection.AppendSco
 // Score decodes a score that [AppendScore] encoded. It reports false if item is not a score.
 func Score(item []byte) (score float64, ok bool) { return collection.Score(item) }
 
-// Large reports whether a collection is stored in pages under other keys. value is the value at the collection's key.
+// Large reports whether value, which was read from a collection's key, belongs to a large collection. A large
+// collection stores its items in pages under separate keys.
 func Large(value []byte) bool { return collection.Large(value) }
 
-// Of returns a new collection that takes ownership of items. Except in a list, element names must be unique. The
-// members of a sorted set must be in order.
+// Of returns a new collection that contains items. The collection takes ownership of the slice. The fields of a hash
+// and the members of a set or sorted set must be unique. The members of a sorted set must be in sorted order.
 func Of(form node.Form, key []byte, items [][]byte, ring Ring, sizes Sizes) *Collection {
 	return collection.Of(form, key, items, ring, sizes)
 }
 
-// Open returns the collection that value encodes, or an empty one if there is no value. It reports false if value is
-// not a valid collection.
+// Open returns the collection that is encoded in value. If value is empty, Open returns an empty collection. Open
+// returns false if value is not a valid collection.
 func Open(form node.Form, key, value []byte, ring Ring, sizes Sizes) (*Collection, bool) {
 	return collection.Open(form, key, value, ring, sizes)
 }
 
-// Free deletes the pages of a large collection after its key has been overwritten or deleted. value is the value that
-// the key had before.
+// Free deletes the pages of a large collection after the collection's key has been overwritten or deleted. Pass the
+// key's previous value as value.
 func Free(key, value []byte, ring Ring) error { return collection.Free(key, value, ring) }
 
-// Spread prepares a put of a whole collection. The argument most is the ring's value size limit in bytes. If the
-// collection is large, Spread writes its pages and returns a put of a value that refers to them. It returns other
-// operations unchanged.
-func Spread(ring Ring, op node.Op, most int) (node.Op, error) {
-	return collection.Spread(ring, op, most)
+// Spread splits a large collection into pages. If op is a put of a large collection, Spread writes the pages and
+// returns a new put whose value refers to them. Otherwise it returns op unchanged. The argument maxValue is the ring's
+// value size limit in bytes.
+func Spread(ring Ring, op node.Op, maxValue int) (node.Op, error) {
+	return collection.Spread(ring, op, maxValue)
 }
 
-// Whole loads all items of a large collection, given the result r of a get of its key. It returns r with the items as
-// its value, encoded like a small collection. It starts again if the collection changes meanwhile. It returns other
-// results unchanged.
+// Whole loads all items of a large collection. The argument r is the result of a get of the collection's key. Whole
+// returns r with its value replaced by all the items, in the encoding of a small collection. If the collection changes
+// while it is being read, Whole starts over.
+//
+// If r is not a large collection, Whole returns r unchanged.
 func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 	return collection.Whole(ring, key, r)
 }
@@ -84,8 +89,8 @@ func OfPage(key []byte) (id ID, ok bool) { return collection.OfPage(key) }
 // not refer to pages.
 func OfValue(value []byte) (id ID, ok bool) { return collection.OfValue(value) }
 
-// UserKey returns the user's key for the collection that owns a page, given the value of the page.
+// UserKey takes the value of a page and returns the key of the collection that the page belongs to.
 func UserKey(value []byte) (key []byte, ok bool) { return collection.UserKey(value) }
 
-// SizesFor returns the limits for a ring with the given value size limit in bytes.
-func SizesFor(most int) Sizes { return collection.SizesFor(most) }
+// SizesFor returns the collection size limits for a ring whose value size limit is maxValue bytes.
+func SizesFor(maxValue int) Sizes { return collection.SizesFor(maxValue) }

@@ -1,8 +1,10 @@
 // Package collection reads and modifies hashes, lists, sets and sorted sets of any size.
 //
-// A collection is a sequence of items. A hash alternates fields and values, and a sorted set alternates members and
-// scores, in score order. A small collection is stored in a single value. A large one is a tree: the value at the
-// user's key is its head, and the items are in pages under other keys.
+// A collection is a sequence of items. In a hash, the items are alternating fields and values. In a sorted set, they
+// are alternating members and scores, in score order.
 //
-// The implementation is in internal/redis/collection. This package keeps its exported names available to other modules.
+// A small collection is stored in a single value. A large collection is stored as a tree. The user's key holds the root
+// of the tree, called the head, and the items are stored in pages under separate keys.
+//
+// The implementation is in internal/redis/collection. This package makes the exported names available to other modules.
 package collection

@@ -21,7 +21,7 @@ type Config struct {
 	Self      Member // this server
 	Cluster   string // cluster ID, the same for all members
 	Advertise string // HOST:PORT at which other members reach the Listener
-	// Certificates encrypt all gossip and exclude peers that have no certificate of the ring. nil disables both.
+	// Certificates, if not nil, encrypts all gossip and rejects peers that lack a certificate issued by the ring.
 	Certificates *access.Certificates
 
 	// ProbeInterval is the time between probes. It is also the deadline for a probe, including indirect probes through
@@ -29,8 +29,9 @@ type Config struct {
 	ProbeInterval time.Duration
 	// ProbeTimeout is how long to wait for a direct probe before asking other members to probe indirectly.
 	ProbeTimeout time.Duration
-	// Suspicion sets how long a suspected member has to refute the suspicion: Suspicion × log10(members) probe intervals.
-	// If Suspicion is 3 or more, that time is six times as long while only one member suspects it.
+	// Suspicion is the multiplier for the suspicion timeout, which is the time that a suspected member has to prove
+	// that it is alive. The timeout is Suspicion × log10(members) probe intervals. If Suspicion is 3 or more, the
+	// timeout is six times as long until a second member confirms the suspicion.
 	Suspicion int
 	// SpreadInterval is the time between gossip messages. Nothing is sent while there are no updates.
 	SpreadInterval time.Duration
@@ -40,13 +41,16 @@ type Config struct {
 	// SyncInterval is the time between full state exchanges with a random member. It grows in clusters of more than 32
 	// members.
 	SyncInterval time.Duration
-	// Linger is how long a dead member is remembered and still receives gossip, so that it can refute a false report.
+	// Linger is how long a member that was declared dead is remembered and still receives gossip. This gives a live
+	// member the chance to refute a false report.
 	Linger time.Duration
 }
 
-// DefaultPace is the default probe interval. It suits networks with round trips under half a second, and needs no
-// synchronized clocks. A false alarm costs only a few RPCs, so the suspicion timeout is shorter than memberlist's
-// default. In a ring of 20, all servers learn of a failure within several seconds.
+// DefaultPace is the default probe interval. It suits networks with round-trip times under half a second, and does not
+// require synchronized clocks. At this interval, all servers in a ring of 20 learn of a failure within several seconds.
+//
+// The default suspicion timeout is shorter than memberlist's, because wrongly suspecting a server costs only a few
+// RPCs.
 const DefaultPace = 1500 * time.Millisecond
 
 // maxAwareness limits the factor by which a member that considers itself slow extends its probe timeout. memberlist
@@ -57,13 +61,17 @@ const maxAwareness = 2
 // DefaultConfig returns PacedConfig(DefaultPace).
 func DefaultConfig() Config { return PacedConfig(DefaultPace) }
 
-// PacedConfig returns a Config whose timing derives from pace, the probe interval. The times to detect a failure,
-// spread an update and exchange full state are all proportional to it.
+// PacedConfig returns a Config with pace as its probe interval, and with the other intervals scaled to match. The times
+// to detect a failure, to spread an update and to exchange full state are all proportional to pace.
 //
-// Slower paces also retransmit less. Below 2 seconds, Retransmit is 4, as memberlist suggests. From 2 seconds it is 2,
-// and an update misses about 1 member in 3,000 in a cluster of 1,000, or 1 in 50 in a cluster of 20. From 20 seconds,
-// which is meant for large clusters, it is 1, and an update misses about 1 member in 50 in a cluster of 1,000, or 1 in
-// 17 in a cluster of a few hundred. A member that misses an update catches up in the next full state exchange.
+// A longer interval also lowers Retransmit, so an update is more likely to miss a member:
+//   - Below 2 seconds, Retransmit is 4, as memberlist suggests.
+//   - From 2 seconds, Retransmit is 2. An update misses about 1 in 3,000 members in a cluster of 1,000, and 1 in 50 in
+//     a cluster of 20.
+//   - From 20 seconds, Retransmit is 1. This range is meant for large clusters. An update misses about 1 in 50 members
+//     in a cluster of 1,000, and 1 in 17 in a cluster of a few hundred.
+//
+// A member that misses an update catches up in the next full state exchange.
 func PacedConfig(pace time.Duration) Config {
 	c := Config{
 		ProbeInterval: pace, ProbeTimeout: pace / 2, Suspicion: 1,
@@ -113,33 +121,38 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Events holds the callbacks of a Gossip. Any field may be nil. Alive, Dead and Left run on their own goroutines, one
-// at a time per member, and may block; their ctx ends when the Gossip is closed. If a member changes faster than its
-// callbacks return, only the newest change is reported.
+// Events holds the callbacks of a Gossip. Any field may be nil.
+//
+// Alive, Dead and Left run on their own goroutines and may block. Their context ends when the Gossip is closed. For
+// each member, only one of these callbacks runs at a time. If a member changes several times while a callback is
+// running, only the latest change is reported.
 type Events struct {
-	// Alive is called when a member is discovered, returns, or changes its metadata.
+	// Alive is called when a member is discovered, comes back up, or changes its metadata.
 	Alive func(ctx context.Context, m Member)
 	// Dead is called when a member has stopped responding.
 	Dead func(ctx context.Context, m Member)
-	// Left is called when a member announces its shutdown. Member.Stops is then set, and so is Member.Left if it has left
-	// the ring.
+	// Left is called when a member announces its shutdown. In m, Stops is always true. If the member has left the ring
+	// permanently, m.Left is true as well.
 	Left func(ctx context.Context, m Member)
-	// Probed is called when a member responds to a probe, with the round-trip time and the member's network coordinate,
-	// which is zero if it sent none. It must not block or call the Gossip.
-	Probed func(m Member, rtt time.Duration, at node.Coordinate)
-	// Place returns this server's network coordinate, which is sent in probe responses. It must not block or call the
+	// Probed is called when a member responds to a probe. It receives the round-trip time and the member's network
+	// coordinate. The coordinate is zero if the member did not send one. Probed must not block or call methods of the
 	// Gossip.
+	Probed func(m Member, rtt time.Duration, at node.Coordinate)
+	// Place returns this server's network coordinate, which is sent in probe responses. Place must not block or call
+	// methods of the Gossip.
 	Place func() node.Coordinate
-	// Sightings returns the coordinates of other servers to send in a full state exchange. newcomer is true if the
-	// exchange is part of a join. It must not block.
+	// Sightings returns the network coordinates of other servers, which are sent in a full state exchange. The argument
+	// newcomer is true if the exchange is part of a join. Sightings must not block.
 	Sightings func(newcomer bool) []node.Sighting
-	// Sighted receives the coordinates that another member sent in a full state exchange. It must not block.
+	// Sighted is called with the network coordinates that another member sent in a full state exchange. Sighted must
+	// not block.
 	Sighted func(sightings []node.Sighting)
-	// Foreign is called on contact with a server of another cluster, in either direction. It must not block.
+	// Foreign is called when this server contacts, or is contacted by, a server of another cluster. Foreign must not
+	// block.
 	Foreign func(addr, cluster string)
 }
 
-// Gossip is a server's membership in its cluster's gossip.
+// Gossip runs the gossip protocol for one server, and tracks the members of the server's cluster.
 type Gossip struct {
 	self      Member
 	listener  *Listener
@@ -153,8 +166,8 @@ type Gossip struct {
 // streamTimeout bounds what others can make an exchange last.
 const streamTimeout = 2 * time.Second
 
-// Start begins gossiping on l, which must not be in use by another Gossip. No other member knows the server yet; call
-// Join. ctx limits the resolution of Config.Advertise.
+// Start begins gossiping on l, which must not be in use by another Gossip. Call [Gossip.Join] afterward to make the
+// server known to other members. The context applies only to resolving Config.Advertise.
 func Start(ctx context.Context, l *Listener, cfg Config, events Events, log zerolog.Logger) (*Gossip, error) {
 	return start(ctx, l, l, cfg, events, log)
 }
@@ -209,8 +222,8 @@ func (g *Gossip) settings(cfg Config, log zerolog.Logger) *memberlist.Config {
 	return c
 }
 
-// Join exchanges full state with the members at addrs (HOST:PORT), one after another. It returns nil if at least one
-// responded as a member of this cluster. Otherwise it returns the error for each address.
+// Join contacts the members at addrs (HOST:PORT) in turn, and exchanges full state with each. It returns nil if at
+// least one of them responded and belongs to this cluster. Otherwise it returns the errors for all addresses.
 func (g *Gossip) Join(ctx context.Context, addrs []string) error {
 	var errs []error
 	joined := false
@@ -253,20 +266,21 @@ func (g *Gossip) Members() []Member { return g.watch.members() }
 // Counts returns the counters of membership events.
 func (g *Gossip) Counts() *Counts { return &g.watch.counts }
 
-// HealthScore returns 0 while probes succeed in time, and 1 while this server itself appears to be slow. In that state
-// it doubles its probe timeout.
+// HealthScore returns this server's estimate of its own health. The score is 0 while its probes succeed in time, and 1
+// while the server itself appears to be slow. While the score is 1, the server doubles its probe timeout.
 func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 
-// Leave announces that the server is shutting down, so that other members do not report it as failed. The argument left
-// is true if the server has left the ring permanently, and false if it may return with its data. Leave sends the notice
-// directly to every member three times, because packets can be lost, and returns within timeout. It returns an error if
-// a notice could not be sent.
+// Leave announces that the server is shutting down, so that other members do not report it as failed. Set permanent to
+// true if the server has left the ring for good, and to false if it may restart with its data.
 //
-// Meanwhile memberlist gossips the departure too. That reaches older versions that do not understand the notice, and
-// lets a server that restarts quickly be found at a new address.
-func (g *Gossip) Leave(left bool, timeout time.Duration) error {
+// Leave sends a shutdown notice directly to every member. It sends the notice three times, because packets can be lost.
+// Leave returns within timeout, with an error if a notice could not be sent.
+//
+// Leave also announces the shutdown through memberlist's gossip. This announcement reaches older versions, which do not
+// understand the direct notice. It also lets other members find a server that quickly restarts at a new address.
+func (g *Gossip) Leave(permanent bool, timeout time.Duration) error {
 	self := g.self
-	self.Stops, self.Left = true, left
+	self.Stops, self.Left = true, permanent
 	notice, err := leaveNoticeOf(self)
 	if err != nil {
 		return fmt.Errorf("gossip: leave: %w", err)
@@ -292,7 +306,7 @@ func (g *Gossip) send(others []memberlist.Address, notice leaveNotice) (err erro
 	return err
 }
 
-// Close stops gossiping and closes the Listener. Unless Leave was called, other members will report the server as
+// Close stops gossiping and closes the Listener. Call [Gossip.Leave] first, or other members will report the server as
 // failed. No callback runs after Close returns.
 func (g *Gossip) Close() {
 	g.stopped.Do(func() {

@@ -11,10 +11,11 @@ import (
 	"github.com/chordkv/chord/internal/shell"
 )
 
-// Launch records how a server was started, so that other servers can tell an operator how to restart it. Other servers
-// receive the value by gossip, and the operator may paste the result into a shell, so a Launch never holds an arbitrary
-// command. It holds only details such as a unit name or arguments, from which Command builds a command that can start
-// nothing but chordd.
+// Launch records how a server was started, so that other servers can tell an operator how to restart it.
+//
+// A Launch is received through gossip, and an operator may paste the restart command into a shell. For safety, a Launch
+// therefore holds only details such as a unit name or arguments, and never a complete command. [Launch.Command] uses
+// these details to build a command that can start only chordd.
 type Launch string
 
 // The first part says who starts the process.
@@ -35,8 +36,8 @@ func LaunchedByKubernetes(namespace, pod string) Launch {
 	return launch(byKubernetes, namespace, pod)
 }
 
-// LaunchedByHand returns the Launch of a server that was started directly. dir is its working directory, settings are
-// its environment variables (NAME=VALUE), and args is its command line.
+// LaunchedByHand returns the Launch of a server that was started directly. The arguments are the server's process ID,
+// its working directory, its environment variables (NAME=VALUE), and its command line.
 func LaunchedByHand(pid int, dir string, settings, args []string) Launch {
 	return launch(append(append([]string{byHand, strconv.Itoa(pid), dir}, settings...), args...)...)
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Listener is a server's gossip endpoint: UDP packets and TCP streams on one port. It implements memberlist's transport
-// and drops all traffic from other clusters. Until a Gossip is started on it, it only reserves the address and accepts
-// nothing.
+// Listener is a server's gossip endpoint, which uses one port for both UDP packets and TCP streams. It implements
+// memberlist.Transport, and drops all traffic from other clusters. Until it is passed to [Start], a Listener only
+// reserves the address and accepts no traffic.
 type Listener struct {
 	udp     *net.UDPConn
 	tcp     *net.TCPListener

@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Member is a server's description of itself.
+// Member is the metadata that a server publishes about itself through gossip.
 type Member struct {
 	Identity node.Identity // determines the server's virtual nodes
 	Addr     string        // HOST:PORT for servers and clients
@@ -25,8 +25,8 @@ type Member struct {
 	Door     Door          // the server's Redis listener
 }
 
-// Door is a server's Redis listener, as advertised to Redis Cluster clients. The zero value means that other machines
-// cannot reach one.
+// Door describes a server's Redis listener, as advertised to Redis Cluster clients. The zero value means that the
+// server has no Redis listener that other machines can reach.
 type Door struct {
 	Addr    string // HOST:PORT, or :PORT on the host of Member.Addr
 	Cluster bool   // whether the listener is for cluster-aware clients, which connect to each key's owner

@@ -60,15 +60,15 @@ func New(cfg Config) *Door {
 	}
 }
 
-// ClusterSession is like [Door.Session], but for the Redis Cluster port. It redirects commands for another server's
-// slots with MOVED.
+// ClusterSession is like [Door.Session], but for a connection to the Redis Cluster port. If a command's slot belongs to
+// another server, the session replies with a MOVED redirection.
 func (d *Door) ClusterSession(c net.Conn) door.Session {
 	s := d.session(c)
 	s.cluster, s.subscriber.cluster = true, d
 	return s
 }
 
-// Session returns the session for a new connection. CLIENT KILL on another connection may close c.
+// Session returns the session for a new connection. The Door may close c when another connection runs CLIENT KILL.
 func (d *Door) Session(c net.Conn) door.Session { return d.session(c) }
 
 func (d *Door) session(c net.Conn) *session {

@@ -66,7 +66,8 @@ func slotOf(cmd *command, args [][]byte) int {
 	return slot
 }
 
-// Metrics returns the counters that show how the commands of Redis Cluster clients reached the owners of their keys.
+// Metrics returns counters of the commands from Redis Cluster clients, by route: executed on this server, forwarded to
+// the key's owner, or redirected with MOVED.
 func (d *Door) Metrics() (all []prometheus.Collector) {
 	for how, name := range routeNames {
 		all = append(all, prometheus.NewCounterFunc(prometheus.CounterOpts{

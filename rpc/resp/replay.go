@@ -5,12 +5,13 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Replay holds one key in memory while commands are applied to it, without a ring. Importers use it to compute the
-// result of an append-only file.
+// Replay applies Redis commands to a single key in memory, without a ring. Importers use it to compute a key's final
+// value from an append-only file.
 type Replay = redis.Replay
 
 // ErrTooLarge means that the value in a [Replay] has exceeded its size limit. The Replay must not be used afterwards.
 var ErrTooLarge = redis.ErrTooLarge
 
-// ReplayOf returns a key with the given type and encoded value. If b is nil, the key does not exist.
+// ReplayOf returns a [Replay] whose key initially has the given type and the encoded value b. If b is nil, the key does
+// not exist initially.
 func ReplayOf(form node.Form, b []byte) *Replay { return redis.ReplayOf(form, b) }

@@ -11,13 +11,13 @@ type Call = lua.Call
 // Command executes a command for a script and appends the reply to out, in the given RESP version.
 type Command = lua.Command
 
-// Error is a compilation error, worded as Redis words it.
+// Error is a script compilation error. Its message has the same wording as in Redis.
 type Error = lua.Error
 
 // Program is a compiled script. Several goroutines may run it at the same time.
 type Program = lua.Program
 
-// Scripts is a cache of compiled scripts with a pool of interpreters that run them.
+// Scripts caches compiled scripts and runs them on a pool of interpreters.
 type Scripts = lua.Scripts
 
 // Compile compiles the source of a script without caching it.
