@@ -14,10 +14,12 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Client is a client of a ring. It connects to any server, learns from the responses which server owns which key range,
-// and then sends operations directly to the owners. It keeps working if the servers in its configuration fail. A Client
-// is safe for concurrent use, and concurrent operations share one stream per server. Its methods return errors of type
-// *OpError.
+// Client is the low-level client of a ring. It first connects to any server. It learns from the responses which server
+// owns which key range, and then sends operations directly to the owners. The client keeps working even if the servers
+// listed in its configuration fail.
+//
+// A Client is safe for concurrent use. Concurrent operations share one stream per server. The methods return errors of
+// type *OpError.
 type Client struct {
 	cfg     ClientConfig
 	servers *serverPool
@@ -36,7 +38,7 @@ type Client struct {
 	helloRound *helloRound // under way; nil if none is
 }
 
-// NewClient returns a client that connects on first use. It returns an error if cfg.Validate does.
+// NewClient returns a client that connects on first use. It returns an error if cfg.Validate fails.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
@@ -64,7 +66,8 @@ func (c *Client) Close() error {
 	return c.closeErr
 }
 
-// Silent returns the addresses in ClientConfig.Servers that did not respond to their most recent RPC.
+// Silent returns the configured servers that appear to be down: the addresses in ClientConfig.Servers that did not
+// respond to the most recent RPC sent to them.
 func (c *Client) Silent() (addrs []string) {
 	list := c.servers.snap.Load()
 	for _, s := range list.all[:list.configured] {
@@ -91,8 +94,9 @@ func (c *Client) PutFor(ctx context.Context, key, value []byte, ttl time.Duratio
 }
 
 // Touch sets the TTL of a key without changing its value. A ttl of node.Forever clears the expiry. If the key does not
-// exist, Touch returns a *node.ConditionError. It retries like Put, and the TTL starts at the first attempt that took
-// effect.
+// exist, Touch returns a *node.ConditionError.
+//
+// Touch retries like Put. The TTL is counted from the first attempt that took effect.
 func (c *Client) Touch(ctx context.Context, key []byte, ttl time.Duration, level node.Level) (node.Result, error) {
 	return c.Do(ctx, node.Op{Kind: node.OpTouch, Key: key, TTL: ttl, Level: level, Request: NewRequestID()})
 }
@@ -109,9 +113,11 @@ func NewRequestID() (id node.RequestID) {
 	return id
 }
 
-// Do executes an operation. A write without a request ID is not retried once it may have been applied. A write with a
-// request ID is retried, and Do returns the result of whichever attempt took effect. If the operation's condition does
-// not hold, the error wraps a *node.ConditionError. The caller may reuse op.Key and op.Value once Do has returned.
+// Do executes an operation. If the operation's condition does not hold, the error wraps a *node.ConditionError. The
+// caller may reuse op.Key and op.Value once Do has returned.
+//
+// If a write has a request ID, Do retries it and returns the result of the attempt that took effect. If a write has no
+// request ID, Do stops retrying as soon as an attempt may have been applied.
 func (c *Client) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	a := attempts{c: c, op: op, age: op.Age, start: time.Now()}
 	a.expire(ctx, a.start)
@@ -184,8 +190,8 @@ type helloRound struct {
 	err   error
 }
 
-// Hello returns the description of the first server that responds. The result is cached until the client finds that the
-// ring has been replaced by another.
+// Hello returns the description of the first server that responds. The result is cached until the client detects that
+// its servers belong to a new ring.
 func (c *Client) Hello(ctx context.Context) (node.Hello, error) {
 	if h := c.hello.Load(); h != nil {
 		return *h, nil

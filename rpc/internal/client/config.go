@@ -23,17 +23,20 @@ type ClientConfig struct {
 	// Timeout.
 	AttemptTimeout time.Duration
 
-	// WaitClosed is how long an operation waits for a key that is unavailable because its replicas have lost quorum. This
-	// wait does not count toward Timeout. Zero waits until Timeout. A negative value fails immediately, with an error that
-	// names the missing servers.
+	// WaitClosed is how long an operation waits for a key that has lost quorum to become available again. This wait
+	// does not count toward Timeout.
+	//
+	// If WaitClosed is zero, the operation waits until Timeout expires. If it is negative, the operation fails
+	// immediately, with an error that names the missing servers.
 	WaitClosed time.Duration
 
 	BackoffMin time.Duration // upper bound of the first backoff between attempts; it doubles with each retry
 	BackoffMax time.Duration // upper bound of every backoff
 
-	// The retry budget keeps a client from multiplying the load on a struggling ring. Each operation adds RetryRatio
-	// retries to the budget, each second adds RetryFloor, and the budget holds at most RetryBurst. When the budget is
-	// empty, retries wait for it to refill.
+	// RetryRatio, RetryFloor and RetryBurst configure the retry budget, which keeps a client from multiplying the load
+	// on an overloaded ring. The budget is a token bucket of retries. It gains RetryRatio retries per operation and
+	// RetryFloor retries per second, up to a maximum of RetryBurst. When the budget is empty, retries wait for it to
+	// refill.
 	RetryRatio float64
 	RetryFloor float64
 	RetryBurst int
@@ -42,14 +45,17 @@ type ClientConfig struct {
 	MaxServers int // number of discovered servers that the client remembers, in addition to Servers
 	MaxHops    int // number of RPCs after which a lookup gives up
 
-	// Here is a server in the same program that handles all operations, or nil.
+	// Here, if not nil, is a server in the same program. The client passes all operations to this server.
 	Here *Here
 
-	// Access holds the credentials for an encrypted ring. If it is nil, the client uses Here.Access, or else plaintext.
+	// Access holds the credentials for an encrypted ring. If Access is nil, the client uses Here.Access. If neither is
+	// set, the client connects without encryption.
 	Access *access.Pass
 
-	// DialOptions are appended to the client's own options and override them. Setting any makes the client use gRPC for
-	// all traffic, instead of the faster plain connections for key operations.
+	// DialOptions are appended to the client's own gRPC options, and override them.
+	//
+	// By default, key operations bypass gRPC and use a faster kind of connection. If DialOptions is not empty, the
+	// client uses gRPC for all traffic.
 	DialOptions []grpc.DialOption
 }
 

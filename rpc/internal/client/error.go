@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Outcome is what is known about the effect of a failed write.
+// Outcome tells whether a failed write may have taken effect.
 type Outcome uint8
 
 // The outcomes of a failed operation. A failed read is always NotApplied.
@@ -22,8 +22,8 @@ func (o Outcome) String() string {
 	return [...]string{"not applied", "outcome unknown", "invalid"}[min(o, OutcomeUnknown+1)]
 }
 
-// OpError is the error type of Client operations. It wraps the error of the last attempt. errors.Is(err,
-// node.ErrUnknown) is true exactly when Outcome is OutcomeUnknown.
+// OpError is the error type of Client operations. It wraps the error of the last attempt. An OpError matches
+// node.ErrUnknown if and only if its Outcome is OutcomeUnknown.
 type OpError struct {
 	Op        string        // the operation, such as `put "hello"`
 	Write     bool          // whether the operation is a write; Outcome is meaningful only for writes

@@ -11,8 +11,9 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Here connects a Client to a server in the same program. The client passes operations directly to that server, and
-// RPCs to its address travel through memory. While that server is not ready, the client uses others.
+// Here is an in-process connection from a Client to a server in the same program. The client passes operations directly
+// to this local server, and RPCs to the server's address bypass the network. While the local server is not ready, the
+// client uses other servers.
 type Here struct {
 	Addr string                                                     // the server's advertised address
 	Do   func(ctx context.Context, op node.Op) (node.Result, error) // like node.Process.Do, but must return when ctx ends

@@ -45,10 +45,12 @@ func (c *Client) DeleteMany(ctx context.Context, keys [][]byte, level node.Level
 	return c.DoAll(ctx, ops)
 }
 
-// DoAll executes operations concurrently and returns one answer per operation, in order. It is equivalent to concurrent
-// calls of Do, which are batched per owner. It is not a transaction: each operation succeeds or fails independently,
-// and has the full Timeout from when it is first sent. Operations on the same key run sequentially, in the order given.
-// A write without a request ID is assigned one.
+// DoAll executes operations and returns one answer per operation, in the order of ops. It is equivalent to calling Do
+// concurrently, and the operations are batched per owner. Operations on the same key run sequentially, in the order
+// given. DoAll assigns a request ID to each write that has none.
+//
+// DoAll is not a transaction: each operation succeeds or fails independently. The Timeout of each operation starts when
+// that operation is first sent.
 func (c *Client) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 	return DoAll(ctx, c.Do, ops)
 }

@@ -19,9 +19,9 @@ import (
 // PrefixOptions configures Client.WatchPrefix. A zero field selects the default.
 type PrefixOptions struct {
 	Changes bool                  // report only changes, not the initial values
-	Begun   func(processes int)   // called once, when the initial values have been reported or skipped, with the number of servers watched
+	Begun   func(processes int)   // called once, after the initial values were reported or skipped; receives the number of servers being watched
 	Only    func(key []byte) bool // selects the keys to report; default all
-	Keys    int                   // number of recent keys whose reported version is remembered; default 2^20, about 130 MB
+	Keys    int                   // maximum number of keys whose last reported version is remembered; default 2^20, which takes about 130 MB
 }
 
 const (
@@ -32,20 +32,25 @@ const (
 )
 
 // WatchPrefix calls fn for the keys that begin with prefix, or for all keys if prefix is empty. It first reports the
-// current value of each existing key, in no particular order, and then every change. A deletion is a change, and so is
-// an expiry, which is reported with the version of the expired value.
+// current value of each existing key, in no particular order. It then reports changes, including deletions and
+// expiries. An expiry is reported with the version of the expired value.
 //
-// Each result comes from a quorum read. The versions reported for a key increase, and its final state is always
-// reported, even if servers join or fail. Changes in quick succession may be coalesced into the last one. If more than
-// opts.Keys keys match, the least recently reported may be reported again. fn is called for one key at a time, and must
-// not retain or modify the slices.
+// Each result comes from a quorum read. The versions reported for a key increase. If several changes happen in quick
+// succession, the watch may skip all but the last. The final state of a key is always reported, even if servers join or
+// fail. The watch remembers the reported versions of at most opts.Keys keys. If more keys match, the least recently
+// reported keys may be reported again.
 //
-// WatchPrefix returns fn's error unchanged. Otherwise it returns an *OpError when ctx ends, when the client is closed,
-// when a key is unreadable for 30 seconds, or when so many servers are unreachable for 30 seconds that a write could be
-// missed. The error wraps ErrRestored if the ring was restored from a backup.
+// The function fn is called for one key at a time. It must not retain or modify the slices that it receives. If fn
+// returns an error, WatchPrefix returns that error unchanged.
 //
-// The client streams the stored versions from every server, so it learns of each write from several replicas. It reads
-// a key whenever a version is newer than the one last reported.
+// WatchPrefix returns an *OpError in these cases:
+//   - The context ends or the client is closed.
+//   - A key cannot be read for 30 seconds.
+//   - For 30 seconds, so many servers are unreachable that the watch could miss a write.
+//   - The ring was restored from a backup. The error then wraps ErrRestored.
+//
+// Every server streams the versions that it stores to the client, so the client learns of each write from several
+// replicas. The client reads a key whenever it sees a version newer than the last one that it reported.
 func (c *Client) WatchPrefix(ctx context.Context, prefix []byte, opts PrefixOptions, fn func(key []byte, r node.Result) error) error {
 	w := &prefixWatch{c: c, prefix: bytes.Clone(prefix), opts: opts, fn: fn, start: time.Now(), reading: make(map[string]*prefixRead)}
 	w.report.Op = "watch prefix " + quoteKey(prefix)

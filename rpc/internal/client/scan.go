@@ -39,16 +39,18 @@ func (o ScanOptions) withDefaults() ScanOptions {
 	return o
 }
 
-// Scan calls fn for each existing key in the key range arc, starting after the cursor. It visits each key exactly once,
-// in hash order, even while servers join or fail. A key that exists throughout the scan is always visited; a key
-// written or deleted during the scan may or may not be. To resume after an error, call Scan again with the cursor of
-// the last key that fn accepted.
+// Scan calls fn for each existing key in the key range arc, starting after the given cursor. It visits each key exactly
+// once, in hash order, even while servers join or fail. A key that exists throughout the scan is always visited. A key
+// that is written or deleted during the scan may or may not be visited.
 //
-// The record holds the key's position, value, version, expiry, flags and data type, and whether the value is a
-// manifest. fn must not retain or modify the slices. An error from fn stops the scan and is returned unchanged.
+// The record passed to fn holds the key's position, value, version, expiry, flags and data type, and whether the value
+// is a manifest. The function must not retain or modify the record's slices. If fn returns an error, Scan stops and
+// returns that error unchanged. To resume after any error, call Scan again with the cursor of the last key that fn
+// accepted.
 //
-// Scan proceeds range by range. It merges the key lists of a majority of the replicas under the same ballot, which
-// together contain every acknowledged key, and then reads the values as Get does.
+// Scan handles one key range at a time. It lists the keys on a majority of the range's replicas, all under the same
+// ballot. Together, these lists contain every key whose write was acknowledged. Scan merges the lists and then reads
+// the values as Get does.
 func (c *Client) Scan(
 	ctx context.Context, arc ring.Arc, after node.Cursor, opts ScanOptions, fn func(r node.Record) error,
 ) error {

@@ -13,9 +13,9 @@ import (
 
 // Hop is one RPC of a lookup, as the client observed it.
 type Hop struct {
-	Node    ring.Ref      // the virtual node contacted; its ID is zero if the server did not even list its virtual nodes
-	Settled bool          // the RPC read the node's neighbors to confirm ownership, instead of asking for a route
-	Covered bool          // the node's successor list contains the target or, if Settled, its key range does
+	Node    ring.Ref      // the virtual node contacted; the ID is zero if the client could not list the server's virtual nodes
+	Settled bool          // true if the RPC checked that the node is the owner, false if it asked the node for a route
+	Covered bool          // the target is in the node's own key range (if Settled) or covered by its successor list (if not)
 	Arc     ring.Arc      // the key range that the node owns; set only if Settled
 	RTT     time.Duration // round-trip time
 	Err     error         // set if the node did not respond; the lookup continued without it
@@ -24,16 +24,17 @@ type Hop struct {
 // Trace is the result of a lookup and the path that it took.
 type Trace struct {
 	ID      ring.ID    // the position that was looked up
-	Owner   ring.View  // the owner's view; its range may not contain ID while the ring repairs a failed predecessor
+	Owner   ring.View  // the owner's view of the ring; its key range may exclude ID while the owner's predecessor is being replaced after a failure
 	Group   []ring.Ref // the replica set according to the owner's view
 	Hops    []Hop      // every RPC, in order
 	Elapsed time.Duration
 }
 
-// Lookup finds the owner of a position on the ring, such as the Place of a key. It performs Chord's iterative lookup
-// from outside the ring: it asks virtual nodes for the route, skips those that do not respond, and stops at the node
-// that owns the position. If visit is not nil, it is called after each hop. Even on error, the Trace shows how far the
-// lookup got.
+// Lookup finds the owner of a position on the ring. To get the position of a key, call Place.
+//
+// Lookup performs Chord's iterative lookup from outside the ring. It asks one virtual node after another for the next
+// hop until it reaches the owner, and skips nodes that do not respond. If visit is not nil, Lookup calls it after each
+// hop. If Lookup fails, the returned Trace still shows the hops made so far.
 func (c *Client) Lookup(ctx context.Context, id ring.ID, visit func(Hop)) (Trace, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
@@ -204,10 +205,12 @@ const (
 	maxRingMembers = 1 << 20 // nodes after which it gives up
 )
 
-// Ring lists the virtual nodes of the ring. It reads the neighbors of one node, then their neighbors, and so on, until
-// it has contacted every node once. The result is sorted clockwise from the lowest ID. A node that others list but that
-// does not respond is included, with its error. If progress is not nil, it is called after each response with the
-// numbers of nodes contacted and discovered so far.
+// Ring lists the virtual nodes of the ring, sorted clockwise from the lowest ID. It reads the neighbors of one node,
+// then the neighbors of those nodes, and so on, until it has contacted every node once. A node that does not respond is
+// included in the result, with Err set.
+//
+// If progress is not nil, Ring calls it after each response with the number of nodes contacted and the number
+// discovered so far.
 func (c *Client) Ring(ctx context.Context, progress func(asked, known int)) ([]Member, error) {
 	start := time.Now()
 	hello, err := c.enter(ctx)

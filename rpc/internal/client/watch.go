@@ -42,15 +42,19 @@ func (v *failureTimer) over(now time.Time) bool {
 	return v.spent > watchTimeout
 }
 
-// Watch calls fn whenever a key changes. The argument after is the last version that the caller already knows, or zero
-// for none. Watch first reports the key's current state if that is newer. Each result comes from a quorum read, and
-// results arrive in version order, even across a failover. Changes in quick succession or during a failover may be
-// coalesced into the last one. An expiry is reported with the version of the expired value. If the ring was restored
-// from a backup, the restored state is reported with Result.Undone set, and versions continue from there.
+// Watch calls fn whenever a key changes. The argument after is the latest version that the caller has seen, or zero if
+// it has seen none. If the key's current version is newer than after, Watch reports the current state first.
 //
-// Watch returns fn's error unchanged. Otherwise it returns an *OpError when ctx ends, when the client is closed, or
-// when no server has been able to watch the key for 30 seconds. To resume, call Watch with the last reported version. A
-// client supports 10,000 concurrent watches; one more fails immediately with node.ErrTooManyWatches.
+// Each result comes from a quorum read. Results arrive in version order, even across a failover. If several changes
+// happen in quick succession or during a failover, the watch may skip all but the last. An expiry is reported with the
+// version of the expired value. If the ring is restored from a backup, Watch reports the restored state with
+// Result.Undone set, and continues from the restored version.
+//
+// If fn returns an error, Watch returns that error unchanged. Watch returns an *OpError when ctx ends, when the client
+// is closed, or when no server has been able to watch the key for 30 seconds. To resume, call Watch again with the last
+// reported version.
+//
+// A client supports 10,000 concurrent watches. Beyond this limit, Watch fails immediately with node.ErrTooManyWatches.
 func (c *Client) Watch(ctx context.Context, key []byte, after node.Version, fn func(node.Result) error) error {
 	w := watcher{c: c, key: key, after: after, fn: fn, heard: time.Now()}
 	w.report = OpError{Op: fmt.Sprintf("watch %q", key)}

@@ -15,8 +15,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// Metrics is a prometheus.Collector of RPC and traffic metrics. A server's Server and Peers share one Metrics. A nil
-// *Metrics counts nothing.
+// Metrics is a prometheus.Collector of RPC and traffic metrics. The Server and the Peers of one server share a Metrics.
+// A nil *Metrics records nothing.
 type Metrics struct {
 	requests  *prometheus.CounterVec   // unary calls and streams that ended, by method and code
 	opSeconds *prometheus.HistogramVec // client operations, by kind and whether they were forwarded to us
@@ -250,15 +250,17 @@ func (t *Traffic) HandleConn(_ context.Context, s stats.ConnStats) {
 	}
 }
 
-// Operations passes the latency histograms of client operations to the given function, including operations forwarded
-// by other servers. Each kind of operation has two histograms: one for direct operations, which the sender did not
-// allow to be forwarded, and one for the rest.
-func (m *Metrics) Operations(each func(kind node.Kind, durations *dto.Histogram)) {
+// Operations calls fn with each latency histogram of client operations. The histograms include operations forwarded by
+// other servers.
+//
+// Each kind of operation has two histograms. One counts direct operations, for which the sender disallowed forwarding.
+// The other counts all remaining operations.
+func (m *Metrics) Operations(fn func(kind node.Kind, durations *dto.Histogram)) {
 	for kind := range m.ops {
 		for _, o := range m.ops[kind] {
 			var figures dto.Metric
 			if o, ok := o.(interface{ Write(*dto.Metric) error }); ok && o.Write(&figures) == nil {
-				each(node.Kind(kind), figures.GetHistogram())
+				fn(node.Kind(kind), figures.GetHistogram())
 			}
 		}
 	}

@@ -52,7 +52,7 @@ func (p *Peers) Grant(ctx context.Context, to node.Member, ballot node.Ballot, a
 	return granted, nil
 }
 
-// Settle implements node.Peers. Promises that exceed one message are sent in several, sequentially.
+// Settle implements node.Peers. If the promises do not fit in one message, Settle sends several messages in sequence.
 func (p *Peers) Settle(ctx context.Context, to node.Member, promises []node.Promise) error {
 	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
 	defer cancel()
@@ -69,8 +69,8 @@ func (p *Peers) Settle(ctx context.Context, to node.Member, promises []node.Prom
 // refOf returns a node of a member, to call it.
 func refOf(m node.Member) ring.Ref { return ring.Ref{ID: m.Process, Addr: m.Addr} }
 
-// Apply implements node.Peers. Records that exceed one message are sent in several, sequentially. If one message fails,
-// the earlier ones have been applied.
+// Apply implements node.Peers. If the records do not fit in one message, Apply sends several messages in sequence. If a
+// message fails, the records in the earlier messages have already been applied.
 func (p *Peers) Apply(ctx context.Context, to node.Member, by node.Ballot, records []node.Record, replaces []node.Version) ([]node.Version, error) {
 	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
 	defer cancel()
@@ -116,8 +116,8 @@ func versionsIn(reply *wire.ReplicaReply, from node.Member, n int) ([]node.Versi
 	return reply.Versions, nil
 }
 
-// Fetch implements node.Peers. It requests only as many keys as fit in one message, so the result may cover only the
-// first of the wants.
+// Fetch implements node.Peers. It requests only as many keys as fit in one message, so the result may cover only a
+// prefix of wants.
 func (p *Peers) Fetch(ctx context.Context, to node.Member, by node.Ballot, wants []node.Want) ([]node.Found, error) {
 	if len(wants) == 0 {
 		return nil, nil

@@ -25,8 +25,8 @@ import (
 const maxConns = 4096
 
 // Peers sends a server's RPCs to other servers. It connects to an address on first use and closes idle connections.
-// Ring maintenance uses unary RPCs; calls on records and client operations are batched. Peers is safe for concurrent
-// use.
+// Ring maintenance uses unary RPCs. Replica requests and client operations are sent in batches. Peers is safe for
+// concurrent use.
 type Peers struct {
 	local   *self.Local
 	metrics *metrics.Metrics

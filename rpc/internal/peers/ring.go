@@ -56,7 +56,8 @@ func (p *Peers) Hello(ctx context.Context, addr string) (node.Hello, error) {
 	return h, err
 }
 
-// Neighbors implements node.Peers. While the node's neighbors are unchanged, only a hash is transferred.
+// Neighbors implements node.Peers. If the node's neighbors have not changed since the previous call, only a hash is
+// transferred and the cached view is returned.
 func (p *Peers) Neighbors(ctx context.Context, to ring.Ref) (ring.View, error) {
 	known, hash := p.views.get(to)
 	m, err := ask(ctx, p, to, chordv1.NewRingServiceClient, chordv1.RingServiceClient.Neighbors,
@@ -252,7 +253,7 @@ func (p *Peers) Subscriptions(ctx context.Context, addr string, request *chordv1
 	return ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewChannelServiceClient, chordv1.ChannelServiceClient.Subscriptions, request)
 }
 
-// Tell sends self-check notes to the server at addr, which checks them.
+// Tell sends self-check notes to the server at addr for verification.
 func (p *Peers) Tell(ctx context.Context, addr string, request *chordv1.TellRequest) (*chordv1.TellResponse, error) {
 	return ask(ctx, p, ring.Ref{Addr: addr}, chordv1.NewCheckServiceClient, chordv1.CheckServiceClient.Tell, request)
 }

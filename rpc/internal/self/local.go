@@ -22,8 +22,8 @@ func ParseClusterID(s string) (node.ClusterID, error) {
 	return c, nil
 }
 
-// Local describes a server to other servers and to clients. The server's Peers and Server share it, and its exported
-// fields must not change once either exists.
+// Local holds the identity of the local server, as presented to other servers and to clients. The server's Peers and
+// Server share one Local. Do not change its exported fields after creating the Peers or the Server.
 type Local struct {
 	Identity   node.Identity
 	Addr       string // advertised address for servers and clients
@@ -42,8 +42,8 @@ func (l *Local) Cluster() (node.ClusterID, bool) {
 	return l.cluster.Cluster()
 }
 
-// SetCluster assigns the server to a cluster. From then on its RPCs carry the cluster ID, and it refuses RPCs that
-// carry a different one. Call SetCluster before the server joins or bootstraps a ring.
+// SetCluster sets the ID of the server's cluster. The server then sends this ID with every RPC, and rejects RPCs that
+// carry a different cluster ID. Call SetCluster before the server joins or bootstraps a ring.
 func (l *Local) SetCluster(id node.ClusterID) {
 	l.cluster.Set(id)
 }
@@ -54,6 +54,7 @@ func (l *Local) nodes() []ring.Ref { return l.Identity.Refs(l.Addr) }
 // MarkOf returns what marks the calls that a process makes.
 func MarkOf(l *Local) *Mark { return &l.cluster }
 
-// Announce makes the server include the state of a bootstrap in every Hello. It keeps doing so after the bootstrap,
-// because other servers may still be waiting to learn that this one agreed on the list of members.
+// Announce makes the server include the bootstrap state a in every Hello message. The server keeps sending the state
+// after the bootstrap has finished, because other servers may still need to learn that this server agreed to the list
+// of members.
 func (l *Local) Announce(a *node.Assembly) { l.assembly.Store(a) }

@@ -19,8 +19,8 @@ import (
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
 
-// AdminOptions supplies the parts of AdminService that depend on the program that hosts the Server. Every function may
-// be nil if the program does not support the feature.
+// AdminOptions holds the callbacks that AdminService needs from the program that hosts the Server. Leave a callback nil
+// if the program does not support the feature.
 type AdminOptions struct {
 	Started time.Time // when the server started
 	Store   string    // storage engine: "pebble" or "memory"
@@ -32,19 +32,21 @@ type AdminOptions struct {
 	Outside func() error
 	// Backup copies the data directory to dir. It is nil for an in-memory store.
 	Backup func(ctx context.Context, dir string) error
-	// Dashboard returns the URL of the dashboard. The URL grants access until the function still returns an error.
-	Dashboard func(still func() error) (url string, err error)
+	// Dashboard returns a URL that grants access to the dashboard. The access ends once checkAccess returns an error.
+	Dashboard func(checkAccess func() error) (url string, err error)
 	// Zones returns the number of live servers per zone, according to gossip. It is nil if gossip is disabled.
 	Zones func() map[string]int
 	Zone  string // this server's zone
 	// Checked returns the results of the server's self-check.
 	Checked func() *chordv1.CheckStatus
-	// HistoryName returns the name of the history file that the self-check writes when it finds a wrong response for key.
+	// HistoryName returns the name of the history file for key. The self-check writes this file if it detects an
+	// incorrect response for the key.
 	HistoryName func(key []byte) string
-	// Recovering is called before the server gives up on lost replicas, after which keys may revert to older values.
+	// Recovering is called before the server gives up waiting for lost replicas. After that, keys may revert to older
+	// values.
 	Recovering func(ctx context.Context)
-	// Away returns the number of servers that gossip reports as failed, or as stopped without leaving the ring. It is nil
-	// if gossip is disabled.
+	// Away returns the number of servers that are down according to gossip. A server is down if it has failed, or has
+	// stopped without leaving the ring. Away is nil if gossip is disabled.
 	Away func() int
 }
 

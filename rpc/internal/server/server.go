@@ -65,21 +65,22 @@ type ServerOptions struct {
 	Admin   *AdminOptions                    // enables AdminService on the main listener
 	Observe Observer                         // enables ObserveService
 	Tell    Listener                         // enables CheckService
-	Go      func(f func())                   // runs f concurrently; default a new goroutine. node.Live.Go reuses goroutines with grown stacks
+	Go      func(f func())                   // runs f concurrently; by default in a new goroutine. Pass node.Live.Go to reuse goroutines and their stacks
 
 	Channels chordv1.ChannelServiceServer // enables ChannelService
 
 	DefaultTimeout time.Duration // timeout of an RPC that has no deadline; default 10s
 	MaxTimeout     time.Duration // longest timeout that a caller may request; default 1m
-	MaxUnread      int           // limit on the bytes of unread responses, applied to clients and to servers separately; default 256 MiB
-	MaxLoad        int           // bytes of client requests executed concurrently; default 1 GiB
-	MaxClients     int           // limit on the number of clients, each with one or two connections; servers are exempt; default 10,000
+	MaxUnread      int           // maximum bytes of unread responses; clients and servers each get this much; default 256 MiB
+	MaxLoad        int           // maximum total bytes of the client requests being executed; default 1 GiB
+	MaxClients     int           // maximum number of clients, not counting servers; a client uses one or two connections; default 10,000
 }
 
 // Server handles RPCs from other servers, clients and operators. It always serves RingService, ReplicaService,
-// KVService, gRPC health and reflection, and ServerOptions enables the other services. Until it has a Processor, it
-// fails every ring, replica and key RPC except Hello with node.ErrNotReady. It fails operations that need forwarding in
-// the same way until that Processor is ready.
+// KVService, gRPC health and reflection. ServerOptions enables the other services.
+//
+// Until the Server has a Processor, all ring, replica and key RPCs other than Hello fail with node.ErrNotReady. Until
+// the Processor is ready, operations that must be forwarded to another server also fail with node.ErrNotReady.
 type Server struct {
 	local    *self.Local
 	opts     ServerOptions
@@ -203,9 +204,9 @@ func (s *Server) allUnavailable() bool {
 	return status.Shut()
 }
 
-// SetDraining starts or stops draining. A draining server refuses client operations with node.ErrNotReady, so that
-// clients use other servers. It still serves other servers, and operations that a client sends directly to it as the
-// key's owner.
+// SetDraining starts or stops draining. A draining server rejects client operations with node.ErrNotReady, so that
+// clients switch to other servers. It still handles RPCs from other servers. It also still executes an operation that a
+// client sends directly to it as the key's owner.
 func (s *Server) SetDraining(draining bool) { s.draining.Store(draining) }
 
 // Draining reports whether the server is draining.

@@ -103,8 +103,8 @@ func (e *RemoteError) Error() string {
 	return e.Addr + ": " + e.Message
 }
 
-// Unwrap returns the sentinel errors. For a NotOwnerError, ConditionError or ClosedError, it returns that error in
-// place of its sentinel.
+// Unwrap returns the sentinel errors that the original error matched. If the original was a NotOwnerError,
+// ConditionError or ClosedError, Unwrap returns that typed error instead of the corresponding sentinel.
 func (e *RemoteError) Unwrap() []error { return e.causes }
 
 // Classify finds the entries of the table that an error wraps: the one that carries it (code and reason), and the

@@ -13,12 +13,14 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Wire round-trips the arguments and results of node.Peers through their protobuf messages, with the same conversions
-// and validation as Peers and Server. It is meant for a simulator that has no connections.
+// Wire simulates the encoding of RPCs, for a simulator that has no real connections. It converts the arguments and
+// results of node.Peers methods to protobuf messages and back, with the same conversions and validation as Peers and
+// Server.
 //
-// Each method returns the values as the receiver would see them, and the encoded size in bytes. The size excludes gRPC
-// and HTTP/2 framing, which adds a few bytes on an open connection. A call that Peers would batch counts as a batch of
-// one. A Neighbors response is always counted in full, although a real server omits an unchanged one.
+// Each method returns the values as the receiving server would see them, and the encoded size in bytes. The size
+// excludes gRPC and HTTP/2 framing, which adds a few bytes on an open connection. If Peers would send a call in a
+// batch, the size is that of a batch with only this call. The size of a Neighbors response is always the full size,
+// although a real server omits a response that has not changed.
 //
 // The zero Wire is ready to use and safe for concurrent use.
 type Wire struct{}
@@ -152,8 +154,9 @@ func (Wire) ArrivedRequest(to ring.Ref, a node.Arrival) (gotTo ring.Ref, got nod
 // ArrivedResponse round-trips an Arrived response.
 func (Wire) ArrivedResponse() (int, error) { return crossNothing() }
 
-// Failure round-trips an error in both of its forms: as the status of a unary RPC, whose size it returns, and as an
-// item in a batch. It fails if the two forms decode to different errors.
+// Failure round-trips an error in both of its encodings: as the status of a unary RPC, and as an item in a batch. The
+// returned size is the size of the status. Failure returns a non-nil err if the two encodings decode to different
+// errors.
 func (Wire) Failure(answer error) (got error, size int, err error) {
 	st, size, err := cross(status.Convert(ErrorToStatus(answer)).Proto())
 	if err != nil {

@@ -48,7 +48,7 @@ func (Wire) GrantRequest(to node.Member, ballot node.Ballot, arcs []ring.Arc) (n
 	return gotTo, gotBallot, gotArcs, size, err
 }
 
-// GrantResponse round-trips a Grant response from the replica at the address from.
+// GrantResponse round-trips a Grant response. The argument from is the address of the responding replica.
 func (Wire) GrantResponse(from string, g node.Granted) (node.Granted, int, error) {
 	m, size, err := cross(GrantedToProto(g))
 	if err != nil {
@@ -89,7 +89,7 @@ func (Wire) Terms(to node.Member, by node.Ballot) (node.Member, node.Ballot, int
 	return got.Terms.To, got.Terms.By, len(data), nil
 }
 
-// ApplyRequest round-trips an Apply request, except for its Terms.
+// ApplyRequest round-trips an Apply request, except for the fields that Terms handles.
 func (Wire) ApplyRequest(records []node.Record, replaces []node.Version) (got []node.Record, gotReplaces []node.Version, size int, err error) {
 	got, size, err = parts(records, MaxItems, func(part []node.Record) ([]node.Record, int, error) {
 		call := &ReplicaCall{Records: part}
@@ -115,8 +115,8 @@ func (Wire) ApplyResponse(versions []node.Version) ([]node.Version, int, error) 
 	return m.Versions, size, m.Err
 }
 
-// FetchRequest round-trips a Fetch request, except for its Terms. Like Peers, it truncates wants to the message limit,
-// and the caller requests the rest later.
+// FetchRequest round-trips a Fetch request, except for the fields that Terms handles. Like Peers, it truncates wants to
+// the message limit. The caller must request the remaining keys later.
 func (Wire) FetchRequest(wants []node.Want) ([]node.Want, int, error) {
 	wants = wants[:min(len(wants), MaxItems)]
 	m, size, err := crossAlone(&ReplicaCall{Wants: wants})
@@ -236,9 +236,13 @@ func (Wire) DoRequest(op node.Op) (node.Op, int, error) {
 	return m.Op, size, err
 }
 
-// DoResponse round-trips a Do response. A result that has fields specific to a get, or only an expiry, is encoded as
-// the response to a get. One with a number or an expiry is encoded as the response to an increment, and any other as
-// the response to a put. Responses to the remaining operations have the same fields.
+// DoResponse round-trips a Do response. The encoding depends on the kind of operation, which DoResponse infers from the
+// fields of r. The first case that matches applies:
+//   - A get, if r has a field that only a get sets, or has only an expiry.
+//   - An increment, if r has a number or an expiry.
+//   - A put, in all other cases.
+//
+// Responses to other kinds of operation have the same fields as these.
 func (Wire) DoResponse(r node.Result) (node.Result, int, error) {
 	op := &node.Op{Kind: node.OpPut}
 	switch {
