@@ -18,66 +18,79 @@ type Violation struct {
 	Nodes  []string      // the state of the nodes involved, one line each
 }
 
-// The names of the checks, in addition to those of ring.CheckRing. The word in parentheses says when a check applies:
-// always, only while the checker is armed (the assumptions of the protocol's correctness proof hold), or only while the
-// ring is stable (all pointers are correct and all replicas are in sync). See [Checker] for details. The guarantees
-// that are checked are listed at https://github.com/chordkv/chord/blob/main/docs/guarantees.md.
+// These constants name the simulator's checks in Violation.Check. The properties of ring.CheckRing are checked too. The
+// guarantees behind the checks are listed at https://github.com/chordkv/chord/blob/main/docs/guarantees.md.
+//
+// Some checks apply only while the checker is armed, which means that the assumptions of the protocol's correctness
+// proof hold. Some apply only in a stable ring, where all predecessors and successor lists are correct and all replicas
+// are in sync. See [Checker] for details. Below, N is the configured number of replicas.
 const (
-	// CheckLocalState (always): ring.State.Check passes on every node.
+	// CheckLocalState verifies that ring.State.Check passes on every node. It always applies.
 	CheckLocalState = "LocalState"
-	// CheckSuccession (armed): a node replaces a neighbor with a more distant node only if the neighbor is down.
+	// CheckSuccession verifies that a node replaces a neighbor with a more distant node only if the neighbor is down. It
+	// applies while the [Checker] is armed.
 	CheckSuccession = "Succession"
-	// CheckOwners (armed): no two nodes serve the same identifier.
+	// CheckOwners verifies that no two nodes serve the same identifier. It applies while the [Checker] is armed.
 	CheckOwners = "Owners"
-	// CheckLookup (armed): a lookup finds a route, and ends at a node that was the owner at some point during the
-	// lookup.
+	// CheckLookup verifies that every lookup finds a route. The node that a lookup returns must have been the owner at
+	// some point during the lookup. The check applies while the [Checker] is armed.
 	CheckLookup = "Lookup"
-	// CheckAck (always): an acknowledged write is on as many disks as its consistency level requires. One of them is
-	// the owner's, unless N other servers have the write.
+	// CheckAck verifies that an acknowledged write is on as many disks as its consistency level requires. The owner's disk
+	// must be among them. The owner may drop its copy only once N other servers have the write. The check always applies.
 	CheckAck = "Ack"
-	// CheckTitle (always): at most one ballot has a majority of a key's replica set, and no server accepts a request
-	// under an older ballot after it has accepted one under a newer ballot.
+	// CheckTitle verifies that a key has at most one elected owner. At most one ballot may hold a majority of the key's
+	// replica set. Once a server has accepted a request under one ballot, it must not accept requests under older ballots.
+	// The check always applies.
 	CheckTitle = "Title"
-	// CheckCopies (always): an acknowledged write loses a replica only when a disk is lost or after the write has been
-	// handed over to other servers.
+	// CheckCopies verifies that no replica drops an acknowledged write too early. A replica may lose the write only by
+	// losing its disk, or after handing the write over to other servers. The check always applies.
 	CheckCopies = "Copies"
-	// CheckHandOver (stable): when a server has left, N other servers have its records.
+	// CheckHandOver verifies that after a server has left the ring, N other servers have its records. It applies in a
+	// stable ring.
 	CheckHandOver = "HandOver"
-	// CheckValue (always): a read returns a value that was written to the key, with the version of that write.
+	// CheckValue verifies that a read returns a value that was written to the key, together with the version of that
+	// write. It always applies.
 	CheckValue = "Value"
-	// CheckOnce (armed): a write has one version, however often it is retried.
+	// CheckOnce verifies that a write gets only one version, however often it is retried. It applies while the [Checker]
+	// is armed.
 	CheckOnce = "Once"
-	// CheckCount (always): a counter does not exceed the number of increments started. In a stable ring, each
-	// acknowledged increment also returns a unique number, higher than all numbers returned before it began.
+	// CheckCount verifies that a counter never exceeds the number of increments started. In a stable ring, it also
+	// verifies the result of each acknowledged increment. The result must be unique, and higher than every result that was
+	// returned before the increment began.
 	CheckCount = "Count"
-	// CheckSwap (stable): at most one of two conditional writes that expect the same version succeeds.
+	// CheckSwap verifies compare-and-swap: if two conditional writes expect the same version, at most one succeeds. It
+	// applies in a stable ring.
 	CheckSwap = "Swap"
-	// CheckExpiry (always): a value expires neither late nor early by more than the allowed clock skew, and all servers
-	// report the same expiry time.
+	// CheckExpiry verifies that a value expires on time, within the allowed clock skew, and that all servers report the
+	// same expiry time. It always applies.
 	CheckExpiry = "Expiry"
-	// CheckClock (always): the versions that one server assigns increase, even if its clock is set back.
+	// CheckClock verifies that each server assigns increasing versions, even if its clock is set back. It always applies.
 	CheckClock = "Clock"
-	// CheckOrder (armed): a write gets a newer version than all writes that were acknowledged before it began.
+	// CheckOrder verifies that a write gets a newer version than all writes that were acknowledged before it began. It
+	// applies while the [Checker] is armed.
 	CheckOrder = "Order"
-	// CheckRefused (always): a write that was reported as not applied is never read.
+	// CheckRefused verifies that no read returns the value of a write that was reported as not applied. It always applies.
 	CheckRefused = "Refused"
-	// CheckStale (stable): a read returns nothing older than what was acknowledged or read before it began.
+	// CheckStale verifies that reads are not stale. A read must not return an older version than one that was acknowledged
+	// or read before the read began. The check applies in a stable ring.
 	CheckStale = "Stale"
-	// CheckDeleted (stable): a deleted value does not reappear. This is a special case of CheckStale.
+	// CheckDeleted verifies that a deleted value does not reappear. It is a special case of CheckStale and applies in a
+	// stable ring.
 	CheckDeleted = "Deleted"
-	// CheckSpread (stable): when a read returns a value, enough replicas have it on disk that no later read can miss it,
-	// even after a crash.
+	// CheckSpread verifies that a read returns only durable values. Enough replicas must have the value on disk that every
+	// later read finds it, even after a crash. The check applies in a stable ring.
 	CheckSpread = "Spread"
-	// CheckDenied (armed, or after a total outage while fewer than N servers are back): a read does not report an
-	// acknowledged key as missing.
+	// CheckDenied verifies that a read does not return "not found" for a key whose write was acknowledged. It applies
+	// while the [Checker] is armed. It also applies after all servers have been down, for as long as fewer than N of them
+	// have restarted.
 	CheckDenied = "Denied"
-	// CheckAnswers (always, if quorums are majorities): the responses to all quorum operations are consistent with a
-	// linearizable register per key.
+	// CheckAnswers verifies that quorum operations are linearizable, treating each key as a register. It applies whenever
+	// the configured quorums are majorities.
 	CheckAnswers = "Answers"
-	// CheckHeal (after the faults): within the allowed time, the ring is ideal, all replicas are in sync, and every key
-	// is on exactly its N servers.
+	// CheckHeal verifies that the ring recovers within the allowed time after the faults end. All predecessors and
+	// successor lists must be correct, all replicas must be in sync, and every key must be on exactly its N servers.
 	CheckHeal = "Heal"
-	// CheckReadBack (after healing): every key can be read back.
+	// CheckReadBack verifies that every key can be read after the ring has recovered from the faults.
 	CheckReadBack = "ReadBack"
 )
 
@@ -92,14 +105,18 @@ func (v *Violation) Error() string {
 	return b.String()
 }
 
-// Checker watches a World and fails it at the first violation. The harness must report the start and end of each
-// operation; the checker observes everything else itself.
+// Checker verifies invariants while a World runs, and fails the World at the first violation. The harness (the code
+// that drives the World) must call Begin and End for each operation. The checker observes everything else by itself.
 //
-// Some checks always apply. The ring properties apply only while the assumptions of Zave's proof hold (see package
-// ring). The checker becomes armed when the ring is ideal (every predecessor and successor list is correct), has more
-// nodes than a successor list has entries, and the network loses no messages. It is disarmed when a failure breaks an
-// assumption or a live peer is suspected. The strictest read checks apply only in a stable ring: one that is ideal and
-// whose replicas are all in sync.
+// Some checks always apply. Others depend on the state of the ring, which is described by three terms.
+//
+// The ring is ideal if every predecessor and successor list is correct. It is stable if it is ideal and all replicas
+// are in sync. The strictest checks of reads apply only in a stable ring.
+//
+// The checker is armed while the assumptions of Zave's correctness proof hold (see package ring). The ring properties
+// are checked only then. Arming requires an ideal ring, more nodes than a successor list has entries, and a network
+// that loses no messages. The checker is disarmed when a failure breaks an assumption, or when a live peer is suspected
+// of having failed.
 type Checker struct {
 	checks  Checks
 	cfg     node.Config

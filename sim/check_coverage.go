@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// Coverage is how long one of the scenario's checks was active. A passing run proves nothing about the remaining time.
+// Coverage records how long one of the scenario's checks was active during a run. A run that passes says nothing about
+// the time during which the check was inactive.
 type Coverage struct {
 	Check  string        // one of the Cover constants
-	Active time.Duration // virtual time
+	Active time.Duration // virtual time during which the check was active
 	Of     time.Duration // the part of Scenario.Duration that has elapsed
 }
 
@@ -22,7 +23,8 @@ const (
 	CoverAnswers = "answers" // Checks.Answers, always active if the settings guarantee linearizability
 )
 
-// UncheckedError reports checks that passed only because they were never active.
+// UncheckedError lists enabled checks that were never or almost never active, so their passing proves nothing. See
+// [Result.Unchecked].
 type UncheckedError struct{ Checks []string }
 
 func (e *UncheckedError) Error() string {
@@ -33,8 +35,9 @@ func (e *UncheckedError) Error() string {
 	return fmt.Sprintf("checks.%s %s never active, or active for at most 0.1%% of the run", strings.Join(e.Checks, " and checks."), verb)
 }
 
-// Unchecked returns an *UncheckedError if a check that the scenario enables was active for at most 0.1% of the run,
-// which proves too little. Otherwise it returns nil. CoverReads is exempt, because the other data checks still apply.
+// Unchecked returns an *UncheckedError if an enabled check was active for at most 0.1% of the run, which is too short
+// to prove anything. Otherwise it returns nil. Unchecked ignores CoverReads, because the other data checks are always
+// active.
 func (r *Result) Unchecked() error {
 	var never []string
 	for _, c := range r.Checked {

@@ -11,27 +11,29 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Heal checks that the ring recovers within the given time. Call it from a harness task, after the faults have ended
-// and the crashed servers have restarted. The ring must become ideal, all replicas must be in sync, every key must be
-// on exactly its replica set, and old tombstones must be gone. No key range may stay unavailable for more than 10
-// seconds. With Checks.Data, Heal then reads every key back. It blocks the task, and returns how long recovery took.
-func (c *Checker) Heal(within time.Duration) time.Duration {
+// Heal waits for the ring to recover and returns how long recovery took. If recovery takes longer than timeout, the
+// check fails. Call Heal from a harness task, after the faults have ended and the crashed servers have restarted.
+//
+// The ring has recovered when it is stable (see [Checker]), every key is on exactly its replica set, and old tombstones
+// are gone. The check also fails if a key range stays unavailable for more than 10 seconds. If Checks.Data is set, Heal
+// reads every key back after recovery.
+func (c *Checker) Heal(timeout time.Duration) time.Duration {
 	began := c.w.Now()
 	c.scan()
 	over := func() bool { return c.found != nil || c.healed() == nil }
-	healed := c.w.WaitFor(over, time.Second, min(within, opensWithin))
-	if !healed && within > opensWithin {
+	healed := c.w.WaitFor(over, time.Second, min(timeout, opensWithin))
+	if !healed && timeout > opensWithin {
 		if err := c.closed(); err != nil {
 			c.report(CheckHeal, fmt.Sprintf("%v after the faults ended: %v", opensWithin, err), c.someRunning()...)
 		}
-		healed = c.w.WaitFor(over, time.Second, within-opensWithin)
+		healed = c.w.WaitFor(over, time.Second, timeout-opensWithin)
 	}
 	took := c.w.Now() - began
 	if c.found != nil {
 		return took
 	}
 	if err := c.healed(); err != nil && !healed {
-		c.report(CheckHeal, fmt.Sprintf("%v after the faults ended: %v", within, err), c.concerned(err)...)
+		c.report(CheckHeal, fmt.Sprintf("%v after the faults ended: %v", timeout, err), c.concerned(err)...)
 		return took
 	}
 	if c.checks.Data {

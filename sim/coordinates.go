@@ -7,8 +7,9 @@ import (
 )
 
 // Internet is a Latency based on network coordinates, as in Vivaldi (Dabek et al., SIGCOMM 2004). Each host has a point
-// on a plane and a height, which models its access link. The round-trip time between two hosts is their distance plus
-// both heights. It is constant, symmetric and obeys the triangle inequality, which real networks do only approximately.
+// on a plane and a height. The height models the delay of the host's access link. The round-trip time between two hosts
+// is their distance plus both heights. Round-trip times are therefore constant, symmetric and obey the triangle
+// inequality. In real networks, this is only approximately true.
 //
 // Hosts cluster around three centers. The 10th, 50th, 90th and 99th percentiles of the round-trip time are 31, 140, 290
 // and 410 ms, within 6% of measurements between 490 PlanetLab hosts.

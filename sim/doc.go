@@ -5,17 +5,21 @@
 // event orders. For full control, build a [World].
 //
 // A World is one simulation, with one event queue and one virtual clock. Each simulated server is a node.Process whose
-// Peers, Runtime and Store are provided by the simulator, and each node is one position of a server on the ring (a
-// virtual node). Only one piece of code runs at a time. Code that blocks runs as a task: the simulator suspends the
-// task and resumes it on the event that it waits for. Code that never blocks runs inside the event loop, and timers are
-// plain events. Every executed event is a [Step]. The checksum of a run covers all its steps, so two runs with the same
-// options and the same harness have the same checksum on any machine.
+// Peers, Runtime and Store are provided by the simulator. A node is one position of a server on the ring (a virtual
+// node).
+//
+// Only one piece of code runs at a time. Code that blocks runs as a task, which the simulator suspends until the
+// awaited event occurs. Code that never blocks runs inside the event loop, and timers are plain events. Every executed
+// event is a [Step]. The checksum of a run covers all its steps. Running the same code with the same options gives the
+// same checksum on any machine.
 //
 // The harness is the code that drives a World. It creates hosts ([World.AddHost], [World.Bootstrap]), injects faults
 // ([Host.Crash], [Host.Pause], [Net.Partition]) and advances time ([World.Run]). The harness can act between two calls
-// of Run, or from its own tasks inside the world ([World.Go], [World.At]), which may block in [World.Sleep],
-// [Host.Call] or [Host.Join]. A method of node.Process that waits for other servers must be called from a task of its
-// host, that is, inside [Host.Go] or [Host.Call]. Those tasks end if the host crashes.
+// of World.Run. It can also start harness tasks inside the world ([World.Go], [World.At]). A harness task may block in
+// [World.Sleep], [Host.Call] or [Host.Join].
+//
+// Some methods of node.Process wait for other servers. Call those methods only inside [Host.Go] or [Host.Call], which
+// run a task on the server's host. A host's tasks end if the host crashes.
 //
 // A World and everything that belongs to it must be used by one goroutine at a time. Worlds share no state, so several
 // can run in parallel.

@@ -14,9 +14,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Drill is a scenario small enough to run under many event orders. It has a few nodes, a few actions, and a list of
-// reorderings. Steps normally run in first-in, first-out order, and each reordering (a [Hold]) delays one step. The
-// list of reorderings defines one schedule. [ParseDrill] reads its text form:
+// Drill is a tiny scenario that [Explore] can run under many different event orders. It has a few nodes, a few actions,
+// and a list of reorderings. Steps normally run in first-in, first-out order, and each reordering (a [Hold]) delays one
+// step. The list of reorderings therefore defines one event order, called a schedule. [ParseDrill] reads a drill's text
+// form:
 //
 //	drill join-before-crash   # the name; # starts a comment
 //	seed 1
@@ -58,10 +59,14 @@ const (
 	ActionLeave = "leave"
 )
 
-// Hold is one reordering in a Drill: it delays the step that would run next in first-in, first-out order.
+// Hold is one reordering in a Drill. It delays one step until the step's host has executed a number of other steps.
 type Hold struct {
-	Step  int // the step's number in this schedule, counting both executed and delayed steps
-	Until int // how many other steps its host executes first; for a harness step, steps on any host count
+	// Step is the number of the step to delay. Steps are numbered within the schedule, and both executed and delayed steps
+	// count.
+	Step int
+	// Until is the number of other steps that the host executes before the delayed step. If the delayed step belongs to
+	// the harness, steps on any host count.
+	Until int
 }
 
 // How a drill passes. Timers are slow against messages, so that a message can be late by some steps without being lost.

@@ -10,16 +10,16 @@ import (
 	"time"
 )
 
-// ExploreOptions limits an exploration.
+// ExploreOptions sets the limits of the search that [Explore] performs.
 type ExploreOptions struct {
 	Departures int           // maximum number of reorderings per schedule
-	MaxHold    int           // a delayed step waits for at most this many other steps of its host; default 1
-	Window     time.Duration // latest start of a reordering; default Drill.Until
+	MaxHold    int           // maximum Hold.Until, the number of steps by which a step is delayed; default 1
+	Window     time.Duration // latest virtual time at which a reordering may start; default Drill.Until
 	Workers    int           // worlds to run in parallel; default GOMAXPROCS
 	Progress   func(ExploreStats)
 }
 
-// ExploreStats is the progress of an exploration.
+// ExploreStats reports the progress of [Explore].
 type ExploreStats struct {
 	Departures int    // reorderings per schedule at the current search depth
 	Schedules  int    // schedules executed
@@ -28,7 +28,7 @@ type ExploreStats struct {
 	Steps      uint64 // steps executed
 }
 
-// Explored is the outcome of an exploration.
+// Explored is the result of [Explore].
 type Explored struct {
 	ExploreStats
 	Took  time.Duration
@@ -36,14 +36,16 @@ type Explored struct {
 	Err   error  // the error of that check
 }
 
-// Explore runs every schedule of a drill that has at most o.Departures reorderings, each from the start, and stops at
-// the first schedule that fails a check. Steps normally run in first-in, first-out order. A reordering delays the next
-// step until its host has executed some other steps. It models a late message, a slow timer or a preempted task.
+// Explore searches for an event order, or schedule, under which the drill fails a check. It tries every schedule that
+// has at most o.Departures reorderings, and stops at the first failure. Each schedule runs from the start of the drill.
 //
-// The search is pruned in two ways. First, a step is delayed only past steps of its own host. Steps on different hosts
-// interact only through messages, which can themselves be delayed. Second, a schedule is not followed beyond a state
-// that another schedule has reached with the same number of reorderings or fewer. Two states count as equal if the
-// nodes have the same fingerprints and the same steps are pending.
+// Steps normally run in first-in, first-out order. A reordering delays the next step until the step's host has executed
+// some other steps. This models a late message, a slow timer or a preempted task.
+//
+// The search is pruned in two ways. First, Explore reorders only steps of the same host. This is enough because hosts
+// interact only through messages, and messages can be delayed too. Second, Explore abandons a schedule when it reaches
+// a known state, provided that the earlier visit needed no more reorderings. Two states are equal if the nodes have the
+// same fingerprints and the same steps are pending.
 //
 // If ctx ends, Explore returns the results so far and ctx's error.
 func Explore(ctx context.Context, d *Drill, o ExploreOptions) (*Explored, error) {
@@ -160,7 +162,8 @@ func (x *explorer) execute(schedules [][]Hold) []*execution {
 	return runs
 }
 
-// Run executes only the drill's own schedule. It returns the error of a failed check or of World.Close.
+// Run executes the drill once, with the reorderings in d.Holds. It returns the error of a failed check or of
+// World.Close.
 func (d *Drill) Run() error {
 	var w worker
 	defer w.spare.end()

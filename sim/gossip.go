@@ -11,15 +11,20 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Gossip models when each server learns of a membership change from rpc/gossip. It does not run the protocol or send
-// its messages.
+// Gossip is a statistical model of package rpc/gossip. It determines when each server learns of a membership change. It
+// does not run the gossip protocol or send gossip messages.
 //
-// The model follows SWIM (Das, Gupta and Motivala, DSN 2002) with memberlist's parameters. A probe detects a crash, the
-// suspicion times out, and the update then spreads epidemically. It misses some servers, more of them when there are
-// fewer retransmissions. A join spreads immediately, and the new server receives the full member list. A leaving server
-// notifies all others directly. Probes also measure round-trip times. Each side of a partition (Net.Partition) declares
-// the other side dead; after the partition, a server rediscovers the lost members and that update spreads. Blocks,
-// mutes, message loss and pauses do not affect the spread of updates.
+// The model follows SWIM (Das, Gupta and Motivala, DSN 2002) with the parameters of the memberlist library. When a
+// server crashes, a probe fails and the server becomes suspected. When the suspicion times out, the update spreads
+// epidemically. An update can miss some servers, and fewer retransmissions cause more misses. Probes also measure
+// round-trip times.
+//
+// When a server joins, the update starts to spread immediately, and the new server receives the full member list. A
+// server that leaves notifies all other servers directly.
+//
+// During a partition (Net.Partition), each side declares the other side dead. After the partition, one server
+// rediscovers the lost members, and that update spreads. Net.Block, Net.Mute, message loss and pauses do not affect the
+// spread of updates.
 type Gossip struct {
 	On         bool
 	Probe      time.Duration // interval between probes by one server; each server is also probed this often on average
@@ -53,17 +58,20 @@ func PacedGossip(pace time.Duration) Gossip {
 	return g
 }
 
-// Detection returns a random sample of the time from a crash until the first server declares the crashed server dead. n
-// is the number of servers in the cluster, and probers is how many of them can send probes.
+// Detection returns a random sample of the failure detection time. That is the time from a crash until the first server
+// declares the crashed server dead. The cluster has n servers, and probers is the number of servers that can send
+// probes.
 func (g Gossip) Detection(n, probers int, r *Rand) time.Duration {
 	probed := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe) * float64(n) / float64(max(probers, 1)))
 	objects := float64(g.Suspicion) * max(1, math.Log10(float64(max(n, 1))))
 	return probed + g.Probe + time.Duration(objects*float64(g.Probe))
 }
 
-// Reach returns a random sample of the time that an update takes to reach a particular server in a cluster of n. The
-// argument changes is the number of updates that are spreading at the same time. The number of informed servers grows
-// logistically: each sends to Fanout others every Spread, and a message carries at most News updates.
+// Reach returns a random sample of the time that an update takes to reach a given server in a cluster of n servers. The
+// argument changes is the number of updates that are spreading at the same time.
+//
+// The number of informed servers grows logistically. Once per Spread interval, each informed server sends a message to
+// Fanout other servers. A message carries at most g.News updates.
 func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	const edge = 1e-3 // the very first and last are drawn from a curve that has no end
 	u := min(max(r.Float64(), edge), 1-edge)
@@ -72,16 +80,18 @@ func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	return time.Duration(max(rounds, 0) * backlog * float64(g.Spread))
 }
 
-// Reunion returns a random sample of the time from the end of a partition until the first of n servers searches for
-// lost members.
+// Reunion returns a random sample of the time from the end of a partition until the first search for lost members. Any
+// of n servers may start that search.
 func (g Gossip) Reunion(n int, r *Rand) time.Duration {
 	return time.Duration(rand.New(r).ExpFloat64() * float64(g.Rejoin) / float64(max(n, 1)))
 }
 
-// Return returns a random sample of the time until a particular server in a cluster of n learns that a member is alive
-// again after a partition, counted from the search that Reunion models. The argument changes is the number of members
-// that return at once. The member must first learn, from gossip or a probe, that it was declared dead, and refute that.
-// Some of these updates are missed and arrive with the next full state sync.
+// Return returns a random sample of the time that a given server takes to learn that a member is alive again after a
+// partition. The time is counted from the search that [Gossip.Reunion] models. The cluster has n servers, and changes
+// is the number of members that return at once.
+//
+// The returning member first learns, from gossip or a probe, that it was declared dead. It then spreads a refutation. A
+// server that misses the refutation learns of it at the next full state sync.
 func (g Gossip) Return(n, changes int, r *Rand) time.Duration {
 	told := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe))
 	took := g.Reach(n, changes, r) + told + g.Reach(n, changes, r)

@@ -4,8 +4,8 @@ import (
 	"math"
 )
 
-// GossipCost is the gossip traffic that one server sends, in bytes per second. It uses p2psim's cost model: 20 bytes
-// per message plus 4 for each server named in it.
+// GossipCost is the gossip traffic that one server sends, in bytes per second. Sizes are estimated as in the p2psim
+// simulator: 20 bytes per message, plus 4 bytes for each server that the message names.
 type GossipCost struct {
 	Probes    float64 // probes and their responses
 	News      float64 // membership updates
@@ -23,13 +23,18 @@ const (
 	lingers         = 30  // times Probe: how long memberlist remembers the dead, and then until it has probed everybody once more
 )
 
-// Cost estimates the gossip traffic per server in a cluster of n servers with the given joins and deaths per second.
+// Cost estimates the gossip traffic per server in a cluster of n servers. The arguments joins and deaths are rates per
+// second.
 //
-// A join is one update, which names the new server. A death is two updates, a suspicion and a confirmation, and each
-// also names its reporter. Every server retransmits each update Retransmit × log10(known members) times, where known
-// members include the recently dead, or as often as message capacity allows. Updates ride on probes and their
-// responses, and on dedicated messages while any are queued. A full state sync lists the live and the recently dead
-// members. A new server syncs with one member. Indirect probes are rare and are ignored.
+// A join causes one update, which names the new server. A death causes two updates, a suspicion and a confirmation.
+// Each of those two names both the dead server and the reporting server.
+//
+// Every server retransmits each update Retransmit × log10(m) times, where m counts the live and the recently dead
+// members. If messages have too little capacity for that, updates are retransmitted less often. Updates are piggybacked
+// on probes and probe responses. While updates are queued, a server also sends dedicated messages.
+//
+// A full state sync lists the live and the recently dead members. A new server syncs with one member. The estimate
+// ignores indirect probes, which are rare.
 func (g Gossip) Cost(n int, joins, deaths float64) GossipCost {
 	size := float64(n)
 	dead := deaths * (lingers + size/2) * g.Probe.Seconds()

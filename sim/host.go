@@ -64,7 +64,7 @@ type traits struct {
 	remembers bool           // the process keeps what the disk knows of others up to date itself
 }
 
-// ErrEnded means that a server was killed, crashed or left the ring before its task finished.
+// ErrEnded means that a task did not finish because its server was killed, crashed or left the ring.
 var ErrEnded = errors.New("sim: the server has stopped")
 
 // addrOf returns the address of the host with a number.
@@ -154,8 +154,9 @@ func (h *Host) truly(d time.Duration) time.Duration {
 	return time.Duration(float64(d) / (1 + h.traits.drift))
 }
 
-// SetClock sets the host's clock to the true time plus offset, and makes it run fast by drift: 0.01 gains one second in
-// 100. The drift also applies to timers that are set afterwards. It must be greater than -1.
+// SetClock sets the host's clock to the true time plus offset. The argument drift is the rate at which the clock gains
+// time from then on: 0.01 gains one second every 100 seconds. The drift must be greater than -1. It also affects timers
+// that are set after the call.
 func (h *Host) SetClock(offset time.Duration, drift float64) {
 	t := h.trait()
 	t.offset, t.since, t.drift = offset, h.w.now, drift
@@ -174,8 +175,8 @@ func (h *Host) slowness() float64 {
 // SetSlowDisk multiplies the host's sync latency by factor, which must be at least 1.
 func (h *Host) SetSlowDisk(factor float64) { h.trait().slowDisk = factor }
 
-// SetFullDisk marks the host's disk as full or not. A full disk accepts only deletes, and copies of writes that are
-// already committed on other servers.
+// SetFullDisk sets whether the host's disk is full. A full disk rejects new writes. It still accepts deletes, and
+// copies of writes that are already committed on other servers.
 func (h *Host) SetFullDisk(full bool) { h.trait().fullDisk = full }
 
 // syncLatency returns how long a synced write takes now.

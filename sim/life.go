@@ -181,14 +181,17 @@ func (h *Host) Call(f func()) error {
 	return nil
 }
 
-// Join starts a server and waits until it has joined a ring. Like chordd, the server tries the seeds and the peers
-// saved on its disk, with backoff. If the host has run a server before, Join restarts it with the same identity and
-// disk. Join must be called from a harness task. It returns ErrEnded if the server stops first, and panics if a server
-// is already running.
+// Join starts a server on the host and waits until the server has joined a ring. Like chordd, the server contacts the
+// seeds and the peers saved on its disk, and retries with backoff. If the host has run a server before, the server
+// restarts with the same identity and disk.
+//
+// Join must be called from a harness task. It returns ErrEnded if the server stops before it has joined. It panics if a
+// server is already running.
 func (h *Host) Join(seeds ...*Host) error { return h.Found(0, seeds...) }
 
-// Found is like Join, but bootstraps a new ring if none exists. The server waits until the expected number of servers,
-// including itself, have found each other through their seeds.
+// Found starts a server like Join, but bootstraps (founds) a new ring if none exists. The argument expect is the number
+// of servers in the new ring, including this server. The bootstrap waits until that many servers have discovered each
+// other through their seeds.
 func (h *Host) Found(expect int, seeds ...*Host) error {
 	t := h.trait()
 	t.seeds, t.expect, t.named = nil, expect, nil
@@ -200,8 +203,8 @@ func (h *Host) Found(expect int, seeds ...*Host) error {
 	return h.Restart()
 }
 
-// Restart repeats the last Join or Found, using its seeds and the peers saved on disk. If no other server of its ring
-// is running, the server resumes the ring alone.
+// Restart starts the server again with the arguments of the last Join or Found. The server contacts those seeds and the
+// peers saved on its disk. If no other server of its ring is running, the server resumes the ring alone.
 func (h *Host) Restart() error {
 	h.w.inHarness("Host.Join")
 	h.start().Recall(h.trait().known)
@@ -214,8 +217,9 @@ func (h *Host) Restart() error {
 	return errors.Join(err, entered)
 }
 
-// Leave hands the server's data over and stops the server. It must be called from a harness task. It returns ErrEnded
-// or the error of node.Process.Leave; the server is stopped in either case.
+// Leave removes the server from the ring gracefully: the server hands its data over and then stops. Leave must be
+// called from a harness task. It returns ErrEnded or the error of node.Process.Leave. The server is stopped even if
+// Leave returns an error.
 func (h *Host) Leave() error {
 	var left error
 	if err := h.Call(func() { left = h.process.Leave(context.Background()) }); err != nil {

@@ -19,10 +19,10 @@ type Matrix struct {
 	oneWay []time.Duration // from site i to site j at i*n+j
 }
 
-// ReadMatrix reads a square matrix of round-trip times in milliseconds, with one row per sender. The file may have a
-// header row of site names, and then also a first column with the same names. Cells are separated by white space,
-// commas, semicolons or tabs. The matrix need not be symmetric. Values must be between 0 and one hour. Errors include
-// the file name and line.
+// ReadMatrix reads a square matrix of round-trip times in milliseconds from the named file, with one row per sender.
+// The file may start with a header row of site names. A file with a header row may also repeat the names in its first
+// column. Cells are separated by white space, commas, semicolons or tabs. The matrix need not be symmetric. Values must
+// be between 0 and one hour. Errors include the file name and line.
 func ReadMatrix(name string) (*Matrix, error) {
 	t, err := readTable(name)
 	if err != nil {

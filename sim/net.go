@@ -2,15 +2,16 @@ package sim
 
 import "time"
 
-// Latency models the network delay between hosts. Its results must not depend on the order of calls, except through r.
+// Latency models the network delay between hosts. A delay may depend on the random numbers passed to OneWay, but must
+// not otherwise depend on the order of calls.
 type Latency interface {
-	// OneWay returns the delay, at least 0, of a message between two hosts, given by number. r is the network's random
-	// stream.
+	// OneWay returns the delay of a message from one host to another. The delay must not be negative. The arguments from
+	// and to are host numbers, and r is the network's random stream.
 	OneWay(from, to int, r *Rand) time.Duration
 }
 
-// Net controls the network faults of a World. A message that is lost, or dropped by a partition, block or mute,
-// disappears silently, and the RPC times out.
+// Net controls the network faults of a World. When a fault drops a message, the sender gets no error until the RPC
+// times out. This applies to random loss, Partition, Block and Mute.
 type Net struct {
 	w         *World
 	latency   Latency
@@ -39,8 +40,8 @@ func (n *Net) SetLatency(l Latency) { n.latency = l }
 // SetLoss sets the probability that a message is lost.
 func (n *Net) SetLoss(p float64) { n.loss = p }
 
-// SetDuplicate sets the probability that a request arrives twice. The duplicate is executed too, unless it is a client
-// operation that has already been answered.
+// SetDuplicate sets the probability that a request arrives twice. The receiver executes both copies. As an exception, a
+// client operation is not executed again once it has been answered.
 func (n *Net) SetDuplicate(p float64) { n.duplicate = p }
 
 // Partition assigns a host to a group, a small non-negative number. Hosts in different groups cannot reach each other,
@@ -70,14 +71,14 @@ func (n *Net) Mute(h *Host, muted bool) {
 	n.cut = true
 }
 
-// Heal removes all partitions, blocks and mutes. It does not change loss, duplication or slowness.
+// Heal undoes all calls of Partition, Block and Mute. It does not change message loss, duplication or Host.SetSlow.
 func (n *Net) Heal() {
 	n.groups, n.muted, n.blocks, n.cut = nil, nil, nil, false
 	n.w.gossip.repart()
 }
 
-// Reaches reports whether messages from one host to another are free of partitions, blocks and mutes. It does not check
-// that the hosts are running.
+// Reaches reports whether one host can send messages to another, considering only Partition, Block and Mute. It does
+// not check that the hosts are running.
 func (n *Net) Reaches(from, to *Host) bool { return n.reaches(from.number, to.number) }
 
 func (n *Net) reaches(from, to int32) bool {

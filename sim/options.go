@@ -31,33 +31,34 @@ type Options struct {
 	// Bare runs servers without a store, which saves memory in large worlds that only route lookups.
 	Bare bool
 
-	// Reunite is the interval at which a server searches for known members that its ring has lost. 0 means 15 seconds,
-	// as in chordd.
+	// Reunite is how often a server searches for known members that are missing from its ring. 0 means 15 seconds, as in
+	// chordd.
 	Reunite time.Duration
 
 	Gossip Gossip // the gossip model; the zero value disables gossip
 
-	// Wire converts messages to their network encoding and back, and reports their size. If it is nil, slices are
-	// copied and Stats counts no wire bytes.
+	// Wire converts messages to their network encoding and back, and reports their size. If Wire is nil, messages are
+	// copied instead of encoded, and Stats counts no wire bytes.
 	Wire Wire
 	// WireShare is the fraction of messages, chosen at random, that pass through Wire. Lower it to speed up large runs.
 	WireShare float64
 
-	// Events, if set, returns the event hooks for a server that is about to start on h. The hooks are not modified, so
-	// servers may share them.
+	// Events, if set, returns the event hooks for a server that is about to start on h. The simulator does not modify the
+	// hooks, so several servers may share them.
 	Events func(h *Host) *node.Events
 
-	// Choose, if set, selects the next step by returning an index into pending, which is not empty and is sorted by due
-	// time. It must not retain the slice. Choosing a later step advances the clock, so the skipped steps run late. Use
-	// Choose only in small worlds: each step costs time proportional to the number of pending steps.
+	// Choose, if set, selects the next step to execute and returns its index in pending. The slice is never empty and is
+	// sorted by due time. Choose must not retain the slice. Choosing a later step advances the clock, so the skipped steps
+	// run late. Use Choose only in small worlds, because each step costs time proportional to the number of pending steps.
 	Choose func(pending []Step) int
-	// Sections makes the code between two accesses to a node's shared state a separate step, so that Choose can
-	// interleave critical sections. RPC handlers then run as tasks.
+	// Sections makes steps finer, so that Choose can interleave critical sections. A new step then begins at each access
+	// to a node's shared state, and RPC handlers run as tasks.
 	Sections bool
-	// Heeded, if set, is called after a replica has handled an owner's request to store or read records under the given
-	// ballot. The error is not nil if the replica refused.
+	// Heeded, if set, is called after the replica on h has handled a read or write request from a key's owner. The
+	// argument by is the owner's ballot. A write passes records, and a read passes wants. If the replica refused the
+	// request, err is not nil.
 	Heeded func(h *Host, by node.Ballot, records []node.Record, wants []node.Want, err error)
-	// Deeded, if set, is called when the promises in a host's store change.
+	// Deeded, if set, is called when the promises (see node.Promise) in a host's store change.
 	Deeded func(h *Host)
 	// AfterStep, if set, is called after each step, while no task is running. It may inspect the world, call
 	// World.Fail, and do anything that a harness may do between two calls of Run.
@@ -75,8 +76,8 @@ func defaultConfig() node.Config {
 	return c
 }
 
-// DefaultOptions returns options with one virtual node per server and a fault-free network. Servers have chordd's
-// settings, except that fingers are not chosen by proximity and Config.Grace is 0.
+// DefaultOptions returns options with one virtual node per server and a fault-free network. Servers use chordd's
+// settings with two exceptions: fingers are not chosen by proximity, and Config.Grace is 0.
 func DefaultOptions() Options {
 	return Options{Seed: 1, Config: defaultConfig(), VNodes: 1, WireShare: 1}
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Oracle is a global view of the ring, which no real node has: all serving nodes, and the recent joins and departures.
-// It finds the correct owner of an identifier in O(log N).
+// Oracle is a global view of the ring, against which the results of lookups can be checked. Unlike a real node, it
+// knows all serving nodes and all recent joins and departures. It finds the correct owner of an identifier in O(log N)
+// time.
 type Oracle struct {
 	nodes   *btree.BTreeG[ring.Ref]
 	changes []change // in the order of time; those older than horizon may be missing
@@ -25,8 +26,9 @@ type change struct {
 	came bool
 }
 
-// NewOracle returns an empty oracle. It forgets changes older than horizon, which must exceed the duration of any
-// lookup. The argument reach is the length of the successor lists, from which nodes choose their replicas.
+// NewOracle returns an empty oracle. The oracle forgets joins and departures that are older than horizon, so horizon
+// must exceed the duration of any lookup. The argument reach is the length of a successor list, which [Oracle.Group]
+// needs in order to choose replicas as a node would.
 func NewOracle(horizon time.Duration, reach int) *Oracle {
 	return &Oracle{
 		nodes:   btree.NewG(32, func(a, b ring.Ref) bool { return a.ID.Less(b.ID) }),
@@ -45,7 +47,8 @@ func (o *Oracle) Add(now time.Duration, n ring.Ref) {
 	o.record(change{now, n, true})
 }
 
-// Remove records that a node has stopped. It does nothing unless the node is known under the same address.
+// Remove records that a node has stopped. It does nothing if the node is unknown, or is known under a different
+// address.
 func (o *Oracle) Remove(now time.Duration, n ring.Ref) {
 	if old, ok := o.nodes.Get(n); !ok || old != n {
 		return
@@ -108,8 +111,8 @@ func (o *Oracle) from(id ring.ID, f func(n ring.Ref) bool) {
 	}
 }
 
-// OwnedSince reports whether node n has owned id at any moment since the given time. A lookup that started at that time
-// may correctly return any such node.
+// OwnedSince reports whether node n has owned id at any moment since the time began. If so, n is a correct result for a
+// lookup that started at that time.
 func (o *Oracle) OwnedSince(began time.Duration, id ring.ID, n ring.Ref) bool {
 	between := 0 // nodes that serve from id on and before n
 	o.from(id, func(r ring.Ref) bool {

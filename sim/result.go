@@ -23,10 +23,10 @@ type Result struct {
 	Violation *Violation // the failed check, which Run also returns as its error
 }
 
-// Totals are the counters for the measured part of a run.
+// Totals holds the counters for the measured part of a run, which excludes the warm-up and the healing phase.
 type Totals struct {
 	Measured    time.Duration // length of the measured part
-	NodeSeconds float64       // number of live servers, integrated over that time
+	NodeSeconds float64       // sum of the seconds that each server was live during the measured part
 	Sent        Count         // messages and bytes sent by all servers
 
 	Joins, Leaves, Crashes int
@@ -38,10 +38,11 @@ type Totals struct {
 	Changes OpTotals // cas, incr and touch
 }
 
-// MessagesPerNode returns the messages sent per live server and second.
+// MessagesPerNode returns the mean number of messages that a live server sent per second.
 func (t *Totals) MessagesPerNode() float64 { return perNode(t.Sent.Messages, t.NodeSeconds) }
 
-// BytesPerNode returns the bytes sent per live server and second, in p2psim's cost model.
+// BytesPerNode returns the mean number of bytes that a live server sent per second. Message sizes are estimated; see
+// Count.Bytes.
 func (t *Totals) BytesPerNode() float64 { return perNode(t.Sent.Bytes, t.NodeSeconds) }
 
 func perNode(n uint64, nodeSeconds float64) float64 {
@@ -60,9 +61,9 @@ type LookupTotals struct {
 	Aborted int
 
 	Retries  int                     // attempts after the first
-	Hops     Tally                   // successful RPCs per lookup that returned an owner, over all attempts
-	Timeouts Tally                   // RPCs that failed with node.ErrUnreachable, counted like Hops
-	Latency  *hdrhistogram.Histogram // in microseconds, counted like Hops
+	Hops     Tally                   // successful RPCs per lookup, over all attempts; only lookups that returned an owner
+	Timeouts Tally                   // like Hops, but counts RPCs that failed with node.ErrUnreachable
+	Latency  *hdrhistogram.Histogram // latency of lookups that returned an owner, in microseconds
 }
 
 // Done returns the number of finished lookups: right, wrong or failed.
@@ -115,10 +116,10 @@ type Operation struct {
 	End      time.Duration
 	Outcome  Outcome
 	Late     bool // a successful lookup returned a node that is no longer the owner
-	Judged   bool // the operation is a successful get, so Stale is meaningful
-	Stale    bool // a newer write, acknowledged before the get started, was lost or not found
+	Judged   bool // true for a successful get; Stale is meaningful only then
+	Stale    bool // the get missed a newer write that was acknowledged before the get started
 	Attempts int
-	If       node.Condition // the condition of a cas, once it has read the key
+	If       node.Condition // the condition of a cas; set after the cas has read the key
 	Expected node.Result    // what the cas read
 	Err      error          // error of the last attempt
 	Owner    ring.Ref
@@ -141,7 +142,7 @@ func (o *Operation) Latency() time.Duration { return o.End - o.Begin }
 type Observer struct {
 	Prepare func(o *Options)                 // before the world is created; may modify its options
 	Start   func(w *World)                   // at time 0, when the initial hosts exist
-	Row     func(Row)                        // after each interval of the series
+	Row     func(Row)                        // after each interval of the time series (Scenario.Series)
 	Event   func(Event)                      // on each churn or fault event
 	Begin   func(op *Operation)              // when an operation starts
 	End     func(op *Operation)              // when an operation ends
@@ -150,8 +151,10 @@ type Observer struct {
 
 // Event is a churn or fault event.
 type Event struct {
-	At   time.Duration
-	Kind string // join, restart, leave, crash, group, or a Fault kind, with the suffix "-end" when it ends
+	At time.Duration
+	// Kind is join, restart, leave, crash, group, or the Kind of a Fault. The end of a fault is reported as the fault's
+	// Kind with the suffix "-end".
+	Kind string
 	Node int    // number of the host, or -1 for several hosts or the network
 	Note string // details
 }

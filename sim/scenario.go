@@ -20,16 +20,16 @@ type Scenario struct {
 	Nodes    int           // initial number of servers
 	Memory   int           // limit on the estimated memory use, in bytes; default: the available memory
 	VNodes   int           `yaml:"vnodes"` // virtual nodes per server; default 1
-	Groups   int           // racks or regions, assigned to servers round-robin; default 1
+	Groups   int           // number of racks or regions; servers are assigned to them round-robin; default 1
 	Zones    bool          // treat groups as zones and spread replicas across them
 	Duration time.Duration // virtual time with churn, faults and workload
-	Warmup   time.Duration // initial part of Duration that is excluded from the totals, but not from the series
+	Warmup   time.Duration // initial part of Duration; excluded from Result.Totals but included in Result.Rows
 	Heal     time.Duration // time allowed for the ring and its data to recover after Duration; 0 disables the check
-	Series   time.Duration // interval between rows of the series; default 10s
+	Series   time.Duration // sampling interval of the time series in Result.Rows; default 10s
 
 	Start        string        // ideal (default): the ring exists at time 0; join: servers join one by one
 	JoinInterval time.Duration // interval between joins with StartJoin; default 100ms
-	Crash        string        // machine (default): see Host.Crash; process: see Host.Kill
+	Crash        string        // what a crash stops: machine (default, Host.Crash) or process (Host.Kill)
 
 	Node     node.Config // default: chordd's settings, but FingerCandidates is 1 and Grace is 0
 	Network  Network
@@ -82,39 +82,46 @@ const (
 	LatencyMatrix      = "matrix"
 )
 
-// Churn makes servers join, leave and crash. Several entries can be active at once. While one entry keeps a server
-// down, the others skip that server.
+// Churn describes a pattern in which servers join, leave and crash. Several Churn entries can be active at once. While
+// one entry keeps a server down, the other entries do not affect that server.
 type Churn struct {
 	Kind  string        // sessions, poisson, flash-crowd, trace or groups
 	From  time.Duration // start time
 	Until time.Duration // end time; default Scenario.Duration
 
-	// For sessions: each server alternates between an uptime drawn from On and a downtime drawn from Off.
-	On     Distribution
-	Off    Distribution // default: no downtime; for poisson and groups, the default is never to return
-	Absent float64      // fraction of servers that are down at the start
+	// On is the uptime for the kind sessions. Each server alternates between an uptime drawn from On and a downtime drawn
+	// from Off.
+	On Distribution
+	// Off is the downtime. For sessions, the default is no downtime. For poisson and groups, servers by default never
+	// return.
+	Off    Distribution
+	Absent float64 // fraction of servers that are down at the start
 
-	// For sessions, groups, and poisson with Off.
+	// Return applies to sessions and groups. It also applies to poisson if Off is set.
 	Return string // same (default): the server restarts with its disk; new: an empty server replaces it
 
-	// For sessions and flash-crowd.
+	// Leave applies to the kinds sessions and flash-crowd.
 	Leave float64 // probability that a server leaves gracefully instead of crashing
 
-	// For poisson: events per second across the whole ring.
+	// Joins, Leaves and Crashes apply to the kind poisson. They are rates in events per second across the whole ring.
 	Joins   float64
 	Leaves  float64
 	Crashes float64
-	Floor   int // minimum number of servers kept up, also for groups; default Node.Successors + 1
+	// Floor is the minimum number of servers that are kept up. It applies to poisson and groups. The default is
+	// Node.Successors + 1.
+	Floor int
 
-	// For flash-crowd: Count new servers join, evenly spaced over Within, starting at From.
+	// Count is the number of new servers for the kind flash-crowd. Their joins start at From and are evenly spaced over
+	// the duration Within.
 	Count  int
 	Within time.Duration
 	Stay   Distribution // how long each server stays; default: until the end
 
-	// For trace: a file of "time,node,event" rows; see ReadTrace.
+	// File is the trace to replay for the kind trace. It has "time,node,event" rows; see ReadTrace.
 	File string
 
-	// For groups, which models correlated failures: the mean of the exponential interval between group failures.
+	// Interval applies to the kind groups, in which the servers of one group fail together. It is the mean time between
+	// two such failures. The times are exponentially distributed.
 	Interval time.Duration
 	Share    float64 // fraction of the group's servers that crash; default 1
 }
@@ -149,19 +156,23 @@ const (
 
 // Workload issues one kind of operation as a Poisson process. Use several entries for a mixed workload.
 type Workload struct {
-	Op    string        // lookup, put, get, delete, cas, incr or touch
-	Style string        // for lookup: iterative (default) or recursive
-	Rate  float64       // operations per second
-	Per   string        // global (default): Rate is the total, issued by random servers; node: Rate is per server
+	Op    string  // lookup, put, get, delete, cas, incr or touch
+	Style string  // for lookup: iterative (default) or recursive
+	Rate  float64 // operations per second
+	// Per says how Rate is applied. With global (the default), Rate is the total for the ring, and random servers issue
+	// the operations. With node, Rate applies to each server.
+	Per   string
 	From  time.Duration // start time
 	Until time.Duration // end time; default Scenario.Duration
 
-	Keys         int           // number of keys: key-0, key-1, ... (count-0, ... for incr); lookups use random identifiers if 0
+	// Keys is the number of distinct keys. They are named key-0, key-1 and so on. For incr, they are named count-0,
+	// count-1 and so on. If Keys is 0, lookups use random identifiers.
+	Keys         int
 	Distribution string        // key popularity: uniform (default) or zipf
 	Exponent     float64       // for zipf: key-i is chosen in proportion to 1/(i+1)^Exponent; default 0.99
 	ValueBytes   int           // for put and cas; default 100
 	Level        string        // consistency level, except for lookup: one, quorum (default) or all
-	Retries      int           // how often the same server retries a failed operation
+	Retries      int           // maximum number of retries of a failed operation, all from the same server
 	Timeout      time.Duration // total time for all attempts; default 10s
 	TTL          time.Duration `yaml:"ttl"` // for put and touch; 0 means no expiry
 	Preload      time.Duration // for put: initial period, starting at From, in which every key is written once
@@ -184,10 +195,12 @@ const (
 
 // Fault is a fault to inject, once or repeatedly.
 type Fault struct {
-	Kind  string        // one of the Fault constants
-	At    time.Duration // start time
-	For   time.Duration // duration; 0 means until the end of Scenario.Duration
-	Every time.Duration // mean of the exponential interval between repetitions, starting at At; 0 means once
+	Kind string        // one of the Fault constants
+	At   time.Duration // start time
+	For  time.Duration // duration; 0 means until the end of Scenario.Duration
+	// Every makes the fault repeat at random intervals, starting at At. The intervals are exponentially distributed with
+	// the mean Every. With 0, the fault occurs once.
+	Every time.Duration
 	Until time.Duration // when repetitions stop; default Scenario.Duration
 
 	// The servers that the fault affects. Set at most one of these fields. Random choices are drawn again for each
@@ -197,7 +210,9 @@ type Fault struct {
 	Share float64 // this fraction of the servers, chosen at random
 	Group int     // this group, numbered from 1
 
-	Shares      []float64     // for partition: relative sizes of random sides, instead of isolating the affected servers
+	// Shares applies to partitions. It splits all servers at random into sides with these relative sizes. Without Shares,
+	// a partition isolates the affected servers from the rest.
+	Shares      []float64
 	Probability float64       // for loss and duplicate: overrides the value in Network for all messages
 	Factor      float64       // for slow and disk: multiplies the message or sync latency
 	Offset      time.Duration // for clock: added to the wall clock
@@ -221,11 +236,13 @@ const (
 
 // Checks selects what is verified during a run. A failed check ends the run and is reported in Result.Violation.
 type Checks struct {
-	Every   time.Duration // interval between checks of the whole ring; with 0, it is checked only at the start and during Heal
-	Ring    bool          // Zave's invariant and the properties that follow from it
-	Lookups bool          // every lookup returns the correct owner; if false, wrong lookups are only counted
-	Data    bool          // acknowledged writes stay readable, deleted keys stay deleted, reads return written values
-	Answers bool          // quorum operations are linearizable, if the settings guarantee that; default true
+	// Every is the interval between checks of the whole ring. With 0, the whole ring is checked only at the start and
+	// during the healing phase (Scenario.Heal).
+	Every   time.Duration
+	Ring    bool // the ring's structure is correct; see ring.CheckRing
+	Lookups bool // every lookup returns the correct owner; if false, wrong lookups are only counted
+	Data    bool // acknowledged writes stay readable, deleted keys stay deleted, reads return written values
+	Answers bool // quorum operations are linearizable, if the settings guarantee that; default true
 }
 
 // DefaultScenario returns the defaults for omitted fields: an idle ring of 100 servers that runs for 10 minutes.

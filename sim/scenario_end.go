@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Notes returns one warning for each part of the scenario that the end of the run cuts short. A part that would only
-// start after the end is a validation error instead.
+// Notes returns warnings about parts of the scenario that would still be in progress when the run ends. A part that
+// would not even start before the end is reported by Validate as an error instead.
 func (s Scenario) Notes() []string {
 	var v validator
 	end := func(path string, at time.Duration) {

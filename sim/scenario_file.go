@@ -34,9 +34,9 @@ func Shipped() []string {
 	return names
 }
 
-// ReadScenario reads and validates a scenario file or a built-in scenario, including the files that it refers to. Their
-// paths are made absolute, so the scenario can be saved in another directory. Invalid content results in a
-// *ScenarioError.
+// ReadScenario reads and validates a scenario file or a built-in scenario. It also validates the files that the
+// scenario refers to, and makes their paths absolute so that the scenario can be saved in another directory. If the
+// content is invalid, the error is a *ScenarioError.
 func ReadScenario(name string) (Scenario, error) {
 	text, err := readFile(name)
 	var unreadable *plaintext.Error
@@ -49,8 +49,8 @@ func ReadScenario(name string) (Scenario, error) {
 	return ParseScenario(name, text)
 }
 
-// ParseScenario is like ReadScenario, but parses text. name appears in errors, and relative paths are resolved against
-// its directory.
+// ParseScenario is like ReadScenario, but parses text instead of reading a file. The argument name is the file name to
+// use in errors. Relative paths in the scenario are resolved against the directory of name.
 func ParseScenario(name string, text []byte) (Scenario, error) {
 	s := DefaultScenario()
 	d := decodeYAML(text, &s)

@@ -2,8 +2,8 @@ package sim
 
 import "time"
 
-// Row describes one interval of a run. Counts, rates and means cover the interval; the other fields are sampled at its
-// end.
+// Row is one row of a run's time series and describes one interval. Counts, rates and means cover the whole interval.
+// The other fields are sampled at the end of the interval.
 type Row struct {
 	At   time.Duration // virtual time at the end of the interval
 	Live int           // servers in the ring
@@ -26,16 +26,16 @@ type Row struct {
 	OpP90      time.Duration
 	OpP99      time.Duration
 
-	Messages  float64 // messages sent per live server and second
-	Bytes     float64 // bytes sent per live server and second, in p2psim's cost model
-	WireBytes float64 // Bytes as protobuf, without gRPC framing; 0 unless Options.Wire is set
+	Messages  float64 // messages that a live server sent per second, on average
+	Bytes     float64 // like Messages, but in estimated bytes; see Count.Bytes
+	WireBytes float64 // like Bytes, but the protobuf size without gRPC framing; 0 if Options.Wire is nil
 
 	Steps   float64 // steps executed per second of virtual time
 	Pending int     // events in the queue
 	Tasks   int     // suspended tasks
 }
 
-// Column is a column of the series.
+// Column describes one column of a run's time series. Its function Of extracts the column's value from a [Row].
 type Column struct {
 	Name string // name in CSV and JSON files
 	Unit string // s, 1/s, B/s or empty
@@ -43,7 +43,7 @@ type Column struct {
 	Of   func(Row) float64
 }
 
-// Columns returns the columns of the series, in order.
+// Columns returns the columns of a run's time series, in order.
 func Columns() []Column {
 	seconds := func(f func(Row) time.Duration) func(Row) float64 {
 		return func(r Row) float64 { return f(r).Seconds() }

@@ -14,11 +14,13 @@ type ShrinkStats struct {
 	Scenario Scenario
 }
 
-// Shrink searches for a smaller scenario that fails the same check as the original, whose error is passed as found. It
-// tries a shorter duration, fewer faults, churn and workload entries, and fewer nodes and keys, the largest reductions
-// first. It stops when no reduction works or after the given number of runs. progress may be nil.
+// Shrink minimizes a failing scenario. The argument found is the error with which s failed. Shrink searches for a
+// smaller scenario that fails the same check. It tries to reduce the duration, the fault, churn and workload entries,
+// and the numbers of nodes and keys. The largest reductions are tried first. Shrink stops when no reduction reproduces
+// the failure, or after the given number of runs. The function progress may be nil.
 //
-// Shrink returns the smallest failing scenario, that scenario's failure, and ctx's error if ctx ended the search.
+// Shrink returns the smallest failing scenario and that scenario's failure. The third result is ctx's error if ctx
+// ended the search, and nil otherwise.
 func Shrink(ctx context.Context, s Scenario, found error, runs int, progress func(ShrinkStats)) (Scenario, error, error) {
 	k := &shrinker{ctx: ctx, left: runs, check: checkOf(found), best: s, found: found, progress: progress}
 	for k.left > 0 && ctx.Err() == nil && k.pass() {

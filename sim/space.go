@@ -6,8 +6,8 @@ import (
 )
 
 // Space is the three-dimensional latency model of the Chord paper (ToN 2003, section V-F). Hosts are uniformly random
-// points in a cube, and latency is proportional to their distance. It is constant, symmetric and obeys the triangle
-// inequality.
+// points in a cube, and the latency between two hosts is proportional to their distance. Latencies are therefore
+// constant, symmetric and obey the triangle inequality.
 type Space struct {
 	seed  uint64
 	side  float64 // of the cube, in nanoseconds

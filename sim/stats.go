@@ -20,8 +20,10 @@ type Stats struct {
 
 // Count is a number of messages and their bytes.
 type Count struct {
-	Messages  uint64
-	Bytes     uint64 // p2psim's cost model: 20 per message plus 4 per node named in it, plus keys and values
+	Messages uint64
+	// Bytes is the estimated size of the messages. As in the p2psim simulator, a message counts as 20 bytes, plus 4 bytes
+	// for each node that it names. The sizes of keys and values are added.
+	Bytes     uint64
 	Wired     uint64 // messages that passed through Options.Wire
 	WireBytes uint64 // encoded size of those messages
 }

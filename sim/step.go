@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Step is an executed event of a World or, in Options.Choose, a pending one. It contains no pointers.
+// Step describes one event of a World. The event has been executed, except in Options.Choose, which receives pending
+// events. A Step contains no pointers.
 type Step struct {
 	Seq    uint64        // unique number of the event, in order of creation
 	At     time.Duration // virtual time at which it ran or is due
@@ -15,7 +16,7 @@ type Step struct {
 	To     int    // number of the host that executes the step, or Harness
 }
 
-// Harness is used instead of a host number for steps of the code that drives the world.
+// Harness is the host number of steps that belong to the harness, the code that drives the world.
 const Harness = -1
 
 // StepKind is what happens in a step.

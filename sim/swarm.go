@@ -8,11 +8,13 @@ import (
 	"time"
 )
 
-// Swarm returns a random variant of s, derived from seed. Each churn and fault entry may be omitted, and rates,
-// durations and probabilities are scaled up or down by a factor of up to three. Most variants also choose fingers by
-// proximity and with another base. This finds bugs that need a lot of one fault and none of another, which many seeds
-// of a fixed mix would miss (Groce et al., "Swarm testing", ISSTA 2012). The result is an ordinary scenario, so its
-// YAML shows what was drawn.
+// Swarm returns a random variant of the scenario s, derived from seed. Each churn and fault entry may be omitted.
+// Rates, durations and probabilities are scaled up or down by a factor of up to three. Most variants also vary the
+// finger table's base and the number of candidates for each finger. The result is an ordinary scenario, so its YAML
+// shows which values were chosen.
+//
+// Some bugs appear only when one kind of fault is frequent and another is absent. Running a fixed scenario with many
+// seeds would miss those bugs (Groce et al., "Swarm testing", ISSTA 2012).
 func Swarm(s Scenario, seed uint64) Scenario {
 	r := NewRand(seed, "swarm", 0)
 	s.Seed = seed

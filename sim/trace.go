@@ -12,7 +12,7 @@ import (
 // TraceEvent is one row of a trace: a server joins, leaves or crashes.
 type TraceEvent struct {
 	At   time.Duration
-	Node string // the number of an initial server, or any other name for a new server
+	Node string // an initial server's number; any other name denotes a new server
 	Kind string // join, leave or crash
 	Line int    // line number in the file
 }
@@ -30,10 +30,10 @@ type Trace struct {
 	Events []TraceEvent
 }
 
-// ReadTrace reads a file of "time,node,event" rows. Times are seconds since the start or durations such as 1m30s, and
-// must not decrease. Cells are separated by commas, semicolons, tabs or white space. Blank lines and lines that start
-// with # are skipped. An optional header row with those three names selects the columns from a wider table. Errors
-// include the file name and line.
+// ReadTrace reads a file of "time,node,event" rows. A time is either a number of seconds since the start or a duration
+// such as 1m30s. Times must not decrease. Cells are separated by commas, semicolons, tabs or white space. Blank lines
+// and lines that start with # are skipped. The file may have additional columns if a header row names the time, node
+// and event columns. Errors include the file name and line.
 func ReadTrace(name string) (*Trace, error) {
 	table, err := readTable(name)
 	if err != nil {

@@ -7,9 +7,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Wire converts values to their network encoding and back, with one method per message type. Each method returns the
-// decoded value, which shares no memory with the input, and the encoded size in bytes. An error fails the world,
-// because a value that cannot be encoded is a bug in the conversion or in the sender.
+// Wire encodes messages for the network and decodes them again. It has one method per message type. Each method returns
+// the decoded value and the encoded size in bytes. The decoded value shares no memory with the input.
+//
+// If a method returns an error, the world fails. A value that cannot be encoded indicates a bug in the conversion or in
+// the sender.
 type Wire interface {
 	NeighborsRequest(to ring.Ref) (ring.Ref, int, error)
 	NeighborsResponse(v ring.View) (ring.View, int, error)

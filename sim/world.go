@@ -15,7 +15,7 @@ import (
 // epoch is what a right clock shows at virtual time 0: the year in which Chord was published.
 var epoch = time.Date(2001, time.August, 27, 0, 0, 0, 0, time.UTC)
 
-// World is one simulation.
+// World is one simulation: a set of hosts, the network between them, an event queue and a virtual clock.
 type World struct {
 	options Options
 	now     time.Duration
@@ -55,8 +55,8 @@ func New(o Options) (*World, error) {
 	return w, nil
 }
 
-// Close stops all tasks. It returns the error that the world failed with, if any, joined with a *StuckError for each
-// task that was blocked forever.
+// Close stops all tasks. If the world has failed, Close returns that error. The returned error also includes a
+// *StuckError for each task that was blocked forever.
 func (w *World) Close() error {
 	failed := w.err
 	stuck := w.endTasks()
@@ -99,8 +99,8 @@ func (w *World) addHosts(n int) []*Host {
 // more.
 const timersPerNode = 5
 
-// Bootstrap adds n hosts and starts a server on each, already joined in one ideal ring. Host numbers are unrelated to
-// ring order.
+// Bootstrap adds n hosts and starts a server on each. The servers start as one ring in which every predecessor and
+// successor list is already correct. Host numbers are unrelated to ring order.
 func (w *World) Bootstrap(n int) error {
 	hosts := slices.Clone(w.addHosts(n))
 	refs := make([]ring.Ref, 0, n*w.options.VNodes)
@@ -128,8 +128,9 @@ func (w *World) Bootstrap(n int) error {
 	return nil
 }
 
-// Acquaint gives all servers the round-trip times that they would eventually measure; see node.Process.Acquaint. The
-// ring must be ideal, and the latency model must be deterministic.
+// Acquaint preloads all servers with the round-trip times that they would otherwise measure over time; see
+// node.Process.Acquaint. Every predecessor and successor list must be correct, and the latency model must be
+// deterministic.
 func (w *World) Acquaint() error {
 	var refs []ring.Ref
 	for _, h := range w.hosts {
@@ -194,11 +195,10 @@ func (w *World) Sleep(d time.Duration) {
 	w.park("World.Sleep")
 }
 
-// WaitFor blocks the calling harness task until cond is true or a timeout has passed, and reports whether cond became
-// true. The argument within is the timeout. WaitFor evaluates cond immediately and then periodically, at the interval
-// given by every.
-func (w *World) WaitFor(cond func() bool, every, within time.Duration) bool {
-	for end := w.now + within; ; w.Sleep(min(every, end-w.now)) {
+// WaitFor blocks the calling harness task until cond returns true or the timeout expires. It reports whether cond
+// returned true. WaitFor calls cond immediately and then once per interval.
+func (w *World) WaitFor(cond func() bool, interval, timeout time.Duration) bool {
+	for end := w.now + timeout; ; w.Sleep(min(interval, end-w.now)) {
 		if cond() {
 			return true
 		}
