@@ -1,10 +1,11 @@
 // Package experiment runs studies on top of package sim and writes their reports. Its experiments reproduce figures
 // and tables from the Chord papers and later work with chordd's protocol code.
 //
-// An [Experiment] declares its [Params], with a full and a quick value for each, and returns a [Report]. A report has
-// series, figures, notes, and tables that compare measured and published values with a [Verdict] on each. [Dir.Write]
-// saves a report as CSV, JSONL, PNG, SVG and a self-contained report.html. A [Sweep] runs one scenario over a grid of
-// settings and seeds, and can be resumed and sharded.
+// An [Experiment] declares its [Params] and returns a [Report]. Each parameter has one default for a full run and
+// another for a quick run. A report contains series, figures, notes and tables. The tables compare measured values with
+// published values, and give a [Verdict] on each comparison. [Dir.Write] saves a report as CSV, JSONL, PNG, SVG and a
+// self-contained report.html. A [Sweep] runs one scenario over a grid of settings and seeds, and can be resumed and
+// sharded.
 //
 //	lab.go, params.go        experiments and their parameters
 //	report*.go, html.go      reports and result directories
@@ -15,5 +16,5 @@
 //	registry.go              the list of experiments, each of which has its own file
 //
 // Terminal output and flags belong to cmd/chordsim. The files that this package writes depend only on the parameters,
-// the seed and the code, except for the speed and memory measurements of the scale experiment.
+// the seed and the code. The one exception is the scale experiment, which measures real speed and memory use.
 package experiment

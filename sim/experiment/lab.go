@@ -11,14 +11,14 @@ type Experiment struct {
 
 	Params []Param // all parameters, in report order
 
-	// Run executes the experiment. If ctx ends, it returns the partial report, which may be nil, and ctx's error. Any
-	// other error means that the experiment could not run. A result that disagrees with the paper is a failed Verdict,
-	// not an error. progress may be nil.
+	// Run executes the experiment. If ctx ends, Run returns ctx's error and a partial report, which may be nil. Any other
+	// error means that the experiment could not run. A result that disagrees with the paper is not an error; it appears in
+	// the report as a failed Verdict. The argument progress may be nil.
 	Run func(ctx context.Context, p Params, progress *Progress) (*Report, error)
 }
 
-// Defaults returns the experiment's default parameters with seed 1: the full size or, if quick is set, a size that
-// finishes in seconds.
+// Defaults returns the experiment's default parameters, with seed 1. If quick is true, it returns the values for a
+// small run that finishes in seconds. Otherwise it returns the values for a full run.
 func (e *Experiment) Defaults(quick bool) Params {
 	p := Params{Seed: 1, Quick: quick, Workers: 1, declared: e.Params, values: make([]any, len(e.Params))}
 	for i, d := range e.Params {

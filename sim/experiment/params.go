@@ -16,16 +16,17 @@ type Param struct {
 	Name string // lower-case words with hyphens
 	Doc  string // description, including the unit
 
-	// Full and Quick are the defaults for the full and the quick size. They have the same type: int, float64,
-	// time.Duration, string, or a slice of one of these, whose values the experiment iterates over.
+	// Full is the default value for a full run, and Quick is the default value for a quick run. Both must have the same
+	// type: int, float64, time.Duration, string, or a slice of one of these types. A slice lists values that the
+	// experiment iterates over.
 	Full, Quick any
 }
 
 // Params holds the parameter values for one run of an experiment. Create it with Experiment.Defaults.
 type Params struct {
 	Seed    uint64 // random seed; independent runs use Seed, Seed+1, ...
-	Quick   bool   // whether the values started from the quick defaults; informational
-	Workers int    // points to run in parallel; does not affect results
+	Quick   bool   // true if Experiment.Defaults returned the quick values; for information only
+	Workers int    // number of simulations to run in parallel; does not affect results
 
 	declared []Param
 	values   []any // one for each declared
@@ -46,8 +47,8 @@ func (p Params) Settings() []Setting {
 	return out
 }
 
-// With returns a copy of p with one parameter changed. text is a number, a duration such as 30s, a string, or a
-// comma-separated list of these.
+// With returns a copy of p in which the named parameter has a new value. The argument text is that value: a number, a
+// duration such as 30s, a string, or a comma-separated list of these.
 func (p Params) With(name, text string) (Params, error) {
 	i := p.index(name)
 	if i < 0 {

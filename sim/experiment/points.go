@@ -13,14 +13,15 @@ import (
 	"github.com/chordkv/chord/internal/outfile"
 )
 
-// Points runs n points of an experiment, p.Workers at a time, and returns their results by index. A point is one
-// independent simulation, with one setting and one seed. The result of an unfinished point is nil. label distinguishes
-// this group of points from others of the same experiment, in the progress display and on disk.
+// Points runs n independent simulations, called points, and returns their results by index. Each point has one setting
+// and one seed. Up to p.Workers points run in parallel. The result of an unfinished point is nil. The label names this
+// group of points in the progress display and on disk, and must differ from the experiment's other labels.
 //
-// After the first error, or when ctx ends, no new point starts, and Points returns the results so far with that error.
-// The function run must also return when ctx ends. If p came from Dir.Resumable, finished points are saved and reused
-// after an interruption. T must therefore survive a JSON round trip (exported fields, no NaN), and a point must depend
-// only on p and i.
+// If a point fails or ctx ends, Points starts no new points. It returns the results so far and the first error. The
+// function run must return when ctx ends.
+//
+// If p came from Dir.Resumable, Points saves finished points and reuses them after an interruption. T must therefore
+// survive a JSON round trip (exported fields, no NaN). A point's result must depend only on p and its index i.
 func Points[T any](ctx context.Context, p Params, progress *Progress, label string, n int,
 	run func(ctx context.Context, i int, at *Point) (T, error),
 ) ([]*T, error) {

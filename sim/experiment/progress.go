@@ -15,7 +15,8 @@ type Progress struct {
 	running  []*Point
 }
 
-// Point tracks one running simulation, with one setting and one seed. A nil *Point ignores all updates.
+// Point tracks the progress of one running simulation, which has one setting and one seed. A nil *Point ignores all
+// updates.
 type Point struct {
 	of     *Progress
 	label  string
@@ -27,13 +28,13 @@ type Point struct {
 // Standing is a snapshot of a Progress.
 type Standing struct {
 	Share              float64 // fraction done, 0 to 1; negative if the total is unknown
-	Finished, Expected int     // numbers of points
+	Finished, Expected int     // number of simulations that have finished, and that are expected in total
 	Events             uint64  // events simulated so far, over all points
 	Label              string  // label of the oldest running point, or ""
 	Now, Until         time.Duration
 }
 
-// Expect adds n to the expected number of points.
+// Expect adds n to the expected number of simulations (points).
 func (p *Progress) Expect(n int) {
 	if p == nil {
 		return
@@ -66,7 +67,7 @@ func (p *Progress) skip() {
 	p.finished++
 }
 
-// Span updates the virtual duration that the point will simulate.
+// Span sets the total virtual time that the simulation will run.
 func (pt *Point) Span(until time.Duration) {
 	if pt == nil {
 		return
@@ -76,7 +77,7 @@ func (pt *Point) Span(until time.Duration) {
 	pt.until = until
 }
 
-// At reports the point's current virtual time and event count.
+// At records the simulation's current virtual time and the number of events executed so far.
 func (pt *Point) At(now time.Duration, events uint64) {
 	if pt == nil {
 		return

@@ -3,15 +3,15 @@ package experiment
 import "fmt"
 
 // Report holds the results of an experiment or a simulator run. The names of tables, series and figures become file
-// names, so they must be lower-case words with hyphens. Names must be unique among the tables and series, and among the
-// figures.
+// names, so they must be lower-case words with hyphens. Tables and series share one namespace, in which each name must
+// be unique. Figures have their own namespace.
 type Report struct {
 	Summary string // the outcome in one or two sentences
 	Tables  []*Table
 	Series  []*Series
 	Figures []*Figure
 	Notes   []string // caveats for interpreting the results, one paragraph each
-	Failed  int      // runs of a sweep in which a check failed or was never active
+	Failed  int      // number of a sweep's runs in which a check failed or was never active
 }
 
 // Origin says where a value comes from.
@@ -27,12 +27,14 @@ const (
 
 // Column describes a column of a Table or Series.
 type Column struct {
-	Name   string // stable name in CSV and JSONL: lower-case words with underscores
-	Head   string // heading for display; if empty, Name with spaces
-	Unit   string // such as "hops", "s" or "B/node/s"; empty for plain numbers and text
-	Doc    string // what the column measures
-	Of     Origin
-	Digits int // decimals to display, or significant digits if negative; files keep full precision
+	Name string // stable name in CSV and JSONL: lower-case words with underscores
+	Head string // heading for display; if empty, Name with spaces
+	Unit string // such as "hops", "s" or "B/node/s"; empty for plain numbers and text
+	Doc  string // what the column measures
+	Of   Origin
+	// Digits is the number of decimal places to display. A negative value selects that many significant digits instead.
+	// Data files always keep full precision.
+	Digits int
 }
 
 // Table is a small result table for display, often with published values next to measured ones.
@@ -54,9 +56,12 @@ func (r *Report) AddTable(name, title string, columns ...Column) *Table {
 	return t
 }
 
-// Add appends a row. A cell is an int, int64, uint64, float64 (NaN for no value), string, bool, time.Duration (shown in
-// the column's unit, by default seconds), Estimate (files get an extra column NAME_ci95), Verdict, or nil for an empty
-// cell. Add panics on any other type or on a wrong number of cells.
+// Add appends a row with one cell per column. It panics if the number of cells is wrong or a cell has an unsupported
+// type.
+//
+// A cell may be an int, int64, uint64, float64, string, bool, time.Duration, Estimate or Verdict. A nil cell is empty,
+// and a NaN means that there is no value. A time.Duration is shown in the column's unit, which defaults to seconds. An
+// Estimate adds the column NAME_ci95 to the data files.
 func (t *Table) Add(cells ...any) {
 	if len(cells) != len(t.Columns) {
 		panic("experiment: table " + t.Name + ": wrong number of cells")
@@ -118,7 +123,8 @@ type Axis struct {
 	Log2     bool   // logarithmic with ticks at powers of two
 	FromZero bool   // always include 0
 	Ticks    []Tick // tick positions in ascending order; nil selects round numbers
-	Words    bool   // the axis is categorical: tick labels are names, and the numbers only position them
+	// Words marks a categorical axis. Its tick labels are category names, and the numeric values only position them.
+	Words bool
 }
 
 // Tick is a mark on an axis.
@@ -138,8 +144,8 @@ const (
 	Bars              // vertical bars, as for a histogram
 )
 
-// Line is one data series in a Figure. Lines with the same name share a color, and the field Of selects the dash
-// pattern.
+// Line is one data series in a Figure. Lines with the same Name are drawn in the same color. The line's origin (the
+// field Of) selects the dash pattern.
 type Line struct {
 	Name   string // label in the legend
 	Of     Origin
@@ -147,7 +153,7 @@ type Line struct {
 	Points []XY
 }
 
-// XY is a point. If Low < High, an error bar is drawn between them.
+// XY is a point on a Line. If Low < High, an error bar is drawn from Low to High.
 type XY struct {
 	X, Y      float64
 	Low, High float64
@@ -182,7 +188,7 @@ func (l *Line) AddEstimate(x float64, y Estimate) {
 // AddNote appends a paragraph to the notes.
 func (r *Report) AddNote(text string) { r.Notes = append(r.Notes, text) }
 
-// Shortfall summarizes the report's failed verdicts or failed runs. It is empty if there are none.
+// Shortfall returns a one-line summary of the report's failed verdicts or failed runs. It returns "" if nothing failed.
 func (r *Report) Shortfall() string {
 	ok, missed := r.Verdicts()
 	switch {

@@ -49,7 +49,7 @@ type Answers struct {
 	GetsStale     int `json:"gets_stale"` // gets that missed a write acknowledged before they started
 }
 
-// AnswersOf returns the counts of a run.
+// AnswersOf extracts the response counts from the totals of a run.
 func AnswersOf(t *sim.Totals) Answers {
 	return Answers{
 		t.Lookups.Done(), t.Lookups.Wrong, t.Lookups.Failed, t.Puts.Done + t.Changes.Done, t.Gets.Done + t.Gets.Failed, t.Gets.Failed, t.Gets.Stale,
@@ -64,7 +64,8 @@ func (a *Answers) Add(b Answers) {
 	}
 }
 
-// String reports the wrong, failed and stale responses in sentences. It is empty if there were no operations.
+// String returns sentences that state how many responses were wrong, failed or stale. It returns "" if there were no
+// operations.
 func (a Answers) String() string {
 	number := func(n int) string { return groupDigits(int64(n)) }
 	var parts []string

@@ -103,20 +103,23 @@ type Dir struct {
 	Path string
 	// Complete reports whether a run with the same settings and code has finished here.
 	Complete bool
-	// Outdated is set if the directory held results with the same settings from different code, which are being replaced.
-	// It is the commit that produced those results.
+	// Outdated is the commit that produced earlier results in this directory, if OpenDir discarded those results because
+	// the code has changed. Otherwise it is empty.
 	Outdated string
-	// Shortfall is the Report.Shortfall of the saved report.
+	// Shortfall summarizes the failures in the saved report; see Report.Shortfall.
 	Shortfall string
 
 	meta  Meta
 	files []string // of the earlier run
 }
 
-// OpenDir creates or reopens a result directory. It keeps the finished points of an interrupted run with the same
-// settings and code, and discards results that a different build produced with the same settings. Results with other
-// settings cause ErrOther, unless fresh is set, which discards any earlier results. OpenDir never modifies a directory
-// that it did not create (ErrForeign).
+// OpenDir creates or reopens a result directory. If fresh is true, OpenDir discards any earlier results. Otherwise it
+// compares the earlier results with meta.
+//
+// If the settings and the code are the same, OpenDir keeps the results, so that an interrupted run can resume. If only
+// the code differs, OpenDir discards the results. If the settings differ, OpenDir returns ErrOther.
+//
+// If the directory contains files but was not created by OpenDir, OpenDir returns ErrForeign and changes nothing.
 func OpenDir(path string, meta Meta, fresh bool) (*Dir, error) {
 	d := &Dir{Path: path, meta: meta}
 	old, err := readParams(path)
@@ -221,8 +224,8 @@ func (d *Dir) clearStale(replaced []string) error {
 	return nil
 }
 
-// Resumable returns a copy of p that makes Points save finished points in the directory, and reuse those of an
-// interrupted run.
+// Resumable returns a copy of p that is tied to the directory. When given that copy, [Points] saves each finished
+// simulation in the directory, and reuses simulations saved by an interrupted run.
 func (d *Dir) Resumable(p Params) (Params, error) {
 	p.store = &pointStore{filepath.Join(d.Path, pointsDir)}
 	return p, os.MkdirAll(p.store.dir, 0o755)

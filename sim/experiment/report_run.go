@@ -13,8 +13,9 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// Simulate calls sim.Run and reports progress to the given Point. The function prepare, if not nil, may modify the
-// world's options. If a check was never active, Simulate returns the result with a *sim.UncheckedError.
+// Simulate runs the scenario with sim.Run and reports progress to the given Point. The function prepare, if not nil,
+// may modify the world's options. If an enabled check was never active, Simulate returns the result together with a
+// *sim.UncheckedError.
 func Simulate(ctx context.Context, s sim.Scenario, at *Point, prepare func(*sim.Options)) (*sim.Result, error) {
 	at.Span(s.Duration + s.Heal)
 	res, err := sim.Run(ctx, s, sim.Observer{
@@ -47,8 +48,8 @@ var plotted = []string{
 // failures are the metrics of what went wrong, which sweeps draw too.
 var failures = []string{"lookups_wrong", "lookups_failed", "puts_failed", "puts_unknown", "gets_failed", "gets_stale"}
 
-// MetricsOf returns the metrics of a run, always the same ones in the same order. They cover the measured part of the
-// run unless their Doc says otherwise. Shares are fractions from 0 to 1.
+// MetricsOf returns the metrics of a run. Every run has the same metrics in the same order. A metric covers the
+// measured part of the run (see sim.Totals), unless its Doc says otherwise. Shares are fractions from 0 to 1.
 func MetricsOf(res *sim.Result) []Metric {
 	t := &res.Totals
 	lookups := float64(t.Lookups.Done())

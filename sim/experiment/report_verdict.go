@@ -33,11 +33,12 @@ type Tolerance struct {
 // Within allows a relative deviation in both directions: Within(0.03) is ±3%.
 func Within(share float64) Tolerance { return Tolerance{above: share, below: share} }
 
-// AtMost allows any value below the target, and values above it by at most the given fraction: AtMost(0.03) allows +3%.
+// AtMost returns a Tolerance with only an upper limit. A value may exceed the target by the given fraction:
+// AtMost(0.03) allows +3%. Any value below the target passes.
 func AtMost(share float64) Tolerance { return Tolerance{above: share, below: math.Inf(1)} }
 
-// AtLeast allows any value above the target, and values below it by at most the given fraction: AtLeast(0.03) allows
-// -3%.
+// AtLeast returns a Tolerance with only a lower limit. A value may fall short of the target by the given fraction:
+// AtLeast(0.03) allows -3%. Any value above the target passes.
 func AtLeast(share float64) Tolerance { return Tolerance{above: math.Inf(1), below: share} }
 
 // Slack widens the tolerance by an absolute amount in both directions, which is useful for targets near 0.
@@ -46,7 +47,8 @@ func (t Tolerance) Slack(amount float64) Tolerance {
 	return t
 }
 
-// Judge compares a value with its target. NaN fails, because it means that the measurement is missing.
+// Judge returns a Verdict on whether got is within the tolerance of target. A NaN fails, because it means that the
+// measurement is missing.
 func (t Tolerance) Judge(got, target float64) Verdict {
 	diff := got - target
 	ok := diff <= t.limit(t.above, target) && -diff <= t.limit(t.below, target)
@@ -62,7 +64,7 @@ func (t Tolerance) limit(share, target float64) float64 {
 	return share*size + t.slack + 1e-12*(size+t.slack)
 }
 
-// Demand returns the verdict for a boolean condition, with a formatted explanation.
+// Demand returns a Verdict that passes if ok is true. The verdict's text is formatted as by fmt.Sprintf.
 func Demand(ok bool, format string, args ...any) Verdict {
 	return Verdict{OK: ok, Text: fmt.Sprintf(format, args...)}
 }

@@ -9,9 +9,11 @@ import (
 	"github.com/chordkv/chord/internal/outfile"
 )
 
-// Write saves a report in the directory: report.html, params.json, schema.json (which documents every column), CSV and
-// JSONL files for all tables, series and figures, PNG and SVG files for the figures, and any extra files. If complete
-// is false, the report is marked as unfinished and the saved points are kept. r may be nil.
+// Write saves the report r in the directory. The report may be nil. Write creates report.html, params.json, and
+// schema.json, which documents every column. It writes every table, series and figure as CSV and JSONL, and every
+// figure as PNG and SVG too. It also writes the extra files.
+//
+// If complete is false, Write marks the report as unfinished and keeps the saved points, so that the run can resume.
 func (d *Dir) Write(r *Report, complete bool, extra ...File) error {
 	if r == nil {
 		r = &Report{}

@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// Estimate is the mean of independent runs, with the half-width of its 95% confidence interval.
+// Estimate is a mean over N independent runs, with a 95% confidence interval of Mean ± Half.
 type Estimate struct {
 	Mean float64
 	Half float64 // NaN if there are fewer than two runs
 	N    int
 }
 
-// EstimateOf estimates the mean from one value per independent run, using Student's t distribution. The mean of no
-// values is NaN.
+// EstimateOf returns the mean of the values and its confidence interval, based on Student's t distribution. Each value
+// must come from an independent run. If values is empty, the mean is NaN.
 func EstimateOf(values []float64) Estimate {
 	n := len(values)
 	e := Estimate{Mean: Mean(values), Half: math.NaN(), N: n}
@@ -46,8 +46,8 @@ func Mean(values []float64) float64 {
 	return sum / float64(len(values))
 }
 
-// Quantile returns the nearest-rank q-quantile, or NaN if values is empty. values need not be sorted and is not
-// modified.
+// Quantile returns the nearest-rank q-quantile of values, or NaN if the slice is empty. The slice need not be sorted
+// and is not modified.
 func Quantile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()

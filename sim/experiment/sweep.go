@@ -18,7 +18,8 @@ const (
 	settingSeeds    = "seeds"
 )
 
-// Sweep runs one scenario with every combination of its axes' values, once per seed.
+// Sweep is a parameter sweep. Each axis lists values for one field of the Base scenario. The sweep runs every
+// combination of those values once per seed.
 type Sweep struct {
 	Base  sim.Scenario
 	Axes  []Sweeping
@@ -77,8 +78,8 @@ func (s Sweep) settings() int {
 	return n
 }
 
-// Points returns the number of runs (points) in the sweep. With n seeds, point i uses combination number i/n of the
-// axes' values, and the seed First + i%n.
+// Points returns the number of runs in the sweep. Each run is called a point. If the sweep has n seeds, point i uses
+// the seed First + i%n and the combination of axis values with the index i/n.
 func (s Sweep) Points() int { return s.settings() * s.seeds() }
 
 // values returns the values of a setting, one for each axis; the last axis changes fastest.
@@ -104,7 +105,7 @@ func (s Sweep) Scenario(point int) (sim.Scenario, error) {
 // maxPoints bounds a sweep, against grids that nobody meant.
 const maxPoints = 1_000_000
 
-// Validate checks every setting of the grid, so that a mistake is found before any point runs.
+// Validate checks the scenario for every combination of axis values, so that mistakes are found before any run starts.
 func (s Sweep) Validate() error {
 	if err := s.checkGrid(); err != nil {
 		return err

@@ -16,9 +16,11 @@ import (
 // runsTable is the table of a sweep that has all of every run, in the order of the points.
 const runsTable = "runs"
 
-// Open is like OpenDir, but reuses the finished runs of earlier sweeps over the same grid by the same build. The
-// directory at path may already hold such a sweep with fewer seeds, which is then extended. The argument earlier lists
-// other directories to take runs from, whatever seeds they cover.
+// Open opens the sweep's result directory, as OpenDir does. It also reuses the finished runs of earlier sweeps that
+// have the same scenario and axes and were run by the same build.
+//
+// If the directory at path holds such a sweep with fewer seeds, Open extends that sweep. The argument earlier lists
+// other directories from which to reuse runs. Those directories may cover any range of seeds.
 func (s Sweep) Open(path string, m Meta, fresh bool, earlier ...string) (*Dir, error) {
 	if fresh || m.Shard.Of > 0 {
 		return OpenDir(path, m, fresh)

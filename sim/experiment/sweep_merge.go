@@ -31,9 +31,8 @@ func (p part) what() string {
 	return "shard " + p.params.Shard
 }
 
-// FindParts returns the result directories to pass to Merge, sorted and without duplicates. A path that is a result
-// directory is returned itself. For any other path, FindParts returns those of its immediate subdirectories that are
-// result directories.
+// FindParts returns the result directories to pass to Merge, sorted and without duplicates. If a path is a result
+// directory, FindParts includes that path. Otherwise FindParts includes the result directories directly below the path.
 func FindParts(paths ...string) ([]string, error) {
 	var found []string
 	for _, path := range paths {
@@ -162,8 +161,10 @@ func checkShards(parts []part) (bad partErrors) {
 	return bad
 }
 
-// Merge combines the shards of a sweep, or sweeps over consecutive seed ranges, in the directory out. The files are
-// byte-identical to those of a single run of the whole sweep. It returns ErrParts or the errors of OpenDir.
+// Merge combines the partial sweeps in paths and writes the result to the directory out. The parts are either the
+// shards of one sweep, or sweeps over consecutive seed ranges. The output is byte-identical to that of running the
+// whole sweep at once. Merge returns ErrParts if the parts do not form one complete sweep. It can also return the
+// errors of OpenDir.
 func Merge(out string, fresh bool, paths ...string) (*Dir, *Report, error) {
 	parts, err := readParts(paths)
 	if err != nil {

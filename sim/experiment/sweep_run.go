@@ -10,11 +10,11 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// Outcome is the result of one point of a sweep.
+// Outcome is the result of one run (point) of a sweep.
 type Outcome struct {
 	Metrics []Value
-	// Failed describes the check that failed or was never active, and is empty if all passed. After a failure, the
-	// metrics cover the run up to that point.
+	// Failed describes the check that failed or was never active. It is empty if all checks passed. If a check failed,
+	// Metrics covers the run only up to the failure.
 	Failed   string `json:",omitempty"`
 	Checksum string // hash of all steps
 }
@@ -40,8 +40,8 @@ func Values(metrics []Metric) []Value {
 	return out
 }
 
-// Shard is the part of a sweep that one machine runs: the points i with i % Of == Index. The zero Shard is the whole
-// sweep.
+// Shard is the part of a sweep that one machine runs. A shard contains every run whose index i satisfies i % Of ==
+// Index. The zero Shard is the whole sweep.
 type Shard struct {
 	Index, Of int
 }
@@ -80,9 +80,12 @@ func (s Shard) points(of int) []int {
 // sweepLabel names the points of a sweep on disk.
 const sweepLabel = "point"
 
-// Run executes the runs (points) that belong to dir's shard, with the given number of parallel workers. It saves each
-// finished point in dir and skips points that are already there. If ctx ends, Run returns ctx's error, and a later call
-// resumes. For a shard the report is nil; use Merge to build it. prepare, if not nil, may modify each world's options.
+// Run executes the sweep, using the given number of parallel workers. It saves each finished run in dir, and skips runs
+// that are already saved there. If ctx ends, Run returns ctx's error, and a later call resumes the sweep. The function
+// prepare, if not nil, may modify each world's options.
+//
+// If dir belongs to a shard, Run executes only that shard's runs and returns a nil report. Use Merge to build the
+// report from all shards.
 func (s Sweep) Run(ctx context.Context, dir *Dir, workers int, progress *Progress, prepare func(*sim.Options)) (*Report, error) {
 	p, err := dir.Resumable(Params{Workers: workers})
 	if err != nil {
