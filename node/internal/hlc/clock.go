@@ -62,7 +62,7 @@ func (c *Clock) Trusted(last uint64, now time.Time) error {
 	}
 	// Versions of other processes lie at most MaxAhead ahead, and the noted time at most noteAhead above these.
 	if wall := WallOf(now); last > wall+SpanOf(c.MaxAhead+noteAhead) {
-		return fmt.Errorf("%w: the clock was set back: this server has already assigned versions up to %v ahead of it", kv.ErrClockSkew, Ahead(last, wall))
+		return fmt.Errorf("%w: the clock was set back: this server has already assigned versions up to %v ahead of the current time", kv.ErrClockSkew, Ahead(last, wall))
 	}
 	return nil
 }
@@ -155,7 +155,7 @@ func (c *Clock) Observe(v kv.Version) error {
 			return nil
 		}
 		if wall := c.Wall(); v.Time > wall+SpanOf(c.MaxAhead) {
-			return fmt.Errorf("%w: by %v", kv.ErrClockSkew, Ahead(v.Time, wall))
+			return fmt.Errorf("%w: a received version is %v ahead of this server's clock", kv.ErrClockSkew, Ahead(v.Time, wall))
 		}
 		if c.Last.CompareAndSwap(last, v.Time) {
 			return nil

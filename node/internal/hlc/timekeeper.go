@@ -10,11 +10,12 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Timekeeper is a Runtime that keeps the correct time even if the system clock is wrong. It uses the time that a
-// majority of machines, its own included, agreed on at the last comparison, plus the monotonic time since then. It
-// therefore follows the system clock only until that clock jumps. See docs/decisions/0011-expiry.md.
+// Timekeeper is a Runtime that keeps the correct time even if the system clock is wrong. [Timekeeper.Compare]
+// establishes the time on which a majority of machines agree, counting this machine. From then on, the Timekeeper
+// advances that time with the monotonic clock. It follows the system clock as long as the system clock agrees, but does
+// not follow a jump. See https://github.com/chordkv/chord/blob/main/docs/decisions/0011-expiry.md.
 type Timekeeper struct {
-	kv.Steadier // the Runtime with the clocks of the machine
+	kv.Steadier // the underlying Runtime, which provides the system clock and the monotonic clock
 
 	most  time.Duration // by how much two clocks may differ and still agree
 	doubt func()        // asks for a comparison: see NewTimekeeper
@@ -36,10 +37,11 @@ type timeFound struct {
 	shifted time.Time // by Steady, when a comparison last shifted the time; zero: never
 }
 
-// NewTimekeeper returns a Timekeeper that follows the system clock until that clock jumps. After a jump, the Timekeeper
-// calls doubt repeatedly until Compare is called. doubt should schedule that comparison and must not block.
-func NewTimekeeper(rt kv.Steadier, most time.Duration, doubt func()) *Timekeeper {
-	k := &Timekeeper{Steadier: rt, most: most, doubt: doubt, began: rt.Steady()}
+// NewTimekeeper returns a Timekeeper that follows the system clock until that clock jumps. The argument maxSkew is the
+// tolerated difference between two clocks. After a jump, the Timekeeper calls onJump repeatedly until Compare is
+// called. The function onJump should schedule a call of Compare and must not block.
+func NewTimekeeper(rt kv.Steadier, maxSkew time.Duration, onJump func()) *Timekeeper {
+	k := &Timekeeper{Steadier: rt, most: maxSkew, doubt: onJump, began: rt.Steady()}
 	k.found.Store(&timeFound{began: rt.Now().Round(0)})
 	return k
 }
@@ -70,16 +72,16 @@ func (k *Timekeeper) Off() time.Duration {
 	return wall.Round(0).Sub(now)
 }
 
-// Err returns why the correct time is unknown, or nil. While it returns an error, a server that uses this Timekeeper
-// assigns no versions.
+// Err returns an error if the correct time is unknown, and nil otherwise. While the time is unknown, a server that uses
+// this Timekeeper assigns no versions to writes.
 func (k *Timekeeper) Err() error { return k.found.Load().err }
 
 // errJumped: the wall clock is ahead of the right time. Either somebody has set it, or the machine has slept, and the
 // steady clock stood still meanwhile.
 var errJumped = errors.New("the system clock has jumped and is being checked against other servers")
 
-// Check returns the error of the last comparison, or an error if the system clock has jumped and must be compared
-// again. A server calls it before assigning a version.
+// Check returns an error if the time cannot be trusted. That is the case if Err returns an error, or if the system
+// clock has jumped forward since the last call of Compare. A server calls Check before it assigns a version to a write.
 func (k *Timekeeper) Check(time.Time) error {
 	f := k.found.Load()
 	if _, wall, right := k.clocks(f); f.err == nil && wall.Sub(right)-f.off > k.most/2 {
@@ -89,9 +91,11 @@ func (k *Timekeeper) Check(time.Time) error {
 	return f.err
 }
 
-// Compare updates the time, given how far the clocks of other machines are ahead of Now. It adopts the time on which a
-// majority of machines, this one included, agree. If there is no such majority, the time is not changed. Err then
-// reports the time as unknown, unless another machine has confirmed it earlier.
+// Compare corrects the time by comparing clocks. Each element of others is how far another machine's clock is ahead of
+// Now. Compare adopts the time on which a majority of the machines agree, counting this machine.
+//
+// If there is no majority, the time does not change. If another machine has confirmed the time earlier, the time
+// remains trusted. Otherwise Err reports that the time is unknown.
 func (k *Timekeeper) Compare(others []time.Duration) {
 	last := k.found.Load()
 	f := *last
@@ -107,7 +111,7 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 		now = now.Add(agreeing[len(agreeing)/2])
 	case !f.known:
 		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool { return (c - clocks[0]).Abs() <= k.most })
-		f.err = fmt.Errorf("%d of %d other servers' clocks differ by more than %v, one of them by %v", len(off), len(others), k.most, (off[0] - clocks[0]).Round(time.Millisecond))
+		f.err = fmt.Errorf("%d of %d other servers' clocks differ from this server's clock by more than %v, one of them by %v", len(off), len(others), k.most, (off[0] - clocks[0]).Round(time.Millisecond))
 	}
 	if shift, since := now.Sub(told), k.Steady(); shift.Abs() > k.most {
 		if !f.shifted.IsZero() && since.Sub(f.shifted) < oneShift {

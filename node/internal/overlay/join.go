@@ -122,7 +122,7 @@ func (n *Node) preceding(ctx context.Context, seed ring.Ref) (ring.View, error) 
 		}
 		v, err = n.overlay.CallNeighbors(ctx, next)
 	}
-	return ring.View{}, fmt.Errorf("%w: more than %d hops", kv.ErrNoRoute, n.overlay.Config.MaxHops)
+	return ring.View{}, fmt.Errorf("%w: the join needed more than %d hops", kv.ErrNoRoute, n.overlay.Config.MaxHops)
 }
 
 // nearer returns the last live node of v's successor list that lies before n. If there is none, it cuts those before

@@ -170,7 +170,7 @@ func (w *Walk) Approach(ctx context.Context) ([]ring.Ref, error) {
 			continue
 		}
 		if len(w.open) == 0 {
-			return nil, fmt.Errorf("%w: %d hops, %d virtual nodes did not respond", kv.ErrNoRoute, len(w.Hops), len(w.avoid))
+			return nil, fmt.Errorf("%w: after %d hops, %d virtual nodes did not respond", kv.ErrNoRoute, len(w.Hops), len(w.avoid))
 		}
 		next := w.open[len(w.open)-1]
 		w.open = w.open[:len(w.open)-1]

@@ -75,7 +75,7 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 	}
 	r.travel = r.Replica.Runtime.Now().Sub(began)
 	if len(theirs) != 1 {
-		return fmt.Errorf("%w: got %d digests for one key range", kv.ErrInvalid, len(theirs))
+		return fmt.Errorf("%w: the replica returned %d digests for one key range", kv.ErrInvalid, len(theirs))
 	}
 	ours, err := r.Replica.Store.Digest([]ring.Arc{arc})
 	if err != nil {
@@ -113,7 +113,7 @@ func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring
 		return nil, err
 	}
 	if len(theirs) != len(arcs) {
-		return nil, fmt.Errorf("%w: got %d outlines for %d key ranges", kv.ErrInvalid, len(theirs), len(arcs))
+		return nil, fmt.Errorf("%w: the replica returned %d hash lists for %d key ranges", kv.ErrInvalid, len(theirs), len(arcs))
 	}
 	var parts []ring.Arc
 	var hashes []uint64
@@ -126,7 +126,7 @@ func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring
 		}
 		split := arc.Split(detail.Bits)
 		if len(split) != len(theirs[i].Hashes) || len(split) == 1 { // no store has many records at one identifier
-			return nil, fmt.Errorf("%w: got %d hashes for %d subranges of %v", kv.ErrInvalid, len(theirs[i].Hashes), len(split), arc)
+			return nil, fmt.Errorf("%w: the replica returned %d hashes for %d subranges of %v", kv.ErrInvalid, len(theirs[i].Hashes), len(split), arc)
 		}
 		parts, hashes = append(parts, split...), append(hashes, theirs[i].Hashes...)
 	}

@@ -273,7 +273,7 @@ func (r *Replica) DropBy(by kv.Ballot, entries []kv.Entry) (int, error) {
 func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version) ([]kv.Version, error) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	if len(replaces) != len(records) {
-		return nil, fmt.Errorf("%w: %d versions to replace by %d records", kv.ErrInvalid, len(replaces), len(records))
+		return nil, fmt.Errorf("%w: the request lists %d versions to replace, but has %d records", kv.ErrInvalid, len(replaces), len(records))
 	}
 	if err := r.checkFillCapacity(records); err != nil {
 		return nil, err

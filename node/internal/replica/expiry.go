@@ -30,7 +30,7 @@ func (r *Replica) Early(rec *kv.Record) bool {
 func (r *Replica) Stored(at ring.ID, key []byte) (rec kv.Record, ok bool, err error) {
 	rec, ok, err = r.Store.GetAt(at, key)
 	if err == nil && r.Early(&rec) {
-		return kv.Record{}, false, fmt.Errorf("%w: the record at %v was expired prematurely on this server", kv.ErrCorrupt, at)
+		return kv.Record{}, false, fmt.Errorf("%w: this server expired the record at %v prematurely", kv.ErrCorrupt, at)
 	}
 	return rec, ok, err
 }

@@ -298,7 +298,7 @@ func (a *poll) add(i int, err error) (enough bool) {
 		case j-first < len(got.Found):
 			f := &got.Found[j-first]
 			if a.server.replica.Early(&f.Record) {
-				q.fail(a.members[i], fmt.Errorf("%w: the replica expired it prematurely", kv.ErrCorrupt))
+				q.fail(a.members[i], fmt.Errorf("%w: the replica expired the key prematurely", kv.ErrCorrupt))
 				continue
 			}
 			if q.given.IsZero() || !f.Given.IsZero() && q.given.Newer(f.Given) {

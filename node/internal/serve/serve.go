@@ -214,7 +214,7 @@ func (s *Server) validate(op *kv.Op) error {
 // validateParts is validate for the operations that an OpTxn carries out.
 func (s *Server) validateParts(op *kv.Op) error {
 	if s.Placement() != ring.BySlot {
-		return fmt.Errorf("%w: it places keys by SHA-256, not by {tag}", kv.ErrApart)
+		return fmt.Errorf("%w: keys are placed by SHA-256, not by {hash tag}", kv.ErrApart)
 	}
 	if err := op.CheckParts(); err != nil {
 		return err

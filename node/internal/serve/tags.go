@@ -47,10 +47,10 @@ func (s *Server) awaitTag(o *owned) error {
 				}
 			}
 			if latch.open(); err != nil {
-				return fmt.Errorf("%w: a transaction on the key's tag is in progress: %w", kv.ErrConsistency, err)
+				return fmt.Errorf("%w: a transaction on keys with the same hash tag is in progress: %w", kv.ErrConsistency, err)
 			}
 		} else if err := s.Runtime.Await(ctx, latch.whenOpen); err != nil {
-			return fmt.Errorf("%w: a transaction on the key's tag is in progress: %w", kv.ErrConsistency, err)
+			return fmt.Errorf("%w: a transaction on keys with the same hash tag is in progress: %w", kv.ErrConsistency, err)
 		}
 	}
 	return nil
@@ -61,7 +61,7 @@ func (s *Server) shutTag(latch *tagLatch) error {
 	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
 	defer cancel()
 	busy := func(err error) error {
-		return fmt.Errorf("%w: other operations on this tag are still in flight: %w", kv.ErrConsistency, err)
+		return fmt.Errorf("%w: other operations on keys with this hash tag are still in flight: %w", kv.ErrConsistency, err)
 	}
 	for !latch.shut() {
 		if err := s.Runtime.Await(ctx, latch.whenOpen); err != nil {
