@@ -12,216 +12,361 @@ import (
 
 // Client operations and their results. See package kv.
 type (
-	Op             = kv.Op
-	Kind           = kv.Kind
-	Condition      = kv.Condition
-	Level          = kv.Level
-	Form           = kv.Form
-	Result         = kv.Result
-	Answer         = kv.Answer
-	RequestID      = kv.RequestID
-	Conflict       = kv.Conflict
+	// Op is a client operation on one key.
+	Op = kv.Op
+	// Kind is the type of an operation, such as get or put.
+	Kind = kv.Kind
+	// Condition is a precondition of a write.
+	Condition = kv.Condition
+	// Level is a consistency level: how many replicas must respond to an operation.
+	Level = kv.Level
+	// Form is the data type of a value, such as hash or list.
+	Form = kv.Form
+	// Result is the outcome of a successful operation.
+	Result = kv.Result
+	// Answer is the outcome of one operation in a batch.
+	Answer = kv.Answer
+	// RequestID identifies a client write across its retries.
+	RequestID = kv.RequestID
+	// Conflict is the reason why a conditional operation was rejected.
+	Conflict = kv.Conflict
+	// ConditionError reports a failed condition and the key's actual state.
 	ConditionError = kv.ConditionError
 )
 
 // Records, versions and digests. See package kv.
 type (
-	Version    = kv.Version
-	Record     = kv.Record
-	Entry      = kv.Entry
-	Cursor     = kv.Cursor
-	History    = kv.History
-	Want       = kv.Want
-	Found      = kv.Found
-	Summary    = kv.Summary
-	Outline    = kv.Outline
-	Detail     = kv.Detail
-	Unnamed    = kv.Unnamed
-	Part       = kv.Part
+	// Version is the unique timestamp that orders the writes of a key.
+	Version = kv.Version
+	// Record is the newest write of a key, as a replica stores it.
+	Record = kv.Record
+	// Entry identifies a stored record by its key and version.
+	Entry = kv.Entry
+	// Cursor marks where a paginated listing continues.
+	Cursor = kv.Cursor
+	// History holds the outcomes of a key's recent writes, so that retries can be deduplicated.
+	History = kv.History
+	// Want is a request to read one key from a replica.
+	Want = kv.Want
+	// Found is a replica's response to a request to read one key.
+	Found = kv.Found
+	// Summary is a digest of a set of records.
+	Summary = kv.Summary
+	// Outline is a list of hashes that two replicas compare to find where their records differ.
+	Outline = kv.Outline
+	// Detail sets how many hashes an Outline has for a key range.
+	Detail = kv.Detail
+	// Unnamed lists record hashes whose keys the caller wants to look up.
+	Unnamed = kv.Unnamed
+	// Part is one read or write request in a batch that an owner sends to a replica.
+	Part = kv.Part
+	// PartAnswer is a replica's response to one request in a batch.
 	PartAnswer = kv.PartAnswer
 )
 
 // Elections, replicas and repair. See package kv.
 type (
-	Ballot          = kv.Ballot
-	Member          = kv.Member
-	Promise         = kv.Promise
-	Granted         = kv.Granted
-	Holding         = kv.Holding
-	Listing         = kv.Listing
-	ClosedError     = kv.ClosedError
+	// Ballot identifies an election, like a ballot number in Paxos or a term in Raft.
+	Ballot = kv.Ballot
+	// Member identifies a replica.
+	Member = kv.Member
+	// Promise is the election state that a server stores durably for one key range.
+	Promise = kv.Promise
+	// Granted is a replica's response to a request for its vote in an election.
+	Granted = kv.Granted
+	// Holding is a replica's election state and data digest for one key range.
+	Holding = kv.Holding
+	// Listing is one page of a replica's keys, together with the replica's election state.
+	Listing = kv.Listing
+	// ClosedError reports that a key range is unavailable because it has no quorum.
+	ClosedError = kv.ClosedError
+	// SupersededError reports that a newer election has made an owner's ballot outdated.
 	SupersededError = kv.SupersededError
-	NotOwnerError   = kv.NotOwnerError
-	TakenError      = kv.TakenError
-	Repaired        = kv.Repaired
-	RepairStatus    = kv.RepairStatus
+	// NotOwnerError reports that a node does not own a key, and may name the node to ask instead.
+	NotOwnerError = kv.NotOwnerError
+	// TakenError reports that another server in the ring has the same identity.
+	TakenError = kv.TakenError
+	// Repaired is the result of repairing a key range between its owner and one other replica.
+	Repaired = kv.Repaired
+	// RepairStatus reports a server's progress in bringing replicas in sync.
+	RepairStatus = kv.RepairStatus
 )
 
 // Lookups and ring membership. See package kv.
 type (
-	Lookup     = kv.Lookup
-	Hop        = kv.Hop
-	Style      = kv.Style
-	Query      = kv.Query
-	Arrival    = kv.Arrival
+	// Lookup is the result of finding the virtual node that owns a ring position.
+	Lookup = kv.Lookup
+	// Hop is one RPC of a lookup.
+	Hop = kv.Hop
+	// Style selects iterative or recursive lookup.
+	Style = kv.Style
+	// Query is the request message of a recursive lookup.
+	Query = kv.Query
+	// Arrival is the response message of a recursive lookup.
+	Arrival = kv.Arrival
+	// Coordinate is a server's network coordinate, from which peers estimate round-trip times.
 	Coordinate = kv.Coordinate
-	Sighting   = kv.Sighting
+	// Sighting is a server's network coordinate, packed with a hash of the server's address for gossip.
+	Sighting = kv.Sighting
+	// Membership is the sorted list of all virtual nodes of a ring that is being bootstrapped.
 	Membership = kv.Membership
 )
 
 // Server identity, handshakes and settings. See package kv.
 type (
-	Identity  = kv.Identity
+	// Identity identifies a server.
+	Identity = kv.Identity
+	// ClusterID identifies a ring.
 	ClusterID = kv.ClusterID
-	Hello     = kv.Hello
-	Greeting  = kv.Greeting
+	// Hello is the handshake message in which a server describes itself.
+	Hello = kv.Hello
+	// Greeting is the outcome of a handshake with one address.
+	Greeting = kv.Greeting
+	// Candidate is a server that is waiting to bootstrap a ring with other servers.
 	Candidate = kv.Candidate
-	Config    = kv.Config
+	// Config holds the settings of a server.
+	Config = kv.Config
 )
 
 // The dependencies of a server. See package kv.
 type (
-	Peers      = kv.Peers
-	Gatherer   = kv.Gatherer
-	Exchanger  = kv.Exchanger
-	Confirmer  = kv.Confirmer
-	Prompter   = kv.Prompter
+	// Peers makes RPCs to other servers.
+	Peers = kv.Peers
+	// Gatherer is an optional extension of Peers that sends a batch of client operations in one message.
+	Gatherer = kv.Gatherer
+	// Exchanger is an optional extension of Peers that sends a batch of reads and writes to a replica in one message.
+	Exchanger = kv.Exchanger
+	// Confirmer is an optional extension of Peers that checks whether a replica still recognizes an owner.
+	Confirmer = kv.Confirmer
+	// Prompter is a Store that can report whether its methods block on disk I/O.
+	Prompter = kv.Prompter
+	// OwnedRange is a key range together with the ballot with which its owner was elected.
 	OwnedRange = kv.OwnedRange
-	Runtime    = kv.Runtime
-	Steadier   = kv.Steadier
-	Yielder    = kv.Yielder
-	Live       = kv.Live
+	// Runtime provides time, randomness and concurrency.
+	Runtime = kv.Runtime
+	// Steadier is a Runtime that also has a monotonic clock.
+	Steadier = kv.Steadier
+	// Yielder is a Runtime that controls how concurrent tasks interleave.
+	Yielder = kv.Yielder
+	// Live is the Runtime of a real server. It uses goroutines and the system clock.
+	Live = kv.Live
+	// Timekeeper is a Runtime that corrects a wrong system clock by comparing it with the clocks of other servers.
 	Timekeeper = hlc.Timekeeper
-	Store      = kv.Store
-	Strainer   = kv.Strainer
+	// Store holds a server's records, ordered by ring position.
+	Store = kv.Store
+	// Strainer is a Store with a health check, which reports whether the store is full or slow.
+	Strainer = kv.Strainer
+	// StoreStats holds a store's record counts and its disk and memory usage.
 	StoreStats = kv.StoreStats
-	Events     = kv.Events
-	Notes      = kv.Notes
-	Note       = kv.Note
-	NoteKind   = kv.NoteKind
-	Stored     = kv.Stored
-	Watches    = kv.Watches
+	// Events holds the callbacks through which a server reports events for logs and metrics.
+	Events = kv.Events
+	// Notes holds the hooks through which a server traces operations for a consistency checker.
+	Notes = kv.Notes
+	// Note is one trace event for a consistency checker.
+	Note = kv.Note
+	// NoteKind is the type of a trace event.
+	NoteKind = kv.NoteKind
+	// Stored is one update from a prefix watch.
+	Stored = kv.Stored
+	// Watches holds the numbers of open key watches and prefix watches.
+	Watches = kv.Watches
 )
 
 // Operation kinds, conditions and consistency levels.
 const (
-	OpGet       = kv.OpGet
-	OpPut       = kv.OpPut
-	OpDelete    = kv.OpDelete
+	// OpGet reads a key.
+	OpGet = kv.OpGet
+	// OpPut stores Op.Value.
+	OpPut = kv.OpPut
+	// OpDelete deletes a key.
+	OpDelete = kv.OpDelete
+	// OpIncrement adds Op.Add to a value that is a decimal integer.
 	OpIncrement = kv.OpIncrement
-	OpAppend    = kv.OpAppend
-	OpPrepend   = kv.OpPrepend
-	OpManifest  = kv.OpManifest
-	OpTouch     = kv.OpTouch
-	OpTxn       = kv.OpTxn
-	Always      = kv.Always
-	IfAbsent    = kv.IfAbsent
-	IfPresent   = kv.IfPresent
-	IfVersion   = kv.IfVersion
+	// OpAppend appends Op.Value to a key's value.
+	OpAppend = kv.OpAppend
+	// OpPrepend prepends Op.Value to a key's value.
+	OpPrepend = kv.OpPrepend
+	// OpManifest stores the manifest of a large value, which lists the value's blocks.
+	OpManifest = kv.OpManifest
+	// OpTouch changes the expiry of an existing key.
+	OpTouch = kv.OpTouch
+	// OpTxn changes several keys atomically; see Txn.
+	OpTxn = kv.OpTxn
+	// Always makes a write unconditional.
+	Always = kv.Always
+	// IfAbsent requires that the key does not exist.
+	IfAbsent = kv.IfAbsent
+	// IfPresent requires that the key exists.
+	IfPresent = kv.IfPresent
+	// IfVersion requires that the key exists and has the version Op.Version.
+	IfVersion = kv.IfVersion
+	// LevelQuorum waits for the configured read or write quorum. It is the default.
 	LevelQuorum = kv.LevelQuorum
-	LevelOne    = kv.LevelOne
-	LevelAll    = kv.LevelAll
+	// LevelOne waits for one replica.
+	LevelOne = kv.LevelOne
+	// LevelAll waits for all replicas.
+	LevelAll = kv.LevelAll
 )
 
 // The data types of values.
 const (
-	Plain     = kv.Plain
-	Hash      = kv.Hash
-	List      = kv.List
-	Set       = kv.Set
+	// Plain is a byte string.
+	Plain = kv.Plain
+	// Hash is a map from fields to values.
+	Hash = kv.Hash
+	// List is a sequence of elements.
+	List = kv.List
+	// Set is a set of elements.
+	Set = kv.Set
+	// SortedSet is a set of elements with scores.
 	SortedSet = kv.SortedSet
 
-	Paged   = kv.Paged
+	// Paged is the first byte of the value of a large collection whose elements are stored under other keys (pages).
+	Paged = kv.Paged
+	// PagedID is the length in bytes of the identifier that names a large collection's pages.
 	PagedID = kv.PagedID
 )
 
 // The reasons why a conditional operation can be rejected.
 const (
-	Exists    = kv.Exists
-	Missing   = kv.Missing
-	Changed   = kv.Changed
-	Earlier   = kv.Earlier
+	// Exists means that the key exists, but the condition requires it to be absent.
+	Exists = kv.Exists
+	// Missing means that the key does not exist, but the operation requires it to exist.
+	Missing = kv.Missing
+	// Changed means that the key's version differs from Op.Version.
+	Changed = kv.Changed
+	// Earlier means that the request is a retry, and its condition failed on the first attempt.
+	Earlier = kv.Earlier
+	// NotNumber means that the value is not a 64-bit decimal integer.
 	NotNumber = kv.NotNumber
-	Overflow  = kv.Overflow
-	Chunked   = kv.Chunked
+	// Overflow means that the result of an increment does not fit in a 64-bit integer.
+	Overflow = kv.Overflow
+	// Chunked means that the value is stored in blocks, but the operation needs the whole value.
+	Chunked = kv.Chunked
+	// WrongForm means that the value is a collection, but the operation needs a plain value.
 	WrongForm = kv.WrongForm
 )
 
-// Limits.
+// Limits, and the special TTL Forever.
 const (
-	Forever       = kv.Forever
-	MaxTTL        = kv.MaxTTL
-	LongestKey    = kv.LongestKey
-	LongestValue  = kv.LongestValue
-	OutlineArcs   = kv.OutlineArcs
+	// Forever is a special value for Op.TTL that clears a key's expiry.
+	Forever = kv.Forever
+	// MaxTTL is the longest finite TTL.
+	MaxTTL = kv.MaxTTL
+	// LongestKey is the upper bound of Config.MaxKeyBytes.
+	LongestKey = kv.LongestKey
+	// LongestValue is the upper bound of Config.MaxValueBytes.
+	LongestValue = kv.LongestValue
+	// OutlineArcs is the maximum number of key ranges in one Peers.Outline request.
+	OutlineArcs = kv.OutlineArcs
+	// OutlineHashes is the maximum number of hashes in one Peers.Outline response.
 	OutlineHashes = kv.OutlineHashes
 )
 
 // Lookup styles and note kinds.
 const (
+	// Iterative is the lookup style in which the originating server calls each node in turn.
 	Iterative = kv.Iterative
+	// Recursive is the lookup style in which each node forwards the query to the next node.
 	Recursive = kv.Recursive
-	NoteSeen  = kv.NoteSeen
+	// NoteSeen marks a trace event in which a response revealed a version to a client.
+	NoteSeen = kv.NoteSeen
+	// NoteGiven marks a trace event in which an owner assigned a version to a write that ignores the previous record.
 	NoteGiven = kv.NoteGiven
+	// NoteBuilt marks a trace event in which an owner assigned a version to a write that depends on the previous record.
 	NoteBuilt = kv.NoteBuilt
 )
 
 // Errors to test for with errors.Is. Package kv documents each of them.
 var (
-	ErrAnother        = kv.ErrAnother
-	ErrApart          = kv.ErrApart
-	ErrClockSkew      = kv.ErrClockSkew
-	ErrCondition      = kv.ErrCondition
-	ErrConsistency    = kv.ErrConsistency
-	ErrCorrupt        = kv.ErrCorrupt
-	ErrEncryption     = kv.ErrEncryption
-	ErrForgotten      = kv.ErrForgotten
-	ErrInvalid        = kv.ErrInvalid
-	ErrKeysClosed     = kv.ErrKeysClosed
-	ErrMinority       = kv.ErrMinority
-	ErrNoNode         = kv.ErrNoNode
-	ErrNotSent        = kv.ErrNotSent
-	ErrNoRoute        = kv.ErrNoRoute
-	ErrNotFilled      = kv.ErrNotFilled
-	ErrNotOwner       = kv.ErrNotOwner
-	ErrNotReady       = kv.ErrNotReady
-	ErrPassedOver     = kv.ErrPassedOver
-	ErrRingExists     = kv.ErrRingExists
-	ErrSilent         = kv.ErrSilent
-	ErrStale          = kv.ErrStale
-	ErrStore          = kv.ErrStore
-	ErrStoreFull      = kv.ErrStoreFull
-	ErrSuperseded     = kv.ErrSuperseded
-	ErrTaken          = kv.ErrTaken
+	// ErrAnother means that an RPC reached the wrong replica.
+	ErrAnother = kv.ErrAnother
+	// ErrApart means that the ring does not support multi-key transactions.
+	ErrApart = kv.ErrApart
+	// ErrClockSkew means that a server's clock is wrong.
+	ErrClockSkew = kv.ErrClockSkew
+	// ErrCondition means that the key does not satisfy the operation's condition.
+	ErrCondition = kv.ErrCondition
+	// ErrConsistency means that fewer replicas responded than the consistency level requires.
+	ErrConsistency = kv.ErrConsistency
+	// ErrCorrupt means that a stored record fails its checksum.
+	ErrCorrupt = kv.ErrCorrupt
+	// ErrEncryption means a TLS mismatch: one server uses TLS and the other uses plaintext.
+	ErrEncryption = kv.ErrEncryption
+	// ErrForgotten means that a retry came too late: no server remembers the outcome of the original request.
+	ErrForgotten = kv.ErrForgotten
+	// ErrInvalid means that the request is malformed or exceeds a limit.
+	ErrInvalid = kv.ErrInvalid
+	// ErrKeysClosed means that the key is unavailable because it has lost its quorum.
+	ErrKeysClosed = kv.ErrKeysClosed
+	// ErrMinority means that most of the cluster appears to have failed. Only earlier releases return it.
+	ErrMinority = kv.ErrMinority
+	// ErrNoNode means that an RPC was addressed to a virtual node that the server does not host.
+	ErrNoNode = kv.ErrNoNode
+	// ErrNotSent means that an RPC definitely did not reach the peer.
+	ErrNotSent = kv.ErrNotSent
+	// ErrNoRoute means that a lookup did not reach the key's owner.
+	ErrNoRoute = kv.ErrNoRoute
+	// ErrNotFilled means that a replica's data is not yet in sync with the owner's.
+	ErrNotFilled = kv.ErrNotFilled
+	// ErrNotOwner means that the node does not own the key.
+	ErrNotOwner = kv.ErrNotOwner
+	// ErrNotReady means that the server has not joined a ring yet, or has left its ring.
+	ErrNotReady = kv.ErrNotReady
+	// ErrPassedOver means that a recursive lookup skipped a node because the node did not respond.
+	ErrPassedOver = kv.ErrPassedOver
+	// ErrRingExists means that bootstrapping a new ring has stopped because a peer already belongs to a ring.
+	ErrRingExists = kv.ErrRingExists
+	// ErrSilent means that the key's owner does not respond and has not been replaced yet.
+	ErrSilent = kv.ErrSilent
+	// ErrStale is never returned. Earlier releases used it for a server that had been down for too long.
+	ErrStale = kv.ErrStale
+	// ErrStore means that the store has failed for a reason other than ErrStoreFull or ErrCorrupt.
+	ErrStore = kv.ErrStore
+	// ErrStoreFull means that a replica is out of disk space or memory.
+	ErrStoreFull = kv.ErrStoreFull
+	// ErrSuperseded means that a newer election has started for the key range.
+	ErrSuperseded = kv.ErrSuperseded
+	// ErrTaken means that another server in the ring has the same identity.
+	ErrTaken = kv.ErrTaken
+	// ErrTooManyWatches means that the client or the server has reached its limit of open watches.
 	ErrTooManyWatches = kv.ErrTooManyWatches
-	ErrUnknown        = kv.ErrUnknown
-	ErrUnreachable    = kv.ErrUnreachable
-	ErrWrongCluster   = kv.ErrWrongCluster
+	// ErrUnknown means that a write may or may not take effect.
+	ErrUnknown = kv.ErrUnknown
+	// ErrUnreachable means that the peer refused or reset the connection, or did not respond in time.
+	ErrUnreachable = kv.ErrUnreachable
+	// ErrWrongCluster means that the peer belongs to a different cluster.
+	ErrWrongCluster = kv.ErrWrongCluster
 )
 
 // DefaultConfig returns the settings for a production server.
 func DefaultConfig() Config { return kv.DefaultConfig() }
 
-// Elapsed returns the time since a write's first attempt, for Op.Again. It uses the larger of the wall-clock and
-// monotonic differences; see kv.Elapsed.
+// Elapsed returns the time between since and now, for use with Op.Again. It measures the interval on both the wall
+// clock and the monotonic clock, and returns the larger result. See [kv.Elapsed].
 func Elapsed(since, now time.Time) time.Duration { return kv.Elapsed(since, now) }
 
 // NewLive returns a Runtime that uses goroutines and the system clock.
 func NewLive() *Live { return kv.NewLive() }
 
-// NewMembership returns the Membership of the given nodes. It returns ErrInvalid if two have the same identifier.
+// NewMembership returns the Membership of the given virtual nodes. It returns ErrInvalid if two nodes have the same
+// identifier.
 func NewMembership(refs []ring.Ref) (Membership, error) { return kv.NewMembership(refs) }
 
-// NewTimekeeper returns a Timekeeper that follows the system clock until that clock jumps. After a jump, the Timekeeper
-// calls the function doubt repeatedly until Timekeeper.Compare is called. That function should schedule a comparison
-// with the clocks of other servers, and must not block. The argument most is the tolerated skew between two clocks.
-func NewTimekeeper(rt Steadier, most time.Duration, doubt func()) *Timekeeper {
-	return hlc.NewTimekeeper(rt, most, doubt)
+// NewTimekeeper returns a Timekeeper that follows the system clock until the system clock jumps. The argument maxSkew
+// is the tolerated difference between two clocks.
+//
+// After a jump, the Timekeeper calls onJump repeatedly until Timekeeper.Compare is called. The onJump function should
+// schedule a comparison with the clocks of other servers, and must not block.
+func NewTimekeeper(rt Steadier, maxSkew time.Duration, onJump func()) *Timekeeper {
+	return hlc.NewTimekeeper(rt, maxSkew, onJump)
 }
 
-// Txn returns an operation that applies the given operations atomically, so that no reader sees a partial result. They
-// may be puts, deletes and touches, each with an optional condition, and gets, which return nothing and only add their
-// condition. All keys must have the same {tag}. The error wraps ErrInvalid.
+// Txn returns a transaction: one operation that applies all the given operations atomically. No reader sees a partial
+// result. All keys must have the same {tag}.
+//
+// A transaction may contain puts, deletes, touches and gets, each with an optional condition. A get returns no value,
+// and serves only to add its condition to the transaction. The error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) { return kv.Txn(parts) }
 
 // MaxTxnBytes returns the limit on the total size of a transaction's keys and values, given Config.MaxValueBytes.

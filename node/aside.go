@@ -15,9 +15,11 @@ import (
 // The server stays in all its replica sets, keeps its data, and forwards client requests. It reports itself as joining
 // (Granted.Joining) because it may take its positions back, so owners do not move its data elsewhere.
 
-// StepAside hands ownership of the server's key ranges to other servers, and returns once it owns none. The server
-// keeps serving each range until then, and remains a replica afterward. StepAside returns ErrNotReady, ctx's error, or
-// ErrUnreachable if no other server can take over.
+// StepAside transfers ownership of all the server's key ranges to other servers, and returns once the transfer is
+// complete. The server keeps serving each range until the range has a new owner. Afterward, the server is still a
+// replica of these ranges.
+//
+// StepAside returns ErrUnreachable if no other server can take over. It can also return ErrNotReady or ctx's error.
 func (p *Process) StepAside(ctx context.Context) error {
 	p.relief.active.Store(false) // or relieve would take the places back when the store is well
 	return p.stepAside(ctx)

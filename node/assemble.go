@@ -27,7 +27,8 @@ const (
 	maxCandidates = 1024
 )
 
-// RingExistsError is an ErrRingExists that names a server of the ring to join.
+// RingExistsError is an ErrRingExists that carries the address of a server in the existing ring, and that ring's
+// cluster ID.
 type RingExistsError struct {
 	Addr    string
 	Cluster ClusterID
@@ -41,18 +42,20 @@ func (e *RingExistsError) Error() string {
 func (e *RingExistsError) Is(target error) bool { return target == ErrRingExists }
 
 // Gather waits until at least the expected number of servers have discovered each other, so that they can bootstrap a
-// ring. Each of these servers must call Gather.
+// ring. Each of these servers must call Gather, and all of them get the same results. The first result is the virtual
+// nodes of all servers, sorted by identifier for Process.Bootstrap. The second result is the cluster ID, which is
+// derived from the server IDs.
 //
-// Gather works in rounds. In each round it calls seeds for addresses to contact, and exchanges lists of known servers
-// with them in Hello messages (see Tell and Hear). Every server must be reachable from the others through these
-// addresses, directly or indirectly. Once a server knows that all lists are identical, Gather returns the virtual nodes
-// of all servers, sorted by identifier for Process.Bootstrap, and the cluster ID, which is derived from the server IDs.
-// Every server gets the same results.
+// Gather works in rounds, and timeout limits each round. In each round, Gather calls the seeds function to get
+// addresses. It exchanges lists of known servers with those addresses in Hello messages; see Tell and Hear. Every
+// server must be reachable from every other server through the seed addresses, directly or indirectly. Gather returns
+// once it knows that all servers have the same list.
 //
-// timeout limits each round. If progress is not nil, it is called whenever the number of known servers changes. If a
-// peer already belongs to a ring, Gather returns a RingExistsError, and the caller should join that ring. Gather also
-// fails if two servers disagree on the expected number of servers or on the key placement. Otherwise it keeps trying
-// until ctx ends.
+// If progress is not nil, Gather calls it whenever the number of known servers changes.
+//
+// If a peer already belongs to a ring, Gather returns a RingExistsError, and the caller should join that ring. Gather
+// also fails if two servers disagree on the expected number of servers or on the key placement. Otherwise Gather keeps
+// trying until ctx ends.
 func (a *Assembly) Gather(
 	ctx context.Context, rt Runtime, timeout time.Duration, hello func(ctx context.Context, addr string) (Hello, error),
 	seeds func(context.Context) []string, progress func(known, expect int),

@@ -2,8 +2,9 @@ package node
 
 import "time"
 
-// CheckClock makes the server call check with the current time before it assigns a version. If check returns an error,
-// the write fails with ErrClockSkew. Call CheckClock before Bootstrap or Join.
+// CheckClock installs a function that checks the server's clock. Before the server assigns a version, it calls check
+// with the current time. If check returns an error, the write fails with ErrClockSkew. Call CheckClock before Bootstrap
+// or Join.
 func (p *Process) CheckClock(check func(now time.Time) error) {
 	if p.replica == nil {
 		return // a process without a store gives no versions
@@ -11,22 +12,25 @@ func (p *Process) CheckClock(check func(now time.Time) error) {
 	p.replica.CheckClock(check)
 }
 
-// RecallClock keeps versions increasing across restarts. upTo is the latest time that an earlier run may have used in a
-// version, or zero for the first run. The server assigns only later versions. Before it uses a time beyond the one last
-// stored, it calls the function note, which must durably store the new limit for the next run.
+// RecallClock restores the clock's high-water mark, so that versions keep increasing across restarts. The argument upTo
+// is the mark: the latest time that an earlier run may have used in a version. Pass the zero time for the first run.
+// The server assigns only versions that are later than upTo. Call RecallClock before Bootstrap or Join.
 //
-// note is called concurrently and may block. It need not do anything for a time that is not later than one already
-// stored. If note fails, the write fails without being applied. Call RecallClock before Bootstrap or Join.
-func (p *Process) RecallClock(upTo time.Time, note func(upTo time.Time) error) {
+// Before the server uses a time beyond the stored mark, it calls save with a new mark. The save function must store the
+// new mark durably for the next run. It may ignore a mark that is not later than the stored mark. It is called
+// concurrently and may block. If save fails, the write fails without being applied.
+func (p *Process) RecallClock(upTo time.Time, save func(upTo time.Time) error) {
 	if p.replica == nil {
 		return // a process without a store gives no versions
 	}
-	p.replica.RecallClock(upTo, note)
+	p.replica.RecallClock(upTo, save)
 }
 
-// GaveUpTo returns a time that is later than every version that the server has assigned. After a clean shutdown, pass
-// it to RecallClock in the next run. If a wrong clock has pushed ballot epochs far into the future, the result ignores
-// them, so that the next run does not have to wait until that time.
+// GaveUpTo returns the clock's high-water mark: a time that is later than every version that the server has assigned.
+// After a clean shutdown, pass the mark to RecallClock in the next run.
+//
+// The mark normally covers ballot epochs too. It does not cover epochs that a wrong clock has pushed far into the
+// future, because the next run would have to wait until that time.
 func (p *Process) GaveUpTo() time.Time {
 	if p.replica == nil {
 		return time.Time{}

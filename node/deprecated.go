@@ -28,8 +28,8 @@ func (p *Process) Contact() Contact {
 // Deprecated: the replicas of a key range already know each other.
 func (p *Process) Expect([]ring.Ref, time.Duration) {}
 
-// Standing estimates the number of live servers from gossip. Minority is true if any of this server's key ranges is
-// unavailable.
+// Standing returns an estimate of the number of live servers, based on gossip. The result's Minority field is true if
+// any of this server's key ranges is unavailable.
 //
 // Deprecated: see the type Standing.
 func (p *Process) Standing() Standing {
@@ -55,8 +55,8 @@ type Claim struct {
 	Epoch uint64
 }
 
-// Contact is a period during which a server was in contact with its cluster. It has no effect: a server may be down for
-// any length of time, and is brought up to date when it returns.
+// Contact is a period during which a server was in contact with its cluster. The type remains for compatibility and has
+// no effect. A server may be down for any length of time, and is brought up to date when it returns.
 type Contact = kv.Contact
 
 // Stale returns false.
@@ -64,7 +64,7 @@ type Contact = kv.Contact
 // Deprecated: see Contact.
 func Stale(Contact, []Contact, time.Duration) bool { return false }
 
-// Standing counts the servers that a server considers alive and dead.
+// Standing holds the numbers of servers that one server considers alive and dead.
 //
 // Deprecated: a key is writable whenever a majority of its replicas is available.
 type Standing = kv.Standing

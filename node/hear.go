@@ -9,41 +9,42 @@ import (
 
 // The methods in this file receive gossip, which a server treats only as a hint. See overlay/hearsay.go.
 
-// HearDead handles a gossip report that the server with the given virtual nodes has failed. It removes that server from
-// the routing table that HearAlive fills.
+// HearDead handles a gossip report that a peer has failed. The argument nodes lists the peer's virtual nodes. HearDead
+// removes the peer from the routing table that HearAlive fills.
 //
-// If one of the nodes is a neighbor or finger of a local virtual node, HearDead first verifies the report with a probe,
-// and ignores the report if the server responds. If the probe fails, HearDead also marks the server as suspected and
-// removes its nodes from the finger tables. Each local node whose first successor was on that server then stabilizes at
+// If one of the peer's nodes is a neighbor or finger of a local virtual node, HearDead first probes the peer. If the
+// peer responds, HearDead ignores the report. If the probe fails, HearDead also marks the peer as suspected and removes
+// the peer's nodes from the finger tables. Each local node whose first successor was on the peer then stabilizes at
 // once, which spreads the change to other successor lists.
 //
-// HearDead blocks for one RPC, or for two if a first successor must be replaced.
+// HearDead blocks for one RPC, or for two RPCs if a first successor must be replaced.
 func (p *Process) HearDead(ctx context.Context, nodes []ring.Ref) {
 	p.ring.HearDead(ctx, nodes)
 }
 
-// HearStopped is like HearDead for a server that has announced its shutdown. That server may return with its data.
+// HearStopped handles a gossip report that a peer has announced its shutdown. The peer may return with its data. In
+// other respects, HearStopped works like HearDead.
 func (p *Process) HearStopped(ctx context.Context, nodes []ring.Ref) {
 	p.ring.HearStopped(ctx, nodes)
 }
 
-// HearLeft is like HearDead for a server that has left the ring.
+// HearLeft handles a gossip report that a peer has left the ring. It works like HearDead.
 func (p *Process) HearLeft(ctx context.Context, nodes []ring.Ref) {
 	p.ring.HearLeft(ctx, nodes)
 }
 
-// HearLost reports a broken connection to the server at addr, which may mean that it has crashed. Local virtual nodes
-// whose first successor is on that server stabilize at once, and so find out whether the server is still alive.
-// HearLost does not block.
+// HearLost handles a broken connection to the peer at addr, which may mean that the peer has crashed. Each local
+// virtual node whose first successor is on that peer stabilizes at once. Stabilizing reveals whether the peer is still
+// alive. HearLost does not block.
 func (p *Process) HearLost(addr string) {
 	p.ring.HearLost(addr)
 }
 
-// HearRoundTrip records a round-trip time to addr that was measured outside Peers, for example by a gossip probe. The
-// server uses it as it uses the round-trip time of an RPC. The argument at is the peer's network coordinate, or zero if
-// the peer sent none.
-func (p *Process) HearRoundTrip(addr string, rtt time.Duration, at Coordinate) {
-	p.ring.HearRoundTrip(addr, rtt, at)
+// HearRoundTrip records a round-trip time to the peer at addr. Use it for measurements that do not come from the RPCs
+// in Peers, such as gossip probes. The server treats the measurement like the round-trip time of an RPC. The argument
+// coord is the peer's network coordinate, or zero if the peer sent none.
+func (p *Process) HearRoundTrip(addr string, rtt time.Duration, coord Coordinate) {
+	p.ring.HearRoundTrip(addr, rtt, coord)
 }
 
 // HearSightings records the network coordinates of other servers, as received from a peer.
@@ -51,28 +52,31 @@ func (p *Process) HearSightings(sightings []Sighting) {
 	p.ring.HearSightings(sightings)
 }
 
-// Sightings returns network coordinates of other servers to send to a peer. If the peer is a newcomer, which means that
-// it is joining, the result has all known coordinates. Otherwise it has a different subset on each call.
+// Sightings returns the network coordinates of other servers, for gossiping to a peer. Set newcomer if the peer is
+// joining the ring: the result then contains all known coordinates. Otherwise each call returns a different subset.
 func (p *Process) Sightings(newcomer bool) (sightings []Sighting) {
 	return p.ring.Sightings(newcomer)
 }
 
-// Coordinate returns the server's network coordinate. Until the server has measured round trips, the position is
-// arbitrary and its error is 1.
+// Coordinate returns the server's network coordinate. Until the server has measured round-trip times, the coordinate is
+// arbitrary and its error estimate is 1.
 func (p *Process) Coordinate() Coordinate {
 	return p.ring.Coordinate()
 }
 
-// Meet introduces the server to a peer of the same cluster at addr, and remembers that address. If the peer is in a
-// separate ring, the two rings merge: each local virtual node looks itself up through the peer, and adopts the result
-// if it is a closer successor.
+// Meet contacts the peer at addr to heal a possible split of the ring, and remembers the peer's address. The peer must
+// belong to the same cluster.
+//
+// Each local virtual node asks the peer to look up the node's own position. If the result is closer than the node's
+// current successor, the result becomes the new successor. If the peer was in a separate ring, this merges the two
+// rings.
 func (p *Process) Meet(ctx context.Context, addr string) {
 	p.ring.Meet(ctx, addr)
 }
 
-// HearAlive handles a gossip report that the server with the given virtual nodes is alive. It adds the nodes to the
-// routing table. If key ranges were unavailable because that server was down, requests for them are attempted again
-// instead of failing immediately.
+// HearAlive handles a gossip report that a peer is alive. The argument nodes lists the peer's virtual nodes, which
+// HearAlive adds to the routing table. Requests for key ranges that were unavailable because the peer was down no
+// longer fail immediately: the server attempts them again.
 func (p *Process) HearAlive(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) > 0 && p.server != nil {
 		p.server.KnownClosed.Reopen(nodes[0].Addr)

@@ -11,9 +11,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Bootstrap makes the server a member of a new ring that consists of the given virtual nodes, which must include its
-// own. All predecessors and successor lists are correct from the start. Every server in that ring must be given the
-// same list. The correctness proof in [Zave] applies to rings that start with at least Config.Successors + 1 nodes.
+// Bootstrap starts a new ring that consists of the given virtual nodes, and makes the server a member of that ring. The
+// list must include the server's own virtual nodes, and every server in the ring must be given the same list. All
+// predecessors and successor lists are correct from the start. The correctness proof in [Zave] applies to rings that
+// start with at least Config.Successors + 1 nodes.
 func (p *Process) Bootstrap(members Membership) error {
 	for _, n := range p.ring.Nodes {
 		if !members.Contains(n.Self) {
@@ -44,9 +45,11 @@ func (p *Process) Bootstrap(members Membership) error {
 	return nil
 }
 
-// Create starts a ring that consists of this server alone, and that others can join (create in [ToN] Fig. 6). A server
-// that already belonged to a ring keeps that ring's data, and serves a key range only after a majority of the range's
-// replicas has elected it.
+// Create starts a ring that consists of this server alone (create in [ToN] Fig. 6). Other servers can then join the
+// ring.
+//
+// If the server belonged to a ring before, it keeps its data. It then serves a key range only after a majority of the
+// range's replicas has elected it as the owner.
 func (p *Process) Create() error {
 	members, err := NewMembership(p.Nodes())
 	if err != nil {
@@ -55,12 +58,12 @@ func (p *Process) Create() error {
 	return p.Bootstrap(members)
 }
 
-// Join adds the server's virtual nodes to the ring that the servers at seeds belong to. It tries each seed once, and
-// stops when the join succeeds or when it finds another server with the same identity. If all seeds fail, it returns
-// all their errors, and the caller decides when to retry. Until it has joined, the server rejects requests with
-// ErrNotReady.
+// Join adds the server's virtual nodes to an existing ring. The seeds are addresses of servers in that ring. Until the
+// join succeeds, the server rejects requests with ErrNotReady.
 //
-// The error wraps ErrInvalid, ErrTaken, ErrNoRoute, ErrUnreachable or ctx's error.
+// Join tries each seed once, until one attempt succeeds. It stops early if it finds another server with this server's
+// identity. If all seeds fail, Join returns all their errors, and the caller decides when to retry. The error wraps
+// ErrInvalid, ErrTaken, ErrNoRoute, ErrUnreachable or ctx's error.
 func (p *Process) Join(ctx context.Context, seeds []string) error {
 	if p.env.Phase.Load() != env.Outside {
 		return fmt.Errorf("%w: join: the server is already in a ring", ErrInvalid)

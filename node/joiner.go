@@ -13,51 +13,69 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Joiner connects a server to its ring at startup (Enter), and reconnects it if a partition or a bad start has split
-// the ring in two (Remember).
+// Joiner connects a server to its ring. Enter makes the connection at startup. Remember then reconnects the server if a
+// network partition or a faulty startup has split the ring in two.
 type Joiner struct {
-	Process   *Process
-	Around    Surroundings
-	Seeds     []string       // configured by the operator; finding a different cluster at one of them is an error
-	Sources   bool           // some Seeds are discovery sources such as DNS names, so the server must not create a ring just because it finds no peers
-	Placement ring.Placement // key placement if this server creates a ring; all servers that bootstrap a ring must use the same one
-	Expect    int            // number of servers that bootstrap a ring, this one included; 0 if not configured
-	Interval  time.Duration  // time between searches for lost servers; 0 means 15 s
-	Legacy    *Legacy        // set if the server has a ring's records but no election state, as after a restore
+	// Process is the server to connect.
+	Process *Process
+	// Around provides handshakes, peer discovery and saved state.
+	Around Surroundings
+	// Seeds lists the peer addresses that the operator has configured. It is an error if a seed belongs to a different
+	// cluster.
+	Seeds []string
+	// Sources is true if some of the Seeds are discovery sources, such as DNS names. Finding no peers is then not a
+	// sufficient reason for the server to create a new ring.
+	Sources bool
+	// Placement is the key placement to use if this server creates a ring. Servers that bootstrap a ring together must use
+	// the same placement.
+	Placement ring.Placement
+	// Expect is the number of servers that bootstrap a ring together, including this server. It is 0 if not configured.
+	Expect int
+	// Interval is the time between searches for servers that the ring has lost contact with. 0 means 15 seconds.
+	Interval time.Duration
+	// Legacy must be set if the server has a ring's records but no election state, for example after a restore from a
+	// backup.
+	Legacy *Legacy
 }
 
-// Surroundings gives a Joiner access to other servers and to the state that earlier runs have saved.
+// Surroundings is the environment that a Joiner depends on. It provides handshakes, peer discovery, and the state that
+// the server saves across restarts.
 type Surroundings interface {
 	// Hello performs a handshake with the server at addr.
 	Hello(ctx context.Context, addr string) (Hello, error)
-	// Look returns the addresses at which the ring may currently be found. The result changes as DNS records and files
-	// do.
+	// Look discovers peers: it returns the addresses at which servers of the ring may currently be found. The result can
+	// change between calls, because DNS records and files can change.
 	Look(ctx context.Context) Lookout
-	// Announce makes the server include the bootstrap state that a tracks in every Hello from now on.
+	// Announce publishes the progress of a bootstrap. From now on, every Hello that the server sends must include the
+	// state of the given Assembly.
 	Announce(a *Assembly)
-	// SetFounders durably stores the founders: the servers with which this one bootstraps its ring. If the server stops
-	// before SetCluster has been called, the next run must pass them in Legacy.Founders. Otherwise the next run must
-	// announce them with FoundedWith.
-	SetFounders(base []Candidate) error
+	// SetFounders durably stores the founders, which are the servers that bootstrap the ring together.
+	//
+	// After a restart, the program must use the stored founders in one of two ways. If SetCluster had not been called yet,
+	// it must pass the founders in Legacy.Founders. If SetCluster had been called, it must announce the founders with
+	// FoundedWith.
+	SetFounders(founders []Candidate) error
 
-	// Cluster returns the server's cluster ID, and false if it has not joined a cluster yet.
+	// Cluster returns the server's cluster ID. The boolean is false if the server has not joined a cluster yet.
 	Cluster() (ClusterID, bool)
-	// SetCluster durably and permanently stores the server's cluster ID together with Process.Placement. The argument
-	// others lists the addresses of servers that are in the ring or about to join it. If no peers are stored yet,
-	// SetCluster must store these addresses first, because a server that restarts without any peers assumes that it is the
-	// whole ring.
-	SetCluster(id ClusterID, others []string) error
-	// SetPeers stores peer addresses for Look in the next run. It may fail silently, because it is called periodically.
+	// SetCluster durably and permanently stores the server's cluster ID and key placement (Process.Placement).
+	//
+	// The argument peers lists the addresses of servers that are in the ring or about to join it. If no peer addresses are
+	// stored yet, SetCluster must store these addresses before the cluster ID. Otherwise the server could restart without
+	// any peers, and would assume that it is the whole ring.
+	SetCluster(id ClusterID, peers []string) error
+	// SetPeers stores peer addresses, so that Look can return them after a restart. SetPeers may ignore errors, because it
+	// is called periodically.
 	SetPeers(addrs []string)
-	// SetAlive records that the server is alive. It may also fail silently.
+	// SetAlive records that the server is alive. Like SetPeers, it may ignore errors.
 	SetAlive()
 }
 
-// Lookout is the result of peer discovery.
+// Lookout is the result of peer discovery; see Surroundings.Look.
 type Lookout struct {
 	Addrs  []string // addresses of other servers, whether configured or remembered from an earlier run
-	Own    bool     // the server's own address was configured as well
-	Gaps   bool     // a discovery source has failed, so addresses may be missing
+	Own    bool     // true if the configured addresses also include the server's own address
+	Gaps   bool     // true if a discovery source has failed, so addresses may be missing
 	Nobody error    // advice for the operator if Addrs is empty; may be nil
 }
 
@@ -69,9 +87,11 @@ const (
 	resumeAfter = 5 * time.Second
 )
 
-// Enter joins, resumes or bootstraps a ring. It keeps retrying, and returns an error only if retrying cannot help:
-// ctx's error, ErrWrongCluster, ErrEncryption or ErrLeftOut. After ErrLeftOut, the server may start over with an empty
-// store.
+// Enter connects the server to a ring. It joins a running ring, restarts a ring whose servers were all stopped, or
+// bootstraps a new ring.
+//
+// Enter retries until it succeeds, and returns an error only if retrying cannot help. The error is ctx's error,
+// ErrWrongCluster, ErrEncryption or ErrLeftOut. After ErrLeftOut, the server may start over with an empty store.
 func (j *Joiner) Enter(ctx context.Context) error {
 	if j.Legacy != nil && j.Process.replica != nil {
 		return j.refound(ctx)

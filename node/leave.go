@@ -15,9 +15,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Leave is like Withdraw for a server that must stop regardless of the outcome. It does not check first whether other
-// servers can take over its data, and it gives up if none can. A server that was in a ring has stopped when Leave
-// returns. After an error, its data may be under-replicated.
+// Leave removes the server from the ring and stops the server, even if its data cannot be handed over. Unlike Withdraw,
+// Leave does not check first whether other servers can take over the data. If no server can take over, Leave gives up
+// and returns an error, and the data may be under-replicated. If the server was in a ring, it has stopped when Leave
+// returns, with or without an error.
 func (p *Process) Leave(ctx context.Context) error {
 	if !p.env.Ready() {
 		return fmt.Errorf("leave: %w", ErrNotReady)
@@ -26,10 +27,12 @@ func (p *Process) Leave(ctx context.Context) error {
 	return p.handOver(ctx, 2*p.env.Config.SuspectTime)
 }
 
-// Withdraw removes the server from the ring, and returns once no other server needs it. The caller should then stop the
-// server. If no server can take over the data, Withdraw returns ErrConsistency and the server stays in the ring. Once
-// the server's virtual nodes have left the ring, Withdraw waits until the handover is complete or ctx ends. Stopping
-// the server before the handover is complete can make keys unavailable.
+// Withdraw decommissions the server: it removes the server from the ring and hands its data over to other servers.
+// After Withdraw succeeds, the caller should stop the server.
+//
+// Withdraw first checks that other servers can take over the data. If they cannot, Withdraw returns ErrConsistency, and
+// the server stays in the ring. Otherwise the server's virtual nodes leave the ring, and Withdraw waits until the
+// handover is complete or ctx ends. Stopping the server before the handover is complete can make keys unavailable.
 func (p *Process) Withdraw(ctx context.Context) error {
 	if !p.env.Ready() {
 		return fmt.Errorf("leave: %w", ErrNotReady)

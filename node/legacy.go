@@ -19,23 +19,26 @@ import (
 // records that it is to keep, and noted where the others are. Nothing is served until all have agreed. So versions
 // alone say which records are newest, and a process that is killed has lost nothing but time.
 
-// Legacy describes a ring for which a server has records but no promises, that is, no election state. That is the case
-// after a restore from a backup, and after an upgrade from a version that stored no promises. The ring's servers then
-// have to re-create it by bootstrapping together.
+// Legacy describes a ring from which a server has records but no election state. This happens after a restore from a
+// backup. It also happens after an upgrade from a release that stored no election state. The ring's servers then have
+// to re-create the ring by bootstrapping together.
 type Legacy struct {
-	Cluster  ClusterID            // the ring's cluster ID
-	Peers    []string             // addresses of the ring's other servers
-	WasAt    string               // this server's address in that ring; empty if unknown or unchanged
-	Note     func([]string) error // durably stores the addresses of servers that are discovered later
-	Founders []Candidate          // the servers with which it has started to re-create the ring; nil if it has not
+	Cluster ClusterID // the ring's cluster ID
+	Peers   []string  // addresses of the ring's other servers
+	WasAt   string    // this server's former address in the ring; empty if unknown or unchanged
+	// Note durably stores the addresses of the ring's servers as they are discovered.
+	Note func([]string) error
+	// Founders lists the servers with which this server has already started to re-create the ring. It is nil if the
+	// re-creation has not started.
+	Founders []Candidate
 }
 
 // legacyQuiet is how long no other process must have turned up before the known ones found a ring anew.
 const legacyQuiet = time.Second
 
-// ErrLeftOut is returned by Joiner.Enter in two cases: other servers have re-created this server's ring without it, or
-// this server took part in a bootstrap but the others started the ring without it. The server must start over with an
-// empty store.
+// ErrLeftOut means that the other servers have started the ring without this server. Joiner.Enter returns it in two
+// cases. Either the other servers have re-created this server's old ring, or they have completed a bootstrap in which
+// this server first took part. This server must start over with an empty store.
 var ErrLeftOut = errors.New("the ring was re-created without this server")
 
 // refound makes the process a member of the ring of which it has records, and no promises.

@@ -15,41 +15,47 @@ func (p *Process) Neighbors(node ring.ID) (ring.View, error) {
 	return p.ring.Neighbors(node)
 }
 
-// Notify tells a local virtual node that from may be its predecessor. The node verifies this by calling from in the
-// background, even if that server is currently suspected. A genuine notification proves that the sender is alive, and a
-// forged one costs only that RPC. The error is ErrNoNode or ErrNotReady.
+// Notify tells a local virtual node about a possible predecessor, the argument from. The error is ErrNoNode or
+// ErrNotReady.
+//
+// The local node verifies the notification by calling the possible predecessor in the background. It makes the call
+// even if that peer is suspected to have failed, because a genuine notification proves that the peer is alive. A forged
+// notification costs only this one RPC.
 func (p *Process) Notify(node ring.ID, from ring.Ref) error {
 	return p.ring.Notify(node, from)
 }
 
-// Changed tells a local virtual node that the neighbors of from have changed. If from is its first successor, or would
-// be a closer one, the node stabilizes at once instead of waiting for its next round. The error is ErrNoNode or
-// ErrNotReady.
+// Changed tells a local virtual node that the neighbors of another node, the argument from, have changed. The local
+// node stabilizes at once if the other node is its first successor or would be a closer successor. The error is
+// ErrNoNode or ErrNotReady.
 func (p *Process) Changed(node ring.ID, from ring.Ref) error {
 	return p.ring.Changed(node, from)
 }
 
-// Route returns the next hops from a local virtual node toward id, excluding the nodes in avoid. If node is zero, the
-// local node with the shortest route responds. The error is ErrNoNode or ErrNotReady.
+// Route returns the next hops from a local virtual node toward the ring position id. The result excludes the nodes
+// listed in avoid. If the argument node is zero, Route uses the local virtual node with the shortest route. The error
+// is ErrNoNode or ErrNotReady.
 func (p *Process) Route(node, id ring.ID, avoid []ring.ID) (ring.Step, error) {
 	return p.ring.Route(node, id, avoid)
 }
 
 // Forward passes a recursive query to a local virtual node and returns at once. The node forwards the query in the
-// background, and ignores duplicates. The error is ErrNoNode, ErrNotReady, or ErrInvalid if the query has no hops or
-// more than Config.MaxHops.
+// background, and ignores duplicates.
+//
+// Forward returns ErrInvalid if the query has no hops or more than Config.MaxHops hops. It can also return ErrNoNode or
+// ErrNotReady.
 func (p *Process) Forward(node ring.ID, q Query) error {
 	return p.ring.Forward(node, q)
 }
 
-// Arrived delivers the response to one of this server's recursive queries. It ignores a response that no lookup is
-// waiting for, and returns ErrInvalid for one with more than Config.MaxHops hops.
+// Arrived delivers the response to one of this server's recursive queries. If no lookup is waiting for the response,
+// Arrived ignores the response. Arrived returns ErrInvalid if the response has more than Config.MaxHops hops.
 func (p *Process) Arrived(a Arrival) error {
 	return p.ring.Arrived(a)
 }
 
-// Grant promises to reject older ballots in the given key ranges, and returns the server's state for them. See
-// Peers.Grant.
+// Grant handles a request for this server's vote in an election. The server promises to reject older ballots for the
+// given key ranges, and returns its state for those ranges. See Peers.Grant.
 func (p *Process) Grant(ctx context.Context, to Member, ballot Ballot, arcs []ring.Arc) (Granted, error) {
 	if p.replica == nil {
 		return Granted{}, ErrNotReady
@@ -57,8 +63,8 @@ func (p *Process) Grant(ctx context.Context, to Member, ballot Ballot, arcs []ri
 	return p.replica.Grant(ctx, to, ballot, arcs)
 }
 
-// Settle stores promises from an owner; see Peers.Settle. It records their replica sets even if it rejects their
-// ballot.
+// Settle stores the result of an election, as sent by the elected owner. If the server has already promised a newer
+// ballot, Settle returns a SupersededError, but still records the replica sets in the result. See Peers.Settle.
 func (p *Process) Settle(ctx context.Context, to Member, promises []Promise) (err error) {
 	if p.replica == nil {
 		return ErrNotReady
@@ -66,7 +72,7 @@ func (p *Process) Settle(ctx context.Context, to Member, promises []Promise) (er
 	return p.replica.Settle(ctx, to, promises)
 }
 
-// Apply stores records for an owner. See Peers.Apply.
+// Apply stores records that an owner has sent to this replica. See Peers.Apply.
 func (p *Process) Apply(ctx context.Context, to Member, by Ballot, records []Record, replaces []Version) ([]Version, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -74,8 +80,8 @@ func (p *Process) Apply(ctx context.Context, to Member, by Ballot, records []Rec
 	return p.replica.Apply(ctx, to, by, records, replaces)
 }
 
-// Fetch reads records for an owner; see Peers.Fetch. A corrupt record is reported as an error rather than as absent, so
-// that it does not count toward a quorum.
+// Fetch reads records from this replica on behalf of an owner. It reports a corrupt record as an error rather than as
+// absent, so that the response does not count toward a quorum. See Peers.Fetch.
 func (p *Process) Fetch(ctx context.Context, to Member, by Ballot, wants []Want) ([]Found, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -83,8 +89,8 @@ func (p *Process) Fetch(ctx context.Context, to Member, by Ballot, wants []Want)
 	return p.replica.Fetch(ctx, to, by, wants)
 }
 
-// Exchange executes several read and write requests from an owner. It stores the records of all requests in one step,
-// and reads the keys that they ask for. See Exchanger.
+// Exchange executes a batch of read and write requests from an owner. It stores the records of all write requests in
+// one step, and reads the keys of the read requests. See Exchanger.
 func (p *Process) Exchange(ctx context.Context, to Member, parts []Part) []PartAnswer {
 	if p.replica == nil {
 		return slices.Repeat([]PartAnswer{{Err: ErrNotReady}}, len(parts))
@@ -92,7 +98,8 @@ func (p *Process) Exchange(ctx context.Context, to Member, parts []Part) []PartA
 	return p.replica.Exchange(ctx, to, parts)
 }
 
-// Prompt reports whether reads and writes of records never block on disk I/O.
+// Prompt reports whether the server's store is non-blocking, which means that reading and writing records never waits
+// for disk I/O.
 func (p *Process) Prompt() bool {
 	if p.replica == nil {
 		return true
@@ -101,7 +108,8 @@ func (p *Process) Prompt() bool {
 	return ok && s.Prompt()
 }
 
-// Confirm reports the ranges for which the server has promised a different ballot. See Confirmer.
+// Confirm tells an owner whether this replica still accepts the owner's ballot for each key range. In the result,
+// refused[i] is true if the replica has promised a different ballot for ranges[i]. See Confirmer.
 func (p *Process) Confirm(ctx context.Context, to Member, ranges []OwnedRange) (refused []bool, err error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -117,8 +125,8 @@ func (p *Process) Digest(ctx context.Context, arcs []ring.Arc) ([]Summary, error
 	return p.replica.Digest(ctx, arcs)
 }
 
-// Outline returns a list of hashes for each key range, from which the caller can tell where two replicas differ. See
-// Peers.Outline.
+// Outline returns hashes of the server's records in each key range. The caller compares the hashes with its own to find
+// where the two replicas differ. See Peers.Outline.
 func (p *Process) Outline(ctx context.Context, arcs []ring.Arc, detail Detail) ([]Outline, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -126,7 +134,7 @@ func (p *Process) Outline(ctx context.Context, arcs []ring.Arc, detail Detail) (
 	return p.replica.Outline(ctx, arcs, detail)
 }
 
-// Name looks up the keys and versions of records that the caller knows only by their hashes from Outline.
+// Name resolves record hashes from Outline to keys and versions. See Peers.Name.
 func (p *Process) Name(ctx context.Context, unnamed []Unnamed) ([]Entry, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -143,7 +151,7 @@ func (p *Process) List(ctx context.Context, arc ring.Arc, from Cursor, limit int
 	return p.replica.List(ctx, arc, from, limit)
 }
 
-// ListKept is like List, and also returns the promise under which the server stores these records.
+// ListKept is like List, but also returns the server's election state for the listed records. See Listing.
 func (p *Process) ListKept(ctx context.Context, arc ring.Arc, from Cursor, limit int) (l Listing, err error) {
 	if p.owner == nil {
 		return Listing{}, ErrNotReady

@@ -6,84 +6,92 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Do executes an operation on its key's owner, forwarding it if another server is the owner. It assigns a request ID to
-// a write that has none, so that forwarding the write twice is safe.
+// Do executes a client operation. If another server owns the key, Do forwards the operation to that server. If a write
+// has no request ID, Do assigns one, so that forwarding the write twice is safe.
 //
-// If the error matches ErrUnknown, a write may or may not take effect, for example because ctx ended after it was sent.
-// Otherwise nothing was applied. ErrConsistency means that too few replicas were available. Other errors are
-// ErrInvalid, ErrNotReady, ErrSuperseded, ErrNoRoute, ErrMinority, ErrStoreFull, ErrClockSkew and ConditionError.
+// If the error matches ErrUnknown, the write may or may not take effect. This happens, for example, if ctx ends after
+// the write was sent. After any other error, nothing was applied.
+//
+// ErrConsistency means that too few replicas were available. The other possible errors are ErrInvalid, ErrNotReady,
+// ErrSuperseded, ErrNoRoute, ErrMinority, ErrStoreFull, ErrClockSkew and ConditionError.
 func (p *Process) Do(ctx context.Context, op Op) (Result, error) {
 	return p.serving().Do(ctx, op)
 }
 
-// DoEach is the asynchronous form of DoBatch. It calls answer once per operation, from any task, as soon as the outcome
-// is known. answer must not block.
+// DoEach is the asynchronous form of DoBatch. It calls the answer function once for each operation, as soon as that
+// operation's outcome is known. The function may be called from any task, and must not block.
 func (p *Process) DoEach(ctx context.Context, ops []Op, answer func(i int, r Result, err error)) {
 	p.serving().DoEach(ctx, ops, answer)
 }
 
-// DoBatch makes one attempt at each operation, and sends those with the same owner in one message. The batch is not
-// atomic, and operations on the same key take effect in any order. DoBatch returns when all operations have an outcome
-// or ctx ends. The errors are those of Do.
+// DoBatch executes a batch of client operations, without retries. Operations with the same owner are sent in one
+// message. The batch is not atomic, and operations on the same key take effect in any order. DoBatch returns when all
+// operations have an outcome or ctx ends. An operation can fail with the same errors as in Do.
 //
-// An operation that failed for a transient reason can be retried with Do. The retry of a write must set Op.Retry and
-// use the same request ID, so writes in a batch need a non-zero ID.
+// To retry an operation that failed for a transient reason, call Do. The retry of a write must set Op.Retry and use the
+// same request ID, so each write in a batch needs a non-zero request ID.
 func (p *Process) DoBatch(ctx context.Context, ops []Op) []Answer {
 	return p.serving().DoBatch(ctx, ops)
 }
 
-// Serve executes an operation on a key that this server owns. Besides the errors of Do, it returns a NotOwnerError if
-// another server owns the key.
+// Serve executes a client operation on a key that this server owns. If another server owns the key, Serve returns a
+// NotOwnerError instead of forwarding the operation. Its other errors are the same as those of Do.
 func (p *Process) Serve(ctx context.Context, op Op) (r Result, err error) {
 	return p.serving().Serve(ctx, op)
 }
 
-// ServeAll is Serve for a batch. Operations with the same replica set share one RPC to each replica, so they cost
-// little more than a single operation. Each outcome is passed to answer exactly once, as soon as it is known, together
-// with any others that are ready. answer must not retain the slice. It may be called concurrently, and after ServeAll
-// has returned.
+// ServeAll is the batch form of Serve. Operations with the same replica set share one RPC to each replica, so they cost
+// little more than a single operation.
+//
+// ServeAll passes each outcome to the answer function exactly once, as soon as the outcome is known. One call may
+// deliver several outcomes. The function may be called concurrently, and may be called after ServeAll has returned. It
+// must not retain the slice.
 func (p *Process) ServeAll(ctx context.Context, ops []Op, answer func([]Answer)) {
 	p.serving().ServeAll(ctx, ops, answer)
 }
 
-// Watch reports changes of a key that this server owns. It calls the function tell with the result of a quorum read
-// whenever the key's version is newer than the last one reported. The argument after is the last version that the
-// caller already knows. Changes in quick succession may be coalesced. An expiry is reported with the expired value's
-// version. If the key has an older version or none, because the ring was restored from a backup, the result has Undone
-// set.
+// Watch reports changes of a key that this server owns. The argument after is the newest version that the caller
+// already knows. Whenever the key has a newer version than the last one reported, Watch calls onChange with the result
+// of a quorum read. Changes in quick succession may be coalesced.
 //
-// Watch returns when ctx ends, tell fails or Serve fails. In particular, it returns a NotOwnerError as soon as another
-// server owns the key.
-func (p *Process) Watch(ctx context.Context, key []byte, after Version, tell func(Result) error) error {
+// An expiry is reported with the version of the expired value. After a restore from a backup, the key may have an older
+// version than before, or no version. Watch reports that change with Result.Undone set.
+//
+// Watch returns when ctx ends, when onChange returns an error, or when reading the key with Serve fails. In particular,
+// Watch returns a NotOwnerError as soon as another server owns the key.
+func (p *Process) Watch(ctx context.Context, key []byte, after Version, onChange func(Result) error) error {
 	if p.server == nil {
 		return ErrNotReady
 	}
-	return p.server.Watch(ctx, key, after, tell)
+	return p.server.Watch(ctx, key, after, onChange)
 }
 
-// WatchPrefix reports the keys with a given prefix that this server stores. It calls the function tell with the
-// existing keys in ring order, and with each key that is written during or after that listing. If tell is slow,
-// WatchPrefix buffers up to one batch of changes. If the buffer overflows, it lists all keys again.
+// WatchPrefix watches the keys that have the given prefix and are stored on this server. It first lists the existing
+// keys in ring order and passes them to onUpdate. It also passes every key that is written during or after this
+// listing. If onUpdate is slow, WatchPrefix buffers up to one batch of changes. If the buffer overflows, WatchPrefix
+// lists all keys again.
 //
-// WatchPrefix returns when ctx ends or tell fails. It can also return ErrInvalid, ErrTooManyWatches, a store error, or
-// ErrNotReady if the server leaves or stops.
-func (p *Process) WatchPrefix(ctx context.Context, prefix []byte, tell func(Stored) error) error {
+// WatchPrefix returns when ctx ends or onUpdate returns an error. It returns ErrNotReady if the server leaves the ring
+// or stops. It can also return ErrInvalid, ErrTooManyWatches or a store error.
+func (p *Process) WatchPrefix(ctx context.Context, prefix []byte, onUpdate func(Stored) error) error {
 	if p.server == nil {
 		return ErrNotReady
 	}
-	return p.server.WatchPrefix(ctx, prefix, tell)
+	return p.server.WatchPrefix(ctx, prefix, onUpdate)
 }
 
-// Lookup finds the owner of an identifier iteratively. The server contacts every hop itself, and routes around nodes
-// that do not respond as long as a live path exists. A successful result has been confirmed by the owner. After an
-// error, the result shows how far the lookup got. The error is ErrNotReady, ErrNoRoute or ctx's error.
+// Lookup finds the virtual node that owns the ring position id. The lookup is iterative: the server contacts every hop
+// itself. It routes around nodes that do not respond, as long as a live path exists. A lookup succeeds only after the
+// owner has confirmed the result.
+//
+// After an error, the result shows how far the lookup got. The error is ErrNotReady, ErrNoRoute or ctx's error.
 func (p *Process) Lookup(ctx context.Context, id ring.ID) (Lookup, error) {
 	return p.ring.Lookup(ctx, id)
 }
 
-// LookupBy is like Lookup with a choice of style. A recursive lookup falls back to the iterative style if no response
-// arrives. If the routing table already names the owner, the lookup is iterative from the start, because either style
-// then takes one RPC.
+// LookupBy is like Lookup, but lets the caller choose an iterative or a recursive lookup. A recursive lookup falls back
+// to an iterative lookup if no response arrives. If the routing table already contains the owner, LookupBy always uses
+// an iterative lookup, because both styles then take one RPC.
 func (p *Process) LookupBy(ctx context.Context, style Style, id ring.ID) (Lookup, error) {
 	return p.ring.LookupBy(ctx, style, id)
 }

@@ -26,9 +26,11 @@ type reunion struct {
 	known, named, strangers []string
 }
 
-// Remember starts a background task that periodically saves the server's known peers and looks for servers that the
-// ring has lost. The task also saves the peers soon after any neighbor changes. Otherwise a server that creates a ring
-// and then crashes could restart without any peers, and mistake itself for the whole ring.
+// Remember starts a background task that keeps the server connected to its ring. The task periodically saves the
+// addresses of known peers, and searches for servers that the ring has lost contact with.
+//
+// The task also saves the addresses soon after any neighbor changes. Without this, a server that creates a ring and
+// then crashes could restart without any peers, and mistake itself for the whole ring.
 func (j *Joiner) Remember() {
 	r := &reunion{Joiner: *j}
 	j.Process.reunion.Store(r)
@@ -39,7 +41,8 @@ func (j *Joiner) Remember() {
 	})
 }
 
-// Note saves the server's known peers and records that the server is alive. Call it before shutdown as well.
+// Note saves the addresses of the server's known peers, and records that the server is alive. The task that Remember
+// starts calls Note periodically. Call Note once more before shutting down.
 func (j *Joiner) Note() {
 	j.notePeers()
 	j.Around.SetAlive()

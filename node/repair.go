@@ -6,9 +6,11 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Repair immediately synchronizes the replicas of the keys that the server owns in the given key range. It calls report
-// for each replica that it compares. It returns ErrNotReady, or ErrInvalid if the server owns no keys in that range. If
-// some comparisons fail, Repair finishes the others and then returns the errors.
+// Repair immediately synchronizes the replicas of the given key range. It covers only the keys that this server owns.
+// Repair calls report once for each replica that it compares. If some comparisons fail, Repair finishes the remaining
+// comparisons and then returns the errors.
+//
+// Repair returns ErrInvalid if the server owns no part of the range. It can also return ErrNotReady.
 func (p *Process) Repair(ctx context.Context, within ring.Arc, report func(Repaired)) error {
 	if p.owner == nil {
 		return ErrNotReady
@@ -16,13 +18,16 @@ func (p *Process) Repair(ctx context.Context, within ring.Arc, report func(Repai
 	return p.owner.Repair(ctx, within, report)
 }
 
-// Recover forces the server's unavailable keys (NodeStatus.Closed) in the given key range back into service. It
-// abandons the replicas that do not respond, and continues with the newest surviving records. Data that only the
-// abandoned replicas have is lost, and so are writes that they acknowledge if they are still running behind a
-// partition.
+// Recover forces unavailable keys back into service, at the risk of losing data. It applies to the parts of the given
+// key range that are listed in this server's NodeStatus.Closed.
 //
-// Recover returns ErrNotReady, ErrInvalid if no keys in the given range are unavailable, or the errors of ranges that
-// stay unavailable because no surviving replica has their data.
+// Recover abandons the replicas that do not respond, and continues with the newest surviving records. Data that only
+// the abandoned replicas have is lost. If the abandoned replicas are still running behind a partition, the writes that
+// they acknowledge are lost too.
+//
+// Recover returns ErrInvalid if no keys in the given range are unavailable. If no surviving replica has the data of
+// some part of the range, that part stays unavailable, and Recover returns an error for it. Recover can also return
+// ErrNotReady.
 func (p *Process) Recover(ctx context.Context, within ring.Arc) error {
 	if p.owner == nil {
 		return ErrNotReady

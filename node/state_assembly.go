@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Assembly tracks the servers that wait to bootstrap a new ring or to re-create an old one. It is safe for concurrent
-// use.
+// Assembly is the state of a bootstrap. It tracks the servers that are waiting to create a new ring or to re-create an
+// old ring. An Assembly is safe for concurrent use.
 type Assembly struct {
 	Placement ring.Placement // the new ring's key placement; set it before any peer contacts this server
 
@@ -31,20 +31,23 @@ type Assembly struct {
 	ready  uint64                 // hash of the list with which this process can found the old ring anew
 }
 
-// NewAssembly returns an Assembly that contains only self. expect is the number of servers to wait for, including self.
+// NewAssembly returns an Assembly in which self is the only known server. The argument expect is the number of servers
+// to wait for, including self.
 func NewAssembly(self Candidate, expect int) *Assembly {
 	return &Assembly{expect: expect, self: self, known: []Candidate{self}, gone: map[[16]byte]uint64{}, heard: map[[16]byte]time.Time{}}
 }
 
-// FoundedWith returns the Assembly for a restarted server that took part in bootstrapping its ring in an earlier run.
-// The argument founders lists all servers that took part. The server announces this list in its Hello messages, so that
-// any of them that is still waiting learns that the bootstrap is complete. The argument old is the ID of the cluster
-// that the bootstrap re-created, or zero if the ring was new.
+// FoundedWith returns the Assembly of a completed bootstrap. Use it when restarting a server that took part in
+// bootstrapping its ring.
+//
+// The argument founders lists all servers that took part. The restarted server announces this list in its Hello
+// messages, so a founder that is still waiting learns that the bootstrap is complete. If the bootstrap re-created an
+// old ring, the argument old is that ring's cluster ID. For a new ring, old is zero.
 func FoundedWith(founders []Candidate, old ClusterID) *Assembly {
 	return &Assembly{base: founders, old: old}
 }
 
-// Tell fills in the bootstrap fields of an outgoing Hello. It does nothing if a is nil.
+// Tell fills in the bootstrap fields of an outgoing Hello. It does nothing if the Assembly is nil.
 func (a *Assembly) Tell(h *Hello) {
 	if a == nil {
 		return
@@ -68,8 +71,9 @@ func (a *Assembly) started(with []Candidate) (base []Candidate) {
 	return a.base
 }
 
-// Hear adds the servers listed in a peer's Hello to the known servers, if the peer waits to bootstrap the same ring as
-// this server. Otherwise the peer learns of the mismatch from the response. Hear does nothing if a is nil.
+// Hear processes the bootstrap fields of a Hello from a peer. If the peer is waiting to bootstrap the same ring as this
+// server, Hear adds the servers that the peer lists to the known servers. If not, Hear ignores the Hello, and the peer
+// detects the mismatch from this server's response. Hear does nothing if the Assembly is nil.
 func (a *Assembly) Hear(h *Hello) {
 	if a != nil && a.started(nil) == nil && h.Was == a.old && (h.Expect == a.expect || !a.old.IsZero()) {
 		a.want(h.Wanted)

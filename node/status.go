@@ -16,14 +16,16 @@ type Status struct {
 	Alone      bool         // see Process.Alone
 	Nodes      []NodeStatus // sorted by identifier
 	Known      []string     // a copy of Process.Known
-	Heard      int          // number of remote virtual nodes in the gossip-fed routing table
+	Heard      int          // number of remote virtual nodes in the routing table that gossip fills
 	Watches    Watches
 	Repair     RepairStatus
 	Store      StoreStats
-	StoreError error         // why the store rejects writes, or nil
-	Strain     error         // why the store counts as full or slow, or nil
-	ClockError error         // why the clock prevents writes, or nil
-	ClockOff   time.Duration // how far the system clock is ahead of the Timekeeper's time; 0 if it is correct
+	StoreError error // why the store rejects writes, or nil
+	Strain     error // why the store counts as full or slow, or nil
+	ClockError error // why the clock prevents writes, or nil
+	// ClockOff is how far the system clock is ahead of the corrected time that the Timekeeper keeps. It is 0 if the system
+	// clock is correct.
+	ClockOff time.Duration
 
 	Standing Standing // Deprecated: see NodeStatus.Closed
 	Contact  Contact  // Deprecated: see Contact
@@ -33,10 +35,15 @@ type Status struct {
 type NodeStatus struct {
 	View    ring.View
 	Fingers []ring.Ref
-	Serving bool           // the node has joined the ring and responds for its key range
-	Settled bool           // it owns its range, and all replicas are in sync or briefly down (RepairStatus.Held)
-	Group   []ring.Ref     // the replica set that the ring prescribes for its range
-	Closed  []*ClosedError // the parts of its range that are unavailable for lack of a quorum
+	// Serving is true if the node has joined the ring and answers requests for its key range.
+	Serving bool
+	// Settled is true if the node owns its key range and the range's replicas are in sync. A replica that is briefly down
+	// does not make Settled false; see RepairStatus.Held.
+	Settled bool
+	// Group is the desired replica set of the node's key range, according to the current ring.
+	Group []ring.Ref
+	// Closed lists the parts of the node's key range that are unavailable because they have no quorum.
+	Closed []*ClosedError
 }
 
 // Status returns a snapshot of the server's state.
@@ -67,7 +74,8 @@ func (p *Process) Status() Status {
 	return st
 }
 
-// Shut reports whether the key ranges of all the server's virtual nodes are entirely unavailable.
+// Shut reports whether all of the server's keys are unavailable, that is, whether NodeStatus.Closed covers the whole
+// key range of every virtual node.
 func (s *Status) Shut() bool {
 	for i := range s.Nodes {
 		closed := 0.0

@@ -9,17 +9,21 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ClosedError reports that a key range is unavailable: it has no owner because too few of its replicas take part in an
-// election. It matches ErrConsistency. It also matches ErrKeysClosed, unless the range is only waiting for another node
-// to finish winning its election.
+// ClosedError reports that a key range is unavailable. The range has no owner because too few of its replicas take part
+// in the election.
+//
+// A ClosedError always matches ErrConsistency. It normally matches ErrKeysClosed too. It does not match ErrKeysClosed
+// if the range is only waiting for another node to finish its election.
 type ClosedError struct {
-	Arc    ring.Arc // the unavailable key range
-	Keep   []Member // the range's replica set; empty if none of the servers that were asked knows it
-	Missed []Member // the replicas in Keep that do not take part
-	Err    error    // why those replicas do not take part
+	Arc  ring.Arc // the unavailable key range
+	Keep []Member // the range's replica set; empty if none of the servers that were asked knows it
+	// Missed lists the replicas in Keep that do not take part in the election.
+	Missed []Member
+	// Err is the reason why the replicas in Missed do not take part.
+	Err error
 
-	// Opens is the time left until the range gives up on the missing replicas and elects an owner without them (see
-	// Config.ForgetDead). If it is 0, the range stays unavailable until a quorum is back.
+	// Opens is the time left until an owner is elected without the missing replicas; see Config.ForgetDead. If Opens is 0,
+	// the range stays unavailable until a quorum is back.
 	Opens time.Duration
 }
 
@@ -63,7 +67,8 @@ func anyOf(members []Member, needed int) string {
 // Unwrap returns ErrConsistency and the cause.
 func (e *ClosedError) Unwrap() []error { return []error{ErrConsistency, e.Err} }
 
-// Is reports whether target is ErrKeysClosed and the range has really lost its quorum.
+// Is reports whether target is ErrKeysClosed. It returns false if the range is only waiting for another node to finish
+// its election.
 func (e *ClosedError) Is(target error) bool {
 	return target == ErrKeysClosed && !errors.Is(e.Err, ErrSuperseded)
 }

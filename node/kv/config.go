@@ -12,7 +12,7 @@ import (
 // Config holds the settings of a server. All servers of a ring should use the same Replicas, WriteQuorum and
 // ReadQuorum. Start from DefaultConfig.
 type Config struct {
-	// Successors is the length of each virtual node's successor list (r in [Zave]). It must exceed the number of
+	// Successors is the length of each virtual node's successor list (r in [Zave]). The length must exceed the number of
 	// servers that may fail at once.
 	Successors int
 	// Replicas is the replication factor N: the number of distinct servers that store each key.
@@ -22,27 +22,29 @@ type Config struct {
 	// ReadQuorum is R, the number of replicas that must respond to a read. 0 means a majority.
 	ReadQuorum int
 
-	// FingerCandidates is the number of nodes among which each finger is chosen by lowest latency (s in [ToN] section
-	// V-F). At most 1 + Successors candidates can be found. With 0 or 1, a finger is the first node of its interval,
-	// regardless of latency.
+	// FingerCandidates is the number of nodes that are considered for each entry of the finger table (s in [ToN] section
+	// V-F). The candidate with the lowest latency becomes the finger. A server can find at most 1 + Successors candidates.
+	// If FingerCandidates is 0 or 1, latency is ignored, and each finger is the first node of its interval.
 	FingerCandidates int
-	// FingerBase is the base b of the finger table, which has b-1 fingers for each digit of a distance. It is a power
-	// of two from 2 to ring.MaxFingerBase.
+	// FingerBase is the base b of the finger table. Distances on the ring are treated as numbers in base b, and the table
+	// has b-1 fingers for each digit. FingerBase must be a power of two from 2 to ring.MaxFingerBase.
 	FingerBase int
 
-	// RoutingPeers limits the size of the routing table that gossip fills, as a number of servers. The table has room for
-	// the virtual nodes of that many other servers, assuming that each has as many virtual nodes as this one. 0 disables
-	// the table, so lookups use only fingers and successor lists.
+	// RoutingPeers is the number of other servers that fit in the routing table, which gossip fills. The limit assumes
+	// that every server has as many virtual nodes as this server. 0 disables the table, so lookups use only fingers and
+	// successor lists.
 	RoutingPeers int
 
-	// ForgetDead is how long a key range stays unavailable after losing its quorum before it continues with the
-	// surviving replicas. Records that only the missing replicas have are then lost, and so are writes that those
-	// replicas acknowledge if they are still running behind a partition. With 0, the range waits for a quorum or for
-	// Process.Recover.
+	// ForgetDead is how long a key range stays unavailable after losing its quorum. After that time, the range continues
+	// with the surviving replicas, which can lose data. Records that only the missing replicas have are lost. If the
+	// missing replicas are still running behind a partition, the writes that they acknowledge are lost too.
+	//
+	// If ForgetDead is 0, the range stays unavailable until a quorum is back or Process.Recover is called.
 	ForgetDead time.Duration
 
-	// Grace is the longest time that a replica that is down stays in its replica set, in case it returns with its data.
-	// The wait is shorter if there is little data to copy. With 0, the replica is replaced at once.
+	// Grace is the longest time to wait before replacing a replica that is down. The wait gives the replica a chance to
+	// return with its data. The wait is shorter if there is little data to copy. If Grace is 0, the replica is replaced at
+	// once.
 	Grace time.Duration
 
 	// TombstoneGrace is the minimum time that a tombstone is kept. It must exceed the longest time that a message can
@@ -54,13 +56,14 @@ type Config struct {
 
 	// StabilizeInterval is the time between a virtual node's stabilization rounds.
 	StabilizeInterval time.Duration
-	// StabilizeQuiet is the limit to which that interval grows while the ring does not change. A value below
-	// StabilizeInterval disables the backoff.
+	// StabilizeQuiet is the longest time between stabilization rounds. While the ring does not change, the time between
+	// rounds backs off from StabilizeInterval to StabilizeQuiet. A value below StabilizeInterval disables the backoff.
 	StabilizeQuiet time.Duration
-	// FixFingersInterval is the time between a virtual node's fix_fingers steps. It grows while the fingers do not
-	// change.
+	// FixFingersInterval is the time between the steps in which a virtual node refreshes its finger table (fix_fingers).
+	// The interval grows while the fingers do not change.
 	FixFingersInterval time.Duration
-	// RepairInterval is the time between comparisons of a key range's replicas while nothing changes.
+	// RepairInterval is the time between routine repairs, in which the replicas of a key range are compared. The interval
+	// applies while the range and its replica set do not change.
 	RepairInterval time.Duration
 	// SweepInterval is the time between sweeps, in which the server searches its store for records that belong on other
 	// servers. The interval is four times as long while the store is empty.
@@ -69,37 +72,42 @@ type Config struct {
 	RepairArcs int
 	// RepairRate limits the data that repair, sweep and leave transfer, in bytes per second. 0 disables the limit.
 	RepairRate int
-	// SettleDelay is how long repair waits after a key range or its replica set has changed. While the range is
-	// under-replicated, repair waits only a tenth as long.
+	// SettleDelay is how long a server waits before it repairs a key range whose bounds or replica set have changed. While
+	// the range is under-replicated, the server waits only a tenth as long.
 	SettleDelay time.Duration
-	// HealInterval is the time between checks for a split ring, in which a server looks up its own position through a
-	// remembered peer. While the server's neighbors do not change, the interval grows to at most 16 times this value.
+	// HealInterval is the time between checks for a ring that has split in two. In each check, the server asks a
+	// previously seen peer to look up the server's own ring position. While the server's neighbors do not change, the
+	// interval grows to at most 16 times HealInterval.
 	HealInterval time.Duration
-	// RingTimeout is the deadline of an RPC that the peer answers without calling a third server. Only a peer that
-	// misses this deadline is suspected to have failed.
+	// RingTimeout is the timeout for RPCs that a peer can answer by itself, without calling a third server. A peer that
+	// misses this timeout is suspected to have failed. Missing any other timeout does not make a peer suspected.
 	RingTimeout time.Duration
-	// MinTimeout sets the timeout of the first attempt of an RPC to which RingTimeout applies. That attempt waits for the
-	// peer's mean round-trip time plus a margin. The margin is MinTimeout or four times the mean deviation of the
-	// round-trip time, whichever is longer. If MinTimeout equals RingTimeout, there is only one attempt.
+	// MinTimeout is the smallest safety margin in the adaptive timeout of an RPC's first attempt. It applies to the same
+	// RPCs as RingTimeout. The first attempt waits for the peer's mean round-trip time plus a margin. The margin is four
+	// times the mean deviation of the round-trip time, but at least MinTimeout. If MinTimeout equals RingTimeout, an RPC
+	// has only one attempt.
 	MinTimeout time.Duration
 	// ReplicaTimeout is the deadline of an RPC that reads or writes records on a replica.
 	ReplicaTimeout time.Duration
-	// HedgeDelay sets when a slow read also asks another replica. It does so after the mean round-trip time plus a margin.
-	// The margin is HedgeDelay or three times the mean deviation of the round-trip time, whichever is longer.
+	// HedgeDelay is the smallest safety margin in the delay before a hedged read. A hedged read asks an additional replica
+	// when a response is slow. The delay is the mean round-trip time plus a margin. The margin is three times the mean
+	// deviation of the round-trip time, but at least HedgeDelay.
 	HedgeDelay time.Duration
 	// SuspectTime is how long a server stays suspected after it has failed to respond. A suspected server is tried only
 	// after all others.
 	SuspectTime time.Duration
 	// MaxHops is the number of RPCs after which a lookup gives up.
 	MaxHops int
-	// MaxAttempts limits the retries of a join, a forwarded operation or a superseded write.
+	// MaxAttempts limits how often a server retries a join, a forwarded operation, or a write that failed with
+	// ErrSuperseded.
 	MaxAttempts int
 	// BatchRecords is the maximum number of records in one message of a bulk transfer.
 	BatchRecords int
-	// BatchBytes is the size limit of one message of a bulk transfer. The message's last record may take it over the
-	// limit.
+	// BatchBytes is the size limit of one message of a bulk transfer. The limit is soft: a message may exceed it by one
+	// record.
 	BatchBytes int
-	// MaxClockAhead is the tolerated clock skew. A server rejects versions that are further ahead of its clock.
+	// MaxClockAhead is the tolerated clock skew. A server rejects a version whose timestamp is more than MaxClockAhead
+	// ahead of the server's clock.
 	MaxClockAhead time.Duration
 
 	PinTime       time.Duration // Deprecated: ignored
@@ -111,8 +119,8 @@ const (
 	// LongestKey is the upper bound of Config.MaxKeyBytes. A server rejects messages from its peers that contain longer
 	// keys.
 	LongestKey = 64 << 10
-	// LongestValue is the upper bound of Config.MaxValueBytes. A client accepts messages of at most twice this size.
-	// Package rpc/chunk stores larger values in blocks.
+	// LongestValue is the upper bound of Config.MaxValueBytes. To store larger values, use package rpc/chunk, which
+	// splits them into blocks. A client accepts messages of up to twice LongestValue bytes.
 	LongestValue = 32 << 20
 )
 
@@ -130,7 +138,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Quorums returns the effective W and R: the configured values, or a majority of N where they are 0.
+// Quorums returns the write and read quorums that are in effect. These are WriteQuorum and ReadQuorum, with 0 replaced
+// by a majority of Replicas.
 func (c *Config) Quorums() (write, read int) {
 	most := c.Replicas/2 + 1
 	return cmp.Or(c.WriteQuorum, most), cmp.Or(c.ReadQuorum, most)

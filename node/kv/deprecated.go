@@ -4,16 +4,16 @@ import (
 	"time"
 )
 
-// Contact is a period during which a server was in contact with its cluster. It has no effect: a server may be down for
-// any length of time, and is brought up to date when it returns.
+// Contact is a period during which a server was in contact with its cluster. The type remains for compatibility and has
+// no effect. A server may be down for any length of time, and is brought up to date when it returns.
 type Contact struct {
 	Since time.Time
 	Until time.Time
 	Lasts bool
 }
 
-// By converts another server's Contact to the local clock. theirs and ours are the readings of the two clocks at the
-// same moment.
+// By converts a Contact from another server's clock to the local clock. The arguments are readings of the other
+// server's clock (theirs) and the local clock (ours), taken at the same moment.
 func (c Contact) By(theirs, ours time.Time) Contact {
 	if c.Until.IsZero() {
 		return c
@@ -25,8 +25,8 @@ func (c Contact) By(theirs, ours time.Time) Contact {
 // Misses always returns 0, because repair delivers every write that a server has missed.
 func (c Contact) Misses(Contact) time.Duration { return 0 }
 
-// Standing counts the servers that a server considers alive and dead. It has no effect: a key is writable whenever a
-// majority of its replicas is available.
+// Standing holds the numbers of servers that one server considers alive and dead. The type remains for compatibility
+// and has no effect. A key is writable whenever a majority of its replicas is available.
 type Standing struct {
 	Alive    int
 	Dead     int

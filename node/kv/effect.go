@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// CheckCondition returns a ConditionError unless latest, the key's current record, satisfies the operation's condition.
+// CheckCondition checks the operation's condition against latest, the key's current record. It returns a ConditionError
+// if the condition does not hold.
 func (o *Op) CheckCondition(latest *Record) error {
 	found := latest.Exists()
 	switch {
@@ -20,8 +21,8 @@ func (o *Op) CheckCondition(latest *Record) error {
 	return nil
 }
 
-// Combine applies the operation to latest, the key's current record. It returns the new value and the number to report
-// in Result.Number.
+// Combine computes the value that the operation writes, given latest, the key's current record. It also returns the
+// number to report in Result.Number.
 func (o *Op) Combine(latest *Record) (value []byte, number int64, err error) {
 	switch {
 	case latest.Manifest && o.Kind.Builds():
@@ -63,12 +64,12 @@ func (o *Op) add(latest *Record) (int64, error) {
 	return n + o.Add, nil
 }
 
-// Unmet returns the ConditionError for an operation whose condition fails against latest, the key's current record.
+// Unmet returns a ConditionError with the reason c. The argument latest is the key's current record.
 func Unmet(c Conflict, latest *Record) error {
 	return &ConditionError{Conflict: c, Found: latest.Exists(), Version: latest.Version}
 }
 
-// Show fills in the result of a read from the key's newest record. If bare is set, it omits the value.
+// Show fills in r as the result of a read that found the record newest. If bare is true, Show omits the value.
 func (r *Result) Show(now time.Time, newest *Record, bare bool) {
 	r.Version, r.Expires = newest.Version, newest.Expires
 	if r.Found = newest.Exists(); !r.Found {

@@ -7,69 +7,70 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Test for these errors with errors.Is. Package rpc preserves that across the network for every error that an RPC can
-// return.
+// Test for these errors with errors.Is. If an RPC returns one of these errors, errors.Is also matches it on the calling
+// side, because package rpc preserves the error across the network.
 var (
 	// ErrNotReady means that the server has not joined a ring yet, or has left it. Nothing was applied. Try another
 	// server, or retry later.
 	ErrNotReady = errors.New("not ready: the server has not joined the ring yet or is leaving it")
-	// ErrUnreachable means that the peer refused or reset the connection, or did not respond in time. It may or may not
-	// have executed the RPC.
+	// ErrUnreachable means that the peer refused or reset the connection, or did not respond in time. The peer may or may
+	// not have executed the RPC.
 	ErrUnreachable = errors.New("unreachable")
-	// ErrNotSent accompanies the error of an RPC that definitely did not reach the peer. The RPC is safe to retry on
-	// any server.
+	// ErrNotSent means that an RPC definitely did not reach the peer. It is returned together with the error that caused
+	// the failure. The RPC is safe to retry on any server.
 	ErrNotSent = errors.New("not sent")
-	// ErrNoNode means that the server does not host the virtual node that the RPC addressed, because a different server
-	// now runs at that address. Treat the node as failed.
+	// ErrNoNode means that an RPC was addressed to a virtual node that the server does not host. This happens when a
+	// different server has taken over the address. Treat the virtual node as failed.
 	ErrNoNode = errors.New("no such virtual node on this server")
 	// ErrNotOwner means that the node does not own the key; see NotOwnerError. Nothing was applied.
 	ErrNotOwner = errors.New("not the owner of the key")
-	// ErrSuperseded means that the owner's ballot is outdated because a newer one has been promised for the key range;
+	// ErrSuperseded means that a newer election has started for the key range, so the previous owner's ballot is outdated;
 	// see SupersededError. Nothing was applied. Retry once the election has finished.
 	ErrSuperseded = errors.New("ownership of the key is changing")
-	// ErrNotFilled means that a replica has rejected an owner's RPC because that owner has not brought the replica's data
-	// in sync yet. The owner must send its records first. Nothing was applied.
+	// ErrNotFilled means that a replica has rejected an RPC because the replica's data is not yet in sync with the
+	// owner's. The owner must first send its records to the replica. Nothing was applied.
 	ErrNotFilled = errors.New("replica has not caught up with the owner yet")
-	// ErrAnother means that the server at this address is not the replica that the RPC was meant for. Either it is a
-	// different server, or it has lost records or promises and therefore counts as a new replica. Nothing was applied.
+	// ErrAnother means that an RPC reached the wrong replica. This happens if a different server now runs at the address.
+	// It also happens if the same server has lost records or promises, because the server then counts as a new replica.
+	// Nothing was applied.
 	ErrAnother = errors.New("a different replica is at this address")
 	// ErrNoRoute means that the lookup did not reach the key's owner within the hop limit or the deadline. Nothing was
 	// applied. Retry later.
 	ErrNoRoute = errors.New("no route to the owner of the key")
-	// ErrTaken means that the ring already contains a server with this server's identity; see TakenError. This server
-	// cannot join until the other one has stopped.
+	// ErrTaken means that a server cannot join because another server in the ring has the same identity; see TakenError.
+	// The join cannot succeed until the other server has stopped.
 	ErrTaken = errors.New("another server has the same identity")
 	// ErrWrongCluster means that the peer belongs to a different cluster, usually because an address is misconfigured.
 	// Nothing was applied, and retrying does not help.
 	ErrWrongCluster = errors.New("wrong cluster")
-	// ErrEncryption means that one server uses TLS and the other plaintext. No RPC succeeds until one of them is
-	// restarted with matching settings.
+	// ErrEncryption means a TLS mismatch: one server uses TLS and the other uses plaintext. No RPC between the two servers
+	// succeeds until one is restarted with matching settings.
 	ErrEncryption = errors.New("one side is encrypted, the other is not")
-	// ErrRingExists means that a server that waits to bootstrap a ring has found a peer that already belongs to one.
-	// Join that ring instead.
+	// ErrRingExists means that bootstrapping a new ring has stopped because a peer already belongs to a ring. Join the
+	// peer's ring instead.
 	ErrRingExists = errors.New("a ring exists already")
 	// ErrConsistency means that fewer replicas responded than the consistency level requires. A read is safe to retry.
 	// A write may have been applied if the error also matches ErrUnknown.
 	ErrConsistency = errors.New("too few replicas responded")
-	// ErrKeysClosed means that the key is unavailable because a majority of its replicas has been down for longer than
-	// an election takes; see ClosedError. The error also matches ErrConsistency. Nothing was applied, and retrying does
-	// not help until a quorum is back.
+	// ErrKeysClosed means that the key is unavailable because it has lost its quorum; see ClosedError. A majority of the
+	// key's replicas has been down for longer than an election takes. The error also matches ErrConsistency. Nothing was
+	// applied, and retrying does not help until a quorum is back.
 	ErrKeysClosed = errors.New("no quorum")
-	// ErrMinority is returned only by servers of earlier releases, when gossip reports most of the cluster as failed.
-	// Nothing was applied.
+	// ErrMinority means that gossip has reported most of the cluster as failed to the server. Only servers of earlier
+	// releases return this error. Nothing was applied.
 	ErrMinority = errors.New("in the minority of the cluster")
 	// ErrUnknown means that a write was sent to replicas, but too few acknowledged it. The write may or may not take
 	// effect. Retrying it with the same request ID is safe.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrForgotten accompanies ErrUnknown when a retry comes so late that no server remembers the outcome of the
-	// request. Further retries do not help. Read the key instead.
+	// ErrForgotten means that a retry came too late: no server remembers the outcome of the original request. The error
+	// also matches ErrUnknown. Further retries do not help. Read the key instead.
 	ErrForgotten = errors.New("no server remembers whether an earlier attempt of this request was applied")
 	// ErrCondition means that the key does not satisfy the operation's condition; see ConditionError. Nothing was
 	// applied. Read the key and decide again.
 	ErrCondition = errors.New("condition not met")
-	// ErrApart means that the ring does not support multi-key transactions, because it places keys by SHA-256 or
-	// because some of its servers run an earlier release. Nothing was applied. Write the keys one at a time if
-	// atomicity is not required.
+	// ErrApart means that the ring does not support multi-key transactions. Either the ring places keys by SHA-256, or
+	// some of its servers run an earlier release. Nothing was applied. Write the keys one at a time if atomicity is not
+	// required.
 	ErrApart = errors.New("this ring does not support multi-key transactions")
 	// ErrInvalid means that the request is malformed or exceeds a limit, such as the key or value size. Nothing was
 	// applied, and retrying does not help.
@@ -77,19 +78,20 @@ var (
 	// ErrTooManyWatches means that the client or the server has reached its limit of open watches. Cancel some watches,
 	// or retry later.
 	ErrTooManyWatches = errors.New("too many watches")
-	// ErrClockSkew means that a version is too far in the future because the server that assigned it has a fast clock,
-	// or that a server refuses to assign versions because it knows that its clock is wrong. The server that returns
-	// this error has applied nothing.
+	// ErrClockSkew means that a server's clock is wrong. A server returns this error in two cases. It has received a
+	// version that is too far in the future, because the assigning server's clock is fast. Or it knows that its own clock
+	// is wrong, and refuses to assign versions. The server that returns the error has applied nothing.
 	ErrClockSkew = errors.New("clocks too far apart")
-	// ErrStoreFull means that a replica is out of disk space or memory. Reads and deletes still work. Writes succeed
-	// again once there is space, but need a new request ID: a request that was rejected stays rejected.
+	// ErrStoreFull means that a replica is out of disk space or memory. Reads and deletes still work. Writes succeed again
+	// once there is space. Retry a rejected write with a new request ID, because the old request ID stays rejected.
 	ErrStoreFull = errors.New("no space left in the store")
 	// ErrCorrupt means that a stored record fails its checksum. The record is never served, and repair replaces it from
 	// another replica.
 	ErrCorrupt = errors.New("stored record is corrupt")
 	// ErrStale is never returned. Earlier releases used it for a server that had been down for too long.
 	ErrStale = errors.New("server was disconnected for too long")
-	// ErrStore means that the store failed for another reason, which the error text gives.
+	// ErrStore means that the store has failed for a reason other than ErrStoreFull or ErrCorrupt. The error text gives
+	// the reason.
 	ErrStore = errors.New("store")
 )
 
@@ -120,8 +122,10 @@ func (e *TakenError) Is(target error) bool { return target == ErrTaken }
 
 // SupersededError is an ErrSuperseded that carries the newer ballot.
 type SupersededError struct {
-	Epoch uint64  // the newer ballot's epoch; 0 if the node that was asked is about to be re-elected
-	Owner ring.ID // the newer ballot's node
+	// Epoch is the newer ballot's epoch. It is 0 if the responding node is itself about to be re-elected.
+	Epoch uint64
+	// Owner is the node that stands for election with the newer ballot.
+	Owner ring.ID
 }
 
 func (e *SupersededError) Error() string {
@@ -139,18 +143,18 @@ type Conflict uint8
 
 // The reasons why a conditional operation can be rejected.
 const (
-	Exists    Conflict = iota + 1 // the key exists, but must not
-	Missing                       // the key does not exist, but must
-	Changed                       // the key has a different version
+	Exists    Conflict = iota + 1 // the key exists, but the condition requires it to be absent
+	Missing                       // the key does not exist, but the operation requires it to exist
+	Changed                       // the key's version differs from Op.Version
 	NotNumber                     // the value is not a 64-bit decimal integer
 	Overflow                      // the sum overflows a 64-bit integer
-	Earlier                       // the condition failed on the first attempt of this request
+	Earlier                       // the request is a retry, and its condition failed on the first attempt
 	Chunked                       // the value is stored in blocks, and the operation needs the whole value
 	WrongForm                     // the value is a collection, and the operation needs a plain value
 )
 
-// ConditionError is an ErrCondition that describes the key's actual state. The version that it reports has already been
-// stored by a read quorum of replicas.
+// ConditionError is an ErrCondition that describes the key's actual state. A read quorum of replicas has already stored
+// the reported version.
 type ConditionError struct {
 	Conflict Conflict
 	Found    bool    // the key exists
@@ -180,8 +184,8 @@ func (e *ConditionError) Error() string {
 // Is reports whether target is ErrCondition.
 func (e *ConditionError) Is(target error) bool { return target == ErrCondition }
 
-// Dead reports whether an RPC error means that the caller should treat the node as failed. A node that reports a
-// missing quorum is alive.
+// Dead reports whether an RPC error means that the caller should treat the called node as failed. It returns false for
+// ErrConsistency, because a node that reports a missing quorum is itself alive.
 func Dead(err error) bool {
 	return (errors.Is(err, ErrUnreachable) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrNotReady)) && !errors.Is(err, ErrConsistency)
 }
@@ -191,11 +195,11 @@ func NotBegun(err error) bool {
 	return errors.Is(err, ErrNotSent) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrNotReady)
 }
 
-// ErrSilent is an ErrNoRoute that means that the key's owner does not respond and has not been replaced yet. Nothing
-// was applied. Wait a few seconds before retrying.
+// ErrSilent means that the key's owner does not respond and has not been replaced yet. The error also matches
+// ErrNoRoute. Nothing was applied. Wait a few seconds before retrying.
 var ErrSilent = fmt.Errorf("%w: the owner is not responding", ErrNoRoute)
 
-// Refusal reports whether an RPC error guarantees that the replica stored none of the records that it was sent.
+// Refusal reports whether an RPC error guarantees that the replica stored none of the records in the request.
 func Refusal(err error) bool {
 	for _, e := range []error{ErrClockSkew, ErrSuperseded, ErrNotFilled, ErrAnother, ErrStoreFull, ErrNotReady} {
 		if errors.Is(err, e) {

@@ -6,24 +6,25 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Events holds the callbacks through which a server reports what happens to it, for logs and metrics. Any field may be
-// nil. The callbacks run on the server's own tasks, so they must return quickly and must not call the server.
+// Events holds the callbacks through which a server reports events for logs and metrics. Any field may be nil. The
+// server calls the callbacks synchronously, so they must return quickly and must not call the server's methods.
 type Events struct {
-	// Greeted is called with the responses after the server has probed peers in search of its ring or of lost servers.
+	// Greeted is called after a round of handshakes, with the outcome of each handshake. A server performs such rounds
+	// when it searches for its ring, or for servers that the ring has lost contact with.
 	Greeted func(answers []Greeting)
 	// Gathering reports the progress of a bootstrap: how many servers have discovered each other, and how many are
 	// expected.
 	Gathering func(known, expect int)
 	// RingExists is called when bootstrap finds a peer that already belongs to a ring. The server joins that ring.
 	RingExists func(err error)
-	// Alone is called when the server starts without peers. The argument again is true if it resumes the ring that it
-	// belonged to before, and false if it creates a new one.
+	// Alone is called when the server starts without peers. The argument again is true if the server resumes its previous
+	// ring, and false if the server creates a new ring.
 	Alone func(cluster ClusterID, again bool)
 	// OtherQuorums is called when the server joins a ring in which a peer has different quorum settings. The ring then
 	// gives only the guarantees of the weaker settings. This is expected during a rolling change of the settings.
 	OtherQuorums func(member Hello)
-	// Outside is called when an attempt to join the ring has failed, with the addresses that were tried and the error. The
-	// server keeps trying.
+	// Outside is called when an attempt to join the ring has failed. It receives the addresses that were tried and the
+	// error. The server keeps trying to join.
 	Outside func(tried []string, err error)
 	// WrongCluster is called when a seed address leads to a server of a different cluster.
 	WrongCluster func(err error)
@@ -33,45 +34,50 @@ type Events struct {
 	NeighborsChanged func(old, new ring.View)
 	// PeerFailed is called when a ring maintenance RPC has failed and the server treats the peer as failed.
 	PeerFailed func(peer ring.Ref, err error)
-	// Closed is called repeatedly while part of node n's key range is unavailable because its election has no quorum.
+	// Closed is called when part of virtual node n's key range is unavailable, because there is no quorum to elect an
+	// owner. The call is repeated for as long as that part stays unavailable.
 	Closed func(n ring.Ref, why *ClosedError)
-	// Opened is called when node n has become the owner of its whole key range. The argument took is the time since the
-	// node's first attempt to be elected.
+	// Opened is called when virtual node n has been elected owner of its whole key range. The argument took is the time
+	// since the node's first election attempt.
 	Opened func(n ring.Ref, arc ring.Arc, took time.Duration)
 	// Relieved is called when the server has handed its key ranges to other servers because its store is full or slow. The
-	// argument why describes the problem. Relieved is called again, with nil, when the store has recovered and the server
-	// takes the ranges back.
+	// error describes the store's problem. When the store has recovered, the server takes the ranges back and calls
+	// Relieved with a nil error.
 	Relieved func(why error)
-	// Held is called when the server postpones replacing a replica that is down, while all other replicas of the key range
-	// are in sync. The argument left is the time until the replica is replaced, unless it returns first.
+	// Held is called when the server postpones replacing a replica that is down. The server does so only while all other
+	// replicas of the key range are in sync. The argument left is the time that the replica still has to return before it
+	// is replaced.
 	Held func(n ring.Ref, arc ring.Arc, left time.Duration)
 	// Settled is called when all replicas are in sync again after a change of a node's key range or replica set.
 	Settled func(n ring.Ref, arc ring.Arc, group []ring.Ref, took time.Duration)
-	// Reconciled is called when the repair of a key range against one peer has ended, with the numbers of records sent
-	// and received and the error, if any.
+	// Reconciled is called when the server has finished repairing a key range with one peer. It receives the numbers of
+	// records sent and received, and the error if the repair failed.
 	Reconciled func(n ring.Ref, peer ring.Ref, sent, received int, err error)
 	// Moved is called for each batch of records that repair has sent to a peer or received from it.
 	Moved func(peer ring.Ref, sent, received, bytes int)
-	// Dropped is called when the server has removed records that it no longer replicates, after the current replicas have
-	// confirmed that they store those records.
+	// Dropped is called when the server has removed records for which it is no longer a replica. The server removes
+	// records only after their current replicas have confirmed storing them.
 	Dropped func(arc ring.Arc, records int)
 	// Expired is called with the number of expired records that the server has turned into tombstones.
 	Expired func(records int)
-	// Gone is called when a key that the server owns is deleted or expires. It is called only while GoneMatters returns
-	// true, so set both fields or neither. If the key's owner changes at the same time, Gone may be called twice or not at
-	// all.
-	Gone        func(key []byte, expired bool)
+	// Gone is called when one of the keys that the server owns is deleted or expires. If the key's owner changes at the
+	// same time, Gone may be called twice or not at all.
+	Gone func(key []byte, expired bool)
+	// GoneMatters enables Gone: the server calls Gone only while GoneMatters returns true. Set both fields or neither.
 	GoneMatters func() bool
-	// Orphaned is called when a large collection that the server owns has expired. Such a collection stores its elements
-	// in pages under other keys, which still have to be deleted. The argument pages identifies them; see Record.Pages.
+	// Orphaned is called when a large collection has expired and its pages still have to be deleted. Pages are the other
+	// keys under which a large collection stores its elements. The collection's owner makes the call. The argument pages
+	// is the identifier of the pages; see Record.Pages.
 	Orphaned func(key []byte, pages uint64)
-	// Collected is called with the number of tombstones that all of a node's replicas have purged.
+	// Collected is called when tombstones have been purged from all replicas of virtual node n's key range. It receives
+	// the number of tombstones.
 	Collected func(n ring.Ref, tombstones int)
 	// Violation is called when a node's state fails ring.State.Check. The cause is a bug or a hostile peer.
 	Violation func(n ring.Ref, err error)
 	// ClockAhead is called when the server has rejected a peer's version for being too far ahead of the local clock.
 	ClockAhead func(ahead time.Duration)
-	// Notes receives a trace of responses and assigned versions for consistency checking. It may be nil.
+	// Notes enables tracing for a consistency checker. The trace contains the server's responses and the versions that the
+	// server assigns. Notes may be nil.
 	Notes *Notes
 
 	// CatchingUp, Suspended, Stale and Standing are never called.
@@ -83,5 +89,5 @@ type Events struct {
 	Standing   func(s Standing)
 }
 
-// TellsGone reports whether the Gone callback is currently wanted; see GoneMatters.
+// TellsGone reports whether the server should call Gone, that is, whether Gone is set and GoneMatters returns true.
 func (e *Events) TellsGone() bool { return e.Gone != nil && e.GoneMatters() }

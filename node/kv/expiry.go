@@ -8,7 +8,8 @@ import (
 // A record that expires is a tombstone from then on, with the same version: reads and conditions on every member treat
 // it as one. Each process takes the value out of its store later, on its own. See docs/decisions/0011-expiry.md.
 
-// Forever is the TTL that clears a key's expiry, for operations that would otherwise keep it.
+// Forever is a special value for Op.TTL that clears a key's expiry. Use it with operations that keep the existing
+// expiry by default, such as an increment.
 const Forever time.Duration = -1
 
 // MaxTTL is the longest finite TTL.
@@ -17,15 +18,15 @@ const MaxTTL = 100 * 365 * 24 * time.Hour
 // Expiring reports whether the operation sets TTL or Expires.
 func (o *Op) Expiring() bool { return o.TTL != 0 || o.Expires != 0 }
 
-// KeepsExpiry reports whether the new value inherits the old value's expiry. It is false for the manifest of a large
-// value, even if that is written with IfVersion, because large values never expire.
+// KeepsExpiry reports whether the new value inherits the old value's expiry. It is always false for OpManifest, even
+// with IfVersion, because large values never expire.
 func (o *Op) KeepsExpiry() bool {
 	return !o.Expiring() && o.Kind != OpManifest && (o.Kind > OpDelete || o.If == IfVersion)
 }
 
-// Expiry returns the expiry time of the value that the operation writes, given the version v that was assigned to the
-// write. The time is in Unix milliseconds, and 0 means never. Do not use it if KeepsExpiry is true. The result depends
-// only on the operation and the version, so a retry gets the same expiry.
+// Expiry returns the time at which the written value expires, in Unix milliseconds, or 0 if the value never expires.
+// The argument v is the version that was assigned to the write. The result depends only on the operation and v, so a
+// retry gets the same expiry. Do not call Expiry if KeepsExpiry returns true.
 func (o *Op) Expiry(v Version) int64 {
 	if o.TTL > 0 {
 		return v.Millis() + int64((o.TTL+time.Millisecond-1)/time.Millisecond)

@@ -33,15 +33,18 @@ func ParseForm(s string) (Form, error) {
 	return 0, fmt.Errorf("form %q: want plain, hash, list, set or sorted set", s)
 }
 
-// Paged is the first byte of the value of a paged collection: a large collection whose elements are stored in pages
-// under other keys. The next PagedID bytes identify those pages. A client that overwrites such a value receives it in
-// Result.Replaced and must delete the pages.
+// The header of a paged collection. A paged collection is a large collection whose elements are stored under other
+// keys, called pages. A client that overwrites a paged collection receives the old value in Result.Replaced, and must
+// delete the pages.
 const (
-	Paged   = 2
+	// Paged is the first byte of a paged collection's value.
+	Paged = 2
+	// PagedID is the length in bytes of the identifier that follows the first byte. The identifier names the pages.
 	PagedID = 8
 )
 
-// Pages returns the identifier of the record's pages. ok is false if the value is not a paged collection.
+// Pages returns the identifier of the pages that hold a paged collection's elements; see Paged. If the record's value
+// is not a paged collection, ok is false.
 func (r *Record) Pages() (name uint64, ok bool) {
 	if !paged(r.Form, r.Value) {
 		return 0, false
@@ -53,8 +56,8 @@ func paged(form Form, value []byte) bool {
 	return form != Plain && len(value) > PagedID && value[0] == Paged
 }
 
-// Frees reports whether replacing r with next leaves behind blocks of a large value, or pages of a collection, that
-// nothing refers to any more. It is false if next has the same manifest as r, which happens during an import.
+// Frees reports whether overwriting r with next leaves unreferenced data behind: the blocks of a large value, or the
+// pages of a collection. Frees returns false if both records have the same manifest, which happens during an import.
 func (r *Record) Frees(next *Record) bool {
 	if r.Manifest {
 		return !next.Manifest || !bytes.Equal(r.Value, next.Value)

@@ -17,49 +17,60 @@ func (c ClusterID) String() string { return hex.EncodeToString(c[:]) }
 // IsZero reports whether c is unset, which means that the server has not joined a cluster.
 func (c ClusterID) IsZero() bool { return c == ClusterID{} }
 
-// Hello is the handshake message in which a server describes itself.
+// Hello is the handshake message in which a server, the sender, describes itself.
 //
-// Gathered, Expect, Was and Wanted are used to bootstrap a ring. Servers also bootstrap when they re-create an old ring
-// from its records, for example after a restore from a backup.
+// The fields Gathered, Expect, Was and Wanted are used to bootstrap a ring. Bootstrapping either creates a new ring or
+// re-creates an old ring from its records, for example after a restore from a backup.
 type Hello struct {
-	Addr      string         // the address that the server advertises to its peers
-	Protocol  uint32         // wire protocol version
-	Cluster   ClusterID      // zero until the server belongs to a cluster
-	Placement ring.Placement // key placement of its ring, or of the ring that it waits to bootstrap
+	Addr     string    // the address that the sender advertises to its peers
+	Protocol uint32    // wire protocol version
+	Cluster  ClusterID // zero until the sender belongs to a cluster
+	// Placement is the key placement of the sender's ring. During a bootstrap, it is the placement that the new ring will
+	// have.
+	Placement ring.Placement
 	Process   Identity
-	Member    bool       // the server has joined a ring and is serving
-	Nodes     []ring.Ref // its virtual nodes
-	// Gathered lists the servers that bootstrap a ring together. While this server waits to bootstrap, these are the
-	// waiting servers that it knows, itself included. Afterward they are the servers that bootstrapped the ring, and the
-	// list is sent only to joining servers.
-	Gathered      []Candidate
-	Expect        int    // number of servers that it waits for to bootstrap; 0 if it is not waiting
-	Version       string // software version
-	AdminAddr     string // its admin listener; from another machine, this address may reach a different server
-	GossipAddr    string // its gossip listener; empty if gossip is off
+	Member    bool       // true if the sender has joined a ring and is serving
+	Nodes     []ring.Ref // the sender's virtual nodes
+	// Gathered lists the servers that take part in a bootstrap. During the bootstrap, the list contains the sender and all
+	// other waiting servers that the sender has discovered. After the bootstrap, the list contains the servers that
+	// started the ring, and is sent only to joining servers.
+	Gathered []Candidate
+	// Expect is the number of servers that the sender needs to bootstrap a ring. It is 0 if the sender is not waiting to
+	// bootstrap.
+	Expect  int
+	Version string // software version
+	// AdminAddr is the address of the sender's admin listener. Dialed from another machine, this address may reach a
+	// different server.
+	AdminAddr     string
+	GossipAddr    string // the address of the sender's gossip listener; empty if gossip is off
 	Replicas      int    // N, the replication factor
-	WriteQuorum   int    // W
-	ReadQuorum    int    // R
+	WriteQuorum   int    // W, the write quorum
+	ReadQuorum    int    // R, the read quorum
 	MaxKeyBytes   int
 	MaxValueBytes int
 	Contact       Contact   // Deprecated: always zero
-	Clock         time.Time // its wall-clock time
-	Forms         bool      // it stores the flags and data types of records; false for older versions, which do not
-	Was           ClusterID // ID of the old ring that it waits to re-create, or has re-created; zero if none
-	Wanted        []string  // while it waits to re-create a ring, the addresses of that ring's servers, as far as known
+	Clock         time.Time // the sender's wall-clock time
+	// Forms is true if the sender stores the flags and data types of records. Older releases do not store them.
+	Forms bool
+	// Was is the cluster ID of the old ring that the sender is re-creating or has re-created. It is zero if there is no
+	// such ring.
+	Was ClusterID
+	// Wanted lists the known addresses of the old ring's servers. It is set only while the sender waits to re-create the
+	// old ring.
+	Wanted []string
 }
 
-// OfOldRing reports whether the server belongs to a ring or holds data from one.
+// OfOldRing reports whether the server belongs to a ring or holds data from an earlier ring.
 func (h *Hello) OfOldRing() bool { return !h.Cluster.IsZero() || !h.Was.IsZero() }
 
 // Greeting is the outcome of a handshake with one address.
-//
-// Ahead is Hello.Clock minus the local wall clock at the time when the response arrived. Because the response took time
-// to arrive, Ahead can be lower than the true clock offset by up to Took.
 type Greeting struct {
 	Hello
-	Asked string        // the address that was dialed
-	Ahead time.Duration // estimate of how far the peer's clock is ahead of the local one
+	Asked string // the address that was dialed
+	// Ahead estimates how far the peer's clock is ahead of the local clock. It is Hello.Clock minus the local wall-clock
+	// time at which the response arrived. Because the response spent time in transit, the estimate can be too low by up to
+	// Took.
+	Ahead time.Duration
 	Took  time.Duration // round-trip time of the handshake
 	Err   error         // why the handshake failed
 }
@@ -68,6 +79,10 @@ type Greeting struct {
 type Candidate struct {
 	Process Identity
 	Addr    string
-	Agrees  uint64 // hash of the candidate list that it considers complete; 0 if it has announced none
-	WasAt   string // its address in the old ring that is being re-created; empty if unchanged or unknown
+	// Agrees is the hash of the list of servers with which this candidate has agreed to bootstrap. It is 0 if the
+	// candidate has not agreed to a list.
+	Agrees uint64
+	// WasAt is the candidate's address in the old ring, if an old ring is being re-created. It is empty if the address is
+	// unchanged or unknown.
+	WasAt string
 }

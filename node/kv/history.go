@@ -5,13 +5,15 @@ import (
 	"fmt"
 )
 
-// History records the outcomes of a key's most recent writes, starting with the write before the key's first
-// conditional operation. An owner uses it to answer a retried request with the original outcome instead of executing it
-// again, even if a different owner executed it. The history is part of the record, so it is stored and replicated with
-// it. It is empty for a key that has never had a conditional operation.
+// History holds the outcomes of a key's most recent writes, so that retries can be deduplicated. The key's owner
+// answers a retried request with the original outcome instead of executing the request again. The history is stored and
+// replicated as part of the record, so deduplication also works after the owner has changed.
 //
-// The encoding is the same in memory, on disk and on the wire: one flag byte, whose lowest bit is set if older outcomes
-// were discarded, followed by the outcomes, oldest first. Integers are big-endian.
+// A key's history is empty until the key's first conditional operation. The history then starts with the write that
+// preceded that operation.
+//
+// The encoding is the same in memory, on disk and on the wire. It starts with one flag byte, whose lowest bit is set if
+// older outcomes were discarded. The outcomes follow, oldest first, with big-endian integers:
 //
 //	request ID (16) | version time (8) | version origin (8) | number (8) | 1 if the key existed before
 type History string
@@ -20,8 +22,8 @@ type History string
 type Outcome struct {
 	Request RequestID
 	Version Version // the version assigned to the write
-	Number  int64   // Result.Number
-	Existed bool    // Result.Found
+	Number  int64   // the Result.Number of the write
+	Existed bool    // the Result.Found of the write
 }
 
 // MaxOutcomes is the number of outcomes that a History keeps.
@@ -81,9 +83,11 @@ func (h History) outcome(at int) Outcome {
 	}
 }
 
-// Follows reports whether the history is complete and began after version v, which must not be in the history. It is
-// false if outcomes have been discarded, or if v is newer than the oldest outcome. A version that is newer than the
-// oldest outcome but missing from the history was assigned by a deposed owner, so no client has seen it.
+// Follows reports whether the history contains every write since version v. The version v itself must not be in the
+// history.
+//
+// Follows returns false if the history is empty or has discarded outcomes. It also returns false if v is newer than the
+// oldest outcome. In that case a deposed owner assigned v, and no client has seen v.
 func (h History) Follows(v Version) bool {
 	return len(h) > 1 && !h.Lost() && !v.Newer(h.outcome(1).Version)
 }

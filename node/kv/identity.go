@@ -7,8 +7,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Identity identifies a server. Process and VNodes are chosen once. They are stored in the data directory together with
-// Incarnation.
+// Identity identifies a server. The fields Process and VNodes are chosen once and never change. The data directory
+// stores Process, VNodes and Incarnation.
 type Identity struct {
 	Process     [16]byte  // random server ID
 	VNodes      int       // number of virtual nodes, at least 1
@@ -19,8 +19,8 @@ type Identity struct {
 // Origin returns the number that identifies the server in a Version.
 func (id Identity) Origin() uint64 { return binary.BigEndian.Uint64(id.Process[:8]) }
 
-// Nodes returns the identifiers of the server's virtual nodes. Each is a hash of the server ID and the node's index, so
-// a peer can derive them from the server ID.
+// Nodes returns the identifiers of the server's virtual nodes. Each identifier is a hash of the server ID and the
+// node's index, so peers can compute the identifiers from the server ID.
 func (id Identity) Nodes() []ring.ID {
 	ids := make([]ring.ID, id.VNodes)
 	for i := range ids {

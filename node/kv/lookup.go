@@ -10,19 +10,23 @@ import (
 	"github.com/chordkv/chord/ring/vivaldi"
 )
 
-// Lookup is the result of a lookup.
+// Lookup is the result of finding the virtual node that owns a ring position.
 type Lookup struct {
-	ID    ring.ID
-	Owner ring.View // the owner's view, which gives its key range and, through Owner.Group, its replica set
-	Hops  []Hop     // every RPC of the lookup, in order
+	ID ring.ID
+	// Owner is the owning node's view of its neighbors. The view determines the node's key range, and Owner.Group returns
+	// the range's replica set.
+	Owner ring.View
+	Hops  []Hop // every RPC of the lookup, in order
 }
 
 // Hop is one RPC of a lookup.
 type Hop struct {
-	Node    ring.Ref
-	Covered bool // the node is the owner, or its successor list covers the identifier
-	// RTT is the round-trip time if this server made the RPC. If another node made it on this server's behalf, RTT is 0
-	// for a successful RPC and the time spent waiting for a failed one.
+	Node ring.Ref
+	// Covered is true if the node owns the position being looked up, or if the position lies within the node's successor
+	// list.
+	Covered bool
+	// RTT is the round-trip time of the RPC. In a recursive lookup, other nodes make RPCs on this server's behalf. For
+	// those RPCs, RTT is 0 after a success, and is the time spent waiting after a failure.
 	RTT time.Duration
 	Err error // why the node did not respond
 }
@@ -43,18 +47,20 @@ func ParseStyle(s string) (Style, error) {
 	return Style(i), nil
 }
 
-// Query is a recursive lookup in flight (find_successor in [ToN] Fig. 5). Each node forwards the query until it reaches
-// the owner, which responds directly to the originating server. A path of k nodes therefore takes k+1 one-way delays,
-// where an iterative lookup takes k round trips.
+// Query is the request message of a recursive lookup (find_successor in [ToN] Fig. 5). Each node forwards the query
+// until the query reaches the owner. The owner responds directly to the server that started the lookup. A path of k
+// nodes therefore takes k+1 one-way delays, whereas an iterative lookup takes k round trips.
 //
-// Deviation: in [ToN] the response retraces the query's path, so a node that fails on that path can lose the response
-// as well as the query.
+// Deviation: in [ToN], the response travels back along the query's path. A node failure on that path can then lose the
+// response as well as the query.
 type Query struct {
-	Number uint64 // chosen at random by the originator, so that only servers on the path can respond
+	// Number matches the response to the query. The originating server chooses it at random, so only servers that have
+	// seen the query can respond.
+	Number uint64
 	ID     ring.ID
 	Asker  string // address of the originating server
-	Last   bool   // the sender believes that the recipient is the owner
-	Hops   []Hop  // the RPCs so far; only failed ones have an RTT
+	Last   bool   // true if the sender believes that the recipient is the owner
+	Hops   []Hop  // the RPCs so far; RTT is set only for failed RPCs
 }
 
 // Arrival is the response to a Query.
@@ -64,7 +70,8 @@ type Arrival struct {
 	Hops   []Hop     // the query's hops, including the RPC to the owner
 }
 
-// ErrPassedOver is the error of a hop that a recursive lookup skipped. Only the preceding node knows the exact cause.
+// ErrPassedOver is the Hop.Err of a node that a recursive lookup skipped because the node did not respond. Only the
+// previous node on the path knows the exact cause.
 var ErrPassedOver = fmt.Errorf("%w: it did not respond to the previous hop", ErrUnreachable)
 
 // Avoid returns the nodes that failed to accept the query.
@@ -77,9 +84,11 @@ func (q *Query) Avoid() (ids []ring.ID) {
 	return ids
 }
 
-// Back returns the number of hops at the end of the query's path that were sent to a presumed owner or that failed. The
-// first presumed owner comes from a successor list. A node that turns out not to be the owner passes the query back to
-// its predecessor, which adds another such hop.
+// Back measures how far the query has backtracked in search of the owner. A query is first sent to the presumed owner
+// according to a successor list. If that node is not the owner, the node passes the query back to its predecessor,
+// which is the next presumed owner.
+//
+// Back counts the consecutive hops at the end of the path that either went to a presumed owner or failed.
 func (q *Query) Back() (n int) {
 	for i := len(q.Hops) - 1; i >= 0 && (q.Hops[i].Covered || q.Hops[i].Err != nil); i-- {
 		n++
@@ -87,15 +96,15 @@ func (q *Query) Back() (n int) {
 	return n
 }
 
-// Coordinate is a server's network coordinate, from which peers estimate the round-trip time to it.
+// Coordinate is a server's position in a network coordinate system. Peers use coordinates to estimate round-trip times.
 type Coordinate = vivaldi.Coordinate
 
-// Sighting packs a 24-bit hash of a server's address together with its Coordinate. Servers gossip sightings, so each
-// can estimate the latency to most peers before it has called them. Sightings affect only which peer is asked first,
-// never the result.
+// Sighting is a server's network coordinate in the form in which it is gossiped: the Coordinate packed together with a
+// 24-bit hash of the server's address. Sightings let a server estimate the latency to most peers without having called
+// them. They affect only which peer is asked first, never the result of a request.
 type Sighting uint64
 
-// NewSighting returns the sighting of the server at addr.
+// NewSighting packs a server's address and network coordinate into a Sighting.
 func NewSighting(addr string, at Coordinate) Sighting {
 	return Sighting(peertable.Hash(addr)<<peertable.Bits | uint64(at))
 }

@@ -4,15 +4,16 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Notes makes a server trace its responses and the versions that it assigns, so that a checker can verify that the
-// responses of all servers are consistent. All fields must be set. The functions are called concurrently.
+// Notes holds the hooks through which a server traces its responses and the versions that it assigns. A checker uses
+// the traces to verify that the responses of all servers are consistent. All fields must be set. The functions are
+// called concurrently.
 type Notes struct {
-	// Chosen reports whether operations on keys at a ring position are traced.
+	// Chosen selects the keys to trace. It reports whether to trace operations on the keys at the given ring position.
 	Chosen func(place ring.ID) bool
 	// Turn returns a logical timestamp: a number that is higher on every call. Servers whose notes are compared must share
 	// one Turn function.
 	Turn func() uint64
-	// Note receives a note. It must not retain or modify Key and Value.
+	// Note receives one trace event. It must not retain or modify n.Key or n.Value.
 	Note func(n Note)
 }
 
@@ -21,20 +22,21 @@ type NoteKind uint8
 
 // The kinds of note.
 const (
-	// NoteSeen means that a response has revealed a version to a client. It applies to reads, failed conditions and
-	// acknowledged writes.
+	// NoteSeen means that a response has revealed a version to a client. The response is to a read, to a write whose
+	// condition failed, or to an acknowledged write.
 	NoteSeen NoteKind = iota
 	// NoteGiven means that an owner has assigned a version to a write that does not depend on the previous record. The
 	// write may still fail.
 	NoteGiven
-	// NoteBuilt means that an owner has assigned a version to a write that replaces exactly the version Note.Found.
+	// NoteBuilt means that an owner has assigned a version to a write that depends on the previous record. The write
+	// replaces exactly the version in Note.Found.
 	NoteBuilt
 )
 
-// Note describes one response or one assigned version.
+// Note is one trace event. It describes either a response to a client or the assignment of a version.
 //
-// Begin and End are logical timestamps from Notes.Turn. A read has both, and saw the version at some time between them.
-// The acknowledgment of a write has only End, and the assignment of a version has only Begin.
+// Begin and End are logical timestamps from Notes.Turn. A read sets both, and the read saw the version at some time
+// between the two. The acknowledgment of a write sets only End. The assignment of a version sets only Begin.
 type Note struct {
 	Kind       NoteKind
 	By         string // address of the server that made the note
@@ -43,7 +45,7 @@ type Note struct {
 	Key        []byte
 	Version    Version // zero if the key has neither a value nor a tombstone
 	Found      Version // for NoteBuilt, the version that is replaced
-	Gone       bool    // the version is a tombstone or has an expiry
+	Gone       bool    // true if the version is a tombstone or has an expiry
 	Value      []byte  // nil if unknown or absent
 	Request    RequestID
 }

@@ -32,7 +32,7 @@ func (k Kind) String() string {
 	return names[k]
 }
 
-// Builds reports whether the operation derives the new value from the old one.
+// Builds reports whether k is a read-modify-write operation, which derives the new value from the old value.
 func (k Kind) Builds() bool {
 	return k == OpIncrement || k == OpAppend || k == OpPrepend || k == OpTouch
 }
@@ -76,7 +76,8 @@ func ParseLevel(s string) (Level, error) {
 	return 0, fmt.Errorf("consistency level %q: want one, quorum or all", s)
 }
 
-// Again marks a write as a retry. The argument is the time that has passed since the write's first attempt.
+// Again marks a write as a retry. The argument is the time that has passed since the write's first attempt; see
+// Elapsed.
 func (o *Op) Again(since time.Duration) {
 	if o.Kind == OpGet || o.Retry && o.Age == 0 {
 		return
@@ -84,10 +85,12 @@ func (o *Op) Again(since time.Duration) {
 	o.Retry, o.Age = true, max(since, 1)
 }
 
-// Elapsed returns the time between since and now, for Op.Again. Both must carry wall and monotonic readings, as the
-// results of time.Now do. The wall clock can be stepped, and the monotonic clock stops while the machine is suspended,
-// so Elapsed returns the larger of the two differences. Overestimating a write's age at worst makes its outcome
-// unknown, while underestimating it could apply the write twice.
+// Elapsed returns the time between since and now, for use with Op.Again. Both times must have a wall-clock and a
+// monotonic reading, as the results of time.Now do.
+//
+// Elapsed measures the interval on both clocks and returns the larger result. Either clock can measure too little: the
+// wall clock can be set back, and the monotonic clock stops while the machine is suspended. Underestimating a write's
+// age could apply the write twice. Overestimating the age at worst makes the write's outcome unknown.
 func Elapsed(since, now time.Time) time.Duration {
 	return max(now.Sub(since), now.Round(0).Sub(since.Round(0)))
 }
@@ -96,29 +99,36 @@ func Elapsed(since, now time.Time) time.Duration {
 type Op struct {
 	Kind    Kind
 	Key     []byte
-	Value   []byte // for put, append, prepend and manifest
+	Value   []byte // for put, append, prepend and manifest, the bytes to write
 	Level   Level
-	Request RequestID     // identifies a write across retries; zero if the client will not retry
-	Retry   bool          // an earlier attempt may have been applied, which the owner must check
-	Age     time.Duration // for a retry, the time since the first attempt; 0 if unknown
-	Bare    bool          // for get, omit the value
-	Flags   uint64        // for put, stored with the value; the low 32 bits are memcached client flags, and frontends use the rest
-	Form    Form          // for put, the value's data type
-	Strict  bool          // for increment, require a canonical number, so reject "+5" and "007"
+	Request RequestID // identifies a write across retries; zero if the client will not retry
+	// Retry marks the operation as a retry. The owner must then check whether an earlier attempt was applied.
+	Retry bool
+	Age   time.Duration // for a retry, the time since the first attempt; 0 if unknown
+	Bare  bool          // for get, omits the value from the result
+	// Flags is stored with the value of a put. The low 32 bits are the memcached client flags. The protocol frontends use
+	// the high 32 bits.
+	Flags uint64
+	Form  Form // for put, the value's data type
+	// Strict makes an increment reject a stored number that is not in canonical form, such as "+5" or "007".
+	Strict bool
 
-	// Shrinks marks a put or transaction that removes data overall, such as the writes that pop an element from a
-	// collection. A full store accepts such a write, as it accepts a delete, as long as the store has reserve space left.
+	// Shrinks marks a put or transaction that reduces the amount of stored data, for example by popping an element from a
+	// collection. A full store treats such a write like a delete, and accepts it as long as reserve space is left.
 	Shrinks bool
 
 	If      Condition // precondition of a write
-	Version Version   // for IfVersion
+	Version Version   // for IfVersion, the version that the key must have
 	Add     int64     // for increment, the amount to add
 	Initial int64     // for increment, the value that a missing key starts from
 
-	// TTL and Expires (in Unix milliseconds) set the expiry of a write. At most one may be set. If neither is, a put
-	// clears the expiry, also with IfAbsent or IfPresent. A write that builds on the old value (increment, append,
-	// prepend, or put with IfVersion) keeps the old expiry unless TTL is Forever.
-	TTL     time.Duration
+	// TTL makes the written value expire after a duration. At most one of TTL and Expires may be set.
+	//
+	// If neither is set, the expiry depends on the operation. An increment, append, prepend, or put with IfVersion keeps
+	// the key's existing expiry. Any other put clears the expiry. To clear the expiry in an operation that would keep it,
+	// set TTL to Forever.
+	TTL time.Duration
+	// Expires makes the written value expire at an absolute time, in Unix milliseconds. See TTL.
 	Expires int64
 }
 
@@ -130,12 +140,16 @@ func (o *Op) Conditional() bool { return o.Kind > OpDelete || o.If != Always || 
 
 // Result is the outcome of a successful Op.
 type Result struct {
-	Found   bool    // for get, the key exists; for a write, it existed before, as far as the owner knew
-	Value   []byte  // for get, unless Op.Bare is set
-	Number  int64   // for increment, the new value; for append and prepend, the new length in bytes
-	Version Version // for get, that of the newest value or tombstone; for a write, the assigned version
-	// Expires is in Unix milliseconds, and 0 means never. For get, it is when the value expires or when the last value
-	// expired. For a write with TTL or Expires, it is when the new value expires.
+	// Found reports, for a get, whether the key exists. For a write, it reports whether the key existed before the write,
+	// as far as the owner knew.
+	Found  bool
+	Value  []byte // for get, the value; omitted if Op.Bare is set
+	Number int64  // for increment, the new value; for append and prepend, the new length in bytes
+	// Version is, for a get, the version of the key's newest value or tombstone. For a write, it is the version assigned
+	// to the write.
+	Version Version
+	// Expires is the value's expiry time in Unix milliseconds, or 0 if the value never expires. A get also sets Expires if
+	// the key's last value has already expired; see Expired. A write sets Expires if Op.TTL or Op.Expires was set.
 	Expires int64
 	Left    time.Duration // for get, the remaining TTL
 	Acks    int           // number of replicas, the owner included, that responded to the read or stored the write
@@ -143,22 +157,25 @@ type Result struct {
 	Flags    uint64 // for get, the flags stored with the value
 	Form     Form   // for get, the value's data type
 	Size     int    // for get, the value's length in bytes, even with Op.Bare
-	Manifest bool   // for get, the value is a manifest
-	// Undone is set by a watch when this version is older than the last one reported, because the ring was restored from a
-	// backup. If Version is zero, there may have been no restore: the key may have been deleted so long ago that its
-	// tombstone is gone.
-	Undone   bool
-	Fresh    bool   // for a write, it was applied by this attempt and not by an earlier one
-	Replaced []byte // for a Fresh write, the overwritten value if it referred to blocks or pages
+	Manifest bool   // for get, true if the value is the manifest of a large value
+	// Undone is set by a watch when the key has gone back to a version older than the last one reported. This normally
+	// means that the ring was restored from a backup. If Version is zero, there is a second possible cause: the key was
+	// deleted and its tombstone has since been purged.
+	Undone bool
+	// Fresh is true if this attempt applied the write, and false if an earlier attempt had already applied it.
+	Fresh bool
+	// Replaced is the value that the write overwrote. It is set only if Fresh is true and the old value referred to the
+	// blocks of a large value or the pages of a collection.
+	Replaced []byte
 
-	// Owner is the node that served the operation, and Arc is its key range. A client can cache both to send later
-	// operations directly to the owner.
+	// Owner is the virtual node that served the operation, and Arc is that node's key range. A client can cache both to
+	// send later operations directly to the owner.
 	Owner ring.Ref
 	Arc   ring.Arc
 }
 
-// Expired reports whether a get found no value because the last one has expired. Version is then the expired value's
-// version.
+// Expired reports whether a get found no value because the key's value has expired. In that case, r.Version is the
+// version of the expired value.
 func (r *Result) Expired() bool { return !r.Found && r.Expires != 0 }
 
 // Answer is the outcome of one operation in a batch.
@@ -168,15 +185,16 @@ type Answer struct {
 	Err    error
 }
 
-// Gatherer is a Peers that can send a batch of operations in one message.
+// Gatherer is an optional extension of Peers that sends a batch of client operations in one message.
 type Gatherer interface {
 	Peers
-	// DoAll performs Do for each operation. It calls answer once per operation as soon as the outcome is known, never
-	// concurrently and never after DoAll has returned. The results may omit Owner and Arc.
+	// DoAll is the batch form of Peers.Do. It calls answer once for each operation, as soon as that operation's outcome is
+	// known. The calls are not concurrent, and all of them happen before DoAll returns. The results may omit Owner and
+	// Arc.
 	DoAll(ctx context.Context, to ring.Ref, ops []Op, answer func(i int, r Result, err error))
 }
 
-// Part is one request in an Exchanger.Exchange message from an owner to a replica. It holds the owner's ballot, and
+// Part is one request in a batch that an owner sends to a replica; see Exchanger. A Part holds the owner's ballot, and
 // either records to store or keys to read.
 type Part struct {
 	By      Ballot
@@ -191,36 +209,39 @@ type PartAnswer struct {
 	Err      error
 }
 
-// Exchanger is a Peers that can send several read and write requests, each with its own ballot, to a replica in one
-// message. Each request is a Part. Batched operations with the same replica set then share RPCs, even if their key
-// ranges have different ballots.
+// Exchanger is an optional extension of Peers that sends a batch of read and write requests to a replica in one
+// message. Each request is a Part and has its own ballot. Operations with the same replica set can therefore share
+// RPCs, even if their key ranges have different ballots.
 type Exchanger interface {
 	Peers
-	// Exchange sends the requests to a replica and returns one response for each. A request with records is executed like
-	// Peers.Apply with a nil replaces argument, and a request with keys like Peers.Fetch. If the replica rejects the
-	// ballot of one request, it still executes the others.
+	// Exchange sends the requests to a replica and returns one response per request. The replica executes a write request
+	// like Peers.Apply with a nil replaces argument. It executes a read request like Peers.Fetch. If the replica rejects
+	// the ballot of one request, it still executes the other requests.
 	Exchange(ctx context.Context, to Member, parts []Part) []PartAnswer
 }
 
-// OwnedRange is a key range and the ballot under which a server owns it.
+// OwnedRange is a key range together with the ballot with which its owner was elected.
 type OwnedRange struct {
 	By  Ballot
 	Arc ring.Arc
 }
 
-// Confirmer is a Peers that can ask a replica whether it still accepts an owner. The owner can then serve a read from
-// its local store without fetching the record from other replicas.
+// Confirmer is an optional extension of Peers with which an owner checks that a replica still recognizes it as the
+// owner. After this check, the owner can serve a read from its local store without fetching the record from other
+// replicas.
 type Confirmer interface {
 	Peers
-	// Confirm reports, for each range, whether the replica has promised a different ballot there. It returns nil if the
-	// replica accepts all ranges. The error is ErrInvalid if the replica runs a release without this RPC, ErrAnother or
-	// ErrNotReady.
+	// Confirm asks a replica whether it still accepts the ballot of each key range. In the result, refused[i] is true if
+	// the replica has promised a different ballot for ranges[i]. If the replica accepts all ballots, refused is nil.
+	//
+	// The error is ErrAnother, ErrNotReady or ErrInvalid. ErrInvalid means that the replica runs a release without this
+	// RPC.
 	Confirm(ctx context.Context, to Member, ranges []OwnedRange) (refused []bool, err error)
 }
 
-// PartBy finds the Part to which a caller should add records or keys for the given ballot. That is the last element of
-// parts if it has this ballot. Otherwise PartBy appends a new Part. It looks only at the last element, so callers must
-// make all calls for one ballot consecutively.
+// PartBy returns the Part to which the caller should add records or keys for the given ballot. If the last element of
+// parts has that ballot, PartBy returns the last element. Otherwise PartBy appends a new Part. Earlier elements are not
+// searched, so make all calls for one ballot consecutively.
 func PartBy(parts *[]Part, ballot Ballot) *Part {
 	if last := len(*parts) - 1; last < 0 || (*parts)[last].By != ballot {
 		*parts = append(*parts, Part{By: ballot})

@@ -8,21 +8,26 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Peers makes RPCs to other servers. Every method blocks until it has a response or an error, or until ctx ends. If an
-// error wraps ErrUnreachable, ErrNoNode or ErrNotReady, the caller should treat the node as failed. Any other error
-// came from a live node. Arguments and results are copied, so the two sides share no memory.
+// Peers makes RPCs to other servers. Every method blocks until it has a response or an error, or until ctx ends.
+// Arguments and results are copied, so the caller and the callee share no memory.
 //
-// An RPC to the server's own address must work.
+// If an error wraps ErrUnreachable, ErrNoNode or ErrNotReady, the caller should treat the called node as failed. Any
+// other error means that the node is alive.
+//
+// An implementation must support RPCs to the server's own address.
 type Peers interface {
 	// Neighbors atomically reads a node's predecessor and successor list.
 	Neighbors(ctx context.Context, to ring.Ref) (ring.View, error)
-	// Notify tells a node that from may be its predecessor.
+	// Notify tells a node about a possible predecessor. The argument to is the recipient, and from is the possible
+	// predecessor.
 	Notify(ctx context.Context, to, from ring.Ref) error
-	// Changed tells a node that the neighbors of from, which may be its successor, have changed, so it should
-	// stabilize.
+	// Changed asks a node to stabilize because the neighbors of another node have changed. The argument to is the
+	// recipient. The argument from is the node whose neighbors have changed, which may be the recipient's successor.
 	Changed(ctx context.Context, to, from ring.Ref) error
-	// Route asks a node for the next hops toward id, excluding the nodes in avoid, which did not respond to the caller.
-	// If to.ID is zero, any virtual node of the server at to.Addr responds, so a server can join a ring when it knows
+	// Route asks a node for the next hops toward the ring position id. The argument avoid lists nodes that did not respond
+	// to the caller, and the result excludes those nodes.
+	//
+	// If to.ID is zero, any virtual node of the server at to.Addr responds. This lets a server join a ring when it knows
 	// only an address.
 	Route(ctx context.Context, to ring.Ref, id ring.ID, avoid []ring.ID) (ring.Step, error)
 	// Forward passes a recursive query to a node, which acknowledges it immediately.
@@ -30,52 +35,62 @@ type Peers interface {
 	// Arrived delivers the response to a recursive query to the originating server at to.Addr.
 	Arrived(ctx context.Context, to ring.Ref, a Arrival) error
 
-	// Grant asks a replica to promise a ballot for the given non-overlapping key ranges, and so to reject older ballots
-	// there from now on. The replica responds once every write that it accepted earlier is stored. The response lists the
-	// replica's promises and the digests of its records for those key ranges, in the order requested. With the zero
-	// ballot, Grant only reads that state and promises nothing. If to.Birth is 0, the request is for whichever replica is
-	// at the address.
+	// Grant requests a replica's vote in an election, like the prepare request in Paxos. The replica promises the ballot
+	// for the given key ranges: from then on, the replica rejects older ballots for those ranges. The ranges must not
+	// overlap.
 	//
-	// If the replica has promised a newer ballot anywhere in arcs, Grant promises nothing and returns a
-	// SupersededError. It returns ErrAnother if a different replica is at the address.
+	// The replica responds once it has stored every write that it accepted earlier. The response lists the replica's
+	// promises and the digests of its records for the ranges, in the order requested.
+	//
+	// If the ballot is zero, Grant only reads the replica's state, and the replica promises nothing. If to.Birth is 0, any
+	// replica at the address may respond.
+	//
+	// If the replica has promised a newer ballot for any part of the ranges, it promises nothing, and Grant returns a
+	// SupersededError. Grant returns ErrAnother if a different replica is at the address.
 	Grant(ctx context.Context, to Member, ballot Ballot, arcs []ring.Arc) (Granted, error)
-	// Settle tells a replica the outcome of an election by giving it promises to store. They must all have the same
-	// Settled ballot, and by storing them the replica also promises that ballot. A promise with Filled set declares that
-	// the replica's data is in sync with the owner's. A promise without Filled only tells the replica which servers are in
-	// the replica set. Settle returns once the promises are durable. It returns the same errors as Grant.
+	// Settle sends the result of an election to a replica, and returns once the replica has stored the result durably. The
+	// result consists of Promise values, which must all have the same Settled ballot. By storing the result, the replica
+	// also promises that ballot.
+	//
+	// A Promise with Filled set declares that the replica's data is in sync with the owner's. A Promise without Filled
+	// only tells the replica which servers are in the replica set.
+	//
+	// Settle returns the same errors as Grant.
 	Settle(ctx context.Context, to Member, promises []Promise) error
 
-	// Apply sends records to a replica on behalf of the owner with ballot by. All records must be in that ballot's key
-	// ranges. Apply returns, for each record, the version that the replica holds for the key afterward.
+	// Apply sends records from an owner to a replica. The argument by is the owner's ballot, and all records must be in
+	// that ballot's key ranges. For each record, Apply returns the version that the replica holds for the key afterward.
 	//
-	// If replaces is nil, the replica durably stores each record that is newer than its own. Only a replica that is in
-	// sync with the owner (Promise.Filled) accepts this form.
+	// For a normal write, replaces is nil. The replica durably stores each record that is newer than the replica's own
+	// record for the key. The replica accepts a normal write only if it is in sync with the owner; see Promise.Filled.
 	//
-	// Otherwise the owner is bringing a replica in sync, and replaces has one version per record. The replica stores a
-	// record only if it holds exactly that version (zero for none), even if that version is newer. A record with a key
-	// but no Version removes the given version.
+	// To bring a replica in sync, the owner passes one version per record in replaces, which makes each write a
+	// compare-and-swap. The replica stores records[i] only if its current version of the key is replaces[i]. A zero
+	// version means that the replica must have no record for the key. The new record may be older than the record that it
+	// replaces. If records[i] has a key but no Version, the replica removes its record instead.
 	//
-	// Nothing is stored if the error is ErrAnother, ErrClockSkew, or, when the replica rejects the ballot for any
-	// record, a SupersededError or ErrNotFilled. Apply can also fail with ErrNotReady or a store error.
+	// If the replica rejects the ballot for any record, the error is a SupersededError or ErrNotFilled, and nothing is
+	// stored. Nothing is stored after ErrAnother or ErrClockSkew either. Apply can also fail with ErrNotReady or a store
+	// error.
 	Apply(ctx context.Context, to Member, by Ballot, records []Record, replaces []Version) ([]Version, error)
-	// Fetch reads records from a replica. It returns one Found for each Want, in order, but stops once the response
-	// reaches Config.BatchBytes. The response always covers at least the first Want, and the caller must ask again for the
-	// rest.
+	// Fetch reads records from a replica. It returns one Found for each Want, in order. The response stops early once its
+	// size reaches Config.BatchBytes, and the caller must then request the remaining records again. The response always
+	// contains at least one Found.
 	//
-	// With a non-zero ballot, Fetch checks the ballot as Apply does when replaces is nil, and responds only once the
-	// versions that it reports are durable.
+	// If the ballot is not zero, the replica checks the ballot as it does for a normal write in Apply. The replica then
+	// responds only once the reported versions are durable.
 	Fetch(ctx context.Context, to Member, by Ballot, wants []Want) ([]Found, error)
 	// Digest summarizes the records that the server stores in each key range.
 	Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]Summary, error)
-	// Outline returns a list of hashes for each key range, from which the caller can tell where two replicas differ; see
-	// the type Outline. It accepts at most OutlineArcs ranges, and detail may request at most OutlineHashes records in
-	// total.
+	// Outline returns hashes of the server's records in each key range. The caller compares the hashes with its own to
+	// find where the two replicas differ; see the type Outline. One call may ask for at most OutlineArcs ranges, and for
+	// at most OutlineHashes record hashes in total.
 	Outline(ctx context.Context, to ring.Ref, arcs []ring.Arc, detail Detail) ([]Outline, error)
-	// Name looks up the keys and versions of records that the caller knows only by their hashes from Outline. It accepts
-	// at most OutlineHashes hashes in total, and omits records that are no longer stored.
+	// Name resolves record hashes from Outline to keys and versions. It accepts at most OutlineHashes hashes in total. The
+	// result omits records that are no longer stored.
 	Name(ctx context.Context, to ring.Ref, unnamed []Unnamed) ([]Entry, error)
-	// List returns up to limit entries of a key range in ring order, starting after the cursor. Fewer than limit
-	// entries mean that the range is exhausted.
+	// List returns up to limit entries of a key range in ring order, starting after the cursor. A page with
+	// fewer than limit entries is the last page.
 	List(ctx context.Context, to ring.Ref, arc ring.Arc, from Cursor, limit int) ([]Entry, error)
 
 	// Do executes a client operation on the node that owns its key. Any other node returns a NotOwnerError, which may
@@ -96,124 +111,143 @@ type Runtime interface {
 	Now() time.Time
 	// Uint64 returns a uniformly random number.
 	Uint64() uint64
-	// Go runs f concurrently. It must not run f on the caller's task before it returns.
+	// Go runs f concurrently, like a go statement. Go must not call f synchronously.
 	Go(f func())
 	// AfterFunc runs f concurrently after d. The returned function cancels f if it has not started.
 	AfterFunc(d time.Duration, f func()) (stop func())
 	// Sleep waits for d. If ctx ends first, it returns ctx's error.
 	Sleep(ctx context.Context, d time.Duration) error
-	// Await calls begin with a wake function, and blocks until some task calls wake. If ctx ends first, it returns
-	// ctx's error.
+	// Await blocks until the caller is woken. It first calls begin with a wake function, and then blocks until any task
+	// calls wake. If ctx ends first, Await returns ctx's error.
 	Await(ctx context.Context, begin func(wake func())) error
 	// WithTimeout is context.WithTimeout on this runtime's clock.
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
-	// Gather runs call(0) through call(n-1) concurrently and passes each result to done, serially on the caller's task,
-	// until done returns true or all calls have finished. Calls that are still in flight then run to completion, but their
-	// results are discarded, and the caller must not read what they write. If the function meanwhile is not nil, it runs
-	// on the caller's task once the calls have started. If meanwhile returns true, Gather returns at once.
-	Gather(n int, call func(i int) error, meanwhile func() (enough bool), done func(i int, err error) (enough bool))
+	// Gather runs call(0) through call(n-1) concurrently and collects their results. It passes each result to done. The
+	// calls of done run one at a time on the caller's task. Gather returns when done returns true or all calls have
+	// finished.
+	//
+	// Calls that are still in flight when Gather returns run to completion, but their results are discarded. The caller
+	// must not read anything that those calls write.
+	//
+	// If whileWaiting is not nil, Gather runs it on the caller's task once the calls have started. If whileWaiting returns
+	// true, Gather returns at once.
+	Gather(n int, call func(i int) error, whileWaiting func() (enough bool), done func(i int, err error) (enough bool))
 }
 
-// Steadier is a Runtime that also has a monotonic clock for measuring durations. With any other Runtime, the wall clock
-// is used for durations too.
+// Steadier is a Runtime that also has a monotonic clock, which a server uses to measure durations. If a Runtime does
+// not implement Steadier, the server measures durations with the wall clock.
 type Steadier interface {
 	Runtime
+	// Steady returns the current reading of the monotonic clock.
 	Steady() time.Time
 }
 
-// Yielder is a Runtime that controls how tasks interleave. A task calls Yield, with no lock held, before each access to
-// a virtual node's shared state, and Yield may run other tasks.
+// Yielder is a Runtime that controls how concurrent tasks interleave.
 type Yielder interface {
 	Runtime
+	// Yield gives the Runtime a chance to run other tasks. A task calls Yield before each access to a virtual node's
+	// shared state. The task holds no lock during the call.
 	Yield()
 }
 
 // Store holds a server's records, ordered by ring position. It is safe for concurrent use. Errors wrap ErrStore,
-// ErrCorrupt or ErrStoreFull. After ErrStoreFull, the call has stored nothing.
+// ErrCorrupt or ErrStoreFull. A call that fails with ErrStoreFull has stored nothing.
 //
-// Version, Apply, Replace and List treat a corrupt record as absent, so Apply and Replace overwrite it. Digest does the
-// same once any call has tried to read the record.
+// Version, Apply, Replace and List treat a corrupt record as absent, so Apply and Replace overwrite a corrupt record.
+// Digest treats a corrupt record as absent only after some call has tried to read the record.
 //
-// The caller supplies each key's ring position. A zero position stands for the SHA-256 of the key.
+// The caller supplies each key's ring position. If the position is zero, the store uses the SHA-256 hash of the key.
 type Store interface {
-	// GetAt returns the value or tombstone of the key at a ring position. ok is false if there is neither. The record
-	// may come from an Apply or Replace that has not returned yet, and so may not be durable. After a failed sync,
-	// GetAt and VersionAt must return errors.
+	// GetAt returns the record for a key, given the key's ring position. The record is a value or a tombstone. If the key
+	// has no record, ok is false.
+	//
+	// The record may not be durable yet, because it may come from an Apply or Replace that is still in progress. After a
+	// disk sync has failed, GetAt and VersionAt must return errors.
 	GetAt(at ring.ID, key []byte) (r Record, ok bool, err error)
 	// VersionAt returns the version of a key's record, or zero if there is none.
 	VersionAt(at ring.ID, key []byte) (Version, error)
-	// Get is GetAt for a key that is placed by SHA-256.
+	// Get is like GetAt, but uses the SHA-256 hash of the key as the ring position.
 	Get(key []byte) (r Record, ok bool, err error)
-	// Version is VersionAt for a key that is placed by SHA-256.
+	// Version is like VersionAt, but uses the SHA-256 hash of the key as the ring position.
 	Version(key []byte) (Version, error)
 	// Apply durably stores each record that is newer than the stored record for its key. It returns, for each record,
 	// the version that is stored afterward. A call may contain several records for one key.
 	Apply(records []Record) ([]Version, error)
-	// Replace durably stores each record whose key currently has exactly the given version (zero for none), and reports
-	// which records it stored. It processes records in order, so a record may replace an earlier one from the same
-	// call.
+	// Replace performs a durable compare-and-swap for each record. It stores records[i] only if the key's current version
+	// is stored[i]. A zero version means that the key must have no record. The result reports which records were stored.
+	// Records are processed in order, so a record may replace an earlier record from the same call.
 	Replace(records []Record, stored []Version) ([]bool, error)
-	// Drop removes each record that still has the version in its entry, and returns the number removed.
+	// Drop removes the records that the entries identify, and returns the number removed. It skips a record whose version
+	// no longer matches the entry.
 	Drop(entries []Entry) (int, error)
-	// Expire turns records into tombstones if their Expires is earlier than the given time, in Unix milliseconds. They
-	// lose their values and keep everything else, including the version. Expire processes up to limit records, oldest
-	// first, and returns their keys. Fewer than limit keys mean that none are left. A crash may restore some of the
-	// values.
+	// Expire turns expired records into tombstones, and returns their keys. A record has expired if its Expires is earlier
+	// than the given time, in Unix milliseconds. The tombstone keeps everything except the value, so the version does not
+	// change.
+	//
+	// Expire processes up to limit records, oldest first. If it returns fewer than limit keys, no expired records are
+	// left. After a crash, some of the removed values may reappear.
 	Expire(before int64, limit int) (keys [][]byte, err error)
-	// Tombstones returns up to limit tombstones whose Version.Time is earlier than the given time, ordered by Version.Time
-	// and then by ring position. To continue a listing, pass its last entry as behind; an entry without a key starts from
-	// the beginning. Fewer than limit entries mean that none are left. Everything returned is durable.
-	Tombstones(before uint64, behind Entry, limit int) ([]Entry, error)
-	// List returns up to limit entries of a key range in ring order, starting after the cursor. Fewer than limit
-	// entries mean that the range is exhausted. Everything returned is durable.
+	// Tombstones lists up to limit tombstones whose Version.Time is earlier than the given time. The entries are ordered
+	// by Version.Time and then by ring position. All listed tombstones are durable.
+	//
+	// To start a listing, pass an entry without a key as the cursor. To get the next page, pass the last entry of the
+	// previous page. A page with fewer than limit entries is the last page.
+	Tombstones(before uint64, cursor Entry, limit int) ([]Entry, error)
+	// List returns up to limit entries of a key range in ring order, starting after the cursor. A page with
+	// fewer than limit entries is the last page. All listed records are durable.
 	List(arc ring.Arc, from Cursor, limit int) ([]Entry, error)
-	// Digest summarizes the records in each key range. Everything summarized is durable.
+	// Digest summarizes the records in each key range. All summarized records are durable.
 	Digest(arcs []ring.Arc) ([]Summary, error)
-	// Lost returns the key ranges that may be missing records because of corruption. A range appears here before List,
-	// Digest or Version omits any of its records. Until Refilled is called for the range, Get returns ErrCorrupt for any
-	// key in it that is not found.
+	// Lost returns the key ranges that may be missing records because of corruption. The store must add a range to this
+	// list before List, Digest or Version omits any record of the range. For a key in a lost range, Get returns ErrCorrupt
+	// instead of reporting that the key has no record. A range stays lost until Refilled is called for it.
 	Lost() []ring.Arc
 	// Refilled durably records that a range from Lost is complete again. It returns ErrCorrupt while a record in the
 	// range is still unreadable.
 	Refilled(arc ring.Arc) error
-	// Writable returns the error with which Apply would fail for lack of space, or nil. An owner checks it before
-	// sending a write to any replica.
+	// Writable reports whether the store has space for writes. It returns nil if so, and otherwise the error with which
+	// Apply would fail. An owner calls Writable before it sends a write to any replica.
 	Writable() error
-	// Deletable is like Writable for a delete, which a full store may still accept because it frees space.
+	// Deletable is like Writable, but for deletes. A full store may still accept deletes, because they free space.
 	Deletable() error
-	// Birth returns the number last passed to SetBirth, which distinguishes this replica from earlier replicas on the same
-	// server; see Member. It is 0 for a new store, and for a store that may have lost promises because it was restored
-	// from a backup or its promises are corrupt.
+	// Birth returns the replica's generation ID, which is the number last passed to SetBirth. The ID distinguishes this
+	// replica from earlier replicas on the same server; see Member.
+	//
+	// Birth returns 0 for a new store. It also returns 0 if the store may have lost promises, which is the case if the
+	// store was restored from a backup or its promises are corrupt.
 	Birth() uint64
-	// SetBirth starts the store's life as a new replica: it durably stores the number that Birth returns, and drops all
-	// promises. From then on, the store is trusted to keep its promises.
+	// SetBirth initializes the store as a new replica. It durably stores the generation ID that Birth returns, and drops
+	// all stored promises. From then on, the store must not lose a promise.
 	SetBirth(birth uint64) error
-	// Deeds returns the stored promises (Deed is the former name of Promise), ordered by the ends of their key ranges.
+	// Deeds returns the stored promises, ordered by the end positions of their key ranges. Deed is the former name of
+	// Promise.
 	Deeds() ([]Promise, error)
-	// SetDeeds updates the stored promises atomically. A promise is identified by the position at which its key range
-	// ends. SetDeeds first removes the promises at the positions listed in gone, and then stores the given promises,
-	// replacing any at the same positions. When SetDeeds returns, this change and all earlier writes are durable, even if
-	// the store normally delays its syncs. An in-memory store loses its promises along with its records when the server
-	// stops.
-	SetDeeds(gone []ring.ID, promises []Promise) error
+	// SetDeeds updates the stored promises atomically. Each promise is identified by the end position of its key range.
+	// SetDeeds first removes the promises whose end positions are listed in remove. It then stores the given promises,
+	// replacing any stored promise with the same end position.
+	//
+	// When SetDeeds returns, the update and all earlier writes are durable, even if the store normally delays its disk
+	// syncs. An in-memory store is exempt: it loses both its promises and its records when the server stops.
+	SetDeeds(remove []ring.ID, promises []Promise) error
 	// Stats returns approximate statistics without scanning the store.
 	Stats() StoreStats
 	// Close releases all resources. The store must not be used afterward.
 	Close() error
 }
 
-// Strainer is a Store that can report that it is full or slow.
+// Strainer is a Store with a health check, which reports whether the store is full or slow.
 type Strainer interface {
 	Store
-	// Strained returns nil if the store is healthy. Otherwise the error wraps ErrStoreFull or describes the disk's
-	// recent latency. Neither a single slow write nor a busy CPU counts as strain. Strained never blocks.
+	// Strained returns an error if the store is full or slow, and nil if the store is healthy. For a full store, the error
+	// wraps ErrStoreFull. For a slow store, the error describes the disk's recent latency. A single slow write or a busy
+	// CPU does not make a store count as slow. Strained never blocks.
 	Strained() error
 }
 
 // Prompter is a Store that can report whether its methods block on disk I/O.
 type Prompter interface {
 	Store
-	// Prompt reports whether the store's methods never block on disk I/O.
+	// Prompt reports whether the store is non-blocking, which means that its methods never wait for disk I/O.
 	Prompt() bool
 }
 
@@ -225,8 +259,8 @@ type StoreStats struct {
 	DiskBytes  int64 // 0 for an in-memory store
 	FreeBytes  int64 // free space on the file system; 0 for an in-memory store
 
-	// MemoryBytes is the memory that records use, including the records of other servers in the same program that share
-	// the limit. The store rejects client writes once it reaches MemoryLimit. Both are 0 for a store on disk or without
-	// a limit.
+	// MemoryBytes is the memory that records use, and MemoryLimit is the limit on that memory. The store rejects client
+	// writes once MemoryBytes reaches MemoryLimit. If several servers in one program share a limit, MemoryBytes includes
+	// the records of all those servers. Both fields are 0 if the store is on disk or has no limit.
 	MemoryBytes, MemoryLimit int64
 }

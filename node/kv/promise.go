@@ -11,8 +11,9 @@ import (
 // It then adopts the newest records that they hold, brings them in sync, and gives each a promise that names the new
 // replica set (Peers.Settle). Replicas store their promises durably. See docs/decisions/0020-granted-claims.md.
 
-// Ballot identifies an election, as in Paxos. The elected node sends its ballot with every read and write. Ballots are
-// totally ordered, by epoch and then by node. The zero Ballot is older than all others.
+// Ballot identifies an election, like a ballot number in Paxos or a term in Raft. The elected node sends its ballot
+// with every read and write. Ballots are totally ordered, by epoch and then by node. The zero Ballot is older than all
+// others.
 type Ballot struct {
 	Epoch uint64  // less than 2^63
 	Owner ring.ID // the node that stands for election
@@ -28,12 +29,14 @@ func (t Ballot) IsZero() bool { return t == Ballot{} }
 
 func (t Ballot) String() string { return fmt.Sprintf("%d by %v", t.Epoch, t.Owner.Short()) }
 
-// Member identifies a replica: a server together with the state that it has stored. A server whose store has lost any
-// promise or record counts as a different replica from then on; see Store.Birth.
+// Member identifies a replica. A replica is a server together with its stored state. If a server loses any promise or
+// record, the server counts as a different replica from then on; see Store.Birth.
 type Member struct {
 	Process ring.ID // the server's lowest virtual node identifier
-	Birth   uint64  // Store.Birth: 1 for servers that bootstrapped the ring, random for others, and never 0
-	Addr    string  // where to reach the replica; not part of its identity
+	// Birth is the replica's generation ID; see Store.Birth. It is 1 for the servers that bootstrapped the ring, and
+	// random for other servers. It is never 0.
+	Birth uint64
+	Addr  string // where to reach the replica; not part of its identity
 }
 
 // Is reports whether m and other are the same replica, regardless of their addresses.
@@ -42,18 +45,26 @@ func (m Member) Is(other Member) bool { return m.Process == other.Process && m.B
 // IsZero reports whether m identifies no replica.
 func (m Member) IsZero() bool { return m.Birth == 0 }
 
-// Promise is a server's durable election state for a key range that it replicates or once replicated. The ranges of one
-// server's promises do not overlap. Promises are immutable, so callers must not modify their slices.
+// Promise is the election state that a server stores durably for one key range, like an acceptor's state in Paxos. The
+// server is a current or former replica of the range. The ranges of one server's promises do not overlap. Promises are
+// immutable, so callers must not modify their slices.
 type Promise struct {
-	Arc      ring.Arc
-	Promised Ballot   // the newest ballot promised; the server rejects older ones
-	Settled  Ballot   // the newest ballot whose replica set the server knows; zero if none
-	Group    []Member // the replica set under Settled, with the owner first
-	Before   []Member // the previous replica set during a membership change; otherwise empty
-	Filled   Ballot   // the ballot of the owner that the server's data is in sync with; zero if none
+	Arc ring.Arc
+	// Promised is the newest ballot that the server has promised. The server rejects older ballots.
+	Promised Ballot
+	// Settled is the ballot of the newest election whose result the server knows. It is zero if the server knows no
+	// result.
+	Settled Ballot
+	// Group is the replica set that the election in Settled established. The owner comes first.
+	Group []Member
+	// Before is the previous replica set while a membership change is in progress. Otherwise it is empty.
+	Before []Member
+	// Filled is the ballot of the owner with which the server's data is in sync. It is zero if there is no such owner.
+	Filled Ballot
 }
 
-// Check returns an error that wraps ErrInvalid if no correct owner could have issued the promise.
+// Check validates a Promise that an owner has sent as the result of an election. It returns an error that wraps
+// ErrInvalid if the Promise is malformed.
 func (d *Promise) Check() error {
 	for _, group := range [][]Member{d.Group, d.Before} {
 		for i, m := range group {
@@ -70,15 +81,23 @@ func (d *Promise) Check() error {
 
 // Granted is a replica's response to Peers.Grant.
 type Granted struct {
-	Member   Member // the replica at the address that was called
-	Last     uint64 // the highest Version.Time that it has assigned or seen
-	Joining  bool   // it is not in the ring, but may join soon
-	Leaving  bool   // it is leaving, and waits for other servers to take over its data; see Process.Leave
-	Strained bool   // its store is full or slow; see Strainer
+	// Member identifies the replica that responded.
+	Member Member
+	// Last is the highest Version.Time that the replica has assigned or seen.
+	Last uint64
+	// Joining is true if the replica's server is not in the ring, but may join soon.
+	Joining bool
+	// Leaving is true if the replica's server is leaving the ring and is waiting for other servers to take over its data;
+	// see Process.Leave.
+	Leaving bool
+	// Strained is true if the replica's store is full or slow; see Strainer.
+	Strained bool
+	// Holdings describes the replica's state for the requested key ranges.
 	Holdings []Holding
 }
 
-// Holding is a replica's state for one subrange of the key ranges in a Peers.Grant request.
+// Holding is a replica's election state and data digest for one subrange of the key ranges that Peers.Grant asked
+// about.
 type Holding struct {
 	Deed    Promise // the replica's promise, clipped to the subrange; only Arc is set if there is no promise
 	Summary Summary // digest of the replica's records in the subrange
@@ -98,7 +117,8 @@ func Most(group []Member, is func(Member) bool) bool {
 	return 2*n > len(group)
 }
 
-// SameMembers reports whether a and b contain the same replicas in any order, using has to test membership.
+// SameMembers reports whether a and b contain the same replicas, in any order. It calls the given function to test
+// whether a list contains a replica.
 func SameMembers(a, b []Member, has func([]Member, Member) bool) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(m Member) bool { return !has(b, m) })
 }
@@ -133,8 +153,8 @@ func SamePromise(a, b Promise) bool { return a.Arc == b.Arc && a.Alike(&b) }
 // None reports whether the server has promised no ballot for the key range.
 func (d *Promise) None() bool { return d.Promised.IsZero() }
 
-// Over reports whether the promise names a replica set and no membership change is in progress, that is, whether
-// Settled is set and Before is empty.
+// Over reports whether the election is complete: the replica set is known (Settled is not zero), and no membership
+// change is in progress (Before is empty).
 func (d *Promise) Over() bool { return !d.Settled.IsZero() && len(d.Before) == 0 }
 
 // Alike reports whether two promises are equal apart from their key ranges.
@@ -142,8 +162,10 @@ func (d *Promise) Alike(other *Promise) bool {
 	return d.Promised == other.Promised && d.Settled == other.Settled && d.Filled == other.Filled && slices.Equal(d.Group, other.Group) && slices.Equal(d.Before, other.Before)
 }
 
-// Superseded returns the error with which a replica rejects an owner because it has promised the given newer ballot.
+// Superseded returns a SupersededError for the given ballot. A replica returns this error to an owner whose ballot is
+// older than the ballot that the replica has promised.
 func Superseded(by Ballot) error { return &SupersededError{Epoch: by.Epoch, Owner: by.Owner} }
 
-// NoPromise is the promise for a position at which a server has promised nothing. It must not be modified.
+// NoPromise is the zero Promise. It stands for a ring position at which a server has promised no ballot. It must not be
+// modified.
 var NoPromise Promise

@@ -8,9 +8,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Version orders the writes of a key. It is a hybrid logical clock timestamp (Kulkarni et al., OPODIS 2014) of 48 bits
-// of Unix milliseconds and a 16-bit counter, with the assigning server as a tiebreaker, so every write has a unique
-// version. The zero Version is older than all others.
+// Version orders the writes of a key. It is a hybrid logical clock timestamp (Kulkarni et al., OPODIS 2014). The
+// timestamp consists of 48 bits of Unix milliseconds and a 16-bit counter. The ID of the assigning server breaks ties,
+// so every write has a unique version. The zero Version is older than all others.
 type Version struct {
 	Time   uint64 // milliseconds << 16 | counter
 	Origin uint64 // Identity.Origin of the server that assigned the version
@@ -58,13 +58,17 @@ type Record struct {
 	Key       []byte
 	Value     []byte // nil for a tombstone
 	Version   Version
-	Tombstone bool      // the write was a delete
-	Expires   int64     // Unix milliseconds at which the value expires, 0 for never; kept in an expired value's tombstone
-	Request   RequestID // the request that wrote this version
-	History   History   // outcomes of recent writes, if the key has had a conditional one
-	Flags     uint64    // opaque flags from the put
-	Form      Form      // the value's data type
-	Manifest  bool      // Value lists the blocks of a large value; set only by OpManifest, never inferred
+	Tombstone bool // the write was a delete
+	// Expires is the time at which the value expires, in Unix milliseconds, or 0 if the value never expires. The tombstone
+	// of an expired value keeps this time.
+	Expires int64
+	Request RequestID // the request that wrote this version
+	History History   // outcomes of recent writes, if the key has had a conditional write
+	Flags   uint64    // opaque flags from the put
+	Form    Form      // the value's data type
+	// Manifest is true if Value lists the blocks of a large value. Only OpManifest sets this field. It is never inferred
+	// from the contents of Value.
+	Manifest bool
 }
 
 // ID returns the key's ring position.
@@ -80,7 +84,7 @@ func (r Record) ID() ring.ID {
 // Entry returns the record's Entry, with Hash unset.
 func (r *Record) Entry() Entry { return Entry{Place: r.Place, Key: r.Key, Version: r.Version} }
 
-// Size returns the number of bytes that the record counts toward a batch's size limit.
+// Size returns the record's size in bytes, as counted toward a batch's size limit.
 func (r Record) Size() int { return len(r.Key) + len(r.Value) + len(r.History) + 64 }
 
 // Exists reports whether the record holds a value, rather than being zero or a tombstone.
@@ -94,43 +98,64 @@ type Entry struct {
 	Hash    uint64 // the record's contribution to Summary.Hash; set only by Store.List
 }
 
-// Want asks a replica for a key's record. The replica omits the record if its version equals Have or if Bare is set.
+// Want is a request to read one key from a replica.
 type Want struct {
-	Key     []byte
-	Have    Version
-	Bare    bool
-	Request RequestID     // if not zero, also asks whether the replica remembers this write request
+	Key []byte
+	// Have is the version that the caller already has. If the replica has the same version, the response omits the record.
+	Have Version
+	// Bare asks for the version only, so the response omits the record.
+	Bare bool
+	// Request, if not zero, also asks whether the replica remembers the write with this request ID; see Found.Given.
+	Request RequestID
 	Age     time.Duration // time since Request's first attempt; see Op.Age
-	Clock   uint64        // the Version.Time at which the owner will evaluate the record's expiry; otherwise 0
+	// Clock is the time that the owner uses to decide whether the record has expired, in the format of Version.Time. It is
+	// 0 if the owner knows of no expiry for the record.
+	Clock uint64
 }
 
-// Found is the response to a Want. Version is zero if the replica does not have the key. Record is set only if Version
-// differs from Want.Have.
+// Found is a replica's response to a Want. Version is zero if the replica does not have the key. Record is set only if
+// Version differs from Want.Have.
 type Found struct {
 	Version Version
 	Record  Record
-	Given   Version // the version assigned to Want.Request; zero if the replica knows none
-	// Title is set only for a Fetch without a ballot. It is the ballot of the owner that the replica is in sync with.
-	// It is zero if the read must go to the owner instead: the replica has promised a newer ballot, a membership change
-	// or a transaction may be in progress, or the record may have expired or is not durable yet.
-	Title   Ballot
-	Members int  // with Title, the size of the replica set
-	Young   bool // the replica may have joined after Want.Request was first sent, so a zero Given proves nothing
-	Busy    bool // set only in the first Found; the replica is serving clients, so bulk transfers should slow down
+	// Given is the version that was assigned to the write that Want.Request identifies. It is zero if the replica does not
+	// know of that write.
+	Given Version
+	// Title is the ballot of the owner with which the replica is in sync. It is set only in the response to a Fetch
+	// without a ballot.
+	//
+	// A zero Title means that the caller must send the read to the owner instead. Title is zero if the replica has
+	// promised a newer ballot, or if a membership change or a transaction may be in progress. It is also zero if the
+	// record may have expired or is not durable yet.
+	Title Ballot
+	// Members is the size of the replica set. It is set only if Title is set.
+	Members int
+	// Young is true if the replica may have joined after the first attempt of Want.Request. The replica may then have
+	// missed the write, so a zero Given does not prove that the write was not applied.
+	Young bool
+	// Busy is true if the replica is serving clients, so bulk transfers should slow down. It is set only in the first
+	// Found of a response.
+	Busy bool
 }
 
 // Summary is a digest of a set of records. Two sets with equal summaries have the same keys and versions, except with
 // probability 2^-64.
 type Summary struct {
 	Count uint64
-	Hash  uint64 // sum of store.EntryHash over the records modulo 2^64, so their order does not matter
+	// Hash is the sum of store.EntryHash over all records, modulo 2^64. The sum does not depend on the order of the
+	// records.
+	Hash uint64
 }
 
 // Outline is a list of hashes that describes a server's records in a key range. Two replicas compare outlines to find
-// where they differ without transferring keys. An outline has one hash per record, in ring order. If the range has more
-// records than Detail.Records, the outline instead has one Summary.Hash per subrange.
+// where they differ, without transferring keys.
+//
+// For a range with at most Detail.Records records, the outline has one hash per record, in ring order. A larger range
+// is split into subranges, and the outline has one Summary.Hash per subrange.
 type Outline struct {
-	Split  bool // Hashes belong to the subranges that ring.Arc.Split returns
+	// Split is true if Hashes has one hash per subrange, and false if it has one hash per record. The subranges are those
+	// that ring.Arc.Split returns.
+	Split  bool
 	Hashes []uint64
 }
 
@@ -140,14 +165,15 @@ type Detail struct {
 	Records int // a key range with at most this many records gets one hash per record
 }
 
-// Unnamed identifies a peer's records in a key range by their hashes, when the caller does not know their keys.
+// Unnamed lists hashes of a peer's records in one key range. A caller passes it to Peers.Name to learn the keys of
+// those records.
 type Unnamed struct {
 	Arc    ring.Arc
 	Hashes []uint64
 }
 
-// Cursor is the position in ring order just after the record with this key. The zero Cursor is the start of a key
-// range.
+// Cursor marks where a paginated listing continues: just after the record with the given key, in ring order. The zero
+// Cursor starts at the beginning of the key range.
 type Cursor struct {
 	Place ring.ID // the key's ring position; clients and messages leave it unset
 	Key   []byte
@@ -156,8 +182,10 @@ type Cursor struct {
 // Cursor returns the position just after the entry.
 func (e *Entry) Cursor() Cursor { return Cursor{Place: e.Place, Key: e.Key} }
 
-// The maximum numbers of key ranges in one Peers.Outline request and of hashes in its response.
+// The size limits of Peers.Outline.
 const (
-	OutlineArcs   = 1024
+	// OutlineArcs is the maximum number of key ranges in one Peers.Outline request.
+	OutlineArcs = 1024
+	// OutlineHashes is the maximum number of hashes in one Peers.Outline response.
 	OutlineHashes = 2048
 )

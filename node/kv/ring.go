@@ -16,7 +16,8 @@ func FirstSuccessor(v ring.View) (succ ring.Ref) {
 	return succ
 }
 
-// MoveLast returns a copy of refs in which those that match the predicate come last. The order is otherwise unchanged.
+// MoveLast returns a copy of refs in which the elements that match the predicate are moved to the end. The order is
+// otherwise unchanged.
 func MoveLast(refs []ring.Ref, less func(ring.Ref) bool) []ring.Ref {
 	out := make([]ring.Ref, 0, len(refs))
 	var end []ring.Ref
@@ -45,7 +46,8 @@ type Membership struct {
 	names *atomic.Pointer[map[string]ring.ID] // the lowest node at each address, made by the first call of Lowest
 }
 
-// NewMembership returns the Membership of the given nodes. It returns ErrInvalid if two have the same identifier.
+// NewMembership returns the Membership of the given virtual nodes. It returns ErrInvalid if two nodes have the same
+// identifier.
 func NewMembership(refs []ring.Ref) (Membership, error) {
 	refs = slices.Clone(refs)
 	slices.SortFunc(refs, func(a, b ring.Ref) int { return a.ID.Compare(b.ID) })
@@ -57,7 +59,8 @@ func NewMembership(refs []ring.Ref) (Membership, error) {
 	return Membership{refs, new(atomic.Pointer[map[string]ring.ID])}, nil
 }
 
-// Find returns the index of the node with the given identifier, or the index at which it would be inserted.
+// Find returns the index in m.Refs of the node with the given identifier. If there is no such node, Find returns the
+// index at which the node would be inserted.
 func (m Membership) Find(id ring.ID) int {
 	i, _ := slices.BinarySearchFunc(m.Refs, id, func(m ring.Ref, id ring.ID) int { return m.ID.Compare(id) })
 	return i

@@ -8,47 +8,58 @@ import (
 
 // RepairStatus reports a server's progress in bringing the replicas of its key ranges in sync.
 type RepairStatus struct {
-	Behind    int           // key ranges that have changed bounds or replicas and are not in sync yet, excluding those counted in Held
-	Held      int           // key ranges whose re-replication is postponed because a replica may come back
-	HeldTime  time.Duration // the longest remaining postponement
+	// Behind is the number of key ranges whose replicas are not yet in sync after a change of the range's bounds or
+	// replica set. It does not include the ranges that Held counts.
+	Behind int
+	// Held is the number of key ranges in which replacing a replica is postponed, because the replica is down and may come
+	// back.
+	Held      int
+	HeldTime  time.Duration // the longest remaining wait among the ranges that Held counts
 	Comparing int           // key ranges being repaired
 	Waiting   int           // key ranges queued for repair
 	Moved     int64         // records that the running repairs have sent and received
-	Bytes     int64         // size of those records
-	Left      int64         // records that the running repairs still have to transfer, as far as known; the number may grow
-	LeftTime  time.Duration // estimated time for those records; 0 if the rate is not known yet
+	Bytes     int64         // total size of the records that Moved counts
+	// Left is the number of records that the running repairs are known to still have to transfer. The number may grow.
+	Left int64
+	// LeftTime is the estimated time to transfer the records that Left counts. It is 0 if the transfer rate is not known
+	// yet.
+	LeftTime time.Duration
 }
 
 // Repaired is the result of repairing a key range between its owner and one other replica.
 type Repaired struct {
 	Node, Peer     ring.Ref
 	Arc            ring.Arc
-	Sent, Received int // records
+	Sent, Received int // numbers of records
 	Err            error
 }
 
 // Watches counts the open calls of Process.Watch and Process.WatchPrefix.
 type Watches struct{ Keys, Prefixes int }
 
-// Stored is one update of a prefix watch. It lists matching keys that one server stores, whether or not it owns them.
-// Another server may have a newer version, so the client must read each key. See
-// docs/decisions/0013-watch-of-a-prefix.md.
+// Stored is one update from a prefix watch on one server. It lists keys that have the prefix and are stored on that
+// server, including keys that the server does not own. Another server may have a newer version of a key, so the client
+// must read each listed key. See docs/decisions/0013-watch-of-a-prefix.md.
 type Stored struct {
-	Entries []Entry  // an entry without a version means that the key has expired
-	Listed  bool     // the server has finished its most recent listing of the existing keys
-	Around  []string // addresses of the server and its ring neighbors; sent first, and again when they change
+	Entries []Entry // an entry without a version means that the key has expired
+	// Listed is true if the server has finished sending its most recent listing of the existing keys.
+	Listed bool
+	// Around holds the addresses of the server and its ring neighbors. It is set in the first update, and again whenever
+	// the addresses change.
+	Around []string
 }
 
-// Listing is a page of the entries that a server stores in a key range, together with the server's promise for the
-// start of the range.
+// Listing is one page of the keys that a replica stores in a key range, together with the replica's election state.
 //
-// One listing may miss keys. To see every key, a caller must merge listings from a majority of the replica set
-// (Promise.Group). These listings must all have the same ballot, and at least one of them must have Owned set.
+// A listing from a single replica may be incomplete. To see every key, merge the listings from a majority of the
+// replica set (Promise.Group). All merged listings must have the same ballot, and at least one of them must have Owned
+// set.
 type Listing struct {
 	Entries []Entry // as returned by Peers.List
 
-	// Deed is the server's promise for the start of the key range, and Deed.Arc is the range that this promise covers.
-	// Deed.Filled is zero if the server has promised a newer ballot or has lost records there.
-	Deed  Promise
-	Owned bool // the server knows that the ballot Deed.Filled won its election
+	// Deed is the replica's election state at the start of the listed key range. The state applies only to Deed.Arc.
+	// Deed.Filled is zero if the replica has promised a newer ballot, or has lost records in Deed.Arc.
+	Deed Promise
+	// Owned is true if the replica knows that the ballot in Deed.Filled won its election.
+	Owned bool
 }

@@ -15,9 +15,13 @@ import (
 // journals is the key prefix of journals, which hold a transaction's writes until all of them are applied.
 const journals = "\x00chord.journal\x00"
 
-// Txn returns an operation that applies the given operations atomically. They may be puts, deletes and touches, each
-// with an optional condition, and gets, which return nothing and only add their condition. All keys must have the same
-// {tag}. The result has Shrinks set if all its puts do. The error wraps ErrInvalid.
+// Txn returns a transaction: one operation that applies all the given operations atomically. All keys must have the
+// same {tag}.
+//
+// A transaction may contain puts, deletes, touches and gets, each with an optional condition. A get returns no value,
+// and serves only to add its condition to the transaction.
+//
+// The transaction has Shrinks set if every put in it has Shrinks set. The error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) {
 	if len(parts) == 0 {
 		return Op{}, fmt.Errorf("%w: the transaction has no operations", ErrInvalid)
@@ -30,8 +34,9 @@ func Txn(parts []Op) (Op, error) {
 // MaxTxnBytes returns the limit on the total size of a transaction's keys and values, given Config.MaxValueBytes.
 func MaxTxnBytes(maxValueBytes int) int { return 2 * maxValueBytes }
 
-// JournalOf returns the key of the transaction journal for key's {tag}. It returns nil if key has no tag, because such
-// a key cannot be part of a transaction.
+// JournalOf returns the key of the transaction journal for the given key's {tag}. A journal is an internal record that
+// holds a transaction's writes until all of them are applied. JournalOf returns nil for a key without a tag, because
+// such a key cannot be part of a transaction.
 func JournalOf(key []byte) []byte {
 	if tag := ring.Tag(key); len(tag) < len(key) {
 		return append(append(append(make([]byte, 0, len(journals)+len(tag)+2), journals...), '{'), append(tag[:len(tag):len(tag)], '}')...)
@@ -42,7 +47,7 @@ func JournalOf(key []byte) []byte {
 // IsJournal reports whether key is the key of a transaction journal.
 func IsJournal(key []byte) bool { return bytes.HasPrefix(key, []byte(journals)) }
 
-// CheckParts returns an error unless the operations inside an OpTxn form a valid transaction.
+// CheckParts validates the operations inside an OpTxn. It returns an error if they do not form a valid transaction.
 func (o *Op) CheckParts() error {
 	parts, err := o.Parts()
 	if err != nil {
