@@ -45,7 +45,7 @@ var (
 	ErrWrongCluster = errors.New("wrong cluster")
 	// ErrEncryption means a TLS mismatch: one server uses TLS and the other uses plaintext. No RPC between the two servers
 	// succeeds until one is restarted with matching settings.
-	ErrEncryption = errors.New("one side is encrypted, the other is not")
+	ErrEncryption = errors.New("TLS mismatch: one side uses TLS and the other uses plaintext")
 	// ErrRingExists means that bootstrapping a new ring has stopped because a peer already belongs to a ring. Join the
 	// peer's ring instead.
 	ErrRingExists = errors.New("a ring exists already")
@@ -92,7 +92,7 @@ var (
 	ErrStale = errors.New("server was disconnected for too long")
 	// ErrStore means that the store has failed for a reason other than ErrStoreFull or ErrCorrupt. The error text gives
 	// the reason.
-	ErrStore = errors.New("store")
+	ErrStore = errors.New("storage error")
 )
 
 // NotOwnerError is an ErrNotOwner that names the node to ask instead, if the responding node knows it.
