@@ -145,6 +145,7 @@ func (r *Replay) Store(args [][]byte, of func(key []byte) *Replay, most int) err
 	sources := make([]*Value, len(keys))
 	for i, key := range keys {
 		sources[i] = &of(key).v
+		sources[i].backing.Sizes = collection.SizesFor(most) // a collection keeps the sizes that it was opened with
 	}
 	r.v.backing.Sizes = collection.SizesFor(most)
 	if _, err = r.v.store(args, sources); err == nil && r.tooLarge(most) {

@@ -64,3 +64,19 @@ func TestStringEditsCopyOnce(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// A key that was first opened as the source of a set operation can still be modified.
+func TestReplayedSourceCanChange(t *testing.T) {
+	const limit = 1 << 20
+	made := ReplayOf(node.Plain, nil)
+	if _, err := made.Do(split("SADD from a b"), limit); err != nil {
+		t.Fatal(err)
+	}
+	from, to := ReplayOf(node.Set, made.Value()), ReplayOf(node.Plain, nil)
+	if err := to.Store(split("SUNIONSTORE to from"), func([]byte) *Replay { return from }, limit); err != nil {
+		t.Fatal(err)
+	}
+	if reply, err := from.Do(split("SADD from b c"), limit); err != nil || string(reply) != ":1\r\n" {
+		t.Errorf("SADD = %q, %v; want 1", reply, err)
+	}
+}
