@@ -193,7 +193,7 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	updates.Wait()
 	for _, g := range groups {
 		if g.err == nil {
-			s.copies = int32(g.result.Acks - 1)
+			s.replicas = int16(g.result.Acks - 1)
 		}
 	}
 	if p.exec != nil {
@@ -356,7 +356,7 @@ func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte,
 			p.misses++
 		}
 	case a.Err == nil:
-		s.copies = int32(a.Result.Acks - 1)
+		s.replicas = int16(a.Result.Acks - 1)
 		st.answer(w, &a.Result, false)
 	case door.FailureOf(a.Err) == door.Refused && st.answer != nil:
 		st.answer(w, &a.Result, true)

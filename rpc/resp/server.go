@@ -152,6 +152,6 @@ func wait(_ context.Context, s *session, args [][]byte) {
 	case timeout < 0:
 		s.Fail(redis.Error("ERR timeout is negative"))
 	default:
-		s.Integer(int64(s.copies))
+		s.Integer(int64(s.replicas))
 	}
 }

@@ -31,12 +31,11 @@ type session struct {
 	db         int
 	waits      func(ctx context.Context) []byte // the rest of the last command: see door.Run.Wait
 
-	copies  int32      // for WAIT: the replicas besides the owner that acknowledged the last write
-	level   node.Level // of reads
-	silent  silence
-	cluster bool // the connection is on the cluster port
-	closes  bool // close the connection after the replies
-
+	replicas   int16      // for WAIT: the replicas besides the owner that acknowledged the last write
+	level      node.Level // of reads
+	silent     silence
+	cluster    bool // the connection is on the cluster port
+	closes     bool // close the connection after the replies
 	ownTimeout bool // see door.Run.OwnTimeout
 }
 
