@@ -205,7 +205,7 @@ func TestLook(t *testing.T) {
 			t.Errorf("file %q: got %+v, want %q, the own address, gaps: %v", round.members, l, round.want, round.gaps)
 		}
 	}
-	for _, part := range []string{`"file://members"`, "no such file", "retrying"} {
+	for _, part := range []string{`"file://members"`, "no such file", "tried again"} {
 		if !strings.Contains(log.String(), part) {
 			t.Errorf("no %s in the complaint: %s", part, log)
 		}

@@ -56,6 +56,7 @@ func TestText(t *testing.T) {
 	for name, text := range map[string]string{
 		"go.mod":            "module example.com/left\n\ngo 1.26.0\n",
 		"ring/doc.go":       "// Package ring is fine.\npackage ring\n",
+		"node/doc.go":       "// Package node is fine.\npackage node\n",
 		"ring/ring_test.go": "package ring\n\nfunc Test(t *testing.T) { synctest.Test(t, f) }\n",
 		"README.md":         "Fine.\n\nTO" + "DO: finish.\n",
 		"run.sh":            "# " + strings.Repeat("wide ", 24) + "\n: " + strings.Repeat("wide ", 24) + "\n",
