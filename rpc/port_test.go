@@ -3,10 +3,10 @@ package rpc_test
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
@@ -209,7 +209,7 @@ func TestGarbage(t *testing.T) {
 		token := tokenFor(t, everything, 0)
 		const preface, settings = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 		random := make([]byte, 64<<10)
-		rand.Read(random) // never fails
+		_, _ = rand.NewChaCha8([32]byte{}).Read(random) // never fails
 		for i, garbage := range []string{
 			"", "\x00", "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "\x16\x03\x01\x02\x00\x01", "\x16" + string(random), string(random), preface[:10], preface + string(random),
 			preface + settings + "\x00\x00\x05\x01\x04\x00\x00\x00\x01trunc", preface + settings + "\xff\xff\xff\x00\x00\x00\x00\x00\x01",

@@ -156,7 +156,8 @@ func skipUnderRace(t *testing.T) {
 	}
 }
 
-// skipUnderQuickRace is skipUnderRace for tests of medium length, which the race detector runs only in the full tier.
+// skipUnderQuickRace is skipUnderRace for tests of medium length, which run under the race detector only with
+// CHORD_FULL=1. CI does not run that combination.
 func skipUnderQuickRace(t *testing.T) {
 	t.Helper()
 	if raced.Enabled {

@@ -74,7 +74,7 @@ func newChores(t *testing.T, stay []*chordd) []*chore {
 		{name: "large values", rest: 200 * time.Millisecond, do: r.large},
 		{name: "watch", do: r.watch},
 		{name: "thousands of keys at once", rest: 3 * time.Second, do: r.flood},
-		{name: "more than a thousand watches", rest: 10 * time.Second, do: r.crowd},
+		{name: "more than a thousand watches", rest: 10 * time.Second, do: r.manyWatches},
 		{name: "a client that never reads", rest: 5 * time.Second, do: r.deaf},
 		{name: "export", rest: time.Second, do: r.export},
 		{name: "status", rest: time.Second, do: r.command("status")},

@@ -36,8 +36,8 @@ func (r *residents) flood(ctx context.Context, _ int) error {
 	return trouble(failed)
 }
 
-// crowd watches many keys at once, for a moment.
-func (r *residents) crowd(ctx context.Context, _ int) error {
+// manyWatches watches many keys at once, for a moment.
+func (r *residents) manyWatches(ctx context.Context, _ int) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	var watches sync.WaitGroup

@@ -1,8 +1,8 @@
 package host
 
 import (
-	"crypto/rand"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,7 +17,7 @@ import (
 // A process whose log was spoilt while it was down does not start, and says what to do.
 func TestDamagedLog(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "data")
-	dir, err := store.OpenDir(data, store.DirOptions{VNodes: 2, Random: rand.Reader, Now: time.Now})
+	dir, err := store.OpenDir(data, store.DirOptions{VNodes: 2, Random: rand.NewChaCha8([32]byte{1}), Now: time.Now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestDamagedLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(text) > 100_000 {
-			_, _ = rand.Read(text[90_000:90_300]) // never fails
+			_, _ = rand.NewChaCha8([32]byte{2}).Read(text[90_000:90_300]) // never fails
 		}
 		write(t, name, string(text))
 	}

@@ -1,6 +1,7 @@
 package testtier
 
 import (
+	"flag"
 	"os"
 	"testing"
 )
@@ -28,6 +29,20 @@ func Pick[T any](quick, full T) T {
 		return full
 	}
 	return quick
+}
+
+// PinSeed sets the seed flag of a library, such as "rapid.seed", to 1, so that every run tries the same cases. It
+// leaves the flag alone if the command line sets it, or if Long is true.
+func PinSeed(t testing.TB, name string) {
+	t.Helper()
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == name })
+	if given || Long() {
+		return
+	}
+	if err := flag.Set(name, "1"); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func enabled(name string) bool {

@@ -364,7 +364,7 @@ func TestLostAnswers(t *testing.T) {
 }
 
 // A request that was refused for want of room stays refused: another one stores the same when there is room.
-func TestWaitsForRoom(t *testing.T) {
+func TestWaitsForCapacity(t *testing.T) {
 	f := newRing(smallBlock)
 	data := pseudo(5*smallBlock, 1)
 	refused := make(map[node.RequestID]bool)

@@ -9,6 +9,7 @@ import (
 	"github.com/rs/zerolog"
 	"pgregory.net/rapid"
 
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -69,6 +70,7 @@ func TestMetadata(t *testing.T) {
 
 // Whatever a stranger says is a member within the limits, or an error.
 func TestArbitraryMetadata(t *testing.T) {
+	testtier.PinSeed(t, "rapid.seed")
 	rapid.Check(t, func(t *rapid.T) {
 		b := rapid.SliceOfN(rapid.Byte(), 0, memberlist.MetaMaxSize).Draw(t, "meta")
 		if len(b) > 0 && rapid.Bool().Draw(t, "known format") {

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -128,6 +129,7 @@ func TestNoDoorForClusters(t *testing.T) {
 
 // Whatever each process knows of the others, a client that follows them comes to an end.
 func TestMovedEnds(t *testing.T) {
+	testtier.PinSeed(t, "rapid.seed")
 	rapid.Check(t, func(t *rapid.T) {
 		processes := make([]Process, rapid.IntRange(2, 6).Draw(t, "processes"))
 		for i := range processes {

@@ -51,12 +51,13 @@ func fateOf(err error) fate {
 
 // work sends pipelines of 16 commands until ctx is done.
 func (l *load) work(ctx context.Context, c redis.UniversalClient, worker int) {
+	rng := rand.New(rand.NewPCG(*firstSeed, uint64(worker)))
 	for n := 0; ctx.Err() == nil; n += 8 {
 		var counters, texts [8]int
 		var words [8]string
 		p := c.Pipeline()
 		for i := range 8 {
-			counters[i], texts[i] = rand.IntN(loadedKeys), rand.IntN(loadedKeys)
+			counters[i], texts[i] = rng.IntN(loadedKeys), rng.IntN(loadedKeys)
 			words[i] = fmt.Sprintf("%d:%d", worker, n+i)
 			p.Incr(ctx, fmt.Sprint("count:", counters[i]))
 			p.Append(ctx, fmt.Sprint("text:", texts[i]), words[i]+" ")

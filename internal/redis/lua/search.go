@@ -9,15 +9,15 @@ import (
 
 // The functions of Lua that take a pattern.
 
-// find is string.find, and string.match if places are not wanted.
-func find(L *lua.LState, places bool) int {
+// find is string.find, and string.match if offsets are not wanted.
+func find(L *lua.LState, offsets bool) int {
 	m := matcher{L: L, text: stringArg(L, 1), pattern: stringArg(L, 2)}
 	at := intOr(L, 3, 1)
 	if at < 0 {
 		at += len(m.text) + 1
 	}
 	at = min(max(at, 1)-1, len(m.text))
-	if places && (lua.LVAsBool(L.Get(4)) || !strings.ContainsAny(m.pattern, "^$*+?.([%-")) {
+	if offsets && (lua.LVAsBool(L.Get(4)) || !strings.ContainsAny(m.pattern, "^$*+?.([%-")) {
 		of(L).work(L, (len(m.text)-at)/16)
 		i := strings.Index(m.text[at:], m.pattern)
 		if i < 0 {
@@ -33,7 +33,7 @@ func find(L *lua.LState, places bool) int {
 		L.Push(lua.LNil)
 		return 1
 	}
-	if !places {
+	if !offsets {
 		return m.push(from, to, true)
 	}
 	L.Push(lua.LNumber(from + 1))

@@ -1,2 +1,2 @@
-// Package overlay is a room of node. It waits through others, which it does not know.
+// Package overlay is a package below node. It waits through others, which it does not know.
 package overlay

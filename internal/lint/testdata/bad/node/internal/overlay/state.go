@@ -2,7 +2,7 @@ package overlay
 
 import "sync"
 
-// Above is what the room needs from those that import it.
+// Above is what the package needs from those that import it.
 type Above interface{ Changed() }
 
 // Overlay has a mutex.
