@@ -11,7 +11,7 @@ import (
 const wrongType = "-" + string(redis.ErrWrongType)
 
 // Several commands on a hash are one change of it, in whatever way they come together.
-func TestHashesConcurrently(t *testing.T) {
+func TestHashCommandsInOneChange(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := start(t).talk(t)
 		c.steps([][2]string{
