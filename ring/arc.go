@@ -5,8 +5,9 @@ import (
 	"math"
 )
 
-// Arc is a key range: the half-open interval (After, Through], clockwise on the ring. A node owns the arc from its
-// predecessor to itself. An arc with equal ends is the whole ring, so there is no empty arc.
+// Arc is a key range: the half-open interval (After, Through], clockwise on the ring. Each node owns the arc that
+// starts just after its predecessor and ends at the node's own identifier. An arc with equal ends is the whole ring, so
+// there is no empty arc.
 type Arc struct {
 	After, Through ID
 }
@@ -64,11 +65,13 @@ func (a Arc) Overlap(b Arc) []Arc {
 	return parts
 }
 
-// Split divides the arc deterministically, so two nodes that split the same arc get the same parts.
+// Split divides the arc into smaller arcs. The result depends only on the arc and the argument bits, so two nodes that
+// split the same arc get the same parts.
 //
-// The ring is divided into 2^bits equal blocks, each block into 2^bits smaller blocks, and so on. The argument bits is
-// 2 or 4. Split picks the largest block size that is smaller than the arc, and cuts the arc at every boundary between
-// blocks of that size. All parts except the first and last are therefore whole blocks, whose digests a store can cache.
+// The argument bits must be 2 or 4. It defines a hierarchy of blocks: the ring is divided into 2^bits equal blocks,
+// each block into 2^bits smaller blocks, and so on. Split picks the largest block size that is smaller than the arc,
+// and cuts the arc at every boundary between blocks of that size. All parts except the first and last are therefore
+// whole blocks, whose digests a store can cache.
 //
 // An arc that is itself a block splits into its 2^bits subblocks. An arc that contains a single identifier is returned
 // unchanged.

@@ -8,14 +8,14 @@ import (
 // maxBlockDepth is the depth of the smallest blocks that have a number.
 const maxBlockDepth = 62
 
-// Block returns a compact number that identifies the arc, if the arc is a block. A block is a key range that results
-// from halving the ring zero or more times. [Arc.Split] cuts arcs into such blocks.
+// Block returns the arc's block number. A block is a key range that results from halving the ring zero or more times:
+// the whole ring, one of its halves, one of its quarters, and so on. [Arc.Split] cuts arcs into such blocks.
 //
 // In binary, a block's number is a 1 followed by the prefix that all identifiers in the block share. The whole ring is
 // block 1, and its halves are blocks 2 and 3.
 //
-// ok is false if the arc is not a block. It is also false if the arc spans fewer than 2^98 identifiers, because so
-// small a block hardly ever holds two keys.
+// ok is false if the arc is not a block. It is also false if the arc spans fewer than 2^98 identifiers, because a block
+// that small almost never holds more than one key.
 func (a Arc) Block() (number uint64, ok bool) {
 	first, last := a.After.Next(), a.Through
 	if first.floor(Bits-64) != first || last.Next().floor(Bits-64) != last.Next() {
@@ -30,8 +30,8 @@ func (a Arc) Block() (number uint64, ok bool) {
 	return 1<<depth | from>>(64-depth), true
 }
 
-// BlockArc returns the key range with the given block number. It is the inverse of [Arc.Block]. ok is false if no block
-// has that number.
+// BlockArc returns the key range with the given block number. A block is the whole ring, one of its halves, one of its
+// quarters, and so on. It is the inverse of [Arc.Block]. ok is false if no block has that number.
 func BlockArc(number uint64) (a Arc, ok bool) {
 	depth := bits.Len64(number) - 1
 	if depth < 0 || depth > maxBlockDepth {

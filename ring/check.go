@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Check verifies the invariants that hold for a single node regardless of what other nodes do. See State for the list.
-// It returns one error that describes all violations. A violation is a bug in this package.
+// Check verifies the invariants listed at [State], which hold for a single node regardless of what other nodes do.
+// Check returns nil, or one error that describes all violations. A violation is a bug in this package.
 func (s *State) Check() error {
 	var errs []error
 	if len(s.succs) > s.r {

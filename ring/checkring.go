@@ -6,8 +6,9 @@ import (
 	"sort"
 )
 
-// Property names a correctness condition of the ring, which is evaluated over a snapshot of the views of all live
-// nodes. The names come from [Zave] sections V and VI, as do the following terms.
+// Property names a correctness condition of the ring. Each condition is evaluated on a snapshot that holds the [View]
+// of every live node. The property names and the following terms come from sections V and VI of [Zave], the paper cited
+// in the package documentation.
 //
 // A member is a live node. A member's best successor is the first live entry in its successor list.
 //
@@ -15,32 +16,36 @@ import (
 // lies on the ring between two adjacent entries of the ESL. A principal is a member that no ESL skips.
 type Property string
 
-// OneLiveSuccessor and SufficientPrincipals form the inductive invariant of [Zave]. The invariant implies all other
-// properties except Ideal, which holds eventually once nodes stop joining and failing.
+// OneLiveSuccessor and SufficientPrincipals together form the invariant that [Zave] proves: every operation of the
+// protocol preserves both. The invariant implies all other properties except Ideal. Ideal holds only eventually, after
+// nodes have stopped joining and failing.
 const (
 	// OneLiveSuccessor requires every member's successor list to have a live entry.
 	OneLiveSuccessor Property = "OneLiveSuccessor"
-	// SufficientPrincipals requires at least r+1 principals (see [Property]), where r is the length of a full successor
-	// list. A ring with fewer than r+1 members cannot satisfy it.
+	// SufficientPrincipals requires at least r+1 principals, where r is the length of a full successor list. A principal
+	// is a member that no successor list skips over. A ring with fewer than r+1 members cannot satisfy this property.
 	SufficientPrincipals Property = "SufficientPrincipals"
 	// NoDuplicates requires that no node appears twice in a successor list, and that no member lists itself.
 	NoDuplicates Property = "NoDuplicates"
 	// OrderedSuccessorLists requires any three entries of an extended successor list (a member followed by its successor
 	// list) to be in clockwise order.
 	OrderedSuccessorLists Property = "OrderedSuccessorLists"
-	// AtLeastOneRing requires a cycle: following best successors (see [Property]) from some member must lead back to that
-	// member. The members on such a cycle are called ring members.
+	// AtLeastOneRing requires a cycle: some member must be able to reach itself by following best successors. A member's
+	// best successor is the first live entry in its successor list. The members on such a cycle are called ring members.
 	AtLeastOneRing Property = "AtLeastOneRing"
 	// AtMostOneRing requires all ring members (see AtLeastOneRing) to be on the same cycle.
 	AtMostOneRing Property = "AtMostOneRing"
-	// OrderedRing requires the cycle to be in identifier order: no ring member may lie between another ring member and
-	// that member's best successor.
+	// OrderedRing requires the cycle to be in identifier order: if A is on the cycle and B is the first live successor of
+	// A, no other member of the cycle may lie between A and B.
 	OrderedRing Property = "OrderedRing"
-	// PrincipalsInRing requires every principal (see [Property]) to be on a cycle of best successors.
+	// PrincipalsInRing requires every principal (a member that no successor list skips over) to be on a cycle, as defined
+	// at AtLeastOneRing.
 	PrincipalsInRing Property = "PrincipalsInRing"
-	// ConnectedAppendages requires that following best successors from any member leads to a cycle.
+	// ConnectedAppendages requires every member to be connected to a cycle: starting at any member and repeatedly moving
+	// to the first live successor must lead to a cycle.
 	ConnectedAppendages Property = "ConnectedAppendages"
-	// Ideal requires every member to have the predecessor and successor list that State.Ideal would give it.
+	// Ideal requires the ring to have converged: every member's predecessor and successor list must be correct. See
+	// [CheckIdeal].
 	Ideal Property = "Ideal"
 	// DistinctMembers requires all members to have distinct identifiers, which [Zave] assumes.
 	DistinctMembers Property = "DistinctMembers"
@@ -57,7 +62,7 @@ func (b Broken) Error() string { return string(b.Property) + ": " + b.Witness }
 
 // CheckRing checks a snapshot of the views of all live nodes against every [Property] except Ideal. The argument r is
 // the length of a full successor list. CheckRing returns the violated properties in the order in which their constants
-// are declared. Each comes with at most one counterexample.
+// are declared. Each property is reported with at most one counterexample.
 //
 // CheckRing extends [Zave] in three ways:
 //

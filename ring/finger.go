@@ -17,8 +17,9 @@ import (
 // chosen [ToN, section V-F]. And intervals may be narrower: with a base b of more than 2 there are b-1 fingers for each
 // digit of the distance, and fewer hops [Li et al., INFOCOM 2005].
 
-// Fingers returns the finger table: the distinct nodes beyond the successor list that lookups use as shortcuts, in
-// clockwise order. The caller must not modify the slice. The State never modifies it either.
+// Fingers returns the finger table: the nodes that lookups use as shortcuts across the ring. The fingers are distinct,
+// lie beyond the successor list, and are in clockwise order. The caller must not modify the slice. The State never
+// modifies the slice either, so the caller may keep it.
 func (s *State) Fingers() []Ref { return slices.Clip(s.fingers) }
 
 // Reach returns the identifier of the last node in the successor list, or the node's own identifier if the list is
@@ -33,7 +34,8 @@ func (s *State) Reach() ID {
 // SpaceFingers sets the base of the finger table, which determines how closely the fingers are spaced. The base must be
 // a power of two from 2 (the default) to MaxFingerBase.
 //
-// A finger interval runs from self + d*base^k to self + (d+1)*base^k. There is one interval for every k and every d
+// The table holds one finger for each section of the ring, called a finger interval. A finger interval runs from self +
+// d*base^k to self + (d+1)*base^k, where self is this node's identifier. There is one interval for every k and every d
 // from 1 to base-1. Existing fingers that do not fit the new intervals remain until the finger table is next refreshed.
 func (s *State) SpaceFingers(base int) {
 	if base < 2 || base > MaxFingerBase || base&(base-1) != 0 {
@@ -42,11 +44,12 @@ func (s *State) SpaceFingers(base int) {
 	s.extra = bits.TrailingZeros(uint(base)) - 1
 }
 
-// MaxFingerBase is the largest base of a finger table.
+// MaxFingerBase is the largest base that [State.SpaceFingers] accepts.
 const MaxFingerBase = 256
 
-// NextFinger returns the start of the first finger interval that lies entirely after the identifier pos. It returns
-// false if no such interval starts before the ring wraps around to this node.
+// NextFinger returns the start of the first finger interval that lies entirely after the identifier pos (see
+// [State.SpaceFingers] for the intervals). It returns false if no such interval starts before the ring wraps around to
+// this node.
 func (s *State) NextFinger(pos ID) (ID, bool) {
 	distance, digit := Distance(s.self.ID, pos), 1+s.extra
 	low := max(0, distance.bitLen()-1) / digit * digit // bits behind its first digit
@@ -55,8 +58,8 @@ func (s *State) NextFinger(pos ID) (ID, bool) {
 }
 
 // Candidates returns up to n nodes that could serve as the finger for one finger interval. The argument first is the
-// view of the node that owns the start of the interval. The result is that node, followed by its successors that lie in
-// the interval.
+// view of the node that owns the start of the interval. The result is that node, followed by as many of its successors
+// as lie in the interval.
 func (s *State) Candidates(first View, n int) []Ref {
 	end, more := s.NextFinger(first.Self.ID)
 	if !more {
@@ -76,8 +79,9 @@ func (s *State) Candidates(first View, n int) []Ref {
 // pos and f. It reports whether the caller should continue with the next finger.
 //
 // SetFinger is one step of a clockwise pass that refreshes the finger table (fix_fingers in [ToN]). The argument pos is
-// the identifier that the pass has reached. The node f is either the owner of NextFinger(pos) or another of the
-// Candidates. If an old finger follows f in the same interval, the next step of the pass drops it.
+// the identifier that the pass has reached. The node f is either the owner of the identifier NextFinger(pos), or
+// another node that [State.Candidates] returned for the same interval. If an old finger follows f in the same interval,
+// the next step of the pass drops the old finger.
 //
 // If no node lies between NextFinger(pos) and this node, the pass is complete. SetFinger then drops all fingers after
 // pos and returns false.

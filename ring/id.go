@@ -8,7 +8,7 @@ import (
 	"math/bits"
 )
 
-// Bits is the length of an identifier in bits. [ToN] calls it m.
+// Bits is the length of an identifier in bits. The Chord paper [ToN] calls this length m.
 const Bits = 160
 
 // ID is a position on the ring: an integer modulo 2^160, most significant byte first.
@@ -23,7 +23,7 @@ func Hash(key []byte) ID {
 	return ID(sum[:len(ID{})])
 }
 
-// ParseID parses the 40 hexadecimal digits that String returns.
+// ParseID parses an identifier written as 40 hexadecimal digits, the format of [ID.String].
 func ParseID(s string) (ID, error) {
 	var id ID
 	if len(s) != 2*len(id) {

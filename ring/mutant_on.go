@@ -14,11 +14,12 @@ var mutantNames = []string{
 
 var activeMutant atomic.Uint32
 
-// Mutants returns the names of the mutants that SetMutant accepts. Each mutant disables one safeguard.
+// Mutants returns the names of the mutants that SetMutant accepts. A mutant is a deliberate bug that disables one of
+// the protocol's safeguards, so that tests can show that they detect the bug.
 func Mutants() []string { return slices.Clone(mutantNames[1:]) }
 
-// SetMutant enables the named mutant for the whole program and disables the previous one. The name "" disables all
-// mutants. It panics if the name is unknown.
+// SetMutant enables the named mutant (a deliberate bug; see [Mutants]) for the whole program. At most one mutant is
+// enabled at a time, and the empty name disables all mutants. SetMutant panics if the name is unknown.
 func SetMutant(name string) {
 	i := slices.Index(mutantNames, name)
 	if i < 0 {

@@ -7,8 +7,8 @@ import (
 )
 
 // Placement is the rule that maps keys to ring positions. All servers of a ring use the same rule, and a ring's rule
-// never changes. The zero value is BySHA256. The simulator uses BySHA256, and so do rings that were created before
-// BySlot existed.
+// never changes. The zero value is BySHA256. The simulator uses BySHA256. Rings created by a version of Chord that did
+// not have BySlot also use BySHA256.
 type Placement uint8
 
 // The placement rules.
@@ -51,7 +51,8 @@ func (p *Placement) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// Of returns a key's ring position. With BySlot, the position's bits are:
+// Of returns a key's ring position. With BySlot, the position depends on the key's hash tag (see [Tag]) and consists of
+// these bits:
 //
 //	0 to 13    the slot: CRC16 (XMODEM) of the tag, modulo 16,384
 //	14 to 47   the first 34 bits of the tag's SHA-256
@@ -90,8 +91,8 @@ func Slot(key []byte) int { return int(crc16(Tag(key)) % Slots) }
 // random bytes; braces among them mean nothing.
 var blocks = []byte("\x00chord.block\x00")
 
-// Tag returns a key's hash tag, as Redis Cluster defines it: the text between the first { and the next }. If there is
-// no such text, or it is empty, Tag returns the whole key.
+// Tag returns a key's hash tag, as Redis Cluster defines it: the text between the first { and the next }. If the key
+// has no such pair of braces, or the braces are empty, Tag returns the whole key.
 func Tag(key []byte) []byte {
 	open := bytes.IndexByte(key, '{')
 	if open < 0 || bytes.HasPrefix(key, blocks) {

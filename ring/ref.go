@@ -11,7 +11,7 @@ import (
 // identifiers.
 type Ref struct {
 	ID   ID
-	Zone Zone // the server's zone; declared here to use the padding between ID and Addr
+	Zone Zone // the server's zone (this field order avoids struct padding)
 	Addr string
 }
 
@@ -64,8 +64,9 @@ func (v View) With(r Ref) View {
 	return v
 }
 
-// Group returns the replica set for the keys that v.Self owns. The set consists of n distinct servers. Each server is
-// represented by its first node clockwise from v.Self. If the view contains fewer than n servers, the set is smaller.
+// Group returns the replica set for the keys that v.Self owns. The set consists of n distinct servers. A server can
+// have several nodes; the result contains the first one, counting clockwise from v.Self. If the view contains fewer
+// than n servers, the set is smaller.
 //
 // The servers are spread over zones as evenly as the view allows. Group first picks the nearest server of each zone,
 // then the second nearest of each zone, and so on. With a single zone, it picks the n nearest servers.
@@ -75,11 +76,12 @@ func (v View) Group(n int) []Ref {
 	return v.pick(n, nil)
 }
 
-// Candidates returns a replica set of n servers, followed by up to n alternate servers. It ignores the servers listed
-// in exclude. The replica set is chosen as in [View.Group]. The alternates are chosen in the same way from the
-// remaining servers.
+// Candidates returns a replica set of n servers, followed by up to n alternate servers. It ignores the servers of the
+// nodes in the argument exclude. The replica set is chosen as in [View.Group]. The alternates are chosen in the same
+// way from the remaining servers.
 //
-// After a single server has joined or left the ring, the result still includes the whole previous replica set.
+// After a single server has joined or left the ring, the result still includes every server of the previous replica set
+// that is still in the ring.
 func (v View) Candidates(n int, exclude ...Ref) []Ref {
 	group := v.pick(n, exclude)
 	return append(group, v.pick(n, slices.Concat(exclude, group))...)

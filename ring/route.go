@@ -16,10 +16,10 @@ const maxAlternatives = 4
 
 // Route returns the next hops of a lookup for the identifier x. It searches the fingers and the successor list for the
 // nodes that most closely precede x (closest_preceding_node in [ToN] Fig. 5). If the successor list covers x, Route
-// returns the successors of x instead, which ends the lookup. Route skips nodes for which avoid returns true. The
-// function avoid may be nil.
+// returns the successors of x instead, which ends the lookup. The argument avoid is an optional filter: if it is not
+// nil, Route skips every node for which it returns true.
 //
-// Step.Nodes is empty only if avoid excludes all usable nodes: every known node between this node and x, and every
+// Step.Nodes is empty only if the filter excludes all usable nodes: every known node between this node and x, and every
 // successor at or after x. The caller must then backtrack to a node farther from x.
 //
 // If Step.Covered is set, Step.Nodes may share memory with the successor list and must not be modified.
@@ -27,7 +27,7 @@ func (s *State) Route(x ID, avoid func(ID) bool) Step { return s.RouteNear(x, av
 
 // RouteNear is like Route, but orders the nodes that precede x by the estimated cost of the whole path to x, instead of
 // by their distance to x. The function toll gives the cost of the first hop. Every returned node is still closer to x
-// than this one, so the lookup terminates. With a nil toll, RouteNear is the same as Route.
+// than this node is, so the lookup terminates. With a nil toll, RouteNear is the same as Route.
 func (s *State) RouteNear(x ID, avoid func(ID) bool, toll Toll) Step {
 	if (Arc{After: s.pred.ID, Through: s.self.ID}).Contains(x) {
 		return Step{Covered: true, Nodes: appendLive(append(make([]Ref, 0, 1+len(s.succs)), s.self), s.succs, avoid)}

@@ -9,8 +9,8 @@ import (
 // concurrent use.
 //
 // The methods are the operations of [Zave] section IV. They receive another node's state as a [View]. A View may be
-// stale by the time it arrives, so each operation is a compare-and-set. If the State has changed in a conflicting way,
-// the operation does nothing and returns false.
+// stale by the time it arrives, so each operation is a compare-and-set. If the State has meanwhile changed in a way
+// that conflicts with the View, the operation does nothing and returns false.
 //
 // Check verifies these invariants:
 //
@@ -20,13 +20,14 @@ import (
 //   - The fingers are distinct, in clockwise order, and beyond the successor list. A finger may be any node in its
 //     interval, because routing makes progress with each of them.
 //
-// Deviation: when the first successor fails, [Zave] pads the successor list with an artificial entry, the last entry's
-// identifier plus 1. Here the list is shorter until the next stabilization refills it. The two forms are equivalent,
-// because no node lies between the last entry and the artificial entry. The model checker runs both forms.
+// Deviation: when a node's first successor fails, [Zave] pads the successor list with an artificial entry, the last
+// entry's identifier plus 1. This package instead leaves the list one entry shorter until the next stabilization round
+// refills it. The two forms are equivalent, because no node lies between the last entry and the artificial entry. The
+// model checker runs both forms.
 //
 // Deviation: in a ring of fewer than r+1 nodes, a successor list of r entries would wrap around. The list therefore
-// ends before it would reach or pass the node itself. This never happens in a ring that satisfies the invariant of
-// [Zave], which requires r+1 principals (see [Property]).
+// ends before it would reach or pass the node itself. No list is cut short this way in a ring that satisfies the
+// invariant of [Zave], which requires r+1 principals (see [Property]).
 type State struct {
 	self    Ref
 	pred    Ref
@@ -46,11 +47,11 @@ func NewState(self Ref, r int) *State {
 }
 
 // Ideal sets the predecessor, successor list and fingers to the values that they have in a converged ring of the given
-// members. The members must be sorted by identifier and must include this node. Calling Ideal on at least r+1 nodes
+// members. The slice must be sorted by identifier and must include this node. Calling Ideal on at least r+1 nodes
 // creates the initial ring that the proof in [Zave] assumes.
 //
-// The caller must not modify members afterward, because the successor list may share memory with it. This lets a
-// million states share one slice.
+// The caller must not modify the slice afterward, because the successor list may point into it. Sharing one slice saves
+// memory when a simulation has a million states.
 func (s *State) Ideal(members []Ref) {
 	i, ok := slices.BinarySearchFunc(members, s.self.ID, func(m Ref, id ID) int { return m.ID.Compare(id) })
 	if !ok {
@@ -68,7 +69,8 @@ func (s *State) Ideal(members []Ref) {
 }
 
 // IdealFingers sets the fingers to the values that they have in a converged ring of the given members. For each finger,
-// it calls choose to pick one of up to n candidates (see [State.Candidates]).
+// IdealFingers passes up to n candidates (see [State.Candidates]) to the function choose, which returns the candidate
+// to use.
 func (s *State) IdealFingers(members []Ref, n int, choose func(candidates []Ref) Ref) {
 	s.fingers = s.idealFingers(members, func(at int) Ref {
 		end := min(at+n, len(members))
@@ -125,7 +127,7 @@ func (s *State) View() View {
 // and makes m.Self the predecessor [Zave, Join]. If this node does not lie between m.Self and m's first successor, Join
 // returns false, and the caller must repeat the lookup that found m.
 //
-// If this node has restarted with its old identifier, it may still be the first entry of m's successor list. Join then
+// If this node has restarted with its old identifier, its old entry may still be first in m's successor list. Join then
 // skips that entry and copies the rest.
 func (s *State) Join(m View) bool {
 	succs := m.Succs
@@ -149,8 +151,8 @@ func (s *State) Join(m View) bool {
 }
 
 // AdoptSuccessor replaces the successor list with v.Self followed by v.Succs. The view v must be a fresh response from
-// v.Self. That node must be either the current successor [Zave, StabilizeFromSuccessor] or a closer node
-// [StabilizeFromPredecessor]. Otherwise AdoptSuccessor returns false.
+// v.Self. AdoptSuccessor returns false and changes nothing unless v.Self is the current successor [Zave,
+// StabilizeFromSuccessor] or lies between this node and the current successor [Zave, StabilizeFromPredecessor].
 //
 // If this node was alone, AdoptSuccessor also sets the predecessor to the last node in the new list, which is the
 // closest predecessor known. Without a predecessor, this node would claim the whole ring until another node notified
@@ -191,8 +193,8 @@ func (s *State) DropSuccessor(dead Ref) bool {
 	return true
 }
 
-// AdoptPredecessor makes p the predecessor if it is closer than the current one. The current predecessor need not be
-// contacted first [Zave, Rectify].
+// AdoptPredecessor makes p the predecessor if p is closer to this node than the current predecessor is, and reports
+// whether it did so. The current predecessor need not be contacted first [Zave, Rectify].
 func (s *State) AdoptPredecessor(p Ref) bool {
 	if !Between(s.pred.ID, p.ID, s.self.ID) && !mutantPredecessorAny.on() {
 		return false
@@ -201,8 +203,8 @@ func (s *State) AdoptPredecessor(p Ref) bool {
 	return true
 }
 
-// ReplacePredecessor replaces the unresponsive predecessor dead with p [Zave, Rectify]. It returns false if dead is no
-// longer the predecessor.
+// ReplacePredecessor replaces an unresponsive predecessor with p [Zave, Rectify]. The first argument is the
+// unresponsive node. If that node is no longer the predecessor, ReplacePredecessor returns false.
 //
 // The replacement p may be this node itself only if the successor list is empty. A node that is its own predecessor
 // claims the whole ring, which is wrong while it has a successor.

@@ -21,13 +21,13 @@ type Violation struct {
 // These constants name the simulator's checks in Violation.Check. The properties of ring.CheckRing are checked too. The
 // guarantees behind the checks are listed at https://github.com/chordkv/chord/blob/main/docs/guarantees.md.
 //
-// Some checks apply only while the checker is armed, which means that the assumptions of the protocol's correctness
-// proof hold. Some apply only in a stable ring, where all predecessors and successor lists are correct and all replicas
-// are in sync. See [Checker] for details. Below, N is the configured number of replicas.
+// Some checks apply only while the checker is armed. "Armed" means that the run currently meets the assumptions of the
+// protocol's correctness proof. Other checks apply only in a stable ring, where all predecessors and successor lists
+// are correct and all replicas are in sync. See [Checker] for details.
 const (
 	// CheckLocalState verifies that ring.State.Check passes on every node. It always applies.
 	CheckLocalState = "LocalState"
-	// CheckSuccession verifies that a node replaces a neighbor with a more distant node only if the neighbor is down. It
+	// CheckSuccession verifies that a node never replaces a live predecessor or successor with a more distant node. It
 	// applies while the [Checker] is armed.
 	CheckSuccession = "Succession"
 	// CheckOwners verifies that no two nodes serve the same identifier. It applies while the [Checker] is armed.
@@ -35,18 +35,19 @@ const (
 	// CheckLookup verifies that every lookup finds a route. The node that a lookup returns must have been the owner at
 	// some point during the lookup. The check applies while the [Checker] is armed.
 	CheckLookup = "Lookup"
-	// CheckAck verifies that an acknowledged write is on as many disks as its consistency level requires. The owner's disk
-	// must be among them. The owner may drop its copy only once N other servers have the write. The check always applies.
+	// CheckAck verifies that an acknowledged write is on as many disks as its consistency level requires. One of those
+	// disks must belong to the key's owner, until as many other servers have the write as there are replicas per key. The
+	// check always applies.
 	CheckAck = "Ack"
-	// CheckTitle verifies that a key has at most one elected owner. At most one ballot may hold a majority of the key's
-	// replica set. Once a server has accepted a request under one ballot, it must not accept requests under older ballots.
-	// The check always applies.
+	// CheckTitle verifies that a key has at most one elected owner. A ballot identifies one election of an owner, as in
+	// Paxos. At most one ballot may have the votes of a majority of the key's replica set. Once a server has accepted a
+	// request under one ballot, it must not accept requests under older ballots. The check always applies.
 	CheckTitle = "Title"
 	// CheckCopies verifies that no replica drops an acknowledged write too early. A replica may lose the write only by
 	// losing its disk, or after handing the write over to other servers. The check always applies.
 	CheckCopies = "Copies"
-	// CheckHandOver verifies that after a server has left the ring, N other servers have its records. It applies in a
-	// stable ring.
+	// CheckHandOver verifies that a server that has left the ring has handed over its records: each record must be on as
+	// many other servers as there are replicas per key. It applies in a stable ring.
 	CheckHandOver = "HandOver"
 	// CheckValue verifies that a read returns a value that was written to the key, together with the version of that
 	// write. It always applies.
@@ -81,14 +82,15 @@ const (
 	// later read finds it, even after a crash. The check applies in a stable ring.
 	CheckSpread = "Spread"
 	// CheckDenied verifies that a read does not return "not found" for a key whose write was acknowledged. It applies
-	// while the [Checker] is armed. It also applies after all servers have been down, for as long as fewer than N of them
-	// have restarted.
+	// while the [Checker] is armed. It also applies during a restart of the whole ring, from the moment when all servers
+	// are down until as many servers are running as there are replicas per key.
 	CheckDenied = "Denied"
 	// CheckAnswers verifies that quorum operations are linearizable, treating each key as a register. It applies whenever
 	// the configured quorums are majorities.
 	CheckAnswers = "Answers"
 	// CheckHeal verifies that the ring recovers within the allowed time after the faults end. All predecessors and
-	// successor lists must be correct, all replicas must be in sync, and every key must be on exactly its N servers.
+	// successor lists must be correct, all replicas must be in sync, and every key must be stored on the servers of its
+	// replica set and on no others.
 	CheckHeal = "Heal"
 	// CheckReadBack verifies that every key can be read after the ring has recovered from the faults.
 	CheckReadBack = "ReadBack"
@@ -105,18 +107,19 @@ func (v *Violation) Error() string {
 	return b.String()
 }
 
-// Checker verifies invariants while a World runs, and fails the World at the first violation. The harness (the code
-// that drives the World) must call Begin and End for each operation. The checker observes everything else by itself.
+// Checker verifies invariants while a World runs, and stops the World with an error at the first violation. The harness
+// (the code that drives the World) must call Begin and End for each operation. The checker observes everything else by
+// itself.
 //
-// Some checks always apply. Others depend on the state of the ring, which is described by three terms.
+// Some checks always apply. Others apply only in certain states, which are called ideal, stable and armed.
 //
 // The ring is ideal if every predecessor and successor list is correct. It is stable if it is ideal and all replicas
 // are in sync. The strictest checks of reads apply only in a stable ring.
 //
 // The checker is armed while the assumptions of Zave's correctness proof hold (see package ring). The ring properties
-// are checked only then. Arming requires an ideal ring, more nodes than a successor list has entries, and a network
-// that loses no messages. The checker is disarmed when a failure breaks an assumption, or when a live peer is suspected
-// of having failed.
+// are checked only then. The checker becomes armed when the ring is ideal, the ring has more nodes than a successor
+// list has entries, and the network loses no messages. The checker is disarmed when a failure breaks an assumption, or
+// when a live peer is suspected of having failed.
 type Checker struct {
 	checks  Checks
 	cfg     node.Config

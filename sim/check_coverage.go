@@ -11,7 +11,7 @@ import (
 type Coverage struct {
 	Check  string        // one of the Cover constants
 	Active time.Duration // virtual time during which the check was active
-	Of     time.Duration // the part of Scenario.Duration that has elapsed
+	Of     time.Duration // total to compare Active with: the elapsed part of Scenario.Duration
 }
 
 // The values of Coverage.Check.
@@ -23,8 +23,8 @@ const (
 	CoverAnswers = "answers" // Checks.Answers, always active if the settings guarantee linearizability
 )
 
-// UncheckedError lists enabled checks that were never or almost never active, so their passing proves nothing. See
-// [Result.Unchecked].
+// UncheckedError lists the checks that were enabled but never or almost never active. A run proves nothing about such
+// checks, even though they did not fail. See [Result.Unchecked].
 type UncheckedError struct{ Checks []string }
 
 func (e *UncheckedError) Error() string {
@@ -36,8 +36,8 @@ func (e *UncheckedError) Error() string {
 }
 
 // Unchecked returns an *UncheckedError if an enabled check was active for at most 0.1% of the run, which is too short
-// to prove anything. Otherwise it returns nil. Unchecked ignores CoverReads, because the other data checks are always
-// active.
+// to prove anything. Otherwise it returns nil. The check for stale reads (CoverReads) is exempt, because it is only one
+// part of Checks.Data and the other parts are always active.
 func (r *Result) Unchecked() error {
 	var never []string
 	for _, c := range r.Checked {

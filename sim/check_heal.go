@@ -11,12 +11,13 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Heal waits for the ring to recover and returns how long recovery took. If recovery takes longer than timeout, the
-// check fails. Call Heal from a harness task, after the faults have ended and the crashed servers have restarted.
+// Heal waits for the ring to recover and returns how long recovery took. If recovery takes longer than the given
+// timeout, Heal reports a violation of [CheckHeal]. Call Heal from a harness task, after the faults have ended and the
+// crashed servers have restarted.
 //
 // The ring has recovered when it is stable (see [Checker]), every key is on exactly its replica set, and old tombstones
-// are gone. The check also fails if a key range stays unavailable for more than 10 seconds. If Checks.Data is set, Heal
-// reads every key back after recovery.
+// are gone. Heal also reports a violation if a key range stays unavailable for more than 10 seconds. If Checks.Data is
+// set, Heal reads every key back after recovery.
 func (c *Checker) Heal(timeout time.Duration) time.Duration {
 	began := c.w.Now()
 	c.scan()

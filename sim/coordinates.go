@@ -12,7 +12,7 @@ import (
 // inequality. In real networks, this is only approximately true.
 //
 // Hosts cluster around three centers. The 10th, 50th, 90th and 99th percentiles of the round-trip time are 31, 140, 290
-// and 410 ms, within 6% of measurements between 490 PlanetLab hosts.
+// and 410 ms. These values are within 6% of those measured between 490 hosts of the PlanetLab testbed.
 type Internet struct {
 	seed  uint64
 	hosts []coordinates // of those asked for so far; each follows from seed and number alone

@@ -1,5 +1,6 @@
-// Package sim runs package node, the protocol code of chordd, in virtual time. It simulates any number of servers,
-// their machines, disks and clocks, and the network between them, in one program. A seed determines the whole run.
+// Package sim is a deterministic simulator that runs chordd's protocol code (package node) in virtual time. A single
+// program simulates any number of servers, including their machines, disks and clocks and the network between them. A
+// seed determines the whole run.
 //
 // The simplest entry point is [Run], which executes a [Scenario]. [Explore] runs a small [Drill] under many different
 // event orders. For full control, build a [World].

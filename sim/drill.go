@@ -38,7 +38,7 @@ type Drill struct {
 	Successors int
 	Replicas   int
 	Keys       int
-	From       time.Duration // reorderings start between From and Until
+	From       time.Duration // only steps due between From and Until may be delayed
 	Until      time.Duration
 	Sections   bool
 	Actions    []Action
@@ -61,11 +61,11 @@ const (
 
 // Hold is one reordering in a Drill. It delays one step until the step's host has executed a number of other steps.
 type Hold struct {
-	// Step is the number of the step to delay. Steps are numbered within the schedule, and both executed and delayed steps
-	// count.
+	// Step is the number of the step to delay. Steps are numbered consecutively within one run of the drill. The counter
+	// advances both when a step is executed and when a step is delayed.
 	Step int
-	// Until is the number of other steps that the host executes before the delayed step. If the delayed step belongs to
-	// the harness, steps on any host count.
+	// Until is the number of other steps that the host executes before the delayed step. If the delayed step belongs to no
+	// host but to the harness (the code that drives the drill), steps on any host count.
 	Until int
 }
 

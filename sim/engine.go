@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Run executes all steps that are due up to the virtual time until, and advances the clock to that time. If the world
-// fails, Run returns the error that was passed to Fail, or a *PanicError. A failed world executes no more steps.
+// Run advances the virtual clock to the given time, and executes all steps that are due by then. If the world fails,
+// Run returns the error that was passed to Fail, or a *PanicError. A failed world executes no more steps.
 func (w *World) Run(until time.Duration) error {
 	w.loop(until, nil)
 	if w.err == nil {
@@ -21,9 +21,9 @@ func (w *World) Run(until time.Duration) error {
 // RunFor runs the world for the virtual duration d.
 func (w *World) RunFor(d time.Duration) error { return w.Run(w.now + d) }
 
-// Exec runs f as a harness task, and runs the world until f returns. It must be called from outside the world, not from
-// a task. It returns the same errors as Run. It also returns an error if f is blocked and no pending event could wake
-// it.
+// Exec runs f as a harness task, and runs the world until f returns. Exec must be called from outside the world, not
+// from a task. Exec returns the same errors as Run, and also returns an error if f is blocked and no pending event
+// could wake f.
 func (w *World) Exec(f func()) error {
 	ended := false
 	w.Go(func() {

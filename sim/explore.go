@@ -12,8 +12,8 @@ import (
 
 // ExploreOptions sets the limits of the search that [Explore] performs.
 type ExploreOptions struct {
-	Departures int           // maximum number of reorderings per schedule
-	MaxHold    int           // maximum Hold.Until, the number of steps by which a step is delayed; default 1
+	Departures int           // maximum number of delayed steps in one schedule (event order)
+	MaxHold    int           // how many other steps may overtake a delayed step (see Hold.Until); default 1
 	Window     time.Duration // latest virtual time at which a reordering may start; default Drill.Until
 	Workers    int           // worlds to run in parallel; default GOMAXPROCS
 	Progress   func(ExploreStats)
@@ -21,10 +21,10 @@ type ExploreOptions struct {
 
 // ExploreStats reports the progress of [Explore].
 type ExploreStats struct {
-	Departures int    // reorderings per schedule at the current search depth
+	Departures int    // current search depth: the number of delayed steps per schedule
 	Schedules  int    // schedules executed
 	Waiting    int    // schedules still to execute at the current depth
-	States     int    // distinct states reached within the window
+	States     int    // distinct states reached during the period in which steps may be delayed
 	Steps      uint64 // steps executed
 }
 
@@ -36,16 +36,17 @@ type Explored struct {
 	Err   error  // the error of that check
 }
 
-// Explore searches for an event order, or schedule, under which the drill fails a check. It tries every schedule that
-// has at most o.Departures reorderings, and stops at the first failure. Each schedule runs from the start of the drill.
+// Explore searches for an event order, or schedule, under which the drill fails a check. Explore tries every schedule
+// in which at most o.Departures steps are delayed, and stops at the first failure. Each schedule runs from the start of
+// the drill.
 //
-// Steps normally run in first-in, first-out order. A reordering delays the next step until the step's host has executed
-// some other steps. This models a late message, a slow timer or a preempted task.
+// Steps normally run in first-in, first-out order. A reordering delays one step until the step's host has executed some
+// other steps. Such a delay models a late message, a slow timer or a preempted task.
 //
 // The search is pruned in two ways. First, Explore reorders only steps of the same host. This is enough because hosts
-// interact only through messages, and messages can be delayed too. Second, Explore abandons a schedule when it reaches
-// a known state, provided that the earlier visit needed no more reorderings. Two states are equal if the nodes have the
-// same fingerprints and the same steps are pending.
+// interact only through messages, and messages can be delayed too. Second, Explore abandons a schedule that reaches a
+// state that has already been reached with the same number of reorderings or fewer. Two states count as equal if the
+// hashes of the nodes' states match and the same steps are pending.
 //
 // If ctx ends, Explore returns the results so far and ctx's error.
 func Explore(ctx context.Context, d *Drill, o ExploreOptions) (*Explored, error) {
@@ -162,8 +163,8 @@ func (x *explorer) execute(schedules [][]Hold) []*execution {
 	return runs
 }
 
-// Run executes the drill once, with the reorderings in d.Holds. It returns the error of a failed check or of
-// World.Close.
+// Run executes the drill once, delaying the steps listed in d.Holds. If a check fails, Run returns the check's error.
+// Run also returns any error from [World.Close].
 func (d *Drill) Run() error {
 	var w worker
 	defer w.spare.end()

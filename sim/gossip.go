@@ -15,16 +15,16 @@ import (
 // does not run the gossip protocol or send gossip messages.
 //
 // The model follows SWIM (Das, Gupta and Motivala, DSN 2002) with the parameters of the memberlist library. When a
-// server crashes, a probe fails and the server becomes suspected. When the suspicion times out, the update spreads
-// epidemically. An update can miss some servers, and fewer retransmissions cause more misses. Probes also measure
-// round-trip times.
+// server crashes, the next probe of that server fails and the server becomes suspected. When the suspicion times out,
+// the server is declared dead, and this update spreads from server to server. An update can miss some servers, and it
+// misses more of them if Retransmit is low. Probes also measure round-trip times.
 //
 // When a server joins, the update starts to spread immediately, and the new server receives the full member list. A
 // server that leaves notifies all other servers directly.
 //
-// During a partition (Net.Partition), each side declares the other side dead. After the partition, one server
-// rediscovers the lost members, and that update spreads. Net.Block, Net.Mute, message loss and pauses do not affect the
-// spread of updates.
+// During a partition (Net.Partition), each side declares the other side dead. After the partition ends, one server
+// rediscovers the members of the other side, and the news that they are alive spreads. Net.Block, Net.Mute, message
+// loss and pauses do not affect the spread of updates.
 type Gossip struct {
 	On         bool
 	Probe      time.Duration // interval between probes by one server; each server is also probed this often on average
@@ -33,20 +33,22 @@ type Gossip struct {
 	Fanout     int           // recipients of each gossip message
 	News       int           // updates that fit in one message
 	Retransmit int           // retransmissions of each update per server, in units of ceil(log10(servers))
-	Rejoin     time.Duration // interval between a server's searches for lost members
+	Rejoin     time.Duration // interval between a server's attempts to contact members that were declared dead
 	Missed     float64       // fraction of updates that a server misses after a partition
 	Sync       time.Duration // interval between full state syncs, which deliver missed updates
 
-	Wrong  float64       // probability that a membership change also causes a false report of a healthy server's death
-	Object time.Duration // time until a false report is refuted
+	Wrong  float64       // probability, per membership change, that a healthy server is falsely reported dead
+	Object time.Duration // time until a server that was falsely reported dead refutes the report
 	Late   float64       // fraction of updates that are delayed by LateBy
 	LateBy time.Duration
 }
 
-// DefaultGossip returns the parameters that chordd uses by default, with no false or delayed reports. On is false.
+// DefaultGossip returns the parameters that chordd uses by default, with no false or delayed reports. Set the field On
+// in the result to enable gossip.
 func DefaultGossip() Gossip { return PacedGossip(1500 * time.Millisecond) }
 
-// PacedGossip returns the parameters that match rpc/gossip.PacedConfig(pace). On is false.
+// PacedGossip returns the parameters that match rpc/gossip.PacedConfig(pace), where pace is the interval between
+// probes. Set the field On in the result to enable gossip.
 func PacedGossip(pace time.Duration) Gossip {
 	g := Gossip{Probe: pace, Suspicion: 1, Spread: pace / 2, Fanout: 3, News: 10, Retransmit: 4, Rejoin: time.Minute, Missed: 0.15, Sync: 30 * pace, Object: 5 * pace}
 	switch {
@@ -59,8 +61,8 @@ func PacedGossip(pace time.Duration) Gossip {
 }
 
 // Detection returns a random sample of the failure detection time. That is the time from a crash until the first server
-// declares the crashed server dead. The cluster has n servers, and probers is the number of servers that can send
-// probes.
+// declares the crashed server dead. The argument n is the number of servers in the cluster, and the argument probers is
+// how many of those servers can send probes.
 func (g Gossip) Detection(n, probers int, r *Rand) time.Duration {
 	probed := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe) * float64(n) / float64(max(probers, 1)))
 	objects := float64(g.Suspicion) * max(1, math.Log10(float64(max(n, 1))))
@@ -68,7 +70,7 @@ func (g Gossip) Detection(n, probers int, r *Rand) time.Duration {
 }
 
 // Reach returns a random sample of the time that an update takes to reach a given server in a cluster of n servers. The
-// argument changes is the number of updates that are spreading at the same time.
+// second argument is the number of updates that are spreading at the same time.
 //
 // The number of informed servers grows logistically. Once per Spread interval, each informed server sends a message to
 // Fanout other servers. A message carries at most g.News updates.
@@ -80,18 +82,18 @@ func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	return time.Duration(max(rounds, 0) * backlog * float64(g.Spread))
 }
 
-// Reunion returns a random sample of the time from the end of a partition until the first search for lost members. Any
-// of n servers may start that search.
+// Reunion returns a random sample of the time from the end of a partition until one of n servers first tries to contact
+// the members that were declared dead during the partition.
 func (g Gossip) Reunion(n int, r *Rand) time.Duration {
 	return time.Duration(rand.New(r).ExpFloat64() * float64(g.Rejoin) / float64(max(n, 1)))
 }
 
-// Return returns a random sample of the time that a given server takes to learn that a member is alive again after a
-// partition. The time is counted from the search that [Gossip.Reunion] models. The cluster has n servers, and changes
-// is the number of members that return at once.
+// Return returns a random sample of how long a server takes, after a partition, to learn that a member of the other
+// side is alive. The time starts at the first contact between the sides; see [Gossip.Reunion]. The argument n is the
+// number of servers in the cluster, and the second argument is the number of members that return at once.
 //
 // The returning member first learns, from gossip or a probe, that it was declared dead. It then spreads a refutation. A
-// server that misses the refutation learns of it at the next full state sync.
+// server that misses the refutation learns that the member is alive at the next full state sync.
 func (g Gossip) Return(n, changes int, r *Rand) time.Duration {
 	told := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe))
 	took := g.Reach(n, changes, r) + told + g.Reach(n, changes, r)
@@ -101,8 +103,9 @@ func (g Gossip) Return(n, changes int, r *Rand) time.Duration {
 	return took
 }
 
-// Misses returns the fraction of n servers that an update never reaches by gossip, computed as the final size of an
-// epidemic. Those servers learn of the update from a full state sync.
+// Misses returns the fraction of servers that never receive an update by gossip, in a cluster of n servers. Those
+// servers learn of the update from a full state sync. The fraction is computed with the formula for the final size of
+// an epidemic.
 func (g Gossip) Misses(n int) float64 {
 	others := float64(n - 1)
 	if others <= float64(g.Fanout) {

@@ -27,11 +27,11 @@ const (
 // second.
 //
 // A join causes one update, which names the new server. A death causes two updates, a suspicion and a confirmation.
-// Each of those two names both the dead server and the reporting server.
+// Each of these updates contains two server names: the dead server's and the reporting server's.
 //
 // Every server retransmits each update Retransmit × log10(m) times, where m counts the live and the recently dead
-// members. If messages have too little capacity for that, updates are retransmitted less often. Updates are piggybacked
-// on probes and probe responses. While updates are queued, a server also sends dedicated messages.
+// members. If the messages cannot carry that many updates, each update is retransmitted fewer times. Updates are
+// piggybacked on probes and probe responses. While updates are queued, a server also sends dedicated messages.
 //
 // A full state sync lists the live and the recently dead members. A new server syncs with one member. The estimate
 // ignores indirect probes, which are rare.

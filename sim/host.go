@@ -64,7 +64,8 @@ type traits struct {
 	remembers bool           // the process keeps what the disk knows of others up to date itself
 }
 
-// ErrEnded means that a task did not finish because its server was killed, crashed or left the ring.
+// ErrEnded means that a task did not finish because its server stopped: the server was killed, it crashed, or it left
+// the ring.
 var ErrEnded = errors.New("sim: the server has stopped")
 
 // addrOf returns the address of the host with a number.
@@ -155,8 +156,8 @@ func (h *Host) truly(d time.Duration) time.Duration {
 }
 
 // SetClock sets the host's clock to the true time plus offset. The argument drift is the rate at which the clock gains
-// time from then on: 0.01 gains one second every 100 seconds. The drift must be greater than -1. It also affects timers
-// that are set after the call.
+// time after the call: with a drift of 0.01, the clock gains one second every 100 seconds. The drift must be greater
+// than -1. The drift also affects timers that are set after the call.
 func (h *Host) SetClock(offset time.Duration, drift float64) {
 	t := h.trait()
 	t.offset, t.since, t.drift = offset, h.w.now, drift

@@ -40,8 +40,8 @@ func (u UniformLatency) OneWay(_, _ int, r *Rand) time.Duration {
 	return u.Min + time.Duration(r.Float64()*float64(u.Max-u.Min+1))
 }
 
-// Exponential is a Latency that draws each message's delay from an exponential distribution. The value is the mean. The
-// Chord paper (ToN 2003, section V-A) uses this model with a mean of 50 ms.
+// Exponential is a Latency that draws each message's delay from an exponential distribution. The value of an
+// Exponential is the mean delay. The Chord paper (ToN 2003, section V-A) uses this model with a mean of 50 ms.
 type Exponential time.Duration
 
 // OneWay implements Latency.

@@ -99,8 +99,8 @@ func (h *Host) Crash() {
 	h.loseTail()
 }
 
-// Replace gives a stopped host a new identity and an empty disk, so that it next joins as a new server. It panics if
-// the server is running.
+// Replace gives a stopped host a new identity and an empty disk, so that the next Join starts a new server instead of
+// restarting the old one. Replace panics if the server is running.
 func (h *Host) Replace() {
 	if h.state == running {
 		panic("sim: Replace of " + h.addr + ", whose server is running")
@@ -145,7 +145,7 @@ func (h *Host) hold(e event) {
 }
 
 // Go starts f as a task of the host's server. It does nothing if no server is running. If the server stops while f is
-// blocked, f is unwound: only its deferred functions run.
+// blocked, f never resumes, but its deferred functions run.
 func (h *Host) Go(f func()) { hostRuntime{h}.Go(f) }
 
 // visit is a task of the harness that waits for one of a host's process.
@@ -182,16 +182,16 @@ func (h *Host) Call(f func()) error {
 }
 
 // Join starts a server on the host and waits until the server has joined a ring. Like chordd, the server contacts the
-// seeds and the peers saved on its disk, and retries with backoff. If the host has run a server before, the server
-// restarts with the same identity and disk.
+// given seed hosts and any peers that are saved on its disk, and retries with backoff. If the host has run a server
+// before, the server restarts with the same identity and disk.
 //
 // Join must be called from a harness task. It returns ErrEnded if the server stops before it has joined. It panics if a
 // server is already running.
 func (h *Host) Join(seeds ...*Host) error { return h.Found(0, seeds...) }
 
-// Found starts a server like Join, but bootstraps (founds) a new ring if none exists. The argument expect is the number
-// of servers in the new ring, including this server. The bootstrap waits until that many servers have discovered each
-// other through their seeds.
+// Found starts a server like Join, but bootstraps (founds) a new ring if none exists. The first argument is the
+// expected number of servers in the new ring, including this server. The bootstrap waits until that many servers have
+// discovered each other through their seeds.
 func (h *Host) Found(expect int, seeds ...*Host) error {
 	t := h.trait()
 	t.seeds, t.expect, t.named = nil, expect, nil
@@ -203,8 +203,9 @@ func (h *Host) Found(expect int, seeds ...*Host) error {
 	return h.Restart()
 }
 
-// Restart starts the server again with the arguments of the last Join or Found. The server contacts those seeds and the
-// peers saved on its disk. If no other server of its ring is running, the server resumes the ring alone.
+// Restart starts the server again with the arguments of the last Join or Found. The server contacts the same seed hosts
+// as before, and any peers that are saved on its disk. If no other server of its ring is running, the server resumes
+// the ring alone.
 func (h *Host) Restart() error {
 	h.w.inHarness("Host.Join")
 	h.start().Recall(h.trait().known)

@@ -18,7 +18,8 @@ const (
 	perRecord    = 400  // for each stored record, besides its value
 )
 
-// EstimateMemory returns a low estimate of the bytes that a run needs for its servers and their records.
+// EstimateMemory estimates how many bytes of memory a run needs for its servers and their records. The real need is
+// usually higher.
 func (s Scenario) EstimateMemory() int {
 	processes, process := s.Nodes, perProcess+s.VNodes*(perRingNode+s.Node.Successors*perSuccessor)
 	if s.Node.FingerCandidates > 1 {

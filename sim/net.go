@@ -2,16 +2,16 @@ package sim
 
 import "time"
 
-// Latency models the network delay between hosts. A delay may depend on the random numbers passed to OneWay, but must
-// not otherwise depend on the order of calls.
+// Latency models the network delay between hosts. An implementation may draw from the random stream that is passed to
+// OneWay. Apart from that, a delay must not depend on earlier calls.
 type Latency interface {
-	// OneWay returns the delay of a message from one host to another. The delay must not be negative. The arguments from
-	// and to are host numbers, and r is the network's random stream.
+	// OneWay returns the delay of a message from one host to another. The delay must not be negative. The first two
+	// arguments are the numbers of the sending and the receiving host, and r is the network's random stream.
 	OneWay(from, to int, r *Rand) time.Duration
 }
 
-// Net controls the network faults of a World. When a fault drops a message, the sender gets no error until the RPC
-// times out. This applies to random loss, Partition, Block and Mute.
+// Net controls the network faults of a World. Random loss, Partition, Block and Mute all drop messages silently: the
+// sender gets no error until the RPC times out.
 type Net struct {
 	w         *World
 	latency   Latency
@@ -40,8 +40,8 @@ func (n *Net) SetLatency(l Latency) { n.latency = l }
 // SetLoss sets the probability that a message is lost.
 func (n *Net) SetLoss(p float64) { n.loss = p }
 
-// SetDuplicate sets the probability that a request arrives twice. The receiver executes both copies. As an exception, a
-// client operation is not executed again once it has been answered.
+// SetDuplicate sets the probability that a request arrives twice. The receiver normally executes both copies. However,
+// if the request is a client operation that has already been answered, the second copy is not executed.
 func (n *Net) SetDuplicate(p float64) { n.duplicate = p }
 
 // Partition assigns a host to a group, a small non-negative number. Hosts in different groups cannot reach each other,

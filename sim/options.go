@@ -28,11 +28,11 @@ type Options struct {
 	// SyncLatency is how long a synced write takes.
 	SyncLatency time.Duration
 
-	// Bare runs servers without a store, which saves memory in large worlds that only route lookups.
+	// Bare makes servers run without a store. This saves memory in large worlds that only route lookups.
 	Bare bool
 
-	// Reunite is how often a server searches for known members that are missing from its ring. 0 means 15 seconds, as in
-	// chordd.
+	// Reunite is the interval at which a server tries to contact former members that are no longer in its ring, so that a
+	// split ring merges again. If Reunite is 0, the interval is 15 seconds, as in chordd.
 	Reunite time.Duration
 
 	Gossip Gossip // the gossip model; the zero value disables gossip
@@ -47,21 +47,24 @@ type Options struct {
 	// hooks, so several servers may share them.
 	Events func(h *Host) *node.Events
 
-	// Choose, if set, selects the next step to execute and returns its index in pending. The slice is never empty and is
-	// sorted by due time. Choose must not retain the slice. Choosing a later step advances the clock, so the skipped steps
-	// run late. Use Choose only in small worlds, because each step costs time proportional to the number of pending steps.
+	// Choose, if set, selects the next step to execute. It receives a slice of the pending steps and returns the index of
+	// one of them. The slice is never empty and is sorted by due time. Choose must not retain the slice. Choosing a later
+	// step advances the clock, so the skipped steps run late. Use Choose only in small worlds, because each step costs
+	// time proportional to the number of pending steps.
 	Choose func(pending []Step) int
-	// Sections makes steps finer, so that Choose can interleave critical sections. A new step then begins at each access
-	// to a node's shared state, and RPC handlers run as tasks.
+	// Sections divides execution into smaller steps, so that the Choose hook can interleave critical sections. If Sections
+	// is true, a new step begins at each access to a node's shared state, and RPC handlers run as tasks.
 	Sections bool
-	// Heeded, if set, is called after the replica on h has handled a read or write request from a key's owner. The
-	// argument by is the owner's ballot. A write passes records, and a read passes wants. If the replica refused the
-	// request, err is not nil.
+	// Heeded is an optional hook that is called after the replica on host h has handled a read or write request from a
+	// key's owner. The node.Ballot identifies the election that the owner won. For a write, the []node.Record holds the
+	// records to store. For a read, the []node.Want lists the requested keys. If the replica refused the request, err is
+	// not nil.
 	Heeded func(h *Host, by node.Ballot, records []node.Record, wants []node.Want, err error)
-	// Deeded, if set, is called when the promises (see node.Promise) in a host's store change.
+	// Deeded is an optional hook that is called whenever a host's stored votes in owner elections change (see
+	// node.Promise).
 	Deeded func(h *Host)
-	// AfterStep, if set, is called after each step, while no task is running. It may inspect the world, call
-	// World.Fail, and do anything that a harness may do between two calls of Run.
+	// AfterStep, if set, is called after each step, while no task is running. The function may inspect the world, call
+	// World.Fail, and do anything else that is allowed between two calls of World.Run.
 	AfterStep func(Step)
 
 	spare *spare // nil: the world makes what it needs, and leaves nothing
@@ -77,7 +80,8 @@ func defaultConfig() node.Config {
 }
 
 // DefaultOptions returns options with one virtual node per server and a fault-free network. Servers use chordd's
-// settings with two exceptions: fingers are not chosen by proximity, and Config.Grace is 0.
+// settings with two exceptions: fingers are not chosen by network proximity, and there is no grace period before the
+// replicas on a failed server are replaced (Config.Grace is 0).
 func DefaultOptions() Options {
 	return Options{Seed: 1, Config: defaultConfig(), VNodes: 1, WireShare: 1}
 }

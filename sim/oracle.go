@@ -9,9 +9,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Oracle is a global view of the ring, against which the results of lookups can be checked. Unlike a real node, it
-// knows all serving nodes and all recent joins and departures. It finds the correct owner of an identifier in O(log N)
-// time.
+// Oracle is a global view of the ring, against which the results of lookups can be checked. Unlike a real node, the
+// oracle knows every node that is serving, and every recent join and departure. The oracle finds the correct owner of
+// an identifier in O(log N) time.
 type Oracle struct {
 	nodes   *btree.BTreeG[ring.Ref]
 	changes []change // in the order of time; those older than horizon may be missing
@@ -26,9 +26,9 @@ type change struct {
 	came bool
 }
 
-// NewOracle returns an empty oracle. The oracle forgets joins and departures that are older than horizon, so horizon
-// must exceed the duration of any lookup. The argument reach is the length of a successor list, which [Oracle.Group]
-// needs in order to choose replicas as a node would.
+// NewOracle returns an empty oracle. The oracle forgets joins and departures after the time given by the first
+// argument, so that time must be longer than any lookup takes. The second argument is the length of a successor list.
+// [Oracle.Group] needs this length to choose replicas as a node would.
 func NewOracle(horizon time.Duration, reach int) *Oracle {
 	return &Oracle{
 		nodes:   btree.NewG(32, func(a, b ring.Ref) bool { return a.ID.Less(b.ID) }),
@@ -86,7 +86,8 @@ func (o *Oracle) Owner(id ring.ID) (owner ring.Ref, ok bool) {
 	return owner, ok
 }
 
-// Group returns the replica set of size n that the owner of id chooses when its successor list is correct.
+// Group returns the correct replica set for id: the n servers that the owner of id would choose if its successor list
+// were correct.
 func (o *Oracle) Group(id ring.ID, n int) []ring.Ref {
 	nodes := make([]ring.Ref, 0, 1+o.reach)
 	o.from(id, func(r ring.Ref) bool {
@@ -111,8 +112,8 @@ func (o *Oracle) from(id ring.ID, f func(n ring.Ref) bool) {
 	}
 }
 
-// OwnedSince reports whether node n has owned id at any moment since the time began. If so, n is a correct result for a
-// lookup that started at that time.
+// OwnedSince reports whether node n has owned id at any moment between the given time and now. If so, n is a correct
+// result for a lookup that started at that time.
 func (o *Oracle) OwnedSince(began time.Duration, id ring.ID, n ring.Ref) bool {
 	between := 0 // nodes that serve from id on and before n
 	o.from(id, func(r ring.Ref) bool {

@@ -8,8 +8,9 @@ type Rand struct{ state uint64 }
 
 var _ rand.Source = (*Rand)(nil)
 
-// NewRand returns a new random stream, which is determined by seed, purpose and number. Streams that differ in any of
-// the three are independent. Drawing more numbers from one stream therefore does not affect other streams.
+// NewRand returns a new random stream, which is determined by the three arguments. The arguments purpose and number
+// distinguish the streams of one seed. Streams that differ in any argument are independent. Drawing more numbers from
+// one stream therefore does not affect other streams.
 func NewRand(seed uint64, purpose string, number int) *Rand {
 	r := stream(seed, purpose, number)
 	return &r

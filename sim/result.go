@@ -9,7 +9,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Result is the outcome of running a scenario. Totals excludes the warm-up and the healing phase.
+// Result is the outcome of running a scenario. The field Totals excludes the warm-up (Scenario.Warmup) and the recovery
+// period at the end (Scenario.Heal).
 type Result struct {
 	Scenario Scenario
 	Rows     []Row
@@ -23,7 +24,8 @@ type Result struct {
 	Violation *Violation // the failed check, which Run also returns as its error
 }
 
-// Totals holds the counters for the measured part of a run, which excludes the warm-up and the healing phase.
+// Totals holds the counters for the measured part of a run, which excludes the warm-up (Scenario.Warmup) and the
+// recovery period at the end (Scenario.Heal).
 type Totals struct {
 	Measured    time.Duration // length of the measured part
 	NodeSeconds float64       // sum of the seconds that each server was live during the measured part
@@ -35,7 +37,7 @@ type Totals struct {
 	Puts    OpTotals
 	Gets    OpTotals
 	Deletes OpTotals
-	Changes OpTotals // cas, incr and touch
+	Changes OpTotals // compare-and-swap, increment and touch operations
 }
 
 // MessagesPerNode returns the mean number of messages that a live server sent per second.
@@ -55,13 +57,13 @@ func perNode(n uint64, nodeSeconds float64) float64 {
 // LookupTotals counts lookups. A lookup whose server stopped before it finished is counted only in Aborted.
 type LookupTotals struct {
 	Right   int // returned the correct owner
-	Late    int // subset of Right: the node was the owner during the lookup, but no longer at its end
+	Late    int // subset of Right: the returned node lost ownership before the lookup ended
 	Wrong   int // returned a node that was not the owner at any time during the lookup
 	Failed  int // returned no owner
 	Aborted int
 
 	Retries  int                     // attempts after the first
-	Hops     Tally                   // successful RPCs per lookup, over all attempts; only lookups that returned an owner
+	Hops     Tally                   // successful RPCs in all attempts of each lookup that returned an owner
 	Timeouts Tally                   // like Hops, but counts RPCs that failed with node.ErrUnreachable
 	Latency  *hdrhistogram.Histogram // latency of lookups that returned an owner, in microseconds
 }
@@ -79,7 +81,7 @@ type OpTotals struct {
 	Aborted int
 	Retries int
 	Judged  int                     // subset of Done: gets that were checked for staleness
-	Stale   int                     // subset of Judged: see Operation.Stale
+	Stale   int                     // subset of Judged: gets that missed an acknowledged write
 	Latency *hdrhistogram.Histogram // latency of successful operations, in microseconds
 }
 
@@ -92,7 +94,7 @@ const (
 	Wrong                      // a lookup returned a node that was not the owner at any time during the lookup
 	Failed                     // had no effect
 	Unknown                    // a write that may or may not take effect, now or later
-	Aborted                    // the server stopped first; the outcome of a write is unknown
+	Aborted                    // the issuing server stopped mid-operation; a write may still take effect
 )
 
 func (o Outcome) String() string {
@@ -107,7 +109,7 @@ type Operation struct {
 	From     int    // number of the host that issues it
 	Key      []byte // nil for a lookup of a random identifier
 	ID       ring.ID
-	Value    []byte // the unique value of a put or cas
+	Value    []byte // the value that a put or compare-and-swap writes; unique in the run
 	TTL      time.Duration
 	Level    node.Level
 	Begin    time.Duration
@@ -116,11 +118,11 @@ type Operation struct {
 	End      time.Duration
 	Outcome  Outcome
 	Late     bool // a successful lookup returned a node that is no longer the owner
-	Judged   bool // true for a successful get; Stale is meaningful only then
+	Judged   bool // the operation is a successful get, so it was checked for staleness
 	Stale    bool // the get missed a newer write that was acknowledged before the get started
 	Attempts int
-	If       node.Condition // the condition of a cas; set after the cas has read the key
-	Expected node.Result    // what the cas read
+	If       node.Condition // the condition of a compare-and-swap; set after it has read the key
+	Expected node.Result    // the result of the read that starts a compare-and-swap
 	Err      error          // error of the last attempt
 	Owner    ring.Ref
 	Hops     int         // successful RPCs of a lookup, over all attempts

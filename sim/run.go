@@ -10,7 +10,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Run executes a scenario and reports its progress to observer. If the scenario is invalid, Run returns a
+// Run executes a scenario and reports its progress to the given Observer. If the scenario is invalid, Run returns a
 // *ScenarioError and no Result. If a check fails or the simulated code panics, Run returns the partial Result with a
 // *Violation or *PanicError. If ctx ends, Run returns the partial Result with ctx's error.
 func Run(ctx context.Context, s Scenario, observer Observer) (*Result, error) {

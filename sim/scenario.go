@@ -9,9 +9,9 @@ import (
 // Scenario describes a whole simulation: the network, the servers, churn, faults and workload. The scenario and the
 // program version determine every step of the run.
 //
-// Its text form is a YAML file. Keys are the Go field names in lower case with hyphens (StabilizeInterval becomes
-// stabilize-interval), durations need a unit (30s, 1h30m), and omitted fields keep their defaults. The format is
-// documented at https://github.com/chordkv/chord/blob/main/sim/scenarios/README.md.
+// A scenario can be written as a YAML file. Keys are the Go field names in lower case with hyphens (StabilizeInterval
+// becomes stabilize-interval), durations need a unit (30s, 1h30m), and omitted fields keep their defaults. The format
+// is documented at https://github.com/chordkv/chord/blob/main/sim/scenarios/README.md.
 type Scenario struct {
 	Name        string
 	Description string
@@ -24,7 +24,7 @@ type Scenario struct {
 	Zones    bool          // treat groups as zones and spread replicas across them
 	Duration time.Duration // virtual time with churn, faults and workload
 	Warmup   time.Duration // initial part of Duration; excluded from Result.Totals but included in Result.Rows
-	Heal     time.Duration // time allowed for the ring and its data to recover after Duration; 0 disables the check
+	Heal     time.Duration // time limit for ring and data to recover after Duration; 0 skips the recovery phase
 	Series   time.Duration // sampling interval of the time series in Result.Rows; default 10s
 
 	Start        string        // ideal (default): the ring exists at time 0; join: servers join one by one
@@ -89,39 +89,40 @@ type Churn struct {
 	From  time.Duration // start time
 	Until time.Duration // end time; default Scenario.Duration
 
-	// On is the uptime for the kind sessions. Each server alternates between an uptime drawn from On and a downtime drawn
-	// from Off.
+	// On is the distribution of uptimes if Kind is "sessions". Each server alternates between an uptime drawn from On and
+	// a downtime drawn from Off.
 	On Distribution
-	// Off is the downtime. For sessions, the default is no downtime. For poisson and groups, servers by default never
-	// return.
+	// Off is the distribution of downtimes. If Off is not set, the behavior depends on Kind: with "sessions", a server
+	// returns immediately, and with "poisson" or "groups", it never returns.
 	Off    Distribution
 	Absent float64 // fraction of servers that are down at the start
 
-	// Return applies to sessions and groups. It also applies to poisson if Off is set.
+	// Return says how a server comes back after its downtime. It applies if Kind is "sessions" or "groups", or if Kind is
+	// "poisson" and Off is set.
 	Return string // same (default): the server restarts with its disk; new: an empty server replaces it
 
-	// Leave applies to the kinds sessions and flash-crowd.
+	// Leave applies if Kind is "sessions" or "flash-crowd".
 	Leave float64 // probability that a server leaves gracefully instead of crashing
 
-	// Joins, Leaves and Crashes apply to the kind poisson. They are rates in events per second across the whole ring.
+	// Joins, Leaves and Crashes apply if Kind is "poisson". They are rates in events per second across the whole ring.
 	Joins   float64
 	Leaves  float64
 	Crashes float64
-	// Floor is the minimum number of servers that are kept up. It applies to poisson and groups. The default is
-	// Node.Successors + 1.
+	// Floor is the minimum number of live servers: this entry takes no server down once only Floor servers are left. It
+	// applies if Kind is "poisson" or "groups". The default is Node.Successors + 1.
 	Floor int
 
-	// Count is the number of new servers for the kind flash-crowd. Their joins start at From and are evenly spaced over
-	// the duration Within.
+	// Count is the number of servers that join if Kind is "flash-crowd". The joins are evenly spaced between the times
+	// Churn.From and Churn.From + Churn.Within.
 	Count  int
 	Within time.Duration
-	Stay   Distribution // how long each server stays; default: until the end
+	Stay   Distribution // how long each of the new servers stays; default: until the run ends
 
-	// File is the trace to replay for the kind trace. It has "time,node,event" rows; see ReadTrace.
+	// File names the trace file to replay if Kind is "trace". The file has "time,node,event" rows; see ReadTrace.
 	File string
 
-	// Interval applies to the kind groups, in which the servers of one group fail together. It is the mean time between
-	// two such failures. The times are exponentially distributed.
+	// Interval applies if Kind is "groups", which makes the servers of one group (see Scenario.Groups) fail together.
+	// Interval is the mean time between two such failures. The times are exponentially distributed.
 	Interval time.Duration
 	Share    float64 // fraction of the group's servers that crash; default 1
 }
@@ -159,23 +160,23 @@ type Workload struct {
 	Op    string  // lookup, put, get, delete, cas, incr or touch
 	Style string  // for lookup: iterative (default) or recursive
 	Rate  float64 // operations per second
-	// Per says how Rate is applied. With global (the default), Rate is the total for the ring, and random servers issue
-	// the operations. With node, Rate applies to each server.
+	// Per says how Rate is applied. With "global" (the default), Rate is the total for the ring, and random servers issue
+	// the operations. With "node", Rate applies to each server.
 	Per   string
 	From  time.Duration // start time
 	Until time.Duration // end time; default Scenario.Duration
 
-	// Keys is the number of distinct keys. They are named key-0, key-1 and so on. For incr, they are named count-0,
-	// count-1 and so on. If Keys is 0, lookups use random identifiers.
+	// Keys is the number of distinct keys. The keys are named key-0, key-1 and so on. If Op is "incr", the keys are named
+	// count-0, count-1 and so on. If Keys is 0, lookups use random identifiers.
 	Keys         int
 	Distribution string        // key popularity: uniform (default) or zipf
 	Exponent     float64       // for zipf: key-i is chosen in proportion to 1/(i+1)^Exponent; default 0.99
 	ValueBytes   int           // for put and cas; default 100
-	Level        string        // consistency level, except for lookup: one, quorum (default) or all
+	Level        string        // consistency level: "one", "quorum" (default) or "all"; not used by lookups
 	Retries      int           // maximum number of retries of a failed operation, all from the same server
 	Timeout      time.Duration // total time for all attempts; default 10s
 	TTL          time.Duration `yaml:"ttl"` // for put and touch; 0 means no expiry
-	Preload      time.Duration // for put: initial period, starting at From, in which every key is written once
+	Preload      time.Duration // for put: length of an initial phase that writes every key once
 }
 
 // The values of Workload.Op, Per and Distribution.
@@ -198,8 +199,8 @@ type Fault struct {
 	Kind string        // one of the Fault constants
 	At   time.Duration // start time
 	For  time.Duration // duration; 0 means until the end of Scenario.Duration
-	// Every makes the fault repeat at random intervals, starting at At. The intervals are exponentially distributed with
-	// the mean Every. With 0, the fault occurs once.
+	// Every is the mean interval between repetitions of the fault, counted from the fault's start time. The intervals are
+	// random and exponentially distributed. If the field is 0, the fault occurs once.
 	Every time.Duration
 	Until time.Duration // when repetitions stop; default Scenario.Duration
 
@@ -208,10 +209,10 @@ type Fault struct {
 	Nodes []int   // these servers, by number
 	Count int     // this many random servers
 	Share float64 // this fraction of the servers, chosen at random
-	Group int     // this group, numbered from 1
+	Group int     // the servers of this group (see Scenario.Groups); the first group is 1
 
-	// Shares applies to partitions. It splits all servers at random into sides with these relative sizes. Without Shares,
-	// a partition isolates the affected servers from the rest.
+	// Shares applies only to a partition fault. It splits all servers at random into sides with these relative sizes.
+	// Without Shares, a partition isolates the affected servers from the rest.
 	Shares      []float64
 	Probability float64       // for loss and duplicate: overrides the value in Network for all messages
 	Factor      float64       // for slow and disk: multiplies the message or sync latency
@@ -230,14 +231,14 @@ const (
 	FaultDisk      = "disk"  // synced writes take longer
 	FaultFull      = "full"  // disks are full; deletes still succeed
 	FaultPause     = "pause" // servers are paused, as by SIGSTOP
-	FaultCrash     = "crash" // servers crash, and restart after For
+	FaultCrash     = "crash" // servers crash, and restart when the fault ends
 	FaultClock     = "clock" // wall clocks get an offset or drift
 )
 
 // Checks selects what is verified during a run. A failed check ends the run and is reported in Result.Violation.
 type Checks struct {
-	// Every is the interval between checks of the whole ring. With 0, the whole ring is checked only at the start and
-	// during the healing phase (Scenario.Heal).
+	// Every is the interval between checks of the whole ring. If the interval is 0, the whole ring is checked only at the
+	// start of the run and during the recovery period at the end (Scenario.Heal).
 	Every   time.Duration
 	Ring    bool // the ring's structure is correct; see ring.CheckRing
 	Lookups bool // every lookup returns the correct owner; if false, wrong lookups are only counted

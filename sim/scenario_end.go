@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// Notes returns warnings about parts of the scenario that would still be in progress when the run ends. A part that
-// would not even start before the end is reported by Validate as an error instead.
+// Notes returns warnings about parts of the scenario that would still be in progress when the run ends. An example is a
+// fault that lasts beyond Scenario.Duration. If a part would not even start before the run ends, Validate reports an
+// error instead.
 func (s Scenario) Notes() []string {
 	var v validator
 	end := func(path string, at time.Duration) {

@@ -19,7 +19,7 @@ var shipped embed.FS
 // shippedPrefix marks the names of files that come with the program instead of the file system.
 const shippedPrefix = "shipped:"
 
-// Shipped returns the names of the built-in scenarios. ReadScenario reads them as "shipped:NAME.yaml".
+// Shipped returns the names of the built-in scenarios. To read one of them, pass "shipped:NAME.yaml" to ReadScenario.
 func Shipped() []string {
 	entries, err := shipped.ReadDir("scenarios")
 	if err != nil {
@@ -49,8 +49,8 @@ func ReadScenario(name string) (Scenario, error) {
 	return ParseScenario(name, text)
 }
 
-// ParseScenario is like ReadScenario, but parses text instead of reading a file. The argument name is the file name to
-// use in errors. Relative paths in the scenario are resolved against the directory of name.
+// ParseScenario is like ReadScenario, but parses text instead of reading a file. The first argument is the file name to
+// use in errors. Relative paths in the scenario are resolved against the directory part of that file name.
 func ParseScenario(name string, text []byte) (Scenario, error) {
 	s := DefaultScenario()
 	d := decodeYAML(text, &s)

@@ -16,8 +16,9 @@ const (
 	maxKeys   = 100_000_000
 )
 
-// Validate returns a *ScenarioError that lists all problems of the scenario, or nil. It does not read referenced files
-// or check the available memory; Run and ReadScenario do that as well.
+// Validate returns a *ScenarioError that lists all problems of the scenario, or nil. Validate does not read the files
+// that the scenario refers to, and does not check the available memory. Run and ReadScenario perform those additional
+// checks.
 func (s Scenario) Validate() error {
 	if problems := s.problems(); len(problems) > 0 {
 		return &ScenarioError{Problems: problems}

@@ -10,14 +10,14 @@ import (
 // ShrinkStats is the progress of Shrink.
 type ShrinkStats struct {
 	Runs     int // scenarios run so far
-	Smaller  int // runs that failed the same check
+	Smaller  int // runs in which a smaller scenario failed the original check
 	Scenario Scenario
 }
 
-// Shrink minimizes a failing scenario. The argument found is the error with which s failed. Shrink searches for a
-// smaller scenario that fails the same check. It tries to reduce the duration, the fault, churn and workload entries,
-// and the numbers of nodes and keys. The largest reductions are tried first. Shrink stops when no reduction reproduces
-// the failure, or after the given number of runs. The function progress may be nil.
+// Shrink minimizes a failing scenario. The caller passes the scenario s and the error that running s returned. Shrink
+// searches for a smaller scenario that fails the same check. It tries a shorter duration, fewer nodes, fewer keys, and
+// fewer entries in the lists of faults, churn and workloads. The largest reductions are tried first. Shrink stops when
+// no reduction reproduces the failure, or after the given number of runs. The function progress may be nil.
 //
 // Shrink returns the smallest failing scenario and that scenario's failure. The third result is ctx's error if ctx
 // ended the search, and nil otherwise.

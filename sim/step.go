@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Step describes one event of a World. The event has been executed, except in Options.Choose, which receives pending
-// events. A Step contains no pointers.
+// Step describes one event of a World. Usually the event has already been executed. Only the Options.Choose hook
+// receives steps that are still pending. A Step contains no pointers.
 type Step struct {
 	Seq    uint64        // unique number of the event, in order of creation
 	At     time.Duration // virtual time at which it ran or is due

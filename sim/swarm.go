@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Swarm returns a random variant of the scenario s, derived from seed. Each churn and fault entry may be omitted.
-// Rates, durations and probabilities are scaled up or down by a factor of up to three. Most variants also vary the
-// finger table's base and the number of candidates for each finger. The result is an ordinary scenario, so its YAML
+// Swarm returns a random variant of the scenario s, derived from seed. The variant may omit any of the churn and fault
+// entries. Rates, durations and probabilities are scaled up or down by a factor of up to three. Most variants also vary
+// the finger table's base and the number of candidates for each finger. The result is an ordinary scenario, so its YAML
 // shows which values were chosen.
 //
 // Some bugs appear only when one kind of fault is frequent and another is absent. Running a fixed scenario with many

@@ -3,7 +3,7 @@ package sim
 // Tally is an exact histogram of small non-negative integers: element i is how often i occurred.
 type Tally []uint64
 
-// Add counts n, which must not be negative.
+// Add records one occurrence of the value n, which must not be negative.
 func (t *Tally) Add(n int) {
 	for len(*t) <= n {
 		*t = append(*t, 0)

@@ -208,7 +208,8 @@ func (w *World) kill(t *task) {
 // stuck reports whether the task waits for an answer that can never come.
 func (t *task) stuck() bool { return t.waits != nil && t.waits.open && t.waits.pending == 0 }
 
-// StuckError reports a task that is blocked forever on an RPC that has no deadline and will get no response.
+// StuckError reports a task that is blocked forever. The task waits for an RPC that has no deadline and will never get
+// a response.
 type StuckError struct {
 	Where string // the task's host and its RPC
 	Stack []byte // stack of the blocked task

@@ -12,7 +12,7 @@ import (
 // TraceEvent is one row of a trace: a server joins, leaves or crashes.
 type TraceEvent struct {
 	At   time.Duration
-	Node string // an initial server's number; any other name denotes a new server
+	Node string // the number of one of the initial servers, or any other name for a new server
 	Kind string // join, leave or crash
 	Line int    // line number in the file
 }

@@ -29,7 +29,8 @@ type Wire interface {
 	GrantResponse(from string, g node.Granted) (node.Granted, int, error)
 	SettleRequest(to node.Member, promises []node.Promise) (gotTo node.Member, got []node.Promise, size int, err error)
 	SettleResponse() (int, error)
-	// Terms converts the recipient and ballot that accompany ApplyRequest and FetchRequest.
+	// Terms encodes and decodes two values that accompany ApplyRequest and FetchRequest: the intended recipient, and the
+	// ballot under which the sender was elected as owner.
 	Terms(to node.Member, by node.Ballot) (node.Member, node.Ballot, int, error)
 	ApplyRequest(records []node.Record, replaces []node.Version) (got []node.Record, gotReplaces []node.Version, size int, err error)
 	ApplyResponse(versions []node.Version) ([]node.Version, int, error)
@@ -45,7 +46,8 @@ type Wire interface {
 	ListResponse(entries []node.Entry) ([]node.Entry, int, error)
 	DoRequest(op node.Op) (node.Op, int, error)
 	DoResponse(r node.Result) (node.Result, int, error)
-	// Failure converts an error response.
+	// Failure encodes and decodes an error response. The first result is the decoded error, and the last result reports
+	// whether the conversion itself failed.
 	Failure(answer error) (got error, size int, err error)
 }
 

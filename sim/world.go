@@ -129,7 +129,7 @@ func (w *World) Bootstrap(n int) error {
 }
 
 // Acquaint preloads all servers with the round-trip times that they would otherwise measure over time; see
-// node.Process.Acquaint. Every predecessor and successor list must be correct, and the latency model must be
+// node.Process.Acquaint. Call Acquaint only if every predecessor and successor list is correct and the latency model is
 // deterministic.
 func (w *World) Acquaint() error {
 	var refs []ring.Ref
@@ -165,8 +165,9 @@ func (w *World) Now() time.Duration { return w.now }
 // Seed returns Options.Seed.
 func (w *World) Seed() uint64 { return w.options.Seed }
 
-// Rand returns a new random stream for the harness, derived from the seed and purpose; see NewRand. It is independent
-// of the simulator's own streams.
+// Rand returns a new random stream for the code that drives the world. The stream is derived from the world's seed and
+// the argument purpose, which is an arbitrary label; see NewRand. The stream is independent of the simulator's own
+// streams.
 func (w *World) Rand(purpose string) *Rand { return NewRand(w.options.Seed, "harness "+purpose, 0) }
 
 // Checksum returns the checksum of all steps so far.
@@ -217,7 +218,8 @@ func (w *World) Gather(n int, f func(i int)) {
 	}, nil, func(int, error) bool { return false })
 }
 
-// WithTimeout returns a context that expires after the virtual duration d. Its Done method panics; use Err.
+// WithTimeout returns a context that expires after the virtual duration d. The context's Done method panics, because a
+// channel cannot be waited on in virtual time. Poll the Err method instead.
 func (w *World) WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return w.withTimeout(ctx, d)
 }

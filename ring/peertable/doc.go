@@ -1,3 +1,3 @@
-// Package peertable provides a small, lock-free cache that holds one word of data per peer, and a table of round-trip
-// times that is built on it.
+// Package peertable provides a small, lock-free cache that holds one 64-bit word per peer ([Table]). The package also
+// uses that cache to track round-trip times ([RoundTrips]).
 package peertable

@@ -12,12 +12,12 @@ type Table struct {
 	rows atomic.Pointer[[]Row] // its length is a power of two
 }
 
-// Row is the set of slots in which a given peer can be stored. A Row fills one cache line. The table grows when a row
-// is full.
+// Row is the set of slots in which a given peer can be stored. A Row fills one cache line. When a row is full, the
+// table grows, up to [MostRows] rows.
 type Row [8]atomic.Uint64
 
-// MostRows is the maximum number of rows in a Table. A table of that size takes 32 KB and holds as many peers as the
-// default routing table.
+// MostRows is the maximum number of rows in a Table. A table of that size takes 32 KB and has 4,096 slots, the default
+// limit on the number of peers that a server uses for routing.
 const MostRows = 512
 
 // Bits is the number of data bits in a word.
@@ -73,7 +73,8 @@ func findIn(table []Row, hash uint64) (uint64, *atomic.Uint64) {
 // rowOf returns the row of a table that has the places of a peer.
 func rowOf(table []Row, hash uint64) *Row { return &table[hash>>1&uint64(len(table)-1)] }
 
-// Taken returns the slot to evict when the row for the given hash is full.
+// Taken returns an occupied slot that a new peer with the given hash may overwrite. Call Taken when [Table.Place] finds
+// no free slot for the peer.
 func (t *Table) Taken(hash uint64) *atomic.Uint64 {
 	return &rowOf(*t.rows.Load(), hash)[hash>>21&7]
 }

@@ -2,12 +2,11 @@ package peertable
 
 import "time"
 
-// RoundTrips tracks the mean and mean deviation of each peer's round-trip time, as TCP does [Jacobson 1988]. If a new
-// peer's row of the table is full, the new peer evicts an existing peer.
+// RoundTrips tracks the mean and mean deviation of each peer's round-trip time, as TCP does [Jacobson 1988]. If the
+// table has no room for a new peer, the new peer evicts an existing peer.
 //
-// An RPC's timeout is derived from the mean plus four deviations. Measurements of the Bamboo DHT showed that such
-// adaptive timeouts are necessary under churn, where a fixed timeout doubled lookup latency [Rhea et al. 2004, section
-// 4.3].
+// An RPC's timeout is derived from the mean plus four deviations. Such adaptive timeouts are necessary under churn: in
+// measurements of the Bamboo DHT, a fixed timeout doubled lookup latency [Rhea et al. 2004, section 4.3].
 type RoundTrips struct{ Table }
 
 // Estimate is a peer's estimated round-trip time, packed into one word. It holds the hash of the peer's address, the
@@ -44,7 +43,7 @@ func (e Estimate) Observe(rtt time.Duration) Estimate {
 	return newEstimate(e.hash(), e.Mean()+off/8, e.Dev()+(max(off, -off)-e.Dev())/4)
 }
 
-// Of returns a peer's estimate, or zero if there is none.
+// Of returns the estimated round-trip time to the peer at addr, or zero if the table has no estimate for that peer.
 func (t *RoundTrips) Of(addr string) Estimate {
 	if t.Rows() == nil {
 		return 0

@@ -9,7 +9,8 @@ import (
 // bits, all in units of [Unit]. The remaining 4 bits hold the estimated relative error, in fifteenths. If those 4 bits
 // are 0, the value holds no coordinate.
 //
-// A peer cannot send an invalid Coordinate, because every bit pattern is a position within a few seconds of the origin.
+// A peer cannot send an invalid Coordinate, because every bit pattern decodes to a position whose round-trip time from
+// the origin is at most a few seconds.
 type Coordinate uint64
 
 // Unit is the resolution of a Coordinate, as a round-trip time.
@@ -30,7 +31,8 @@ const (
 	vivaldiLearn = 0.25
 )
 
-// Position is the floating-point form of a Coordinate. X, Y and Height are in units of Unit, and Error is relative.
+// Position is the floating-point form of a Coordinate. X, Y and Height are in units of Unit, and Error is the estimated
+// relative error of predictions, from 0 to 1.
 type Position struct{ X, Y, Height, Error float64 }
 
 // Newcomer is a server's initial position: the origin, with maximum error.
@@ -73,12 +75,12 @@ func (p Position) span(to Position) (apart, dx, dy float64) {
 	return math.Sqrt(float64(dx*dx)+float64(dy*dy)) + p.Height + to.Height, dx, dy
 }
 
-// Observe returns the position updated with one measurement. The argument rtt is the round-trip time to a peer, and to
-// is that peer's coordinate. The argument direction is an arbitrary number that selects which way to move if the two
-// positions coincide.
+// Observe returns the position updated with one measurement. The first two arguments are the measured round-trip time
+// to a peer and that peer's coordinate. The argument direction is an arbitrary number that selects which way to move if
+// the two positions coincide.
 //
-// Explicit float64 conversions prevent fused multiply-add, which only some processors have, so a seed gives the same
-// simulation on every machine.
+// Observe returns the same result on every machine, so that simulations are reproducible. Explicit float64 conversions
+// keep the compiler from using fused multiply-add, which only some processors have.
 //
 // Observe deviates from the paper in two ways. First, a round trip below one millisecond counts as one millisecond,
 // because the resolution is limited. Second, the predicted round trip is capped at three times the measured round trip.

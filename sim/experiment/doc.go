@@ -1,5 +1,5 @@
-// Package experiment runs studies on top of package sim and writes their reports. Its experiments reproduce figures
-// and tables from the Chord papers and later work with chordd's protocol code.
+// Package experiment runs studies on top of package sim and writes their reports. The experiments use chordd's protocol
+// code to reproduce figures and tables from the Chord papers and from later research.
 //
 // An [Experiment] declares its [Params] and returns a [Report]. Each parameter has one default for a full run and
 // another for a quick run. A report contains series, figures, notes and tables. The tables compare measured values with

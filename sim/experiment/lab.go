@@ -12,8 +12,8 @@ type Experiment struct {
 	Params []Param // all parameters, in report order
 
 	// Run executes the experiment. If ctx ends, Run returns ctx's error and a partial report, which may be nil. Any other
-	// error means that the experiment could not run. A result that disagrees with the paper is not an error; it appears in
-	// the report as a failed Verdict. The argument progress may be nil.
+	// error means that the experiment could not run. A result that disagrees with the paper is not an error; such a result
+	// appears in the report as a failed Verdict. The *Progress may be nil.
 	Run func(ctx context.Context, p Params, progress *Progress) (*Report, error)
 }
 

@@ -17,8 +17,8 @@ type Param struct {
 	Doc  string // description, including the unit
 
 	// Full is the default value for a full run, and Quick is the default value for a quick run. Both must have the same
-	// type: int, float64, time.Duration, string, or a slice of one of these types. A slice lists values that the
-	// experiment iterates over.
+	// type: int, float64, time.Duration, string, or a slice of one of these types. If the value is a slice, the experiment
+	// iterates over its elements.
 	Full, Quick any
 }
 
@@ -47,7 +47,7 @@ func (p Params) Settings() []Setting {
 	return out
 }
 
-// With returns a copy of p in which the named parameter has a new value. The argument text is that value: a number, a
+// With returns a copy of p in which the named parameter has a new value. The new value is given as text: a number, a
 // duration such as 30s, a string, or a comma-separated list of these.
 func (p Params) With(name, text string) (Params, error) {
 	i := p.index(name)

@@ -13,12 +13,13 @@ import (
 	"github.com/chordkv/chord/internal/outfile"
 )
 
-// Points runs n independent simulations, called points, and returns their results by index. Each point has one setting
-// and one seed. Up to p.Workers points run in parallel. The result of an unfinished point is nil. The label names this
-// group of points in the progress display and on disk, and must differ from the experiment's other labels.
+// Points runs n independent simulations, called points, and returns their results by index. Each point is one
+// combination of parameter values and a seed, and is computed by calling the function run. Up to p.Workers points run
+// in parallel. The result of an unfinished point is nil. The label identifies these n points in the progress display
+// and on disk, so each call of Points in an experiment needs its own label.
 //
-// If a point fails or ctx ends, Points starts no new points. It returns the results so far and the first error. The
-// function run must return when ctx ends.
+// If a point fails or ctx ends, Points starts no new points. It returns the results so far and the first error. A call
+// of run that is in progress must return when ctx ends.
 //
 // If p came from Dir.Resumable, Points saves finished points and reuses them after an interruption. T must therefore
 // survive a JSON round trip (exported fields, no NaN). A point's result must depend only on p and its index i.

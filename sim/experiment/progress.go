@@ -15,8 +15,8 @@ type Progress struct {
 	running  []*Point
 }
 
-// Point tracks the progress of one running simulation, which has one setting and one seed. A nil *Point ignores all
-// updates.
+// Point tracks the progress of one running simulation, that is, of one combination of parameter values and a seed. A
+// nil *Point ignores all updates.
 type Point struct {
 	of     *Progress
 	label  string
@@ -29,8 +29,8 @@ type Point struct {
 type Standing struct {
 	Share              float64 // fraction done, 0 to 1; negative if the total is unknown
 	Finished, Expected int     // number of simulations that have finished, and that are expected in total
-	Events             uint64  // events simulated so far, over all points
-	Label              string  // label of the oldest running point, or ""
+	Events             uint64  // events executed so far by all simulations
+	Label              string  // label of the longest-running simulation; "" if none is running
 	Now, Until         time.Duration
 }
 
@@ -44,8 +44,8 @@ func (p *Progress) Expect(n int) {
 	p.expected += n
 }
 
-// Begin registers a running simulation. The argument until is the virtual duration that it will simulate, or 0 if that
-// is unknown.
+// Begin registers a running simulation. The second argument is the total virtual time that the simulation will run, or
+// 0 if that time is unknown.
 func (p *Progress) Begin(label string, until time.Duration) *Point {
 	if p == nil {
 		return nil

@@ -2,7 +2,7 @@ package experiment
 
 import "fmt"
 
-// All returns all experiments in reading order: ideal rings, failures, churn, then storage and scale.
+// All returns all experiments, ordered by topic: static rings, failures, churn, storage and scale.
 func All() []*Experiment {
 	return []*Experiment{
 		loadBalance(),

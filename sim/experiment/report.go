@@ -3,8 +3,8 @@ package experiment
 import "fmt"
 
 // Report holds the results of an experiment or a simulator run. The names of tables, series and figures become file
-// names, so they must be lower-case words with hyphens. Tables and series share one namespace, in which each name must
-// be unique. Figures have their own namespace.
+// names, so they must be lower-case words with hyphens. No two tables or series may have the same name, and no two
+// figures may have the same name. A figure may have the same name as a table or series.
 type Report struct {
 	Summary string // the outcome in one or two sentences
 	Tables  []*Table
@@ -32,8 +32,8 @@ type Column struct {
 	Unit string // such as "hops", "s" or "B/node/s"; empty for plain numbers and text
 	Doc  string // what the column measures
 	Of   Origin
-	// Digits is the number of decimal places to display. A negative value selects that many significant digits instead.
-	// Data files always keep full precision.
+	// Digits is the number of decimal places to display. A negative value selects significant digits instead: -3 displays
+	// three significant digits. Data files always keep full precision.
 	Digits int
 }
 
@@ -60,8 +60,9 @@ func (r *Report) AddTable(name, title string, columns ...Column) *Table {
 // type.
 //
 // A cell may be an int, int64, uint64, float64, string, bool, time.Duration, Estimate or Verdict. A nil cell is empty,
-// and a NaN means that there is no value. A time.Duration is shown in the column's unit, which defaults to seconds. An
-// Estimate adds the column NAME_ci95 to the data files.
+// and a NaN means that there is no value. A time.Duration is shown in the column's unit, which defaults to seconds. For
+// an Estimate, the data files get a second column, with the suffix _ci95, that holds the half-width of the confidence
+// interval.
 func (t *Table) Add(cells ...any) {
 	if len(cells) != len(t.Columns) {
 		panic("experiment: table " + t.Name + ": wrong number of cells")
@@ -99,7 +100,7 @@ func (r *Report) AddSeries(name, title string, columns ...Column) *Series {
 	return s
 }
 
-// Add appends a row and retains the slice. It panics on a wrong number of values.
+// Add appends a row without copying the values. It panics unless there is one value per column.
 func (s *Series) Add(values ...float64) {
 	if len(values) != len(s.Columns) {
 		panic("experiment: series " + s.Name + ": wrong number of values")
@@ -123,7 +124,8 @@ type Axis struct {
 	Log2     bool   // logarithmic with ticks at powers of two
 	FromZero bool   // always include 0
 	Ticks    []Tick // tick positions in ascending order; nil selects round numbers
-	// Words marks a categorical axis. Its tick labels are category names, and the numeric values only position them.
+	// Words is true for a categorical axis. The tick labels of such an axis are category names, and the ticks' numeric
+	// values only determine where the names are drawn.
 	Words bool
 }
 
@@ -144,8 +146,8 @@ const (
 	Bars              // vertical bars, as for a histogram
 )
 
-// Line is one data series in a Figure. Lines with the same Name are drawn in the same color. The line's origin (the
-// field Of) selects the dash pattern.
+// Line is one data series in a Figure. Lines with the same Name are drawn in the same color. The dash pattern shows
+// where the values come from, which is given by the [Origin] in the field Of.
 type Line struct {
 	Name   string // label in the legend
 	Of     Origin

@@ -43,8 +43,8 @@ func (c Column) inUnit(d time.Duration) float64 {
 	return float64(d) / float64(unit)
 }
 
-// Text formats a cell for display, as Column.Text does. In a table of run metrics, it also formats fractions as
-// percentages, so that the fraction 1 is not mistaken for a count.
+// Text formats a cell for display, as Column.Text does. If the table lists the metrics of scenario runs, Text also
+// formats fractions as percentages, so that a reader does not mistake the fraction 1 (100%) for a count of one.
 func (t *Table) Text(row, column int) string {
 	c, cell := t.Columns[column], t.Rows[row][column]
 	if rowName, _ := t.Rows[row][0].(string); t.metrics && (isShare(c.Name) || c.Name == "value" && isShare(rowName)) {

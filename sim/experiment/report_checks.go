@@ -46,7 +46,7 @@ type Answers struct {
 	Writes        int `json:"writes_done"`
 	Gets          int `json:"gets"`
 	GetsFailed    int `json:"gets_failed"`
-	GetsStale     int `json:"gets_stale"` // gets that missed a write acknowledged before they started
+	GetsStale     int `json:"gets_stale"` // reads that missed a write that was acknowledged before the read began
 }
 
 // AnswersOf extracts the response counts from the totals of a run.

@@ -103,8 +103,8 @@ type Dir struct {
 	Path string
 	// Complete reports whether a run with the same settings and code has finished here.
 	Complete bool
-	// Outdated is the commit that produced earlier results in this directory, if OpenDir discarded those results because
-	// the code has changed. Otherwise it is empty.
+	// Outdated is set if OpenDir discarded earlier results because the code has changed. It names the commit that produced
+	// the discarded results.
 	Outdated string
 	// Shortfall summarizes the failures in the saved report; see Report.Shortfall.
 	Shortfall string
@@ -113,8 +113,8 @@ type Dir struct {
 	files []string // of the earlier run
 }
 
-// OpenDir creates or reopens a result directory. If fresh is true, OpenDir discards any earlier results. Otherwise it
-// compares the earlier results with meta.
+// OpenDir creates or reopens a result directory. If fresh is true, OpenDir discards any earlier results. Otherwise
+// OpenDir compares meta, which describes the new run, with the description saved by the earlier run.
 //
 // If the settings and the code are the same, OpenDir keeps the results, so that an interrupted run can resume. If only
 // the code differs, OpenDir discards the results. If the settings differ, OpenDir returns ErrOther.

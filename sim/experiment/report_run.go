@@ -13,9 +13,9 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// Simulate runs the scenario with sim.Run and reports progress to the given Point. The function prepare, if not nil,
-// may modify the world's options. If an enabled check was never active, Simulate returns the result together with a
-// *sim.UncheckedError.
+// Simulate runs the scenario with sim.Run and reports progress to the given Point. The last argument is an optional
+// function that may modify the simulator's options before the run starts. If an enabled check was never active,
+// Simulate returns the result together with a *sim.UncheckedError.
 func Simulate(ctx context.Context, s sim.Scenario, at *Point, prepare func(*sim.Options)) (*sim.Result, error) {
 	at.Span(s.Duration + s.Heal)
 	res, err := sim.Run(ctx, s, sim.Observer{
@@ -112,7 +112,8 @@ func healedSeconds(res *sim.Result) float64 {
 	return res.Healed.Seconds()
 }
 
-// OfRun builds the report for a simulator run. The argument failed is the run's error, or nil if all checks passed.
+// OfRun builds the report for a simulator run. The second argument is the error that the run returned, or nil if all
+// checks passed.
 func OfRun(res *sim.Result, failed error) *Report {
 	r := &Report{Summary: runSummary(res, failed)}
 	t := r.AddTable("totals", "Totals",

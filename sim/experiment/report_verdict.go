@@ -47,8 +47,8 @@ func (t Tolerance) Slack(amount float64) Tolerance {
 	return t
 }
 
-// Judge returns a Verdict on whether got is within the tolerance of target. A NaN fails, because it means that the
-// measurement is missing.
+// Judge returns a Verdict that passes if the measured value (got) deviates from the target by no more than t allows. A
+// NaN fails, because it means that the measurement is missing.
 func (t Tolerance) Judge(got, target float64) Verdict {
 	diff := got - target
 	ok := diff <= t.limit(t.above, target) && -diff <= t.limit(t.below, target)
@@ -64,7 +64,8 @@ func (t Tolerance) limit(share, target float64) float64 {
 	return share*size + t.slack + 1e-12*(size+t.slack)
 }
 
-// Demand returns a Verdict that passes if ok is true. The verdict's text is formatted as by fmt.Sprintf.
+// Demand returns a Verdict for a pass-or-fail condition that has no tolerance. The verdict passes if ok is true. The
+// verdict's text is formatted as by fmt.Sprintf.
 func Demand(ok bool, format string, args ...any) Verdict {
 	return Verdict{OK: ok, Text: fmt.Sprintf(format, args...)}
 }

@@ -11,9 +11,10 @@ import (
 
 // Write saves the report r in the directory. The report may be nil. Write creates report.html, params.json, and
 // schema.json, which documents every column. It writes every table, series and figure as CSV and JSONL, and every
-// figure as PNG and SVG too. It also writes the extra files.
+// figure as PNG and SVG too. Any extra files that the caller passes are written to the directory too.
 //
-// If complete is false, Write marks the report as unfinished and keeps the saved points, so that the run can resume.
+// If the argument complete is false, Write marks the report as unfinished and keeps the saved results of individual
+// simulations (see [Points]), so that the run can resume.
 func (d *Dir) Write(r *Report, complete bool, extra ...File) error {
 	if r == nil {
 		r = &Report{}

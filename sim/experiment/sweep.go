@@ -79,7 +79,7 @@ func (s Sweep) settings() int {
 }
 
 // Points returns the number of runs in the sweep. Each run is called a point. If the sweep has n seeds, point i uses
-// the seed First + i%n and the combination of axis values with the index i/n.
+// seed First + i%n and combination number i/n of the axis values.
 func (s Sweep) Points() int { return s.settings() * s.seeds() }
 
 // values returns the values of a setting, one for each axis; the last axis changes fastest.
