@@ -275,9 +275,9 @@ func (s *snapshot) sufficientPrincipals(r int) []Broken {
 	case principals > r:
 		return nil
 	case skipped == none:
-		return []Broken{{SufficientPrincipals, fmt.Sprintf("found %d (all members), want %d", principals, r+1)}}
+		return []Broken{{SufficientPrincipals, fmt.Sprintf("the number of principals (members that no successor list skips) is %d, want %d; the ring has too few members", principals, r+1)}}
 	}
-	return []Broken{{SufficientPrincipals, fmt.Sprintf("found %d, want %d; %s is skipped", principals, r+1, s.at(skipped).Self)}}
+	return []Broken{{SufficientPrincipals, fmt.Sprintf("the number of principals (members that no successor list skips) is %d, want %d; %s is skipped", principals, r+1, s.at(skipped).Self)}}
 }
 
 // lists checks NoDuplicates and OrderedSuccessorLists. Entries whose distances from the member grow strictly are both
@@ -290,13 +290,13 @@ func (s *snapshot) lists() []Broken {
 			continue
 		}
 		if duplicates == nil && hasDuplicates(v) {
-			duplicates = []Broken{{NoDuplicates, fmt.Sprintf("%s has the list %v", v.Self, v.Succs)}}
+			duplicates = []Broken{{NoDuplicates, fmt.Sprintf("%s has the successor list %v", v.Self, v.Succs)}}
 		}
 		// Such a list is in order in one case only: it comes round to the member itself with its last entry, and not before.
 		k := len(v.Succs)
 		wraps := k >= 2 && v.Succs[k-1].ID == v.Self.ID && clockwise(v.Self.ID, v.Succs[:k-1])
 		if disorder == nil && k >= 2 && !wraps {
-			disorder = []Broken{{OrderedSuccessorLists, fmt.Sprintf("%s has the list %v", v.Self, v.Succs)}}
+			disorder = []Broken{{OrderedSuccessorLists, fmt.Sprintf("%s has the successor list %v", v.Self, v.Succs)}}
 		}
 		if duplicates != nil && disorder != nil {
 			break
@@ -367,7 +367,7 @@ func (s *snapshot) principalsInRing() []Broken {
 func (s *snapshot) connectedAppendages() []Broken {
 	for p, f := range s.fate {
 		if f == none {
-			return []Broken{{ConnectedAppendages, fmt.Sprintf("%s does not reach a ring", s.at(p).Self)}}
+			return []Broken{{ConnectedAppendages, fmt.Sprintf("following the successors of %s does not lead to a ring", s.at(p).Self)}}
 		}
 	}
 	return nil

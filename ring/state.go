@@ -41,7 +41,7 @@ type State struct {
 // r is the length of a full successor list and must be at least 1.
 func NewState(self Ref, r int) *State {
 	if r < 1 {
-		panic(fmt.Sprintf("ring: successor list of length %d", r))
+		panic(fmt.Sprintf("ring: the successor list length must be at least 1, got %d", r))
 	}
 	return &State{self: self, pred: self, r: r}
 }
@@ -55,7 +55,7 @@ func NewState(self Ref, r int) *State {
 func (s *State) Ideal(members []Ref) {
 	i, ok := slices.BinarySearchFunc(members, s.self.ID, func(m Ref, id ID) int { return m.ID.Compare(id) })
 	if !ok {
-		panic("ring: Ideal: self is not a member")
+		panic("ring: Ideal: the member list does not include this node")
 	}
 	n := len(members)
 	s.pred = members[(i+n-1)%n]

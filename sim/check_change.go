@@ -53,7 +53,7 @@ func (c *Checker) checkIncrement(k *keyHistory, op *Operation, b *begun, stable 
 		n.since, n.numbers, n.highest = c.since, make(map[int64]bool), 0
 	}
 	if n.numbers[number] || number <= b.count {
-		c.report(CheckCount, fmt.Sprintf("increment of %q, started at %v in a ring stable since %v, returned %d, version %v: a duplicate, or not above the %d returned before it started",
+		c.report(CheckCount, fmt.Sprintf("increment of %q, started at %v in a ring stable since %v, returned %d, version %v: this result is a duplicate, or is not above %d, which was returned before the increment started",
 			op.Key, op.Begin, c.since, number, op.Result.Version, b.count), append(c.groupHosts(k), op.From)...)
 		return false
 	}

@@ -53,7 +53,7 @@ func (c *Checker) promisesChanged(h *Host) {
 			continue
 		}
 		if a, b := c.majorities(d.Arc.Through); !b.IsZero() {
-			c.report(CheckTitle, fmt.Sprintf("ballots %v and %v both own %v", a, b, d.Arc.Through.Short()), h.Number())
+			c.report(CheckTitle, fmt.Sprintf("two owners are elected at once: ballots %v and %v both own position %v", a, b, d.Arc.Through.Short()), h.Number())
 			return
 		}
 	}

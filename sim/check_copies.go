@@ -161,7 +161,7 @@ func (c *Checker) copiesLost(disks int) {
 		}
 		holders := c.holders(k, k.acked.version)
 		if n := len(holders); n < k.copies-disks {
-			c.report(CheckCopies, fmt.Sprintf("version %v of %q, acknowledged at %v, was on %d disks; %d were lost, but it is now on only %d: %s",
+			c.report(CheckCopies, fmt.Sprintf("version %v of %q, acknowledged at %v, was on %d disks; %d disks were lost, but the version is now on only %d: %s",
 				k.acked.version, k.key, k.acked.end, k.copies, disks, n, addrsOf(holders)), c.groupHosts(k)...)
 			return
 		}

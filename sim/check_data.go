@@ -186,7 +186,7 @@ func (c *Checker) checkWrite(k *keyHistory, op *Operation, b *begun) {
 		}
 	}
 	if level != node.LevelOne && b.kept && c.kept() && c.armedFrom == b.from && b.exact.version.Newer(v) {
-		c.report(CheckOrder, fmt.Sprintf("%s of %q was acknowledged with version %v, but the newer %v was acknowledged at %v, before it started", op.Kind, op.Key, v,
+		c.report(CheckOrder, fmt.Sprintf("%s of %q was acknowledged with version %v, but the newer %v was acknowledged at %v, before this write started", op.Kind, op.Key, v,
 			b.exact.version, b.exact.end), append(c.groupHosts(k), op.From)...)
 		return
 	}
@@ -238,7 +238,7 @@ func (c *Checker) checkClock(op *Operation) bool {
 	case v.Newer(latest.version):
 		c.latest[v.Origin] = acked{version: v, begin: op.Begin, end: c.w.Now()}
 	case latest.end < op.Begin:
-		c.report(CheckClock, fmt.Sprintf("%s of %q was acknowledged with version %v, but the same server had assigned %v, acknowledged at %v, before it started", op.Kind, op.Key, v,
+		c.report(CheckClock, fmt.Sprintf("%s of %q was acknowledged with version %v, but the same server had assigned %v to a write that was acknowledged at %v, before this write started", op.Kind, op.Key, v,
 			latest.version, latest.end), op.From)
 		return false
 	}

@@ -205,7 +205,7 @@ func (d *Drill) validate() error {
 		case !slices.Contains([]string{ActionJoin, ActionKill, ActionLeave}, a.Kind):
 			return fmt.Errorf("drill %s: %q, want join, kill or leave", d.Name, a.Kind)
 		case a.Kind == ActionJoin && a.Host != next:
-			return fmt.Errorf("drill %s: join %d, but the next new host is %d", d.Name, a.Host, next)
+			return fmt.Errorf("drill %s: join %d: new hosts must be numbered consecutively, and the next new host is %d", d.Name, a.Host, next)
 		case a.Kind == ActionJoin:
 			next++
 		case a.Host >= next:
@@ -214,7 +214,7 @@ func (d *Drill) validate() error {
 	}
 	for i, h := range d.Holds {
 		if i > 0 && h.Step <= d.Holds[i-1].Step {
-			return fmt.Errorf("drill %s: hold steps must ascend, but %d follows %d", d.Name, h.Step, d.Holds[i-1].Step)
+			return fmt.Errorf("drill %s: the \"hold\" lines must be in ascending order of step number, but %d follows %d", d.Name, h.Step, d.Holds[i-1].Step)
 		}
 	}
 	c := d.config()

@@ -30,7 +30,7 @@ func (h *Host) handle(c *call, a *answer) {
 	case MethodArrived:
 		a.err = p.Arrived(*q.arrival)
 	default:
-		panic("sim: a call of " + c.method.String())
+		panic("sim: no handler for the method " + c.method.String())
 	}
 }
 

@@ -103,7 +103,7 @@ func (h *Host) Crash() {
 // restarting the old one. Replace panics if the server is running.
 func (h *Host) Replace() {
 	if h.state == running {
-		panic("sim: Replace of " + h.addr + ", whose server is running")
+		panic("sim: Replace was called on " + h.addr + " while its server is running")
 	}
 	h.generation++
 	h.draw()

@@ -48,7 +48,7 @@ func (s Scenario) memoryProblems(available func() (bytes int, ok bool)) []Proble
 		return nil
 	}
 	var v validator
-	v.bad("nodes", "%d servers with vnodes: %d need at least %s of memory, but only %s is available; set memory: BYTES to override the limit",
+	v.bad("nodes", "%d servers with %d virtual nodes each need at least %s of memory, but only %s is available; to override the limit, set the field \"memory\" to a number of bytes",
 		s.Nodes, s.VNodes, readable(need), readable(limit))
 	return v.problems
 }

@@ -34,7 +34,7 @@ func (s Scenario) problems() []Problem {
 	v.count("vnodes", s.VNodes, 1, maxVNodes)
 	v.count("groups", s.Groups, 1, maxNodes)
 	if s.Zones && s.Groups < 2 {
-		v.bad("zones", "needs groups: 2 or more")
+		v.bad("zones", "the field \"groups\" must be 2 or more, because each group becomes a zone")
 	}
 	v.duration("duration", s.Duration, time.Millisecond)
 	v.duration("warmup", s.Warmup, 0)
@@ -109,7 +109,7 @@ func (v *validator) network(n Network) {
 		v.bad(path+".max", "%v, want more than 0 and at least min = %v", l.Max, l.Min)
 	}
 	if l.Model == LatencyMatrix && l.File == "" {
-		v.bad(path+".file", "missing: model: matrix needs a file of round-trip times")
+		v.bad(path+".file", "missing: the latency model \"matrix\" needs a file of round-trip times")
 	}
 	v.fraction("network.loss", n.Loss)
 	v.fraction("network.duplicate", n.Duplicate)
@@ -145,15 +145,15 @@ func (v *validator) churn(path string, c Churn, s Scenario) {
 	v.duration(path+".interval", c.Interval, 0)
 	switch {
 	case c.Kind == ChurnPoisson && c.Joins+c.Leaves+c.Crashes == 0:
-		v.bad(path, "want joins, leaves or crashes, in events per second")
+		v.bad(path, "set at least one of the fields \"joins\", \"leaves\" and \"crashes\", in events per second")
 	case c.Kind == ChurnFlashCrowd && c.Count == 0:
-		v.bad(path, "want count, the number of servers that join")
+		v.bad(path, "set the field \"count\" to the number of servers that join")
 	case c.Kind == ChurnTrace && c.File == "":
-		v.bad(path, "want file, with lines time,node,event")
+		v.bad(path, "set the field \"file\" to a trace file whose lines have the form time,node,event")
 	case c.Kind == ChurnGroups && c.Interval == 0:
-		v.bad(path, "want interval, the mean time between group failures")
+		v.bad(path, "set the field \"interval\" to the mean time between group failures")
 	case c.Kind == ChurnGroups && s.Groups < 2:
-		v.bad(path, "want groups: 2 or more at the top level of the scenario")
+		v.bad(path, "set the field \"groups\" to 2 or more at the top level of the scenario")
 	}
 }
 
@@ -164,7 +164,7 @@ func (v *validator) window(path string, from, until time.Duration, s Scenario) {
 		v.bad(path+".from", "%v, want less than the duration %v", from, s.Duration)
 	}
 	if until != 0 && until <= from {
-		v.bad(path+".until", "%v, want more than from = %v", until, from)
+		v.bad(path+".until", "%v, want a time later than the field \"from\", which is %v", until, from)
 	}
 }
 
@@ -216,11 +216,11 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	if w.Exponent != 0 {
 		v.positive(path+".exponent", w.Exponent)
 		if w.Distribution != Zipf {
-			v.bad(path+".exponent", "has no effect without distribution: zipf")
+			v.bad(path+".exponent", "has no effect unless the field \"distribution\" is zipf")
 		}
 	}
 	if w.Distribution == Zipf && w.Keys < 1 {
-		v.bad(path+".keys", "want the number of keys for distribution: zipf")
+		v.bad(path+".keys", "missing: the zipf distribution needs the number of keys")
 	}
 	v.count(path+".value-bytes", w.ValueBytes, 0, s.Node.MaxValueBytes)
 	if _, err := node.ParseLevel(w.Level); w.Level != "" && err != nil {
@@ -234,7 +234,7 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 		v.bad(path+".ttl", "%v, want 1ms to %v", w.TTL, node.MaxTTL)
 	}
 	if w.From+w.Preload >= s.Duration {
-		v.bad(path+".preload", "%v, want it to end before the duration %v", w.Preload, s.Duration)
+		v.bad(path+".preload", "%v is too long: preloading must finish before the run ends at %v", w.Preload, s.Duration)
 	}
 }
 
@@ -270,7 +270,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		v.bad(path+".for", "missing: a repeating fault needs a duration")
 	}
 	if f.Until != 0 && (f.Every == 0 || f.Until <= f.At) {
-		v.bad(path+".until", "%v, want a time after at = %v; the field every must also be set", f.Until, f.At)
+		v.bad(path+".until", "%v, want a time later than the field \"at\", which is %v; the field \"every\" must also be set", f.Until, f.At)
 	}
 	v.victims(path, f, s)
 	v.fraction(path+".probability", f.Probability)
@@ -290,7 +290,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		}
 	case FaultClock:
 		if f.Offset == 0 && f.Drift == 0 {
-			v.bad(path, "want offset or drift")
+			v.bad(path, "set the field \"offset\" or the field \"drift\"")
 		}
 		if !(f.Drift > -1 && f.Drift < 1) {
 			v.bad(path+".drift", "%v, want more than -1 and less than 1 (seconds per second)", f.Drift)
@@ -310,10 +310,10 @@ func (v *validator) victims(path string, f Fault, s Scenario) {
 		}
 	}
 	if ways > 1 {
-		v.bad(path, "set only one of nodes, count, share, group and shares")
+		v.bad(path, "set only one of the fields \"nodes\", \"count\", \"share\", \"group\" and \"shares\"")
 	}
 	if ways == 0 && (f.Kind == FaultCrash || f.Kind == FaultPause || f.Kind == FaultOneWay || f.Kind == FaultFull) {
-		v.bad(path, "want the affected servers: nodes, count, share or group")
+		v.bad(path, "select the affected servers with one of the fields \"nodes\", \"count\", \"share\" and \"group\"")
 	}
 	for i, n := range f.Nodes {
 		v.count(fmt.Sprintf("%s.nodes[%d]", path, i), n, 0, maxNodes)

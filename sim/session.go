@@ -33,7 +33,7 @@ func newSessions(d Distribution) (sessions, error) {
 		}
 	}
 	if given != 1 {
-		return sessions{}, errors.New("want one of mean, median and scale")
+		return sessions{}, errors.New("set exactly one of the fields \"mean\", \"median\" and \"scale\"")
 	}
 	switch {
 	case d.Mean > 0:
@@ -58,10 +58,10 @@ func (s sessions) checkShape(d Distribution) error {
 		}
 	case DistExponential, DistConstant:
 		if s.shape != 0 {
-			return fmt.Errorf("%s has no shape", s.kind)
+			return fmt.Errorf("the field \"shape\" does not apply to the %s distribution", s.kind)
 		}
 		if s.kind == DistConstant && d.Mean == 0 {
-			return errors.New("constant: set the value with mean")
+			return errors.New("constant: put the value in the field \"mean\"")
 		}
 	default:
 		return fmt.Errorf("kind %q, want one of: %s, %s, %s, %s", s.kind, DistExponential, DistPareto, DistWeibull, DistConstant)

@@ -16,9 +16,10 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const benchLong = `Measure the simulator's speed (events per second) and memory use (bytes per node) at several ring sizes. Nodes
-stabilize every 30 seconds, as in the Chord papers, and there is one lookup per second for every 100 nodes. The
-sizes are measured one after another, on one core. A million nodes take several minutes and several GiB.`
+const benchLong = `Measure the simulator's speed (events per second) and memory use (bytes per node) at several ring sizes. Each node
+checks its successor (stabilizes) every 30 seconds, as in the Chord papers. The workload is one lookup per second
+for every 100 nodes. The sizes are measured one after another, on one core. A ring of a million nodes takes several
+minutes and several GiB of memory.`
 
 type benchFlags struct {
 	nodes    []int

@@ -13,13 +13,13 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const experimentLong = `Reproduce a figure or table from a paper with chordd's code, and compare the results with the paper's. By default,
-an experiment runs at the same scale as in the paper and may take hours. With --quick it runs a smaller version in
-seconds.
+const experimentLong = `Use chordd's protocol code to reproduce a figure or table from a research paper, and compare the results with the
+published ones. By default, an experiment runs at the same scale as in the paper and may take hours. With --quick,
+a smaller version runs in seconds.
 
 Finished data points are saved, so an interrupted experiment resumes where it stopped. A finished experiment is not
-run again unless you pass --fresh or chordsim itself has changed. The exit code is 9 if a result is outside its
-tolerance.
+run again unless you pass --fresh or chordsim itself has changed. The exit code is 9 if a result deviates from
+its expected value by more than the experiment allows.
 
 "chordsim experiment NAME --params" lists an experiment's parameters.`
 

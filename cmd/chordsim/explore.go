@@ -24,11 +24,12 @@ const exploreLong = `Search for race conditions by running a drill with its even
 in which a few nodes join, crash or leave. DRILL is a file or the name of a built-in drill. By default, all built-in
 drills run.
 
-Normally, the steps of a drill (message deliveries, timers and tasks) run in first-in, first-out order. Delaying one
-step is called a departure from that order, and each resulting order is called a schedule. This command runs every
-schedule that has at most --departures delays, and runs the correctness checks after every step.
+Normally, the steps of a drill (message deliveries, timers and tasks) run in first-in, first-out order. This command
+produces other orders, called schedules, by delaying individual steps. It tries every schedule with up to N delayed
+steps, where --departures sets N, and runs the correctness checks after every step.
 
-If a schedule fails a check, explore minimizes it, saves it as a script for "chordsim replay", and exits with code 9.`
+If a schedule fails a check, the command simplifies the schedule as far as it can, saves it as a drill file for
+"chordsim replay", and exits with code 9.`
 
 // The grains of --grain.
 const (
@@ -67,10 +68,10 @@ func newExplore(a *app) *cobra.Command {
 	fl := cmd.Flags()
 	fl.SortFlags = false
 	fl.IntVar(&f.departures, "departures", 4, "maximum number of delayed steps in one schedule")
-	fl.StringVar(&f.grain, "grain", grainBoth, "what counts as a step: deliveries (of messages), sections (critical sections of the code), or both (one search with each)")
+	fl.StringVar(&f.grain, "grain", grainBoth, "size of a step: deliveries (a step handles a whole message), sections (a step runs one critical section of the code), or both (search twice, once with each size)")
 	fl.DurationVar(&f.window, "window", 0, "delay only steps that are due within this time after the drill starts (default: set by the drill)")
 	fl.IntVar(&f.hold, "hold", 0, "how many other steps on the same server may overtake a delayed step (default 1)")
-	fl.StringVar(&f.out, "out", defaultOut, "`directory` for the scripts of failing schedules")
+	fl.StringVar(&f.out, "out", defaultOut, "`directory` in which failing schedules are saved as drill files")
 	cli.CompleteWith(cmd, "grain", grainDeliveries, grainSections, grainBoth)
 	return cmd
 }

@@ -61,7 +61,7 @@ func explain(err error) *cli.Failure {
 	case errors.As(err, &never):
 		return &cli.Failure{
 			Exit: cli.ExitUnhealthy, Code: "NOT_CHECKED", Message: err.Error(), Err: err,
-			Hint: "These checks start only in a healthy ring. They need more servers than node.successors, no network.loss, and a short enough checks.every.",
+			Hint: "These checks start only in a healthy ring. In the scenario, set nodes higher than node.successors, set network.loss to 0, and make checks.every much shorter than the run.",
 		}
 	}
 	f := &cli.Failure{Exit: cli.ExitOther, Code: "OTHER", Message: err.Error(), Err: err}

@@ -9,7 +9,8 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const mergeLong = `Merge the shards of a sweep, or sweeps of the same grid over consecutive seed ranges. The result is identical to
+const mergeLong = `Merge partial results of "chordsim sweep" into one report. The parts are either the shards of one sweep (--shard),
+or sweeps that differ only in their --seeds ranges. Those ranges must be consecutive. The result is identical to
 that of running the whole sweep at once. PART is a result directory, or a directory that contains several result
 directories.
 

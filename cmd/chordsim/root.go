@@ -15,8 +15,9 @@ const groupOther = "other"
 // scenarioDocs documents the scenario format. It is a URL because users may not have the repository.
 const scenarioDocs = "https://github.com/chordkv/chord/blob/main/sim/scenarios/README.md"
 
-const rootLong = `chordsim runs chordd's protocol code in virtual time. It simulates rings of three to a million nodes
-in one process, with churn, faults and correctness checks. The same seed always gives the same run.
+const rootLong = `chordsim runs chordd's protocol code in virtual time. In one process, it simulates a ring of between
+three and a million nodes, with churn (nodes joining, leaving and crashing), faults and correctness checks.
+The same seed always gives the same run.
 
   chordsim list                          list scenarios and experiments
   chordsim run first                     run a built-in scenario
@@ -28,7 +29,7 @@ in one process, with churn, faults and correctness checks. The same seed always 
 Each run writes a directory with a self-contained report.html, plots (PNG, SVG), all data (CSV, JSONL), and
 params.json, which records the command, seed and commit needed to reproduce it.
 
-Every flag can also be set in the environment: --out is CHORDSIM_OUT.
+Every flag can also be set with an environment variable. For example, CHORDSIM_OUT sets --out.
 
 Exit codes: 0 success; 1 other failure; 2 invalid usage or scenario; 4 the output directory contains other files, or
 parts of a sweep are missing; 7 permission denied; 9 a check failed or never ran because its preconditions were

@@ -13,8 +13,9 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const runLong = `Run a scenario. SCENARIO is a file or the name of a built-in scenario. The default is a ring of 1,000
-nodes that stabilize every 30 seconds, as in the Chord papers, with lookups from random nodes.
+const runLong = `Run a scenario. SCENARIO is a file or the name of a built-in scenario. Without SCENARIO, the command
+simulates a ring of 1,000 nodes in which random nodes perform lookups. Each node checks its successor (stabilizes)
+every 30 seconds, as in the Chord papers.
 
 The same scenario and seed always give the same run; compare the printed checksums to confirm this. The exit code is
 9 if a check fails, or never runs because its preconditions are never met. Ctrl-C stops the run and writes the

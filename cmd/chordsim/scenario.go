@@ -87,7 +87,7 @@ var fields = []struct{ flag, path, usage string }{
 	{"loss", "network.loss", "`probability` that a message is lost"},
 	{"successors", "node.successors", "`length` of the successor lists"},
 	{"gossip", "gossip.on", "`true` enables gossip, so that lookups take one hop"},
-	{"stabilize", "node.stabilize-interval", "`time` between stabilization rounds; while the ring is unchanged, it grows up to node.stabilize-quiet"},
+	{"stabilize", "node.stabilize-interval", "`time` between a node's checks of its successor; while the ring is unchanged, nodes back off to the interval in the scenario field node.stabilize-quiet"},
 }
 
 // add adds the flags; set is what --set is for.
@@ -97,7 +97,7 @@ func (f *scenarioFlags) add(cmd *cobra.Command, set string) {
 		fl.String(field.flag, "", field.usage)
 	}
 	fl.StringVar(&f.lookups, "lookups", "", "total `rate` of lookups per second; cannot be used with SCENARIO (default 10)")
-	fl.StringVar(&f.style, "style", "", "lookup `style`: iterative (the origin contacts each hop) or recursive (each hop forwards the query)")
+	fl.StringVar(&f.style, "style", "", "lookup `style`: iterative (the node that starts a lookup contacts every hop itself) or recursive (each hop forwards the query)")
 	fl.StringArrayVar(&f.set, "set", nil, set)
 	cli.Rare(fl, "vnodes", "latency", "loss", "successors", "gossip", "stabilize", "lookups", "style") // --set does that, too
 	cli.CompleteWith(cmd, "latency", sim.LatencyConstant, sim.LatencyUniform, sim.LatencyExponential, sim.LatencySpace, sim.LatencyInternet, sim.LatencyMatrix)

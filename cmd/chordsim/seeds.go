@@ -33,7 +33,7 @@ preconditions were never met.`
 const standardScenario = "standard-faults"
 
 // verifyUsage explains --verify-wire.
-const verifyUsage = "`fraction` of messages, 0 to 1, to encode and decode as protobuf"
+const verifyUsage = "`fraction` of messages, 0 to 1, to encode and decode as protobuf, which tests the wire format"
 
 type seedsFlags struct {
 	scenario scenarioFlags
@@ -72,13 +72,13 @@ func newSeeds(a *app) *cobra.Command {
 	fl := cmd.Flags()
 	fl.SortFlags = false
 	fl.IntVar(&f.count, "count", 100, "number of seeds to run")
-	fl.Uint64Var(&f.first, "first", 0, "first of the consecutive seeds (default: random)")
+	fl.Uint64Var(&f.first, "first", 0, "seed of the first run; later runs count up from it (default: random)")
 	fl.IntVar(&f.most, "most", 3, "stop after this many seeds have failed")
 	fl.BoolVar(&f.swarm, "swarm", false, "for each seed, also randomize the rates of churn, faults and operations, and turn off some kinds of churn and faults")
 	fl.Float64Var(&f.verify, "verify-wire", 0, verifyUsage)
 	fl.IntVar(&f.shrink, "shrink", 200, "maximum number of `runs` spent shrinking the first failing scenario; 0 disables shrinking")
 	f.scenario.add(cmd, "override a scenario field, as `PATH=VALUE`, e.g. network.loss=0.01 or churn[0].joins=2; repeatable")
-	fl.StringVar(&f.out, "out", defaultOut, "`directory` for the scenarios of failing seeds")
+	fl.StringVar(&f.out, "out", defaultOut, "`directory` in which a scenario file is saved for each failing seed")
 	return cmd
 }
 

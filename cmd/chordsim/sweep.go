@@ -51,7 +51,7 @@ func newSweep(a *app) *cobra.Command {
 	fl.SortFlags = false
 	fl.StringVar(&f.seeds, "seeds", "1..3", "seeds to run for each combination, as `FIRST..LAST`")
 	fl.StringVar(&f.shard, "shard", "", "run only shard `I/N` of the sweep, with I from 0 to N-1")
-	f.scenario.add(cmd, "a scenario field and its values, as `PATH=A,B,...`; repeat for a grid")
+	f.scenario.add(cmd, "a scenario field and the values to try, as `PATH=A,B,...`; repeat the flag to vary several fields")
 	f.results.add(cmd, defaultOut+"/sweep-NAME")
 	return cmd
 }

@@ -13,11 +13,12 @@ func availability() *Experiment {
 		Title:  "How often is a key unavailable under churn?",
 		Source: "Chun et al. (Carbonite), NSDI 2006, section 3",
 		About: "This uses the setup of the durability experiment, except that every server returns with its disk, and " +
-			"the mean downtime varies. Random servers read random keys, alternating between level one and a majority " +
-			"quorum, and all disks are inspected periodically. No key may be lost.\n\n" +
-			"The share of keys with no live replica is compared with two models: N replicas without repair (the " +
-			"fraction of servers that are down, to the power of N), and the birth-death process of the durability " +
-			"experiment.",
+			"the mean downtime varies. Random servers read random keys, alternating between reads of one replica and " +
+			"reads of a majority. The experiment inspects all disks periodically. No key may be lost.\n\n" +
+			"The share of keys with no live replica is compared with two models. The first model assumes N replicas " +
+			"and no repair, so the share is the fraction of servers that are down, raised to the power of N. The " +
+			"second is the durability experiment's birth-death model, in which replicas fail and are repaired at " +
+			"constant rates.",
 		Params: []Param{
 			{"departures", "distributions of uptime and downtime: exponential, weibull (shape 0.5)", []string{"exponential", "weibull"}, []string{"exponential"}},
 			{"downs", "mean downtimes of a server", []time.Duration{time.Hour, 4 * time.Hour, 12 * time.Hour}, []time.Duration{4 * time.Hour}},

@@ -18,15 +18,16 @@ func churnBamboo() *Experiment {
 		Name:   "churn-bamboo",
 		Title:  "How short can sessions be before lookups fail?",
 		Source: "Rhea, Geels, Roscoe, Kubiatowicz, USENIX 2004",
-		About: "Each of 1,000 nodes crashes after an exponentially distributed session and is replaced immediately, so " +
-			"the ring keeps its size. The median session varies from three hours down to 1.4 minutes. Nodes stabilize " +
-			"every second, without backoff. Each node looks up a random identifier every 10 s on average.\n\n" +
-			"The paper ran real nodes in ModelNet. With sessions below 23 minutes, FreePastry failed most lookups, " +
-			"and MIT's Chord completed them but took seconds. Bamboo handled sessions of 1.4 minutes with less than " +
-			"900 bytes per node per second.\n\n" +
-			"Differences from the paper: there are no queues and no message loss. Bytes follow p2psim's cost model, " +
-			"20 per message plus 4 per node named in it. The network is the Internet model, with a median round trip " +
-			"of 140 ms.",
+		About: "A session is the time for which a node stays up. Each of 1,000 nodes crashes after an exponentially " +
+			"distributed session and is replaced immediately, so the ring keeps its size. The median session varies " +
+			"from three hours down to 1.4 minutes. Nodes stabilize every second, without backoff. Each node looks up " +
+			"a random identifier every 10 s on average.\n\n" +
+			"The paper ran three DHT implementations in the ModelNet network emulator. With sessions below 23 " +
+			"minutes, FreePastry failed most lookups, and MIT's Chord completed them but took seconds. Bamboo handled " +
+			"sessions of 1.4 minutes with less than 900 bytes per node per second.\n\n" +
+			"Differences from the paper: there are no queues and no message loss. Message sizes are estimated as in " +
+			"the p2psim simulator: 20 bytes per message, plus 4 for each node that the message names. The network is " +
+			"the Internet model, with a median round trip of 140 ms.",
 		Params: []Param{
 			{
 				"sessions", "median session lengths",
@@ -77,9 +78,9 @@ func reportChurnBamboo(r *Report, medians []time.Duration, runs [][]churnPoint) 
 		Column{Name: "path", Unit: "calls", Digits: 2},
 		Column{Name: "timeouts", Digits: 2},
 		Column{Name: "bytes", Unit: "B/node/s", Digits: 0, Doc: "bytes sent per live node, including lookups"},
-		Column{Name: "paper", Of: Paper, Doc: "lookup latency of MIT's Chord; traffic of Bamboo"},
+		Column{Name: "paper", Of: Paper, Doc: "what the paper reports: the lookup latency of MIT's Chord implementation, or the traffic of the Bamboo DHT"},
 		Column{Name: "verdict_right", Head: "right", Doc: "at least 99% correct"},
-		Column{Name: "verdict", Doc: "the median is below one second, and at 1.4 min the traffic is below Bamboo's"},
+		Column{Name: "verdict", Doc: "the median latency is below one second, and with sessions of 1.4 min the traffic is below Bamboo's"},
 	)
 	f := r.AddFigure("latency", "Lookup latency by median session length",
 		Axis{Label: "median session [min]", Log: true}, Axis{Label: "latency [ms]", FromZero: true})

@@ -22,19 +22,20 @@ func churnP2PSim() *Experiment {
 		Name:   "churn-p2psim",
 		Title:  "What do fast lookups cost under churn?",
 		Source: "Li, Stribling, Morris, Kaashoek, Gil, INFOCOM 2005",
-		About: "This is p2psim's benchmark. About half of 1,024 nodes are up at any time. Each stays for an " +
-			"exponentially distributed session with a mean of one hour, crashes, and returns with a new identity " +
-			"after a downtime from the same distribution. Each node looks up a random identifier every 600 s on " +
-			"average, and retries a failed lookup for up to 4 s. The run lasts six hours, and the second half is " +
-			"measured. Cost is all bytes sent by a live node, at 20 per message plus 4 per node named in it. " +
-			"Performance is the median latency of successful lookups. The experiment varies the interval of " +
-			"stabilization and finger updates.\n\n" +
+		About: "This experiment repeats the benchmark that the paper ran in its simulator, p2psim. About half of 1,024 " +
+			"nodes are up at any time. Each stays for an exponentially distributed session with a mean of one hour, " +
+			"crashes, and returns with a new identity after a downtime from the same distribution. Each node looks up " +
+			"a random identifier every 600 s on average, and retries a failed lookup for up to 4 s. The run lasts six " +
+			"hours, and the second half is measured. The cost is the traffic that a live node sends, counted as 20 " +
+			"bytes per message plus 4 for each node that the message names. Performance is the median latency of " +
+			"successful lookups. The experiment varies the interval of stabilization and finger updates.\n\n" +
 			"Differences from the paper: the network is the Internet model, with a median round trip of 140 ms (156 " +
 			"ms in the King data set that p2psim used). The RPC timeout is the peer's mean round-trip time plus four " +
 			"deviations, instead of three round trips. The paper uses recursive lookups and chooses fingers by " +
-			"proximity, like our near mode. Our plain mode uses iterative lookups and classic fingers, like the other " +
-			"experiments. Our nodes also contact known peers every 15 s to detect a split ring, and the cost includes " +
-			"that. Gossip messages are not simulated, so the total includes an estimate of their cost.",
+			"proximity, as this experiment does in the mode called near. The mode called plain uses iterative lookups " +
+			"and classic fingers, like the other experiments. Our nodes also contact known peers every 15 s to detect " +
+			"a split ring, and the cost includes this traffic. Gossip messages are not simulated, so the total " +
+			"includes an estimate of their cost.",
 		Params: []Param{
 			{"ways", "plain: iterative lookups, classic fingers; near: recursive lookups, each finger the nearest of 16 candidates", []string{wayPlain, wayNear}, []string{wayPlain, wayNear}},
 			{"intervals", "intervals between stabilization rounds and between finger updates", seconds(4, 9, 18, 36, 72, 144, 288, 576), seconds(18, 144)},
@@ -131,7 +132,7 @@ func reportChurnP2PSim(r *Report, settings []p2psimSetting, runs [][]churnPoint)
 		Column{Name: "pace", Head: "gossip", Unit: "s", Of: Given, Doc: "gossip pace; 0 means no gossip"},
 		Column{Name: "interval", Unit: "s", Of: Given, Doc: "time between stabilization rounds and between finger updates"},
 		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "bytes sent per live node, including lookups but not gossip"},
-		Column{Name: "spent", Head: "gossip", Of: Theory, Unit: "B/node/s", Digits: 1, Doc: "gossip traffic, estimated with p2psim's cost model"},
+		Column{Name: "spent", Head: "gossip", Of: Theory, Unit: "B/node/s", Digits: 1, Doc: "gossip traffic, estimated as 20 bytes per message plus 4 per node that a message names"},
 		Column{Name: "total", Of: Theory, Unit: "B/node/s", Digits: 1},
 		Column{Name: "search", Unit: "B/node/s", Digits: 1, Doc: "the portion of the bytes column that is spent on detecting a split ring, estimated from the whole run"},
 		Column{Name: "p50", Head: "median", Unit: "ms", Doc: "latency of lookups that returned an owner"},

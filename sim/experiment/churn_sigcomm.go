@@ -21,8 +21,9 @@ func churnSIGCOMM() *Experiment {
 			"some point during the lookup. Message delays are exponential with a mean of 50 ms, and RPCs time out " +
 			"after one second.\n\n" +
 			"Differences from the paper: in the paper, a lookup fails if it reaches a dead node, whereas ours routes " +
-			"around the node. The two curves compare these cases. Our nodes have 16 successors and stabilize " +
-			"immediately when a neighbor changes. The periodic self-lookup that repairs a split ring is disabled.",
+			"around the node. The figure therefore shows both the lookups that failed and the lookups that met a dead " +
+			"node. Our nodes have 16 successors and stabilize immediately when a neighbor changes. Normally each node " +
+			"periodically looks up its own identifier to detect a split ring; that lookup is disabled here.",
 		Params: []Param{
 			{"rates", "joins per second, and also crashes per second", []float64{0.01, 0.02, 0.03, 0.04, 0.05, 0.06, 0.07, 0.08, 0.09, 0.10}, []float64{0.10}},
 			{"nodes", "nodes in the ring", 500, 500},

@@ -39,11 +39,11 @@ func churnToN() *Experiment {
 			"Message delays are exponential with a mean of 50 ms, and RPCs time out after one second.\n\n" +
 			"Differences from the paper: our stabilization runs every 22.5 to 37.5 s and fetches the whole successor " +
 			"list. The paper's runs every 15 to 45 s and updates one successor or finger at a time. We refresh one " +
-			"finger every 30 s, and pause for 300 s when all are correct. A leaving node does not notify its " +
-			"neighbors, as it does in the paper; they notice at their next RPC. Nodes join by Zave's protocol: a node " +
-			"waits until its successor has accepted it, and stabilizes immediately when a neighbor changes. Of the " +
-			"two mechanisms that detect a split ring, the periodic self-lookup is disabled, and contacting known " +
-			"peers every 15 s is enabled.",
+			"finger every 30 s, and pause for 300 s when all are correct. In the paper, a leaving node notifies its " +
+			"neighbors. Here it does not, and the neighbors notice at their next RPC. Nodes join by Pamela Zave's " +
+			"corrected version of the protocol: a node waits until its successor has accepted it, and stabilizes " +
+			"immediately when a neighbor changes. To detect a split ring, nodes contact known peers every 15 s. The " +
+			"other detection mechanism, in which a node periodically looks up its own identifier, is disabled.",
 		Params: []Param{
 			{"rates", "joins per second, and also leaves per second", []float64{0.05, 0.10, 0.15, 0.20, 0.25, 0.30, 0.35, 0.40}, []float64{0.40}},
 			{"nodes", "nodes in the ring", 1000, 1000},

@@ -11,16 +11,18 @@ func durability() *Experiment {
 		Name:   "durability",
 		Title:  "How many keys are lost in a month of churn, and what does repair cost?",
 		Source: "Chun et al. (Carbonite), NSDI 2006; Ramabhadran, Pasquale, INFOCOM 2006",
-		About: "Each server of a ring that stores keys is up for a day on average, crashes, and returns after four hours " +
-			"on average. One time in ten, its disk is lost and an empty server replaces it. Repair bandwidth is " +
-			"limited, so sending one server's worth of data takes six hours. A key is lost if no disk has a replica " +
-			"at the end.\n\n" +
+		About: "The ring stores keys while its servers fail. Each server is up for a day on average, crashes, and " +
+			"returns after four hours on average. In one crash out of ten, the disk is lost and an empty server " +
+			"replaces the crashed one. Repair bandwidth is limited, so sending one server's worth of data takes six " +
+			"hours. A key is lost if no disk has a replica at the end.\n\n" +
 			"Losses are compared with a birth-death model of a key's replicas, which uses the configured failure and " +
 			"return rates and the measured repair rate. Repair traffic is compared with three policies, replayed on " +
-			"the same failures without a network or protocol. The oracle creates a replica only when a disk is " +
-			"permanently lost. Carbonite creates one when fewer than N are up, and reuses replicas that return. The " +
-			"ring policy, which chordd follows, keeps each key on the N servers that follow it on the ring. The ring " +
-			"policy is also replayed with several grace periods, during which a server that is down keeps its place.\n\n" +
+			"the same failures without a network or protocol. The oracle policy knows which failures are permanent, " +
+			"and creates a replica only when a disk is permanently lost. The paper's policy, Carbonite, creates a " +
+			"replica when fewer than the configured N replicas are up, and reuses replicas that return. The ring " +
+			"policy, which chordd follows, keeps each key on the first N servers after the key's ring position. The " +
+			"ring policy is also replayed with several grace periods, during which a server that is down stays in its " +
+			"replica sets.\n\n" +
 			"Servers use gossip. Maintenance is slowed down to suit sessions of a day: stabilization every minute " +
 			"(every ten minutes while nothing changes), sweeps and finger updates every ten minutes, background " +
 			"repair and the search for lost members every hour, a probe every 30 s, and repair 30 s after a change. A " +
@@ -153,7 +155,7 @@ func addDurabilityTable(r *Report) *Table {
 		Column{Name: "lost", Doc: "keys with no replica left on any disk"},
 		Column{Name: "theory_lost", Head: "birth-death", Of: Theory, Digits: 2, Doc: "expected value; whole key ranges are lost at once, so single runs vary widely"},
 		Column{Name: "arc", Head: "keys per range", Of: Given, Digits: 0},
-		Column{Name: "verdict", Doc: "a key is lost only if a disk with a replica was destroyed since the last inspection that found the key"},
+		Column{Name: "verdict", Doc: "every lost key has a cause: a disk that held one of its replicas was destroyed after the key was last seen"},
 	)
 }
 
@@ -177,14 +179,14 @@ func addCostTable(r *Report, patience []time.Duration) *Table {
 		{Name: "departures", Of: Given},
 		{Name: "replicas", Head: "N", Of: Given},
 		{Name: "moved", Digits: 1, Doc: "replicas created per key by repair and sweeps"},
-		{Name: "bytes", Head: "repair", Unit: "B/process/s", Digits: 2, Doc: "traffic for those replicas"},
-		{Name: "compared", Head: "comparison", Unit: "B/process/s", Digits: 2, Doc: "traffic for finding differences between replicas, in p2psim's cost model"},
+		{Name: "bytes", Head: "repair", Unit: "B/process/s", Digits: 2, Doc: "traffic for the replicas that repair and sweeps create"},
+		{Name: "compared", Head: "comparison", Unit: "B/process/s", Digits: 2, Doc: "traffic for finding differences between replicas, estimated as 20 bytes per message plus 4 per node that a message names, plus keys and versions"},
 		{Name: "rule", Head: "ring policy, same delay", Of: Theory, Digits: 1, Doc: "replicas created per key in a replay with the measured repair delay"},
 		{Name: "at_once", Head: "ring policy, no delay", Of: Theory, Digits: 1, Doc: "replicas created per key in a replay that repairs every failure immediately"},
 		{Name: "oracle", Of: Theory, Digits: 1, Doc: "replicas created per key if only permanent disk losses are repaired"},
 		{Name: "ratio", Head: "ours / oracle", Digits: 2},
 		{Name: "carbonite", Head: "Carbonite / oracle", Of: Theory, Digits: 2, Doc: "Carbonite's policy replayed on the same failures; the paper reports 1.44 for a year of PlanetLab, where 1 failure in 98 was permanent"},
-		{Name: "foreknowing", Head: "ring oracle / oracle", Of: Theory, Digits: 2, Doc: "the ring policy if it repaired only permanent losses, which isolates the cost of ring placement"},
+		{Name: "foreknowing", Head: "ring oracle / oracle", Of: Theory, Digits: 2, Doc: "replicas that the ring policy would create if it repaired only permanent losses, relative to the oracle; this isolates the cost of ring placement"},
 	}
 	for _, d := range patience {
 		columns = append(columns, Column{

@@ -42,6 +42,6 @@ func reportAbsence(r *Report, replicas []int, runs []storagePoint) {
 	)
 	for i, pt := range runs {
 		away := pt.Moved - pt.MovedWhole
-		t.Add(replicas[i], pt.Held, away, pt.MovedWhole, Demand(away <= pt.Held && pt.MovedWhole == 0, "%d and %d of %d records", away, pt.MovedWhole, pt.Held))
+		t.Add(replicas[i], pt.Held, away, pt.MovedWhole, Demand(away <= pt.Held && pt.MovedWhole == 0, "%d records moved during the outages and %d after the returns, of %d", away, pt.MovedWhole, pt.Held))
 	}
 }

@@ -15,8 +15,8 @@ func falseSuspicion() *Experiment {
 		About: "This uses the ring of the one-hop experiment, where a lookup goes directly to the owner that gossip " +
 			"names. With a given probability, each membership change also causes a healthy node to be reported dead " +
 			"until the report is refuted 7.5 seconds later. In addition, a given share of all updates arrives 30 " +
-			"seconds late. Gossip is only a hint, so no lookup may return a wrong node; bad reports may only cost " +
-			"extra RPCs. The last row is the same ring without gossip.",
+			"seconds late. Lookups treat gossip only as a hint. False or late reports may therefore cost extra RPCs, " +
+			"but must never make a lookup return a wrong node. The last row is the same ring without gossip.",
 		Params: []Param{
 			{"nodes", "nodes in the ring", 1024, 128},
 			{"session", "mean session length", 20 * time.Minute, 10 * time.Minute},

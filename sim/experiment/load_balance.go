@@ -50,12 +50,13 @@ func loadBalance() *Experiment {
 		Name:   "load-balance",
 		Title:  "How evenly does hashing spread keys over servers?",
 		Source: "SIGCOMM 2001, figures 8 and 9",
-		About: "This places nodes and keys on the ring with chordd's own functions. A server's virtual nodes get their " +
-			"identifiers by hashing its random identity (node.Identity), a key's position is given by ring.Hash, and " +
-			"each node owns the key range that ends at its identifier. The ring is static, so no network is " +
-			"simulated.\n\n" +
-			"In theory, the key ranges of a server with v virtual nodes add up to a gamma distribution with shape v, " +
-			"so its key count is negative binomial. For v = 1, the 99th percentile is ln 100 = 4.6 times the mean.\n\n" +
+		About: "This experiment places nodes and keys on the ring with chordd's own functions. A server's virtual nodes " +
+			"get their identifiers by hashing its random identity (node.Identity), a key's position is given by " +
+			"ring.Hash, and each node owns the key range that ends at its identifier. The ring is static, so no " +
+			"network is simulated.\n\n" +
+			"In theory, the total size of the key ranges of a server with v virtual nodes follows a gamma " +
+			"distribution with shape v, so the server's key count follows a negative binomial distribution. For v = " +
+			"1, the 99th percentile is ln 100 = 4.6 times the mean.\n\n" +
 			"Difference from the paper: identifiers are SHA-256 truncated to 160 bits, instead of SHA-1.",
 		Params: []Param{
 			{"nodes", "servers in the ring", 10_000, 10_000},
@@ -220,12 +221,12 @@ func reportKeys(r *Report, p Params, done []loadPoint) {
 		Column{Name: "paper_p1", Of: Paper},
 		Column{Name: "p99", Head: "99th percentile", Digits: 1},
 		Column{Name: "theory_p99", Of: Theory, Doc: "from the geometric distribution"},
-		Column{Name: "paper_p99", Of: Paper, Doc: "read from the paper's figure; stated in its text for 500,000 keys"},
+		Column{Name: "paper_p99", Of: Paper, Doc: "read from the paper's figure; the value for 500,000 keys is stated in the paper's text"},
 		Column{Name: "p99_by_mean", Head: "99th / mean", Digits: 2},
 		Column{Name: "max_by_mean", Head: "max / mean", Digits: 1},
 		Column{Name: "theory_max_by_mean", Of: Theory, Digits: 1, Doc: "the harmonic number of the number of nodes"},
 		Column{Name: "paper_max_by_mean", Of: Paper, Digits: 1},
-		Column{Name: "verdict", Doc: "the 99th percentile is within 5% of the paper's 4.6 times the mean at 500,000 keys, and of theory elsewhere"},
+		Column{Name: "verdict", Doc: "the 99th percentile is within 5% of the target, which is the paper's value (4.6 times the mean) for 500,000 keys and the theoretical value otherwise"},
 	)
 	f := r.AddFigure("keys", "Keys per node", Axis{Label: "keys in the ring"}, Axis{Label: "keys per node", FromZero: true})
 	p99 := f.AddLine("99th percentile", Ours, Curve)
@@ -269,7 +270,7 @@ func reportVNodes(r *Report, p Params, done []loadPoint) {
 		Column{Name: "paper_p1", Of: Paper, Digits: 2},
 		Column{Name: "p99", Head: "99th percentile", Digits: 2},
 		Column{Name: "theory_p99", Of: Theory, Digits: 2, Doc: "from the negative binomial distribution"},
-		Column{Name: "paper_p99", Of: Paper, Digits: 2, Doc: "read from the paper's figure; stated in its text for 1 and 20"},
+		Column{Name: "paper_p99", Of: Paper, Digits: 2, Doc: "read from the paper's figure; the values for 1 and 20 virtual nodes are stated in the paper's text"},
 		Column{Name: "arc_p99", Head: "99th percentile of ring share", Digits: 2, Doc: "fraction of the ring that a server owns, relative to the mean"},
 		Column{Name: "verdict", Doc: "the 99th percentile is within 10% of the paper's, or of theory where the paper has no value"},
 	)

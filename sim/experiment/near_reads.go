@@ -14,9 +14,10 @@ func nearReads() *Experiment {
 		Name:   "near-reads",
 		Title:  "How much faster is a read from a nearby replica?",
 		Source: "none",
-		About: "Every key has three replicas on the Internet model, and random servers read random existing keys. With " +
-			"gossip, the reading server knows the replicas and contacts them directly: the nearest one at level one, " +
-			"and a majority at level quorum. Without gossip, it looks up the owner, which performs the read.\n\n" +
+		About: "Every key has three replicas, and random servers read random existing keys. Message delays come from the " +
+			"simulator's model of Internet latencies. With gossip, the reading server knows the replicas and contacts " +
+			"them directly: the nearest replica at consistency level one, and a majority at level quorum. Without " +
+			"gossip, the server looks up the key's owner, and the owner performs the read.\n\n" +
 			"A server learns its distance to the peers that have answered its RPCs or gossip probes, so it knows most " +
 			"distances after the warm-up. A quorum is two of three replicas.",
 		Params: []Param{

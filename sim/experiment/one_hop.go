@@ -25,15 +25,16 @@ func oneHop() *Experiment {
 		Name:   "one-hop",
 		Title:  "How fast are lookups when every node knows all others?",
 		Source: "Gupta, Liskov, Rodrigues, NSDI 2004; Li et al., INFOCOM 2005",
-		About: "With gossip, every node knows all members, and a lookup goes directly to the owner. This is compared " +
-			"with the same ring routing by fingers. Each node crashes after an exponentially distributed session and " +
-			"is replaced immediately. Each looks up a random identifier once a minute on average. The stretch of a " +
-			"lookup is its latency divided by the round-trip time between its origin and the owner.\n\n" +
-			"Differences from the papers: OneHop sends each update once down a hierarchy of slices, whereas " +
-			"memberlist's gossip retransmits it about a dozen times per member. Gossip messages are not simulated. " +
-			"The table estimates the cost of probes, responses, updates and full state syncs with p2psim's model, 20 " +
-			"bytes per message plus 4 per node named in it. A slower gossip pace costs less but spreads updates " +
-			"later.",
+		About: "With gossip, every node knows all members, and a lookup goes directly to the owner. The experiment " +
+			"compares these lookups with lookups that use only finger tables, in the same ring. Each node crashes " +
+			"after an exponentially distributed session and is replaced immediately. Each looks up a random " +
+			"identifier once a minute on average. The stretch of a lookup is its latency divided by the round-trip " +
+			"time between its origin and the owner.\n\n" +
+			"Differences from the papers: the papers' system, OneHop, sends each update once through a hierarchy of " +
+			"nodes. Our gossip library, memberlist, retransmits each update about a dozen times per member. Gossip " +
+			"messages are not simulated. The table estimates the cost of probes, responses, updates and full state " +
+			"syncs as 20 bytes per message plus 4 for each node that the message names. A slower gossip pace costs " +
+			"less but spreads updates later.",
 		Params: []Param{
 			{"nodes", "ring sizes", []int{1024, 4096}, []int{256}},
 			{"sessions", "mean session lengths", []time.Duration{20 * time.Minute, time.Hour, 3 * time.Hour}, []time.Duration{time.Hour}},
@@ -171,10 +172,10 @@ func reportHops(r *Report, p Params, done []hopPoint) {
 		Column{Name: "stretch50", Head: "median stretch", Digits: 3, Doc: "latency / round-trip time to the owner"},
 		Column{Name: "stretch95", Head: "95th percentile of stretch", Digits: 3},
 		Column{Name: "bytes", Unit: "B/node/s", Digits: 1, Doc: "traffic, excluding gossip"},
-		Column{Name: "spent", Head: "gossip", Of: Theory, Unit: "B/node/s", Digits: 1, Doc: "gossip traffic, estimated with p2psim's cost model"},
+		Column{Name: "spent", Head: "gossip", Of: Theory, Unit: "B/node/s", Digits: 1, Doc: "gossip traffic, estimated as 20 bytes per message plus 4 per node that a message names"},
 		Column{Name: "total", Of: Theory, Unit: "B/node/s", Digits: 1},
 		Column{Name: "verdict", Doc: "with a gossip pace of 1 s or less: median stretch at most 1.05, 95th percentile at most 1.5, and no wrong lookup. " +
-			"Wrong lookups are allowed with a matrix file, where a live node beyond the RPC timeout counts as dead"},
+			"Wrong lookups are allowed with a matrix file, because a live node whose round trip exceeds the RPC timeout is treated as dead"},
 	)
 	f := r.AddFigure("latency", "Median lookup latency", Axis{Label: "nodes", Log2: true}, Axis{Label: "ms", FromZero: true})
 	lines := map[bool]*Line{true: f.AddLine("by gossip", Ours, Curve), false: f.AddLine("by fingers", Ours, Curve)}

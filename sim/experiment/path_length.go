@@ -45,11 +45,12 @@ func pathLengths() *Experiment {
 		About: "Random nodes look up random identifiers in ideal rings, with all routing tables correct and maintenance " +
 			"disabled. A lookup makes one call (RPC) to each node on its path, and one to the owner, which confirms " +
 			"that it owns the identifier. Small rings vary a lot, so their lookups are spread over several rings.\n\n" +
-			"Figure 10 uses successor lists of one entry and counts hops up to the key's predecessor, which is one " +
-			"call fewer than our lookups make. Section V-D includes the owner: 1/2 log2 N - 1/2 log2 r + 1. That formula is " +
-			"asymptotic. It is off by 0.14 hops for lists of one entry and by more for small rings, so the verdict " +
-			"compares with a model instead: greedy routing over random points on a circle, which shares no code with " +
-			"the protocol.",
+			"Figure 10 of the papers uses successor lists of one entry. It counts hops only up to the key's " +
+			"predecessor, so it counts one call fewer than our lookups make. Section V-D gives a formula that " +
+			"includes the call to the owner: 1/2 log2 N - 1/2 log2 r + 1, for N nodes with r successors each. That " +
+			"formula is asymptotic. It is off by 0.14 hops for lists of one entry and by more for small rings, so the " +
+			"verdict compares with a model instead: greedy routing over random points on a circle, which shares no " +
+			"code with the protocol.",
 		Params: []Param{
 			{"nodes", "ring sizes", powersOfTwo(3, 14, 17, 20), []int{8, 128, 4096}},
 			{"successors", "lengths of the successor list", []int{1, 16}, []int{1, 16}},

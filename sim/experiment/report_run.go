@@ -55,9 +55,9 @@ func MetricsOf(res *sim.Result) []Metric {
 	lookups := float64(t.Lookups.Done())
 	m := []Metric{
 		{"lookups", "", "finished lookups", 0, lookups},
-		{"lookups_right", "", "share that returned the correct owner", 5, float64(t.Lookups.Right) / lookups},
-		{"lookups_wrong", "", "share that returned a wrong node", 5, float64(t.Lookups.Wrong) / lookups},
-		{"lookups_failed", "", "share that returned no owner", 5, float64(t.Lookups.Failed) / lookups},
+		{"lookups_right", "", "share of lookups that returned the correct owner", 5, float64(t.Lookups.Right) / lookups},
+		{"lookups_wrong", "", "share of lookups that returned a wrong node", 5, float64(t.Lookups.Wrong) / lookups},
+		{"lookups_failed", "", "share of lookups that returned no owner", 5, float64(t.Lookups.Failed) / lookups},
 		{"hops", "calls", "mean successful RPCs per lookup", 3, t.Lookups.Hops.Mean()},
 		{"timeouts", "calls", "mean unanswered RPCs per lookup", 3, t.Lookups.Timeouts.Mean()},
 	}
@@ -69,9 +69,9 @@ func MetricsOf(res *sim.Result) []Metric {
 		all := float64(op.of.Done + op.of.Unknown + op.of.Failed)
 		m = append(m,
 			Metric{op.name + "s", "", "finished " + op.name + "s", 0, all},
-			Metric{op.name + "s_done", "", "share that succeeded", 5, float64(op.of.Done) / all},
-			Metric{op.name + "s_failed", "", "share that failed", 5, float64(op.of.Failed) / all},
-			Metric{op.name + "s_unknown", "", "share with an unknown outcome", 5, float64(op.of.Unknown) / all},
+			Metric{op.name + "s_done", "", "share of these operations that succeeded", 5, float64(op.of.Done) / all},
+			Metric{op.name + "s_failed", "", "share of these operations that failed", 5, float64(op.of.Failed) / all},
+			Metric{op.name + "s_unknown", "", "share of these operations with an unknown outcome", 5, float64(op.of.Unknown) / all},
 		)
 		if op.name == "get" {
 			m = append(m, Metric{"gets_stale", "", "share of successful gets that were stale", 7, float64(op.of.Stale) / float64(op.of.Judged)})
@@ -80,7 +80,7 @@ func MetricsOf(res *sim.Result) []Metric {
 	}
 	m = append(m,
 		Metric{"messages", "1/s", "messages sent per live server", 3, t.MessagesPerNode()},
-		Metric{"bytes", "B/s", "bytes sent per live server (p2psim's model)", 2, t.BytesPerNode()},
+		Metric{"bytes", "B/s", "estimated bytes sent per live server", 2, t.BytesPerNode()},
 		Metric{"live", "", "mean number of live servers", 1, t.NodeSeconds / t.Measured.Seconds()},
 		Metric{"joins", "", "servers that joined or restarted", 0, float64(t.Joins)},
 		Metric{"leaves", "", "servers that left gracefully", 0, float64(t.Leaves)},
@@ -151,12 +151,12 @@ func addMessages(r *Report, res *sim.Result) {
 		{Name: "requests", Doc: "sent in the whole run"},
 		{Name: "answers", Head: "responses", Doc: "sent in the whole run"},
 		{Name: "timeouts", Doc: "RPCs that timed out"},
-		{Name: "bytes", Unit: "B", Doc: "requests and responses in p2psim's cost model: 20 per message plus 4 per node named in it, plus keys and values"},
+		{Name: "bytes", Unit: "B", Doc: "estimated size of requests and responses: 20 bytes per message, 4 per node that a message names, plus keys and values"},
 	}
 	if wired {
 		columns = append(columns,
 			Column{Name: "wired", Doc: "messages that were encoded as protobuf"},
-			Column{Name: "wire_bytes", Unit: "B", Doc: "their encoded size, without gRPC framing"})
+			Column{Name: "wire_bytes", Unit: "B", Doc: "size of the messages that were encoded as protobuf, without gRPC framing"})
 	}
 	t := r.AddTable("messages", "Messages", columns...)
 	for m := range sim.Methods {

@@ -14,10 +14,11 @@ func scale() *Experiment {
 		Name:   "scale",
 		Title:  "How many nodes can the simulator handle?",
 		Source: "none",
-		About: "Ideal rings of a thousand to a million nodes run the full protocol for one minute of virtual time. Each " +
-			"node stabilizes and refreshes one finger every 30 s, and the ring serves 1,000 lookups of random " +
-			"identifiers per second. The experiment measures events per second of real time, which depends on the " +
-			"machine, and heap usage. It compares the lookup path length with the formula of ToN 2003, section V-D.",
+		About: "Rings of a thousand to a million nodes start with correct routing tables and run the full protocol for " +
+			"one minute of virtual time. Each node stabilizes and refreshes one finger every 30 s, and the ring " +
+			"serves 1,000 lookups of random identifiers per second. The experiment measures events per second of real " +
+			"time, which depends on the machine, and heap usage. It compares the lookup path length with the formula " +
+			"of ToN 2003, section V-D.",
 		Params: []Param{
 			{"nodes", "ring sizes", []int{1000, 10_000, 100_000, 1_000_000}, []int{1000, 5000}},
 			{"successors", "length of the successor list", 16, 16},
@@ -106,11 +107,11 @@ func reportScale(r *Report, p Params, done []scalePoint) {
 		Column{Name: "build", Unit: "s", Digits: 2, Doc: "real time to build the ring"},
 		Column{Name: "run", Unit: "s", Digits: 2, Doc: "real time of the run"},
 		Column{Name: "bytes_per_node", Head: "heap", Unit: "B/node", Doc: "heap usage after building the ring"},
-		Column{Name: "memory", Unit: "MiB", Doc: "obtained from the operating system by the end"},
+		Column{Name: "memory", Unit: "MiB", Doc: "memory obtained from the operating system by the end of the run"},
 		Column{Name: "tasks", Doc: "peak number of tasks"},
 		Column{Name: "path", Unit: "calls", Digits: 2, Doc: "mean calls per lookup"},
 		Column{Name: "formula", Of: Theory, Unit: "calls", Digits: 2, Doc: "1/2 log2 N - 1/2 log2 r + 1"},
-		Column{Name: "traffic", Unit: "B/node/s", Digits: 1, Doc: "bytes sent, in p2psim's cost model"},
+		Column{Name: "traffic", Unit: "B/node/s", Digits: 1, Doc: "bytes sent, estimated as 20 per message plus 4 per node that a message names"},
 		Column{Name: "verdict", Doc: "every lookup is correct, and the path length is within 3% of the formula"},
 	)
 	nodes := Axis{Label: "nodes", Log: true}

@@ -31,13 +31,14 @@ func sessions() *Experiment {
 		Name:   "sessions",
 		Title:  "Does the distribution of session lengths matter?",
 		Source: "Stutzbach and Rejaie, IMC 2006; Steiner, En-Najjary, Biersack, ToN 2009",
-		About: "Most experiments draw session lengths from an exponential distribution. Measured sessions include many " +
-			"more short ones and a few very long ones, like a Weibull distribution with shape 0.3 to 0.6. Here each " +
-			"of 1,024 nodes is up for a time drawn from the distribution, crashes, is down for another such time, and " +
-			"returns with a new identity. The run lasts six hours, and the second half is measured. Nodes stabilize " +
-			"every 5 s, and each looks up a random identifier every 10 s on average, without retries.\n\n" +
+		About: "A session is the time for which a node stays up. Most experiments draw session lengths from an " +
+			"exponential distribution. Real systems have many more short sessions and a few very long ones, which " +
+			"fits a Weibull distribution with shape 0.3 to 0.6. Here each of 1,024 nodes is up for a time drawn from " +
+			"the distribution, crashes, is down for another such time, and returns with a new identity. The run lasts " +
+			"six hours, and the second half is measured. Nodes stabilize every 5 s, and each looks up a random " +
+			"identifier every 10 s on average, without retries.\n\n" +
 			"The papers measured sessions but not lookups, so the targets are our own: 99.99% correct lookups with " +
-			"exponential one-hour sessions, and 99.9% with KAD's sessions.",
+			"exponential one-hour sessions, and 99.9% with the sessions measured in the KAD file-sharing network.",
 		Params: []Param{
 			{"models", "session length distributions", modelNames(), []string{"exponential-1h", "weibull"}},
 			{"interval", "interval between stabilization rounds and between finger updates", 5 * time.Second, 5 * time.Second},

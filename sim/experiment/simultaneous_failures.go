@@ -36,17 +36,17 @@ func simultaneousFailures() *Experiment {
 		Name:   "simultaneous-failures",
 		Title:  "Do lookups survive mass failures without repair?",
 		Source: "ToN 2003, table II",
-		About: "In an ideal ring with maintenance disabled, each machine crashes with probability p. Live nodes then " +
-			"look up random identifiers. A lookup is correct if it returns the first live node at or after the " +
-			"identifier. The path counts the nodes that responded, and timeouts count the RPCs to dead nodes. Message " +
-			"delays are exponential with a mean of 50 ms, as in section V-A.\n\n" +
-			"Differences from the paper: our nodes always learn from timeouts. The origin drops a dead finger, and a " +
-			"node that is told that its first successor is dead repairs its list. To keep this from helping, each " +
-			"live node makes at most one lookup, all lookups start at the same time, and several rings are used. A " +
-			"node returns four candidates for the next hop, and is asked again if all four are dead. If the owner's " +
-			"predecessor is dead, the node before it is asked for confirmation. The table counts these repeat calls " +
-			"separately. RPCs time out after one second instead of 500 ms, because 500 ms would mistake one live node " +
-			"in 2,000 for dead.",
+		About: "The ring starts with correct routing tables, and maintenance is disabled. Each machine crashes with " +
+			"probability p. Live nodes then look up random identifiers. A lookup is correct if it returns the first " +
+			"live node at or after the identifier. The path counts the nodes that responded, and timeouts count the " +
+			"RPCs to dead nodes. Message delays are exponential with a mean of 50 ms, as in section V-A.\n\n" +
+			"Differences from the paper: our nodes always learn from timeouts. The node that started the lookup drops " +
+			"a dead finger, and a node that is told that its first successor is dead repairs its list. So that this " +
+			"learning does not improve the results, each live node makes at most one lookup, all lookups start at the " +
+			"same time, and several rings are used. A node returns four candidates for the next hop, and is asked " +
+			"again if all four are dead. If the owner's predecessor is dead, the node before it is asked for " +
+			"confirmation. The table counts these repeat calls separately. RPCs time out after one second instead of " +
+			"500 ms, because a 500 ms timeout would mistake one live node in 2,000 for dead.",
 		Params: []Param{
 			{"nodes", "nodes in the ring", 1000, 1000},
 			{"successors", "length of the successor list", 20, 20},

@@ -40,15 +40,15 @@ func stretch() *Experiment {
 		Name:   "stretch",
 		Title:  "How much slower is a lookup than a direct round trip?",
 		Source: "ToN 2003, section V-F and table IV",
-		About: "Random nodes look up random identifiers, iteratively and recursively, in ideal rings with maintenance " +
-			"disabled. Each finger is the nearest of s candidates, and each node knows the round-trip times to its " +
-			"fingers and successors, as it would after enough finger updates. The stretch of a lookup is its latency " +
-			"divided by the round-trip time between its origin and the owner. The network is the paper's " +
-			"three-dimensional space, our Internet model, or a matrix of measured round-trip times with many nodes " +
-			"per site.\n\n" +
+		About: "Random nodes look up random identifiers, iteratively and recursively, in rings with correct routing " +
+			"tables and no maintenance. Each finger is the node with the lowest latency among s candidates, and each " +
+			"node knows the round-trip times to its fingers and successors, as it would after enough finger updates. " +
+			"The stretch of a lookup is its latency divided by the round-trip time between its origin and the owner. " +
+			"The network is the paper's three-dimensional space, our Internet model, or a matrix of measured " +
+			"round-trip times with many nodes per site.\n\n" +
 			"Our lookups end when the owner responds. In the paper (figure 5), a lookup ends when the identifier's " +
-			"predecessor tells the origin who the owner is, so the comparison uses the time until the owner is named. " +
-			"In a recursive lookup, the predecessor sends that response directly to the origin.\n\n" +
+			"predecessor tells the origin who the owner is, so the comparison uses the time until the origin learns " +
+			"who the owner is. In a recursive lookup, the predecessor sends that response directly to the origin.\n\n" +
 			"Differences from the paper: successor lists of 16 entries shorten all paths. With s > 1, each hop takes " +
 			"the finger or successor with the lowest expected total latency, whereas the paper takes the closest " +
 			"preceding finger.",

@@ -126,10 +126,10 @@ func (s Sweep) checkGrid() error {
 			return errors.New("use --seeds to sweep over seeds")
 		}
 		if slices.ContainsFunc(s.Axes[:i], func(b Sweeping) bool { return a.Path == b.Path }) {
-			return fmt.Errorf("%s is swept twice", a.Path)
+			return fmt.Errorf("the field %s is set twice; list all its values in one --set", a.Path)
 		}
 		if n *= len(a.Values); n > maxPoints {
-			return fmt.Errorf("more than %s points", groupDigits(maxPoints))
+			return fmt.Errorf("the sweep has more than %s runs", groupDigits(maxPoints))
 		}
 	}
 	return nil

@@ -116,7 +116,7 @@ func checkParts(parts []part) error {
 		case !first.params.same(like):
 			bad.add(p.path, "belongs to a different sweep than %s: %s", first.path, difference(first.params, like))
 		case !first.params.sameCode(like):
-			bad.add(p.path, "produced by commit %s, but %s by %s", like.Commit, first.path, first.params.Commit)
+			bad.add(p.path, "produced by commit %s, but %s was produced by commit %s", like.Commit, first.path, first.params.Commit)
 		}
 	}
 	if bad != nil {
@@ -146,7 +146,7 @@ func checkShards(parts []part) (bad partErrors) {
 	for _, p := range parts {
 		switch {
 		case p.shard.Of != first.shard.Of:
-			bad.add(p.path, "one of %d shards, while %s is one of %d", max(1, p.shard.Of), first.path, len(seen))
+			bad.add(p.path, "belongs to a sweep with %d shards, but %s belongs to a sweep with %d", max(1, p.shard.Of), first.path, len(seen))
 		case seen[p.shard.Index] != "":
 			bad.add(p.path, "%s is also in %s", p.what(), seen[p.shard.Index])
 		default:

@@ -19,12 +19,13 @@ func zoneLoss() *Experiment {
 		Source: "none",
 		About: "A ring stores data in several zones of equal size. Then all servers of one zone crash at once and never " +
 			"return. The experiment runs once with replicas in plain ring order, and once with replicas spread across " +
-			"zones (chordd --zone). It reads every key immediately, measures the time until the ring is ideal again, " +
-			"and after repair counts the lost keys and the live replicas per key.\n\n" +
-			"In ring order, a key is lost if all N replicas happen to be in the failed zone, which has a " +
-			"hypergeometric probability. Each key has three replicas, a write needs two, and the network is the " +
-			"Internet model. Keys that had a majority of their replicas in the zone are unavailable for ten seconds, " +
-			"and then continue with the surviving replicas (chordd --forget-dead).",
+			"zones (chordd --zone). It reads every key immediately, measures the time until every predecessor and " +
+			"successor list is correct again, and then waits for repair. Finally it counts the lost keys and the live " +
+			"replicas per key.\n\n" +
+			"In ring order, a key is lost if all N replicas happen to be in the failed zone. The probability of such " +
+			"a loss follows the hypergeometric distribution. Each key has three replicas, a write needs two, and the " +
+			"network is the Internet model. Keys that had a majority of their replicas in the zone are unavailable " +
+			"for ten seconds, and then continue with the surviving replicas (chordd --forget-dead).",
 		Params: []Param{
 			{"zones", "numbers of equally sized zones", []int{3, 5}, []int{3}},
 			{"nodes", "servers in the ring", 300, 60},
@@ -187,8 +188,8 @@ func addZoneTable(r *Report) *Table {
 		Column{Name: "spread", Head: "replicas spread over zones", Of: Given},
 		Column{Name: "keys", Doc: "acknowledged keys, over all runs"},
 		Column{Name: "failed", Head: "failed at first", Unit: "%", Digits: 2, Doc: "reads that failed immediately after the zone was lost"},
-		Column{Name: "denied", Head: "not found at first", Unit: "%", Digits: 2, Doc: "reads immediately after the zone was lost that returned no value or an outdated one"},
-		Column{Name: "closed", Head: "one ideal ring", Unit: "s", Digits: 1, Doc: "mean time from the failure until the survivors form an ideal ring"},
+		Column{Name: "denied", Head: "not found at first", Unit: "%", Digits: 2, Doc: "reads that returned no value or an outdated one, immediately after the zone was lost"},
+		Column{Name: "closed", Head: "one ideal ring", Unit: "s", Digits: 1, Doc: "mean time from the failure until every survivor has the correct predecessor and successor list"},
 		Column{Name: "lost", Unit: "%", Digits: 2, Doc: "keys lost after repair"},
 		Column{Name: "theory", Head: "all in the zone", Of: Theory, Unit: "%", Digits: 2, Doc: "expected share of keys with all replicas in the failed zone"},
 		Column{Name: "copies", Head: "live replicas", Digits: 2, Doc: "mean per surviving key, at the end"},
