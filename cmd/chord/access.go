@@ -23,9 +23,10 @@ func newAccess(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "access",
 		Short: "Show who has access to an encrypted ring",
-		Long: `Show who has access to an encrypted ring: the names of the secrets that each server accepts (the
-active secret first), the clients that are connected with a token, and whose tokens have been
-revoked. This command requires an operator token.`,
+		Long: `Show who has access to an encrypted ring. For each server, the output names the ring secrets that
+the server accepts, starting with the secret in use. The output also lists the clients that are
+connected with a token, and the clients and operators whose tokens have been revoked. This command
+requires an operator token.`,
 		Example: `  chord access
   chord access -o json | jq '.processes[].secrets'`,
 		Args: cli.NoArgs,
@@ -184,11 +185,12 @@ func newRevoke(a *app) *cobra.Command {
 		Use:   "revoke [client:NAME | operator:NAME]",
 		Short: "Revoke the tokens of a client or operator",
 		Long: `Revoke every token issued so far to a client or operator. Within 10s, all servers of the encrypted
-ring reject those tokens and cancel their requests in flight. Tokens issued later are valid.
+ring reject the revoked tokens and cancel any requests in flight that use one. Tokens issued later
+are valid.
 
-With --before, only tokens issued before that time are revoked. With --before and no name,
-everyone's tokens are revoked, including any that you have lost track of. Servers are not affected,
-because they do not use tokens.`,
+With --before, only tokens issued before that time are revoked. If you give --before but no name,
+the command revokes everyone's tokens from before that time, including tokens that you have lost
+track of. Servers are not affected, because they do not use tokens.`,
 		Example: `  chord revoke client:web
   chord revoke --before 2026-06-01`,
 		Args: cli.Args(cobra.MaximumNArgs(1)),
@@ -254,7 +256,7 @@ func (a *app) revoke(ctx context.Context, r access.Revocation) error {
 	if !r.Before.IsZero() {
 		until = unixText(r.Before.Unix())
 	}
-	a.Printf("Revoked the tokens issued to %s before %s. Within 10s, servers reject them and cancel their requests.\n", cmp.Or(r.Name, "everyone"), until)
+	a.Printf("Revoked the tokens issued to %s before %s. Within 10s, servers reject these tokens and cancel any requests that use one.\n", cmp.Or(r.Name, "everyone"), until)
 	return nil
 }
 

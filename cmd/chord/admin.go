@@ -180,7 +180,7 @@ func (c adminConn) failure(ctx context.Context, op string, start time.Time, err 
 		}
 		f.Exit, f.Code = cli.ExitUnavailable, "NOT_CHORD"
 		f.Message = fmt.Sprintf("%s: %s %v admin port", op, c.addr, errNotChord)
-		f.Hint = "Give --admin the address that the server's own --admin flag sets (default port 7402)."
+		f.Hint = "Set --admin to the server's admin address, which is chosen with chordd --admin (default port 7402)."
 	case codes.Unauthenticated: // plaintext, where TLS is spoken
 		f.Exit, f.Code, f.Message = cli.ExitPermission, codeLogin, detail
 	case codes.PermissionDenied:

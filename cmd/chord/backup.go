@@ -24,9 +24,9 @@ func newBackup(a *app) *cobra.Command {
 		Use:   "backup DIR",
 		Short: "Take a snapshot of a server's data directory",
 		Long: `Make the server at --server write a snapshot of its data directory to DIR. DIR must be a new
-directory on the server's machine, on the same file system as the data directory. The snapshot then
-takes almost no extra space. A path inside the data directory always works, and may be the only
-choice if the server runs as a system service.
+directory on the server's machine, on the same file system as the data directory. The snapshot
+shares files with the data directory, so it takes almost no extra space. DIR can always be inside
+the data directory. A server that runs as a system service may be unable to write anywhere else.
 
 The snapshot is crash-consistent and contains every write that this server has acknowledged. Copy
 the snapshot to another machine, then delete DIR.

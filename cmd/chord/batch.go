@@ -30,14 +30,15 @@ func newMGet(a *app) *cobra.Command {
 		Short: "Print the values of many keys",
 		Long: `Print keys and their values in the order given, as KEY<TAB>VALUE lines. Special characters are
 escaped as in "chord export --format tsv". If the only argument is -, keys are read from standard
-input, one per line, without escapes. Add --format json or tsv to read the keys from "chord export"
-output instead.
+input, one per line, without escapes. If standard input is the output of "chord export", add
+--format json or --format tsv.
 ` + batchLong + `
-Missing keys are omitted, and the exit code is then 3 unless another error occurred.
+If a key does not exist, it is left out of the output, and the exit code is 3 unless another error
+occurred.
 
 With -o json, the output has one line per key: {"key","found","value","version","acks"} or
-{"key","error"}. The line also has "expires" if the key has a TTL. A key or value that is not valid
-UTF-8 appears as key_base64 or value_base64.`,
+{"key","error"}. If the key has a TTL, the line also has an "expires" field. A key or value that is
+not valid UTF-8 appears as key_base64 or value_base64.`,
 		Example: `  chord mget hello photo
   chord mget -o json hello photo
   cut -f1 pairs.tsv | chord mget -`,
@@ -56,7 +57,8 @@ func newMDel(a *app) *cobra.Command {
 		Use:   "mdel KEY...|-",
 		Short: "Delete many keys",
 		Long: `Delete several keys. If the only argument is -, keys are read from standard input, one per line,
-without escapes. Add --format json or tsv to read the keys from "chord export" output instead.
+without escapes. If standard input is the output of "chord export", add --format json or --format
+tsv.
 ` + batchLong + `
 If a key did not exist, the exit code is 3 unless another error occurred.
 
@@ -101,7 +103,7 @@ With -o json, the output has one line per pair: {"key","version","acks","existed
 		},
 	}
 	cmd.Flags().StringVar(&formatName, "format", string(format.Auto), `format of standard input, as for "chord import"`)
-	ttl.add(cmd, " (default: the input's TTL, or forever)")
+	ttl.add(cmd, " (default: the TTL given in the input, or forever if there is none)")
 	cli.CompleteWith(cmd, "format", slices.DeleteFunc(slices.Clone(importFormats), isKeys)...)
 	return cmd
 }

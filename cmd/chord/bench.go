@@ -17,12 +17,13 @@ const benchLong = `Generate load and measure throughput and latency. chord disco
 sends each request directly to the key's owner.
 
 Without --rate, each client sends its next operation as soon as the previous one completes. With
---rate, operations follow a fixed schedule and latency is measured from the scheduled time, so a
-stall counts against every operation that it delays (no coordinated omission).
+--rate, operations follow a fixed schedule, and each operation's latency is measured from its
+scheduled start. A stall therefore adds to the latency of every operation that it delays, which
+avoids the measurement error known as coordinated omission.
 
-Keys are named bench-00000000, bench-00000001, and so on. The get and mixed workloads write all keys
-first, unless you pass --preload=false. Ctrl-C stops the run and prints the results so far. The exit
-code is 1 if any operation failed.`
+Keys are named bench-00000000, bench-00000001, and so on. The "get" and "mixed" workloads write all
+keys before the run, unless you pass --preload=false. Ctrl-C stops the run and prints the results so
+far. The exit code is 1 if any operation failed.`
 
 type benchFlags struct {
 	load    loadConfig
@@ -61,9 +62,9 @@ func newBench(a *app) *cobra.Command {
 	fl.IntVar(&f.load.size, "size", 100, "value size in `BYTES`")
 	fl.IntVar(&f.load.keys, "keys", 100_000, "number of keys")
 	fl.StringVar(&f.dist, "dist", string(distUniform), "how keys are chosen: uniform or zipf")
-	fl.Float64Var(&f.load.zipf, "zipf-exponent", 0.99, "exponent s for --dist zipf: the key of rank i is chosen with weight 1/i^s")
+	fl.Float64Var(&f.load.zipf, "zipf-exponent", 0.99, "skew of --dist zipf: with exponent s, the i-th most popular key is chosen with a probability proportional to 1/i^s")
 	fl.Float64Var(&f.load.readShare, "read-share", 0.5, "fraction of reads in the mixed workload, from 0 to 1")
-	fl.BoolVar(&f.preload, "preload", true, "write all keys before a get or mixed run")
+	fl.BoolVar(&f.preload, "preload", true, "write all keys before running the \"get\" or \"mixed\" workload")
 	fl.Uint64Var(&f.load.seed, "seed", 1, "random seed for keys and values")
 	fl.StringVar(&f.hdr, "hdr", "", "write the latency percentiles, in milliseconds, to `file` in HdrHistogram's .hgrm format")
 	cli.CompleteWith(cmd, "dist", string(distUniform), string(distZipf))

@@ -29,7 +29,7 @@ func (f *conditionFlags) add(cmd *cobra.Command, put bool) {
 		cmd.Flags().BoolVar(&f.create, "create", false, "write only if the key does not exist")
 		cmd.Flags().BoolVar(&f.replace, "replace", false, "write only if the key exists")
 	}
-	cmd.Flags().StringVar(&f.version, "if-version", "", "proceed only if the key has this `version`, as printed by put or get -o json")
+	cmd.Flags().StringVar(&f.version, "if-version", "", "proceed only if the key has this `version`, as printed by \"chord put\" or \"chord get -o json\"")
 }
 
 // apply sets the condition of an operation.
@@ -104,11 +104,11 @@ func newCas(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cas KEY OLD NEW",
 		Short: "Replace a value if it still equals OLD",
-		Long: `Compare and set: replace a key's value with NEW if it equals OLD. If the value differs or the key
-does not exist, nothing changes and the exit code is 4.
+		Long: `Compare and set: if a key's current value equals OLD, replace the value with NEW. If the value
+differs or the key does not exist, nothing changes and the exit code is 4.
 
-As with put, OLD and NEW can each be a literal value, - for standard input, or @FILE. To compare
-versions instead of values, use "chord put --if-version".`,
+As with "chord put", OLD and NEW can each be a literal value, - for standard input, or @FILE. To
+compare versions instead of values, use "chord put --if-version".`,
 		Example: `  chord cas leader node-3 node-7
   chord cas settings @old.json @new.json`,
 		Args: key.count(2),
@@ -202,10 +202,11 @@ func newCounter(a *app, name, short, does string, sign int64, example string) *c
 		Short: short,
 		Long: does + ` the integer stored at KEY and print the result.
 
-The value must be a decimal 64-bit integer. If it is not, or if the result would overflow, nothing
-changes and the exit code is 4. A key that does not exist starts at --initial.
+The value must be a decimal 64-bit integer. If the value is not such an integer, or if the result
+would overflow, nothing changes and the exit code is 4. A key that does not exist starts at
+--initial.
 
-If a response is lost, chord retries the request, and it is still applied only once.`,
+If a response is lost, chord retries the request. The change is still applied only once.`,
 		Example: example,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			k, rest, err := key.take(args)
@@ -253,9 +254,9 @@ func newExtend(a *app, kind node.Kind, short, example string) *cobra.Command {
 		Use:   kind.String() + " KEY VALUE|-|@FILE",
 		Short: short,
 		Long: short + `. A key that does not exist is treated as empty. The result must fit the value size limit. As with
-put, VALUE can be a literal value, - for standard input, or @FILE.
+"chord put", VALUE can be a literal value, - for standard input, or @FILE.
 
-If a response is lost, chord retries the request, and it is still applied only once.`,
+If a response is lost, chord retries the request. The change is still applied only once.`,
 		Example: example,
 		Args:    key.count(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -31,12 +31,12 @@ type chunkedFlags struct {
 
 func (f *chunkedFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.on, "chunked", false, "store a large file in blocks")
-	cmd.Flags().IntVar(&f.parallel, "parallel", 16, "with --chunked, the number of blocks to transfer at once; each is held in memory")
+	cmd.Flags().IntVar(&f.parallel, "parallel", 16, "with --chunked, the number of blocks to transfer at once; each block in flight is held in memory")
 	addRetryFor(cmd, &f.retryFor)
 }
 
 func addRetryFor(cmd *cobra.Command, d *time.Duration) {
-	cmd.Flags().DurationVar(d, "retry-for", time.Minute, "how long to retry a failed block of a chunked value")
+	cmd.Flags().DurationVar(d, "retry-for", time.Minute, "how long to keep retrying when the transfer of one block of a chunked value fails")
 }
 
 func (f *chunkedFlags) check(condition conditionFlags) error {
@@ -273,14 +273,17 @@ func newGCChunks(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gc-chunks",
 		Short: "Find and free orphaned blocks of chunked values",
-		Long: `Find orphaned blocks: pieces of chunked values that no key refers to. They are left behind by
-unfinished uploads (put --chunked), and by clients that overwrote or deleted a chunked value but
-could not free all its blocks. Large Redis collections are also stored in pieces, called pages, and
-orphaned pages are found too. The command scans every key in the ring.
+		Long: `Find orphaned blocks. "chord put --chunked" stores a large value in blocks, and a block is orphaned
+if no key refers to it. Orphaned blocks are left behind by unfinished uploads, and by clients that
+overwrote or deleted a chunked value but could not free all its blocks. Large Redis collections are
+also stored in pieces, called pages, and the command finds orphaned pages too. The command scans
+every key in the ring.
 
-With --yes, the blocks are deleted, so an unfinished upload has to start over.
+With --yes, the command deletes the orphaned blocks. An unfinished upload whose blocks were deleted
+cannot be resumed, and has to start over.
 
-The command checks every replica of an upload, and fails if one of them is down.`,
+To decide whether an upload's blocks are still in use, the command needs a response from every
+replica, so it fails if one of those replicas is down.`,
 		Example: `  chord gc-chunks
   chord gc-chunks --older-than 168h --yes`,
 		Args: cli.NoArgs,
@@ -291,7 +294,7 @@ The command checks every replica of an upload, and fails if one of them is down.
 			return a.gcChunks(cmd.Context(), olderThan, yes)
 		},
 	}
-	cmd.Flags().DurationVar(&olderThan, "older-than", 24*time.Hour, "ignore uploads that were active within this time")
+	cmd.Flags().DurationVar(&olderThan, "older-than", 24*time.Hour, "ignore an upload unless it has been inactive for at least this long")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "delete the orphaned blocks")
 	return cmd
 }

@@ -15,15 +15,17 @@ func newContext(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "context",
 		Short: "List saved logins and choose the default",
-		Long: `List the contexts that "chord login" has saved. A context holds a ring's addresses and your token
-for it. To authenticate, chord uses the first of these that applies:
+		Long: `List the contexts that "chord login" has saved. A context holds the server addresses of a ring and
+your token for that ring. chord looks for credentials in the following order, and uses the first
+that it finds:
 
   1. The context named by --context or CHORD_CONTEXT. On a server's
-     machine, you can name its data directory or secret file instead.
-     If you can read that directory or file, you need no login.
+     machine, you can name the server's data directory or secret file
+     instead. If you can read that directory or file, you need no login.
   2. The token in CHORD_TOKEN, which is meant for programs.
   3. A context that lists one of the --server addresses.
-  4. The default context. Without --server, chord connects to its ring.
+  4. The default context. Without --server, chord connects to the ring
+     of that context.
 
 chord connects without encryption in three cases: you have no contexts, you pass --insecure, or the
 server is on this machine and no context lists its address.`,
@@ -62,11 +64,11 @@ server is on this machine and no context lists its address.`,
 		},
 		ValidArgsFunction: a.completeContext,
 	}
-	use.Flags().BoolVar(&none, "none", false, "clear the default, so that chord connects to this machine unless --server is given")
+	use.Flags().BoolVar(&none, "none", false, "clear the default context, so that chord connects to this machine unless --server is given")
 	remove := &cobra.Command{
 		Use:               "remove NAME",
 		Short:             "Remove a saved context",
-		Long:              `Remove a saved context. Other copies of its token stay valid until you run "chord revoke".`,
+		Long:              `Remove a saved context. This does not revoke the context's token: any other copy of the token stays valid until you run "chord revoke".`,
 		Example:           `  chord context remove test`,
 		Args:              cli.Args(cobra.ExactArgs(1)),
 		RunE:              func(_ *cobra.Command, args []string) error { return contextFailure(a.contexts.Remove(args[0])) },

@@ -16,9 +16,9 @@ func newDashboard(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "dashboard",
 		Short: "Print the dashboard's URL",
-		Long: `Print the URL of the web dashboard of the server at --server. The dashboard shows the whole ring:
-its servers, events, problems, and where keys are stored. Open the URL in a browser on that server's
-machine.
+		Long: `Print the URL of the web dashboard of the server at --server. Open the URL in a browser on that
+server's machine. The dashboard covers the whole ring: it shows the servers, events and problems,
+and where keys are stored.
 
 On an encrypted ring, this command requires an operator token. The URL is then a one-time login link
 that expires after a minute. The browser stays logged in for 12 hours, unless the token is revoked.`,

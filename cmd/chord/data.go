@@ -27,8 +27,8 @@ type keyFlags struct {
 }
 
 func (k *keyFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&k.hex, "key-hex", "", "give the key in `hex` instead of as KEY")
-	cmd.Flags().StringVar(&k.file, "key-file", "", "read the key's exact bytes from `file` instead of giving KEY")
+	cmd.Flags().StringVar(&k.hex, "key-hex", "", "the key, encoded in `hex`; replaces the KEY argument")
+	cmd.Flags().StringVar(&k.file, "key-file", "", "read the key's exact bytes from `file`; replaces the KEY argument")
 }
 
 func (k *keyFlags) given() bool { return k.hex != "" || k.file != "" }
@@ -139,12 +139,13 @@ VALUE is a literal value, - for standard input, or @FILE for the contents of a f
 literal leading @, and \- for the value "-". Put -- before a value that starts with a dash. Keys and
 values may contain any bytes.
 
-With --ttl, the key expires after that time. Without --ttl, any existing TTL is cleared, unless you
-use --if-version, which keeps the TTL.
+With --ttl, the key expires after the given duration. Without --ttl, a write clears the key's
+existing TTL, but a write with --if-version keeps the TTL.
 
-With --chunked, VALUE is a file name or -, and may be of almost any size. It is stored in 256 KiB
-blocks, and readers see the new value only after all blocks are stored. If the upload is
-interrupted, run the same command again to resume it. Chunked values cannot have a TTL.
+With --chunked, VALUE is a file name, or - for standard input, and the data may be of almost any
+size. The data is stored in 256 KiB blocks, and readers see the new value only after all blocks are
+stored. If the upload is interrupted, run the same command again to resume it. Chunked values cannot
+have a TTL.
 
 --create, --replace and --if-version make the write conditional. If the condition is not met,
 nothing changes, the exit code is 4, and the error shows the current version.`,
@@ -183,7 +184,7 @@ nothing changes, the exit code is 4, and the error shows the current version.`,
 		},
 	}
 	key.add(cmd)
-	ttl.add(cmd, " (default: forever, or unchanged with --if-version)")
+	ttl.add(cmd, " (default: forever; with --if-version, the key keeps its current TTL)")
 	condition.add(cmd, true)
 	chunked.add(cmd)
 	return cmd
@@ -200,13 +201,14 @@ func newGet(a *app) *cobra.Command {
 		Long: `Print the exact bytes of a key's value. On a terminal, a final newline is added if the value lacks
 one. If the key does not exist, the exit code is 3.
 
-A chunked value (put --chunked) of up to 64 MiB is printed after it has been downloaded completely.
-A larger value is streamed, and each block is verified before it is printed.
+A chunked value is one that was stored in blocks by "chord put --chunked". If it is 64 MiB or
+smaller, it is downloaded completely before it is printed. A larger value is streamed, and each
+block is verified before it is printed.
 
 With --to, a chunked value is downloaded to FILE.part, which is renamed to FILE when it is complete.
 If the download is interrupted, run the same command again to resume it. An existing FILE is
-replaced only when the download is complete, and keeps its mode and owner. Pipes and devices are
-written directly.
+replaced only when the download is complete, and keeps its mode and owner. If FILE is a pipe or a
+device, chord writes to it directly.
 
 Redis collections are printed as JSON: a hash as an object, a list or set as an array, and a sorted
 set as an array of [member, score] pairs. If any element is not valid UTF-8, all elements are
@@ -214,9 +216,10 @@ base64-encoded.
 
 With --consistency one, a single replica responds, so the value may be stale.
 
-With -o json, the output is {"key","value","version","acks"}. It also has "expires" and "ttl_ms" if
-the key has a TTL, "flags" if a memcached client set any, and "form" (the type) for a collection. A
-key or value that is not valid UTF-8 appears as key_base64 or value_base64.`,
+With -o json, the output is {"key","value","version","acks"}. If the key has a TTL, the output also
+has the fields "expires" and "ttl_ms". If a memcached client set flags, they are in "flags". For a
+collection, "form" gives its type. A key or value that is not valid UTF-8 appears as key_base64 or
+value_base64.`,
 		Example: `  chord get hello
   chord get photo > cat.jpg
   chord get backup --to backup.tar
@@ -312,8 +315,8 @@ func newDel(a *app) *cobra.Command {
 		SuggestFor: []string{"rm", "remove", "unset"},
 		Long: `Delete a key. If the key does not exist, the exit code is 3.
 
-With --if-version, the key is deleted only if it has that version. Otherwise the exit code is 4, and
-the error shows the current version.`,
+With --if-version, the key is deleted only if it has that version. If the version differs, the exit
+code is 4, and the error shows the current version.`,
 		Example: `  chord del hello
   chord del --key-hex 00ff01
   chord del lock --if-version 1700000000000.0-00000000000000ab`,

@@ -21,9 +21,9 @@ func newDoctor(a *app) *cobra.Command {
 		Long: `Collect the status of every server and report any problems. Each finding shows the evidence and
 suggests a fix, often with a command that you can copy. The dashboard shows the same findings.
 
-A finding's severity is "now" if clients are already affected, "soon" if they may be affected later,
-or "note" if the problem can wait. The exit code is 9 if any finding has severity "now", and 0
-otherwise.`,
+Each finding has one of three severities: "now" if clients are already affected, "soon" if they may
+be affected later, or "note" if the problem can wait. The exit code is 9 if any finding has severity
+"now", and 0 otherwise.`,
 		Example: `  chord doctor --server 10.0.0.1:7400,10.0.0.2:7400
   chord doctor -o json | jq -r '.findings[].do[].command'`,
 		Args: cli.NoArgs,

@@ -71,7 +71,7 @@ func newTouch(a *app) *cobra.Command {
 		Long: `Set a key's TTL, counted from now, without changing its value. --ttl forever clears the TTL. If the
 key does not exist, nothing changes and the exit code is 4.
 
-If a response is lost, chord retries the request, and it is still applied only once.`,
+If a response is lost, chord retries the request. The change is still applied only once.`,
 		Example: `  chord touch session-42 --ttl 30m
   chord touch session-42 --ttl forever`,
 		Args: key.count(0),
@@ -104,7 +104,7 @@ func newTTL(a *app) *cobra.Command {
 exit code is 3.
 
 With -o json, the output is {"key","version","acks","expires","ttl_ms","forever"}. For a key without
-a TTL, "forever" is true, and "expires" and "ttl_ms" are omitted.`,
+a TTL, the "forever" field is true, and the "expires" and "ttl_ms" fields are omitted.`,
 		Example: `  chord ttl session-42
   chord ttl session-42 -o json`,
 		Args: key.count(0),

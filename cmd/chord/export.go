@@ -42,18 +42,20 @@ func newExport(a *app) *cobra.Command {
 		Long: `Write every key and value to a file or standard output, one pair per line, in hash order. Each key
 appears once. The export is not a snapshot: it may or may not reflect writes made while it runs.
 
-A collection that is corrupt or larger than 256 MiB is skipped, and the export continues. At the end,
-the command lists the corrupt keys, counts the oversized ones, and exits with code 1.
+If a Redis collection is corrupt or larger than 256 MiB, the export skips it and continues. In that
+case, the command ends by listing the keys of the corrupt collections and counting the oversized
+collections, and exits with code 1.
 
 The format is tsv if FILE ends in .tsv, and json otherwise; --format overrides this. "chord import"
-reads both. Only json preserves TTLs, memcached flags, collections and chunked values. A chunked
-value takes several lines: one for each block, plus the manifest that lists the blocks. If a tsv
-export has to skip a collection or a chunked value, the exit code is 1.
+reads both. Only json preserves TTLs, memcached flags, Redis collections and chunked values (large
+values stored by "chord put --chunked"). A chunked value takes several lines: one for each block,
+plus the manifest that lists the blocks. If a tsv export has to skip a collection or a chunked
+value, the exit code is 1.
 
-The output goes to FILE.part, which is renamed to FILE when it is complete. --force allows an
-existing FILE to be replaced, which happens only when the export is complete. Progress is saved to
-FILE.checkpoint every second, so --resume can continue an interrupted export. Pipes and devices are
-written directly.`,
+The output goes to FILE.part, which is renamed to FILE when it is complete. To replace an existing
+FILE, add --force; the old file stays in place until the export is complete. Progress is saved to
+FILE.checkpoint every second, so --resume can continue an interrupted export. If FILE is a pipe or a
+device, chord writes to it directly.`,
 		Example: `  chord export dump.jsonl
   chord export dump.tsv
   chord export | gzip > dump.jsonl.gz
@@ -75,7 +77,7 @@ written directly.`,
 	}
 	fl := cmd.Flags()
 	fl.StringVar(&f.format, "format", string(format.Auto), "output format: auto, json or tsv")
-	fl.BoolVar(&f.resume, "resume", false, "continue from the checkpoint")
+	fl.BoolVar(&f.resume, "resume", false, "continue an interrupted export from its checkpoint file")
 	fl.BoolVar(&f.force, "force", false, "overwrite FILE")
 	fl.StringVar(&f.checkpoint, "checkpoint", "", "checkpoint `file` (default FILE.checkpoint)")
 	cli.CompleteWith(cmd, "format", "auto", "json", "tsv")

@@ -112,7 +112,7 @@ func (x *exporter) checkResumed(part string) error {
 		return x.checkTarget()
 	}
 	if fileSize(part) >= 0 {
-		return cli.Usagef("export: %s exists", part).WithHint("Move it out of the way, because the resumed export needs this file name.")
+		return cli.Usagef("export: %s exists", part).WithHint("Move or rename that file, because the resumed export needs its name.")
 	}
 	return os.Rename(written, part)
 }
@@ -123,7 +123,7 @@ func (x *exporter) checkTarget() error {
 		return nil
 	}
 	if !x.state.Force {
-		return cli.Usagef("export: %s exists; it was created after the export started", x.to).WithHint("Move it out of the way, then continue with --resume.")
+		return cli.Usagef("export: %s exists; it was created after the export started", x.to).WithHint("Move or rename that file, then continue with --resume.")
 	}
 	file, err := os.OpenFile(x.to, os.O_WRONLY, 0)
 	if err != nil {

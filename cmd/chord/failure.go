@@ -52,7 +52,7 @@ var rules = []rule{
 	},
 	{
 		node.ErrKeysClosed, cli.ExitConsistency, "CONSISTENCY",
-		`Start one of the missing servers, or wait for one with --wait 30s. If they are permanently lost, run "chord doctor". To read from a surviving replica, use --consistency one.`, true,
+		`Start one of the missing servers, or wait for one with --wait 30s. If the missing servers are permanently lost, run "chord doctor". To read from a surviving replica, use --consistency one.`, true,
 	},
 	{
 		node.ErrConsistency, cli.ExitConsistency, "CONSISTENCY",
@@ -63,8 +63,8 @@ var rules = []rule{
 		`This server cannot reach a majority of the cluster. Run "chord doctor" for advice. With --consistency one, no quorum is needed.`, true,
 	},
 	{node.ErrTooManyWatches, cli.ExitUnavailable, "TOO_MANY_WATCHES", "Stop other watches, or retry later.", true},
-	{node.ErrClockSkew, cli.ExitOther, "CLOCK_SKEW", "A server's clock is wrong. Synchronize it with NTP. If it ran ahead and has been corrected, see https://github.com/chordkv/chord/blob/main/docs/operations.md#clocks", true},
-	{node.ErrCorrupt, cli.ExitOther, "CORRUPT", `Repair restores a corrupt record from another replica, so retry in a minute. If the error persists, run "chord doctor".`, true},
+	{node.ErrClockSkew, cli.ExitOther, "CLOCK_SKEW", "A server's clock is wrong. Synchronize it with NTP. If the clock was ahead and has already been corrected, see https://github.com/chordkv/chord/blob/main/docs/operations.md#clocks", true},
+	{node.ErrCorrupt, cli.ExitOther, "CORRUPT", `Retry in a minute: the ring automatically restores a corrupt record from another replica. If the error persists, run "chord doctor".`, true},
 	{node.ErrUnknown, cli.ExitUnknown, "OUTCOME_UNKNOWN", "", true},
 	{
 		node.ErrNotReady, cli.ExitUnavailable, "NOT_READY",
@@ -72,11 +72,11 @@ var rules = []rule{
 	},
 	{
 		context.DeadlineExceeded, cli.ExitUnknown, "TIMEOUT",
-		`The ring may be overloaded or recovering. Raise --timeout, or check it with "chord ring".`, true,
+		`The ring may be overloaded or recovering. Raise --timeout, or check the ring with "chord ring".`, true,
 	},
 	{
 		rpc.ErrWrongCluster, cli.ExitUnavailable, "WRONG_CLUSTER",
-		"From this machine, a server's advertised address leads to a different ring. Run the command on a machine that can reach the advertised addresses.", false,
+		"A server advertises an address that leads to a different ring when dialed from this machine. Run the command on a machine that can reach the advertised addresses.", false,
 	},
 	{rpc.ErrRestored, cli.ExitUnavailable, "RESTORED", "Keys that were printed earlier may have been deleted or rolled back. Discard the earlier output and start a new watch.", true},
 	{rpc.ErrWrongProcess, cli.ExitUnavailable, codeWrongProcess, `A different server now listens at that address. Check it with "chord status" before you retry.`, false},
@@ -87,7 +87,7 @@ var rules = []rule{
 	{node.ErrNotOwner, cli.ExitUnavailable, "UNAVAILABLE", "The ring's membership is changing. Retry the command.", true},
 	{
 		errNotChord, cli.ExitUnavailable, "NOT_CHORD",
-		"Check the port. --server takes a server's --listen address (default port 7400), and --admin takes its --admin address (default port 7402).", false,
+		"Check the port. --server takes the address set by chordd --listen (default port 7400), and --admin takes the address set by chordd --admin (default port 7402).", false,
 	},
 	{fs.ErrPermission, cli.ExitPermission, "PERMISSION", "", false},
 	{node.ErrStore, cli.ExitOther, "STORE", "See the server's log for details.", true},

@@ -55,13 +55,14 @@ such as extra columns or Redis streams, is left out and listed at the end. If a 
 than once, the last value wins.
 
 A file is validated before anything is sent. If any entry is malformed or too large, nothing is
-stored. Standard input cannot be validated in advance, so the entries before a bad one are stored.
-With --skip-bad, bad entries are reported and skipped.
+stored. Standard input cannot be validated in advance, so the import stops at the first bad entry,
+and the earlier entries remain stored. With --skip-bad, bad entries are reported and skipped.
 
-Failed writes are retried for up to --retry-for. Progress is saved to FILE.checkpoint every second
-and on exit. After an interruption or failure, --resume sends only the entries that were not
-acknowledged. If chord was killed, entries acknowledged in the last second are sent again too. The
-checkpoint is deleted when the import completes.
+A failed write is retried until the time given by --retry-for has passed. Progress is saved to
+FILE.checkpoint every second and on exit. After an interruption or failure, --resume sends only the
+entries that were not acknowledged. If chord was killed before it could save its progress, --resume
+also resends the entries that were acknowledged in the final second. The checkpoint is deleted when
+the import completes.
 
 See https://github.com/chordkv/chord/blob/main/docs/import-export.md`,
 		Example: `  chord import sheet.csv --dry-run
@@ -81,7 +82,7 @@ See https://github.com/chordkv/chord/blob/main/docs/import-export.md`,
 	fl.DurationVar(&f.retryFor, "retry-for", time.Minute, "how long to retry a failed write")
 	fl.IntVar(&f.maxFailures, "max-failures", 1000, "stop after this many writes have failed")
 	fl.BoolVar(&f.skipBad, "skip-bad", false, "report and skip malformed entries")
-	fl.BoolVar(&f.resume, "resume", false, "continue from the checkpoint")
+	fl.BoolVar(&f.resume, "resume", false, "continue an interrupted import from its checkpoint file")
 	fl.StringVar(&f.checkpoint, "checkpoint", "", "checkpoint `file` (default FILE.checkpoint; none for standard input)")
 	cli.CompleteWith(cmd, "format", importFormats...)
 	return cmd

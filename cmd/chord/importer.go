@@ -115,7 +115,7 @@ func (l limits) checkEntry(e format.Entry) error {
 func (im *importer) take(e format.Entry, jobs chan<- format.Entry) error {
 	if err := im.cfg.limits.checkEntry(e); err != nil {
 		if !im.cfg.skipBad {
-			return cli.Usagef("%v", err).WithHint("All earlier entries were sent. Fix this one and continue with --resume, or skip malformed entries with --skip-bad.")
+			return cli.Usagef("%v", err).WithHint("All earlier entries were sent. Fix this entry and continue with --resume, or skip malformed entries with --skip-bad.")
 		}
 		im.bad(err)
 		im.pass(e, true)

@@ -28,8 +28,8 @@ func newLogin(a *app) *cobra.Command {
 machines. chord prompts for the token, or reads it from standard input.
 
 chord saves the ring's addresses and your token as a context, and makes that context the default.
-The context is named after the ring, unless you choose a name with --context. See "chord context
---help" for how chord chooses a context.`,
+The context is named after the ring, unless you choose a name with --context. If you have several
+contexts, "chord context --help" explains which one a command uses.`,
 		Example: `  chord login 10.0.0.1:7400
   chord login 10.0.0.1:7400 --context prod < token`,
 		Args: cli.Args(cobra.ExactArgs(1)),
@@ -77,7 +77,7 @@ func (a *app) login(ctx context.Context, addr string) error {
 	}
 	made := &access.Context{Name: name, Ring: m.GetRing(), Servers: []string{addr}, Token: lasting}
 	if err := a.contexts.Save(made); err != nil {
-		return &cli.Failure{Exit: cli.ExitPrecondition, Code: "CONTEXT", Message: "login: " + err.Error(), Hint: "To keep both, save this login under another name with --context NAME.", Err: err}
+		return &cli.Failure{Exit: cli.ExitPrecondition, Code: "CONTEXT", Message: "login: " + err.Error(), Hint: "To keep the existing context too, save this login under another name with --context NAME.", Err: err}
 	}
 	if err := a.contexts.Use(name); err != nil {
 		return err

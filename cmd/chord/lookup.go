@@ -25,16 +25,18 @@ func newLookup(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lookup KEY",
 		Short: "Find a key's owner and replicas",
-		Long: `Run a Chord lookup to find the virtual node that owns a key, and the key's other replicas. Each hop
-reaches a virtual node closer to the key. --trace prints every hop.
+		Long: `Find the virtual node that owns a key, and list the key's other replicas. A virtual node is one of a
+server's positions on the ring. The lookup proceeds in hops, and each hop reaches a virtual node
+closer to the key. --trace prints every hop.
 
 The key does not have to exist, because its position on the ring is a hash of its name. As in Redis
-Cluster, keys with the same {tag} are stored together, except on rings created with "chordd
---placement sha256" or by an older version.
+Cluster, keys with the same {tag} are stored together. Tags have no effect on a ring that was
+created with "chordd --placement sha256" or by an older version of chordd.
 
 By default the lookup is iterative: chord contacts each hop itself. With --style recursive, the
 server at --server starts the lookup, each virtual node forwards it to the next, and the owner
-responds directly to the first server. The trace then shows no round-trip times for forwarded hops.`,
+responds directly to the server that started the lookup. A recursive trace shows no round-trip times
+for forwarded hops.`,
 		Example: `  chord lookup hello
   chord lookup hello --trace
   chord lookup hello --trace --style recursive

@@ -92,7 +92,7 @@ func leaveError(s *chordv1.StatusResponse, err error, after time.Duration) error
 	f := explain(err)
 	if f.Code == "CONSISTENCY" {
 		f.Retryable = false
-		f.Hint = "The server is still running. To stop it without leaving, use Ctrl-C or SIGTERM; it then keeps its data and its position on the ring."
+		f.Hint = "The server is still running. To stop the server without removing it from the ring, send it SIGTERM or press Ctrl-C in its terminal. A server that is stopped this way keeps its data and its position on the ring."
 	}
 	if f.Code == "UNAVAILABLE" {
 		f.Exit, f.Code, f.Retryable, f.Attempted = cli.ExitUnknown, "OUTCOME_UNKNOWN", false, nil

@@ -24,13 +24,14 @@ func newRecover(a *app) *cobra.Command {
 		Use:   "recover",
 		Short: "Make keys available after a permanent loss of quorum",
 		Long: `Keys are unavailable while a majority of their replicas is down. To see which servers are missing,
-run "chord status" against the server that should own the keys. When enough of the missing servers
-return, the keys become available automatically and no data is lost.
+find the owner of an unavailable key with "chord lookup KEY", and run "chord status" against that
+server. When enough of the missing servers return, the keys become available automatically and no
+data is lost.
 
 If the missing servers are permanently lost, this command makes the server at --server continue with
 the newest data on the surviving replicas. THIS CAN LOSE ACKNOWLEDGED WRITES. Any write that reached
-only the missing servers is lost. If those servers are in fact still running behind a network
-partition, any writes that they acknowledge there are lost too.
+only the missing servers is lost. If the missing servers are in fact still running on the other side
+of a network partition, any writes that they acknowledge during the partition are lost too.
 
 The command shows the affected keys and asks for confirmation first.`,
 		Example: `  chord recover --server 10.0.0.3:7400
@@ -50,7 +51,7 @@ The command shows the affected keys and asks for confirmation first.`,
 			return a.recover(cmd.Context(), within, yes, wait)
 		},
 	}
-	cmd.Flags().StringVar(&arc, "arc", "", "recover only the key range `AFTER..THROUGH`: two hex IDs, padded with trailing zeros")
+	cmd.Flags().StringVar(&arc, "arc", "", "recover only the key range `AFTER..THROUGH`: from just after one ring position up to and including another. Both are in hex, and trailing zeros can be omitted, as in 00..80")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "timeout for copying records to the surviving servers")
 	return cmd

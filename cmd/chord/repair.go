@@ -24,11 +24,12 @@ func newRepair(a *app) *cobra.Command {
 		Use:   "repair",
 		Short: "Synchronize a server's replicas now",
 		Long: `Make the server at --server compare each key range that it owns with the other replicas of that
-range, and exchange any missing records. This anti-entropy repair also runs automatically, half a
-second after each membership change and once a minute ("chordd --repair-interval").
+range, and exchange any missing records. The server also runs this anti-entropy repair
+automatically: half a second after each membership change, and at the interval set by "chordd
+--repair-interval" (by default, once a minute).
 
-The command prints the results, and fails if a replica is still out of sync at the end. It retries
-for a few seconds if a replica is leaving, starting or down.
+The command prints the results, and fails if a replica is still out of sync at the end. If a
+replica's server is leaving, starting or down, the command retries for a few seconds.
 
 "chordd --repair-rate" limits the speed of the repair. Ctrl-C stops the repair and keeps the
 progress made so far.`,
@@ -48,7 +49,7 @@ progress made so far.`,
 			return a.repair(cmd.Context(), request)
 		},
 	}
-	cmd.Flags().StringVar(&arc, "arc", "", "repair only the key range `AFTER..THROUGH`: two hex IDs, padded with trailing zeros")
+	cmd.Flags().StringVar(&arc, "arc", "", "repair only the key range `AFTER..THROUGH`: from just after one ring position up to and including another. Both are in hex, and trailing zeros can be omitted, as in 00..80")
 	return cmd
 }
 

@@ -23,10 +23,11 @@ func newRing(a *app) *cobra.Command {
 		Use:        "ring",
 		Short:      "Show all virtual nodes in the ring",
 		SuggestFor: []string{"nodes", "members", "peers", "cluster"},
-		Long: `Walk the ring and list every virtual node (vnode) with its server, its share of the key space, its
-predecessor and its successor. The last column says whether the predecessor and successor are
-correct. A few may be wrong right after a server joins or leaves, but the ring corrects them within
-seconds.
+		Long: `List every virtual node (vnode) in ring order. A virtual node is one of a server's positions on the
+ring. Each row shows a virtual node's server, its share of the key space, and the neighbors that it
+reports: its predecessor and its successor. The last column says whether these neighbors are
+correct. A few neighbors may be wrong right after a server joins or leaves, but the ring corrects
+them within seconds.
 
 --svg draws the ring, with a dot for each virtual node and an arc for its key range, colored by
 server.`,

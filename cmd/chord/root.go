@@ -18,7 +18,8 @@ const groupOperate = "operate"
 const rootLong = `chord is the command-line client for a Chord ring. It reads and writes keys, inspects and operates
 servers, and runs benchmarks.
 
---server can be any server in the ring; chord discovers the others from it.
+Set --server to the address of any server in the ring. chord discovers the other servers from that
+one.
 
   chordd --dev                 start five local servers (in another shell)
   chord put hello world        store a value
@@ -67,7 +68,7 @@ func newRoot(a *app) *cobra.Command {
 	bulk := []*cobra.Command{newMGet(a), newMPut(a), newMDel(a), newImport(a), newExport(a)}
 	cli.AddGroup(root, "data", "Data:", data...)
 	for _, c := range slices.Concat(data, bulk) {
-		c.Flags().DurationVar(&a.globals.wait, "wait", 0, "if a key has no quorum, wait this long for it to become available, in addition to --timeout")
+		c.Flags().DurationVar(&a.globals.wait, "wait", 0, "how long to wait for a key that is unavailable because it has no quorum; this time does not count toward --timeout")
 	}
 	cli.AddGroup(root, "ring", "Ring:", newLookup(a), newRing(a), newStatus(a), newDoctor(a), newDashboard(a))
 	cli.AddGroup(root, "bulk", "Bulk:", bulk...)
@@ -115,10 +116,10 @@ func suggestChordd(run func(*cobra.Command, []string) error) func(*cobra.Command
 func addGlobalFlags(root *cobra.Command, a *app) {
 	f, g := root.PersistentFlags(), &a.globals
 	f.VarP(cli.NewList(&g.servers, "127.0.0.1:7400"), "server", "s", "`host:port` of any server in the ring; may be repeated")
-	f.StringVar(&g.admin, "admin", "", "`host:port` of a server's admin port, to use for admin commands instead of --server")
+	f.StringVar(&g.admin, "admin", "", "`host:port` of a server's admin port; if set, admin commands connect to this address instead of --server")
 	a.AddOutputFlag(root)
 	f.DurationVar(&g.timeout, "timeout", 5*time.Second, "timeout for each operation")
-	f.StringVar(&g.consistency, "consistency", "quorum", "replicas that must respond: one, quorum or all")
+	f.StringVar(&g.consistency, "consistency", "quorum", "how many replicas must respond: \"one\", \"quorum\" or \"all\"")
 	f.StringVar(&g.context, "context", "", "credentials for an encrypted ring: a context `NAME`, or a server's data directory")
 	f.BoolVar(&g.insecure, "insecure", false, "connect without encryption, even to other machines")
 	a.AddQuietFlags(root)

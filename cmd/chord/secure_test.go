@@ -228,7 +228,7 @@ func TestRefusals(t *testing.T) {
 	u.refused(codeLogin, replaced+` has changed its secret on 2026-12-01 at 08:00:00 UTC; log in again`, "put app/k v --context test --server "+replaced)
 	u.refused(codeLogin, lost+` has changed its secret since you logged in; log in again`, "put app/k v --context test --server "+lost)
 	_, errs = u.run(cli.ExitPermission, "", "get app/k -o json --context test --server "+ahead)
-	wantContains(t, errs, `"code":"CERTIFICATE"`, "One of the two clocks is wrong.", // today's date may change during the test
+	wantContains(t, errs, `"code":"CERTIFICATE"`, "Either this machine's clock or the server's clock is wrong.", // today's date may change during the test
 		ahead+" has a certificate valid from "+day(future.AddDate(0, 0, -1))+" to "+day(future.AddDate(0, 0, 7)))
 
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, webGrant, time.Now().Add(-time.Hour), time.Hour-3*time.Minute)
@@ -237,7 +237,7 @@ func TestRefusals(t *testing.T) {
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, loginWith(webGrant), time.Now(), time.Hour)
 	u.refused("PERMISSION", `get "app/k": this token is for "chord login" only; a program needs one created with --ttl`, "get app/k --server "+addr)
 	u.refused(codeLogin, replaced+" belongs to ring 01000000, whose secret was replaced on 2026-12-01 at 08:00:00 UTC. "+
-		"The token is older than that or belongs to another ring, so you need a new one.", "get app/k --server "+replaced)
+		"The token is older than the new secret or belongs to another ring, so you need a new one.", "get app/k --server "+replaced)
 }
 
 // TestRevoked: a token that was revoked ends what is under way, and one that is made afterwards works.

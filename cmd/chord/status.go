@@ -25,9 +25,9 @@ func newStatus(a *app) *cobra.Command {
 		SuggestFor: []string{"info", "stats"},
 		Long: `Show the identity, health, storage and virtual nodes (vnodes) of the server at --server or --admin.
 
-Each virtual node is listed with its share of the key space, the IDs of its neighbors, the size of
-its finger table, and whether its replicas are in sync. To see which server an ID belongs to, run
-"chord ring".`,
+A virtual node is one of the server's positions on the ring. Each is listed with its share of the
+key space, the IDs of its neighbors, the size of its finger table (its routing shortcuts), and
+whether its replicas are in sync. To see which server an ID belongs to, run "chord ring".`,
 		Example: `  chord status
   chord status --server 10.0.0.3:7400
   chord status --check -q || echo unhealthy`,

@@ -41,25 +41,26 @@ func newWatch(a *app) *cobra.Command {
 nothing is printed until it is created.
 
 Each line has three tab-separated fields: the version, the operation ("put" or "del"), and the
-value. Special characters are escaped as \t \n \r \\ and \xHH. A chunked value is shown as "large",
-without its contents; read it with "chord get". With -o json, each line is
-{"key","value","version","deleted"}, plus "manifest":true for a chunked value. A key or value that
-is not valid UTF-8 appears as key_base64 or value_base64.
+value. Special characters are escaped as \t \n \r \\ and \xHH. A value stored with "chord put
+--chunked" is shown as "large", without its contents; read it with "chord get". With -o json, each
+line is {"key","value","version","deleted"}, plus "manifest":true for a chunked value. A key or
+value that is not valid UTF-8 appears as key_base64 or value_base64.
 
-Changes in quick succession may be coalesced, so that only the latest is printed. Versions always
-increase, even across a failover. The one exception is a restore from backup, which can revert the
-key to an older version. chord then prints that version, marked "undone":true in JSON, and writes a
-warning to standard error. If no server can serve the watch for 30 seconds, the exit code is 5. To
-resume, pass the last printed version to --after.
+Changes in quick succession may be coalesced, so that only the latest is printed. The printed
+versions increase, even across a failover. However, restoring the ring from a backup can revert the
+key to an older version. In that case, chord prints the older version, marked "undone":true in JSON,
+and writes a warning to standard error. If no server can serve the watch for 30 seconds, the exit
+code is 5. To resume a watch, pass the last printed version to --after.
 
 With --prefix, KEY is a prefix ('' matches every key), and each line has the key before the value.
 Existing keys are printed first, in no particular order, and a note on standard error marks the end
 of that list. After that, each key's changes are printed in version order. Expirations appear a few
 seconds late.
 
-A prefix watch continues when servers join, leave or crash, but exits with code 5 after a restore
-from backup. To suppress duplicate lines, chord remembers the last million keys, which takes about
-130 MB. If more keys match, a line may be repeated.`,
+With --prefix, the command keeps running when servers join, leave or crash, but exits with code 5 if
+the ring is restored from a backup. To suppress duplicate lines, chord remembers the last million
+keys, which takes about 130 MB of memory. If more than a million keys match the prefix, a line may
+be repeated.`,
 		Example: `  chord watch hello
   chord watch jobs --changes -o json | while read -r line; do ...; done
   chord watch leader --changes --count 1

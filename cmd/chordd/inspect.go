@@ -48,7 +48,7 @@ other replicas.`,
 			if r.Corrupt > 0 || r.Tree != "" {
 				return &cli.Failure{
 					Exit: cli.ExitUnhealthy, Message: args[0] + " is corrupt",
-					Hint: "Start the server with this directory, and repair will restore the corrupt records from other replicas. If the corruption spreads, replace the disk.",
+					Hint: "Start the server with this directory. The server will restore the corrupt records from other replicas. If the corruption spreads, replace the disk.",
 				}
 			}
 			return nil

@@ -36,10 +36,10 @@ func newRestoreCommand(env environment) *cobra.Command {
 modified, and may be on read-only media. If you run this command as root, the restored files belong to the owner of
 DIR, or to the owner of its parent directory if DIR is new.
 
-A server started on DIR has the identity and ring positions of the server that was backed up, so never run it at the
-same time as the original server. If the ring has kept running, the restored server catches up from the other
-replicas, and newer writes win. Restoring one server therefore does not roll back any data. To roll back, restore
-every server in the ring, or restore individual keys with "chord import".`,
+A server started on DIR has the identity and ring positions of the server that was backed up, so never run the two
+servers at the same time. If the ring has kept running, the restored server catches up from the other replicas, and
+newer writes win. Restoring one server therefore does not roll back any data. To roll back, restore every server in
+the ring, or restore individual keys with "chord import".`,
 		Example: `  chordd restore /mnt/backup/monday/10.0.0.1_7400 /var/lib/chord
   chordd --data /var/lib/chord --join 10.0.0.2:7400`,
 		Args: cli.Args(cobra.ExactArgs(2)),
@@ -51,7 +51,7 @@ every server in the ring, or restore individual keys with "chord import".`,
 			if r.Corrupt > 0 && !damaged {
 				return &cli.Failure{
 					Exit: cli.ExitUnhealthy, Message: fmt.Sprintf("%s is corrupt in %s places; nothing was copied", args[0], cli.GroupDigits(r.Corrupt)),
-					Hint: `Run "chordd inspect" for details. Add --damaged to restore the readable records; backups of other servers taken at the same time contain the rest.`,
+					Hint: `Run "chordd inspect" for details. Add --damaged to restore the readable records; the remaining records are in the backups that were taken of other servers at the same time.`,
 				}
 			}
 			if !r.Listed {

@@ -25,7 +25,7 @@ func TestSourceRefused(t *testing.T) {
 }
 
 const (
-	messageUnresolved = "cannot resolve a --join source; it will be tried again on each attempt to join"
+	messageUnresolved = "cannot resolve a DNS name or file given in --join; it will be tried again on each attempt to join"
 	messageTrying     = "not a member of the ring yet; retrying"
 )
 

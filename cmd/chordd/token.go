@@ -133,7 +133,7 @@ program, which reads the token from CHORD_TOKEN.`,
 			}
 			switch {
 			case grant.Role == access.Process:
-				fmt.Fprintf(env.stderr, "Set %s to this token and start chordd with --join and the address of a server. Anyone who has the token can take over the ring.\n", tokenVariable)
+				fmt.Fprintf(env.stderr, "Set %s to this token on the new machine, and start chordd there with --join set to the address of an existing server. Anyone who has the token can take over the ring.\n", tokenVariable)
 			case grant.Login:
 				fmt.Fprintln(env.stderr, `Valid for one hour. Run "chord login" with the address of a server, then paste this token:`)
 			}
@@ -144,12 +144,12 @@ program, which reads the token from CHORD_TOKEN.`,
 	f := cmd.Flags()
 	f.SortFlags = false
 	from.flags(cmd)
-	f.StringVar(&who, "for", "process", "who the token is for: process (a server), client:`NAME` or operator:NAME")
+	f.StringVar(&who, "for", "process", "who the token is for: client:`NAME`, operator:NAME, or the word \"process\" for a server")
 	f.StringArrayVar(&grant.Read, "read", nil, "key `PREFIX` that the client may read; can be repeated")
 	f.StringArrayVar(&grant.Write, "write", nil, "key `PREFIX` that the client may read and write; can be repeated")
 	f.BoolVar(&all, "all", false, "allow the client to read and write all keys")
 	f.BoolVar(&readAll, "read-all", false, "allow the client to read all keys")
-	f.StringVar(&ttl, "ttl", "", "lifetime of the token: a `TIME` such as 720h, or never if it should not expire. Use this flag to create tokens for applications, because they cannot log in interactively")
+	f.StringVar(&ttl, "ttl", "", "lifetime of the token: a `TIME` such as 720h, or \"never\" for a token that does not expire. With --for, this flag creates a token that an application can use directly, without \"chord login\"")
 	registerCompletions(cmd, f)
 	return cmd
 }
@@ -187,8 +187,9 @@ func newSecretCommand(env environment) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "secret",
 		Short: "Print the ring's secret in the format of --secret-file",
-		Long:  `Print the ring's secret in the format of --secret-file. Anyone who has the secret can act as any server or operator until it is replaced.`,
-		Args:  cli.NoArgs,
+		Long: `Print the ring's secret in the format of --secret-file. Anyone who has the secret can act as any server or operator
+until the secret is replaced.`,
+		Args: cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			secrets, err := from.read(env.environ)
 			for _, s := range secrets {
@@ -208,8 +209,9 @@ func newAuthorityCommand(env environment) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "authority",
 		Short: "Print the ring's CA certificate, for Redis and memcached clients",
-		Long: `Print the certificate of the ring's certificate authority (CA), which is public. Redis and memcached clients on other machines need it to verify
-the server. Never add it to a machine's system trust store: anyone who has the ring's secret could then impersonate any website.`,
+		Long: `Print the certificate of the ring's certificate authority (CA). The certificate is not secret. Redis and memcached
+clients on other machines need it to verify the server. Never add the certificate to a machine's system trust store,
+because anyone who has the ring's secret could then impersonate any website.`,
 		Example: `  chordd authority >ring.pem
   redis-cli -h 10.0.0.1 --tls --cacert ring.pem --user shop --askpass`,
 		Args: cli.NoArgs,

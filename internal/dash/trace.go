@@ -92,23 +92,23 @@ func (t *trace) add(id ring.ID, owner ring.View, h node.Hop, settles bool, style
 		out.Why = "This node did not respond, so the lookup routes around it."
 	case h.Node == owner.Self && (settles || style != byFingers):
 		out.Kind, out.Arc, out.Left = "owner", arcOf(owner.Arc()), 0
-		out.Why = "This is the first node at or after the key. It confirms that the key is in its range, so it is the owner."
+		out.Why = "This is the first node at or after the key. The node confirms that the key is in its range, so this node is the owner."
 		if before == nil {
 			out.Why = "The server already knows the first node after the key, so it asks that node directly. The node confirms that it owns the key."
 		}
 	case settles:
 		out.Kind = "successor"
-		out.Why = "This node was expected to own the key, but it reports that another node now lies between it and the key."
+		out.Why = "This node was expected to own the key, but it reports that another node now lies between the key and itself."
 	case before == nil:
 		out.Kind = "start"
-		out.Why = fmt.Sprintf("The lookup starts at this server's closest virtual node before the key. The distance to the key is %s of the ring.", left(out.Left))
+		out.Why = fmt.Sprintf("The lookup starts at whichever of this server's virtual nodes most closely precedes the key. The distance to the key is %s of the ring.", left(out.Left))
 	default:
 		out.Kind = "finger"
-		out.Why = fmt.Sprintf("This is the best next hop among the previous node's fingers and successors. The distance to the key drops from %s to %s of the ring.",
+		out.Why = fmt.Sprintf("This is the best next hop in the previous node's routing tables (its fingers and successors). The distance to the key drops from %s to %s of the ring.",
 			left(before.Left), left(out.Left))
 	}
 	if out.Covered && out.Kind != "owner" && out.Kind != "successor" {
-		out.Why += " This node's successor list extends past the key, so it knows the owner."
+		out.Why += " This node's successor list extends past the key, so the node knows the owner."
 	}
 	t.Hops = append(t.Hops, out)
 }

@@ -87,7 +87,7 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 	case len(known.Secrets) > 0 && e.tokenIsNewer(known.Secrets):
 		secrets, err := e.fetchSecrets(ctx)
 		if err != nil && ctx.Err() == nil {
-			e.log.Warn().Err(err).Msg("the token is for a different secret and was not accepted; continuing with the stored secret")
+			e.log.Warn().Err(err).Msg("the join token was not accepted; it was made with a different secret than this server has stored, and the server is continuing with the stored secret")
 			return known.Secrets, nil
 		}
 		return secrets, err
@@ -132,7 +132,7 @@ func readSecrets(name string, known []string) ([]access.Secret, error) {
 		return nil, refused("secret-file: %w", err)
 	}
 	if len(known) > 0 && !slices.ContainsFunc(secrets, func(s access.Secret) bool { return slices.Contains(known, s.Name()) }) {
-		return nil, refused("secret-file: %s contains none of this server's current secrets; keep the current secret as the second line", name)
+		return nil, refused("secret-file: %s contains none of this server's current secrets; to change the secret, put the new one on the first line and keep the current secret as the second line", name)
 	}
 	return secrets, nil
 }
@@ -206,7 +206,8 @@ func (e *encryption) explainHello(ctx context.Context, addr string, err error) e
 		return &encryptionError{`joining needs a token: run "chordd token" on one of the ring's machines`}
 	case e.guard == nil:
 	case member && errors.As(rpc.Greet(ctx, addr, e.guard.Certificates().Pass()), &other) && other.Ring == e.ringName():
-		return &encryptionError{addr + ` has a different secret for this ring; restart the server that missed the rotation with --join and a new token from "chordd token"`}
+		return &encryptionError{addr + ` has a different secret for this ring; one of the two servers missed the rotation of the secret: restart that server
+with --join and a new token from "chordd token"`}
 	case other != nil || !rpc.SpeaksPlaintext(ctx, addr):
 		return err
 	case !member:
@@ -214,7 +215,7 @@ func (e *encryption) explainHello(ctx context.Context, addr string, err error) e
 	default:
 		theirs = "a plaintext"
 	}
-	return &encryptionError{fmt.Sprintf("%s is %s server of this ring; stop all servers before starting any with the new setting", addr, theirs)}
+	return &encryptionError{fmt.Sprintf("%s is %s server of this ring; to turn encryption on or off, stop all servers before starting any with the new setting", addr, theirs)}
 }
 
 func plaintextRing(addr string) error {

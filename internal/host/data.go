@@ -54,7 +54,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	opts.FS = faults.Disk()
 	records, err := store.OpenPebble(d.dir.RecordsPath(), opts)
 	if errors.Is(err, node.ErrCorrupt) {
-		err = fmt.Errorf("%w: move %s aside and restart, and the other servers will refill this one; if there are no other servers, restore a backup", err, d.dir.RecordsPath())
+		err = fmt.Errorf("%w: move %s aside and restart, and the other servers will refill this server's store; if there are no other servers, restore a backup", err, d.dir.RecordsPath())
 	}
 	if err != nil {
 		return node.Identity{}, err

@@ -232,8 +232,7 @@ func (c *gossiper) events() gossip.Events {
 			own, _ := c.local.Cluster()
 			c.logThrottle.Do("foreign "+cluster, func() {
 				c.log.Error().Str("with", addr).Str("theirs", cluster).Stringer("ours", own).
-					Msg("wrong cluster: refused to gossip with a server of another ring; no data was exchanged. One of the two servers has a gossip address that " +
-						"the other ring used before; give that server a different --gossip address, or correct --join on the server that connected")
+					Msg("wrong cluster: refused to gossip with a server of another ring; no data was exchanged. One of the two servers has a gossip address that the other server's ring used before. Give the server with the reused address a different --gossip address, or correct --join on the server that opened the connection")
 			})
 		},
 	}

@@ -50,7 +50,7 @@ func (m *member) enter(ctx context.Context) error {
 	joiner.Legacy = m.legacy
 	err := joiner.Enter(ctx)
 	if errors.Is(err, node.ErrWrongCluster) {
-		return fmt.Errorf("%w; point --join at servers of this server's ring, or use a different --data", err)
+		return fmt.Errorf("%w; point --join at the ring that this server already belongs to, or use a different --data directory", err)
 	}
 	if errors.Is(err, node.ErrEncryption) {
 		return &AccessError{err}
@@ -107,7 +107,7 @@ func (m *member) report(events *node.Events) {
 			write, read := m.local.Config.Quorums()
 			m.log.Error().Str("member", other.Addr).Ints("theirs", []int{other.Replicas, other.WriteQuorum, other.ReadQuorum}).
 				Ints("ours", []int{m.cfg.Replicas, write, read}).
-				Msg("replicas, write-quorum or read-quorum differs from another server's; the ring only has the guarantees of the weaker settings")
+				Msg("--replicas, --write-quorum or --read-quorum differs from another server's setting; the ring only has the guarantees of the weaker settings")
 		})
 	}
 	events.Outside = func(tried []string, err error) {
@@ -117,6 +117,8 @@ func (m *member) report(events *node.Events) {
 		})
 	}
 	events.WrongCluster = func(err error) {
-		m.logThrottle.Do("reunite", func() { m.log.Error().Err(err).Msg("a seed address leads to a server of another ring") })
+		m.logThrottle.Do("reunite", func() {
+			m.log.Error().Err(err).Msg("an address that this server uses to find its ring (a seed address) leads to a server of another ring")
+		})
 	}
 }

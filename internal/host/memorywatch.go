@@ -32,7 +32,7 @@ func (e *env) watchMemory(ctx context.Context) {
 		}
 		short := isShort(info)
 		if e.options.capacity.SetShort(short) {
-			e.log.Warn().Bool("short", short).Msg("the machine ran low on memory (short=true) or recovered (short=false); writes are rejected while memory is low")
+			e.log.Warn().Bool("short", short).Msg("the machine's available memory has changed: if the field short is true, memory is low and writes are rejected; if it is false, memory has recovered")
 		}
 		if short && time.Since(lastFreed) > freeMemoryInterval {
 			debug.FreeOSMemory()

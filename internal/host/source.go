@@ -221,7 +221,7 @@ func (s *seeds) look(ctx context.Context) node.Lookout {
 		}
 		if err != nil && ctx.Err() == nil {
 			s.logThrottle.Do("source "+text, func() {
-				s.log.Warn().Str("source", text).Int("found", len(found[i])).Err(err).Msg("cannot resolve a --join source; it will be tried again on each attempt to join")
+				s.log.Warn().Str("source", text).Int("found", len(found[i])).Err(err).Msg("cannot resolve a DNS name or file given in --join; it will be tried again on each attempt to join")
 			})
 		}
 		l.Gaps = l.Gaps || err != nil

@@ -64,7 +64,7 @@ func New(s Setup) *Check {
 	case 2*write <= s.Config.Replicas || 2*read <= s.Config.Replicas:
 		c.off = "the quorums are not majorities, so reads may miss writes"
 	case s.Unsynced:
-		c.off = "without --sync always a crash may lose writes"
+		c.off = "--sync is not set to always, so a crash may lose writes"
 	case s.Config.ForgetDead > 0:
 		c.off = "--forget-dead may discard replicas that have the latest writes"
 	}

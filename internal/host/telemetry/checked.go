@@ -17,9 +17,9 @@ func Checked(status func() *chordv1.CheckStatus) prometheus.Collector {
 }
 
 var (
-	descChecked = desc("checked_answers_total", "Responses to clients that this server's self-check has examined, including responses sent by other servers.")
+	descChecked = desc("checked_answers_total", "Client responses that this server has checked for linearizability (the self-check), including responses that other servers sent.")
 	descWrong   = desc("wrong_answers_total", "Responses in which this server's self-check found a linearizability violation.")
-	descMissed  = desc("missed_drills", "Consecutive tests of the self-check that failed. Each test injects a fake wrong response, which the self-check must detect.")
+	descMissed  = desc("missed_drills", "Consecutive times that the linearizability self-check failed its own test. Each test injects a fake wrong response, which the self-check must detect.")
 )
 
 // Describe implements prometheus.Collector.

@@ -48,15 +48,15 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 		},
 		Relieved: func(why error) {
 			if why == nil {
-				log.Info().Msg("taking back this server's key ranges because its store has recovered or no other server is available")
+				log.Info().Msg("this server is taking back ownership of its key ranges, because its store has recovered or no other server is available to own them")
 				return
 			}
-			log.Warn().Err(why).Msg("handing ownership of this server's key ranges to other servers until its store recovers; it keeps its replicas")
+			log.Warn().Err(why).Msg("this server's store is rejecting writes or is too slow; handing ownership of this server's key ranges to other servers until the store recovers. This server remains a replica of those ranges")
 		},
 		Held: func(n ring.Ref, arc ring.Arc, left time.Duration) {
 			log.Debug().Stringer("node", n.ID).Stringer("arc", arc).Dur("left_ms", left).Msg("delaying re-replication of a key range")
 			throttle.Do("held", func() {
-				log.Info().Stringer("for", left.Round(time.Second)).Msg("delaying re-replication in case the missing servers return (--grace); run 'chord repair' to start it now")
+				log.Info().Stringer("for", left.Round(time.Second)).Msg("delaying re-replication in case the missing servers return (--grace); run 'chord repair' to start re-replication now")
 			})
 		},
 		Settled: func(n ring.Ref, arc ring.Arc, group []ring.Ref, took time.Duration) {
@@ -100,7 +100,7 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 		},
 		Collected: func(n ring.Ref, tombstones int) {
 			m.tombstonesCollected.Add(float64(tombstones))
-			log.Debug().Stringer("node", n.ID).Int("tombstones", tombstones).Msg("removed old tombstones that all replicas had")
+			log.Debug().Stringer("node", n.ID).Int("tombstones", tombstones).Msg("removed old tombstones that had reached all replicas")
 		},
 		Violation: func(n ring.Ref, err error) {
 			m.violations.Inc()

@@ -36,10 +36,10 @@ func NewCounters(r prometheus.Registerer) *Counters {
 		return c
 	}
 	reconciles := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "chord_reconciles_total", Help: "Repairs of a key range with another replica, by result.",
+		Name: "chord_reconciles_total", Help: "Repairs, by result. One repair synchronizes one key range with one other replica.",
 	}, []string{"result"})
 	settle := prometheus.NewHistogram(prometheus.HistogramOpts{
-		Name: "chord_settle_seconds", Help: "Time from a change of a virtual node's key range or replica set until all replicas are in sync again.",
+		Name: "chord_settle_seconds", Help: "Time that all replicas take to get back in sync after a virtual node's key range or replica set changes.",
 		NativeHistogramBucketFactor: 1.1, Buckets: prometheus.ExponentialBuckets(0.125, 2, 12),
 	})
 	claim := prometheus.NewHistogram(prometheus.HistogramOpts{
@@ -48,8 +48,8 @@ func NewCounters(r prometheus.Registerer) *Counters {
 	})
 	r.MustRegister(reconciles, settle, claim)
 	return &Counters{
-		neighborChanges:     counter("neighbor_changes_total", "Changes of the predecessor or first successor of this server's virtual nodes."),
-		peerFailures:        counter("peer_failures_total", "Ring RPC failures that caused a peer to be treated as dead."),
+		neighborChanges:     counter("neighbor_changes_total", "Times that one of this server's virtual nodes changed its predecessor or its first successor."),
+		peerFailures:        counter("peer_failures_total", "Failed ring protocol RPCs that caused this server to treat a peer as dead."),
 		settleSeconds:       settle,
 		reconcilesDone:      reconciles.WithLabelValues("ok"),
 		reconcilesFailed:    reconciles.WithLabelValues("error"),
@@ -100,14 +100,14 @@ var (
 	descReplicas   = desc("replicas", "Target number of replicas per key; 1 while the ring has only ever had one server.")
 	descQuorum     = desc("write_quorum", "Replicas that must store a write; 1 while the ring has only ever had one server.")
 	descTrusted    = desc("clock_trusted", "0 if the server is rejecting writes because its clock cannot be trusted.")
-	descClockOff   = desc("clock_off_seconds", "Seconds by which the machine's clock is ahead of the other servers' time, which this server uses instead; 0 if the clock is correct.")
+	descClockOff   = desc("clock_off_seconds", "Seconds by which this machine's clock is ahead of the other servers' clocks; 0 if the clock is correct. While the clock is wrong, this server uses the other servers' time.")
 	descSuccessors = desc("node_successors", "Length of the virtual node's successor list.", "node")
 	descFingers    = desc("node_fingers", "Distinct entries in the virtual node's finger table.", "node")
-	descHeard      = desc("routing_nodes", "Remote virtual nodes in the routing table that were learned through gossip.")
+	descHeard      = desc("routing_nodes", "Other servers' virtual nodes that this server learned about through gossip and keeps in its routing table.")
 	descClosed     = desc("node_closed_share", "Fraction of the ring that is assigned to the virtual node but unavailable because it has no quorum.", "node")
 	descMinority   = desc("minority", "Deprecated: 1 if chord_node_closed_share is above 0 for any virtual node.")
 	descWatches    = desc("watches", "Client watches open on this server, by kind (key or prefix).", "of")
-	descBehind     = desc("repair_arcs_behind", "Key ranges of this server whose replicas are not yet in sync after a change, excluding those that are waiting for a missing server to return.")
+	descBehind     = desc("repair_arcs_behind", "Key ranges of this server whose replicas are not yet in sync after the range or its replica set changed, excluding ranges that are waiting for a missing server to return.")
 	descHeld       = desc("repair_arcs_held", "Key ranges of this server whose re-replication is delayed because a missing server may return.")
 	descComparing  = desc("repair_arcs_comparing", "Key ranges of this server that are being compared with their replicas.")
 	descWaiting    = desc("repair_arcs_waiting", "Key ranges of this server that are queued for repair.")
@@ -118,7 +118,7 @@ var (
 	descExpiring   = desc("store_expiring", "Values in the store that have a TTL; absent if unknown.")
 	descDisk       = desc("store_disk_bytes", "Disk space used by the store; 0 for the memory store.")
 	descFree       = desc("store_free_bytes", "Free space on the store's file system; 0 for the memory store.")
-	descMemory     = desc("store_memory_bytes", "Memory used by records, including those of other servers in this process that share the limit; absent for the disk store.")
+	descMemory     = desc("store_memory_bytes", "Memory used by records. If several servers run in one process and share a memory limit, as with --dev, the records of all of them count; absent for the disk store.")
 	descLimit      = desc("store_memory_limit_bytes", "Memory that records may use before writes are rejected; absent for the disk store.")
 	descStrained   = desc("store_strained", "1 if the store is so full or slow that the server hands ownership of its key ranges to other servers.")
 	descWritable   = desc("store_writable", "0 if the store is rejecting writes, for example because the disk or memory is full.")

@@ -27,11 +27,11 @@ var pebbleFigures = []struct {
 		func(m store.Metrics) float64 { return float64(m.CorruptRecords) },
 	},
 	{
-		desc("store_lost_stretches", "Key ranges from which unreadable data was removed and not yet restored by repair."), prometheus.GaugeValue,
+		desc("store_lost_stretches", "Key ranges in which unreadable data has been removed and repair has not yet restored it."), prometheus.GaugeValue,
 		func(m store.Metrics) float64 { return float64(m.Lost) },
 	},
 	{
-		desc("store_tree_errors_total", "Mismatches that scrubbing found between a leaf of the hash tree and the stored records."), prometheus.CounterValue,
+		desc("store_tree_errors_total", "Times that a disk scrub found stored records that did not match their hash in the Merkle tree, which repair uses to compare replicas."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.TreeErrors) },
 	},
 	{
@@ -39,7 +39,7 @@ var pebbleFigures = []struct {
 		func(m store.Metrics) float64 { return oneIf(m.Full) },
 	},
 	{
-		desc("store_ballast_bytes", "Disk space reserved for recovering from a full disk; 0 once it has been released."), prometheus.GaugeValue,
+		desc("store_ballast_bytes", "Disk space reserved for recovering from a full disk; 0 once the reserve has been released."), prometheus.GaugeValue,
 		func(m store.Metrics) float64 { return float64(m.BallastBytes) },
 	},
 	{
@@ -59,7 +59,7 @@ var pebbleFigures = []struct {
 		func(m store.Metrics) float64 { return float64(m.WALBytesWritten) },
 	},
 	{
-		desc("store_flushes_total", "Memtables written to tables."), prometheus.CounterValue,
+		desc("store_flushes_total", "Memtables flushed to SSTables."), prometheus.CounterValue,
 		func(m store.Metrics) float64 { return float64(m.Flushes) },
 	},
 	{
@@ -79,7 +79,7 @@ var pebbleFigures = []struct {
 		func(m store.Metrics) float64 { return float64(m.CompactionDebt) },
 	},
 	{
-		desc("store_read_amplification", "Tables that a read of a missing key would search without Bloom filters."), prometheus.GaugeValue,
+		desc("store_read_amplification", "Read amplification: the number of SSTables that a read of a missing key would search if there were no Bloom filters."), prometheus.GaugeValue,
 		func(m store.Metrics) float64 { return float64(m.ReadAmplification) },
 	},
 	{

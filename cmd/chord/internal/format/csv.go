@@ -190,7 +190,7 @@ func readCSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		default:
 			e = s.entry(fields, n)
 			if mysql && e.Err == nil && bytes.ContainsRune(slices.Concat(e.Key, e.Value), '\\') {
-				e.Err = errors.New("ambiguous backslash: it is literal in a spreadsheet, but an escape in mysql --batch output; use --format csv for a spreadsheet, or run mysql with -N to omit the header")
+				e.Err = errors.New("ambiguous backslash: it is literal in a spreadsheet, but an escape in mysql --batch output; if the file is from a spreadsheet, use --format csv; if it is from mysql, run mysql with -N to omit the header and import that output")
 			}
 			if n == s.above && s.header == nil && e.Err == nil && !e.Skip {
 				o.warn(fmt.Sprintf(`The file has no "key" and "value" header, so its first line is imported as data: %s = %s.`, QuoteKey(e.Key), QuoteKey(e.Value)))

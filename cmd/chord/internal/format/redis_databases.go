@@ -26,7 +26,7 @@ func (n *databaseNames) in(db int, key []byte) ([]byte, error) {
 	}
 	if !n.warned {
 		n.warned = true
-		n.warn("Keys from databases other than 0 keep their database. Redis clients reach them with SELECT.")
+		n.warn("Keys from databases other than 0 keep their database number. To read these keys, a Redis client must SELECT that database.")
 	}
 	return append([]byte(door.DatabasePrefix(db)), key...), nil
 }

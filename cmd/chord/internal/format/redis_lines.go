@@ -209,5 +209,5 @@ func (a *dumpGoDetector) check() error {
 	if a.other || a.ambiguous == 0 {
 		return nil
 	}
-	return fmt.Errorf("line %d is ambiguous, because redis-dump-go does not escape quotes or backslashes: dump again with -output resp; if the file is not from redis-dump-go, quote any one key to show that", a.ambiguous)
+	return fmt.Errorf("line %d is ambiguous, because redis-dump-go does not escape quotes or backslashes: dump again with -output resp; if the file is not from redis-dump-go, put quotes around any one key, so that chord reads the file as redis-cli commands", a.ambiguous)
 }
