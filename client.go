@@ -35,11 +35,11 @@ func Dial(addrs ...string) (*Client, error) { return newClient(rpc.DefaultClient
 
 // DialAs is like [Dial], but connects to an encrypted ring. The credential is one of the following:
 //   - A token, created with "chordd token --for client:NAME --ttl never".
-//   - The name of a context saved by "chord login". The context also supplies the server addresses.
-//   - The path of a server's data directory or of the ring's secret file, on one of the ring's machines.
+//   - The name of a context (a saved login) from "chord login". If addrs is empty, DialAs uses the context's servers.
+//   - The path of a server's data directory or of the ring's secret file, if the program runs on a server's machine.
 //
 // If credential is empty, DialAs uses the environment variable CHORD_CONTEXT or CHORD_TOKEN. If neither is set, DialAs
-// uses the credential that the chord command would use.
+// uses a saved context that lists one of the given addresses, or else the current context, as the chord command does.
 func DialAs(credential string, addrs ...string) (*Client, error) {
 	as, err := access.Choose(credential, addrs...)
 	if err != nil {
@@ -68,7 +68,8 @@ func newClient(cfg rpc.ClientConfig) (*Client, error) {
 // Close cancels the operations in flight and closes all connections.
 func (c *Client) Close() error { return c.ring.Close() }
 
-// Get returns the value of a key, or [ErrNotFound]. If the key holds a collection, Get returns [ErrWrongType].
+// Get returns the value of a key, or [ErrNotFound]. If the key holds a collection (a hash, list, set or sorted set),
+// Get returns [ErrWrongType].
 func (c *Client) Get(ctx context.Context, key string, options ...Option) ([]byte, error) {
 	a := c.do(ctx, Get(key, options...))
 	return a.Value, a.Err
@@ -93,7 +94,8 @@ func (c *Client) Add(ctx context.Context, key string, value []byte, options ...O
 	return c.do(ctx, Add(key, value, options...)).Err
 }
 
-// CompareAndSwap sets a key to value if the key's current value equals old. Otherwise it fails with [ErrConflict].
+// CompareAndSwap sets a key to value if the key's current value equals the argument old. Otherwise it fails with
+// [ErrConflict].
 //
 // CompareAndSwap reads the key before writing it. If you already know the key's version, use Put with [IfVersion] to
 // avoid the read.
@@ -122,7 +124,8 @@ func (c *Client) Append(ctx context.Context, key string, data []byte, options ..
 	return c.do(ctx, Append(key, data, options...)).Err
 }
 
-// Touch replaces the TTL of a key. It fails with [ErrNotFound] if the key does not exist.
+// Touch sets the TTL of a key to expireIn, without changing the value. It fails with [ErrNotFound] if the key does not
+// exist.
 func (c *Client) Touch(ctx context.Context, key string, expireIn time.Duration, options ...Option) error {
 	return c.do(ctx, Touch(key, expireIn, options...)).Err
 }
@@ -240,10 +243,11 @@ type Entry struct {
 var errEnough = errors.New("enough")
 
 // Watch returns an iterator over the changes to a key. If the key exists, the first entry is its current value. If
-// several changes happen in quick succession, the iterator may yield only the latest one. The iterator ends with an
+// several changes happen in quick succession, the iterator may skip all but the latest one. The iterator ends with an
 // error when ctx ends or the watch fails.
 //
-// While the key holds a collection, each entry has Collection set to true and an empty Value.
+// While the key holds a collection (a hash, list, set or sorted set), each entry has Collection set to true and an
+// empty Value.
 func (c *Client) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		tell = c.unlessReplaced(ctx, tell)
@@ -253,8 +257,8 @@ func (c *Client) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] 
 
 // WatchPrefix is like [Client.Watch], but watches all keys that start with prefix.
 //
-// If the ring is restored from a backup, the iterator ends with [rpc.ErrRestored], because the entries that it has
-// already yielded may no longer exist.
+// If the ring is restored from a backup, the iterator ends with [rpc.ErrRestored], because the restore may have undone
+// changes that the iterator has already yielded.
 func (c *Client) WatchPrefix(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		return c.ring.WatchPrefix(ctx, []byte(prefix), rpc.PrefixOptions{Only: withPrefix(prefix)}, c.unlessReplaced(ctx, tell))
@@ -277,9 +281,10 @@ func (c *Client) unlessReplaced(ctx context.Context, tell func([]byte, node.Resu
 // Scan returns an iterator over the keys that start with prefix. Each key appears once. The keys are in hash order, not
 // sorted. If the scan fails, the iterator ends with an error.
 //
-// Scan examines every key in the ring, however long the prefix is.
+// The servers examine every key in the ring to find the matches, so a longer prefix does not reduce their work.
 //
-// If a key holds a collection, its entry has Collection set to true and an empty Value.
+// If a key holds a collection (a hash, list, set or sorted set), its entry has Collection set to true and an empty
+// Value.
 func (c *Client) Scan(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		return c.ring.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Only: withPrefix(prefix)}, func(found node.Record) error {

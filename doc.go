@@ -30,11 +30,12 @@
 //
 // By default each key is replicated on three servers, and a write is acknowledged once two of them have synced it to
 // disk. Operations on a single key are linearizable. [Client.Txn] and [Client.Update] change several keys atomically if
-// they share a hash tag: the part of the key in braces, as in Redis Cluster. [Client.Batch] is not atomic.
+// the keys share a hash tag: the part of the key in braces, as in Redis Cluster. [Client.Batch] is not atomic.
 //
 // # Collections
 //
 // This package stores byte strings, which Redis and memcached clients can read and write too. Hashes, lists, sets and
-// sorted sets need a Redis client: connect one to the address in Config.Resp or chordd's --resp flag. Reading such a
-// key with Get returns [ErrWrongType]. Scans and watches yield an [Entry] that has Collection set and no value.
+// sorted sets need a Redis client: connect one to the address in Config.Resp or chordd's --resp flag. These types are
+// called collections. If a key holds a collection, Get returns [ErrWrongType], and scans and watches yield an [Entry]
+// that has Collection set and no value.
 package chord

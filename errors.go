@@ -29,13 +29,14 @@ var (
 	ErrWrongType = errors.New("the key holds a collection; read it with a Redis client")
 	// ErrClosed means that the [Client] or [Ring] has been closed.
 	ErrClosed = rpc.ErrClosed
-	// ErrLogin means that an encrypted ring rejected the client's token because it is missing, invalid, expired or
-	// revoked.
+	// ErrLogin means that an encrypted ring rejected the client, because the client sent no token or a token that is
+	// invalid, expired or revoked.
 	ErrLogin = access.ErrLogin
-	// ErrDenied means that the client's token does not permit the operation or the key.
+	// ErrDenied means that the client's token does not permit this operation, or does not grant access to this key.
 	ErrDenied = access.ErrDenied
 	// ErrStranger means that the client reached the wrong server. Either the server is not in the cluster that issued
-	// the token, or the server does not use TLS. The client sent only a handshake. Check the address and the token.
+	// the token, or the server does not use TLS. The client sent only a TLS handshake, so the server has not seen the
+	// token or any data. Check the address and the token.
 	ErrStranger = access.ErrStranger
 )
 

@@ -38,8 +38,8 @@ const Forever = node.Forever
 
 // ExpireIn sets the TTL of the key. The TTL must be at least one millisecond.
 //
-// Without this option, Add and an unconditional Put store a key that never expires. All other writes, including Put
-// with [IfVersion], keep the key's current TTL.
+// If you omit this option, the TTL depends on the operation. After an Add, or a Put without [IfVersion], the key never
+// expires. All other writes, including a Put with IfVersion, keep the key's current TTL.
 func ExpireIn(d time.Duration) Option {
 	if d == 0 {
 		d = 1 // is refused as too short, when 0 would be taken for no time at all
@@ -47,8 +47,8 @@ func ExpireIn(d time.Duration) Option {
 	return func(o *Op) { o.op.TTL = d }
 }
 
-// IfVersion makes a write or a Touch conditional on the key having version v. A zero v requires that the key does not
-// exist. If the condition does not hold, the operation fails with [ErrConflict].
+// IfVersion adds a condition to a write or a Touch: the key's current version must be v. If v is the zero Version, the
+// condition is that the key must not exist. If the condition does not hold, the operation fails with [ErrConflict].
 func IfVersion(v Version) Option {
 	return func(o *Op) {
 		if o.op.If, o.op.Version = node.IfVersion, v; v.IsZero() {
@@ -57,8 +57,8 @@ func IfVersion(v Version) Option {
 	}
 }
 
-// ReadVersion makes the operation store in *v the version that it read or wrote. If the key does not exist, *v is set
-// to the zero Version.
+// ReadVersion returns the key's version to the caller: the operation sets *v to the version that it read or wrote. If
+// the key does not exist, *v is set to the zero Version.
 func ReadVersion(v *Version) Option { return func(o *Op) { o.version = v } }
 
 func newOp(op node.Op, key string, options []Option) Op {

@@ -22,7 +22,7 @@ import (
 // data directory records that the ring is encrypted, so the server stays encrypted after a restart.
 //
 // An unencrypted ring has no authentication: anyone who can reach a server can read and modify all data. A server that
-// creates an unencrypted ring must therefore listen on a loopback address. Set Insecure to lift this restriction.
+// creates an unencrypted ring must therefore listen on a loopback address. To allow other addresses, set Insecure.
 type Config struct {
 	// Data is the directory that holds the server's data and identity. It is created if missing. If Data is empty,
 	// everything is kept in memory.
@@ -30,41 +30,45 @@ type Config struct {
 	// MaxMemory is the number of bytes that an in-memory server may store before it rejects writes. If MaxMemory is 0,
 	// all servers in the program share a limit of 40% of the machine's or cgroup's memory.
 	MaxMemory int
-	// Join lists the addresses (HOST:PORT) of other servers. It is enough that one of them is a member of the ring; the
-	// rest may start later. An entry can also be a discovery source: dns://NAME, dnssrv://_SERVICE._PROTO.NAME or
-	// file://PATH. Discovery sources are resolved again on every attempt to join.
+	// Join lists the addresses (HOST:PORT) of other servers. Only one of the listed servers needs to be a member of the
+	// ring already; the rest may start later. An entry can also be a discovery source: dns://NAME,
+	// dnssrv://_SERVICE._PROTO.NAME or file://PATH. Discovery sources are resolved again on every attempt to join.
 	Join []string
-	// Expect is the number of servers that must find each other through Join before they create a new ring. If Expect
-	// is 0, the first server creates the ring without waiting.
+	// Expect is the number of servers that must find each other through Join before they create a new ring. If Expect is
+	// 0, the first server creates the ring without waiting.
 	Expect int
 
 	// Token is a join token, which lets the server join an encrypted ring. Create one with "chordd token". If Data is
 	// set, the token is needed only on the first start.
 	Token string
-	// SecretFile is the path of a file with the secret of a new or existing encrypted ring: 64 hexadecimal digits, as
-	// printed by "openssl rand -hex 32". A server that has the secret needs no Token.
+	// SecretFile is the path of a file that contains the shared secret of an encrypted ring. Use it to create such a ring
+	// or to join one. The secret is 64 hexadecimal digits, as printed by "openssl rand -hex 32". A server that has the
+	// secret needs no Token.
 	SecretFile string
 
-	// Insecure allows the server to create an unencrypted ring that other machines can reach. Insecure is not needed to
-	// join such a ring or to restart one of its servers.
+	// Insecure allows the server to create an unencrypted ring while listening on a non-loopback address. Insecure is not
+	// needed to join an existing unencrypted ring, or to restart one of that ring's servers.
 	Insecure bool
 
 	// Listen is the HOST:PORT on which the server accepts connections from other servers and from clients.
 	//
-	// If Listen is empty, the host is the local address that the server uses to reach the first Join address, and the
-	// port is 7400. If port 7400 is taken, the server picks a free port.
+	// If Listen is empty, the server listens on port 7400 of the local IP address from which it reaches the first Join
+	// address. If port 7400 is taken, the server picks a free port.
 	//
-	// Gossip uses the next higher port, for both TCP and UDP. If that port is taken, gossip picks a free port.
+	// The gossip protocol, with which servers detect each other's failures, uses the listen port plus one, for both TCP
+	// and UDP. If that port is taken, gossip picks a free port.
 	Listen string
 	// Listener, if set, is used instead of Listen. [Ring.Close] closes the listener. [Start] closes it if the server
 	// fails to start.
 	Listener net.Listener
-	// Advertise is the HOST:PORT that other servers and clients use to reach this server. Set it if it differs from the
-	// listen address.
+	// Advertise is the HOST:PORT that other servers and clients use to reach this server. Set Advertise if they cannot
+	// connect to the listen address directly.
 	Advertise string
-	// Admin is the HOST:PORT for the dashboard, /metrics, /readyz and "chord --admin". Empty disables it.
+	// Admin is the HOST:PORT of the admin listener, which serves the dashboard, /metrics, /readyz and the requests of
+	// "chord --admin". If Admin is empty, the server has no admin listener.
 	Admin string
-	// Resp and Memcached are the HOST:PORT addresses for Redis and memcached clients. Empty disables the protocol.
+	// Resp and Memcached are the HOST:PORT addresses for Redis and memcached clients. If an address is empty, the server
+	// does not serve that protocol.
 	Resp, Memcached string
 
 	// Replicas is the number of servers that store each key. The default is 3. WriteQuorum and ReadQuorum are the
@@ -73,8 +77,8 @@ type Config struct {
 	Replicas, WriteQuorum, ReadQuorum int
 	// Zone is the server's failure domain, such as a rack. The replicas of a key are spread across zones.
 	Zone string
-	// Leave makes [Ring.Close] hand off the server's data and remove the server from the ring. Set it for a server that
-	// will not be restarted.
+	// Leave, if true, makes [Ring.Close] hand off the server's data to other servers and remove the server from the ring.
+	// Set it for a server that will not be restarted.
 	Leave bool
 
 	// Log receives the server's log. The zero Logger discards it. Use [Slog] to log to a slog.Logger.
@@ -96,8 +100,8 @@ type Ring struct {
 }
 
 // Start starts an embedded server and returns once the server has joined or created a ring. The context applies only to
-// the startup. If the context has no deadline, Start waits indefinitely for the servers that Config.Join and
-// Config.Expect require.
+// the startup. If the context has no deadline, Start waits indefinitely until it can join a ring through Config.Join,
+// or until Config.Expect servers have found each other.
 func Start(ctx context.Context, cfg Config) (*Ring, error) {
 	own, options, err := cfg.settings(ctx)
 	if err != nil {
@@ -164,7 +168,7 @@ func (r *Ring) enter() (err error) {
 func (r *Ring) Addr() string { return r.addr }
 
 // Done returns a channel that is closed when the server has stopped, either because Close was called or because of a
-// fatal error. After a fatal error, [Ring.Close] returns the error.
+// fatal error. To obtain the fatal error, call [Ring.Close].
 func (r *Ring) Done() <-chan struct{} { return r.done }
 
 // Close stops the server. It takes about a second, because the server notifies the other servers. The server remains a

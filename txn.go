@@ -87,8 +87,8 @@ func (t *Tx) key(key string) (*txKey, error) {
 	return k, nil
 }
 
-// Update runs an optimistic read-modify-write transaction. It reads the keys, calls f, and then applies the writes that
-// f made atomically. All keys must have the same hash tag; see [Client.Txn].
+// Update runs an optimistic read-modify-write transaction. It reads the keys, calls f, and then atomically applies the
+// writes that f made. All keys must have the same hash tag; see [Client.Txn].
 //
 // If one of the keys changes after Update has read it, Update discards the writes and calls f again with the new
 // values. Update retries in this way for up to 5 seconds, so f should have no side effects.

@@ -1,11 +1,12 @@
 // Package rpc is Chord's network layer. [Client] is the low-level Go client, [Server] handles RPCs from clients and
-// other servers, and [Peers] sends the RPCs of a [node.Process] to other servers. Most applications should use package
-// chord, which is built on Client.
+// other servers, and [Peers] sends RPCs to other servers on behalf of the local server, a [node.Process]. Most
+// applications should use package chord, which is built on Client.
 //
 // Errors keep their identity across the network: errors.Is matches the same sentinel errors for the caller as on the
 // server. After a failed write, [MaybeApplied] reports whether the write may have taken effect.
 //
-// Most types here are aliases of types in internal packages, where their fields and methods are documented. Packages
-// server and gate accept RPCs, client and peers send them, link and frames manage connections, self holds the server's
-// identity, metrics counts traffic, and wire validates and converts messages.
+// Most types here are aliases of types in internal packages, where their fields and methods are documented. The
+// packages under rpc/internal are "server" and "gate" (accepting RPCs), "client" and "peers" (sending RPCs), "link" and
+// "frames" (connections), "self" (the server's identity), "metrics" (traffic counters) and "wire" (message validation
+// and conversion).
 package rpc

@@ -31,19 +31,21 @@ type ClusterID = node.ClusterID
 // Candidate is a server that is waiting to bootstrap a ring.
 type Candidate = node.Candidate
 
-// RingExistsError is an error that matches [ErrRingExists] and identifies the existing ring that the server should
-// join.
+// RingExistsError means that a server tried to bootstrap a new ring, but found an existing ring that it should join
+// instead. The error identifies that ring, and matches [ErrRingExists].
 type RingExistsError = node.RingExistsError
 
-// Local holds the identity of the local server, as presented to other servers and to clients. The server's [Peers] and
-// [Server] share one Local. Do not change its exported fields after creating the Peers or the Server.
+// Local holds the identity of the local server, as presented to other servers and to clients. The local server's
+// [Peers] and [Server] must be given the same Local. Do not change the Local's exported fields after creating the Peers
+// or the Server.
 type Local = self.Local
 
-// Metrics is a prometheus.Collector of RPC and traffic metrics. The [Server] and the [Peers] of one server share a
-// Metrics. A nil *Metrics records nothing.
+// Metrics is a prometheus.Collector of RPC and traffic metrics. Use the same Metrics for incoming RPCs ([Server]) and
+// outgoing RPCs ([Peers]). A nil *Metrics records nothing.
 type Metrics = metrics.Metrics
 
-// RemoteError is an error returned by another server. It wraps the same sentinel errors as the original.
+// RemoteError is an error returned by another server. It wraps the same sentinel errors as the original error on that
+// server.
 type RemoteError = wire.RemoteError
 
 // Wire simulates the encoding of RPCs, for a simulator that has no real connections. It converts the arguments and
@@ -51,16 +53,16 @@ type RemoteError = wire.RemoteError
 // [Server].
 //
 // Each method returns the values as the receiving server would see them, and the encoded size in bytes. The size
-// excludes gRPC and HTTP/2 framing, which adds a few bytes on an open connection. If Peers would send a call in a
-// batch, the size is that of a batch with only this call. The size of a Neighbors response is always the full size,
-// although a real server omits a response that has not changed.
+// excludes gRPC and HTTP/2 framing, which adds a few bytes on an open connection. For a call that Peers would batch
+// with others, the size is that of a batch that contains only this call. For a Neighbors response, Wire always reports
+// the full size, although a real server omits the contents if they have not changed since its previous response.
 //
 // The zero Wire is ready to use and safe for concurrent use.
 type Wire = wire.Wire
 
-// Client is the low-level client of a ring. It first connects to any server. It learns from the responses which server
-// owns which key range, and then sends operations directly to the owners. The client keeps working even if the servers
-// listed in its configuration fail.
+// Client is the low-level client of a ring. It starts by connecting to any one of its configured servers. It learns
+// from the responses which server owns which key range, and then sends operations directly to the owners. Once it has
+// discovered other servers, the client keeps working even if all its configured servers fail.
 //
 // A Client is safe for concurrent use. Concurrent operations share one stream per server. The methods return errors of
 // type *OpError.
@@ -77,7 +79,7 @@ var ErrRetryBudget = client.ErrRetryBudget
 // ready, the client uses other servers.
 type Here = client.Here
 
-// Hop is one RPC of a lookup, as the client observed it.
+// Hop describes one of the RPCs that the client sent while looking up a key's owner.
 type Hop = client.Hop
 
 // Member is a virtual node found by Client.Ring.
@@ -99,7 +101,7 @@ type PrefixOptions = client.PrefixOptions
 // ScanOptions configures Client.Scan. A zero field selects the default.
 type ScanOptions = client.ScanOptions
 
-// Trace is the result of a lookup and the path that it took.
+// Trace is the result of looking up a key's owner, together with the RPCs that the lookup needed.
 type Trace = client.Trace
 
 // Peers sends a server's RPCs to other servers. It connects to an address on first use and closes idle connections.
@@ -110,7 +112,7 @@ type Peers = peers.Peers
 // PeersOption configures NewPeers.
 type PeersOption = peers.PeersOption
 
-// The outcomes of a failed operation. A failed read is always NotApplied.
+// The outcomes of a failed operation. The outcome of a failed read is always NotApplied.
 const (
 	NotApplied     = client.NotApplied     // the operation changed nothing on any server
 	OutcomeUnknown = client.OutcomeUnknown // the write may take effect, now or later; a retry with the same request ID is safe
@@ -127,13 +129,15 @@ type Observer = server.Observer
 type Processor = server.Processor
 
 // Server handles RPCs from other servers, clients and operators. It always serves RingService, ReplicaService,
-// KVService, gRPC health and reflection. [ServerOptions] enables the other services.
+// KVService, and the standard gRPC health and reflection services. [ServerOptions] enables the other services.
 //
-// Until the Server has a [Processor], all ring, replica and key RPCs other than Hello fail with node.ErrNotReady. Until
-// the Processor is ready, operations that must be forwarded to another server also fail with node.ErrNotReady.
+// The Server passes requests to a [Processor], which is normally a node.Process. Until the Processor is set, every RPC
+// of RingService, ReplicaService and KVService except Hello fails with node.ErrNotReady. While the Processor is set but
+// not yet ready, operations that must be forwarded to another server still fail with that error.
 type Server = server.Server
 
-// Listener receives self-check notes from another server. It must not block.
+// Listener is a callback for the self-check, a feature with which servers check their own responses for consistency. It
+// receives the records, called notes, that another server made of its responses. It must not block.
 type Listener = server.Listener
 
 // ServerOptions configures a Server. The zero value is valid.
@@ -142,7 +146,7 @@ type ServerOptions = server.ServerOptions
 var (
 	// ErrRingExists means that a server contacted during bootstrap already belongs to a ring. Join that ring instead.
 	ErrRingExists = node.ErrRingExists
-	// ErrNotSent marks a failed RPC that definitely did not reach the peer. It is safe to retry on any server.
+	// ErrNotSent marks a failed RPC that definitely did not reach the peer. The RPC is safe to retry on any server.
 	ErrNotSent = wire.ErrNotSent
 	// ErrWrongCluster means that the server belongs to a different cluster. Nothing was applied. The address is
 	// misconfigured, so retrying does not help.
@@ -157,12 +161,13 @@ var (
 	ErrClosed = wire.ErrClosed
 )
 
-// MaybeApplied reports whether a call that failed with err may still have taken effect. If it returns false, the call
-// is safe to retry on any server. If it returns true, a write is safe to retry only with the same request ID.
+// MaybeApplied reports whether a call that failed with err may still have taken effect. If the result is false, the
+// call is safe to retry on any server. If the result is true, a write is safe to retry only with the same request ID.
 func MaybeApplied(err error) bool { return wire.MaybeApplied(err) }
 
-// Answered extracts the server's own error from err, the error of a failed gRPC call to addr. It returns nil if err
-// came from the transport or from a proxy. In that case the call may not have reached the server.
+// Answered takes the error of a failed gRPC call to addr, and returns the error that the server itself responded with.
+// It returns nil if the failure came from the transport or from a proxy instead. In that case the call may not have
+// reached the server.
 func Answered(addr string, err error) *RemoteError { return wire.Answered(addr, err) }
 
 // ParseClusterID parses the output of ClusterID.String.
@@ -183,8 +188,8 @@ func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 // WithPass returns the NewConn options for connecting to an encrypted ring. A nil pass selects plaintext.
 func WithPass(p *access.Pass) []grpc.DialOption { return link.WithPass(p) }
 
-// Enter exchanges a join token for the ring's secrets and the ring's name, which it fetches from the server at addr
-// (HOST:PORT). The first secret in the result is the active one.
+// Enter presents a join token to the server at addr (HOST:PORT), and returns the secrets and the name of that server's
+// ring. The first secret in the result is the active one, which signs and encrypts.
 func Enter(ctx context.Context, addr string, token access.Token) (secrets []access.Secret, ring string, err error) {
 	return link.Enter(ctx, addr, token)
 }
@@ -203,8 +208,8 @@ func DefaultClientConfig(servers ...string) ClientConfig {
 	return client.DefaultClientConfig(servers...)
 }
 
-// DoAll is like Client.DoAll, but executes each operation by calling do. Operations on unavailable keys are deferred
-// until the end, so that they do not delay operations on other keys.
+// DoAll is like Client.DoAll, but executes each operation by passing it to the given function. Operations on keys that
+// have lost their quorum are executed last, so that they do not delay operations on other keys.
 func DoAll(ctx context.Context, do func(context.Context, node.Op) (node.Result, error), ops []node.Op) []node.Answer {
 	return client.DoAll(ctx, do, ops)
 }
@@ -214,14 +219,15 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	return client.NewClient(cfg)
 }
 
-// Assemble waits until expect servers have found each other and can bootstrap a new ring; see node.Assembly.Gather. It
-// returns the same members and the same cluster ID on every server. Pass them to node.Process.Bootstrap.
+// Assemble waits until enough servers have found each other to bootstrap a new ring; see node.Assembly.Gather. The
+// argument expect is the required number of servers. On every server, Assemble returns the same members and the same
+// cluster ID. Pass both to node.Process.Bootstrap.
 //
-// Every server must call Assemble with the same value of expect. The servers must be able to reach each other through
+// Every server must call Assemble with the same required number. The servers must be able to reach each other through
 // the seed addresses, directly or indirectly. The local [Server] must already be serving, because the other servers
 // send RPCs to it.
 //
-// If progress is not nil, Assemble calls it whenever the number of known servers changes.
+// If the progress callback is not nil, Assemble calls it whenever the number of known servers changes.
 func Assemble(
 	ctx context.Context, local *Local, calls *Peers, seeds func(context.Context) []string, expect int, progress func(known int),
 ) (members []ring.Ref, cluster ClusterID, err error) {
@@ -233,8 +239,8 @@ func NewPeers(local *Local, opts ...PeersOption) *Peers {
 	return peers.NewPeers(local, opts...)
 }
 
-// WithConnectionLost sets a function that is called when a connection to another server breaks. The function is not
-// called when an idle connection is closed. It must not block.
+// WithConnectionLost sets a function that is called when a connection to another server breaks. The function must not
+// block. It is not called when an idle connection is closed.
 func WithConnectionLost(lost func(addr string)) PeersOption {
 	return peers.WithConnectionLost(lost)
 }
@@ -254,22 +260,23 @@ func WithPeerCredentials(creds credentials.TransportCredentials) PeersOption {
 	return peers.WithPeerCredentials(creds)
 }
 
-// WithPeerMetrics makes [Peers] record the traffic of its outgoing connections in m.
+// WithPeerMetrics sets the Metrics in which [Peers] records the traffic of its outgoing connections.
 func WithPeerMetrics(m *Metrics) PeersOption {
 	return peers.WithPeerMetrics(m)
 }
 
-// ForProcess returns a context that addresses AdminService RPCs to one specific server. The argument process is the ID
-// that the server reports in its StatusResponse and Hello. A server with a different ID rejects the RPCs with
+// ForProcess returns a context that addresses AdminService RPCs to one specific server. The second argument is that
+// server's ID, as reported in its StatusResponse and Hello. A server with a different ID rejects the RPCs with
 // [ErrWrongProcess].
 //
-// Servers that run an older version do not check the ID. Before you change anything on a server, therefore, also check
-// the ID in its StatusResponse.
+// Servers that run an older version do not check the ID. To be safe with those servers too, compare the ID in the
+// server's StatusResponse with the ID that you expect before you send an RPC that changes anything.
 func ForProcess(ctx context.Context, process []byte) context.Context {
 	return server.ForProcess(ctx, process)
 }
 
-// NewServer returns a Server for proc. proc may be nil and set later with SetProcess.
+// NewServer returns a Server that passes requests to proc. If the Processor does not exist yet, pass nil and call
+// SetProcess later.
 func NewServer(local *Local, proc Processor, opts ServerOptions) *Server {
 	return server.NewServer(local, proc, opts)
 }

@@ -10,7 +10,7 @@ import (
 // Reserved is the prefix of the keys that store the revocation list. Only servers may write them.
 const Reserved = ringKeys + "access."
 
-// ID returns the role and name of the grant's holder in the form that revocations use, such as client:web.
+// ID identifies the grant's holder by role and name, such as "client:web". [Revocation.Name] has the same format.
 func (g *Grant) ID() string {
 	if g.Name == "" {
 		return g.Role.String()
@@ -18,7 +18,7 @@ func (g *Grant) ID() string {
 	return g.Role.String() + ":" + g.Name
 }
 
-// Who returns the role and name of the grant's holder in the form that messages use, such as client "web".
+// Who describes the grant's holder for use in messages. For a client named web, it returns: client "web".
 func (g *Grant) Who() string {
 	if g.Name == "" {
 		return "a " + g.Role.String()
@@ -29,7 +29,8 @@ func (g *Grant) Who() string {
 // AllowRead checks whether the grant permits reading key. If not, it returns an error that wraps ErrDenied. Call
 // AllowRead before reading any data, so that a denial does not reveal whether a key exists.
 //
-// To check access to all keys with a prefix, pass the prefix as key. An empty prefix checks access to every key.
+// To check access to all keys with a prefix, pass the prefix in place of a key. An empty prefix checks access to every
+// key.
 func (g *Grant) AllowRead(key []byte) error {
 	if g.MayRead(key) {
 		return nil

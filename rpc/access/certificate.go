@@ -21,7 +21,8 @@ import (
 // name, because a server is identified by its ID and not by its address.
 const RingName = "ring.chord.invalid"
 
-// ProcessID is the ID of a server. A server uses the same ID on all of its ports and as a member of the ring.
+// ProcessID is the ID of a server. The same ID identifies the server as a member of the ring and in the certificates of
+// all its ports.
 type ProcessID [16]byte
 
 const processURI = "spiffe://chord/process/"
@@ -137,8 +138,8 @@ func (c *Certificates) config(protocols []string) *tls.Config {
 	}
 }
 
-// ProcessOf returns the ID of the server at the other end of a TLS connection. It returns false if the peer did not
-// present a certificate issued by the ring. Only verified certificate chains are considered.
+// ProcessOf returns the ID of the server at the other end of a TLS connection. It returns false unless the peer
+// presented a certificate issued by the ring and the TLS handshake verified that certificate.
 func ProcessOf(state *tls.ConnectionState) (ProcessID, bool) {
 	if len(state.VerifiedChains) == 0 {
 		return ProcessID{}, false

@@ -21,7 +21,8 @@ func RingOf(cert *x509.Certificate) string {
 }
 
 // These errors mean that the server is not a member of the ring that the client expects, or cannot prove its
-// membership. The client has sent only the start of a TLS handshake.
+// membership. When one of them is returned, the client has sent only the start of a TLS handshake, and no token or
+// data.
 var (
 	// ErrStranger means that the server is not a member of the ring that the client expects. Check the address and the
 	// token. [ErrPlaintext] and [OtherRingError] both match ErrStranger.
@@ -35,8 +36,8 @@ type plaintextError struct{}
 func (plaintextError) Error() string { return "the server does not use TLS" }
 func (plaintextError) Unwrap() error { return ErrStranger }
 
-// OtherRingError means that the server belongs to a different ring than the client's token. It is also returned if the
-// ring's secret was replaced after the token was issued. It matches [ErrStranger].
+// OtherRingError means that the client's token was not issued by the server's ring, or that the ring's secret was
+// replaced after the token was issued. The error matches [ErrStranger].
 type OtherRingError struct {
 	Ring     string    // name of the server's ring; empty if unknown
 	Replaced time.Time // when that ring's secret was last replaced; zero if never

@@ -37,8 +37,8 @@ var ErrNoContext = errors.New(`no token and no context: set ` + TokenVariable + 
 // Load returns the credentials for an encrypted ring, for use as rpc.ClientConfig.Access. The credential argument is a
 // token, the name of a saved context, or a path; see [Contexts.Find].
 //
-// If credential is empty, Load tries CHORD_CONTEXT, then CHORD_TOKEN, and then the current context. If none of them is
-// set, Load returns [ErrNoContext].
+// If credential is empty, Load tries the environment variable CHORD_CONTEXT, then CHORD_TOKEN, and then the current
+// context (see [Contexts.InUse]). If none of them is set, Load returns [ErrNoContext].
 func Load(credential string) (*Pass, error) {
 	c, err := Choose(credential)
 	if err != nil {
@@ -49,7 +49,8 @@ func Load(credential string) (*Pass, error) {
 
 // Choose is like [Load], but returns the whole [Context], including the server addresses.
 //
-// Before falling back to the current context, Choose looks for a saved context that lists one of the given servers.
+// If credential and both environment variables are empty, Choose first looks for a saved context that lists one of the
+// given servers. If there is no such context, Choose returns the current context.
 func Choose(credential string, servers ...string) (*Context, error) {
 	if credential == "" {
 		credential = os.Getenv(ContextVariable)
@@ -71,7 +72,7 @@ func Choose(credential string, servers ...string) (*Context, error) {
 	return c, err
 }
 
-// Pass returns the credentials of the context.
+// Pass returns the context's token as connection credentials.
 func (c *Context) Pass() *Pass { return c.Token.Pass() }
 
 // String describes the context for use in messages. For a saved context named test, it returns: context "test".

@@ -32,7 +32,8 @@ const (
 func NewContexts(dir string) Contexts { return Contexts{dir: dir} }
 
 // UserContexts returns the current user's saved contexts. The result is empty if the user has no readable configuration
-// directory. This can happen to a service that has no HOME, or after su, when HOME may belong to another user.
+// directory. This can happen if HOME is not set, as in some services, or if HOME belongs to another user, as it may
+// after the su command.
 func UserContexts() Contexts {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -45,7 +46,8 @@ func UserContexts() Contexts {
 	return c
 }
 
-// Hidden returns the error that prevented reading the user's contexts, or nil.
+// Hidden returns the error that prevented [UserContexts] from reading the user's configuration directory, or nil if
+// there was no such error.
 func (c Contexts) Hidden() error { return c.hidden }
 
 // ErrContextGone means that the file of the current context has been removed.
@@ -96,7 +98,8 @@ func (c Contexts) read(name string) (*Context, error) {
 	return found, nil
 }
 
-// List returns all contexts, sorted by name. It skips unreadable contexts and reports them in the error.
+// List returns all contexts, sorted by name. If some contexts cannot be read, List returns the readable ones together
+// with an error about the rest.
 func (c Contexts) List() ([]*Context, error) {
 	if c.dir == "" {
 		return nil, nil
@@ -229,8 +232,8 @@ func (c Contexts) save(s *Context) error {
 	return c.write(c.file(s.Name), append(text, '\n'))
 }
 
-// Learn updates the server addresses of the saved context s. It changes nothing if the saved context has been removed
-// or replaced since s was read.
+// Learn replaces the server addresses in the file from which s was read. It changes nothing if that file has since been
+// removed, or now holds a different token.
 func (c Contexts) Learn(s *Context, servers []string) error {
 	now, err := c.read(s.Name)
 	if err != nil || now.Token.Text() != s.Token.Text() {

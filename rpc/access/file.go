@@ -18,9 +18,14 @@ const FileName = "access.json"
 
 // File is the access control state that a server stores in its data directory. See [FileName].
 type File struct {
-	Secrets  []Secret     // the active secret comes first; empty if the secrets are supplied separately
-	Names    []string     // names of the secrets that the server last used
-	Replaced time.Time    // when a secret was last retired, in whole seconds; zero if never
+	// Secrets holds the ring's secrets, starting with the one that signs and encrypts. It is empty if the server reads the
+	// secrets from a separate secret file.
+	Secrets []Secret
+	// Names identifies the secrets that the server last used. See [Secret.Name].
+	Names []string
+	// Replaced is when the server last stopped accepting one of its secrets, in whole seconds. It is zero if that has
+	// never happened.
+	Replaced time.Time
 	Revoked  []Revocation // revocations known to the server
 	Listen   string       // the server's last listen address, as HOST:PORT
 }

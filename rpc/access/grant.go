@@ -14,10 +14,12 @@ type Role uint8
 
 // The roles.
 const (
-	Nobody   Role = iota // no access
-	Client               // reads and writes the keys that its grant covers
-	Operator             // may do everything except the RPCs between servers
-	Process              // a server of the ring; a token with this role lets a server join
+	Nobody Role = iota // no access
+	Client             // reads and writes the keys that its grant covers
+	// Operator may use all keys and all administrative commands, but may not call the RPCs that servers send to each
+	// other.
+	Operator
+	Process // a server of the ring; a token with this role lets a server join
 )
 
 func (r Role) String() string {
@@ -27,12 +29,14 @@ func (r Role) String() string {
 // Grant holds a principal's role, name and permissions. Only clients and operators have a name. Only clients can be
 // restricted to key prefixes.
 type Grant struct {
-	Role  Role
-	Name  string
-	Login bool     // a login token, whose only use is to be exchanged for a permanent token with the same permissions
+	Role Role
+	Name string
+	// Login is true for a login token. Such a token gives no access by itself: "chord login" exchanges it for a permanent
+	// token with the same permissions.
+	Login bool
 	Read  []string // key prefixes that may be read
 	Write []string // key prefixes that may be read and written
-	All   Reach    // permission on all keys
+	All   Reach    // access to all keys, regardless of prefix
 }
 
 // Reach is a client's level of access to all keys, regardless of prefix.
@@ -173,7 +177,7 @@ func (g *Grant) MayWrite(key []byte) bool {
 	return g.WritesAll() || g.Role == Client && begins(key, g.Write)
 }
 
-// ReadsAll reports whether the grant permits reading every key. Listing and counting keys require this.
+// ReadsAll reports whether the grant permits reading every key. A client needs this permission to list or count keys.
 func (g *Grant) ReadsAll() bool { return g.Role >= Operator || g.Role == Client && g.All >= ReadAll }
 
 // WritesAll reports whether the grant permits writing every key.

@@ -10,11 +10,11 @@ import (
 var (
 	// ErrLogin means that the request had no token or an invalid one. Log in again.
 	ErrLogin = errors.New("not logged in")
-	// ErrDenied means that the token lacks the required permission. Ask an operator for a token that has it.
+	// ErrDenied means that the token lacks the required permission. Ask an operator for a token with that permission.
 	ErrDenied = errors.New("not allowed")
 )
 
-// Refusal is an error that rejects a client's request. Text is the message for the client.
+// Refusal is the error with which a server rejects a client's request. The Text field is the message for the client.
 type Refusal struct {
 	Text string
 	Err  error
@@ -65,8 +65,8 @@ func (g *Guard) Verify(text string) (Token, error) {
 	return t, g.Check(&t)
 }
 
-// VerifyClient is like [Guard.Verify], but also rejects join tokens and login tokens. Use it on ports where clients
-// read and write keys.
+// VerifyClient is like [Guard.Verify], but also rejects tokens that are meant only for joining a server to the ring or
+// for "chord login". Use it on ports where clients read and write keys.
 func (g *Guard) VerifyClient(text string) (Token, error) {
 	t, err := g.Verify(text)
 	switch {

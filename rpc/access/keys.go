@@ -10,7 +10,7 @@ import (
 )
 
 // Keys holds the cryptographic keys derived from a ring's secrets. Only the first secret is used to sign and encrypt,
-// but any of the secrets can verify and decrypt. This allows the secret to be rotated one server at a time.
+// but any of the secrets can verify and decrypt. An operator can therefore roll out a new secret one server at a time.
 type Keys struct {
 	secrets     []Secret
 	authorities []*authority
@@ -53,8 +53,9 @@ func (k *Keys) Names() []string {
 	return names
 }
 
-// Authorities returns the ring's CA certificates in PEM format. They are needed by clients, such as Redis clients, that
-// cannot use the fingerprint in a token to verify a server.
+// Authorities returns the ring's CA certificates in PEM format. Chord's own clients do not need them, because they
+// verify a server with the CA fingerprint in their token. Other clients, such as Redis clients, need the CA
+// certificates to verify a server.
 func (k *Keys) Authorities() (text []byte) {
 	for _, a := range k.authorities {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw})...)

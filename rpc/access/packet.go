@@ -14,7 +14,8 @@ import (
 // with any of the secrets.
 //
 // A packet consists of the byte 0xe1, the low byte of the day number, a random 12-byte nonce and the AES-256-GCM
-// ciphertext. The ring's label and the first two bytes are authenticated as additional data.
+// ciphertext. The packet's first two bytes are authenticated as additional data, and so is the label that is passed to
+// Seal and Open, which identifies the ring.
 type Packets struct {
 	secrets []Secret
 	now     func() time.Time
@@ -33,12 +34,12 @@ const packetMark = 0xe1
 // errForged is a packet of somebody who does not have the secret, or an old one.
 var errForged = errors.New("not encrypted by a server of this ring")
 
-// NewPackets returns a cipher that uses one or more secrets. The function now must return the current time.
+// NewPackets returns a cipher that uses one or more secrets. The cipher calls now() to read the current time.
 func NewPackets(secrets []Secret, now func() time.Time) *Packets {
 	return &Packets{secrets: secrets, now: now}
 }
 
-// Seal encrypts text, appends the resulting packet to dst, and returns the extended slice.
+// Seal encrypts the plaintext in text, appends the resulting packet to dst, and returns the extended slice.
 func (p *Packets) Seal(dst []byte, label string, text []byte) []byte {
 	day, keys := p.today()
 	head := []byte{packetMark, byte(day)}

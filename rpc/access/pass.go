@@ -12,7 +12,7 @@ type Pass struct {
 // Pass returns the server's credentials.
 func (c *Certificates) Pass() *Pass { return &Pass{connect: c.Peer} }
 
-// Pass returns the token as connection credentials. They can be used to connect only to the ring that issued the token.
+// Pass returns the token as connection credentials. The credentials work only with the ring that issued the token.
 func (t Token) Pass() *Pass { return &Pass{connect: t.TLS, token: t.text} }
 
 // TLS returns the client TLS configuration for the given ALPN protocols.

@@ -7,10 +7,12 @@ import (
 	"time"
 )
 
-// Revocation invalidates a principal's tokens that were issued up to a given time.
+// Revocation invalidates all tokens that were issued to one client or operator at or before a given time.
 type Revocation struct {
-	Name   string    `json:"name,omitempty"` // client:NAME or operator:NAME; empty matches everyone
-	Before time.Time `json:"before"`         // inclusive, in whole seconds like the times in tokens
+	Name string `json:"name,omitempty"` // client:NAME or operator:NAME; empty matches everyone
+	// Before is the cutoff: tokens issued at or before this time are invalid. Like the times in tokens, it is in whole
+	// seconds.
+	Before time.Time `json:"before"`
 }
 
 // CheckID returns an error if id is not a valid Revocation.Name.
@@ -24,7 +26,7 @@ func CheckID(id string) error {
 
 // RevokedError means that a token has been revoked. It matches [ErrLogin].
 type RevokedError struct {
-	Who string // the token's holder, such as client "web"
+	Who string // the token's holder, as returned by Grant.Who
 	At  time.Time
 }
 
@@ -55,8 +57,8 @@ func MergeRevocations(a, b []Revocation) []Revocation {
 	return slices.CompactFunc(all, func(a, b Revocation) bool { return a.Name == b.Name })
 }
 
-// Recall restores the revocations that were saved before a restart, and registers a function that saves future changes.
-// The Guard calls save with the complete list whenever the list changes.
+// Recall restores the revocations that were saved before a restart, and registers the callback save. Whenever the list
+// of revocations changes, the Guard passes the complete list to the callback, which should store it.
 func (g *Guard) Recall(revoked []Revocation, save func([]Revocation)) {
 	g.Revoke(revoked)
 	g.saving.Lock()

@@ -19,7 +19,7 @@ func NewSecret() (s Secret) {
 }
 
 // ParseSecrets parses the contents of a secret file. Each line holds one secret as 64 hexadecimal digits. The first
-// secret is the active one, which signs and encrypts. The other secrets are accepted too.
+// secret is the active one, which signs and encrypts. The other secrets are used only to verify and decrypt.
 func ParseSecrets(text []byte) ([]Secret, error) {
 	var secrets []Secret
 	for i, line := range bytes.Split(text, []byte("\n")) {
@@ -49,13 +49,14 @@ func ParseSecrets(text []byte) ([]Secret, error) {
 // accident.
 func (s Secret) Hex() string { return hex.EncodeToString(s[:]) }
 
-// Format prints the secret's name instead of the secret.
+// Format implements fmt.Formatter. It prints the result of [Secret.Name] instead of the secret itself.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "secret %s", s.Name()) }
 
 // Name returns 8 hexadecimal digits that identify the secret without revealing it.
 func (s Secret) Name() string { return hex.EncodeToString(s.derive("chord name")[:4]) }
 
-// ForNotes returns the hash key for the self-check, which records hashes of keys and values.
+// ForNotes derives the secret hashing key for the self-check, a feature with which servers check their own responses
+// for consistency. The self-check's records, called notes, contain keyed hashes instead of the users' keys and values.
 func (s Secret) ForNotes() []byte { return s.derive("chord notes") }
 
 // derive returns 32 bytes for one purpose.

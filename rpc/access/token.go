@@ -120,7 +120,7 @@ func (shortError) Is(target error) bool { return target == ErrShort }
 // Text returns the token as it is sent to a server. Token has no String method, so that it is not logged by accident.
 func (t Token) Text() string { return t.text }
 
-// Format prints the token's grant instead of the token.
+// Format implements fmt.Formatter. It prints the token's holder and permissions instead of the token itself.
 func (t Token) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "token for %v", t.Grant) }
 
 // over returns ErrOver if the time of the token is.

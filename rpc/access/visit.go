@@ -25,8 +25,8 @@ var ErrCrowded = fmt.Errorf("more than %d connections", maxVisits)
 // Enter registers an authenticated connection. The caller must call [Guard.Leave] when the connection closes. Enter
 // returns [ErrCrowded] if the token's holder has too many connections.
 //
-// The Guard calls disconnect when the token expires or is revoked. This function must close the connection, and must be
-// safe to call more than once.
+// When the token expires or is revoked, the Guard calls the disconnect callback. The callback must close the
+// connection, and must be safe to call more than once.
 func (g *Guard) Enter(t Token, addr string, disconnect func()) (*Visit, error) {
 	v := &Visit{Token: t, Addr: addr, Since: g.Now(), end: disconnect}
 	g.mu.Lock()

@@ -32,7 +32,7 @@ const (
 
 // Setup configures a [Bus] and connects it to its server. With the zero Setup, the Bus serves only local clients.
 type Setup struct {
-	Addr    string // the address that other servers use for this one
+	Addr    string // the address at which other servers reach this server
 	Process Process
 	Peers   Peers
 }

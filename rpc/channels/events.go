@@ -38,8 +38,9 @@ func (b *Bus) heed() {
 	b.heeded.Store(heeded)
 }
 
-// Gone publishes a keyspace notification for a key that was deleted or has expired. It ignores internal keys and does
-// not block. If more than 64 MiB of notifications are already queued, the new notification is dropped.
+// Gone publishes a keyspace notification for a key that was deleted or has expired. Gone does not block, and publishes
+// nothing for the keys that Chord uses internally. If more than 64 MiB of notifications are already queued, the new
+// notification is dropped.
 func (b *Bus) Gone(key []byte, expired bool) {
 	db := door.DatabaseOf(key)
 	if db < 0 {
@@ -80,8 +81,8 @@ func (b *Bus) tellEvents() {
 	}
 }
 
-// Key returns the key that a keyspace notification refers to, including the key's database prefix. It returns nil if m
-// is not a keyspace notification.
+// Key returns the key that a keyspace notification refers to, in its stored form: with the prefix of its Redis database
+// (see [door.DatabasePrefix]). It returns nil if m is not a keyspace notification.
 func (m *Message) Key() []byte {
 	if !bytes.HasPrefix(m.Channel, []byte(eventChannels)) {
 		return nil

@@ -35,7 +35,9 @@ func (t Topic) Beginning() string {
 // Message is a published message.
 type Message struct {
 	Channel, Text []byte
-	Shard         bool // published with SPUBLISH, so only Shard topics receive it
+	// Shard is true if the message was published with SPUBLISH. Only subscriptions made with SSUBSCRIBE receive such a
+	// message.
+	Shard bool
 }
 
 // News is a message as it is delivered to the subscribers of one topic.

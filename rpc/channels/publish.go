@@ -24,8 +24,8 @@ func (p *publishing) answered(i, receivers int) {
 // Publish delivers messages to their subscribers on all servers, and returns the number of deliveries of each message.
 // Messages from the same caller arrive in order. Each message is delivered at most once.
 //
-// Publish waits up to one second for other servers to respond. If a server does not respond in time, its subscribers
-// are not counted. They may receive the messages late or not at all.
+// Publish waits up to one second for other servers to respond. If a server does not respond in time, the counts omit
+// that server's subscribers. Those subscribers may receive the messages late or not at all.
 func (b *Bus) Publish(messages []*Message) (receivers []int) {
 	ctx, cancel := b.promptly()
 	defer cancel()

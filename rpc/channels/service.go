@@ -88,8 +88,8 @@ func (b *Bus) unwanted(p *peer, m *Message) {
 
 var errNames = errors.New("the channel names exceed 1 MiB; use a pattern to select fewer")
 
-// Subscriptions implements ChannelService. If the request names topics, it counts the local subscribers of each.
-// Otherwise it lists the topics that have local subscribers.
+// Subscriptions implements ChannelService. If the request names topics, the response has the number of local
+// subscribers of each topic. Otherwise the response lists the topics that have local subscribers.
 func (b *Bus) Subscriptions(_ context.Context, q *chordv1.SubscriptionsRequest) (*chordv1.SubscriptionsResponse, error) {
 	kind := Kind(q.GetKind())
 	if kind > Shard {

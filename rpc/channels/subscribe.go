@@ -8,8 +8,8 @@ import (
 // errMany is the error for a subscription that would exceed maxSubscribed.
 var errMany = errors.New("this server has reached its memory limit for subscriptions")
 
-// Subscribe subscribes l to topics. It waits up to one second for all reachable servers to learn of the subscriptions.
-// It calls onSubscribed once per topic, before l receives any message on that topic.
+// Subscribe subscribes the listener l to the given topics. It waits up to one second for all reachable servers to learn
+// of the subscriptions. It calls onSubscribed once per topic, before l receives any message on that topic.
 //
 // Subscribe fails if the total size of this server's subscriptions would exceed 64 MiB.
 func (b *Bus) Subscribe(l Listener, topics []Topic, onSubscribed func(t Topic)) error {
@@ -32,7 +32,7 @@ func (b *Bus) Subscribe(l Listener, topics []Topic, onSubscribed func(t Topic)) 
 	return nil
 }
 
-// Unsubscribe ends a subscription. It reports false if there was none.
+// Unsubscribe ends the subscription of listener l to topic t. It returns false if l was not subscribed to t.
 func (b *Bus) Unsubscribe(l Listener, t Topic) bool {
 	removed := b.here.remove(l, t)
 	if removed {

@@ -20,14 +20,15 @@ func pagesOf(ctx context.Context, ring Ring) collection.Ring {
 }
 
 // Whole loads all elements of a large collection. The argument r is the result of a get or a scan of the collection's
-// key. Whole reads all pages and returns the elements in the encoding of a small collection. If r is not a large
-// collection, Whole returns r unchanged.
+// key. A large collection keeps its elements in pages under separate keys. Whole reads all the pages, and returns the
+// elements in a single value, encoded like a small collection. If r is not a large collection, Whole returns r
+// unchanged.
 //
 // The result is normally a consistent snapshot. If the collection has changed since r was read, the snapshot is newer
 // than r.
 //
-// If a hash, set or sorted set changes faster than Whole can read it, the result is not a snapshot. Each element then
-// has a value that it held at some point.
+// If a hash, set or sorted set changes faster than Whole can read it, the result is not a snapshot. Each returned value
+// was current at some time, but the values of different elements may be from different times.
 func Whole(ctx context.Context, ring Ring, key []byte, r node.Result) (node.Result, error) {
 	whole, err := wholeOf(pagesOf(ctx, ring), key, r)
 	if err != nil {
@@ -101,8 +102,9 @@ func inPieces(ask collection.Ring, key []byte, first node.Result) (node.Result, 
 // maxWhole is how many bytes of elements are in memory at most, as with collection.Whole.
 const maxWhole = 256 << 20
 
-// Spread splits a large collection into pages. If op is a put of a large collection, Spread writes the pages and
-// returns a new put whose value refers to them. Otherwise it returns op unchanged.
+// Spread splits a large collection into pages. If op is a put of a large collection, Spread stores the elements in
+// pages under separate keys, and returns a replacement for op: a put whose value only refers to the pages. The caller
+// must execute that put. For any other operation, Spread returns op unchanged.
 func Spread(ctx context.Context, ring Ring, op node.Op) (node.Op, error) {
 	if op.Kind != node.OpPut || op.Form == node.Plain || collection.Large(op.Value) {
 		return op, nil
@@ -118,8 +120,8 @@ func Spread(ctx context.Context, ring Ring, op node.Op) (node.Op, error) {
 	return spread, nil
 }
 
-// Changes returns a watch callback that loads all elements of a large collection, as [Whole] does, and passes the
-// result to fn.
+// Changes wraps the watch callback fn so that it receives complete collections. When the watch reports a change to a
+// large collection, the wrapper loads all elements, as [Whole] does, and passes the result to fn.
 //
 // If the collection changes again while it is being loaded, fn receives the newer version. When the watch later reports
 // that version, fn is not called a second time.

@@ -27,16 +27,21 @@ var (
 	// key again.
 	ErrReplaced = errors.New("the value was replaced while it was being read")
 	// ErrTakenOver means that another client has resumed this upload, or has started a new upload to the same key. The
-	// failed upload has not changed the key.
+	// upload that returns this error has not changed the key.
 	ErrTakenOver = errors.New("another client is uploading to this key")
 )
 
 // Options configures an upload or download. A zero field selects the default.
 type Options struct {
-	Level    node.Level                    // consistency level; an upload raises node.LevelOne to node.LevelQuorum
-	Parallel int                           // blocks in flight and in memory at a time; default 16
-	Patience time.Duration                 // how long to retry a failing block; default 1m
-	Progress func(bytes int64, known bool) // called concurrently for each finished block; known is true if the block needed no transfer
+	// Level is the consistency level. If it is node.LevelOne, an upload uses node.LevelQuorum instead.
+	Level node.Level
+	// Parallel is the number of blocks that are transferred, and held in memory, at the same time. The default is 16.
+	Parallel int
+	// Patience is how long to keep retrying the transfer of one block. The default is one minute.
+	Patience time.Duration
+	// Progress is called with the size of each finished block, possibly from several goroutines at once. Its second
+	// argument is true if the block was already at the destination and did not have to be transferred.
+	Progress func(bytes int64, known bool)
 }
 
 func (o Options) withDefaults() Options {
@@ -128,9 +133,9 @@ func Do(ctx context.Context, ring Ring, op node.Op) (node.Result, error) {
 	return r, err
 }
 
-// Freed deletes the old blocks or pages after op has replaced a large value or a large collection. Use it instead of
-// [Do] if op has already been executed, and pass its result as r. Freed returns r, with Replaced cleared if the
-// deletion succeeded.
+// Freed deletes the old blocks or pages after op has replaced a large value or a large collection. If you have already
+// executed op yourself, call Freed instead of [Do], and pass the result of op as r. Freed returns r, with Replaced
+// cleared if the deletion succeeded.
 func Freed(ctx context.Context, ring Ring, op node.Op, r node.Result) node.Result {
 	if r.Replaced != nil && (op.Kind == node.OpManifest && sameUpload(op, r.Replaced) || free(ctx, ring, op.Key, op.Level, r, r.Replaced) == nil) {
 		r.Replaced = nil

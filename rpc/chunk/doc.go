@@ -2,8 +2,9 @@
 // stores each block under its own key. A block's key contains the block's SHA-256 hash. The user's key holds a
 // manifest, which describes the blocks.
 //
-// The package runs in the client. Servers do only two things for it: they flag a value as a manifest
-// (node.Record.Manifest), and they return the old manifest when a write replaces it (node.Result.Replaced).
+// The client does the splitting and reassembly. Servers do only two things to support it: they store a flag that marks
+// a value as a manifest (node.Record.Manifest), and they return the old manifest when a write replaces one
+// (node.Result.Replaced).
 //
 // Every block belongs to one upload, and every upload belongs to one key. Blocks are therefore never shared, and the
 // client that replaces a manifest can delete the old blocks. For the guarantees and limits, see
@@ -12,6 +13,6 @@
 // In an encrypted ring, a token that grants access to a key also grants access to the blocks of the key's value.
 // [Leftovers] and [Collect] require access to all keys.
 //
-// Large collections are split into pages in a similar way. This package can also read or write an entire large
-// collection, and delete its pages.
+// A large collection (a hash, list, set or sorted set) is split in a similar way, into parts called pages. This package
+// can also read or write an entire large collection, and delete its pages.
 package chunk

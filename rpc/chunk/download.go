@@ -39,8 +39,9 @@ func open(ringOf Ring, key []byte, m *Manifest, v node.Version, opts Options) *V
 	return &Value{Manifest: *m, Key: key, Version: v, caller: caller{ringOf, opts.withDefaults(), key}, id: ring.Hash(key), cached: -1}
 }
 
-// Have reads a partial download from r, and returns how many blocks at its start match the value. Pass this number to
-// [Value.Download] to resume the download.
+// Have determines how much of an interrupted download can be kept. It reads the data downloaded so far from r, and
+// returns the number of leading blocks that match the stored value. Pass this number to [Value.Download] to resume the
+// download.
 func (v *Value) Have(ctx context.Context, r io.Reader) (blocks int64, err error) {
 	buffer := make([]byte, v.BlockBytes)
 	for ; blocks < v.Blocks(); blocks++ {
@@ -65,7 +66,7 @@ func (v *Value) Have(ctx context.Context, r io.Reader) (blocks int64, err error)
 // Download writes the value to w, starting at block number firstBlock. It verifies each block before writing it.
 //
 // Download returns [ErrReplaced] if the value was replaced during the download. If a block is missing or corrupt, the
-// error wraps node.ErrCorrupt. Errors from w are returned too.
+// error wraps node.ErrCorrupt. If a write to w fails, Download returns that error.
 func (v *Value) Download(ctx context.Context, w io.Writer, firstBlock int64) error {
 	if err := v.write(ctx, w, firstBlock); err != nil {
 		return fmt.Errorf("get %.64q: %w", v.Key, err)

@@ -12,7 +12,8 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Orphans is a queue of expired large collections whose pages are deleted in the background.
+// Orphans is a queue of large collections that have expired. A large collection stores its elements in pages under
+// separate keys, which do not expire with it. [Orphans.Run] deletes those pages in the background.
 type Orphans struct{ waits chan orphan }
 
 // orphan is a key whose time is over, and the name of the pages that its value had.
@@ -27,8 +28,9 @@ const maxOrphans = 4096
 // NewOrphans returns an Orphans with an empty queue.
 func NewOrphans() *Orphans { return &Orphans{make(chan orphan, maxOrphans)} }
 
-// Add queues the pages of an expired key for deletion. It does not block. If the queue is full, the pages remain stored
-// until "chord gc-chunks" deletes them. See node.Events.Orphaned.
+// Add queues the pages of an expired collection for deletion. The argument pages is the collection's ID, not a count.
+// Add does not block. If the queue is full, the pages remain stored until "chord gc-chunks" deletes them. See
+// node.Events.Orphaned.
 func (o *Orphans) Add(key []byte, pages uint64) {
 	one := orphan{key: bytes.Clone(key)}
 	binary.BigEndian.PutUint64(one.pages[:], pages)
@@ -39,8 +41,8 @@ func (o *Orphans) Add(key []byte, pages uint64) {
 }
 
 // Run deletes queued pages until ctx ends. For each key, Run calls newClient to obtain a client, and closes the client
-// afterward. The placement function must return the ring's key placement. Run calls onError if some pages could not be
-// deleted.
+// afterward. The placement callback must return the rule by which the ring maps keys to positions. Run calls onError if
+// some pages could not be deleted.
 func (o *Orphans) Run(ctx context.Context, newClient func() (*rpc.Client, error), placement func() ring.Placement, onError func(error)) {
 	for {
 		select {

@@ -15,7 +15,7 @@ import (
 )
 
 // BlockBytes is the size of a block in bytes. The last block of a value may be shorter. If the ring's value size limit
-// is too low for blocks of this size, all blocks are smaller.
+// is too low for blocks of this size, an upload uses a smaller block size.
 const BlockBytes = 256 << 10
 
 // Keys that begin with these belong to this package:
@@ -71,9 +71,11 @@ func parseUploadKey(key []byte) (id ring.ID, ok bool) {
 	return id, true
 }
 
-// Manifest describes the blocks of a large value. The block hashes are stored, in order, in index blocks, which are
-// stored like data blocks. A manifest therefore stays small, and a reader needs only one index block at a time. Its
-// encoding, with big-endian integers, is
+// Manifest describes the blocks of a large value. It does not list the hashes of the data blocks itself. Those hashes
+// are stored, in order, in additional blocks called index blocks, and the manifest lists only the hashes of the index
+// blocks. A manifest therefore stays small, and a reader needs only one index block at a time.
+//
+// A manifest is encoded as follows, with big-endian integers:
 //
 //	format 1 | upload ID (16) | value size (8) | block size (4) | SHA-256 of each index block (32)
 type Manifest struct {

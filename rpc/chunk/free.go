@@ -12,8 +12,8 @@ import (
 // maxFreed is how many blocks are deleted at a time.
 const maxFreed = 64
 
-// Free deletes the blocks of a large value that has been replaced. Call Free only after the replacing write has reached
-// a quorum, because until then the old value could reappear.
+// Free deletes the blocks of a large value that has been replaced. Call Free only after a quorum of replicas has stored
+// the write that replaced the value, because until then the old value could reappear.
 //
 // Free is idempotent, and deletes as many blocks as it can. If it returns an error, some blocks may remain; [Collect]
 // can delete them later.

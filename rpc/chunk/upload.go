@@ -20,13 +20,15 @@ import (
 // Uploaded is the result of an upload.
 type Uploaded struct {
 	Manifest *Manifest
-	Result   node.Result // result of writing the manifest; Replaced is set if blocks of the previous value may remain
-	Known    int64       // bytes that an earlier, interrupted upload had already stored
+	// Result is the result of the final write, which stores the manifest under the user's key. Result.Replaced is set if
+	// some blocks of the key's previous value may not have been deleted.
+	Result node.Result
+	Known  int64 // bytes that an earlier, interrupted upload had already stored
 }
 
-// Upload stores the contents of src under key. The size is the length of src in bytes, or -1 if the length is unknown.
-// If an earlier upload of the same data to this key was interrupted, Upload resumes it and sends only the missing
-// blocks.
+// Upload stores the contents of src under key. The argument size is the length of src in bytes, or -1 if the length is
+// unknown. If an earlier upload of the same data to this key was interrupted, Upload resumes it and sends only the
+// missing blocks.
 //
 // The key keeps its old value until all blocks are stored, and then changes atomically. The new value overwrites any
 // write that was made to the key during the upload.

@@ -19,8 +19,9 @@ var (
 	ErrTooMuch = collection.ErrTooMuch
 )
 
-// Collection is a handle for reading and modifying a hash, list, set or sorted set. It loads pages on demand, and
-// loading can fail. Check its Err method before using a result.
+// Collection is a handle for reading and modifying a hash, list, set or sorted set. A large collection is stored in
+// parts called pages, which the handle loads on demand. Because loading can fail, call the handle's Err method before
+// you use the result of any other method.
 type Collection = collection.Collection
 
 // ID identifies a large collection, which is stored in pages.
@@ -36,8 +37,8 @@ type Sizes = collection.Sizes
 // Append encodes items as a small collection and appends the encoding to dst, which must be empty.
 func Append(dst []byte, items [][]byte) []byte { return collection.Append(dst, items) }
 
-// Parse decodes a small collection. The returned items share memory with value. Parse returns false if value is not a
-// small collection.
+// Parse decodes a small collection. The returned items share memory with value. Parse returns false if value does not
+// encode a small collection, which is one that is stored in a single value.
 func Parse(value []byte) (items [][]byte, ok bool) { return collection.Parse(value) }
 
 // AppendScore encodes the score of a sorted set member and appends it to dst.
@@ -46,12 +47,13 @@ func AppendScore(dst []byte, score float64) []byte { return collection.AppendSco
 // Score decodes a score that [AppendScore] encoded. It reports false if item is not a score.
 func Score(item []byte) (score float64, ok bool) { return collection.Score(item) }
 
-// Large reports whether value, which was read from a collection's key, belongs to a large collection. A large
+// Large takes the value stored at a collection's key and reports whether the collection is large. A large
 // collection stores its items in pages under separate keys.
 func Large(value []byte) bool { return collection.Large(value) }
 
-// Of returns a new collection that contains items. The collection takes ownership of the slice. The fields of a hash
-// and the members of a set or sorted set must be unique. The members of a sorted set must be in sorted order.
+// Of returns a new collection that contains the given items. The argument form selects the type: hash, list, set or
+// sorted set. The collection takes ownership of the slice. The fields of a hash and the members of a set or sorted set
+// must be unique. The members of a sorted set must already be ordered by score.
 func Of(form node.Form, key []byte, items [][]byte, ring Ring, sizes Sizes) *Collection {
 	return collection.Of(form, key, items, ring, sizes)
 }
@@ -62,13 +64,14 @@ func Open(form node.Form, key, value []byte, ring Ring, sizes Sizes) (*Collectio
 	return collection.Open(form, key, value, ring, sizes)
 }
 
-// Free deletes the pages of a large collection after the collection's key has been overwritten or deleted. Pass the
-// key's previous value as value.
+// Free deletes the pages of a large collection after the collection's key has been overwritten or deleted. The value
+// argument is what the key held before it was overwritten or deleted.
 func Free(key, value []byte, ring Ring) error { return collection.Free(key, value, ring) }
 
-// Spread splits a large collection into pages. If op is a put of a large collection, Spread writes the pages and
-// returns a new put whose value refers to them. Otherwise it returns op unchanged. The argument maxValue is the ring's
-// value size limit in bytes.
+// Spread splits a large collection into pages. If op is a put of a large collection, Spread stores the items in pages
+// under separate keys, and returns a replacement for op: a put whose value only refers to the pages. The caller must
+// execute that put. For any other operation, Spread returns op unchanged. The argument maxValue is the ring's value
+// size limit in bytes.
 func Spread(ring Ring, op node.Op, maxValue int) (node.Op, error) {
 	return collection.Spread(ring, op, maxValue)
 }
@@ -82,11 +85,12 @@ func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 	return collection.Whole(ring, key, r)
 }
 
-// OfPage returns the ID of the collection that owns the page stored at key. It reports false if key is not a page key.
+// OfPage takes the key of a page and returns the ID of the large collection that the page belongs to. It returns false
+// if the key is not that of a page.
 func OfPage(key []byte) (id ID, ok bool) { return collection.OfPage(key) }
 
-// OfValue returns the ID of a large collection, given the value at the collection's key. It reports false if value does
-// not refer to pages.
+// OfValue returns the ID of a large collection, given the value at the collection's key. It returns false if the value
+// does not belong to a large collection.
 func OfValue(value []byte) (id ID, ok bool) { return collection.OfValue(value) }
 
 // UserKey takes the value of a page and returns the key of the collection that the page belongs to.

@@ -21,7 +21,8 @@ type Visitor struct {
 	visit *access.Visit
 }
 
-// Limits for unauthenticated clients, which could otherwise exhaust the connections and their shared memory.
+// Limits for clients that have not logged in. Without these limits, such clients could use up all of a server's
+// connections and buffer memory.
 const (
 	firstLogin = 10 * time.Second // after it has connected
 	// MaxUnauthenticated is the maximum size in bytes of a command from a client that has not logged in.
@@ -45,7 +46,8 @@ func (v *Visitor) Asked() bool { return v.guard != nil }
 // requires no login.
 func (v *Visitor) Known() bool { return !v.Asked() || v.visit != nil }
 
-// AnyName is the user name that is assumed when a client sends only a password. It is valid with any token.
+// AnyName is the user name that is assumed when a client sends only a password. A client may use this name with any
+// token.
 const AnyName = "default"
 
 // Login authenticates the client, which sends a token as its password. The user name must be either the name in the
@@ -100,8 +102,8 @@ func (v *Visitor) ReadsAll() bool {
 // MayHear checks whether the client may subscribe to a channel, and returns an error if not. Subscribing requires read
 // access to the key that has the same name as the channel.
 //
-// To check a pattern subscription, pass the pattern's literal prefix. The client then needs read access to all keys
-// with that prefix.
+// To check a pattern subscription, pass the part of the pattern before the first special character. The client then
+// needs read access to all keys with that prefix.
 func (v *Visitor) MayHear(channel []byte) error {
 	if !v.Asked() {
 		return nil
@@ -140,7 +142,8 @@ func (v *Visitor) grant() *access.Grant {
 // grantKey is where a context has the rights of the client for which something is done.
 type grantKey struct{}
 
-// Context returns a context that makes [Keys] enforce the client's permissions.
+// Context returns a copy of ctx that carries the client's permissions. The methods of [Keys] enforce those permissions
+// when they are called with the returned context.
 func (v *Visitor) Context(ctx context.Context) context.Context {
 	if v.visit == nil {
 		return ctx
@@ -174,7 +177,8 @@ func (k *Keys) allowAll(ctx context.Context) error {
 	return k.allow(ctx, &node.Op{Kind: node.OpGet}) // the empty prefix is every key
 }
 
-// Own returns a context that makes [Keys] use the server's own permissions instead of a client's.
+// Own returns a copy of ctx that carries the server's own permissions instead of a client's. Pass it to the methods of
+// [Keys] for operations that the server performs on its own behalf.
 func Own(ctx context.Context) context.Context {
 	return context.WithValue(ctx, grantKey{}, &access.Grant{Role: access.Process})
 }

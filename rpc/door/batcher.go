@@ -11,12 +11,12 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Batcher combines concurrent operations from all connections into batches. It passes each batch to the Each function,
-// which results in one message to each server that owns some of the keys. A batch costs little more than a single
-// operation. Set Each before using the Batcher.
+// Batcher combines concurrent operations from all connections into batches. A batch costs little more than a single
+// operation, because it needs only one message to every server that owns some of its keys. The Batcher executes a batch
+// by calling the function in the field Each, which must be set before the Batcher is used.
 type Batcher struct {
-	// Each starts executing a batch of operations and returns without waiting for the results. It does not retry. It
-	// calls answer once per operation, from any goroutine. See node.Process.DoEach.
+	// Each starts executing a batch of operations and returns without waiting for the results. It does not retry. It calls
+	// the answer callback once per operation, from any goroutine. See node.Process.DoEach.
 	Each func(ctx context.Context, ops []node.Op, answer func(i int, r node.Result, err error))
 
 	// singles holds idle requests of one operation. It is not global, because a request contains a channel, which must

@@ -9,14 +9,14 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Reserved is the prefix of internal keys, such as those of Redis databases other than 0 and the blocks of large
-// values.
+// Reserved is the prefix of the keys that Chord uses internally. For example, the blocks of large values are stored
+// under this prefix, and so are the keys of Redis databases 1 to 15.
 const Reserved = "\x00chord."
 
 const clearBatch = 512
 
-// Clear deletes every key for which match returns true. Clear is not atomic, so keys that are written while it runs may
-// survive.
+// Clear deletes every key for which the match callback returns true. Clear is not atomic, so keys that are written
+// while it runs may survive.
 func (k *Keys) Clear(ctx context.Context, match func(key []byte) bool) error {
 	var batch []node.Op
 	remove := func() error {

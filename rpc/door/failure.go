@@ -12,8 +12,8 @@ import (
 
 // Failure classifies why a command failed. Each protocol maps a Failure to an error reply.
 //
-// A protocol must not choose a reply that clients retry automatically. A client would resend its whole pipeline,
-// including the commands that succeeded.
+// A protocol must not choose an error reply that makes client libraries retry automatically, because the library would
+// resend its whole pipeline, including the commands that succeeded.
 type Failure uint8
 
 // The failure classes. Every class except Unknown guarantees that nothing was applied.
@@ -21,16 +21,16 @@ const (
 	Unknown     Failure = iota + 1 // a write may or may not take effect
 	Unavailable                    // the ring is changing, or no server responded in time
 	Busy                           // concurrent writes kept conflicting with the command
-	Minority                       // the owner believes that most of the cluster is down
+	Minority                       // the key's owner believes that most servers are down
 	TooFew                         // too few replicas responded
 	Full                           // no space left in the store
 	Invalid                        // the request exceeds a limit, which the error names
 	WrongForm                      // the value is a collection, but the command needs a plain value
-	Chunked                        // the value is stored in blocks, but the command needs it whole
+	Chunked                        // the value is so large that it is split into blocks, which the command cannot handle
 	NotNumber                      // the command needs an integer, but the value is not one
 	Overflow                       // the result does not fit in 64 bits
-	Refused                        // another condition of the command does not hold
-	Denied                         // the client lacks permission; the error lists what it may do
+	Refused                        // a condition of the command failed, for a reason not listed above
+	Denied                         // the client lacks permission; the error lists the client's permissions
 	TooMuch                        // the values that the command reads exceed the reply size limit
 	Broken                         // a replica's store failed
 	Closed                         // the key has lost quorum; the error names the missing servers

@@ -19,11 +19,12 @@ import (
 // Keys executes operations on a ring on behalf of Redis and memcached clients. These clients cannot retry safely, so
 // Keys retries each operation until its outcome is certain or the context ends.
 //
-// All protocol frontends of a server should share one Keys, so that their updates to the same key are serialized.
+// All protocol frontends of a server should share one Keys, so that concurrent updates to a key are serialized even if
+// they arrive through different frontends.
 type Keys struct {
 	Ring
 	MaxValue int           // maximum value size in bytes; 0 means 1 MiB
-	Guard    *access.Guard // checks the clients' tokens in an encrypted ring; nil allows everything
+	Guard    *access.Guard // checks the clients' tokens in an encrypted ring; if nil, all clients have full access
 
 	locks   keyLocks
 	txn     txnSupport
@@ -51,7 +52,7 @@ const (
 	freeTimeout = time.Minute
 )
 
-// Do executes one operation, with retries. It implements [KV]. Do never starts a retry after it has returned, because a
+// Do executes one operation, with retries. It implements [KV]. No retry starts after Do has returned, because a
 // late retry could overwrite the client's next write.
 func (k *Keys) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	if err := ctx.Err(); err != nil {

@@ -17,12 +17,12 @@ type Local interface {
 }
 
 // LargeValue is the size in bytes at which a value is considered too large to batch. An operation with a value of at
-// least this size goes directly to [Local.Do]. Batching would not make it cheaper, and the server must account for the
-// value's memory until the write has finished.
+// least this size goes directly to [Local.Do], for two reasons: batching would not make the operation cheaper, and the
+// server must count the value against its memory limit until the write has finished.
 const LargeValue = 16 << 10
 
 // NewLocalKeys returns a Keys that batches the operations of all connections and passes them to a server in the same
-// program. Scans and watches use r instead of the local server.
+// program. Scans and watches go through the Ring r instead of the local server.
 func NewLocalKeys(r Ring, server Local) *Keys {
 	return NewKeys(&localRing{Ring: r, server: server, batcher: Batcher{Each: server.DoEach}})
 }

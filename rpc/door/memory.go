@@ -15,14 +15,14 @@ const slowReader = time.Second
 const defaultMemory = 256 << 20
 
 // Memory limits the memory that client connections use for buffering. It has three budgets of equal size, which are
-// separate so that connections cannot deadlock:
+// separate so that connections cannot deadlock. There is one budget for each of the following:
 //   - Replies that clients have not read yet.
-//   - Large commands. A command counts from the time its length is known until it has been executed.
+//   - Large commands. A command uses this budget from when its length is known until it has been executed.
 //   - Replies that are being built.
 //
 // For unread replies, a connection may use at most half of what the other connections have left free. A client that
-// stops reading therefore blocks only itself, and part of the budget always remains for other clients. When one of the
-// other two budgets is exhausted, connections wait in a queue.
+// stops reading therefore blocks only itself, and part of the budget always remains for other clients. When the budget
+// for large commands or for replies being built is exhausted, connections wait in a queue.
 type Memory struct {
 	most   int64
 	unread atomic.Int64
@@ -31,7 +31,8 @@ type Memory struct {
 	waiting          atomic.Int32 // connections waiting for memory for a command
 }
 
-// NewMemory returns a Memory in which each of the three budgets is limit bytes. A limit of 0 means 256 MiB.
+// NewMemory returns a Memory. The limit is the size in bytes of each of the Memory's three budgets. A limit of 0 means
+// 256 MiB.
 func NewMemory(limit int64) *Memory {
 	if limit == 0 {
 		limit = defaultMemory

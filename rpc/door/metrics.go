@@ -82,7 +82,8 @@ type usedCommand struct {
 // Command returns the recorder for the named command. Call it once for each command name, and reuse the result.
 func (m *Metrics) Command(name string) *Command { return &Command{m: m, name: name} }
 
-// Done records the duration and the outcome of a finished command. Pass 0 as failure if the command succeeded.
+// Done records the duration and the outcome of a finished command. If the command succeeded, the failure argument must
+// be 0.
 func (c *Command) Done(took time.Duration, failure Failure) {
 	if c.m == nil {
 		return
@@ -100,8 +101,8 @@ func (c *Command) Done(took time.Duration, failure Failure) {
 	}
 }
 
-// Lost counts a write whose error cannot be reported, because the client asked for no reply. The write failed or may
-// have failed.
+// Lost counts a write that failed, or may have failed, without the client being told, because the client had asked for
+// no reply.
 func (m *Metrics) Lost() {
 	if m != nil {
 		m.lost.Inc()

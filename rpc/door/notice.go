@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// Notice is a push message, such as a pub/sub message. All of its recipients share one copy.
+// Notice is a push message, such as a pub/sub message. All recipients of the message share one copy in memory.
 type Notice struct {
 	bytes   []byte
 	waiting atomic.Int32 // clients that have not read it
@@ -18,8 +18,8 @@ func NewNotice(bytes []byte) *Notice { return &Notice{bytes: bytes} }
 type Teller interface {
 	net.Conn
 	// Tell queues a push message and returns without blocking. The message follows the replies sent so far, and is
-	// never inserted in the middle of a reply. The client is disconnected if its backlog exceeds 32 MiB or its share of
-	// the [Memory].
+	// never inserted in the middle of a reply. The client is disconnected if its unread backlog grows beyond 32 MiB, or
+	// beyond the amount that [Memory] allows one connection.
 	Tell(n *Notice)
 }
 

@@ -18,11 +18,11 @@ type Config struct {
 	// Open creates the Session for a new connection. The session may close the connection or use it as a [Teller]. The
 	// session must not read from the connection or write to it.
 	Open     func(net.Conn) Session
-	Full     string        // reply to clients that connect when MaxConns is reached
+	Full     string        // the reply that a new client receives if MaxConns is already reached
 	Timeout  time.Duration // time limit for each call of Session.Serve; 0 means 1.5 s
 	MaxConns int           // maximum number of concurrent connections; 0 means DefaultMaxConns
-	Memory   *Memory       // memory limits, shared by all frontends of a server; nil gives this Server its own
-	Metrics  *Metrics      // nil records nothing
+	Memory   *Memory       // memory limits to share with other frontends; if nil, the Server has separate limits
+	Metrics  *Metrics      // if nil, no metrics are recorded
 	Log      zerolog.Logger
 }
 
@@ -63,7 +63,7 @@ const (
 	maxAcceptPause = time.Second
 )
 
-// Serve accepts connections on l until [Server.Stop] is called, which closes l.
+// Serve accepts connections on the listener until [Server.Stop] is called. Stop closes the listener.
 func (s *Server) Serve(l net.Listener) error {
 	if !s.listen(l) {
 		return l.Close()

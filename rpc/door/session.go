@@ -12,7 +12,8 @@ type Session interface {
 	// returns the number of bytes that it consumed.
 	//
 	// Serve must not consume any part of an incomplete command. The Server passes the unconsumed input again when more
-	// data has arrived. If the session knows the length of the incomplete command, it sets r.Need.
+	// data has arrived. If the session knows the length of the incomplete command, it sets r.Need, so that the Server
+	// waits for the rest.
 	//
 	// The input buffer is valid only until Serve returns. The session must copy any data that it needs for longer, such
 	// as an operation's key and value.
@@ -26,21 +27,23 @@ type Session interface {
 
 // Run holds the results of one call of Session.Serve.
 type Run struct {
-	Out   []byte // the replies; the session appends to it
-	Need  int    // bytes of unconsumed input to wait for before calling Serve again; 0 waits for any new input
-	Skip  int64  // bytes to discard after the consumed input, such as an oversized value
-	Close bool   // close the connection after the replies, as after QUIT or a protocol error
+	Out []byte // the buffer to which the session appends its replies
+	// Need is the number of bytes of unconsumed input that the Server waits for before it calls Serve again. If Need is 0,
+	// the Server calls Serve as soon as any new input arrives.
+	Need  int
+	Skip  int64 // bytes to discard after the consumed input, such as an oversized value
+	Close bool  // close the connection after the replies, as after QUIT or a protocol error
 
 	// Wait is set by the session if the last command that it consumed is a blocking command. The Server sends Out and
 	// then calls Wait, which may block indefinitely and returns the command's reply.
 	//
-	// The context ends when the client disconnects or the server stops. The Server then closes the connection without
-	// executing any later commands.
+	// The context passed to Wait ends if the client disconnects or the server stops. In either case, the Server closes the
+	// connection without executing any later commands.
 	Wait func(ctx context.Context) (reply []byte)
 
-	// OwnTimeout is set by the session if the deadline passed during a command that has its own, longer timeout, such
-	// as FLUSHALL. If OwnTimeout is true, the following commands get a new deadline. If it is false, they keep the
-	// expired deadline and fail.
+	// OwnTimeout is for commands, such as FLUSHALL, that have their own timeout and may run longer than the deadline of
+	// the Serve call. The session sets OwnTimeout if that deadline passed during such a command. The commands that follow
+	// then get a new deadline. Without OwnTimeout, they would keep the expired deadline and fail.
 	OwnTimeout bool
 
 	reads int // values that may be read; 0: maxReads
@@ -63,8 +66,8 @@ const (
 )
 
 // Enough reports whether Session.Serve should return now, so that its replies are sent before it executes another
-// command. The argument reads is the number of values that the pending commands will read. The argument replies is the
-// size in bytes of the replies so far.
+// command. The first argument is the number of values that the pending commands will read. The second is the size in
+// bytes of the replies so far.
 //
 // Enough also reports true after a slow command, so that the next command gets a new deadline.
 func (r *Run) Enough(reads, replies int) bool {
@@ -81,7 +84,8 @@ func (r *Run) nextReads() int {
 	return min(2*r.reads, maxReads)
 }
 
-// Expired reports whether the deadline of ctx has passed. Unlike ctx.Err, it does not depend on the order in which
+// Expired reports whether the deadline of ctx has passed. It compares the deadline with the clock, whereas ctx.Err
+// still returns nil until the context's timer has fired. The result therefore does not depend on the order in which
 // timers with the same deadline fire.
 func Expired(ctx context.Context) bool {
 	deadline, ok := ctx.Deadline()

@@ -24,9 +24,8 @@ var errUnconfirmed = fmt.Errorf("%w: the owner did not confirm that the keys are
 // UpdateTxn is like [Keys.Update], but updates several keys atomically. The keys must be distinct and must have the
 // same hash tag.
 //
-// The writes are applied only if none of the keys has changed since it was read. The values on which the writes are
-// based therefore form a consistent snapshot. UpdateTxn returns node.ErrApart if the ring does not support
-// transactions.
+// The writes are applied only if none of the keys has changed since it was read. The values that the callback received
+// are therefore a consistent snapshot. UpdateTxn returns node.ErrApart if the ring does not support transactions.
 func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (node.Result, error) {
 	leave, err := k.lockKeys(ctx, keys)
 	defer leave()
@@ -128,7 +127,8 @@ type txnSupport struct {
 const txnRecheck = 10 * time.Second
 
 // SupportsTxn reports whether the ring can run transactions on keys that have the same hash tag as key. The result is
-// cached for ten seconds. If the request to the ring fails, SupportsTxn returns true.
+// cached for ten seconds. SupportsTxn finds out by sending a request to the ring, and returns true if that request
+// fails.
 func (k *Keys) SupportsTxn(ctx context.Context, key []byte) bool {
 	now := time.Now().UnixMilli()
 	if now-k.txn.at.Load() < txnRecheck.Milliseconds() {

@@ -16,13 +16,15 @@ import (
 // Change is the callback of [Keys.Update]. It receives a key's current value and returns the write to apply: a put, a
 // delete or a touch. It must leave the write's key, condition and request ID unset, and must not modify old.Value.
 //
-// If the Change returns nil, nothing is written. Deleting or touching a missing key also writes nothing. The key keeps
-// its TTL unless the write sets a new one. A TTL of node.Forever removes the expiry.
+// If the callback returns a nil operation, nothing is written. Deleting or touching a missing key also writes nothing.
+// The key keeps its TTL unless the write sets a new one. A TTL of node.Forever removes the expiry.
 //
-// Update calls the Change again if the key was modified concurrently, so only the last call may have any effect.
+// If the key was modified concurrently, Update discards the returned write and calls the callback again. A call must
+// therefore have no side effects that outlast the next call.
 //
-// A concurrent write to a large collection can replace the pages that old refers to. If the Change cannot read a page
-// for this reason, it should return collection.ErrStale. Update then calls it again.
+// A large collection is stored in pages under separate keys, and a concurrent write can replace those pages while the
+// callback reads them. If the callback cannot read a page for this reason, it should return collection.ErrStale. Update
+// then calls the callback again.
 type Change func(old *node.Result) (*node.Op, error)
 
 // ErrBusy reports that an update kept conflicting with concurrent writes. Nothing was applied.
@@ -33,11 +35,11 @@ const (
 	maxBackoff = 64 * time.Millisecond
 )
 
-// Update performs an atomic read-modify-write of a key. It reads the key, calls change, and applies the write that
-// change returns. If the key has been modified since the read, Update starts over.
+// Update performs an atomic read-modify-write of a key. It reads the key, passes the result to the [Change] callback,
+// and applies the write that the callback returns. If the key has been modified since the read, Update starts over.
 //
-// Update returns the result of the write. If there was nothing to write, it returns the result of the read. The error
-// is an error from [Keys.Do], [ErrBusy], or exactly the error that change returned.
+// Update returns the result of the write. If there was nothing to write, it returns the result of the read. If Update
+// fails, it returns [ErrBusy], an error from [Keys.Do], or the callback's own error, unwrapped.
 func (k *Keys) Update(ctx context.Context, key []byte, change Change) (node.Result, error) {
 	done, err := k.locks.lock(ctx, string(key))
 	if err != nil {
@@ -91,13 +93,14 @@ func (k *Keys) doConditional(ctx context.Context, op node.Op, pinned bool) (node
 }
 
 // Staleness detects lost pages of a large collection. A page can be missing for two reasons: a concurrent write has
-// replaced it, or it has been lost. To tell which, Staleness stores the versions that the keys had the last time a page
-// was missing.
+// replaced it, or it has been lost. To tell the two cases apart, Staleness remembers which version each collection's
+// key had the last time a page was missing.
 type Staleness []node.Version
 
-// Check decides whether a collection.ErrStale error indicates a lost page. It compares the versions in old with the
-// versions at the previous ErrStale. If they are equal, no write can have replaced the missing page, so Check returns
-// node.ErrCorrupt. In all other cases, Check returns err unchanged.
+// Check decides whether a collection.ErrStale error indicates a lost page. The arguments after err are the results of
+// reading the collections' keys. Check compares their versions with the versions that it saw at the previous ErrStale.
+// If no version has changed, no write can have replaced the missing page, so Check returns node.ErrCorrupt. In all
+// other cases, Check returns err unchanged.
 func (s *Staleness) Check(err error, old ...node.Result) error {
 	if !errors.Is(err, collection.ErrStale) {
 		return err

@@ -30,24 +30,25 @@ type Config struct {
 	// ProbeTimeout is how long to wait for a direct probe before asking other members to probe indirectly.
 	ProbeTimeout time.Duration
 	// Suspicion is the multiplier for the suspicion timeout, which is the time that a suspected member has to prove
-	// that it is alive. The timeout is Suspicion × log10(members) probe intervals. If Suspicion is 3 or more, the
-	// timeout is six times as long until a second member confirms the suspicion.
+	// that it is alive. The timeout is Suspicion × log10(members) probe intervals. If Suspicion is 3 or more, the timeout
+	// starts at six times that length, and is shortened once a second member also suspects the same member.
 	Suspicion int
 	// SpreadInterval is the time between gossip messages. Nothing is sent while there are no updates.
 	SpreadInterval time.Duration
 	// Retransmit sets how often each member retransmits an update: Retransmit × log10(members) times, with the logarithm
 	// rounded up.
 	Retransmit int
-	// SyncInterval is the time between full state exchanges with a random member. It grows in clusters of more than 32
-	// members.
+	// SyncInterval is the time between full state exchanges with a random member. In a cluster of more than 32 members,
+	// the actual interval is longer, and grows with the cluster's size.
 	SyncInterval time.Duration
-	// Linger is how long a member that was declared dead is remembered and still receives gossip. This gives a live
-	// member the chance to refute a false report.
+	// Linger is how long a member that was declared dead is remembered and still receives gossip. If the member is in fact
+	// alive, it can use this time to refute the report.
 	Linger time.Duration
 }
 
-// DefaultPace is the default probe interval. It suits networks with round-trip times under half a second, and does not
-// require synchronized clocks. At this interval, all servers in a ring of 20 learn of a failure within several seconds.
+// DefaultPace is the default probe interval. It suits networks with round-trip times under half a second. The servers'
+// clocks need not be synchronized. At this interval, all servers in a ring of 20 learn of a failure within several
+// seconds.
 //
 // The default suspicion timeout is shorter than memberlist's, because wrongly suspecting a server costs only a few
 // RPCs.
@@ -61,10 +62,11 @@ const maxAwareness = 2
 // DefaultConfig returns PacedConfig(DefaultPace).
 func DefaultConfig() Config { return PacedConfig(DefaultPace) }
 
-// PacedConfig returns a Config with pace as its probe interval, and with the other intervals scaled to match. The times
-// to detect a failure, to spread an update and to exchange full state are all proportional to pace.
+// PacedConfig returns a Config with the given probe interval, and with the other intervals scaled to match. The times
+// to detect a failure, to spread an update and to exchange full state are all proportional to the probe interval.
 //
-// A longer interval also lowers Retransmit, so an update is more likely to miss a member:
+// A longer probe interval also lowers Retransmit, which controls how many times an update is resent, so an update is
+// more likely to miss a member:
 //   - Below 2 seconds, Retransmit is 4, as memberlist suggests.
 //   - From 2 seconds, Retransmit is 2. An update misses about 1 in 3,000 members in a cluster of 1,000, and 1 in 50 in
 //     a cluster of 20.
@@ -131,15 +133,15 @@ type Events struct {
 	Alive func(ctx context.Context, m Member)
 	// Dead is called when a member has stopped responding.
 	Dead func(ctx context.Context, m Member)
-	// Left is called when a member announces its shutdown. In m, Stops is always true. If the member has left the ring
-	// permanently, m.Left is true as well.
+	// Left is called when a member announces its shutdown. The field m.Stops is always true. If the member has left the
+	// ring permanently, m.Left is true as well.
 	Left func(ctx context.Context, m Member)
 	// Probed is called when a member responds to a probe. It receives the round-trip time and the member's network
-	// coordinate. The coordinate is zero if the member did not send one. Probed must not block or call methods of the
-	// Gossip.
+	// coordinate, which is used to estimate latencies between servers. The coordinate is zero if the member did not send
+	// one. Probed must not block or call methods of the Gossip.
 	Probed func(m Member, rtt time.Duration, at node.Coordinate)
-	// Place returns this server's network coordinate, which is sent in probe responses. Place must not block or call
-	// methods of the Gossip.
+	// Place returns this server's network coordinate, from which other servers estimate their latency to it. The
+	// coordinate is sent in probe responses. Place must not block or call methods of the Gossip.
 	Place func() node.Coordinate
 	// Sightings returns the network coordinates of other servers, which are sent in a full state exchange. The argument
 	// newcomer is true if the exchange is part of a join. Sightings must not block.
@@ -166,8 +168,8 @@ type Gossip struct {
 // streamTimeout bounds what others can make an exchange last.
 const streamTimeout = 2 * time.Second
 
-// Start begins gossiping on l, which must not be in use by another Gossip. Call [Gossip.Join] afterward to make the
-// server known to other members. The context applies only to resolving Config.Advertise.
+// Start begins gossiping on the Listener l, which must not be in use by another Gossip. Call [Gossip.Join] afterward to
+// make the server known to other members. The context applies only to resolving Config.Advertise.
 func Start(ctx context.Context, l *Listener, cfg Config, events Events, log zerolog.Logger) (*Gossip, error) {
 	return start(ctx, l, l, cfg, events, log)
 }
@@ -270,14 +272,15 @@ func (g *Gossip) Counts() *Counts { return &g.watch.counts }
 // while the server itself appears to be slow. While the score is 1, the server doubles its probe timeout.
 func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 
-// Leave announces that the server is shutting down, so that other members do not report it as failed. Set permanent to
-// true if the server has left the ring for good, and to false if it may restart with its data.
+// Leave announces that the server is shutting down, so that other members do not report it as failed. The first
+// argument must be true if the server has left the ring permanently, and false if the server may restart with its data.
 //
 // Leave sends a shutdown notice directly to every member. It sends the notice three times, because packets can be lost.
-// Leave returns within timeout, with an error if a notice could not be sent.
+// Leave returns within the given timeout. It returns an error if a notice could not be sent.
 //
-// Leave also announces the shutdown through memberlist's gossip. This announcement reaches older versions, which do not
-// understand the direct notice. It also lets other members find a server that quickly restarts at a new address.
+// Leave also announces the shutdown through memberlist's gossip. This announcement reaches servers that run an older
+// version and do not understand the direct notice. The announcement also lets other members find this server if it
+// quickly restarts at a new address.
 func (g *Gossip) Leave(permanent bool, timeout time.Duration) error {
 	self := g.self
 	self.Stops, self.Left = true, permanent

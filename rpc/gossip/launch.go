@@ -13,9 +13,9 @@ import (
 
 // Launch records how a server was started, so that other servers can tell an operator how to restart it.
 //
-// A Launch is received through gossip, and an operator may paste the restart command into a shell. For safety, a Launch
-// therefore holds only details such as a unit name or arguments, and never a complete command. [Launch.Command] uses
-// these details to build a command that can start only chordd.
+// A Launch arrives through gossip and cannot be trusted, yet an operator may paste the resulting restart command into a
+// shell. A Launch therefore holds only details such as a unit name or arguments, and never a complete command.
+// [Launch.Command] uses these details to build a command that can start only chordd.
 type Launch string
 
 // The first part says who starts the process.
@@ -51,7 +51,7 @@ var (
 )
 
 // Command returns a shell command that restarts the server, or "" if the Launch is empty or invalid. If pid is not 0,
-// the process with that ID must exit before the command is run.
+// it is the operating system's ID of the old server process, which must exit before the command is run.
 func (l Launch) Command() (command string, pid int) {
 	parts := strings.Split(string(l), betweenParts)
 	if !utf8.ValidString(string(l)) || strings.ContainsFunc(strings.Join(parts, ""), func(r rune) bool { return !unicode.IsPrint(r) }) {

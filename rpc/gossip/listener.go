@@ -47,7 +47,7 @@ var _ memberlist.NodeAwareTransport = (*Listener)(nil)
 
 // Traffic holds the traffic counters of a Listener.
 type Traffic struct {
-	SentBytes, ReceivedBytes atomic.Uint64 // UDP packets only; streams are rare
+	SentBytes, ReceivedBytes atomic.Uint64 // bytes in UDP packets; the rare TCP streams are not counted
 	Refused                  atomic.Uint64 // packets and streams that did not come from this cluster
 }
 

@@ -20,7 +20,7 @@ type Member struct {
 	Zone     string        // failure zone, at most MaxZoneBytes; empty if none is configured
 	Version  string        // version of the program
 	Stops    bool          // the server has announced its shutdown
-	Left     bool          // the server has also handed over its data and will not return
+	Left     bool          // the server has handed off its data and left the ring permanently
 	Launch   Launch        // how the server was started; empty if unknown or too long for the metadata
 	Door     Door          // the server's Redis listener
 }
@@ -28,8 +28,10 @@ type Member struct {
 // Door describes a server's Redis listener, as advertised to Redis Cluster clients. The zero value means that the
 // server has no Redis listener that other machines can reach.
 type Door struct {
-	Addr    string // HOST:PORT, or :PORT on the host of Member.Addr
-	Cluster bool   // whether the listener is for cluster-aware clients, which connect to each key's owner
+	Addr string // HOST:PORT, or just :PORT if the host is the same as in Member.Addr
+	// Cluster is true if the listener is for Redis Cluster clients, which connect directly to the server that owns each
+	// key.
+	Cluster bool
 }
 
 // Limits on a member's fields, which together keep its metadata within memberlist's 512 bytes.

@@ -23,10 +23,10 @@ const (
 type Config struct {
 	Keys       *door.Keys
 	MaxValue   int                // maximum value size in bytes
-	MaxConns   int                // connection limit reported by stats; 0 means door.DefaultMaxConns
+	MaxConns   int                // connection limit that the stats command reports; 0 means door.DefaultMaxConns
 	AllowFlush bool               // allows flush_all, which deletes all keys
-	Status     func() node.Status // supplies the server's figures for stats; nil omits them
-	Metrics    *door.Metrics      // nil records nothing
+	Status     func() node.Status // returns server statistics for the stats command; if nil, they are omitted
+	Metrics    *door.Metrics      // if nil, no metrics are recorded
 }
 
 // Door serves the memcached clients of one server. It holds the state that their connections share.

@@ -5,8 +5,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Replay applies Redis commands to a single key in memory, without a ring. Importers use it to compute a key's final
-// value from an append-only file.
+// Replay applies Redis commands to a single key in memory, without a ring. An import uses it to compute a key's final
+// value from the commands in a Redis append-only file (AOF).
 type Replay = redis.Replay
 
 // ErrTooLarge means that the value in a [Replay] has exceeded its size limit. The Replay must not be used afterwards.

@@ -10,7 +10,7 @@ import (
 
 // Ring describes the topology that a [Door] reports to Redis Cluster clients.
 type Ring interface {
-	// Processes returns the known servers that accept Redis clients, starting with this one.
+	// Processes returns the known servers that accept Redis clients, starting with the local server.
 	Processes() []Process
 	// Changes returns a number that changes whenever the result of Processes may have changed.
 	Changes() uint64
@@ -20,10 +20,10 @@ type Ring interface {
 
 // Process describes a server and its Redis port.
 type Process struct {
-	Nodes   []ring.ID // its virtual nodes; at least one
-	Host    string    // for this server, "" means the address that the client connected to
-	Port    int       // for this server, 0 means the port that the client connected to
-	Cluster bool      // Port is a Redis Cluster port
+	Nodes   []ring.ID // the positions of the server's virtual nodes; at least one
+	Host    string    // for the local server, "" means the address that the client connected to
+	Port    int       // for the local server, 0 means the port that the client connected to
+	Cluster bool      // true if Port is for Redis Cluster clients
 }
 
 // id returns the server's node ID for Redis Cluster clients.
