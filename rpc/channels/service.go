@@ -12,7 +12,7 @@ import (
 
 var _ chordv1.ChannelServiceServer = (*Bus)(nil)
 
-var errLate = errors.New("the request was overtaken by a later one")
+var errLate = errors.New("the request arrived out of order, after a newer one from the same server")
 
 // Relay implements ChannelService. It records the subscriptions of the calling server, and delivers the messages in the
 // request to local subscribers.

@@ -136,7 +136,7 @@ func ParseManifest(b []byte) (*Manifest, error) {
 	}
 	m := &Manifest{Upload: UploadID(b[1:]), Size: int64(binary.BigEndian.Uint64(b[17:])), BlockBytes: int(binary.BigEndian.Uint32(b[25:]))}
 	if m.Size < 0 || m.Size > 1<<60 || m.BlockBytes < hashBytes || m.BlockBytes > maxBlockBytes || m.BlockBytes%hashBytes != 0 {
-		return corrupt("%d bytes in blocks of %d", m.Size, m.BlockBytes)
+		return corrupt("invalid sizes: a value of %d bytes in blocks of %d bytes", m.Size, m.BlockBytes)
 	}
 	rest := b[manifestHeaderBytes:]
 	if int64(len(rest)) != m.indexBlocks()*hashBytes {

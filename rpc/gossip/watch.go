@@ -269,7 +269,7 @@ func (w *watch) NodeMeta(limit int) []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.meta) > limit {
-		panic(fmt.Sprintf("gossip: %d bytes of metadata, memberlist takes %d", len(w.meta), limit)) // the limits of Member allow fewer
+		panic(fmt.Sprintf("gossip: %d bytes of metadata exceed memberlist's limit of %d", len(w.meta), limit)) // the limits of Member allow fewer
 	}
 	return w.meta
 }

@@ -20,7 +20,7 @@ import (
 func (c *Client) on(ctx context.Context, addr string, call func(ctx context.Context, s *server) error) error {
 	s := c.servers.learn(addr)
 	if s == nil || !s.acquire() {
-		return wire.Unreachable(addr, "too many servers in use: cannot add a connection", false)
+		return wire.Unreachable(addr, "this client has too many servers in use and cannot add a connection", false)
 	}
 	defer s.release()
 	callCtx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout)

@@ -158,7 +158,7 @@ func (a adminService) Ring(ctx context.Context, _ *chordv1.RingRequest) (*chordv
 	defer client.Close()
 	hello, err := client.Hello(ctx)
 	if err == nil && hello.Process.Process != a.s.local.Identity.Process {
-		err = fmt.Errorf("%w: from this server, its own address %s reaches server %v", wire.ErrWrongProcess, a.s.local.Addr, hello.Process)
+		err = fmt.Errorf("%w: this server dialed its own address %s, but reached a different server, %v", wire.ErrWrongProcess, a.s.local.Addr, hello.Process)
 	}
 	if err != nil {
 		return nil, wire.ErrorToStatus(err)

@@ -49,7 +49,7 @@ func helloFields(m *chordv1.HelloResponse) (h node.Hello, err error) {
 	}
 	switch n := h.Replicas; {
 	case n < 1 || h.WriteQuorum < 1 || h.WriteQuorum > n || h.ReadQuorum < 1 || h.ReadQuorum > n:
-		return node.Hello{}, BadField("replicas", "%d with write quorum %d and read quorum %d", n, h.WriteQuorum, h.ReadQuorum)
+		return node.Hello{}, BadField("replicas", "%d with write quorum %d and read quorum %d is invalid: each quorum must be between 1 and the number of replicas", n, h.WriteQuorum, h.ReadQuorum)
 	case h.MaxKeyBytes < 1:
 		return node.Hello{}, BadField("max_key_bytes", "0, want at least 1")
 	}

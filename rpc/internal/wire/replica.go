@@ -123,7 +123,7 @@ func (c *ReplicaCall) readFields(message []byte) (err error) {
 func (c *ReplicaCall) check() error {
 	switch {
 	case min(len(c.Records), 1)+min(len(c.Wants), 1)+min(len(c.Ranges), 1) != 1:
-		return BadField("call", "%d records, %d wants and %d ranges, want one of these", len(c.Records), len(c.Wants), len(c.Ranges))
+		return BadField("call", "%d records, %d wants and %d ranges, but exactly one of these lists must be non-empty", len(c.Records), len(c.Wants), len(c.Ranges))
 	case len(c.Replaces) > 0 && len(c.Replaces) != len(c.Records):
 		return BadField("replaces", "%d, want %d or none", len(c.Replaces), len(c.Records))
 	}
