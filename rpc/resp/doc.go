@@ -6,8 +6,10 @@
 // on the ring:
 //
 //   - A read is sent as a single operation. So is a write that needs no prior read, such as SET or INCR (pipeline.go).
-//   - Other commands read the key, compute its new value, and write it if the key has not changed meanwhile. Concurrent commands on one key are combined into a single write (keysteps.go, batch.go).
-//   - MULTI, scripts and commands such as LMOVE change several keys atomically if the keys share a hash tag (txn.go, multi.go).
+//   - Other commands read the key, compute its new value, and write it if the key has not changed meanwhile.
+//     Concurrent commands on one key are combined into a single write (keysteps.go, batch.go).
+//   - MULTI, scripts and commands such as LMOVE change several keys atomically if the keys share a hash tag
+//     (txn.go, multi.go).
 //
 // The supported commands are listed at https://github.com/chordkv/chord/blob/main/docs/redis.md#commands. That list is
 // generated from the table in command.go.
