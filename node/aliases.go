@@ -50,13 +50,13 @@ type (
 	Want = kv.Want
 	// Found is a replica's response to a request to read one key.
 	Found = kv.Found
-	// Summary is a digest of a set of records.
+	// Summary is a digest of a set of records: their count and a hash of their keys and versions.
 	Summary = kv.Summary
 	// Outline is a list of hashes that two replicas compare to find where their records differ.
 	Outline = kv.Outline
-	// Detail sets how many hashes an Outline has for a key range.
+	// Detail sets the resolution at which two replicas compare a key range, that is, the number of hashes in an Outline.
 	Detail = kv.Detail
-	// Unnamed lists record hashes whose keys the caller wants to look up.
+	// Unnamed is the argument of Peers.Name: hashes of a peer's records, for which the caller wants to learn the keys.
 	Unnamed = kv.Unnamed
 	// Part is one read or write request in a batch that an owner sends to a replica.
 	Part = kv.Part
@@ -108,7 +108,7 @@ type (
 	Coordinate = kv.Coordinate
 	// Sighting is a server's network coordinate, packed with a hash of the server's address for gossip.
 	Sighting = kv.Sighting
-	// Membership is the sorted list of all virtual nodes of a ring that is being bootstrapped.
+	// Membership is the sorted list of all virtual nodes with which a new ring starts.
 	Membership = kv.Membership
 )
 
@@ -140,7 +140,7 @@ type (
 	Confirmer = kv.Confirmer
 	// Prompter is a Store that can report whether its methods block on disk I/O.
 	Prompter = kv.Prompter
-	// OwnedRange is a key range together with the ballot with which its owner was elected.
+	// OwnedRange pairs a key range with the ballot of the election that chose the range's owner.
 	OwnedRange = kv.OwnedRange
 	// Runtime provides time, randomness and concurrency.
 	Runtime = kv.Runtime
@@ -166,7 +166,8 @@ type (
 	Note = kv.Note
 	// NoteKind is the type of a trace event.
 	NoteKind = kv.NoteKind
-	// Stored is one update from a prefix watch.
+	// Stored is one update from Process.WatchPrefix. It lists keys that have the watched prefix and are stored on the
+	// server.
 	Stored = kv.Stored
 	// Watches holds the numbers of open key watches and prefix watches.
 	Watches = kv.Watches
@@ -192,7 +193,7 @@ const (
 	OpTouch = kv.OpTouch
 	// OpTxn changes several keys atomically; see Txn.
 	OpTxn = kv.OpTxn
-	// Always makes a write unconditional.
+	// Always is the Condition of an unconditional write.
 	Always = kv.Always
 	// IfAbsent requires that the key does not exist.
 	IfAbsent = kv.IfAbsent
@@ -221,9 +222,11 @@ const (
 	// SortedSet is a set of elements with scores.
 	SortedSet = kv.SortedSet
 
-	// Paged is the first byte of the value of a large collection whose elements are stored under other keys (pages).
+	// Paged is the marker byte that starts the value of a paged collection. A paged collection is a large collection that
+	// stores its elements under other keys, called pages.
 	Paged = kv.Paged
-	// PagedID is the length in bytes of the identifier that names a large collection's pages.
+	// PagedID is the length in bytes of the identifier that follows the Paged marker. The identifier names the keys that
+	// hold the collection's elements.
 	PagedID = kv.PagedID
 )
 
@@ -235,13 +238,14 @@ const (
 	Missing = kv.Missing
 	// Changed means that the key's version differs from Op.Version.
 	Changed = kv.Changed
-	// Earlier means that the request is a retry, and its condition failed on the first attempt.
+	// Earlier means that the request is a retry, and that the request's condition failed on the first attempt.
 	Earlier = kv.Earlier
 	// NotNumber means that the value is not a 64-bit decimal integer.
 	NotNumber = kv.NotNumber
 	// Overflow means that the result of an increment does not fit in a 64-bit integer.
 	Overflow = kv.Overflow
-	// Chunked means that the value is stored in blocks, but the operation needs the whole value.
+	// Chunked means that the key holds a large value that is split into blocks. Increment, append, prepend and touch do
+	// not work on such a value.
 	Chunked = kv.Chunked
 	// WrongForm means that the value is a collection, but the operation needs a plain value.
 	WrongForm = kv.WrongForm
@@ -253,9 +257,9 @@ const (
 	Forever = kv.Forever
 	// MaxTTL is the longest finite TTL.
 	MaxTTL = kv.MaxTTL
-	// LongestKey is the upper bound of Config.MaxKeyBytes.
+	// LongestKey is the highest value to which Config.MaxKeyBytes can be set.
 	LongestKey = kv.LongestKey
-	// LongestValue is the upper bound of Config.MaxValueBytes.
+	// LongestValue is the highest value to which Config.MaxValueBytes can be set.
 	LongestValue = kv.LongestValue
 	// OutlineArcs is the maximum number of key ranges in one Peers.Outline request.
 	OutlineArcs = kv.OutlineArcs
@@ -271,15 +275,16 @@ const (
 	Recursive = kv.Recursive
 	// NoteSeen marks a trace event in which a response revealed a version to a client.
 	NoteSeen = kv.NoteSeen
-	// NoteGiven marks a trace event in which an owner assigned a version to a write that ignores the previous record.
+	// NoteGiven marks the trace event in which an owner assigns a version to a blind write, such as an unconditional put.
 	NoteGiven = kv.NoteGiven
-	// NoteBuilt marks a trace event in which an owner assigned a version to a write that depends on the previous record.
+	// NoteBuilt marks the trace event in which an owner assigns a version to a conditional or read-modify-write operation.
 	NoteBuilt = kv.NoteBuilt
 )
 
 // Errors to test for with errors.Is. Package kv documents each of them.
 var (
-	// ErrAnother means that an RPC reached the wrong replica.
+	// ErrAnother means that an RPC reached the wrong replica: the server at the address has been replaced or has lost
+	// data.
 	ErrAnother = kv.ErrAnother
 	// ErrApart means that the ring does not support multi-key transactions.
 	ErrApart = kv.ErrApart
@@ -342,8 +347,9 @@ var (
 // DefaultConfig returns the settings for a production server.
 func DefaultConfig() Config { return kv.DefaultConfig() }
 
-// Elapsed returns the time between since and now, for use with Op.Again. It measures the interval on both the wall
-// clock and the monotonic clock, and returns the larger result. See [kv.Elapsed].
+// Elapsed returns the time that has passed from its first argument to its second. Pass the result to Op.Again when
+// retrying a write. It measures the interval on both the wall clock and the monotonic clock, and returns the larger
+// result. See [kv.Elapsed].
 func Elapsed(since, now time.Time) time.Duration { return kv.Elapsed(since, now) }
 
 // NewLive returns a Runtime that uses goroutines and the system clock.
@@ -353,8 +359,8 @@ func NewLive() *Live { return kv.NewLive() }
 // identifier.
 func NewMembership(refs []ring.Ref) (Membership, error) { return kv.NewMembership(refs) }
 
-// NewTimekeeper returns a Timekeeper that follows the system clock until the system clock jumps. The argument maxSkew
-// is the tolerated difference between two clocks.
+// NewTimekeeper returns a Timekeeper, which reports the system clock's time as long as that clock does not jump. The
+// argument maxSkew is the tolerated difference between two clocks.
 //
 // After a jump, the Timekeeper calls onJump repeatedly until Timekeeper.Compare is called. The onJump function should
 // schedule a comparison with the clocks of other servers, and must not block.
@@ -366,10 +372,11 @@ func NewTimekeeper(rt Steadier, maxSkew time.Duration, onJump func()) *Timekeepe
 // result. All keys must have the same {tag}.
 //
 // A transaction may contain puts, deletes, touches and gets, each with an optional condition. A get returns no value,
-// and serves only to add its condition to the transaction. The error wraps ErrInvalid.
+// and serves only to add its condition to the transaction. If the input is invalid, the error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) { return kv.Txn(parts) }
 
-// MaxTxnBytes returns the limit on the total size of a transaction's keys and values, given Config.MaxValueBytes.
+// MaxTxnBytes returns the limit on the total size of a transaction's keys and values. The argument is the server's
+// Config.MaxValueBytes.
 func MaxTxnBytes(maxValueBytes int) int { return kv.MaxTxnBytes(maxValueBytes) }
 
 // IsJournal reports whether key is an internal key that holds the writes of a transaction in progress.
@@ -381,7 +388,7 @@ func ParseForm(s string) (Form, error) { return kv.ParseForm(s) }
 // ParseLevel parses the output of Level.String.
 func ParseLevel(s string) (Level, error) { return kv.ParseLevel(s) }
 
-// ParseStyle parses the output of Style.String. The error wraps ErrInvalid.
+// ParseStyle parses the output of Style.String. If the input is invalid, the error wraps ErrInvalid.
 func ParseStyle(s string) (Style, error) { return kv.ParseStyle(s) }
 
 // ParseVersion parses the output of Version.String.

@@ -16,8 +16,8 @@ import (
 // (Granted.Joining) because it may take its positions back, so owners do not move its data elsewhere.
 
 // StepAside transfers ownership of all the server's key ranges to other servers, and returns once the transfer is
-// complete. The server keeps serving each range until the range has a new owner. Afterward, the server is still a
-// replica of these ranges.
+// complete. The server keeps serving each range until the range has a new owner. The server gives up only the
+// ownership: it remains a replica of the ranges.
 //
 // StepAside returns ErrUnreachable if no other server can take over. It can also return ErrNotReady or ctx's error.
 func (p *Process) StepAside(ctx context.Context) error {

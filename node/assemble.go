@@ -41,15 +41,15 @@ func (e *RingExistsError) Error() string {
 // Is reports whether target is ErrRingExists.
 func (e *RingExistsError) Is(target error) bool { return target == ErrRingExists }
 
-// Gather waits until at least the expected number of servers have discovered each other, so that they can bootstrap a
-// ring. Each of these servers must call Gather, and all of them get the same results. The first result is the virtual
-// nodes of all servers, sorted by identifier for Process.Bootstrap. The second result is the cluster ID, which is
-// derived from the server IDs.
+// Gather waits until enough servers have discovered each other to bootstrap a ring. The required number is the one that
+// was passed to NewAssembly. Every server that takes part must call Gather, and gets the same two results. The first
+// result lists the virtual nodes of all servers, sorted by identifier; pass it to Process.Bootstrap. The second result
+// is the cluster ID, which is derived from the server IDs.
 //
-// Gather works in rounds, and timeout limits each round. In each round, Gather calls the seeds function to get
-// addresses. It exchanges lists of known servers with those addresses in Hello messages; see Tell and Hear. Every
-// server must be reachable from every other server through the seed addresses, directly or indirectly. Gather returns
-// once it knows that all servers have the same list.
+// Gather works in rounds, and the timeout argument limits the duration of each round. In each round, Gather calls the
+// seeds function to get the addresses of peers. Gather and each peer then exchange Hello messages that list the servers
+// they know; see Tell and Hear. Every server must be reachable from every other server through the seed addresses,
+// directly or indirectly. Gather returns once it knows that all servers have the same list.
 //
 // If progress is not nil, Gather calls it whenever the number of known servers changes.
 //

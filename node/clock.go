@@ -12,13 +12,15 @@ func (p *Process) CheckClock(check func(now time.Time) error) {
 	p.replica.CheckClock(check)
 }
 
-// RecallClock restores the clock's high-water mark, so that versions keep increasing across restarts. The argument upTo
-// is the mark: the latest time that an earlier run may have used in a version. Pass the zero time for the first run.
-// The server assigns only versions that are later than upTo. Call RecallClock before Bootstrap or Join.
+// RecallClock restores the clock's high-water mark, so that versions keep increasing across restarts. The mark is the
+// latest timestamp that the server may have used in a version before the restart. Pass the mark in the upTo argument,
+// or pass the zero time if the server has never run. The server assigns only versions that are later than the mark.
+// Call RecallClock before Bootstrap or Join.
 //
-// Before the server uses a time beyond the stored mark, it calls save with a new mark. The save function must store the
-// new mark durably for the next run. It may ignore a mark that is not later than the stored mark. It is called
-// concurrently and may block. If save fails, the write fails without being applied.
+// Before the server uses a time beyond the stored mark, it passes a new mark to the save function. That function must
+// store the new mark durably, so that the mark survives a restart. The function may ignore a mark that is not later
+// than the stored mark. It may block, and it must be safe for concurrent use. If the function returns an error, the
+// write that needed the new mark fails and is not applied.
 func (p *Process) RecallClock(upTo time.Time, save func(upTo time.Time) error) {
 	if p.replica == nil {
 		return // a process without a store gives no versions
@@ -29,8 +31,9 @@ func (p *Process) RecallClock(upTo time.Time, save func(upTo time.Time) error) {
 // GaveUpTo returns the clock's high-water mark: a time that is later than every version that the server has assigned.
 // After a clean shutdown, pass the mark to RecallClock in the next run.
 //
-// The mark normally covers ballot epochs too. It does not cover epochs that a wrong clock has pushed far into the
-// future, because the next run would have to wait until that time.
+// Elections also take their ballot epochs from the clock, and the mark is normally later than those epochs too.
+// However, the mark ignores an epoch that a wrong clock has pushed far into the future. Otherwise the restarted server
+// would have to wait until the clock reached that epoch.
 func (p *Process) GaveUpTo() time.Time {
 	if p.replica == nil {
 		return time.Time{}
@@ -38,8 +41,8 @@ func (p *Process) GaveUpTo() time.Time {
 	return p.replica.GaveUpTo()
 }
 
-// Newest returns the Version.Time of the newest version that the server has assigned or seen. Every version that it
-// assigns from now on is newer.
+// Newest returns the Version.Time of the newest version that the server has assigned or seen. Every version that the
+// server assigns after the call has a later time.
 func (p *Process) Newest() uint64 {
 	if p.replica == nil {
 		return 0

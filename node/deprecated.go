@@ -16,7 +16,8 @@ import (
 // Deprecated: see Contact.
 func (p *Process) RecallContact(Contact) {}
 
-// Contact returns the period since the server started. The result's Lasts field is true while the server is in a ring.
+// Contact returns the period from the server's start until now. The result's Lasts field is true while the server is in
+// a ring.
 //
 // Deprecated: see the type Contact.
 func (p *Process) Contact() Contact {
@@ -47,7 +48,7 @@ type Title = kv.Ballot
 // Deprecated: use Promise.
 type Deed = kv.Promise
 
-// Claim states that a node has owned a key range since an epoch.
+// Claim states that a node has owned the key range Arc since the election numbered Epoch.
 //
 // Deprecated: see Ballot.
 type Claim struct {

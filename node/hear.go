@@ -10,12 +10,13 @@ import (
 // The methods in this file receive gossip, which a server treats only as a hint. See overlay/hearsay.go.
 
 // HearDead handles a gossip report that a peer has failed. The argument nodes lists the peer's virtual nodes. HearDead
-// removes the peer from the routing table that HearAlive fills.
+// removes the peer from the server's routing table; see HearAlive.
 //
 // If one of the peer's nodes is a neighbor or finger of a local virtual node, HearDead first probes the peer. If the
 // peer responds, HearDead ignores the report. If the probe fails, HearDead also marks the peer as suspected and removes
-// the peer's nodes from the finger tables. Each local node whose first successor was on the peer then stabilizes at
-// once, which spreads the change to other successor lists.
+// the peer's nodes from the finger tables. If the peer hosted the first successor of a local virtual node, that node
+// immediately runs a stabilization round to replace the successor. The change then spreads to the successor lists of
+// other nodes.
 //
 // HearDead blocks for one RPC, or for two RPCs if a first successor must be replaced.
 func (p *Process) HearDead(ctx context.Context, nodes []ring.Ref) {
@@ -33,9 +34,9 @@ func (p *Process) HearLeft(ctx context.Context, nodes []ring.Ref) {
 	p.ring.HearLeft(ctx, nodes)
 }
 
-// HearLost handles a broken connection to the peer at addr, which may mean that the peer has crashed. Each local
-// virtual node whose first successor is on that peer stabilizes at once. Stabilizing reveals whether the peer is still
-// alive. HearLost does not block.
+// HearLost handles a broken connection to the peer at addr, which may mean that the peer has crashed. If that peer
+// hosts the first successor of a local virtual node, the local node immediately runs a stabilization round. The round
+// contacts the successor, and so reveals whether the peer is still alive. HearLost does not block.
 func (p *Process) HearLost(addr string) {
 	p.ring.HearLost(addr)
 }
@@ -52,8 +53,8 @@ func (p *Process) HearSightings(sightings []Sighting) {
 	p.ring.HearSightings(sightings)
 }
 
-// Sightings returns the network coordinates of other servers, for gossiping to a peer. Set newcomer if the peer is
-// joining the ring: the result then contains all known coordinates. Otherwise each call returns a different subset.
+// Sightings returns the network coordinates of other servers, for gossiping to a peer. Pass true if the peer is joining
+// the ring, to get all known coordinates. Pass false to get a subset, which differs from call to call.
 func (p *Process) Sightings(newcomer bool) (sightings []Sighting) {
 	return p.ring.Sightings(newcomer)
 }
@@ -75,8 +76,10 @@ func (p *Process) Meet(ctx context.Context, addr string) {
 }
 
 // HearAlive handles a gossip report that a peer is alive. The argument nodes lists the peer's virtual nodes, which
-// HearAlive adds to the routing table. Requests for key ranges that were unavailable because the peer was down no
-// longer fail immediately: the server attempts them again.
+// HearAlive adds to the routing table.
+//
+// While a key range has no quorum, the server rejects requests for the range immediately. If the range lost its quorum
+// because this peer was down, HearAlive makes the server try to serve those requests again.
 func (p *Process) HearAlive(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) > 0 && p.server != nil {
 		p.server.KnownClosed.Reopen(nodes[0].Addr)

@@ -13,8 +13,8 @@ import (
 
 // Bootstrap starts a new ring that consists of the given virtual nodes, and makes the server a member of that ring. The
 // list must include the server's own virtual nodes, and every server in the ring must be given the same list. All
-// predecessors and successor lists are correct from the start. The correctness proof in [Zave] applies to rings that
-// start with at least Config.Successors + 1 nodes.
+// predecessors and successor lists are correct from the start. Pamela Zave's proof that the Chord protocol is correct
+// ([Zave] in package ring) applies to rings that start with at least Config.Successors + 1 nodes.
 func (p *Process) Bootstrap(members Membership) error {
 	for _, n := range p.ring.Nodes {
 		if !members.Contains(n.Self) {
@@ -45,11 +45,11 @@ func (p *Process) Bootstrap(members Membership) error {
 	return nil
 }
 
-// Create starts a ring that consists of this server alone (create in [ToN] Fig. 6). Other servers can then join the
-// ring.
+// Create starts a ring that consists of this server alone (the create procedure in Fig. 6 of the Chord paper, [ToN]).
+// Other servers can then join the ring.
 //
-// If the server belonged to a ring before, it keeps its data. It then serves a key range only after a majority of the
-// range's replicas has elected it as the owner.
+// If the server belonged to a ring before, it keeps its data. Such a server does not serve a key range until a majority
+// of the range's replicas has elected the server as the owner.
 func (p *Process) Create() error {
 	members, err := NewMembership(p.Nodes())
 	if err != nil {
@@ -61,9 +61,9 @@ func (p *Process) Create() error {
 // Join adds the server's virtual nodes to an existing ring. The seeds are addresses of servers in that ring. Until the
 // join succeeds, the server rejects requests with ErrNotReady.
 //
-// Join tries each seed once, until one attempt succeeds. It stops early if it finds another server with this server's
-// identity. If all seeds fail, Join returns all their errors, and the caller decides when to retry. The error wraps
-// ErrInvalid, ErrTaken, ErrNoRoute, ErrUnreachable or ctx's error.
+// Join tries the seeds one after another, once each, and returns as soon as an attempt succeeds. Join stops early if it
+// finds another server with this server's identity. If all seeds fail, Join returns all their errors, and the caller
+// decides when to retry. The error wraps ErrInvalid, ErrTaken, ErrNoRoute, ErrUnreachable or ctx's error.
 func (p *Process) Join(ctx context.Context, seeds []string) error {
 	if p.env.Phase.Load() != env.Outside {
 		return fmt.Errorf("%w: join: the server is already in a ring", ErrInvalid)

@@ -13,18 +13,18 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Joiner connects a server to its ring. Enter makes the connection at startup. Remember then reconnects the server if a
-// network partition or a faulty startup has split the ring in two.
+// Joiner connects a server to its ring. Call [Joiner.Enter] at startup to make the connection. Afterward, call
+// [Joiner.Remember], which reconnects the server if a network partition or a faulty startup has split the ring in two.
 type Joiner struct {
 	// Process is the server to connect.
 	Process *Process
-	// Around provides handshakes, peer discovery and saved state.
+	// Around is the Joiner's environment. It performs handshakes, discovers peers and saves the server's state.
 	Around Surroundings
 	// Seeds lists the peer addresses that the operator has configured. It is an error if a seed belongs to a different
 	// cluster.
 	Seeds []string
-	// Sources is true if some of the Seeds are discovery sources, such as DNS names. Finding no peers is then not a
-	// sufficient reason for the server to create a new ring.
+	// Sources is true if some of the Seeds are discovery sources, such as DNS names. A discovery source can be temporarily
+	// empty, so the server does not create a new ring merely because it has found no peers.
 	Sources bool
 	// Placement is the key placement to use if this server creates a ring. Servers that bootstrap a ring together must use
 	// the same placement.
@@ -33,8 +33,8 @@ type Joiner struct {
 	Expect int
 	// Interval is the time between searches for servers that the ring has lost contact with. 0 means 15 seconds.
 	Interval time.Duration
-	// Legacy must be set if the server has a ring's records but no election state, for example after a restore from a
-	// backup.
+	// Legacy describes the ring from which the server's records came. Set it if the store contains records but no election
+	// state, for example after a restore from a backup.
 	Legacy *Legacy
 }
 
@@ -51,9 +51,9 @@ type Surroundings interface {
 	Announce(a *Assembly)
 	// SetFounders durably stores the founders, which are the servers that bootstrap the ring together.
 	//
-	// After a restart, the program must use the stored founders in one of two ways. If SetCluster had not been called yet,
-	// it must pass the founders in Legacy.Founders. If SetCluster had been called, it must announce the founders with
-	// FoundedWith.
+	// After a restart, the program must read the stored founders back. If the server stopped before SetCluster was called,
+	// the bootstrap is unfinished, and the program must pass the founders in Legacy.Founders. If the server stopped after
+	// SetCluster was called, the program must announce the founders with FoundedWith.
 	SetFounders(founders []Candidate) error
 
 	// Cluster returns the server's cluster ID. The boolean is false if the server has not joined a cluster yet.
@@ -74,9 +74,9 @@ type Surroundings interface {
 // Lookout is the result of peer discovery; see Surroundings.Look.
 type Lookout struct {
 	Addrs  []string // addresses of other servers, whether configured or remembered from an earlier run
-	Own    bool     // true if the configured addresses also include the server's own address
+	Own    bool     // true if the server's own address is among the configured addresses
 	Gaps   bool     // true if a discovery source has failed, so addresses may be missing
-	Nobody error    // advice for the operator if Addrs is empty; may be nil
+	Nobody error    // advice to show the operator when no peers were found (Addrs is empty); may be nil
 }
 
 const (

@@ -17,8 +17,8 @@ import (
 
 // Leave removes the server from the ring and stops the server, even if its data cannot be handed over. Unlike Withdraw,
 // Leave does not check first whether other servers can take over the data. If no server can take over, Leave gives up
-// and returns an error, and the data may be under-replicated. If the server was in a ring, it has stopped when Leave
-// returns, with or without an error.
+// and returns an error, and the data may be under-replicated. A server that was in a ring is always stopped by the time
+// Leave returns, even if Leave returns an error.
 func (p *Process) Leave(ctx context.Context) error {
 	if !p.env.Ready() {
 		return fmt.Errorf("leave: %w", ErrNotReady)

@@ -19,14 +19,15 @@ import (
 // records that it is to keep, and noted where the others are. Nothing is served until all have agreed. So versions
 // alone say which records are newest, and a process that is killed has lost nothing but time.
 
-// Legacy describes a ring from which a server has records but no election state. This happens after a restore from a
-// backup. It also happens after an upgrade from a release that stored no election state. The ring's servers then have
-// to re-create the ring by bootstrapping together.
+// Legacy describes the old ring of a server whose store contains records but no election state. A store is in this
+// condition after a restore from a backup, or after an upgrade from a release that stored no election state. The old
+// ring's servers then have to re-create the ring by bootstrapping together.
 type Legacy struct {
 	Cluster ClusterID // the ring's cluster ID
 	Peers   []string  // addresses of the ring's other servers
 	WasAt   string    // this server's former address in the ring; empty if unknown or unchanged
-	// Note durably stores the addresses of the ring's servers as they are discovered.
+	// Note is a callback that must durably store the given addresses. The Joiner calls it with the addresses of the other
+	// servers before they re-create the ring together.
 	Note func([]string) error
 	// Founders lists the servers with which this server has already started to re-create the ring. It is nil if the
 	// re-creation has not started.
@@ -37,8 +38,9 @@ type Legacy struct {
 const legacyQuiet = time.Second
 
 // ErrLeftOut means that the other servers have started the ring without this server. Joiner.Enter returns it in two
-// cases. Either the other servers have re-created this server's old ring, or they have completed a bootstrap in which
-// this server first took part. This server must start over with an empty store.
+// cases. In the first case, this server has data from an old ring, and the other servers have re-created that ring
+// without it. In the second case, this server began to bootstrap a ring, and the other servers completed the bootstrap
+// without it. This server must start over with an empty store.
 var ErrLeftOut = errors.New("the ring was re-created without this server")
 
 // refound makes the process a member of the ring of which it has records, and no promises.

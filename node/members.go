@@ -10,13 +10,13 @@ import (
 // This file contains the server side of the RPCs in Peers.
 
 // Neighbors returns a local virtual node's predecessor and successor list. The caller must not modify the list. The
-// error is ErrNoNode or ErrNotReady.
+// possible errors are ErrNoNode and ErrNotReady.
 func (p *Process) Neighbors(node ring.ID) (ring.View, error) {
 	return p.ring.Neighbors(node)
 }
 
-// Notify tells a local virtual node about a possible predecessor, the argument from. The error is ErrNoNode or
-// ErrNotReady.
+// Notify tells a local virtual node that the node in the second argument may be its predecessor. The possible errors
+// are ErrNoNode and ErrNotReady.
 //
 // The local node verifies the notification by calling the possible predecessor in the background. It makes the call
 // even if that peer is suspected to have failed, because a genuine notification proves that the peer is alive. A forged
@@ -25,16 +25,17 @@ func (p *Process) Notify(node ring.ID, from ring.Ref) error {
 	return p.ring.Notify(node, from)
 }
 
-// Changed tells a local virtual node that the neighbors of another node, the argument from, have changed. The local
-// node stabilizes at once if the other node is its first successor or would be a closer successor. The error is
-// ErrNoNode or ErrNotReady.
+// Changed tells a local virtual node that another node's neighbors have changed. The first argument is the local node,
+// and the second argument is the other node. The local node immediately runs a stabilization round if the other node is
+// its first successor or would be a closer successor. The possible errors are ErrNoNode and ErrNotReady.
 func (p *Process) Changed(node ring.ID, from ring.Ref) error {
 	return p.ring.Changed(node, from)
 }
 
-// Route returns the next hops from a local virtual node toward the ring position id. The result excludes the nodes
-// listed in avoid. If the argument node is zero, Route uses the local virtual node with the shortest route. The error
-// is ErrNoNode or ErrNotReady.
+// Route returns the next hops from a local virtual node toward a ring position. The first argument is the local node,
+// and the second argument is the position. The result excludes the nodes that the third argument lists. If the first
+// argument is zero, Route uses the local virtual node with the shortest route. The possible errors are ErrNoNode and
+// ErrNotReady.
 func (p *Process) Route(node, id ring.ID, avoid []ring.ID) (ring.Step, error) {
 	return p.ring.Route(node, id, avoid)
 }
@@ -134,7 +135,8 @@ func (p *Process) Outline(ctx context.Context, arcs []ring.Arc, detail Detail) (
 	return p.replica.Outline(ctx, arcs, detail)
 }
 
-// Name resolves record hashes from Outline to keys and versions. See Peers.Name.
+// Name takes record hashes that Process.Outline has returned, and looks up the keys and versions of those records. See
+// Peers.Name.
 func (p *Process) Name(ctx context.Context, unnamed []Unnamed) ([]Entry, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -142,8 +144,8 @@ func (p *Process) Name(ctx context.Context, unnamed []Unnamed) ([]Entry, error) 
 	return p.replica.Name(ctx, unnamed)
 }
 
-// List returns up to limit keys and versions that the server stores in a key range, in ring order, starting after the
-// cursor.
+// List returns one page of the keys that the server stores in a key range, together with their versions. The keys are
+// in ring order, starting after the cursor. The limit argument is the page size.
 func (p *Process) List(ctx context.Context, arc ring.Arc, from Cursor, limit int) ([]Entry, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady

@@ -28,8 +28,8 @@ func (p *Process) DoEach(ctx context.Context, ops []Op, answer func(i int, r Res
 // message. The batch is not atomic, and operations on the same key take effect in any order. DoBatch returns when all
 // operations have an outcome or ctx ends. An operation can fail with the same errors as in Do.
 //
-// To retry an operation that failed for a transient reason, call Do. The retry of a write must set Op.Retry and use the
-// same request ID, so each write in a batch needs a non-zero request ID.
+// To retry an operation that failed for a transient reason, call Do. When you retry a write, set Op.Retry and reuse the
+// request ID of the first attempt. Each write in a batch therefore needs a non-zero request ID.
 func (p *Process) DoBatch(ctx context.Context, ops []Op) []Answer {
 	return p.serving().DoBatch(ctx, ops)
 }
@@ -44,18 +44,19 @@ func (p *Process) Serve(ctx context.Context, op Op) (r Result, err error) {
 // little more than a single operation.
 //
 // ServeAll passes each outcome to the answer function exactly once, as soon as the outcome is known. One call may
-// deliver several outcomes. The function may be called concurrently, and may be called after ServeAll has returned. It
-// must not retain the slice.
+// deliver several outcomes. The answer function may be called concurrently, even after ServeAll has returned, and must
+// not retain the slice that it receives.
 func (p *Process) ServeAll(ctx context.Context, ops []Op, answer func([]Answer)) {
 	p.serving().ServeAll(ctx, ops, answer)
 }
 
-// Watch reports changes of a key that this server owns. The argument after is the newest version that the caller
-// already knows. Whenever the key has a newer version than the last one reported, Watch calls onChange with the result
-// of a quorum read. Changes in quick succession may be coalesced.
+// Watch reports changes of a key that this server owns. The version argument is the newest version of the key that the
+// caller already knows. Whenever the key has a newer version than the last one reported, Watch calls onChange with the
+// result of a quorum read. Changes in quick succession may be coalesced.
 //
-// An expiry is reported with the version of the expired value. After a restore from a backup, the key may have an older
-// version than before, or no version. Watch reports that change with Result.Undone set.
+// When the key's value expires, Watch reports the expiry with the version of the expired value. After a restore from a
+// backup, the key may have an older version than before, or no version. Watch reports that change with Result.Undone
+// set.
 //
 // Watch returns when ctx ends, when onChange returns an error, or when reading the key with Serve fails. In particular,
 // Watch returns a NotOwnerError as soon as another server owns the key.
@@ -67,9 +68,9 @@ func (p *Process) Watch(ctx context.Context, key []byte, after Version, onChange
 }
 
 // WatchPrefix watches the keys that have the given prefix and are stored on this server. It first lists the existing
-// keys in ring order and passes them to onUpdate. It also passes every key that is written during or after this
-// listing. If onUpdate is slow, WatchPrefix buffers up to one batch of changes. If the buffer overflows, WatchPrefix
-// lists all keys again.
+// keys in ring order and passes them to onUpdate. WatchPrefix also calls onUpdate for every matching key that is
+// written during or after this listing. If onUpdate is slow, WatchPrefix buffers up to one batch of changes. If the
+// buffer overflows, WatchPrefix lists all keys again.
 //
 // WatchPrefix returns when ctx ends or onUpdate returns an error. It returns ErrNotReady if the server leaves the ring
 // or stops. It can also return ErrInvalid, ErrTooManyWatches or a store error.
@@ -80,9 +81,9 @@ func (p *Process) WatchPrefix(ctx context.Context, prefix []byte, onUpdate func(
 	return p.server.WatchPrefix(ctx, prefix, onUpdate)
 }
 
-// Lookup finds the virtual node that owns the ring position id. The lookup is iterative: the server contacts every hop
-// itself. It routes around nodes that do not respond, as long as a live path exists. A lookup succeeds only after the
-// owner has confirmed the result.
+// Lookup finds the virtual node that owns the given ring position. The lookup is iterative: the server contacts every
+// hop itself. It routes around nodes that do not respond, as long as a live path exists. A lookup succeeds only after
+// the owner has confirmed the result.
 //
 // After an error, the result shows how far the lookup got. The error is ErrNotReady, ErrNoRoute or ctx's error.
 func (p *Process) Lookup(ctx context.Context, id ring.ID) (Lookup, error) {

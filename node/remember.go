@@ -29,8 +29,8 @@ type reunion struct {
 // Remember starts a background task that keeps the server connected to its ring. The task periodically saves the
 // addresses of known peers, and searches for servers that the ring has lost contact with.
 //
-// The task also saves the addresses soon after any neighbor changes. Without this, a server that creates a ring and
-// then crashes could restart without any peers, and mistake itself for the whole ring.
+// The task also saves the addresses soon after any neighbor changes. Without that early save, a server that creates a
+// ring and then crashes could restart without any peers, and mistake itself for the whole ring.
 func (j *Joiner) Remember() {
 	r := &reunion{Joiner: *j}
 	j.Process.reunion.Store(r)

@@ -7,8 +7,8 @@ import (
 )
 
 // Repair immediately synchronizes the replicas of the given key range. It covers only the keys that this server owns.
-// Repair calls report once for each replica that it compares. If some comparisons fail, Repair finishes the remaining
-// comparisons and then returns the errors.
+// Repair calls the report function once for each replica that it compares. If some comparisons fail, Repair finishes
+// the remaining comparisons and then returns the errors.
 //
 // Repair returns ErrInvalid if the server owns no part of the range. It can also return ErrNotReady.
 func (p *Process) Repair(ctx context.Context, within ring.Arc, report func(Repaired)) error {
@@ -21,9 +21,9 @@ func (p *Process) Repair(ctx context.Context, within ring.Arc, report func(Repai
 // Recover forces unavailable keys back into service, at the risk of losing data. It applies to the parts of the given
 // key range that are listed in this server's NodeStatus.Closed.
 //
-// Recover abandons the replicas that do not respond, and continues with the newest surviving records. Data that only
-// the abandoned replicas have is lost. If the abandoned replicas are still running behind a partition, the writes that
-// they acknowledge are lost too.
+// Recover abandons the replicas that do not respond, and continues with the newest surviving records. Data is lost if
+// it is stored only on the abandoned replicas. If the abandoned replicas are still running behind a partition, the
+// writes that they acknowledge are lost too.
 //
 // Recover returns ErrInvalid if no keys in the given range are unavailable. If no surviving replica has the data of
 // some part of the range, that part stays unavailable, and Recover returns an error for it. Recover can also return

@@ -31,8 +31,8 @@ type Assembly struct {
 	ready  uint64                 // hash of the list with which this process can found the old ring anew
 }
 
-// NewAssembly returns an Assembly in which self is the only known server. The argument expect is the number of servers
-// to wait for, including self.
+// NewAssembly returns an Assembly that knows only one server. The first argument describes the local server. The second
+// argument is the number of servers to wait for, including the local server.
 func NewAssembly(self Candidate, expect int) *Assembly {
 	return &Assembly{expect: expect, self: self, known: []Candidate{self}, gone: map[[16]byte]uint64{}, heard: map[[16]byte]time.Time{}}
 }
@@ -40,9 +40,10 @@ func NewAssembly(self Candidate, expect int) *Assembly {
 // FoundedWith returns the Assembly of a completed bootstrap. Use it when restarting a server that took part in
 // bootstrapping its ring.
 //
-// The argument founders lists all servers that took part. The restarted server announces this list in its Hello
-// messages, so a founder that is still waiting learns that the bootstrap is complete. If the bootstrap re-created an
-// old ring, the argument old is that ring's cluster ID. For a new ring, old is zero.
+// The first argument lists the founders, which are all the servers that took part. The restarted server announces this
+// list in its Hello messages, so a founder that is still waiting learns that the bootstrap is complete. If the
+// bootstrap re-created an old ring, the second argument is the old ring's cluster ID. For a new ring, the second
+// argument is zero.
 func FoundedWith(founders []Candidate, old ClusterID) *Assembly {
 	return &Assembly{base: founders, old: old}
 }
@@ -72,8 +73,9 @@ func (a *Assembly) started(with []Candidate) (base []Candidate) {
 }
 
 // Hear processes the bootstrap fields of a Hello from a peer. If the peer is waiting to bootstrap the same ring as this
-// server, Hear adds the servers that the peer lists to the known servers. If not, Hear ignores the Hello, and the peer
-// detects the mismatch from this server's response. Hear does nothing if the Assembly is nil.
+// server, Hear adds every server that the peer has discovered to the Assembly. If the peer is not waiting for the same
+// ring, Hear ignores the Hello, and the peer detects the mismatch from this server's response. Hear does nothing if the
+// Assembly is nil.
 func (a *Assembly) Hear(h *Hello) {
 	if a != nil && a.started(nil) == nil && h.Was == a.old && (h.Expect == a.expect || !a.old.IsZero()) {
 		a.want(h.Wanted)

@@ -16,15 +16,15 @@ type Status struct {
 	Alone      bool         // see Process.Alone
 	Nodes      []NodeStatus // sorted by identifier
 	Known      []string     // a copy of Process.Known
-	Heard      int          // number of remote virtual nodes in the routing table that gossip fills
+	Heard      int          // number of remote virtual nodes in the routing table, learned through gossip
 	Watches    Watches
 	Repair     RepairStatus
 	Store      StoreStats
 	StoreError error // why the store rejects writes, or nil
 	Strain     error // why the store counts as full or slow, or nil
 	ClockError error // why the clock prevents writes, or nil
-	// ClockOff is how far the system clock is ahead of the corrected time that the Timekeeper keeps. It is 0 if the system
-	// clock is correct.
+	// ClockOff is the error of the system clock: the system time minus the corrected time (see Timekeeper). It is 0 if the
+	// system clock is correct.
 	ClockOff time.Duration
 
 	Standing Standing // Deprecated: see NodeStatus.Closed
@@ -37,8 +37,8 @@ type NodeStatus struct {
 	Fingers []ring.Ref
 	// Serving is true if the node has joined the ring and answers requests for its key range.
 	Serving bool
-	// Settled is true if the node owns its key range and the range's replicas are in sync. A replica that is briefly down
-	// does not make Settled false; see RepairStatus.Held.
+	// Settled is true if the node owns its key range and the range's replicas are in sync. Settled remains true while the
+	// server waits for a replica that is briefly down; see RepairStatus.Held.
 	Settled bool
 	// Group is the desired replica set of the node's key range, according to the current ring.
 	Group []ring.Ref

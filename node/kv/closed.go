@@ -12,18 +12,18 @@ import (
 // ClosedError reports that a key range is unavailable. The range has no owner because too few of its replicas take part
 // in the election.
 //
-// A ClosedError always matches ErrConsistency. It normally matches ErrKeysClosed too. It does not match ErrKeysClosed
-// if the range is only waiting for another node to finish its election.
+// A ClosedError always matches ErrConsistency. It also matches ErrKeysClosed, except when the range is only waiting for
+// another node to finish its election.
 type ClosedError struct {
 	Arc  ring.Arc // the unavailable key range
-	Keep []Member // the range's replica set; empty if none of the servers that were asked knows it
-	// Missed lists the replicas in Keep that do not take part in the election.
+	Keep []Member // the range's replica set; empty if no responding server knows the replica set
+	// Missed lists the replicas that are missing from the election of the range's owner. It is a subset of Keep.
 	Missed []Member
-	// Err is the reason why the replicas in Missed do not take part.
+	// Err is the reason why the replicas listed in Missed are missing from the election.
 	Err error
 
-	// Opens is the time left until an owner is elected without the missing replicas; see Config.ForgetDead. If Opens is 0,
-	// the range stays unavailable until a quorum is back.
+	// Opens is the time left until the surviving replicas stop waiting for the missing replicas and elect an owner; see
+	// Config.ForgetDead. If Opens is 0, the range stays unavailable until a quorum is back.
 	Opens time.Duration
 }
 
@@ -64,7 +64,7 @@ func anyOf(members []Member, needed int) string {
 	return fmt.Sprintf("%d of %s are", needed, strings.Join(addrs, ", "))
 }
 
-// Unwrap returns ErrConsistency and the cause.
+// Unwrap returns ErrConsistency and e.Err.
 func (e *ClosedError) Unwrap() []error { return []error{ErrConsistency, e.Err} }
 
 // Is reports whether target is ErrKeysClosed. It returns false if the range is only waiting for another node to finish

@@ -12,8 +12,8 @@ import (
 // Config holds the settings of a server. All servers of a ring should use the same Replicas, WriteQuorum and
 // ReadQuorum. Start from DefaultConfig.
 type Config struct {
-	// Successors is the length of each virtual node's successor list (r in [Zave]). The length must exceed the number of
-	// servers that may fail at once.
+	// Successors is the length of each virtual node's successor list, which Zave's paper on Chord ([Zave]) calls r. The
+	// length must exceed the number of servers that may fail at once.
 	Successors int
 	// Replicas is the replication factor N: the number of distinct servers that store each key.
 	Replicas int
@@ -22,22 +22,23 @@ type Config struct {
 	// ReadQuorum is R, the number of replicas that must respond to a read. 0 means a majority.
 	ReadQuorum int
 
-	// FingerCandidates is the number of nodes that are considered for each entry of the finger table (s in [ToN] section
-	// V-F). The candidate with the lowest latency becomes the finger. A server can find at most 1 + Successors candidates.
-	// If FingerCandidates is 0 or 1, latency is ignored, and each finger is the first node of its interval.
+	// FingerCandidates is the number of nodes that are considered for each entry of the finger table. The candidate with
+	// the lowest latency becomes the finger. The Chord paper ([ToN] section V-F) calls this number s. A server can find at
+	// most Successors + 1 candidates. If FingerCandidates is 0 or 1, latency is ignored, and each finger is the first node
+	// in the part of the ring that the entry covers.
 	FingerCandidates int
 	// FingerBase is the base b of the finger table. Distances on the ring are treated as numbers in base b, and the table
 	// has b-1 fingers for each digit. FingerBase must be a power of two from 2 to ring.MaxFingerBase.
 	FingerBase int
 
-	// RoutingPeers is the number of other servers that fit in the routing table, which gossip fills. The limit assumes
-	// that every server has as many virtual nodes as this server. 0 disables the table, so lookups use only fingers and
-	// successor lists.
+	// RoutingPeers is the capacity of the routing table, counted in servers. The table holds the virtual nodes of the
+	// peers that this server learns about through gossip. The capacity is calculated on the assumption that every peer has
+	// as many virtual nodes as this server. 0 disables the table, so lookups use only fingers and successor lists.
 	RoutingPeers int
 
 	// ForgetDead is how long a key range stays unavailable after losing its quorum. After that time, the range continues
-	// with the surviving replicas, which can lose data. Records that only the missing replicas have are lost. If the
-	// missing replicas are still running behind a partition, the writes that they acknowledge are lost too.
+	// with the surviving replicas, and data can be lost. A record is lost if it is stored only on the missing replicas. If
+	// the missing replicas are still running behind a partition, the writes that they acknowledge are lost too.
 	//
 	// If ForgetDead is 0, the range stays unavailable until a quorum is back or Process.Recover is called.
 	ForgetDead time.Duration
@@ -62,15 +63,16 @@ type Config struct {
 	// FixFingersInterval is the time between the steps in which a virtual node refreshes its finger table (fix_fingers).
 	// The interval grows while the fingers do not change.
 	FixFingersInterval time.Duration
-	// RepairInterval is the time between routine repairs, in which the replicas of a key range are compared. The interval
-	// applies while the range and its replica set do not change.
+	// RepairInterval is the time between routine repairs, in which the replicas of a key range are compared. If the
+	// range's bounds or replica set change, the next repair starts after SettleDelay instead.
 	RepairInterval time.Duration
 	// SweepInterval is the time between sweeps, in which the server searches its store for records that belong on other
-	// servers. The interval is four times as long while the store is empty.
+	// servers. While the store is empty, the server waits four times SweepInterval.
 	SweepInterval time.Duration
 	// RepairArcs is the number of key ranges that a server repairs concurrently.
 	RepairArcs int
-	// RepairRate limits the data that repair, sweep and leave transfer, in bytes per second. 0 disables the limit.
+	// RepairRate limits the bandwidth of bulk transfers, in bytes per second. It applies when a server repairs replicas,
+	// moves records that belong on other servers, or leaves the ring. 0 disables the limit.
 	RepairRate int
 	// SettleDelay is how long a server waits before it repairs a key range whose bounds or replica set have changed. While
 	// the range is under-replicated, the server waits only a tenth as long.
@@ -79,27 +81,28 @@ type Config struct {
 	// previously seen peer to look up the server's own ring position. While the server's neighbors do not change, the
 	// interval grows to at most 16 times HealInterval.
 	HealInterval time.Duration
-	// RingTimeout is the timeout for RPCs that a peer can answer by itself, without calling a third server. A peer that
-	// misses this timeout is suspected to have failed. Missing any other timeout does not make a peer suspected.
+	// RingTimeout is the timeout for RPCs that a peer can answer by itself, without calling a third server. If such an RPC
+	// times out, the server suspects that the peer has failed. The other timeouts never cause the server to suspect a
+	// peer.
 	RingTimeout time.Duration
-	// MinTimeout is the smallest safety margin in the adaptive timeout of an RPC's first attempt. It applies to the same
-	// RPCs as RingTimeout. The first attempt waits for the peer's mean round-trip time plus a margin. The margin is four
-	// times the mean deviation of the round-trip time, but at least MinTimeout. If MinTimeout equals RingTimeout, an RPC
-	// has only one attempt.
+	// MinTimeout is a lower bound for the adaptive timeout of RPCs that a peer can answer by itself; see RingTimeout. The
+	// first attempt of such an RPC times out after the peer's mean round-trip time plus a safety margin. The margin is
+	// four times the mean deviation of the round-trip time, or MinTimeout if that is larger. If MinTimeout equals
+	// RingTimeout, an RPC has only one attempt.
 	MinTimeout time.Duration
 	// ReplicaTimeout is the deadline of an RPC that reads or writes records on a replica.
 	ReplicaTimeout time.Duration
-	// HedgeDelay is the smallest safety margin in the delay before a hedged read. A hedged read asks an additional replica
-	// when a response is slow. The delay is the mean round-trip time plus a margin. The margin is three times the mean
-	// deviation of the round-trip time, but at least HedgeDelay.
+	// HedgeDelay is a lower bound for the time that a read waits for a slow replica before it also asks another replica (a
+	// hedged read). The read waits for the mean round-trip time plus a safety margin. The margin is three times the mean
+	// deviation of the round-trip time, or HedgeDelay if that is larger.
 	HedgeDelay time.Duration
-	// SuspectTime is how long a server stays suspected after it has failed to respond. A suspected server is tried only
-	// after all others.
+	// SuspectTime is how long a server suspects that a peer is down after the peer has failed to respond. During that
+	// time, the server tries all other peers before the suspected peer.
 	SuspectTime time.Duration
 	// MaxHops is the number of RPCs after which a lookup gives up.
 	MaxHops int
-	// MaxAttempts limits how often a server retries a join, a forwarded operation, or a write that failed with
-	// ErrSuperseded.
+	// MaxAttempts limits the number of times that a server retries a join, a forwarded operation, or a write that failed
+	// with ErrSuperseded.
 	MaxAttempts int
 	// BatchRecords is the maximum number of records in one message of a bulk transfer.
 	BatchRecords int
@@ -116,11 +119,11 @@ type Config struct {
 }
 
 const (
-	// LongestKey is the upper bound of Config.MaxKeyBytes. A server rejects messages from its peers that contain longer
-	// keys.
+	// LongestKey is the highest value to which Config.MaxKeyBytes can be set. If a message from a peer contains a longer
+	// key, the server rejects the message.
 	LongestKey = 64 << 10
-	// LongestValue is the upper bound of Config.MaxValueBytes. To store larger values, use package rpc/chunk, which
-	// splits them into blocks. A client accepts messages of up to twice LongestValue bytes.
+	// LongestValue is the highest value to which Config.MaxValueBytes can be set. To store larger values, use package
+	// rpc/chunk, which splits them into blocks. A client accepts messages of up to twice LongestValue bytes.
 	LongestValue = 32 << 20
 )
 

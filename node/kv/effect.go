@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// CheckCondition checks the operation's condition against latest, the key's current record. It returns a ConditionError
-// if the condition does not hold.
+// CheckCondition checks the operation's condition against the given record, which must be the key's current record.
+// CheckCondition returns a ConditionError if the condition does not hold.
 func (o *Op) CheckCondition(latest *Record) error {
 	found := latest.Exists()
 	switch {
@@ -21,8 +21,8 @@ func (o *Op) CheckCondition(latest *Record) error {
 	return nil
 }
 
-// Combine computes the value that the operation writes, given latest, the key's current record. It also returns the
-// number to report in Result.Number.
+// Combine applies the operation to the given record, which must be the key's current record. Combine returns the new
+// value to store, and the number to report in Result.Number.
 func (o *Op) Combine(latest *Record) (value []byte, number int64, err error) {
 	switch {
 	case latest.Manifest && o.Kind.Builds():
@@ -64,12 +64,14 @@ func (o *Op) add(latest *Record) (int64, error) {
 	return n + o.Add, nil
 }
 
-// Unmet returns a ConditionError with the reason c. The argument latest is the key's current record.
+// Unmet returns the ConditionError for a rejected operation. The first argument is the reason for the rejection, and
+// the second argument is the key's current record.
 func Unmet(c Conflict, latest *Record) error {
 	return &ConditionError{Conflict: c, Found: latest.Exists(), Version: latest.Version}
 }
 
-// Show fills in r as the result of a read that found the record newest. If bare is true, Show omits the value.
+// Show copies the value and metadata of the given record into r, which makes r the result of a get. The remaining TTL
+// is calculated from the given time. If the bare argument is true, Show copies only the metadata.
 func (r *Result) Show(now time.Time, newest *Record, bare bool) {
 	r.Version, r.Expires = newest.Version, newest.Expires
 	if r.Found = newest.Exists(); !r.Found {

@@ -16,8 +16,8 @@ var (
 	// ErrUnreachable means that the peer refused or reset the connection, or did not respond in time. The peer may or may
 	// not have executed the RPC.
 	ErrUnreachable = errors.New("unreachable")
-	// ErrNotSent means that an RPC definitely did not reach the peer. It is returned together with the error that caused
-	// the failure. The RPC is safe to retry on any server.
+	// ErrNotSent means that an RPC definitely did not reach the peer. An error that matches ErrNotSent also wraps the
+	// cause of the failure. The RPC is safe to retry on any server.
 	ErrNotSent = errors.New("not sent")
 	// ErrNoNode means that an RPC was addressed to a virtual node that the server does not host. This happens when a
 	// different server has taken over the address. Treat the virtual node as failed.
@@ -31,8 +31,8 @@ var (
 	// owner's. The owner must first send its records to the replica. Nothing was applied.
 	ErrNotFilled = errors.New("replica has not caught up with the owner yet")
 	// ErrAnother means that an RPC reached the wrong replica. This happens if a different server now runs at the address.
-	// It also happens if the same server has lost records or promises, because the server then counts as a new replica.
-	// Nothing was applied.
+	// It also happens if the same server has lost records or election state, because the server then counts as a new
+	// replica. Nothing was applied.
 	ErrAnother = errors.New("a different replica is at this address")
 	// ErrNoRoute means that the lookup did not reach the key's owner within the hop limit or the deadline. Nothing was
 	// applied. Retry later.
@@ -53,24 +53,24 @@ var (
 	// A write may have been applied if the error also matches ErrUnknown.
 	ErrConsistency = errors.New("too few replicas responded")
 	// ErrKeysClosed means that the key is unavailable because it has lost its quorum; see ClosedError. A majority of the
-	// key's replicas has been down for longer than an election takes. The error also matches ErrConsistency. Nothing was
-	// applied, and retrying does not help until a quorum is back.
+	// key's replicas is down, and the outage has lasted longer than a normal failover. The error also matches
+	// ErrConsistency. Nothing was applied, and retrying does not help until a quorum is back.
 	ErrKeysClosed = errors.New("no quorum")
-	// ErrMinority means that gossip has reported most of the cluster as failed to the server. Only servers of earlier
-	// releases return this error. Nothing was applied.
+	// ErrMinority means that the server has learned through gossip that most servers in the cluster appear to have failed.
+	// Only servers of earlier releases return this error. Nothing was applied.
 	ErrMinority = errors.New("in the minority of the cluster")
 	// ErrUnknown means that a write was sent to replicas, but too few acknowledged it. The write may or may not take
 	// effect. Retrying it with the same request ID is safe.
 	ErrUnknown = errors.New("outcome unknown")
 	// ErrForgotten means that a retry came too late: no server remembers the outcome of the original request. The error
-	// also matches ErrUnknown. Further retries do not help. Read the key instead.
+	// also matches ErrUnknown. Further retries do not help. To find out whether the write was applied, read the key.
 	ErrForgotten = errors.New("no server remembers whether an earlier attempt of this request was applied")
 	// ErrCondition means that the key does not satisfy the operation's condition; see ConditionError. Nothing was
-	// applied. Read the key and decide again.
+	// applied. Read the key's current state before you decide whether to retry.
 	ErrCondition = errors.New("condition not met")
-	// ErrApart means that the ring does not support multi-key transactions. Either the ring places keys by SHA-256, or
-	// some of its servers run an earlier release. Nothing was applied. Write the keys one at a time if atomicity is not
-	// required.
+	// ErrApart means that the ring does not support multi-key transactions. There are two possible causes. The ring may
+	// place keys by the SHA-256 hash of the whole key, which ignores {hash tags}. Or some of the ring's servers may run a
+	// release without transactions. Nothing was applied. Write the keys one at a time if atomicity is not required.
 	ErrApart = errors.New("this ring does not support multi-key transactions")
 	// ErrInvalid means that the request is malformed or exceeds a limit, such as the key or value size. Nothing was
 	// applied, and retrying does not help.
@@ -78,12 +78,14 @@ var (
 	// ErrTooManyWatches means that the client or the server has reached its limit of open watches. Cancel some watches,
 	// or retry later.
 	ErrTooManyWatches = errors.New("too many watches")
-	// ErrClockSkew means that a server's clock is wrong. A server returns this error in two cases. It has received a
-	// version that is too far in the future, because the assigning server's clock is fast. Or it knows that its own clock
-	// is wrong, and refuses to assign versions. The server that returns the error has applied nothing.
+	// ErrClockSkew means that a server's clock is wrong. A server returns this error in two cases. In the first case, the
+	// server has received a version that is too far in the future, because the peer that assigned the version has a fast
+	// clock. In the second case, the server knows that its own clock is wrong, and refuses to assign versions. The server
+	// that returns the error has applied nothing.
 	ErrClockSkew = errors.New("clocks too far apart")
 	// ErrStoreFull means that a replica is out of disk space or memory. Reads and deletes still work. Writes succeed again
-	// once there is space. Retry a rejected write with a new request ID, because the old request ID stays rejected.
+	// once there is space. Retry a rejected write with a new request ID, because a retry with the old request ID is
+	// rejected again even after space has been freed.
 	ErrStoreFull = errors.New("no space left in the store")
 	// ErrCorrupt means that a stored record fails its checksum. The record is never served, and repair replaces it from
 	// another replica.
@@ -122,9 +124,10 @@ func (e *TakenError) Is(target error) bool { return target == ErrTaken }
 
 // SupersededError is an ErrSuperseded that carries the newer ballot.
 type SupersededError struct {
-	// Epoch is the newer ballot's epoch. It is 0 if the responding node is itself about to be re-elected.
+	// Epoch is the newer ballot's epoch. It is 0 if the newer election is one in which the responding node is about to be
+	// re-elected.
 	Epoch uint64
-	// Owner is the node that stands for election with the newer ballot.
+	// Owner is the candidate in the newer election.
 	Owner ring.ID
 }
 
@@ -149,12 +152,12 @@ const (
 	NotNumber                     // the value is not a 64-bit decimal integer
 	Overflow                      // the sum overflows a 64-bit integer
 	Earlier                       // the request is a retry, and its condition failed on the first attempt
-	Chunked                       // the value is stored in blocks, and the operation needs the whole value
+	Chunked                       // the value is split into blocks, and the operation works only on unsplit values
 	WrongForm                     // the value is a collection, and the operation needs a plain value
 )
 
-// ConditionError is an ErrCondition that describes the key's actual state. A read quorum of replicas has already stored
-// the reported version.
+// ConditionError is an ErrCondition that describes the key's actual state. The version that the error reports is
+// already stored on a read quorum of replicas.
 type ConditionError struct {
 	Conflict Conflict
 	Found    bool    // the key exists
@@ -190,7 +193,7 @@ func Dead(err error) bool {
 	return (errors.Is(err, ErrUnreachable) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrNotReady)) && !errors.Is(err, ErrConsistency)
 }
 
-// NotBegun reports whether an RPC error guarantees that the peer did not start to execute the operation.
+// NotBegun reports whether err, the error of an RPC, guarantees that the peer never started to execute the operation.
 func NotBegun(err error) bool {
 	return errors.Is(err, ErrNotSent) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrNotReady)
 }

@@ -12,16 +12,18 @@ type Events struct {
 	// Greeted is called after a round of handshakes, with the outcome of each handshake. A server performs such rounds
 	// when it searches for its ring, or for servers that the ring has lost contact with.
 	Greeted func(answers []Greeting)
-	// Gathering reports the progress of a bootstrap: how many servers have discovered each other, and how many are
-	// expected.
+	// Gathering is called to report the progress of a bootstrap. It receives the number of servers discovered so far, and
+	// the number of servers that the bootstrap needs.
 	Gathering func(known, expect int)
-	// RingExists is called when bootstrap finds a peer that already belongs to a ring. The server joins that ring.
+	// RingExists is called when the server is about to bootstrap a ring, but finds a peer that already belongs to one. The
+	// server joins the peer's ring instead.
 	RingExists func(err error)
-	// Alone is called when the server starts without peers. The argument again is true if the server resumes its previous
-	// ring, and false if the server creates a new ring.
+	// Alone is called when the server starts without peers. The boolean argument is true if the server resumes its
+	// previous ring, and false if the server creates a new ring.
 	Alone func(cluster ClusterID, again bool)
 	// OtherQuorums is called when the server joins a ring in which a peer has different quorum settings. The ring then
-	// gives only the guarantees of the weaker settings. This is expected during a rolling change of the settings.
+	// gives only the guarantees of the weaker settings. A mismatch is normal while the settings are being changed one
+	// server at a time.
 	OtherQuorums func(member Hello)
 	// Outside is called when an attempt to join the ring has failed. It receives the addresses that were tried and the
 	// error. The server keeps trying to join.
@@ -34,26 +36,28 @@ type Events struct {
 	NeighborsChanged func(old, new ring.View)
 	// PeerFailed is called when a ring maintenance RPC has failed and the server treats the peer as failed.
 	PeerFailed func(peer ring.Ref, err error)
-	// Closed is called when part of virtual node n's key range is unavailable, because there is no quorum to elect an
+	// Closed is called when part of a virtual node's key range is unavailable, because there is no quorum to elect an
 	// owner. The call is repeated for as long as that part stays unavailable.
 	Closed func(n ring.Ref, why *ClosedError)
-	// Opened is called when virtual node n has been elected owner of its whole key range. The argument took is the time
-	// since the node's first election attempt.
+	// Opened is called when a virtual node has been elected owner of its whole key range, so that the range is available.
+	// The duration argument is the time since the node's first election attempt.
 	Opened func(n ring.Ref, arc ring.Arc, took time.Duration)
-	// Relieved is called when the server has handed its key ranges to other servers because its store is full or slow. The
-	// error describes the store's problem. When the store has recovered, the server takes the ranges back and calls
-	// Relieved with a nil error.
+	// Relieved is called when the server's store is full or slow, and the server has therefore handed its key ranges to
+	// other servers. The error describes the store's problem. When the store has recovered, the server takes the ranges
+	// back and calls Relieved with a nil error.
 	Relieved func(why error)
-	// Held is called when the server postpones replacing a replica that is down. The server does so only while all other
-	// replicas of the key range are in sync. The argument left is the time that the replica still has to return before it
-	// is replaced.
+	// Held is called when the server postpones replacing a replica that is down. The server waits only as long as all
+	// other replicas of the key range are in sync. The duration argument is the remaining wait: if the replica is still
+	// down after that time, it is replaced.
 	Held func(n ring.Ref, arc ring.Arc, left time.Duration)
-	// Settled is called when all replicas are in sync again after a change of a node's key range or replica set.
+	// Settled is called when a virtual node's key range or replica set has changed, and all replicas of the range are in
+	// sync again.
 	Settled func(n ring.Ref, arc ring.Arc, group []ring.Ref, took time.Duration)
 	// Reconciled is called when the server has finished repairing a key range with one peer. It receives the numbers of
 	// records sent and received, and the error if the repair failed.
 	Reconciled func(n ring.Ref, peer ring.Ref, sent, received int, err error)
-	// Moved is called for each batch of records that repair has sent to a peer or received from it.
+	// Moved is called during a repair, once for each batch of records that the server has sent to a peer or received from
+	// a peer.
 	Moved func(peer ring.Ref, sent, received, bytes int)
 	// Dropped is called when the server has removed records for which it is no longer a replica. The server removes
 	// records only after their current replicas have confirmed storing them.
@@ -63,16 +67,18 @@ type Events struct {
 	// Gone is called when one of the keys that the server owns is deleted or expires. If the key's owner changes at the
 	// same time, Gone may be called twice or not at all.
 	Gone func(key []byte, expired bool)
-	// GoneMatters enables Gone: the server calls Gone only while GoneMatters returns true. Set both fields or neither.
+	// GoneMatters turns the Gone callback on and off: the server reports deleted and expired keys only while GoneMatters
+	// returns true. Set both fields or neither.
 	GoneMatters func() bool
 	// Orphaned is called when a large collection has expired and its pages still have to be deleted. Pages are the other
-	// keys under which a large collection stores its elements. The collection's owner makes the call. The argument pages
-	// is the identifier of the pages; see Record.Pages.
+	// keys under which a large collection stores its elements. Orphaned is called on the server that owns the collection's
+	// key. The second argument is the identifier of the pages; see Record.Pages.
 	Orphaned func(key []byte, pages uint64)
-	// Collected is called when tombstones have been purged from all replicas of virtual node n's key range. It receives
+	// Collected is called when tombstones have been purged from all replicas of a virtual node's key range. It receives
 	// the number of tombstones.
 	Collected func(n ring.Ref, tombstones int)
-	// Violation is called when a node's state fails ring.State.Check. The cause is a bug or a hostile peer.
+	// Violation is called when a virtual node's state violates an invariant of the ring; see ring.State.Check. The cause
+	// is a bug or a hostile peer.
 	Violation func(n ring.Ref, err error)
 	// ClockAhead is called when the server has rejected a peer's version for being too far ahead of the local clock.
 	ClockAhead func(ahead time.Duration)
@@ -89,5 +95,6 @@ type Events struct {
 	Standing   func(s Standing)
 }
 
-// TellsGone reports whether the server should call Gone, that is, whether Gone is set and GoneMatters returns true.
+// TellsGone reports whether the server should report deleted and expired keys. It returns true if the Gone callback is
+// set and the GoneMatters callback returns true.
 func (e *Events) TellsGone() bool { return e.Gone != nil && e.GoneMatters() }

@@ -15,7 +15,7 @@ const Forever time.Duration = -1
 // MaxTTL is the longest finite TTL.
 const MaxTTL = 100 * 365 * 24 * time.Hour
 
-// Expiring reports whether the operation sets TTL or Expires.
+// Expiring reports whether the operation sets an expiry, that is, whether o.TTL or o.Expires is not zero.
 func (o *Op) Expiring() bool { return o.TTL != 0 || o.Expires != 0 }
 
 // KeepsExpiry reports whether the new value inherits the old value's expiry. It is always false for OpManifest, even
@@ -34,7 +34,7 @@ func (o *Op) Expiry(v Version) int64 {
 	return o.Expires
 }
 
-// CheckExpiry validates the operation's TTL and Expires. The error wraps ErrInvalid.
+// CheckExpiry validates o.TTL and o.Expires. If either is invalid, it returns an error that wraps ErrInvalid.
 func (o *Op) CheckExpiry(now time.Time) error {
 	switch {
 	case o.Kind == OpTouch && !o.Expiring():

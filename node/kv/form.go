@@ -33,13 +33,14 @@ func ParseForm(s string) (Form, error) {
 	return 0, fmt.Errorf("form %q: want plain, hash, list, set or sorted set", s)
 }
 
-// The header of a paged collection. A paged collection is a large collection whose elements are stored under other
-// keys, called pages. A client that overwrites a paged collection receives the old value in Result.Replaced, and must
-// delete the pages.
+// These constants describe the header of a paged collection. A paged collection is a large collection whose elements
+// are stored under other keys, called pages. A client that overwrites a paged collection receives the old value in
+// Result.Replaced, and must delete the pages.
 const (
-	// Paged is the first byte of a paged collection's value.
+	// Paged is the marker byte that starts the value of a paged collection.
 	Paged = 2
-	// PagedID is the length in bytes of the identifier that follows the first byte. The identifier names the pages.
+	// PagedID is the length in bytes of the identifier that follows the Paged marker. The identifier names the
+	// collection's pages.
 	PagedID = 8
 )
 
@@ -56,8 +57,9 @@ func paged(form Form, value []byte) bool {
 	return form != Plain && len(value) > PagedID && value[0] == Paged
 }
 
-// Frees reports whether overwriting r with next leaves unreferenced data behind: the blocks of a large value, or the
-// pages of a collection. Frees returns false if both records have the same manifest, which happens during an import.
+// Frees reports whether overwriting r with the given record leaves unreferenced data behind: the blocks of a large
+// value, or the pages of a collection. Frees returns false if both records refer to the same blocks, which can happen
+// when a client imports data.
 func (r *Record) Frees(next *Record) bool {
 	if r.Manifest {
 		return !next.Manifest || !bytes.Equal(r.Value, next.Value)

@@ -19,8 +19,8 @@ func (c ClusterID) IsZero() bool { return c == ClusterID{} }
 
 // Hello is the handshake message in which a server, the sender, describes itself.
 //
-// The fields Gathered, Expect, Was and Wanted are used to bootstrap a ring. Bootstrapping either creates a new ring or
-// re-creates an old ring from its records, for example after a restore from a backup.
+// Four of the fields (Gathered, Expect, Was and Wanted) are used to bootstrap a ring. Bootstrapping either creates a
+// new ring or re-creates an old ring from its records, for example after a restore from a backup.
 type Hello struct {
 	Addr     string    // the address that the sender advertises to its peers
 	Protocol uint32    // wire protocol version
@@ -39,8 +39,8 @@ type Hello struct {
 	// bootstrap.
 	Expect  int
 	Version string // software version
-	// AdminAddr is the address of the sender's admin listener. Dialed from another machine, this address may reach a
-	// different server.
+	// AdminAddr is the address of the sender's admin listener. The address may be valid only on the sender's machine: a
+	// client on another machine may reach a different server at the same address.
 	AdminAddr     string
 	GossipAddr    string // the address of the sender's gossip listener; empty if gossip is off
 	Replicas      int    // N, the replication factor
@@ -52,11 +52,11 @@ type Hello struct {
 	Clock         time.Time // the sender's wall-clock time
 	// Forms is true if the sender stores the flags and data types of records. Older releases do not store them.
 	Forms bool
-	// Was is the cluster ID of the old ring that the sender is re-creating or has re-created. It is zero if there is no
-	// such ring.
+	// Was is the sender's previous cluster ID. It is set if the sender is re-creating or has re-created an old ring from
+	// that ring's records, for example after a restore from a backup. Otherwise it is zero.
 	Was ClusterID
-	// Wanted lists the known addresses of the old ring's servers. It is set only while the sender waits to re-create the
-	// old ring.
+	// Wanted is set only while the sender is waiting to re-create an old ring, for example after a restore from a backup.
+	// It lists the addresses of that ring's servers, as far as the sender knows them.
 	Wanted []string
 }
 
@@ -79,8 +79,8 @@ type Greeting struct {
 type Candidate struct {
 	Process Identity
 	Addr    string
-	// Agrees is the hash of the list of servers with which this candidate has agreed to bootstrap. It is 0 if the
-	// candidate has not agreed to a list.
+	// Agrees shows whether the candidates agree on which servers will form the ring. It is a hash of the server list that
+	// this candidate has accepted, or 0 if the candidate has not accepted a list yet.
 	Agrees uint64
 	// WasAt is the candidate's address in the old ring, if an old ring is being re-created. It is empty if the address is
 	// unchanged or unknown.

@@ -9,8 +9,8 @@ import (
 // answers a retried request with the original outcome instead of executing the request again. The history is stored and
 // replicated as part of the record, so deduplication also works after the owner has changed.
 //
-// A key's history is empty until the key's first conditional operation. The history then starts with the write that
-// preceded that operation.
+// A key's history is empty until the key's first conditional operation. The first entry is the last write before that
+// conditional operation.
 //
 // The encoding is the same in memory, on disk and on the wire. It starts with one flag byte, whose lowest bit is set if
 // older outcomes were discarded. The outcomes follow, oldest first, with big-endian integers:
@@ -83,11 +83,12 @@ func (h History) outcome(at int) Outcome {
 	}
 }
 
-// Follows reports whether the history contains every write since version v. The version v itself must not be in the
-// history.
+// Follows reports whether the history starts after version v and contains every write that was made since v. The caller
+// must not pass a version that is itself in the history.
 //
 // Follows returns false if the history is empty or has discarded outcomes. It also returns false if v is newer than the
-// oldest outcome. In that case a deposed owner assigned v, and no client has seen v.
+// oldest outcome. Such a version is missing from the history because it was assigned by an owner that had already been
+// replaced, and no client has seen it.
 func (h History) Follows(v Version) bool {
 	return len(h) > 1 && !h.Lost() && !v.Newer(h.outcome(1).Version)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Identity identifies a server. The fields Process and VNodes are chosen once and never change. The data directory
-// stores Process, VNodes and Incarnation.
+// Identity identifies a server. The server ID and the number of virtual nodes are chosen once and never change. The
+// data directory stores every field except Zone.
 type Identity struct {
 	Process     [16]byte  // random server ID
 	VNodes      int       // number of virtual nodes, at least 1
@@ -34,7 +34,7 @@ func (id Identity) Node(i int) ring.ID {
 	return ring.Hash(binary.BigEndian.AppendUint32(id.Process[:len(id.Process):len(id.Process)], uint32(i)))
 }
 
-// Refs returns references to the server's virtual nodes, given that the server listens at addr.
+// Refs returns a reference to each of the server's virtual nodes. Every reference has the address addr.
 func (id Identity) Refs(addr string) []ring.Ref {
 	ids := id.Nodes()
 	refs := make([]ring.Ref, len(ids))

@@ -25,8 +25,8 @@ type Hop struct {
 	// Covered is true if the node owns the position being looked up, or if the position lies within the node's successor
 	// list.
 	Covered bool
-	// RTT is the round-trip time of the RPC. In a recursive lookup, other nodes make RPCs on this server's behalf. For
-	// those RPCs, RTT is 0 after a success, and is the time spent waiting after a failure.
+	// RTT is the round-trip time of the RPC. In a recursive lookup, other nodes make RPCs on this server's behalf. If such
+	// an RPC succeeds, its RTT is 0. If it fails, its RTT is the time that the calling node waited.
 	RTT time.Duration
 	Err error // why the node did not respond
 }
@@ -38,7 +38,7 @@ var styleNames = [...]string{Iterative: "iterative", Recursive: "recursive"}
 
 func (s Style) String() string { return styleNames[s] }
 
-// ParseStyle parses the output of Style.String. The error wraps ErrInvalid.
+// ParseStyle parses the output of Style.String. If the input is invalid, the error wraps ErrInvalid.
 func ParseStyle(s string) (Style, error) {
 	i := slices.Index(styleNames[:], s)
 	if i < 0 {
@@ -54,8 +54,8 @@ func ParseStyle(s string) (Style, error) {
 // Deviation: in [ToN], the response travels back along the query's path. A node failure on that path can then lose the
 // response as well as the query.
 type Query struct {
-	// Number matches the response to the query. The originating server chooses it at random, so only servers that have
-	// seen the query can respond.
+	// Number is the query's ID, which the response repeats. The originating server chooses the ID at random, so only
+	// servers that have seen the query can respond.
 	Number uint64
 	ID     ring.ID
 	Asker  string // address of the originating server
@@ -86,9 +86,10 @@ func (q *Query) Avoid() (ids []ring.ID) {
 
 // Back measures how far the query has backtracked in search of the owner. A query is first sent to the presumed owner
 // according to a successor list. If that node is not the owner, the node passes the query back to its predecessor,
-// which is the next presumed owner.
+// which becomes the presumed owner.
 //
-// Back counts the consecutive hops at the end of the path that either went to a presumed owner or failed.
+// Back counts hops backward from the end of the query's path, as long as each hop either went to a presumed owner or
+// failed.
 func (q *Query) Back() (n int) {
 	for i := len(q.Hops) - 1; i >= 0 && (q.Hops[i].Covered || q.Hops[i].Err != nil); i-- {
 		n++
@@ -101,7 +102,7 @@ type Coordinate = vivaldi.Coordinate
 
 // Sighting is a server's network coordinate in the form in which it is gossiped: the Coordinate packed together with a
 // 24-bit hash of the server's address. Sightings let a server estimate the latency to most peers without having called
-// them. They affect only which peer is asked first, never the result of a request.
+// them. The estimates affect only which peer is asked first, never the result of a request.
 type Sighting uint64
 
 // NewSighting packs a server's address and network coordinate into a Sighting.

@@ -10,8 +10,8 @@ import (
 type Notes struct {
 	// Chosen selects the keys to trace. It reports whether to trace operations on the keys at the given ring position.
 	Chosen func(place ring.ID) bool
-	// Turn returns a logical timestamp: a number that is higher on every call. Servers whose notes are compared must share
-	// one Turn function.
+	// Turn returns a logical timestamp: a number that is higher on every call. If a checker compares the traces of several
+	// servers, those servers must share one Turn function.
 	Turn func() uint64
 	// Note receives one trace event. It must not retain or modify n.Key or n.Value.
 	Note func(n Note)
@@ -22,11 +22,11 @@ type NoteKind uint8
 
 // The kinds of note.
 const (
-	// NoteSeen means that a response has revealed a version to a client. The response is to a read, to a write whose
-	// condition failed, or to an acknowledged write.
+	// NoteSeen means that a response has revealed a version to a client. Three kinds of operation reveal a version: a
+	// read, an acknowledged write, and a write whose condition failed.
 	NoteSeen NoteKind = iota
-	// NoteGiven means that an owner has assigned a version to a write that does not depend on the previous record. The
-	// write may still fail.
+	// NoteGiven means that an owner has assigned a version to a blind write, which is a write that does not depend on the
+	// key's previous record. The write may still fail.
 	NoteGiven
 	// NoteBuilt means that an owner has assigned a version to a write that depends on the previous record. The write
 	// replaces exactly the version in Note.Found.
@@ -35,8 +35,9 @@ const (
 
 // Note is one trace event. It describes either a response to a client or the assignment of a version.
 //
-// Begin and End are logical timestamps from Notes.Turn. A read sets both, and the read saw the version at some time
-// between the two. The acknowledgment of a write sets only End. The assignment of a version sets only Begin.
+// Begin and End are logical timestamps from Notes.Turn. The note for a read has both timestamps, and the read saw the
+// version at some time between the two. The note for an acknowledged write has only End. The note for the assignment of
+// a version has only Begin.
 type Note struct {
 	Kind       NoteKind
 	By         string // address of the server that made the note

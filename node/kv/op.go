@@ -85,12 +85,13 @@ func (o *Op) Again(since time.Duration) {
 	o.Retry, o.Age = true, max(since, 1)
 }
 
-// Elapsed returns the time between since and now, for use with Op.Again. Both times must have a wall-clock and a
-// monotonic reading, as the results of time.Now do.
+// Elapsed returns the time that has passed from its first argument to its second. Pass the result to Op.Again when
+// retrying a write. Both times must have a wall-clock and a monotonic reading, as the results of time.Now do.
 //
 // Elapsed measures the interval on both clocks and returns the larger result. Either clock can measure too little: the
 // wall clock can be set back, and the monotonic clock stops while the machine is suspended. Underestimating a write's
-// age could apply the write twice. Overestimating the age at worst makes the write's outcome unknown.
+// age could apply the write twice. Overestimating the age is safe: in the worst case, the retry reports that the
+// write's outcome is unknown.
 func Elapsed(since, now time.Time) time.Duration {
 	return max(now.Sub(since), now.Round(0).Sub(since.Round(0)))
 }
@@ -106,15 +107,16 @@ type Op struct {
 	Retry bool
 	Age   time.Duration // for a retry, the time since the first attempt; 0 if unknown
 	Bare  bool          // for get, omits the value from the result
-	// Flags is stored with the value of a put. The low 32 bits are the memcached client flags. The protocol frontends use
-	// the high 32 bits.
+	// Flags holds opaque bits that a put stores together with the value. The low 32 bits are the memcached client flags.
+	// The protocol frontends use the high 32 bits.
 	Flags uint64
 	Form  Form // for put, the value's data type
 	// Strict makes an increment reject a stored number that is not in canonical form, such as "+5" or "007".
 	Strict bool
 
 	// Shrinks marks a put or transaction that reduces the amount of stored data, for example by popping an element from a
-	// collection. A full store treats such a write like a delete, and accepts it as long as reserve space is left.
+	// collection. A store that is too full for other writes treats such a write like a delete: the store accepts the write
+	// until its emergency reserve is used up too.
 	Shrinks bool
 
 	If      Condition // precondition of a write
@@ -140,13 +142,13 @@ func (o *Op) Conditional() bool { return o.Kind > OpDelete || o.If != Always || 
 
 // Result is the outcome of a successful Op.
 type Result struct {
-	// Found reports, for a get, whether the key exists. For a write, it reports whether the key existed before the write,
+	// Found is true after a get if the key exists. After a write, Found reports whether the key existed before the write,
 	// as far as the owner knew.
 	Found  bool
 	Value  []byte // for get, the value; omitted if Op.Bare is set
 	Number int64  // for increment, the new value; for append and prepend, the new length in bytes
-	// Version is, for a get, the version of the key's newest value or tombstone. For a write, it is the version assigned
-	// to the write.
+	// Version is the version that a get has read or that a write was assigned. If a get finds that the key was deleted,
+	// Version is the version of the tombstone.
 	Version Version
 	// Expires is the value's expiry time in Unix milliseconds, or 0 if the value never expires. A get also sets Expires if
 	// the key's last value has already expired; see Expired. A write sets Expires if Op.TTL or Op.Expires was set.
@@ -158,9 +160,9 @@ type Result struct {
 	Form     Form   // for get, the value's data type
 	Size     int    // for get, the value's length in bytes, even with Op.Bare
 	Manifest bool   // for get, true if the value is the manifest of a large value
-	// Undone is set by a watch when the key has gone back to a version older than the last one reported. This normally
-	// means that the ring was restored from a backup. If Version is zero, there is a second possible cause: the key was
-	// deleted and its tombstone has since been purged.
+	// Undone is set only in the results of a watch. It is true if the key's version is now older than the version that the
+	// watch last reported. The usual cause is that the ring was restored from a backup. If Version is zero, the cause may
+	// instead be that the key was deleted and its tombstone has since been purged.
 	Undone bool
 	// Fresh is true if this attempt applied the write, and false if an earlier attempt had already applied it.
 	Fresh bool
@@ -188,9 +190,9 @@ type Answer struct {
 // Gatherer is an optional extension of Peers that sends a batch of client operations in one message.
 type Gatherer interface {
 	Peers
-	// DoAll is the batch form of Peers.Do. It calls answer once for each operation, as soon as that operation's outcome is
-	// known. The calls are not concurrent, and all of them happen before DoAll returns. The results may omit Owner and
-	// Arc.
+	// DoAll is the batch form of Peers.Do. It calls the answer function once for each operation, as soon as that
+	// operation's outcome is known. The calls of the answer function are not concurrent, and all of them happen before
+	// DoAll returns. Result.Owner and Result.Arc may be unset.
 	DoAll(ctx context.Context, to ring.Ref, ops []Op, answer func(i int, r Result, err error))
 }
 
@@ -214,34 +216,36 @@ type PartAnswer struct {
 // RPCs, even if their key ranges have different ballots.
 type Exchanger interface {
 	Peers
-	// Exchange sends the requests to a replica and returns one response per request. The replica executes a write request
-	// like Peers.Apply with a nil replaces argument. It executes a read request like Peers.Fetch. If the replica rejects
-	// the ballot of one request, it still executes the other requests.
+	// Exchange sends the requests to a replica and returns one response per request. The replica handles a write request
+	// in the same way as a normal write in Peers.Apply, and handles a read request in the same way as Peers.Fetch. If the
+	// replica rejects the ballot of one request, it still executes the other requests.
 	Exchange(ctx context.Context, to Member, parts []Part) []PartAnswer
 }
 
-// OwnedRange is a key range together with the ballot with which its owner was elected.
+// OwnedRange pairs a key range with the ballot of the election that chose the range's owner.
 type OwnedRange struct {
 	By  Ballot
 	Arc ring.Arc
 }
 
-// Confirmer is an optional extension of Peers with which an owner checks that a replica still recognizes it as the
-// owner. After this check, the owner can serve a read from its local store without fetching the record from other
+// Confirmer is an optional extension of Peers. It lets an owner ask a replica whether the owner's ballot is still
+// current. After this check, the owner can serve a read from its local store without fetching the record from other
 // replicas.
 type Confirmer interface {
 	Peers
-	// Confirm asks a replica whether it still accepts the ballot of each key range. In the result, refused[i] is true if
-	// the replica has promised a different ballot for ranges[i]. If the replica accepts all ballots, refused is nil.
+	// Confirm asks a replica whether the replica still accepts the owner's ballot for each of the given key ranges. In the
+	// result, refused[i] is true if the replica has promised a different ballot for ranges[i]. If the replica accepts all
+	// ballots, refused is nil.
 	//
 	// The error is ErrAnother, ErrNotReady or ErrInvalid. ErrInvalid means that the replica runs a release without this
 	// RPC.
 	Confirm(ctx context.Context, to Member, ranges []OwnedRange) (refused []bool, err error)
 }
 
-// PartBy returns the Part to which the caller should add records or keys for the given ballot. If the last element of
-// parts has that ballot, PartBy returns the last element. Otherwise PartBy appends a new Part. Earlier elements are not
-// searched, so make all calls for one ballot consecutively.
+// PartBy helps to build a batch that has one Part per ballot. It returns the Part to which the caller should add the
+// records or keys for the given ballot. If the last Part in the slice already has that ballot, PartBy returns that
+// Part. Otherwise PartBy appends a new Part and returns it. PartBy looks only at the last Part, so finish adding
+// everything for one ballot before you start on the next ballot.
 func PartBy(parts *[]Part, ballot Ballot) *Part {
 	if last := len(*parts) - 1; last < 0 || (*parts)[last].By != ballot {
 		*parts = append(*parts, Part{By: ballot})

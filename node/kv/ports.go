@@ -18,14 +18,14 @@ import (
 type Peers interface {
 	// Neighbors atomically reads a node's predecessor and successor list.
 	Neighbors(ctx context.Context, to ring.Ref) (ring.View, error)
-	// Notify tells a node about a possible predecessor. The argument to is the recipient, and from is the possible
-	// predecessor.
+	// Notify tells a node that another node may be its predecessor. The first Ref is the recipient, and the second Ref is
+	// the possible predecessor.
 	Notify(ctx context.Context, to, from ring.Ref) error
-	// Changed asks a node to stabilize because the neighbors of another node have changed. The argument to is the
-	// recipient. The argument from is the node whose neighbors have changed, which may be the recipient's successor.
+	// Changed asks a node to run a stabilization round, because the neighbors of another node have changed. The first Ref
+	// is the recipient. The second Ref is the node whose neighbors have changed, and may be the recipient's successor.
 	Changed(ctx context.Context, to, from ring.Ref) error
-	// Route asks a node for the next hops toward the ring position id. The argument avoid lists nodes that did not respond
-	// to the caller, and the result excludes those nodes.
+	// Route asks a node for the next hops toward the given ring position. The last argument lists the nodes that did not
+	// respond to the caller, and the result excludes those nodes.
 	//
 	// If to.ID is zero, any virtual node of the server at to.Addr responds. This lets a server join a ring when it knows
 	// only an address.
@@ -39,43 +39,45 @@ type Peers interface {
 	// for the given key ranges: from then on, the replica rejects older ballots for those ranges. The ranges must not
 	// overlap.
 	//
-	// The replica responds once it has stored every write that it accepted earlier. The response lists the replica's
-	// promises and the digests of its records for the ranges, in the order requested.
+	// The replica responds once it has stored every write that it accepted earlier. For each range, in the order
+	// requested, the response contains the replica's promises and a digest of the replica's records.
 	//
-	// If the ballot is zero, Grant only reads the replica's state, and the replica promises nothing. If to.Birth is 0, any
-	// replica at the address may respond.
+	// If the ballot is zero, Grant only reads the replica's state, and the replica promises nothing. If the Birth field of
+	// the given Member is 0, whichever replica runs at the Member's address may respond.
 	//
 	// If the replica has promised a newer ballot for any part of the ranges, it promises nothing, and Grant returns a
 	// SupersededError. Grant returns ErrAnother if a different replica is at the address.
 	Grant(ctx context.Context, to Member, ballot Ballot, arcs []ring.Arc) (Granted, error)
 	// Settle sends the result of an election to a replica, and returns once the replica has stored the result durably. The
-	// result consists of Promise values, which must all have the same Settled ballot. By storing the result, the replica
-	// also promises that ballot.
+	// result is a list of Promise values, whose Settled fields must all hold the election's ballot. By storing the result,
+	// the replica also promises that ballot.
 	//
-	// A Promise with Filled set declares that the replica's data is in sync with the owner's. A Promise without Filled
-	// only tells the replica which servers are in the replica set.
+	// If the Filled field of a Promise is set, the Promise declares that the replica's data is in sync with the owner's.
+	// If the field is zero, the Promise only tells the replica which servers are in the replica set.
 	//
 	// Settle returns the same errors as Grant.
 	Settle(ctx context.Context, to Member, promises []Promise) error
 
-	// Apply sends records from an owner to a replica. The argument by is the owner's ballot, and all records must be in
-	// that ballot's key ranges. For each record, Apply returns the version that the replica holds for the key afterward.
+	// Apply sends records from an owner to a replica. The request carries the owner's ballot, and every record must lie in
+	// a key range for which the owner was elected with that ballot. For each record, Apply returns the version that the
+	// replica holds for the key afterward.
 	//
-	// For a normal write, replaces is nil. The replica durably stores each record that is newer than the replica's own
-	// record for the key. The replica accepts a normal write only if it is in sync with the owner; see Promise.Filled.
+	// For a normal write, the last argument is nil. The replica durably stores each record that is newer than the
+	// replica's own record for the key. The replica accepts a normal write only if it is in sync with the owner; see
+	// Promise.Filled.
 	//
-	// To bring a replica in sync, the owner passes one version per record in replaces, which makes each write a
-	// compare-and-swap. The replica stores records[i] only if its current version of the key is replaces[i]. A zero
-	// version means that the replica must have no record for the key. The new record may be older than the record that it
-	// replaces. If records[i] has a key but no Version, the replica removes its record instead.
+	// To bring a replica in sync, the owner passes one expected version per record in the last argument, which makes each
+	// write a compare-and-swap. The replica stores records[i] only if the replica's current version of the key equals
+	// replaces[i]. A zero version means that the replica must have no record for the key. The new record may be older than
+	// the record that it replaces. If records[i] has a key but no Version, the replica removes its record instead.
 	//
 	// If the replica rejects the ballot for any record, the error is a SupersededError or ErrNotFilled, and nothing is
-	// stored. Nothing is stored after ErrAnother or ErrClockSkew either. Apply can also fail with ErrNotReady or a store
-	// error.
+	// stored. The errors ErrAnother and ErrClockSkew also mean that nothing was stored. Apply can also fail with
+	// ErrNotReady or a store error.
 	Apply(ctx context.Context, to Member, by Ballot, records []Record, replaces []Version) ([]Version, error)
-	// Fetch reads records from a replica. It returns one Found for each Want, in order. The response stops early once its
-	// size reaches Config.BatchBytes, and the caller must then request the remaining records again. The response always
-	// contains at least one Found.
+	// Fetch reads records from a replica. It returns one result for each requested key, in order. If the response reaches
+	// Config.BatchBytes, it omits the remaining keys, and the caller must request those keys again. The response always
+	// contains at least one result.
 	//
 	// If the ballot is not zero, the replica checks the ballot as it does for a normal write in Apply. The replica then
 	// responds only once the reported versions are durable.
@@ -86,11 +88,11 @@ type Peers interface {
 	// find where the two replicas differ; see the type Outline. One call may ask for at most OutlineArcs ranges, and for
 	// at most OutlineHashes record hashes in total.
 	Outline(ctx context.Context, to ring.Ref, arcs []ring.Arc, detail Detail) ([]Outline, error)
-	// Name resolves record hashes from Outline to keys and versions. It accepts at most OutlineHashes hashes in total. The
-	// result omits records that are no longer stored.
+	// Name takes record hashes that Peers.Outline has returned, and looks up the keys and versions of those records. It
+	// accepts at most OutlineHashes hashes in total. The result omits records that are no longer stored.
 	Name(ctx context.Context, to ring.Ref, unnamed []Unnamed) ([]Entry, error)
-	// List returns up to limit entries of a key range in ring order, starting after the cursor. A page with
-	// fewer than limit entries is the last page.
+	// List returns one page of the keys and versions in a key range, in ring order, starting after the cursor. The limit
+	// argument is the page size. A shorter page is the last page.
 	List(ctx context.Context, to ring.Ref, arc ring.Arc, from Cursor, limit int) ([]Entry, error)
 
 	// Do executes a client operation on the node that owns its key. Any other node returns a NotOwnerError, which may
@@ -117,14 +119,15 @@ type Runtime interface {
 	AfterFunc(d time.Duration, f func()) (stop func())
 	// Sleep waits for d. If ctx ends first, it returns ctx's error.
 	Sleep(ctx context.Context, d time.Duration) error
-	// Await blocks until the caller is woken. It first calls begin with a wake function, and then blocks until any task
-	// calls wake. If ctx ends first, Await returns ctx's error.
+	// Await blocks until the caller is woken. Await first passes a wake function to the begin callback, which should hand
+	// that function to another task. Await then blocks until the wake function is called. If ctx ends first, Await returns
+	// ctx's error.
 	Await(ctx context.Context, begin func(wake func())) error
 	// WithTimeout is context.WithTimeout on this runtime's clock.
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
-	// Gather runs call(0) through call(n-1) concurrently and collects their results. It passes each result to done. The
-	// calls of done run one at a time on the caller's task. Gather returns when done returns true or all calls have
-	// finished.
+	// Gather runs call(0) through call(n-1) concurrently and collects their results. Gather passes each result to the done
+	// callback, which runs on the caller's task, for one result at a time. Gather returns as soon as the callback returns
+	// true or all n calls have finished.
 	//
 	// Calls that are still in flight when Gather returns run to completion, but their results are discarded. The caller
 	// must not read anything that those calls write.
@@ -153,13 +156,14 @@ type Yielder interface {
 // Store holds a server's records, ordered by ring position. It is safe for concurrent use. Errors wrap ErrStore,
 // ErrCorrupt or ErrStoreFull. A call that fails with ErrStoreFull has stored nothing.
 //
-// Version, Apply, Replace and List treat a corrupt record as absent, so Apply and Replace overwrite a corrupt record.
-// Digest treats a corrupt record as absent only after some call has tried to read the record.
+// The methods Version, Apply, Replace and List treat a corrupt record as absent, so a write overwrites a corrupt
+// record. The Digest method keeps counting a corrupt record until some call has read the record and detected the
+// corruption.
 //
 // The caller supplies each key's ring position. If the position is zero, the store uses the SHA-256 hash of the key.
 type Store interface {
-	// GetAt returns the record for a key, given the key's ring position. The record is a value or a tombstone. If the key
-	// has no record, ok is false.
+	// GetAt returns the record for a key. The first argument is the key's ring position. The record is a value or a
+	// tombstone. If the key has no record, ok is false.
 	//
 	// The record may not be durable yet, because it may come from an Apply or Replace that is still in progress. After a
 	// disk sync has failed, GetAt and VersionAt must return errors.
@@ -170,8 +174,8 @@ type Store interface {
 	Get(key []byte) (r Record, ok bool, err error)
 	// Version is like VersionAt, but uses the SHA-256 hash of the key as the ring position.
 	Version(key []byte) (Version, error)
-	// Apply durably stores each record that is newer than the stored record for its key. It returns, for each record,
-	// the version that is stored afterward. A call may contain several records for one key.
+	// Apply durably stores each record that is newer than the stored record for its key. For each record, Apply returns
+	// the version that the key has afterward. A call may contain several records for one key.
 	Apply(records []Record) ([]Version, error)
 	// Replace performs a durable compare-and-swap for each record. It stores records[i] only if the key's current version
 	// is stored[i]. A zero version means that the key must have no record. The result reports which records were stored.
@@ -180,41 +184,44 @@ type Store interface {
 	// Drop removes the records that the entries identify, and returns the number removed. It skips a record whose version
 	// no longer matches the entry.
 	Drop(entries []Entry) (int, error)
-	// Expire turns expired records into tombstones, and returns their keys. A record has expired if its Expires is earlier
-	// than the given time, in Unix milliseconds. The tombstone keeps everything except the value, so the version does not
-	// change.
+	// Expire turns expired records into tombstones, and returns their keys. The first argument is the cutoff time in Unix
+	// milliseconds: a record has expired if Record.Expires is earlier than the cutoff. The tombstone keeps everything
+	// except the value, so the version does not change.
 	//
-	// Expire processes up to limit records, oldest first. If it returns fewer than limit keys, no expired records are
-	// left. After a crash, some of the removed values may reappear.
+	// Expire processes the oldest records first, and stops when it reaches the given limit. If it returns fewer keys than
+	// the limit, no expired records are left. After a crash, some of the removed values may reappear.
 	Expire(before int64, limit int) (keys [][]byte, err error)
-	// Tombstones lists up to limit tombstones whose Version.Time is earlier than the given time. The entries are ordered
-	// by Version.Time and then by ring position. All listed tombstones are durable.
+	// Tombstones returns one page of the tombstones whose Version.Time is earlier than the given time. The limit argument
+	// is the page size. The entries are ordered by Version.Time and then by ring position. All listed tombstones are
+	// durable.
 	//
 	// To start a listing, pass an entry without a key as the cursor. To get the next page, pass the last entry of the
-	// previous page. A page with fewer than limit entries is the last page.
+	// previous page. A page with fewer entries than the limit is the last page.
 	Tombstones(before uint64, cursor Entry, limit int) ([]Entry, error)
-	// List returns up to limit entries of a key range in ring order, starting after the cursor. A page with
-	// fewer than limit entries is the last page. All listed records are durable.
+	// List returns one page of the keys and versions in a key range, in ring order, starting after the cursor. The limit
+	// argument is the page size. A shorter page is the last page. All listed records are durable.
 	List(arc ring.Arc, from Cursor, limit int) ([]Entry, error)
 	// Digest summarizes the records in each key range. All summarized records are durable.
 	Digest(arcs []ring.Arc) ([]Summary, error)
-	// Lost returns the key ranges that may be missing records because of corruption. The store must add a range to this
-	// list before List, Digest or Version omits any record of the range. For a key in a lost range, Get returns ErrCorrupt
-	// instead of reporting that the key has no record. A range stays lost until Refilled is called for it.
+	// Lost returns the key ranges that may be missing records because of corruption. The methods List, Digest and Version
+	// may omit a corrupt record only after the store has added the record's range to this list. For a key in a lost range,
+	// Get returns ErrCorrupt instead of reporting that the key has no record. A range stays lost until Refilled is called
+	// for it.
 	Lost() []ring.Arc
-	// Refilled durably records that a range from Lost is complete again. It returns ErrCorrupt while a record in the
-	// range is still unreadable.
+	// Refilled tells the store that the missing records of a key range have been restored from other replicas. The store
+	// durably removes the range from the list that [Store.Lost] returns. If a record in the range is still unreadable,
+	// Refilled returns ErrCorrupt.
 	Refilled(arc ring.Arc) error
-	// Writable reports whether the store has space for writes. It returns nil if so, and otherwise the error with which
-	// Apply would fail. An owner calls Writable before it sends a write to any replica.
+	// Writable reports whether the store has space for writes. It returns nil if there is space. Otherwise it returns the
+	// error that Apply would return. An owner calls Writable before it sends a write to any replica.
 	Writable() error
 	// Deletable is like Writable, but for deletes. A full store may still accept deletes, because they free space.
 	Deletable() error
 	// Birth returns the replica's generation ID, which is the number last passed to SetBirth. The ID distinguishes this
 	// replica from earlier replicas on the same server; see Member.
 	//
-	// Birth returns 0 for a new store. It also returns 0 if the store may have lost promises, which is the case if the
-	// store was restored from a backup or its promises are corrupt.
+	// Birth returns 0 for a new store. It also returns 0 if the store may have lost election state (see Promise). That
+	// happens when the store is restored from a backup, or when the stored election state is corrupt.
 	Birth() uint64
 	// SetBirth initializes the store as a new replica. It durably stores the generation ID that Birth returns, and drops
 	// all stored promises. From then on, the store must not lose a promise.
@@ -223,8 +230,8 @@ type Store interface {
 	// Promise.
 	Deeds() ([]Promise, error)
 	// SetDeeds updates the stored promises atomically. Each promise is identified by the end position of its key range.
-	// SetDeeds first removes the promises whose end positions are listed in remove. It then stores the given promises,
-	// replacing any stored promise with the same end position.
+	// The first argument lists the end positions of the promises to delete. After deleting those, SetDeeds stores the
+	// promises in the second argument, replacing any stored promise with the same end position.
 	//
 	// When SetDeeds returns, the update and all earlier writes are durable, even if the store normally delays its disk
 	// syncs. An in-memory store is exempt: it loses both its promises and its records when the server stops.

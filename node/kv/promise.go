@@ -12,11 +12,11 @@ import (
 // replica set (Peers.Settle). Replicas store their promises durably. See docs/decisions/0020-granted-claims.md.
 
 // Ballot identifies an election, like a ballot number in Paxos or a term in Raft. The elected node sends its ballot
-// with every read and write. Ballots are totally ordered, by epoch and then by node. The zero Ballot is older than all
-// others.
+// with every read and write. Ballots are totally ordered, first by Epoch and then by Owner. The zero Ballot is older
+// than all others.
 type Ballot struct {
 	Epoch uint64  // less than 2^63
-	Owner ring.ID // the node that stands for election
+	Owner ring.ID // the virtual node that is the candidate in the election
 }
 
 // Newer reports whether t is newer than u.
@@ -29,8 +29,8 @@ func (t Ballot) IsZero() bool { return t == Ballot{} }
 
 func (t Ballot) String() string { return fmt.Sprintf("%d by %v", t.Epoch, t.Owner.Short()) }
 
-// Member identifies a replica. A replica is a server together with its stored state. If a server loses any promise or
-// record, the server counts as a different replica from then on; see Store.Birth.
+// Member identifies a replica. A replica is a server together with its stored state. If a server loses any record or
+// any election state, the server counts as a different replica from then on; see Store.Birth.
 type Member struct {
 	Process ring.ID // the server's lowest virtual node identifier
 	// Birth is the replica's generation ID; see Store.Birth. It is 1 for the servers that bootstrapped the ring, and
@@ -50,16 +50,19 @@ func (m Member) IsZero() bool { return m.Birth == 0 }
 // immutable, so callers must not modify their slices.
 type Promise struct {
 	Arc ring.Arc
-	// Promised is the newest ballot that the server has promised. The server rejects older ballots.
+	// Promised is the newest ballot for which the server has voted. By voting, the server has promised to reject all older
+	// ballots.
 	Promised Ballot
 	// Settled is the ballot of the newest election whose result the server knows. It is zero if the server knows no
 	// result.
 	Settled Ballot
-	// Group is the replica set that the election in Settled established. The owner comes first.
+	// Group is the key range's replica set, with the owner first. It is the result of the election whose ballot is in the
+	// Settled field.
 	Group []Member
 	// Before is the previous replica set while a membership change is in progress. Otherwise it is empty.
 	Before []Member
-	// Filled is the ballot of the owner with which the server's data is in sync. It is zero if there is no such owner.
+	// Filled records whether this server's data is in sync with an owner's data. If so, Filled is that owner's ballot.
+	// Otherwise it is zero.
 	Filled Ballot
 }
 
@@ -96,17 +99,18 @@ type Granted struct {
 	Holdings []Holding
 }
 
-// Holding is a replica's election state and data digest for one subrange of the key ranges that Peers.Grant asked
-// about.
+// Holding is one part of a replica's response to Peers.Grant. The replica divides the requested key ranges into
+// subranges, and each Holding contains the election state and the data digest of one subrange.
 type Holding struct {
 	Deed    Promise // the replica's promise, clipped to the subrange; only Arc is set if there is no promise
 	Summary Summary // digest of the replica's records in the subrange
 }
 
-// Has reports whether group contains m.
+// Has reports whether the given replica set contains the replica m.
 func Has(group []Member, m Member) bool { return slices.ContainsFunc(group, m.Is) }
 
-// Most reports whether the predicate holds for a majority of group. An empty group has no majority.
+// Most reports whether the given function returns true for a majority of the replicas in a replica set. For an empty
+// replica set, Most returns false.
 func Most(group []Member, is func(Member) bool) bool {
 	n := 0
 	for _, m := range group {
@@ -123,7 +127,7 @@ func SameMembers(a, b []Member, has func([]Member, Member) bool) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(m Member) bool { return !has(b, m) })
 }
 
-// OwnFirst returns group with the given replica moved to the front. It does not modify group.
+// OwnFirst returns the given replica set with the given replica moved to the front. It does not modify its argument.
 func OwnFirst(group []Member, own Member) []Member {
 	i := slices.IndexFunc(group, own.Is)
 	if i <= 0 {
@@ -135,7 +139,7 @@ func OwnFirst(group []Member, own Member) []Member {
 // RefOf returns a Ref that holds only m's address, for making RPCs to m.
 func RefOf(m Member) ring.Ref { return ring.Ref{Addr: m.Addr} }
 
-// RefsOf returns RefOf for each replica in group.
+// RefsOf converts each of the given replicas to a Ref that holds only the replica's address; see RefOf.
 func RefsOf(group []Member) []ring.Ref {
 	refs := make([]ring.Ref, len(group))
 	for i, m := range group {
@@ -150,7 +154,8 @@ func At(addr string) func(ring.Ref) bool { return func(r ring.Ref) bool { return
 // SamePromise reports whether two promises are equal.
 func SamePromise(a, b Promise) bool { return a.Arc == b.Arc && a.Alike(&b) }
 
-// None reports whether the server has promised no ballot for the key range.
+// None reports whether the Promise is empty, which means that the server has not voted in any election for the key
+// range.
 func (d *Promise) None() bool { return d.Promised.IsZero() }
 
 // Over reports whether the election is complete: the replica set is known (Settled is not zero), and no membership
@@ -166,6 +171,6 @@ func (d *Promise) Alike(other *Promise) bool {
 // older than the ballot that the replica has promised.
 func Superseded(by Ballot) error { return &SupersededError{Epoch: by.Epoch, Owner: by.Owner} }
 
-// NoPromise is the zero Promise. It stands for a ring position at which a server has promised no ballot. It must not be
-// modified.
+// NoPromise is the zero Promise. It represents the state of a ring position for which the server has not voted in any
+// election. Callers must not modify NoPromise.
 var NoPromise Promise

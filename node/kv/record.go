@@ -21,7 +21,7 @@ func (v Version) Newer(w Version) bool {
 	return v.Time > w.Time || v.Time == w.Time && v.Origin > w.Origin
 }
 
-// IsZero reports whether v is the version of a record that does not exist.
+// IsZero reports whether v is the zero Version, which stands for a record that does not exist.
 func (v Version) IsZero() bool { return v == Version{} }
 
 // Millis returns the wall-clock part in Unix milliseconds.
@@ -81,13 +81,13 @@ func (r Record) ID() ring.ID {
 	return r.Place
 }
 
-// Entry returns the record's Entry, with Hash unset.
+// Entry returns the record's ring position, key and version as an Entry. It leaves Entry.Hash unset.
 func (r *Record) Entry() Entry { return Entry{Place: r.Place, Key: r.Key, Version: r.Version} }
 
 // Size returns the record's size in bytes, as counted toward a batch's size limit.
 func (r Record) Size() int { return len(r.Key) + len(r.Value) + len(r.History) + 64 }
 
-// Exists reports whether the record holds a value, rather than being zero or a tombstone.
+// Exists reports whether the record holds a value. It returns false for a tombstone and for the zero Record.
 func (r *Record) Exists() bool { return !r.Version.IsZero() && !r.Tombstone }
 
 // Entry identifies a stored record without its value.
@@ -105,36 +105,38 @@ type Want struct {
 	Have Version
 	// Bare asks for the version only, so the response omits the record.
 	Bare bool
-	// Request, if not zero, also asks whether the replica remembers the write with this request ID; see Found.Given.
+	// Request is the request ID of a write that is being retried, or zero. If it is set, the replica also reports whether
+	// it remembers that write; see Found.Given.
 	Request RequestID
-	Age     time.Duration // time since Request's first attempt; see Op.Age
+	Age     time.Duration // time since the first attempt of the retried write; see Op.Age
 	// Clock is the time that the owner uses to decide whether the record has expired, in the format of Version.Time. It is
 	// 0 if the owner knows of no expiry for the record.
 	Clock uint64
 }
 
-// Found is a replica's response to a Want. Version is zero if the replica does not have the key. Record is set only if
-// Version differs from Want.Have.
+// Found is a replica's response to a request to read one key; see Want. The Version field is zero if the replica does
+// not have the key. The Record field is set only if the replica's version differs from the caller's version, Want.Have.
 type Found struct {
 	Version Version
 	Record  Record
-	// Given is the version that was assigned to the write that Want.Request identifies. It is zero if the replica does not
-	// know of that write.
+	// Given is set if the caller asked about an earlier write in Want.Request, and the replica remembers that write. It is
+	// the version that was assigned to the write.
 	Given Version
-	// Title is the ballot of the owner with which the replica is in sync. It is set only in the response to a Fetch
-	// without a ballot.
+	// Title is set only in the response to a Fetch that carried no ballot. If the replica's data is in sync with an
+	// owner's data, Title is that owner's ballot. (Title is the former name of Ballot.)
 	//
-	// A zero Title means that the caller must send the read to the owner instead. Title is zero if the replica has
-	// promised a newer ballot, or if a membership change or a transaction may be in progress. It is also zero if the
-	// record may have expired or is not durable yet.
+	// If Title is zero in such a response, the caller must send the read to the owner instead. The replica returns a zero
+	// Title if it has voted in a newer election, or if a membership change or a transaction may be in progress. It also
+	// returns a zero Title if the record may have expired or is not durable yet.
 	Title Ballot
 	// Members is the size of the replica set. It is set only if Title is set.
 	Members int
-	// Young is true if the replica may have joined after the first attempt of Want.Request. The replica may then have
-	// missed the write, so a zero Given does not prove that the write was not applied.
+	// Young is true if the replica may be too new to know the write that Want.Request identifies, because the replica may
+	// have joined after the write's first attempt. In that case, the write may have been applied even if the Given field
+	// is zero.
 	Young bool
-	// Busy is true if the replica is serving clients, so bulk transfers should slow down. It is set only in the first
-	// Found of a response.
+	// Busy is true if the replica is serving clients, so bulk transfers should slow down. If a response covers several
+	// keys, Busy is set only in the result for the first key.
 	Busy bool
 }
 
@@ -161,12 +163,12 @@ type Outline struct {
 
 // Detail sets the resolution of an Outline.
 type Detail struct {
-	Bits    int // a key range is split into 2^Bits subranges; 2 or 4
+	Bits    int // a key range is split into 2^Bits subranges; Bits must be 2 or 4
 	Records int // a key range with at most this many records gets one hash per record
 }
 
-// Unnamed lists hashes of a peer's records in one key range. A caller passes it to Peers.Name to learn the keys of
-// those records.
+// Unnamed holds the hashes of some records that a peer stores in one key range. A caller passes the hashes to
+// Peers.Name to learn the keys of those records.
 type Unnamed struct {
 	Arc    ring.Arc
 	Hashes []uint64

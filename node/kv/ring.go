@@ -16,8 +16,8 @@ func FirstSuccessor(v ring.View) (succ ring.Ref) {
 	return succ
 }
 
-// MoveLast returns a copy of refs in which the elements that match the predicate are moved to the end. The order is
-// otherwise unchanged.
+// MoveLast returns a copy of the slice. Elements for which the given function returns true are moved to the end of the
+// copy. The order is otherwise unchanged.
 func MoveLast(refs []ring.Ref, less func(ring.Ref) bool) []ring.Ref {
 	out := make([]ring.Ref, 0, len(refs))
 	var end []ring.Ref
@@ -39,8 +39,8 @@ func Avoiding(ids []ring.ID) func(ring.ID) bool {
 	return func(id ring.ID) bool { return slices.Contains(ids, id) }
 }
 
-// Membership is the sorted list of all virtual nodes of a ring that is being bootstrapped. Servers in one program may
-// share it.
+// Membership is the sorted list of all virtual nodes with which a new ring starts. Servers that run in the same program
+// may share one Membership.
 type Membership struct {
 	Refs  []ring.Ref
 	names *atomic.Pointer[map[string]ring.ID] // the lowest node at each address, made by the first call of Lowest

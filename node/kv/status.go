@@ -9,20 +9,21 @@ import (
 // RepairStatus reports a server's progress in bringing the replicas of its key ranges in sync.
 type RepairStatus struct {
 	// Behind is the number of key ranges whose replicas are not yet in sync after a change of the range's bounds or
-	// replica set. It does not include the ranges that Held counts.
+	// replica set. A range that is only waiting for a replica to come back is counted in Held instead.
 	Behind int
 	// Held is the number of key ranges in which replacing a replica is postponed, because the replica is down and may come
 	// back.
 	Held      int
-	HeldTime  time.Duration // the longest remaining wait among the ranges that Held counts
+	HeldTime  time.Duration // the longest time left until one of the postponed replacements starts
 	Comparing int           // key ranges being repaired
 	Waiting   int           // key ranges queued for repair
 	Moved     int64         // records that the running repairs have sent and received
-	Bytes     int64         // total size of the records that Moved counts
-	// Left is the number of records that the running repairs are known to still have to transfer. The number may grow.
+	Bytes     int64         // total size of the records that the running repairs have sent and received
+	// Left is the number of records that the running repairs still have to transfer. The number grows if the repairs find
+	// more differences.
 	Left int64
-	// LeftTime is the estimated time to transfer the records that Left counts. It is 0 if the transfer rate is not known
-	// yet.
+	// LeftTime is the estimated time that the running repairs need to transfer their remaining records. It is 0 if the
+	// transfer rate is not known yet.
 	LeftTime time.Duration
 }
 
@@ -34,7 +35,8 @@ type Repaired struct {
 	Err            error
 }
 
-// Watches counts the open calls of Process.Watch and Process.WatchPrefix.
+// Watches holds the numbers of active watches. Keys counts the running calls of Process.Watch, and Prefixes counts the
+// running calls of Process.WatchPrefix.
 type Watches struct{ Keys, Prefixes int }
 
 // Stored is one update from a prefix watch on one server. It lists keys that have the prefix and are stored on that
@@ -42,7 +44,8 @@ type Watches struct{ Keys, Prefixes int }
 // must read each listed key. See docs/decisions/0013-watch-of-a-prefix.md.
 type Stored struct {
 	Entries []Entry // an entry without a version means that the key has expired
-	// Listed is true if the server has finished sending its most recent listing of the existing keys.
+	// Listed means that the server has now sent all existing keys that have the prefix. It is set only in the update that
+	// completes a listing. If the server has to list the keys again, it sets Listed again at the end of the new listing.
 	Listed bool
 	// Around holds the addresses of the server and its ring neighbors. It is set in the first update, and again whenever
 	// the addresses change.
@@ -52,13 +55,14 @@ type Stored struct {
 // Listing is one page of the keys that a replica stores in a key range, together with the replica's election state.
 //
 // A listing from a single replica may be incomplete. To see every key, merge the listings from a majority of the
-// replica set (Promise.Group). All merged listings must have the same ballot, and at least one of them must have Owned
-// set.
+// replica set (Promise.Group). All merged listings must have the same ballot, and the Owned field must be true in at
+// least one of them.
 type Listing struct {
 	Entries []Entry // as returned by Peers.List
 
-	// Deed is the replica's election state at the start of the listed key range. The state applies only to Deed.Arc.
-	// Deed.Filled is zero if the replica has promised a newer ballot, or has lost records in Deed.Arc.
+	// Deed is the replica's election state at the start of the listed key range. The state applies only to the keys in
+	// Deed.Arc, which may be just a part of the listed range. Deed.Filled is zero if the replica has promised a newer
+	// ballot, or has lost records in Deed.Arc.
 	Deed Promise
 	// Owned is true if the replica knows that the ballot in Deed.Filled won its election.
 	Owned bool

@@ -21,7 +21,8 @@ const journals = "\x00chord.journal\x00"
 // A transaction may contain puts, deletes, touches and gets, each with an optional condition. A get returns no value,
 // and serves only to add its condition to the transaction.
 //
-// The transaction has Shrinks set if every put in it has Shrinks set. The error wraps ErrInvalid.
+// If Op.Shrinks is true for every put, Txn also sets Op.Shrinks in the transaction. If the operations do not form a
+// valid transaction, the error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) {
 	if len(parts) == 0 {
 		return Op{}, fmt.Errorf("%w: the transaction has no operations", ErrInvalid)
@@ -31,12 +32,13 @@ func Txn(parts []Op) (Op, error) {
 	return o, o.CheckParts()
 }
 
-// MaxTxnBytes returns the limit on the total size of a transaction's keys and values, given Config.MaxValueBytes.
+// MaxTxnBytes returns the limit on the total size of a transaction's keys and values. The argument is the server's
+// Config.MaxValueBytes.
 func MaxTxnBytes(maxValueBytes int) int { return 2 * maxValueBytes }
 
-// JournalOf returns the key of the transaction journal for the given key's {tag}. A journal is an internal record that
-// holds a transaction's writes until all of them are applied. JournalOf returns nil for a key without a tag, because
-// such a key cannot be part of a transaction.
+// JournalOf returns the key of the journal that is used by transactions on the given key. All keys with the same {tag}
+// share one journal. A journal is an internal record that holds a transaction's writes until all of them are applied.
+// JournalOf returns nil for a key without a tag, because such a key cannot be part of a transaction.
 func JournalOf(key []byte) []byte {
 	if tag := ring.Tag(key); len(tag) < len(key) {
 		return append(append(append(make([]byte, 0, len(journals)+len(tag)+2), journals...), '{'), append(tag[:len(tag):len(tag)], '}')...)
@@ -86,7 +88,7 @@ func AppendParts(b []byte, parts []Op) []byte {
 	return b
 }
 
-// Parts decodes the operations of an OpTxn. The error wraps ErrInvalid.
+// Parts decodes the operations of an OpTxn. If the encoding is malformed, the error wraps ErrInvalid.
 func (o *Op) Parts() (parts []Op, err error) {
 	rest, damaged := o.Value, false
 	number := func(read func([]byte) (uint64, int)) uint64 {

@@ -13,9 +13,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Backup writes a crash-consistent snapshot of the data directory to a new directory at the path to. That path must not
-// exist yet and must be on the same file system. Missing parent directories are created. Backup is fast and uses little
-// space, because it hard-links Pebble's immutable files.
+// Backup writes a crash-consistent snapshot of the data directory to a new directory. The string argument is the path
+// of the new directory, which must not exist yet and must be on the same file system as the data directory. Missing
+// parent directories are created. Backup is fast and uses little space, because it hard-links Pebble's immutable files.
 func (d *Dir) Backup(records *Pebble, to string, now time.Time) error {
 	if err := d.backup(records, to, now); err != nil {
 		return fmt.Errorf("back up into %s: %w", to, err)

@@ -136,19 +136,20 @@ func decodeClock(line []byte) (upTo time.Time, ok bool) {
 	return upTo, err == nil && string(encodeClock(upTo)) == string(line)
 }
 
-// Clock returns the time saved by NoteClock or EndClock, or zero if there is none.
+// Clock returns the saved upper bound on the timestamps of the versions that the server has assigned; see NoteClock and
+// EndClock. It returns the zero time if no bound has been saved.
 func (d *Dir) Clock() time.Time {
 	d.clock.mu.Lock()
 	defer d.clock.mu.Unlock()
 	return d.clock.upTo
 }
 
-// NoteClock durably saves upTo as an upper bound on the timestamps of the versions that the server assigns. This costs
-// one disk sync. If upTo is not later than the saved time, NoteClock does nothing. Errors wrap kv.ErrStore,
-// kv.ErrStoreFull or kv.ErrClockSkew.
+// NoteClock durably saves the given time as an upper bound on the timestamps of the versions that the server assigns.
+// Saving costs one disk sync. If the given time is not later than the bound that is already saved, NoteClock does
+// nothing. Errors wrap kv.ErrStore, kv.ErrStoreFull or kv.ErrClockSkew.
 func (d *Dir) NoteClock(upTo time.Time) error { return d.clock.note(upTo) }
 
-// EndClock lowers the time saved by NoteClock to upTo. It never raises the saved time. Call it at shutdown, once the
-// server has stopped assigning versions. Without EndClock, the restarted server would have to wait until the saved time
-// has passed.
+// EndClock replaces the upper bound that NoteClock has saved with the given time, but only if the given time is
+// earlier. Call EndClock at shutdown, once the server has stopped assigning versions. Without EndClock, the restarted
+// server would have to wait until its clock has passed the old bound.
 func (d *Dir) EndClock(upTo time.Time) error { return d.clock.end(upTo) }

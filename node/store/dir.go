@@ -68,7 +68,8 @@ type DirOptions struct {
 //   - A newer release wrote the directory.
 //   - The file chord.json is corrupt.
 //
-// If the disk is full, OpenDir deletes the store's ballast file (see PebbleOptions) to make space.
+// If the disk is full, OpenDir makes space by deleting the ballast file, which reserves disk space for emergencies; see
+// PebbleOptions.BallastBytes.
 func OpenDir(path string, opts DirOptions) (*Dir, error) {
 	d, err := openDir(path, opts)
 	if err != nil {
@@ -280,8 +281,8 @@ func (d *Dir) SetPeers(addrs []string) error {
 	return d.update(func(id *identity) { id.Peers = slices.Clone(addrs) })
 }
 
-// LastAlive returns the time of the last Touch before this start, which shows how long the server was down. It is zero
-// for a new directory.
+// LastAlive returns the last time at which the server was known to be alive before the current start, as saved by
+// [Dir.Touch]. The time shows how long the server was down. It is zero for a new directory.
 func (d *Dir) LastAlive() time.Time { return d.alive }
 
 // Contact returns LastAlive as a kv.Contact.
@@ -289,14 +290,15 @@ func (d *Dir) LastAlive() time.Time { return d.alive }
 // Deprecated: a server may be down for any length of time.
 func (d *Dir) Contact() kv.Contact { return kv.Contact{Until: d.alive} }
 
-// Touch saves now as the last time at which the server was alive; see [Dir.LastAlive]. This costs two disk syncs. The
-// second argument is ignored.
+// Touch saves the given time as the last time at which the server was alive; see [Dir.LastAlive]. This costs two disk
+// syncs. The second argument is ignored.
 func (d *Dir) Touch(now time.Time, _ kv.Contact) error {
 	return d.update(func(id *identity) { id.LastAlive, id.Contact = now.UTC(), nil })
 }
 
-// SetAside renames the directory's Pebble store, clears the server's cluster ID, and returns the store's new path. The
-// store must not be open. Use SetAside when the ring was re-created without this server.
+// SetAside lets the server start over with an empty store. It renames the existing Pebble store, clears the server's
+// cluster ID, and returns the path of the renamed store. The store must not be open. Use SetAside when the ring was
+// re-created without this server.
 func (d *Dir) SetAside(now time.Time) (path string, err error) {
 	path = filepath.Join(d.path, recordsName+"-stale-"+now.UTC().Format("20060102T150405.000Z"))
 	if err := os.Rename(d.RecordsPath(), path); err != nil && !errors.Is(err, fs.ErrNotExist) {

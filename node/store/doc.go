@@ -5,9 +5,9 @@
 // unless the range wraps around identifier 0. Both stores summarize a key range as the sum of its records' [EntryHash]
 // values, so replicas with different stores can compare digests.
 //
-// Both stores also keep these sums in a hash tree. To compute the digest of a key range, a store reads only the records
-// of the two leaves at the ends of the range. Pebble keeps its tree in memory, backed by a checkpoint and a journal on
-// disk.
+// Both stores also keep these sums in a hash tree. To compute the digest of a key range, a store takes most of the sum
+// from the tree. It reads records only for the two leaves that contain the ends of the range. Pebble keeps its tree in
+// memory, backed by a checkpoint and a journal on disk.
 //
 // # Durability
 //
@@ -18,20 +18,21 @@
 //   - A call waits for any commit that it has observed. Suppose that Apply reports that a newer version is already
 //     stored. The caller then stops sending the older version, so the newer version must be durable. But its commit may
 //     be visible and not yet synced. The store therefore counts unsynced commits per lock stripe (a group of keys that
-//     share a lock). If the count is not zero, the call commits an empty log record and waits for it.
+//
+// share a lock). If the count for the key's stripe is not zero, the call commits an empty log record and waits for it.
 //
 // A write compares versions and commits while it holds the lock for the key's stripe. It releases the lock before it
 // waits for the disk. If two writes to a key are concurrent, the second write therefore sees the commit of the first,
 // and the log records them in that order. An older version can never replace a newer version, even after a crash.
 //
-// Get does not wait for the disk. It can return a version that an Apply or Replace call is still syncing, and that a
-// crash would roll back. Package node therefore waits for the Apply or Replace call to return before it counts the
-// version toward a quorum.
+// Get does not wait for the disk. Get can return a version that an Apply or Replace call is still syncing, and a crash
+// would roll that version back. Package node therefore waits for the Apply or Replace call to return before it counts
+// the version toward a quorum.
 //
 // # Full disks
 //
 // The store rejects writes when free space falls below a reserve for flushes and compactions (see PebbleOptions). If
-// another program consumes the reserve, the store deletes a ballast file so that log writes in flight can finish. If
-// that is not enough, those writes wait for space, because Pebble cannot continue after a failed log write. Reads keep
-// working throughout.
+// another program consumes the reserve, the store deletes its ballast file, which exists only to hold space, so that
+// log writes in flight can finish. If that is not enough, those writes wait for space, because Pebble cannot continue
+// after a failed log write. Reads keep working throughout.
 package store

@@ -34,8 +34,8 @@ type founder struct {
 // Founders returns the list saved by SetFounders: the servers that bootstrapped a ring together with this server. The
 // list is empty if this server joined an existing ring.
 //
-// The result old is the directory's cluster ID at the time of the SetFounders call. If the current cluster ID differs
-// from old, the bootstrap is complete.
+// The second result is the cluster ID that the directory had when SetFounders was called. If the directory's cluster ID
+// has changed since then, the bootstrap is complete.
 func (d *Dir) Founders() (list []kv.Candidate, old [16]byte, err error) {
 	name := filepath.Join(d.path, foundersName)
 	raw, err := os.ReadFile(name)
@@ -72,8 +72,9 @@ func (d *Dir) SetFounders(list []kv.Candidate) error {
 }
 
 // Refound permanently stores the server's cluster ID after its ring has been re-created, for example from a backup.
-// Unlike SetRing, it can replace an existing ID. The server's store must already hold promises (see kv.Promise). If
-// other servers were still running the old ring, the new ID is the same as the old ID.
+// Unlike SetRing, it can replace an existing ID. Call Refound only after the server's store has saved its election
+// state (see kv.Promise). The ID may also stay the same, which happens if other servers were still running the old
+// ring.
 func (d *Dir) Refound(cluster [16]byte) error {
 	return d.update(func(id *identity) { id.Cluster, id.Format = cluster, identityFormat })
 }

@@ -45,8 +45,9 @@ type Inspection struct {
 	Tree        string   // what is wrong with the hash tree; empty if it matches the records
 }
 
-// NodeRecords is the number of stored records in one section of the ring. The section starts just after the same
-// server's previous virtual node and ends at Node, inclusive.
+// NodeRecords is the number of stored records in one section of the ring. The virtual nodes of the inspected server
+// divide the ring into these sections. A section starts just after one of the server's virtual nodes, and ends at the
+// server's next virtual node, inclusive. The Node field identifies the virtual node at the end.
 type NodeRecords struct {
 	Node    ring.ID
 	Records int64
@@ -56,8 +57,8 @@ type NodeRecords struct {
 const mostCorruptKeys = 10
 
 // Inspect reads a whole data directory and verifies its checksums. It changes nothing, so it works on read-only media.
-// Like OpenDir, it rejects a directory that is in use. To report progress, Inspect updates *read with the number of
-// records read so far.
+// Like OpenDir, it rejects a directory that is in use. To report progress, Inspect keeps the given counter set to the
+// number of records that it has read so far.
 func Inspect(ctx context.Context, path string, read *atomic.Int64) (Inspection, error) {
 	r, err := inspect(ctx, path, read)
 	if err != nil {

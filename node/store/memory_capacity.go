@@ -26,11 +26,11 @@ const (
 	forDeletes = 11
 )
 
-// NewCapacity returns a Capacity of limit bytes. limit must be positive.
+// NewCapacity returns a Capacity with the given limit in bytes. The limit must be positive.
 func NewCapacity(limit int64) *Capacity { return &Capacity{limit: limit} }
 
-// SetShort records whether the machine as a whole is low on memory. While short is true, the stores that use this
-// Capacity accept only deletes. SetShort reports whether the setting has changed.
+// SetShort records whether the machine as a whole is low on memory. After SetShort(true), the stores that use this
+// Capacity accept only deletes, until SetShort(false) is called. SetShort reports whether the setting has changed.
 func (r *Capacity) SetShort(short bool) (changed bool) { return r.short.Swap(short) != short }
 
 // below returns a kv.ErrStoreFull unless less is used than so many eighths of the limit. Nil has no limit.

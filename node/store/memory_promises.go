@@ -23,7 +23,7 @@ func (m *Memory) own() *memoryPromises {
 	return m.promises.Load()
 }
 
-// Birth returns the replica ID last passed to SetBirth, or 0. It implements kv.Store.
+// Birth returns the replica's generation ID, or 0 if SetBirth has not been called. It implements kv.Store.
 func (m *Memory) Birth() uint64 {
 	d := m.promises.Load()
 	if d == nil {
@@ -34,7 +34,8 @@ func (m *Memory) Birth() uint64 {
 	return d.birth
 }
 
-// SetBirth stores a new replica ID and drops all promises. It implements kv.Store.
+// SetBirth initializes the store as a new replica: it stores the given generation ID and deletes all election state. It
+// implements kv.Store.
 func (m *Memory) SetBirth(birth uint64) error {
 	d := m.own()
 	d.mu.Lock()
@@ -43,7 +44,7 @@ func (m *Memory) SetBirth(birth uint64) error {
 	return nil
 }
 
-// Deeds returns the stored promises. It implements kv.Store.
+// Deeds returns the stored election state, as one kv.Promise per key range. It implements kv.Store.
 func (m *Memory) Deeds() ([]kv.Promise, error) {
 	d := m.promises.Load()
 	if d == nil {
@@ -54,7 +55,8 @@ func (m *Memory) Deeds() ([]kv.Promise, error) {
 	return slices.Clone(d.all), nil
 }
 
-// SetDeeds atomically removes and stores promises. It implements kv.Store.
+// SetDeeds updates the stored election state atomically. It deletes the promises whose key ranges end at the positions
+// in the first argument, and then stores the promises in the second argument. SetDeeds implements kv.Store.
 func (m *Memory) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	d := m.own()
 	d.mu.Lock()

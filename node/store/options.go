@@ -14,10 +14,10 @@ import (
 // PebbleOptions configures a Pebble store. Start from DefaultPebbleOptions.
 type PebbleOptions struct {
 	Sync      SyncMode
-	SyncEvery time.Duration // time between syncs with SyncInterval
+	SyncEvery time.Duration // time between syncs; used only if Sync is SyncInterval
 
 	CacheBytes    int64 // block cache size
-	MemTableBytes int64 // size of one memtable; memory and the log can hold up to four times this much
+	MemTableBytes int64 // size of one memtable; all memtables together, and the log, can each reach four times this size
 
 	// OpenTables is the maximum number of open table files. 0 selects the default of 1,000. Values from 1 to 63 are raised
 	// to 64.
@@ -39,9 +39,9 @@ type PebbleOptions struct {
 	Log zerolog.Logger
 	// Fatal is called when the store cannot continue, for example after a sync of the write-ahead log has failed. A failed
 	// sync cannot be retried, because the operating system may have discarded the data. The server should exit and reopen
-	// the store. If Fatal returns, all later calls to the store fail. The default is to panic.
+	// the store. If Fatal returns, all later calls to the store fail. If Fatal is nil, the store panics.
 	Fatal func(err error)
-	// FS is the file system. nil means the operating system's.
+	// FS is the file system that holds the store. If FS is nil, the store uses the operating system's file system.
 	FS vfs.FS
 }
 

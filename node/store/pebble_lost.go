@@ -131,8 +131,8 @@ func (p *Pebble) Lost() []ring.Arc {
 	return arcs
 }
 
-// Refilled records that a key range returned by Lost is complete again. It implements kv.Store. It fails while any
-// record in the range is still unreadable.
+// Refilled tells the store that the missing records of a key range have been restored, so that [Pebble.Lost] no longer
+// returns the range. It implements kv.Store. It fails while any record in the range is still unreadable.
 func (p *Pebble) Refilled(arc ring.Arc) error {
 	s := span{arc.After.Next(), arc.Through}
 	if !slices.Contains(p.lost.all(), s) {

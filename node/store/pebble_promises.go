@@ -71,11 +71,12 @@ func (p *Pebble) disown() error {
 	return nil
 }
 
-// WasAt returns the former address of the server id, for a store that was copied from that server, such as a restored
-// backup. It returns "" if the address is unknown.
+// WasAt returns the address that the given server had when this store was copied from it, for example by a backup. It
+// returns "" if the address is unknown.
 //
-// WasAt finds the address in the replica sets of the stored promises, and uses the most recently settled promise that
-// names the server. When a server's address changes, the promises for the key ranges that it owns are updated first.
+// WasAt finds the address in the replica sets that are part of the stored election state. If several replica sets
+// include the server, WasAt uses the one from the most recent election. That one is the most up to date, because a new
+// address is first recorded for the key ranges that the server owns.
 func (p *Pebble) WasAt(id kv.Identity) (addr string) {
 	if p.Birth() != 0 {
 		return ""
@@ -132,10 +133,12 @@ func (p *Pebble) readPromises() error {
 	})
 }
 
-// Birth returns the replica ID last passed to SetBirth. It implements kv.Store, which says when the ID is 0.
+// Birth returns the replica's generation ID, as last passed to SetBirth. It returns 0 if the store is new or may have
+// lost election state. Birth implements kv.Store.
 func (p *Pebble) Birth() uint64 { return p.promises.birth.Load() }
 
-// SetBirth durably stores a new replica ID and drops all promises. It implements kv.Store.
+// SetBirth initializes the store as a new replica: it durably stores the given generation ID and deletes all election
+// state. It implements kv.Store.
 func (p *Pebble) SetBirth(birth uint64) error {
 	if err := p.usable(); err != nil {
 		return err
@@ -165,7 +168,7 @@ func (p *Pebble) writePromises(b *pebble.Batch) error {
 	return err
 }
 
-// Deeds returns the stored promises. It implements kv.Store.
+// Deeds returns the stored election state, as one kv.Promise per key range. It implements kv.Store.
 func (p *Pebble) Deeds() ([]kv.Promise, error) {
 	if p.Birth() == 0 {
 		return nil, nil
@@ -186,8 +189,9 @@ func (p *Pebble) Deeds() ([]kv.Promise, error) {
 
 func byThrough(a, b kv.Promise) int { return a.Arc.Through.Compare(b.Arc.Through) }
 
-// SetDeeds atomically removes and stores promises. It implements kv.Store. It works even when the disk is too full for
-// Apply, as long as the write-ahead log has space.
+// SetDeeds updates the stored election state atomically. It deletes the promises whose key ranges end at the positions
+// in the first argument, and then stores the promises in the second argument. SetDeeds implements kv.Store. It works
+// even when the disk is too full for Apply, as long as the write-ahead log has space.
 func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	if err := p.usable(); err != nil {
 		return err

@@ -162,8 +162,8 @@ func (p *Pebble) List(arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, erro
 	return entries, nil
 }
 
-// Digest implements kv.Store. It takes most of each digest from the hash tree. It reads and verifies only the records
-// in the two leaves at the ends of each key range.
+// Digest implements kv.Store. It takes most of each digest from the hash tree. It reads and verifies records only for
+// the two leaves of the tree that contain the ends of each key range.
 func (p *Pebble) Digest(arcs []ring.Arc) ([]kv.Summary, error) {
 	if err := p.usable(); err != nil {
 		return nil, err

@@ -13,9 +13,10 @@ import (
 	"syscall"
 )
 
-// Restore copies a backup from the path from to the path to. The source may also be any data directory that is not in
-// use. The source is not modified and may be on read-only media. The target must be an empty directory or must not
-// exist. To report progress, Restore adds the bytes that it copies to *copied.
+// Restore copies a backup into a data directory. The first path is the source, and the second path is the target.
+// Instead of a backup, the source may be any data directory that is not in use. The source is not modified and may be
+// on read-only media. The target must be an empty directory or must not exist. To report progress, Restore increases
+// the given counter by the number of bytes copied.
 //
 // When Restore runs as root, it gives the files to the owner of the target directory, because the server rarely runs as
 // root. If the target is new, Restore uses the owner of the parent directory.

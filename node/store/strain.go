@@ -27,7 +27,8 @@ const (
 var _ kv.Strainer = (*Pebble)(nil)
 
 // Strained returns an error if the store cannot accept writes or its disk is slow. It implements kv.Strainer. Slow
-// syncs count only with SyncAlways, because writes do not wait for syncs in the other modes.
+// syncs make the disk count as slow only in the mode SyncAlways, because writes do not wait for syncs in the other
+// modes.
 func (p *Pebble) Strained() error {
 	if err := p.Writable(); err != nil {
 		return err

@@ -13,9 +13,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// EntryHash returns the hash that a key and its version contribute to a kv.Summary. It is XXH64 with seed 0 over the
-// version's time and origin (8 big-endian bytes each), followed by the key. Replicas compare sums of these hashes, so
-// the function is part of the wire protocol and must not change within a protocol version.
+// EntryHash returns the hash that a key and its version contribute to a kv.Summary. The hash is XXH64 with seed 0. Its
+// input is Version.Time and Version.Origin, as 8 big-endian bytes each, followed by the key. Replicas compare sums of
+// these hashes, so the function is part of the wire protocol and must not change within a protocol version.
 func EntryHash(key []byte, v kv.Version) uint64 {
 	var head [16]byte
 	binary.BigEndian.PutUint64(head[:8], v.Time)
