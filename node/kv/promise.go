@@ -72,12 +72,12 @@ func (d *Promise) Check() error {
 	for _, group := range [][]Member{d.Group, d.Before} {
 		for i, m := range group {
 			if m.IsZero() || Has(group[:i], m) { // a member that is in the group twice would count twice in a majority
-				return fmt.Errorf("%w: promise lists an empty or duplicate replica: %v", ErrInvalid, group)
+				return fmt.Errorf("%w: the election result lists an empty or duplicate replica: %v", ErrInvalid, group)
 			}
 		}
 	}
 	if d.Settled.IsZero() || len(d.Group) == 0 || !d.Filled.IsZero() && d.Filled != d.Settled {
-		return fmt.Errorf("%w: promise has no ballot, no replica set, or data from a different ballot: %v", ErrInvalid, *d)
+		return fmt.Errorf("%w: the election result lacks a ballot or a replica set, or refers to data of a different ballot: %v", ErrInvalid, *d)
 	}
 	return nil
 }

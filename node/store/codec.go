@@ -174,7 +174,7 @@ func decodeParts(diskKey, raw []byte) (h head, history, value []byte, err error)
 	}
 	end := len(raw) - checksumBytes
 	if got, want := checksum(diskKey, raw[:end]), binary.BigEndian.Uint32(raw[end:]); got != want {
-		return corrupt("checksum %08x, stored %08x", got, want)
+		return corrupt("the computed checksum %08x differs from the stored checksum %08x", got, want)
 	}
 	if raw[0] < recordFormat || raw[0] > formFormat {
 		return corrupt("record format %d, want %d to %d", raw[0], recordFormat, formFormat)
@@ -188,7 +188,7 @@ func decodeParts(diskKey, raw []byte) (h head, history, value []byte, err error)
 	case h.expires < 0, raw[0] == expiryFormat && h.expires == 0:
 		return corrupt("invalid expiry time %d", h.expires)
 	case raw[1]&^(flagTombstone|flagManifest) != 0 || h.tombstone && (raw[1] != flagTombstone || len(value) > 0):
-		return corrupt("flags %02x with %d bytes of value", raw[1], len(value))
+		return corrupt("flags %02x are invalid for a record with a %d-byte value", raw[1], len(value))
 	}
 	if err := kv.History(history).Check(); err != nil {
 		return corrupt("%w", err)

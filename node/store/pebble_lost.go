@@ -59,7 +59,7 @@ func (p *Pebble) openLost() error {
 	err := p.eachMeta(lostKey, []byte{metaSpace, lostKey[1] + 1}, func(key, _ []byte) error {
 		key = bytes.TrimPrefix(key, lostKey)
 		if len(key) != 2*len(ring.ID{}) {
-			return fmt.Errorf("%w: lost-range entry of %d bytes", kv.ErrCorrupt, len(key))
+			return fmt.Errorf("%w: an entry in the list of lost key ranges has the invalid size %d", kv.ErrCorrupt, len(key))
 		}
 		spans = append(spans, span{ring.ID(key[:len(ring.ID{})]), ring.ID(key[len(ring.ID{}):])})
 		return nil

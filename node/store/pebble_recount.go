@@ -220,7 +220,7 @@ func (p *Pebble) exclude(d damage) {
 		return
 	}
 	if _, err := p.recount(prefix); err != nil {
-		p.corruptLog.Error().Err(err).Msg("cannot recount a block with a corrupt record")
+		p.corruptLog.Error().Err(err).Msg("cannot update the hash tree after finding a corrupt record")
 		return
 	}
 }

@@ -209,7 +209,7 @@ func (p *Pebble) loadTree(note []byte) error {
 	}
 	rest, err := p.tree.root.load(stored, 0)
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%w: %d bytes too many", errTree, len(rest))
+		err = fmt.Errorf("%w: %d unexpected bytes at the end", errTree, len(rest))
 	}
 	return err
 }

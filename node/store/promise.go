@@ -42,7 +42,7 @@ func encodePromise(diskKey []byte, d *kv.Promise) []byte {
 func decodePromise(diskKey, raw []byte) (kv.Promise, error) {
 	end := len(raw) - checksumBytes
 	if len(diskKey) != 2+len(ring.ID{}) || end < 0 || checksum(diskKey, raw[:end]) != binary.BigEndian.Uint32(raw[end:]) {
-		return kv.Promise{}, fmt.Errorf("%w: a promise of %d bytes under a key of %d", kv.ErrCorrupt, len(raw), len(diskKey))
+		return kv.Promise{}, fmt.Errorf("%w: stored election state has a wrong checksum or size (value of %d bytes, key of %d bytes)", kv.ErrCorrupt, len(raw), len(diskKey))
 	}
 	r := promiseReader{rest: raw[:end]}
 	var d kv.Promise
@@ -52,7 +52,7 @@ func decodePromise(diskKey, raw []byte) (kv.Promise, error) {
 	d.Promised, d.Settled, d.Filled = r.ballot(), r.ballot(), r.ballot()
 	d.Group, d.Before = r.group(), r.group()
 	if format != promiseFormat || r.short || len(r.rest) > 0 {
-		return kv.Promise{}, fmt.Errorf("%w: a promise of %d bytes and format %d", kv.ErrCorrupt, len(raw), format)
+		return kv.Promise{}, fmt.Errorf("%w: stored election state cannot be decoded (%d bytes, format %d)", kv.ErrCorrupt, len(raw), format)
 	}
 	return d, nil
 }
