@@ -53,7 +53,7 @@ func (c Contexts) Hidden() error { return c.hidden }
 // ErrContextGone means that the file of the current context has been removed.
 var ErrContextGone = errors.New("its file is missing")
 
-var errNoPlace = errors.New("no configuration directory: set HOME to a directory that this user owns")
+var errNoConfigDir = errors.New("no configuration directory: set HOME to a directory that this user owns")
 
 // Dir returns the directory that contains the context files.
 func (c Contexts) Dir() string { return filepath.Join(c.dir, "contexts") }
@@ -215,7 +215,7 @@ func (c Contexts) Save(s *Context) error {
 		return err
 	}
 	if c.dir == "" {
-		return errNoPlace
+		return errNoConfigDir
 	}
 	old, err := c.read(s.Name)
 	if err == nil && (old.Ring != s.Ring || old.Token.Grant.ID() != s.Token.Grant.ID()) {
@@ -249,7 +249,7 @@ func (c Contexts) Remove(name string) error {
 		return err
 	}
 	if c.dir == "" {
-		return errNoPlace
+		return errNoConfigDir
 	}
 	err := os.Remove(c.file(name))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -29,20 +29,20 @@ type Watch struct {
 	Untold  untold // only of the watch of a prefix
 }
 
-// untold has the changes that the watch of a prefix has not told its client yet, as far as there is room for them.
+// untold has the changes that the watch of a prefix has not told its client yet, as far as there is capacity for them.
 type untold struct {
-	prefix string
-	room   int // how many keys Entries may have
-	bytes  int // how many bytes of keys there is still room for
+	prefix   string
+	capacity int // how many keys Entries may have
+	bytes    int // how many bytes of keys there is still capacity for
 
 	Entries []kv.Entry
 	at      map[string]int // the index of each key in Entries
-	lost    bool           // there was no room, and changes were forgotten: the watch has to list all keys again
+	lost    bool           // there was no capacity, and changes were forgotten: the watch has to list all keys again
 	moved   bool           // the process has got other neighbors, or the watch is new
 }
 
-// note remembers that a record was stored. If there is no room, it forgets all that it had remembered, and begins again
-// with this record. It copies the key, which may be a part of a long message.
+// note remembers that a record was stored. If there is no capacity, it forgets all that it had remembered, and begins
+// again with this record. It copies the key, which may be a part of a long message.
 func (u *untold) note(e kv.Entry) {
 	if i, ok := u.at[string(e.Key)]; ok {
 		if e.Version.Newer(u.Entries[i].Version) {
@@ -50,7 +50,7 @@ func (u *untold) note(e kv.Entry) {
 		}
 		return
 	}
-	if len(u.Entries) == u.room || len(e.Key) > u.bytes {
+	if len(u.Entries) == u.capacity || len(e.Key) > u.bytes {
 		u.bytes += sizeOf(u.Entries)
 		u.Entries, u.lost = nil, true
 		clear(u.at)
@@ -100,15 +100,15 @@ func (w *Watches) Remove(key string, one *Watch) {
 	}
 }
 
-// AddPrefix begins a watch of a prefix, which may remember up to room changed keys, with up to bytes bytes together. It
-// returns nil if there are MaxPrefixWatches already.
-func (w *Watches) AddPrefix(prefix string, room, bytes int) *Watch {
+// AddPrefix begins a watch of a prefix, which may remember up to capacity changed keys, with up to bytes bytes
+// together. It returns nil if there are MaxPrefixWatches already.
+func (w *Watches) AddPrefix(prefix string, capacity, bytes int) *Watch {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
 	if len(w.Prefixes) == MaxPrefixWatches {
 		return nil
 	}
-	one := &Watch{in: w, Untold: untold{prefix: prefix, room: room, bytes: bytes, at: make(map[string]int), moved: true}}
+	one := &Watch{in: w, Untold: untold{prefix: prefix, capacity: capacity, bytes: bytes, at: make(map[string]int), moved: true}}
 	w.Prefixes = append(w.Prefixes, one)
 	return one
 }
@@ -140,8 +140,9 @@ func (one *Watch) StopWaiting() {
 	one.wake = nil
 }
 
-// Take returns the changes that the client was not told yet, whether some were forgotten for lack of room, and whether
-// the process may have got other neighbors. Without askLost, it keeps the answer about lost changes for a later call.
+// Take returns the changes that the client was not told yet, whether some were forgotten for lack of capacity, and
+// whether the process may have got other neighbors. Without askLost, it keeps the answer about lost changes for a later
+// call.
 func (one *Watch) Take(askLost bool) (entries []kv.Entry, lost, moved bool) {
 	one.in.Mu.Lock()
 	defer one.in.Mu.Unlock()
