@@ -347,9 +347,9 @@ var (
 // DefaultConfig returns the settings for a production server.
 func DefaultConfig() Config { return kv.DefaultConfig() }
 
-// Elapsed returns the time that has passed from its first argument to its second. Pass the result to Op.Again when
-// retrying a write. It measures the interval on both the wall clock and the monotonic clock, and returns the larger
-// result. See [kv.Elapsed].
+// Elapsed returns the time that has passed between the parameters since and now, where since is the start. Pass the
+// result to Op.Again when retrying a write. It measures the interval on both the wall clock and the monotonic clock,
+// and returns the larger result. See [kv.Elapsed].
 func Elapsed(since, now time.Time) time.Duration { return kv.Elapsed(since, now) }
 
 // NewLive returns a Runtime that uses goroutines and the system clock.

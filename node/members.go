@@ -15,8 +15,8 @@ func (p *Process) Neighbors(node ring.ID) (ring.View, error) {
 	return p.ring.Neighbors(node)
 }
 
-// Notify tells a local virtual node that the node in the second argument may be its predecessor. The possible errors
-// are ErrNoNode and ErrNotReady.
+// Notify tells the local virtual node with the ID given in node that a peer may be its predecessor. The parameter from
+// is that peer. The possible errors are ErrNoNode and ErrNotReady.
 //
 // The local node verifies the notification by calling the possible predecessor in the background. It makes the call
 // even if that peer is suspected to have failed, because a genuine notification proves that the peer is alive. A forged
@@ -25,17 +25,16 @@ func (p *Process) Notify(node ring.ID, from ring.Ref) error {
 	return p.ring.Notify(node, from)
 }
 
-// Changed tells a local virtual node that another node's neighbors have changed. The first argument is the local node,
-// and the second argument is the other node. The local node immediately runs a stabilization round if the other node is
-// its first successor or would be a closer successor. The possible errors are ErrNoNode and ErrNotReady.
+// Changed tells the local virtual node with the ID given in node that a peer's neighbors have changed. The parameter
+// from is that peer. The local node immediately runs a stabilization round if the peer is its first successor or would
+// be a closer successor. The possible errors are ErrNoNode and ErrNotReady.
 func (p *Process) Changed(node ring.ID, from ring.Ref) error {
 	return p.ring.Changed(node, from)
 }
 
-// Route returns the next hops from a local virtual node toward a ring position. The first argument is the local node,
-// and the second argument is the position. The result excludes the nodes that the third argument lists. If the first
-// argument is zero, Route uses the local virtual node with the shortest route. The possible errors are ErrNoNode and
-// ErrNotReady.
+// Route returns the next hops toward ring position id, starting from the local virtual node with the ID given in node.
+// The result excludes the nodes listed in avoid. If node is zero, Route uses the local virtual node with the shortest
+// route. The possible errors are ErrNoNode and ErrNotReady.
 func (p *Process) Route(node, id ring.ID, avoid []ring.ID) (ring.Step, error) {
 	return p.ring.Route(node, id, avoid)
 }

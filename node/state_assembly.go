@@ -31,8 +31,8 @@ type Assembly struct {
 	ready  uint64                 // hash of the list with which this process can found the old ring anew
 }
 
-// NewAssembly returns an Assembly that knows only one server. The first argument describes the local server. The second
-// argument is the number of servers to wait for, including the local server.
+// NewAssembly returns an Assembly that knows only one server. The parameter self describes the local server. The
+// parameter expect is the number of servers to wait for, including the local server.
 func NewAssembly(self Candidate, expect int) *Assembly {
 	return &Assembly{expect: expect, self: self, known: []Candidate{self}, gone: map[[16]byte]uint64{}, heard: map[[16]byte]time.Time{}}
 }
@@ -40,10 +40,10 @@ func NewAssembly(self Candidate, expect int) *Assembly {
 // FoundedWith returns the Assembly of a completed bootstrap. Use it when restarting a server that took part in
 // bootstrapping its ring.
 //
-// The first argument lists the founders, which are all the servers that took part. The restarted server announces this
+// The parameter founders lists all the servers that took part. The restarted server announces this
 // list in its Hello messages, so a founder that is still waiting learns that the bootstrap is complete. If the
-// bootstrap re-created an old ring, the second argument is the old ring's cluster ID. For a new ring, the second
-// argument is zero.
+// bootstrap re-created an old ring, the parameter old is the old ring's cluster ID. For a new ring, that parameter is
+// zero.
 func FoundedWith(founders []Candidate, old ClusterID) *Assembly {
 	return &Assembly{base: founders, old: old}
 }

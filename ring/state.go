@@ -203,7 +203,7 @@ func (s *State) AdoptPredecessor(p Ref) bool {
 	return true
 }
 
-// ReplacePredecessor replaces an unresponsive predecessor with p [Zave, Rectify]. The first argument is the
+// ReplacePredecessor replaces an unresponsive predecessor with p [Zave, Rectify]. The parameter dead is the
 // unresponsive node. If that node is no longer the predecessor, ReplacePredecessor returns false.
 //
 // The replacement p may be this node itself only if the successor list is empty. A node that is its own predecessor

@@ -265,7 +265,7 @@ func WithPeerMetrics(m *Metrics) PeersOption {
 	return peers.WithPeerMetrics(m)
 }
 
-// ForProcess returns a context that addresses AdminService RPCs to one specific server. The second argument is that
+// ForProcess returns a context that addresses AdminService RPCs to one specific server. The parameter process is that
 // server's ID, as reported in its StatusResponse and Hello. A server with a different ID rejects the RPCs with
 // [ErrWrongProcess].
 //

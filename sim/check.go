@@ -82,8 +82,8 @@ const (
 	// later read finds it, even after a crash. The check applies in a stable ring.
 	CheckSpread = "Spread"
 	// CheckDenied verifies that a read does not return "not found" for a key whose write was acknowledged. It applies
-	// while the [Checker] is armed. It also applies during a restart of the whole ring, from the moment when all servers
-	// are down until as many servers are running as there are replicas per key.
+	// while the [Checker] is armed. It also applies after all servers have gone down, until the number of running servers
+	// reaches the replication factor.
 	CheckDenied = "Denied"
 	// CheckAnswers verifies that quorum operations are linearizable, treating each key as a register. It applies whenever
 	// the configured quorums are majorities.

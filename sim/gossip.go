@@ -70,7 +70,7 @@ func (g Gossip) Detection(n, probers int, r *Rand) time.Duration {
 }
 
 // Reach returns a random sample of the time that an update takes to reach a given server in a cluster of n servers. The
-// second argument is the number of updates that are spreading at the same time.
+// parameter changes is the number of updates that are spreading at the same time.
 //
 // The number of informed servers grows logistically. Once per Spread interval, each informed server sends a message to
 // Fanout other servers. A message carries at most g.News updates.
@@ -89,8 +89,8 @@ func (g Gossip) Reunion(n int, r *Rand) time.Duration {
 }
 
 // Return returns a random sample of how long a server takes, after a partition, to learn that a member of the other
-// side is alive. The time starts at the first contact between the sides; see [Gossip.Reunion]. The argument n is the
-// number of servers in the cluster, and the second argument is the number of members that return at once.
+// side is alive. The time starts at the first contact between the sides; see [Gossip.Reunion]. The parameter n is the
+// number of servers in the cluster, and the parameter changes is the number of members that return at once.
 //
 // The returning member first learns, from gossip or a probe, that it was declared dead. It then spreads a refutation. A
 // server that misses the refutation learns that the member is alive at the next full state sync.

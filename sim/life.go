@@ -189,7 +189,7 @@ func (h *Host) Call(f func()) error {
 // server is already running.
 func (h *Host) Join(seeds ...*Host) error { return h.Found(0, seeds...) }
 
-// Found starts a server like Join, but bootstraps (founds) a new ring if none exists. The first argument is the
+// Found starts a server like Join, but bootstraps (founds) a new ring if none exists. The parameter expect is the
 // expected number of servers in the new ring, including this server. The bootstrap waits until that many servers have
 // discovered each other through their seeds.
 func (h *Host) Found(expect int, seeds ...*Host) error {

@@ -5,8 +5,8 @@ import "time"
 // Latency models the network delay between hosts. An implementation may draw from the random stream that is passed to
 // OneWay. Apart from that, a delay must not depend on earlier calls.
 type Latency interface {
-	// OneWay returns the delay of a message from one host to another. The delay must not be negative. The first two
-	// arguments are the numbers of the sending and the receiving host, and r is the network's random stream.
+	// OneWay returns the delay of a message from one host to another. The delay must not be negative. The parameters named
+	// "from" and "to" are the numbers of the sending and the receiving host, and r is the network's random stream.
 	OneWay(from, to int, r *Rand) time.Duration
 }
 

@@ -26,9 +26,9 @@ type change struct {
 	came bool
 }
 
-// NewOracle returns an empty oracle. The oracle forgets joins and departures after the time given by the first
-// argument, so that time must be longer than any lookup takes. The second argument is the length of a successor list.
-// [Oracle.Group] needs this length to choose replicas as a node would.
+// NewOracle returns an empty oracle. The oracle forgets joins and departures after the time given in horizon, so that
+// time must be longer than any lookup takes. The parameter reach is the length of a successor list. [Oracle.Group]
+// needs this length to choose replicas as a node would.
 func NewOracle(horizon time.Duration, reach int) *Oracle {
 	return &Oracle{
 		nodes:   btree.NewG(32, func(a, b ring.Ref) bool { return a.ID.Less(b.ID) }),

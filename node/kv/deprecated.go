@@ -12,8 +12,8 @@ type Contact struct {
 	Lasts bool
 }
 
-// By converts a Contact from another server's clock to the local clock. The first argument is a reading of the other
-// server's clock. The second argument is a reading of the local clock at the same moment.
+// By converts a Contact from another server's clock to the local clock. The parameter theirs is a reading of the other
+// server's clock. The parameter ours is a reading of the local clock at the same moment.
 func (c Contact) By(theirs, ours time.Time) Contact {
 	if c.Until.IsZero() {
 		return c

@@ -64,8 +64,8 @@ func (o *Op) add(latest *Record) (int64, error) {
 	return n + o.Add, nil
 }
 
-// Unmet returns the ConditionError for a rejected operation. The first argument is the reason for the rejection, and
-// the second argument is the key's current record.
+// Unmet returns the ConditionError for a rejected operation. The parameter c is the reason for the rejection, and
+// the parameter latest is the key's current record.
 func Unmet(c Conflict, latest *Record) error {
 	return &ConditionError{Conflict: c, Found: latest.Exists(), Version: latest.Version}
 }

@@ -72,7 +72,7 @@ type Events struct {
 	GoneMatters func() bool
 	// Orphaned is called when a large collection has expired and its pages still have to be deleted. Pages are the other
 	// keys under which a large collection stores its elements. Orphaned is called on the server that owns the collection's
-	// key. The second argument is the identifier of the pages; see Record.Pages.
+	// key. The parameter pages is the identifier of the pages; see Record.Pages.
 	Orphaned func(key []byte, pages uint64)
 	// Collected is called when tombstones have been purged from all replicas of a virtual node's key range. It receives
 	// the number of tombstones.

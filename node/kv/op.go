@@ -85,8 +85,9 @@ func (o *Op) Again(since time.Duration) {
 	o.Retry, o.Age = true, max(since, 1)
 }
 
-// Elapsed returns the time that has passed from its first argument to its second. Pass the result to Op.Again when
-// retrying a write. Both times must have a wall-clock and a monotonic reading, as the results of time.Now do.
+// Elapsed returns the time that has passed between the parameters since and now, where since is the start. Pass the
+// result to Op.Again when retrying a write. Both times must have a wall-clock and a monotonic reading, as the results
+// of time.Now do.
 //
 // Elapsed measures the interval on both clocks and returns the larger result. Either clock can measure too little: the
 // wall clock can be set back, and the monotonic clock stops while the machine is suspended. Underestimating a write's

@@ -24,7 +24,7 @@ type Peers interface {
 	// Changed asks a node to run a stabilization round, because the neighbors of another node have changed. The first Ref
 	// is the recipient. The second Ref is the node whose neighbors have changed, and may be the recipient's successor.
 	Changed(ctx context.Context, to, from ring.Ref) error
-	// Route asks a node for the next hops toward the given ring position. The last argument lists the nodes that did not
+	// Route asks a node for the next hops toward the given ring position. The parameter avoid lists the nodes that did not
 	// respond to the caller, and the result excludes those nodes.
 	//
 	// If to.ID is zero, any virtual node of the server at to.Addr responds. This lets a server join a ring when it knows
@@ -62,12 +62,12 @@ type Peers interface {
 	// a key range for which the owner was elected with that ballot. For each record, Apply returns the version that the
 	// replica holds for the key afterward.
 	//
-	// For a normal write, the last argument is nil. The replica durably stores each record that is newer than the
+	// For a normal write, the parameter replaces is nil. The replica durably stores each record that is newer than the
 	// replica's own record for the key. The replica accepts a normal write only if it is in sync with the owner; see
 	// Promise.Filled.
 	//
-	// To bring a replica in sync, the owner passes one expected version per record in the last argument, which makes each
-	// write a compare-and-swap. The replica stores records[i] only if the replica's current version of the key equals
+	// To bring a replica in sync, the owner passes one expected version per record in the parameter replaces, which makes
+	// each write a compare-and-swap. The replica stores records[i] only if the replica's current version of the key equals
 	// replaces[i]. A zero version means that the replica must have no record for the key. The new record may be older than
 	// the record that it replaces. If records[i] has a key but no Version, the replica removes its record instead.
 	//
@@ -162,7 +162,7 @@ type Yielder interface {
 //
 // The caller supplies each key's ring position. If the position is zero, the store uses the SHA-256 hash of the key.
 type Store interface {
-	// GetAt returns the record for a key. The first argument is the key's ring position. The record is a value or a
+	// GetAt returns the record for a key. The parameter named "at" is the key's ring position. The record is a value or a
 	// tombstone. If the key has no record, ok is false.
 	//
 	// The record may not be durable yet, because it may come from an Apply or Replace that is still in progress. After a
@@ -184,9 +184,9 @@ type Store interface {
 	// Drop removes the records that the entries identify, and returns the number removed. It skips a record whose version
 	// no longer matches the entry.
 	Drop(entries []Entry) (int, error)
-	// Expire turns expired records into tombstones, and returns their keys. The first argument is the cutoff time in Unix
-	// milliseconds: a record has expired if Record.Expires is earlier than the cutoff. The tombstone keeps everything
-	// except the value, so the version does not change.
+	// Expire turns expired records into tombstones, and returns their keys. The parameter named "before" is the cutoff
+	// time in Unix milliseconds: a record has expired if Record.Expires is earlier than the cutoff. The tombstone keeps
+	// everything except the value, so the version does not change.
 	//
 	// Expire processes the oldest records first, and stops when it reaches the given limit. If it returns fewer keys than
 	// the limit, no expired records are left. After a crash, some of the removed values may reappear.
@@ -230,8 +230,8 @@ type Store interface {
 	// Promise.
 	Deeds() ([]Promise, error)
 	// SetDeeds updates the stored promises atomically. Each promise is identified by the end position of its key range.
-	// The first argument lists the end positions of the promises to delete. After deleting those, SetDeeds stores the
-	// promises in the second argument, replacing any stored promise with the same end position.
+	// The parameter remove lists the end positions of the promises to delete. After deleting those, SetDeeds stores each
+	// entry of the parameter promises, replacing any stored promise with the same end position.
 	//
 	// When SetDeeds returns, the update and all earlier writes are durable, even if the store normally delays its disk
 	// syncs. An in-memory store is exempt: it loses both its promises and its records when the server stops.

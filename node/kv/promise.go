@@ -61,8 +61,8 @@ type Promise struct {
 	Group []Member
 	// Before is the previous replica set while a membership change is in progress. Otherwise it is empty.
 	Before []Member
-	// Filled records whether this server's data is in sync with an owner's data. If so, Filled is that owner's ballot.
-	// Otherwise it is zero.
+	// Filled is the ballot of the owner that last synchronized this server's data, or zero if the data is not in sync with
+	// any owner.
 	Filled Ballot
 }
 

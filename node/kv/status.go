@@ -64,6 +64,7 @@ type Listing struct {
 	// Deed.Arc, which may be just a part of the listed range. Deed.Filled is zero if the replica has promised a newer
 	// ballot, or has lost records in Deed.Arc.
 	Deed Promise
-	// Owned is true if the replica knows that the ballot in Deed.Filled won its election.
+	// Owned is true if the replica knows that the node it last synchronized with was elected owner of the key range.
+	// Deed.Filled holds that node's ballot.
 	Owned bool
 }

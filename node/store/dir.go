@@ -291,7 +291,7 @@ func (d *Dir) LastAlive() time.Time { return d.alive }
 func (d *Dir) Contact() kv.Contact { return kv.Contact{Until: d.alive} }
 
 // Touch saves the given time as the last time at which the server was alive; see [Dir.LastAlive]. This costs two disk
-// syncs. The second argument is ignored.
+// syncs. The kv.Contact parameter is ignored.
 func (d *Dir) Touch(now time.Time, _ kv.Contact) error {
 	return d.update(func(id *identity) { id.LastAlive, id.Contact = now.UTC(), nil })
 }

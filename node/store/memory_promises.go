@@ -56,7 +56,7 @@ func (m *Memory) Deeds() ([]kv.Promise, error) {
 }
 
 // SetDeeds updates the stored election state atomically. It deletes the promises whose key ranges end at the positions
-// in the first argument, and then stores the promises in the second argument. SetDeeds implements kv.Store.
+// listed in gone, and then stores each entry of the parameter promises. SetDeeds implements kv.Store.
 func (m *Memory) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	d := m.own()
 	d.mu.Lock()

@@ -190,7 +190,7 @@ func (p *Pebble) Deeds() ([]kv.Promise, error) {
 func byThrough(a, b kv.Promise) int { return a.Arc.Through.Compare(b.Arc.Through) }
 
 // SetDeeds updates the stored election state atomically. It deletes the promises whose key ranges end at the positions
-// in the first argument, and then stores the promises in the second argument. SetDeeds implements kv.Store. It works
+// listed in gone, and then stores each entry of the parameter promises. SetDeeds implements kv.Store. It works
 // even when the disk is too full for Apply, as long as the write-ahead log has space.
 func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	if err := p.usable(); err != nil {

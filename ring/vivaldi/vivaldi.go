@@ -75,9 +75,9 @@ func (p Position) span(to Position) (apart, dx, dy float64) {
 	return math.Sqrt(float64(dx*dx)+float64(dy*dy)) + p.Height + to.Height, dx, dy
 }
 
-// Observe returns the position updated with one measurement. The first two arguments are the measured round-trip time
-// to a peer and that peer's coordinate. The argument direction is an arbitrary number that selects which way to move if
-// the two positions coincide.
+// Observe returns the position updated with one measurement. The parameter rtt is the measured round-trip time to a
+// peer, and the parameter named "to" is that peer's coordinate. The parameter direction is an arbitrary number that
+// selects which way to move if the two positions coincide.
 //
 // Observe returns the same result on every machine, so that simulations are reproducible. Explicit float64 conversions
 // keep the compiler from using fused multiply-add, which only some processors have.

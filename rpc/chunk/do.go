@@ -39,8 +39,8 @@ type Options struct {
 	Parallel int
 	// Patience is how long to keep retrying the transfer of one block. The default is one minute.
 	Patience time.Duration
-	// Progress is called with the size of each finished block, possibly from several goroutines at once. Its second
-	// argument is true if the block was already at the destination and did not have to be transferred.
+	// Progress is called with the size of each finished block, possibly from several goroutines at once. The parameter
+	// known is true if the block was already at the destination and did not have to be transferred.
 	Progress func(bytes int64, known bool)
 }
 

@@ -25,8 +25,8 @@ type Value struct {
 	hashes []byte
 }
 
-// Open returns a handle for downloading the large value stored at key. The argument r is the result of a get of the
-// key, and must have Manifest set.
+// Open returns a handle for downloading the large value stored at key. The argument r is the result of reading the key,
+// and r.Manifest must be set.
 func Open(ring Ring, key []byte, r node.Result, opts Options) (*Value, error) {
 	m, err := ParseManifest(r.Value)
 	if err != nil {

@@ -66,8 +66,8 @@ const (
 )
 
 // Enough reports whether Session.Serve should return now, so that its replies are sent before it executes another
-// command. The first argument is the number of values that the pending commands will read. The second is the size in
-// bytes of the replies so far.
+// command. The parameter reads is the number of values that the pending commands will read. The parameter replies is
+// the size in bytes of the replies so far.
 //
 // Enough also reports true after a slow command, so that the next command gets a new deadline.
 func (r *Run) Enough(reads, replies int) bool {

@@ -272,8 +272,9 @@ func (g *Gossip) Counts() *Counts { return &g.watch.counts }
 // while the server itself appears to be slow. While the score is 1, the server doubles its probe timeout.
 func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 
-// Leave announces that the server is shutting down, so that other members do not report it as failed. The first
-// argument must be true if the server has left the ring permanently, and false if the server may restart with its data.
+// Leave announces that the server is shutting down, so that other members do not report it as failed. The parameter
+// permanent must be true if the server has left the ring permanently, and false if the server may restart with its
+// data.
 //
 // Leave sends a shutdown notice directly to every member. It sends the notice three times, because packets can be lost.
 // Leave returns within the given timeout. It returns an error if a notice could not be sent.

@@ -44,7 +44,7 @@ func (p *Progress) Expect(n int) {
 	p.expected += n
 }
 
-// Begin registers a running simulation. The second argument is the total virtual time that the simulation will run, or
+// Begin registers a running simulation. The parameter until is the total virtual time that the simulation will run, or
 // 0 if that time is unknown.
 func (p *Progress) Begin(label string, until time.Duration) *Point {
 	if p == nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// Simulate runs the scenario with sim.Run and reports progress to the given Point. The last argument is an optional
+// Simulate runs the scenario with sim.Run and reports progress to the given Point. The parameter prepare is an optional
 // function that may modify the simulator's options before the run starts. If an enabled check was never active,
 // Simulate returns the result together with a *sim.UncheckedError.
 func Simulate(ctx context.Context, s sim.Scenario, at *Point, prepare func(*sim.Options)) (*sim.Result, error) {
@@ -112,7 +112,7 @@ func healedSeconds(res *sim.Result) float64 {
 	return res.Healed.Seconds()
 }
 
-// OfRun builds the report for a simulator run. The second argument is the error that the run returned, or nil if all
+// OfRun builds the report for a simulator run. The parameter failed is the error that the run returned, or nil if all
 // checks passed.
 func OfRun(res *sim.Result, failed error) *Report {
 	r := &Report{Summary: runSummary(res, failed)}

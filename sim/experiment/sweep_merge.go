@@ -162,7 +162,7 @@ func checkShards(parts []part) (bad partErrors) {
 }
 
 // Merge combines the partial sweeps in the given result directories, and writes the combined result to the directory
-// named by the first argument. The argument fresh has the same meaning as in [OpenDir]. The parts are either the shards
+// named by the parameter out. The parameter fresh has the same meaning as in [OpenDir]. The parts are either the shards
 // of one sweep, or sweeps over consecutive seed ranges. The output is byte-identical to that of running the whole sweep
 // at once. Merge returns ErrParts if the parts do not form one complete sweep. It can also return the errors of
 // OpenDir.

@@ -81,8 +81,8 @@ func (s Shard) points(of int) []int {
 const sweepLabel = "point"
 
 // Run executes the sweep, using the given number of parallel workers. It saves each finished run in dir, and skips runs
-// that are already saved there. If ctx ends, Run returns ctx's error, and a later call resumes the sweep. The last
-// argument is an optional function that may modify the simulator's options before each run.
+// that are already saved there. If ctx ends, Run returns ctx's error, and a later call resumes the sweep. The parameter
+// prepare is an optional function that may modify the simulator's options before each run.
 //
 // If dir belongs to a shard, Run executes only that shard's runs and returns a nil report. Use Merge to build the
 // report from all shards.
