@@ -43,7 +43,7 @@ func draw(h *proof.History, wrong *proof.Wrong, style cli.Style) string {
 	notes := wrong.Evidence(h.Notes)
 	d := &drawing{history: h, wrong: wrong, notes: notes, versions: proof.Versions(notes), style: style}
 	lines, earlier := d.lines()
-	about := fmt.Sprintf("History of the key with hash %s, starting at %s. Each letter stands for one written version of the key, in alphabetical order from oldest to newest.",
+	about := fmt.Sprintf("History of the key with hash %s, starting at %s. Each letter is a version of the key; A is the oldest.",
 		cut(readable(h.Key), 20), time.Unix(0, int64(notes[0].At)).UTC().Format("2006-01-02 15:04:05.000 MST"))
 	if others := len(h.Notes) - len(notes); others > 0 {
 		about += fmt.Sprintf(" Not shown: %s.", cli.Plural(int64(others), "other record"))

@@ -244,7 +244,7 @@ func TestOneByOne(t *testing.T) {
 		settings[i].Join = []string{first.addr}
 		plain[i] = mustStart(t, settings[i])
 	}
-	want := first.addr + " is a plaintext server of this ring; stop all servers"
+	want := first.addr + " is a plaintext server of this ring; to turn encryption on or off, stop all servers"
 	stop, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for i, cfg := range settings {
