@@ -26,8 +26,8 @@ type change struct {
 	came bool
 }
 
-// NewOracle returns an empty oracle. The oracle forgets joins and departures after the time given in horizon, so that
-// time must be longer than any lookup takes. The parameter reach is the length of a successor list. [Oracle.Group]
+// NewOracle returns an empty oracle. The oracle remembers each join and departure for the duration horizon, which must
+// exceed the longest lookup. The parameter reach is the length of a successor list. [Oracle.Group]
 // needs this length to choose replicas as a node would.
 func NewOracle(horizon time.Duration, reach int) *Oracle {
 	return &Oracle{

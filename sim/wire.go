@@ -150,7 +150,7 @@ func (w *World) wireAnswer(c *call) (size int) {
 		a.data.result, size, err = x.DoResponse(a.data.result)
 	}
 	if err != nil {
-		w.Fail(fmt.Errorf("convert the response to %v: %w", c.method, err))
+		w.Fail(fmt.Errorf("convert the response of the %v RPC: %w", c.method, err))
 	}
 	return size
 }
