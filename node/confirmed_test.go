@@ -173,7 +173,7 @@ func TestReadOfWhatIsTakenBack(t *testing.T) {
 				_, err := owner.Do(c.t.Context(), put(key, "refused", node.Always))
 				refused <- err
 			})
-			time.Sleep(delay / 2) // the own store has it, and the others have not answered
+			time.Sleep(delay / 2) // the local store has it, and the others have not answered
 			read()
 			wantIs(c.t, "a put that no other member has room for", <-refused, node.ErrStoreFull)
 		}

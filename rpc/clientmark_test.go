@@ -50,7 +50,7 @@ func TestClientStaysInItsRing(t *testing.T) {
 		}
 		put()
 		if astray.Load() != 0 || served.Load() != puts {
-			t.Errorf("%d of %d writes went to another ring, %d to the own one", astray.Load(), puts, served.Load())
+			t.Errorf("%d of %d writes went to another ring, %d to the expected ring", astray.Load(), puts, served.Load())
 		}
 	})
 }
@@ -89,7 +89,7 @@ func TestWatchStaysInItsRing(t *testing.T) {
 		go func() { ended <- c.WatchPrefix(ctx, nil, opts, func([]byte, node.Result) error { return nil }) }()
 		<-begun // all of whom it knows have told what they have, or refused
 		if heard.Load() != 1 || astray.Load() != 0 {
-			t.Errorf("%d processes of another ring are listened to, and %d of the own one", astray.Load(), heard.Load())
+			t.Errorf("watching %d servers of another ring and %d of the expected ring", astray.Load(), heard.Load())
 		}
 	})
 }

@@ -23,7 +23,7 @@ type budget struct {
 	memTable  int // what is not in a table yet, up to five times
 	load      int // operations of Chord's clients under way
 	unread    int // replies that those have not read, and as many that other processes have not
-	frontends int // commands of clients of Redis and memcached under way, replies being made, and unread ones: each
+	frontends int // limit for each of: Redis and memcached commands in flight, replies being built, unread replies
 
 	// Open files. Other processes, operators and gossip have a quarter, which nobody else can take.
 

@@ -26,7 +26,7 @@ type env struct {
 	local *rpc.Local    // who the process is; nil until its data is open
 	core  *node.Process // the protocol; nil until its data and its peers are there
 
-	directory *frontend.Directory // what clients of Redis Cluster are told; nil without doors
+	directory *frontend.Directory // the topology reported to Redis Cluster clients; nil without frontends
 
 	serving sync.WaitGroup // the goroutines that accept connections
 	failed  chan error     // why the process cannot go on

@@ -12,7 +12,7 @@ import (
 
 const wrongType = "-" + string(ErrWrongType)
 
-// db is a store in memory that runs commands the way the package documentation describes. Its clock stands still.
+// db is a store in memory that runs commands the way the package documentation describes. Its clock does not advance.
 type db struct {
 	t       *testing.T
 	records map[string]node.Result // users' keys and pages

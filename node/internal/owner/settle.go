@@ -68,7 +68,7 @@ func source(voters []*Voter, of func(*Voter) *kv.Holding) (best *Voter) {
 	return best
 }
 
-// merge makes the own store equal to the newest records of the voters that have promised the ballot: those with the
+// merge makes the local store equal to the newest records of the voters that have promised the ballot: those with the
 // newest Promise.Filled. Records of different owners are never merged by version: a replaced owner may have left a
 // newer version than what has been decided since.
 func (c *Election) merge(ctx context.Context, q *Span) error {
@@ -234,7 +234,7 @@ func (q *Span) won() bool {
 		(len(q.before) == 0 || kv.Most(q.before, func(m kv.Member) bool { return kv.Has(q.told, m) }) || mutant.OldNotTold.On())
 }
 
-// fill makes the records of member m equal to those in the own store, in the spans whose group m is in, and gives m
+// fill makes the records of member m equal to those in the local store, in the spans whose group m is in, and gives m
 // its promises.
 func (c *Election) fill(ctx context.Context, m kv.Member) error {
 	o := c.Node.owner

@@ -325,7 +325,7 @@ func (r *Replica) Fill(by kv.Ballot, records []kv.Record, replaces []kv.Version)
 	return versions, nil
 }
 
-// ReadBy reads a record in the own store for the owner with a ballot.
+// ReadBy reads a record in the local store for the owner with a ballot.
 func (r *Replica) ReadBy(by kv.Ballot, at ring.ID, key []byte) (kv.Record, error) {
 	defer r.Promises.Inflight.Leave(r.Promises.Inflight.Enter())
 	if err := r.Accepts(by, at); err != nil {
@@ -335,7 +335,7 @@ func (r *Replica) ReadBy(by kv.Ballot, at ring.ID, key []byte) (kv.Record, error
 	return rec, err
 }
 
-// Keep makes sure that the own store has a record that other members have, with its value: that may have expired here
+// Keep makes sure that the local store has a record that other members have, with its value: that may have expired here
 // before its time.
 func (r *Replica) Keep(by kv.Ballot, rec kv.Record) error {
 	_, err := r.ApplyBy(by, []kv.Record{rec})

@@ -26,7 +26,7 @@ func (r *Replica) Early(rec *kv.Record) bool {
 	return rec.Tombstone && rec.Expires != 0 && !r.Clock.Passed(rec.Expires)
 }
 
-// Stored reads a record from the own store. One that has lost its value before its time counts as corrupt.
+// Stored reads a record from the local store. One that has lost its value before its time counts as corrupt.
 func (r *Replica) Stored(at ring.ID, key []byte) (rec kv.Record, ok bool, err error) {
 	rec, ok, err = r.Store.GetAt(at, key)
 	if err == nil && r.Early(&rec) {

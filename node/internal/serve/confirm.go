@@ -17,7 +17,7 @@ import (
 // write under way, neither when the store is read nor since just before, and none whose outcome nobody knows. In all
 // other cases the record is read from the members (see gather).
 
-// seen is a read, and the record that the own store shows.
+// seen is a read, and the record that the local store shows.
 type seen struct {
 	*owned
 	kv.Record

@@ -15,7 +15,7 @@ import (
 // a chain, in which each was decided on knowing the one before and inherits its History: the next owner of the key
 // begins with what most of the members have. See docs/decisions/0009-conditional-operations.md.
 
-// order decides the writes that go by the own store first, and puts their records there. It answers those that fail,
+// order decides the writes that go by the local store first, and puts their records there. It answers those that fail,
 // and returns all that are still to be replicated.
 func (b *batch) order(writes []write) []write {
 	undecided := toDecide(writes)
@@ -55,7 +55,7 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 		}
 		switch err = w.decide(latest); {
 		case before != nil && (err != nil || w.known):
-			again = append(again, w) // when it is certain that the own store has the record of the write before
+			again = append(again, w) // when it is certain that the local store has the record of the write before
 		case err != nil || w.known:
 			if b.answerUnchanged(w, latest.Version, err) {
 				again = append(again, w)
@@ -78,7 +78,7 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 			if w.node.Refused(w.e, errs[i]); kv.Refusal(errs[i]) {
 				b.server.replica.Requests().Forget(w.Request, w.record.Version)
 			} else {
-				w.node.Doubt(true) // the own store may have the record
+				w.node.Doubt(true) // the local store may have the record
 			}
 			b.end(w, errs[i])
 		case done[i]:
@@ -92,7 +92,7 @@ func (b *batch) storeLocally(open []*write) (again []*write) {
 	return again
 }
 
-// replaceEach puts the records of writes in the place of given versions in the own store, where this process still
+// replaceEach puts the records of writes in the place of given versions in the local store, where this process still
 // accepts their ballots. Check and change are one step: see Replica.ReplaceBy.
 func (s *Server) replaceEach(writes []*write, stored []kv.Version) (done []bool, errs []error) {
 	defer s.replica.Promises.Inflight.Leave(s.replica.Promises.Inflight.Enter())

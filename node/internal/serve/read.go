@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// read answers gets as the owner of their keys: from the own store if the members confirm that it still is the owner
+// read answers gets as the owner of their keys: from the local store if the members confirm that it still is the owner
 // (see confirm), else with what the members have (see gather).
 func (b *batch) read() {
 	need := b.server.Need(b.ops[0].Level, b.server.Config.ReadQuorum, len(b.e.Group))
@@ -97,7 +97,7 @@ type quorumRead struct {
 	answers     []answer
 	failures    []error
 	unsynced    kv.Version // the local store's version, if it was not durable when it was read
-	corrupt     bool       // the own store cannot read its record
+	corrupt     bool       // the local store cannot read its record
 	expiryClock uint64     // time by which newest has expired or not; the members follow it, so that no later read finds the value again; 0: it does not expire
 	given       kv.Version // the oldest that the request of a write was given, as far as the members know that have answered
 	remember    int        // members that would know if the request had come to them
@@ -144,7 +144,7 @@ func (q *quorumRead) complete(need int) bool {
 // finish asks more members if necessary, gives the newest record to those that lack it, and returns the result.
 func (q *quorumRead) finish(need int) (kv.Result, error) {
 	s := q.server
-	// Bound: each further turn follows a newer record in the own store, or sets the clock that was missing.
+	// Bound: each further turn follows a newer record in the local store, or sets the clock that was missing.
 	for again := true; again; {
 		if !q.unsynced.IsZero() {
 			if err := s.replica.AwaitDurable(s.Context, q.place, q.Key, q.unsynced); err != nil {
@@ -158,7 +158,7 @@ func (q *quorumRead) finish(need int) (kv.Result, error) {
 		if again = false; err == nil && need > 1 && !mutant.ReadUnrepaired.On() {
 			again, err = q.repair(need)
 		}
-		if !again && q.newest.Expires != 0 && q.expiryClock == 0 { // the own store did not have the record when begin read it, or cannot read it
+		if !again && q.newest.Expires != 0 && q.expiryClock == 0 { // the local store did not have the record when begin read it, or cannot read it
 			if q.expiryClock = s.replica.Clock.ExpiryTime(); q.expired() {
 				q.answers, again = q.answers[:0], need > 1 // asks again, so that the other members learn the clock
 			}
@@ -319,7 +319,7 @@ func (a *poll) add(i int, err error) (enough bool) {
 
 // repair makes sure that as many members as holders says, this process among them, have the newest record, or a later
 // read could miss what this one returns. It sends the record to the members whose answer was older, and if too few of
-// them take it, to those that have not answered. If the own store has got a newer record meanwhile, the read begins
+// them take it, to those that have not answered. If the local store has got a newer record meanwhile, the read begins
 // again with that.
 func (q *quorumRead) repair(holders int) (again bool, err error) {
 	var stale []kv.Member
@@ -354,7 +354,7 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 		holders--
 		stale = slices.DeleteFunc(stale, func(m kv.Member) bool { return m.Addr == s.Address })
 	}
-	latch := s.replica.Requests().Latch(q.Key) // takeBack may be about to remove a record that only the own store has
+	latch := s.replica.Requests().Latch(q.Key) // takeBack may be about to remove a record that only the local store has
 	if !latch.Enter() {
 		return false, owner.ErrElecting
 	}

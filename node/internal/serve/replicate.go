@@ -13,7 +13,7 @@ import (
 // round is what the members of the group have done with a record.
 type round struct {
 	acks     int     // members that have it
-	kept     bool    // the own store has it
+	kept     bool    // the local store has it
 	refused  int     // members that refused it, and so have not stored it
 	failures []error // one of each member that did not take it
 }
@@ -76,9 +76,9 @@ func (b *batch) replicate(writes []write, need int) {
 	})
 }
 
-// giveUpLost gives up the keys whose plain writes the own store has failed to take, by a promise to a newer ballot, so
-// that this process has to be elected for them again. Other members may have such a record, and show it to readers; the
-// election brings it here before the next operation on the key is decided.
+// giveUpLost gives up the keys whose plain writes the local store has failed to take, by a promise to a newer ballot,
+// so that this process has to be elected for them again. Other members may have such a record, and show it to readers;
+// the election brings it here before the next operation on the key is decided.
 func (b *batch) giveUpLost(writes []write, own []reply) {
 	var lost []ring.Arc
 	for i := range writes {

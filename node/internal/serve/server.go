@@ -22,7 +22,7 @@ type Server struct {
 	old         env.Lapsing // processes of earlier versions, which cannot confirm anything
 	modern      env.Lapsing // others
 	tags        tags
-	OnStoreFull func() // is called when the own store has no room
+	OnStoreFull func() // is called when the local store has no room
 }
 
 func (s *Server) Init(e *env.Env, nodes *overlay.Overlay, r *replica.Replica, o *owner.Owner) {

@@ -317,7 +317,7 @@ func (c *txn) asFound(i int) (bool, error) {
 	return made || r.Version == part.Version || r.Version.IsZero(), err // zero: what was there has expired or was deleted, and is forgotten
 }
 
-// stored returns the record of a key in the own store. If it cannot be read there, it is fetched from other members
+// stored returns the record of a key in the local store. If it cannot be read there, it is fetched from other members
 // first.
 func (c *txn) stored(key []byte) (kv.Record, error) {
 	place, err := c.server.PlaceOf(key)

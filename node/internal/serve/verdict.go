@@ -29,7 +29,7 @@ func (w *write) verdict(need int) error {
 	return fmt.Errorf("%w: %w: got %d of %d required acknowledgments: %w", kv.ErrUnknown, kv.ErrConsistency, w.acks, need, failed)
 }
 
-// takeBack puts the former record back into the own store if no other member has taken the new one, maybe for want of
+// takeBack puts the former record back into the local store if no other member has taken the new one, maybe for want of
 // room: else nobody could read the key until other members take it, too. It reports false if a member may have got the
 // record since from a read or a repair, or if another write was decided by it.
 func (w *write) takeBack() bool {

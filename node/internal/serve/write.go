@@ -20,7 +20,7 @@ import (
 // A plain write, a put or delete without a condition, goes to all members in parallel. Plain writes of one key that
 // come together need no lock: the clock gives each its own version, and every member keeps the newest. A write that
 // finds a newer version at a member has simply been overwritten, because nobody but this owner writes by this ballot.
-// Conditional operations, and plain writes of a key that has seen one, go by the own store first: see order.
+// Conditional operations, and plain writes of a key that has seen one, go by the local store first: see order.
 func (b *batch) write() {
 	s, e := b.server, b.e
 	entered := b.enter()
@@ -83,7 +83,7 @@ type write struct {
 	*owned
 	stage
 	record   kv.Record
-	was      kv.Record   // the key's record in the own store, which the new one replaces
+	was      kv.Record   // the key's record in the local store, which the new one replaces
 	known    bool        // the request was given a version before: the record has that one, or a newer one
 	past     *quorumRead // what the members know of versions that the request was given before; nil: none was asked
 	doubtful bool        // too few members remember requests for long enough to know of this one
@@ -100,9 +100,9 @@ type stage uint8
 
 const (
 	begun         stage = iota
-	parallel            // the record is made, and the own store gets it when the other members do
-	ordered             // it has to be decided by the record that is in the own store
-	storedLocally       // the own store has the record
+	parallel            // the record is made, and the local store gets it when the other members do
+	ordered             // it has to be decided by the record that is in the local store
+	storedLocally       // the local store has the record
 	answered
 )
 
@@ -125,7 +125,7 @@ func (b *batch) each(writes []write, f func(w *write) error) []write {
 	return kept
 }
 
-// begin makes the record of a plain write, unless the write has to go by the own store first.
+// begin makes the record of a plain write, unless the write has to go by the local store first.
 func (w *write) begin() error {
 	w.stage = ordered
 	l := w.latch()
@@ -271,8 +271,8 @@ func (w *write) remembered(need int) error {
 	return q.enough(need)
 }
 
-// latest returns the key's record in the own store, which has every acknowledged write. Its version is zero if there is
-// none. If the own store cannot read the record, latest fetches it from other members first.
+// latest returns the key's record in the local store, which has every acknowledged write. Its version is zero if there
+// is none. If the local store cannot read the record, latest fetches it from other members first.
 func (w *write) latest() (kv.Record, error) {
 	r, _, err := w.server.replica.Stored(w.place, w.Key)
 	if errors.Is(err, kv.ErrCorrupt) {
@@ -283,7 +283,7 @@ func (w *write) latest() (kv.Record, error) {
 	return r, err
 }
 
-// confirm reads the key as a get does, and returns the version of its newest record, which the own store has
+// confirm reads the key as a get does, and returns the version of its newest record, which the local store has
 // afterwards.
 func (w *write) confirm() (kv.Version, error) {
 	s := w.server
@@ -299,7 +299,7 @@ func (w *write) confirm() (kv.Version, error) {
 
 func (w *write) latch() *env.Latch { return w.server.replica.Requests().Latch(w.Key) }
 
-// releaseLatches leaves the latches of plain writes when the own store has their records, or will never have them.
+// releaseLatches leaves the latches of plain writes when the local store has their records, or will never have them.
 func releaseLatches(writes []write) {
 	for i := range writes {
 		if w := &writes[i]; w.stage == parallel {
@@ -308,7 +308,7 @@ func releaseLatches(writes []write) {
 	}
 }
 
-// fence waits until the own store has all plain writes of the key that are under way, and keeps others from beginning
+// fence waits until the local store has all plain writes of the key that are under way, and keeps others from beginning
 // until unfence.
 func (w *write) fence() error {
 	l := w.latch()
@@ -332,7 +332,7 @@ func (w *write) unfence() {
 	}
 }
 
-// toDecide returns the writes that have to be decided by the records in the own store.
+// toDecide returns the writes that have to be decided by the records in the local store.
 func toDecide(writes []write) (some []*write) {
 	for i := range writes {
 		if w := &writes[i]; w.stage == ordered {
