@@ -36,10 +36,12 @@ func Dial(addrs ...string) (*Client, error) { return newClient(rpc.DefaultClient
 // DialAs is like [Dial], but connects to an encrypted ring. The credential is one of the following:
 //   - A token, created with "chordd token --for client:NAME --ttl never".
 //   - The name of a context (a saved login) from "chord login". If addrs is empty, DialAs uses the context's servers.
-//   - The path of a server's data directory or of the ring's secret file, if the program runs on a server's machine.
+//   - The path of a server's data directory, or the path of the file that holds the ring secret. This form is for
+//     programs that run on the same machine as a server.
 //
-// If credential is empty, DialAs uses the environment variable CHORD_CONTEXT or CHORD_TOKEN. If neither is set, DialAs
-// uses a saved context that lists one of the given addresses, or else the current context, as the chord command does.
+// If credential is empty, DialAs uses the environment variable CHORD_CONTEXT or CHORD_TOKEN. If neither variable is
+// set, DialAs chooses a saved context in the same way as the chord command. It prefers a context that lists one of the
+// given addresses, and otherwise uses the current context.
 func DialAs(credential string, addrs ...string) (*Client, error) {
 	as, err := access.Choose(credential, addrs...)
 	if err != nil {
@@ -94,8 +96,8 @@ func (c *Client) Add(ctx context.Context, key string, value []byte, options ...O
 	return c.do(ctx, Add(key, value, options...)).Err
 }
 
-// CompareAndSwap sets a key to value if the key's current value equals the argument old. Otherwise it fails with
-// [ErrConflict].
+// CompareAndSwap replaces a key's value, but only if the current value equals the expected value, which is passed in
+// the parameter named "old". Otherwise it fails with [ErrConflict].
 //
 // CompareAndSwap reads the key before writing it. If you already know the key's version, use Put with [IfVersion] to
 // avoid the read.
@@ -124,8 +126,7 @@ func (c *Client) Append(ctx context.Context, key string, data []byte, options ..
 	return c.do(ctx, Append(key, data, options...)).Err
 }
 
-// Touch sets the TTL of a key to expireIn, without changing the value. It fails with [ErrNotFound] if the key does not
-// exist.
+// Touch gives a key a new TTL, without changing the value. It fails with [ErrNotFound] if the key does not exist.
 func (c *Client) Touch(ctx context.Context, key string, expireIn time.Duration, options ...Option) error {
 	return c.do(ctx, Touch(key, expireIn, options...)).Err
 }

@@ -17,8 +17,8 @@ var (
 	// ErrConflict means that the write's condition did not hold. Nothing was changed. Read the key again before
 	// retrying.
 	ErrConflict = node.ErrCondition
-	// ErrUnknown means that the write may or may not have taken effect. If a write fails with an error that does not
-	// match ErrUnknown, the write changed nothing.
+	// ErrUnknown means that the write may or may not have taken effect. Any other error from a write guarantees that
+	// the write changed nothing.
 	ErrUnknown = node.ErrUnknown
 	// ErrUnavailable means that the ring could not serve the operation in time: the key has lost its quorum, no server
 	// is reachable, or the deadline passed. A later attempt may succeed. Before you retry a write, check whether its
@@ -34,9 +34,9 @@ var (
 	ErrLogin = access.ErrLogin
 	// ErrDenied means that the client's token does not permit this operation, or does not grant access to this key.
 	ErrDenied = access.ErrDenied
-	// ErrStranger means that the client reached the wrong server. Either the server is not in the cluster that issued
-	// the token, or the server does not use TLS. The client sent only a TLS handshake, so the server has not seen the
-	// token or any data. Check the address and the token.
+	// ErrStranger means that the client could not verify the server's identity. Either the server belongs to a
+	// different cluster than the one that issued the client's token, or the server does not use TLS. The client sent
+	// only a TLS handshake, so the server has not seen the token or any data. Check the address and the token.
 	ErrStranger = access.ErrStranger
 )
 

@@ -38,8 +38,8 @@ const Forever = node.Forever
 
 // ExpireIn sets the TTL of the key. The TTL must be at least one millisecond.
 //
-// If you omit this option, the TTL depends on the operation. After an Add, or a Put without [IfVersion], the key never
-// expires. All other writes, including a Put with IfVersion, keep the key's current TTL.
+// If you omit this option, the TTL depends on the operation. An Add or an unconditional Put stores a key that never
+// expires. All other writes keep the key's current TTL, and so does a Put that has the [IfVersion] option.
 func ExpireIn(d time.Duration) Option {
 	if d == 0 {
 		d = 1 // is refused as too short, when 0 would be taken for no time at all
@@ -57,8 +57,8 @@ func IfVersion(v Version) Option {
 	}
 }
 
-// ReadVersion returns the key's version to the caller: the operation sets *v to the version that it read or wrote. If
-// the key does not exist, *v is set to the zero Version.
+// ReadVersion makes an operation report the key's version. The operation stores the version that it read or wrote in
+// *v. If the key does not exist, it stores the zero Version.
 func ReadVersion(v *Version) Option { return func(o *Op) { o.version = v } }
 
 func newOp(op node.Op, key string, options []Option) Op {

@@ -10,7 +10,7 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Slog returns a logger for Config.Log that writes to l.
+// Slog adapts a slog.Logger for use as Config.Log. The returned logger writes to l.
 func Slog(l *slog.Logger) zerolog.Logger { return zerolog.New(slogWriter{l}) }
 
 // slogWriter takes the lines of a zerolog.Logger, each a JSON object.

@@ -2,9 +2,9 @@ package node
 
 import "time"
 
-// CheckClock installs a function that checks the server's clock. Before the server assigns a version, it calls check
-// with the current time. If check returns an error, the write fails with ErrClockSkew. Call CheckClock before Bootstrap
-// or Join.
+// CheckClock installs a function that checks the server's clock. The server calls that function with the current time
+// before it assigns a version to a write. If the function returns an error, the write fails with ErrClockSkew. Call
+// CheckClock before Bootstrap or Join.
 func (p *Process) CheckClock(check func(now time.Time) error) {
 	if p.replica == nil {
 		return // a process without a store gives no versions
@@ -12,10 +12,10 @@ func (p *Process) CheckClock(check func(now time.Time) error) {
 	p.replica.CheckClock(check)
 }
 
-// RecallClock restores the clock's high-water mark, so that versions keep increasing across restarts. The mark is the
-// latest timestamp that the server may have used in a version before the restart. Pass the mark in the upTo argument,
-// or pass the zero time if the server has never run. The server assigns only versions that are later than the mark.
-// Call RecallClock before Bootstrap or Join.
+// RecallClock restores the clock's high-water mark after a restart, so that versions keep increasing. Every version
+// contains a timestamp, and the mark is an upper bound on the timestamps that the server used before the restart. Pass
+// the mark as the first argument, or pass the zero time if the server has never run. The server assigns only versions
+// that are later than the mark. Call RecallClock before Bootstrap or Join.
 //
 // Before the server uses a time beyond the stored mark, it passes a new mark to the save function. That function must
 // store the new mark durably, so that the mark survives a restart. The function may ignore a mark that is not later
@@ -28,12 +28,12 @@ func (p *Process) RecallClock(upTo time.Time, save func(upTo time.Time) error) {
 	p.replica.RecallClock(upTo, save)
 }
 
-// GaveUpTo returns the clock's high-water mark: a time that is later than every version that the server has assigned.
-// After a clean shutdown, pass the mark to RecallClock in the next run.
+// GaveUpTo returns the clock's high-water mark, which is a time later than the timestamp of every version that the
+// server has assigned. After a clean shutdown, pass the mark to RecallClock in the next run.
 //
-// Elections also take their ballot epochs from the clock, and the mark is normally later than those epochs too.
-// However, the mark ignores an epoch that a wrong clock has pushed far into the future. Otherwise the restarted server
-// would have to wait until the clock reached that epoch.
+// The server also uses its clock to number elections, and the mark is normally later than those election numbers
+// (epochs) too. However, a wrong clock can produce an epoch far in the future. The mark ignores such an epoch, so that
+// the restarted server does not have to wait for its clock to reach that epoch.
 func (p *Process) GaveUpTo() time.Time {
 	if p.replica == nil {
 		return time.Time{}
@@ -41,8 +41,8 @@ func (p *Process) GaveUpTo() time.Time {
 	return p.replica.GaveUpTo()
 }
 
-// Newest returns the Version.Time of the newest version that the server has assigned or seen. Every version that the
-// server assigns after the call has a later time.
+// Newest returns the timestamp (Version.Time) of the newest version that the server has assigned or seen. Every version
+// that the server assigns after the call has a later timestamp.
 func (p *Process) Newest() uint64 {
 	if p.replica == nil {
 		return 0

@@ -11,44 +11,46 @@ import (
 
 // This file keeps programs working that were written for earlier releases.
 
-// RecallContact does nothing.
+// RecallContact does nothing, and is kept only for compatibility.
 //
-// Deprecated: see Contact.
+// Deprecated: a server may be down for any length of time, so it does not need to remember when it was last in contact
+// with its cluster.
 func (p *Process) RecallContact(Contact) {}
 
-// Contact returns the period from the server's start until now. The result's Lasts field is true while the server is in
-// a ring.
+// Contact returns the period for which the server has been running. In the result, the field named Lasts is true while
+// the server is a member of a ring.
 //
-// Deprecated: see the type Contact.
+// Deprecated: the server does not use this information. See the type Contact.
 func (p *Process) Contact() Contact {
 	return Contact{Since: p.env.Began, Until: p.env.Runtime.Now(), Lasts: p.env.Ready()}
 }
 
-// Expect does nothing.
+// Expect does nothing, and is kept only for compatibility.
 //
-// Deprecated: the replicas of a key range already know each other.
+// Deprecated: the replicas of a key range store each other's identities, so a server does not need to be told which
+// peers to expect.
 func (p *Process) Expect([]ring.Ref, time.Duration) {}
 
-// Standing returns an estimate of the number of live servers, based on gossip. The result's Minority field is true if
-// any of this server's key ranges is unavailable.
+// Standing returns an estimate of the number of live servers, based on gossip. In the result, the Minority field is
+// true if any of this server's key ranges is unavailable.
 //
-// Deprecated: see the type Standing.
+// Deprecated: the availability of a key depends only on its own replicas, not on the number of live servers.
 func (p *Process) Standing() Standing {
 	closed := p.owner != nil && slices.ContainsFunc(p.owner.Nodes, func(n *owner.Node) bool { return len(n.ClosedArcs()) > 0 })
 	return Standing{Alive: 1 + int(p.ring.Contacts.RosterSize.Load())/len(p.ring.Nodes), Minority: closed}
 }
 
-// Title is the former name of Ballot.
+// Title is the former name of Ballot, which identifies one election of a key range's owner.
 //
 // Deprecated: use Ballot.
 type Title = kv.Ballot
 
-// Deed is the former name of Promise.
+// Deed is the former name of Promise, which is the election state that a replica stores for a key range.
 //
 // Deprecated: use Promise.
 type Deed = kv.Promise
 
-// Claim states that a node has owned the key range Arc since the election numbered Epoch.
+// Claim records that a node owns a key range, together with the number of the election that made the node the owner.
 //
 // Deprecated: see Ballot.
 type Claim struct {
@@ -60,9 +62,9 @@ type Claim struct {
 // no effect. A server may be down for any length of time, and is brought up to date when it returns.
 type Contact = kv.Contact
 
-// Stale returns false.
+// Stale always returns false, and is kept only for compatibility.
 //
-// Deprecated: see Contact.
+// Deprecated: a server may be down for any length of time without becoming too stale to rejoin its ring.
 func Stale(Contact, []Contact, time.Duration) bool { return false }
 
 // Standing holds the numbers of servers that one server considers alive and dead.

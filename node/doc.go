@@ -5,8 +5,8 @@
 // The methods of Process fall into four groups:
 //
 //   - The embedding program calls Create, Bootstrap, Join, Leave, Do and Lookup.
-//   - The transport calls Serve, ServeAll and the counterparts of the [Peers] methods on behalf of other servers.
-//   - Gossip calls the methods whose names start with Hear.
+//   - The network layer delivers incoming RPCs. It calls Serve, ServeAll and the handler of each [Peers] method.
+//   - The gossip layer reports membership changes through the methods whose names start with "Hear".
 //   - Status reports the server's state.
 //
 // A [Joiner] connects a server to its ring. It joins an existing ring, restarts a ring whose servers were all stopped,
@@ -17,7 +17,8 @@
 // types, which this package re-exports. Some methods and fields still use the former names Deed for [Promise] and Title
 // for [Ballot].
 //
-// The code follows the ten rules in docs/design.md, most of which internal/lint checks. In short, goroutines, clocks
-// and randomness are available only through Runtime, there are no channels, no lock is held during a call to a
-// dependency, and code that has blocked must treat any state that it read earlier as stale.
+// The code follows the ten rules in docs/design.md, most of which internal/lint checks. In short, the code uses
+// goroutines, clocks and randomness only through Runtime, and uses no channels. It never holds a lock while it calls
+// one of the four interfaces above. After a blocking call, it assumes that any state that it read earlier may have
+// changed.
 package node

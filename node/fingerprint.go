@@ -7,12 +7,12 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Fingerprint returns two hashes of the state that determines what the server's virtual nodes do next. A model checker
-// uses the hashes to detect that two interleavings lead to the same state.
+// Fingerprint returns two hashes of the server's protocol state. A model checker uses the hashes to detect that two
+// interleavings lead to the same state.
 //
-// The first hash covers the ring pointers that peers can see. The second hash covers running tasks and suspected peers.
-// Neither hash covers clocks, records or remembered addresses. Fingerprint requires a Runtime that runs one task at a
-// time.
+// The first hash covers the state that peers can see, namely each node's links to other nodes. The second hash covers
+// running tasks and suspected peers. Neither hash covers clocks, records or remembered addresses. Fingerprint requires
+// a Runtime that runs one task at a time.
 func (p *Process) Fingerprint() (shown, hidden uint64) {
 	b, busy := make([]byte, 0, 512), make([]byte, 0, 128)
 	b = append(b, byte(p.env.Phase.Load()))

@@ -12,13 +12,14 @@ import (
 // HearDead handles a gossip report that a peer has failed. The argument nodes lists the peer's virtual nodes. HearDead
 // removes the peer from the server's routing table; see HearAlive.
 //
-// If one of the peer's nodes is a neighbor or finger of a local virtual node, HearDead first probes the peer. If the
-// peer responds, HearDead ignores the report. If the probe fails, HearDead also marks the peer as suspected and removes
-// the peer's nodes from the finger tables. If the peer hosted the first successor of a local virtual node, that node
-// immediately runs a stabilization round to replace the successor. The change then spreads to the successor lists of
-// other nodes.
+// If one of the peer's nodes is a neighbor of a local virtual node or appears in a local finger table, HearDead first
+// probes the peer. If the peer responds, HearDead ignores the report. If the probe fails, HearDead also marks the peer
+// as suspected and removes the peer's nodes from the finger tables.
 //
-// HearDead blocks for one RPC, or for two RPCs if a first successor must be replaced.
+// The failed peer may have hosted the immediate successor of a local virtual node. In that case, the local node runs a
+// stabilization round at once to find a new successor. The change then spreads to the successor lists of other nodes.
+//
+// HearDead blocks for one RPC, or for two RPCs if it has to replace a successor.
 func (p *Process) HearDead(ctx context.Context, nodes []ring.Ref) {
 	p.ring.HearDead(ctx, nodes)
 }
@@ -34,33 +35,35 @@ func (p *Process) HearLeft(ctx context.Context, nodes []ring.Ref) {
 	p.ring.HearLeft(ctx, nodes)
 }
 
-// HearLost handles a broken connection to the peer at addr, which may mean that the peer has crashed. If that peer
-// hosts the first successor of a local virtual node, the local node immediately runs a stabilization round. The round
-// contacts the successor, and so reveals whether the peer is still alive. HearLost does not block.
+// HearLost handles a broken connection to the peer at addr, which may mean that the peer has crashed. If a local
+// virtual node has its immediate successor on that peer, the local node runs a stabilization round at once.
+// Stabilization contacts the successor, and so reveals whether the peer is still alive. HearLost does not block.
 func (p *Process) HearLost(addr string) {
 	p.ring.HearLost(addr)
 }
 
-// HearRoundTrip records a round-trip time to the peer at addr. Use it for measurements that do not come from the RPCs
-// in Peers, such as gossip probes. The server treats the measurement like the round-trip time of an RPC. The argument
-// coord is the peer's network coordinate, or zero if the peer sent none.
+// HearRoundTrip records a round-trip time to the peer at addr. Use it for measurements that the server does not make
+// itself, such as those from gossip probes. The server treats the measurement like the round-trip time of one of its
+// own RPCs. The argument coord is the peer's network coordinate, or zero if the peer sent none.
 func (p *Process) HearRoundTrip(addr string, rtt time.Duration, coord Coordinate) {
 	p.ring.HearRoundTrip(addr, rtt, coord)
 }
 
-// HearSightings records the network coordinates of other servers, as received from a peer.
+// HearSightings records the network coordinates of other servers, as received from a peer. The server uses the
+// coordinates to estimate its latency to those servers.
 func (p *Process) HearSightings(sightings []Sighting) {
 	p.ring.HearSightings(sightings)
 }
 
-// Sightings returns the network coordinates of other servers, for gossiping to a peer. Pass true if the peer is joining
-// the ring, to get all known coordinates. Pass false to get a subset, which differs from call to call.
+// Sightings returns the network coordinates of other servers, so that the caller can gossip them to a peer. If the
+// argument is true, the result contains all known coordinates, which is what a joining peer needs. If the argument is
+// false, the result is a subset that differs from call to call.
 func (p *Process) Sightings(newcomer bool) (sightings []Sighting) {
 	return p.ring.Sightings(newcomer)
 }
 
-// Coordinate returns the server's network coordinate. Until the server has measured round-trip times, the coordinate is
-// arbitrary and its error estimate is 1.
+// Coordinate returns the server's network coordinate, which peers use to estimate their latency to this server. Until
+// the server has measured some round-trip times, the coordinate is arbitrary and its error estimate is 1.
 func (p *Process) Coordinate() Coordinate {
 	return p.ring.Coordinate()
 }
@@ -68,9 +71,9 @@ func (p *Process) Coordinate() Coordinate {
 // Meet contacts the peer at addr to heal a possible split of the ring, and remembers the peer's address. The peer must
 // belong to the same cluster.
 //
-// Each local virtual node asks the peer to look up the node's own position. If the result is closer than the node's
-// current successor, the result becomes the new successor. If the peer was in a separate ring, this merges the two
-// rings.
+// Each local virtual node sends the peer a lookup for the node's own position. If the lookup finds a closer successor
+// than the current one, the local node adopts the closer successor. If the peer was in a separate ring, this merges the
+// two rings.
 func (p *Process) Meet(ctx context.Context, addr string) {
 	p.ring.Meet(ctx, addr)
 }
@@ -78,8 +81,8 @@ func (p *Process) Meet(ctx context.Context, addr string) {
 // HearAlive handles a gossip report that a peer is alive. The argument nodes lists the peer's virtual nodes, which
 // HearAlive adds to the routing table.
 //
-// While a key range has no quorum, the server rejects requests for the range immediately. If the range lost its quorum
-// because this peer was down, HearAlive makes the server try to serve those requests again.
+// A key range may have lost its quorum because this peer was down. The server normally rejects requests for such a
+// range immediately. After HearAlive, the server tries to serve them again.
 func (p *Process) HearAlive(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) > 0 && p.server != nil {
 		p.server.KnownClosed.Reopen(nodes[0].Addr)

@@ -15,8 +15,8 @@ func (p *Process) Neighbors(node ring.ID) (ring.View, error) {
 	return p.ring.Neighbors(node)
 }
 
-// Notify tells the local virtual node with the ID given in node that a peer may be its predecessor. The parameter from
-// is that peer. The possible errors are ErrNoNode and ErrNotReady.
+// Notify tells a local virtual node that a peer may be its predecessor. The first argument is the local node's ID, and
+// the second argument is the peer. The possible errors are ErrNoNode and ErrNotReady.
 //
 // The local node verifies the notification by calling the possible predecessor in the background. It makes the call
 // even if that peer is suspected to have failed, because a genuine notification proves that the peer is alive. A forged
@@ -25,16 +25,17 @@ func (p *Process) Notify(node ring.ID, from ring.Ref) error {
 	return p.ring.Notify(node, from)
 }
 
-// Changed tells the local virtual node with the ID given in node that a peer's neighbors have changed. The parameter
-// from is that peer. The local node immediately runs a stabilization round if the peer is its first successor or would
-// be a closer successor. The possible errors are ErrNoNode and ErrNotReady.
+// Changed tells a local virtual node that a peer's neighbors have changed. The first argument is the local node's ID,
+// and the second argument is the peer. If the peer is the local node's successor, or is closer than the current
+// successor, the local node immediately runs a stabilization round. The possible errors are ErrNoNode and ErrNotReady.
 func (p *Process) Changed(node ring.ID, from ring.Ref) error {
 	return p.ring.Changed(node, from)
 }
 
-// Route returns the next hops toward ring position id, starting from the local virtual node with the ID given in node.
-// The result excludes the nodes listed in avoid. If node is zero, Route uses the local virtual node with the shortest
-// route. The possible errors are ErrNoNode and ErrNotReady.
+// Route performs one step of a lookup, and returns the next hops toward a ring position. The first argument is the ID
+// of the local virtual node that should respond. If that ID is zero, Route uses the local virtual node with the
+// shortest route. The second argument is the position being looked up, and the third argument lists nodes to exclude
+// from the result. The possible errors are ErrNoNode and ErrNotReady.
 func (p *Process) Route(node, id ring.ID, avoid []ring.ID) (ring.Step, error) {
 	return p.ring.Route(node, id, avoid)
 }
@@ -63,8 +64,9 @@ func (p *Process) Grant(ctx context.Context, to Member, ballot Ballot, arcs []ri
 	return p.replica.Grant(ctx, to, ballot, arcs)
 }
 
-// Settle stores the result of an election, as sent by the elected owner. If the server has already promised a newer
-// ballot, Settle returns a SupersededError, but still records the replica sets in the result. See Peers.Settle.
+// Settle stores the result of an election, as sent by the elected owner. If the server has already voted in a newer
+// election, Settle returns a SupersededError. Even in that case, the server remembers the replica sets that the owner
+// has sent. See Peers.Settle.
 func (p *Process) Settle(ctx context.Context, to Member, promises []Promise) (err error) {
 	if p.replica == nil {
 		return ErrNotReady
@@ -108,8 +110,9 @@ func (p *Process) Prompt() bool {
 	return ok && s.Prompt()
 }
 
-// Confirm tells an owner whether this replica still accepts the owner's ballot for each key range. In the result,
-// refused[i] is true if the replica has promised a different ballot for ranges[i]. See Confirmer.
+// Confirm tells the caller whether this replica still recognizes it as the owner of each key range. In the result,
+// refused[i] is true if the replica's latest vote for ranges[i] was in a different election than the caller's. See
+// Confirmer.
 func (p *Process) Confirm(ctx context.Context, to Member, ranges []OwnedRange) (refused []bool, err error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -134,8 +137,8 @@ func (p *Process) Outline(ctx context.Context, arcs []ring.Arc, detail Detail) (
 	return p.replica.Outline(ctx, arcs, detail)
 }
 
-// Name takes record hashes that Process.Outline has returned, and looks up the keys and versions of those records. See
-// Peers.Name.
+// Name translates record hashes into the keys and versions of those records. The hashes come from an earlier call of
+// Process.Outline. See Peers.Name.
 func (p *Process) Name(ctx context.Context, unnamed []Unnamed) ([]Entry, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady

@@ -4,8 +4,8 @@ package node
 
 import "github.com/chordkv/chord/node/internal/mutant"
 
-// Mutants returns the names of the deliberate bugs that the simulator's scenarios are expected to detect. Each of these
-// bugs, called a mutant, disables one safeguard for mutation testing.
+// Mutants returns the names of the mutants that the simulator's scenarios are expected to detect. A mutant is a
+// deliberate bug for mutation testing, and disables one safeguard.
 func Mutants() []string { return mutant.Mutants() }
 
 // UnitMutants returns the names of the mutants (deliberate bugs) that this package's tests detect.

@@ -27,7 +27,7 @@ type reunion struct {
 }
 
 // Remember starts a background task that keeps the server connected to its ring. The task periodically saves the
-// addresses of known peers, and searches for servers that the ring has lost contact with.
+// addresses of known peers, and searches for servers that have become disconnected from the ring.
 //
 // The task also saves the addresses soon after any neighbor changes. Without that early save, a server that creates a
 // ring and then crashes could restart without any peers, and mistake itself for the whole ring.
@@ -41,8 +41,8 @@ func (j *Joiner) Remember() {
 	})
 }
 
-// Note saves the addresses of the server's known peers, and records that the server is alive. The task that Remember
-// starts calls Note periodically. Call Note once more before shutting down.
+// Note saves the addresses of the server's known peers, and records that the server is alive. A background task does
+// this periodically; see [Joiner.Remember]. Call Note yourself before shutting down.
 func (j *Joiner) Note() {
 	j.notePeers()
 	j.Around.SetAlive()

@@ -18,8 +18,8 @@ func (p *Process) Repair(ctx context.Context, within ring.Arc, report func(Repai
 	return p.owner.Repair(ctx, within, report)
 }
 
-// Recover forces unavailable keys back into service, at the risk of losing data. It applies to the parts of the given
-// key range that are listed in this server's NodeStatus.Closed.
+// Recover forces unavailable keys back into service, at the risk of losing data. It applies to those parts of the given
+// key range that this server reports as unavailable; see NodeStatus.Closed.
 //
 // Recover abandons the replicas that do not respond, and continues with the newest surviving records. Data is lost if
 // it is stored only on the abandoned replicas. If the abandoned replicas are still running behind a partition, the

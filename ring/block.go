@@ -30,8 +30,8 @@ func (a Arc) Block() (number uint64, ok bool) {
 	return 1<<depth | from>>(64-depth), true
 }
 
-// BlockArc returns the key range with the given block number. A block is the whole ring, one of its halves, one of its
-// quarters, and so on. It is the inverse of [Arc.Block]. ok is false if no block has that number.
+// BlockArc is the inverse of [Arc.Block]: it returns the key range that has the given block number. A block is the
+// whole ring, one of its halves, one of its quarters, and so on. If no block has that number, ok is false.
 func BlockArc(number uint64) (a Arc, ok bool) {
 	depth := bits.Len64(number) - 1
 	if depth < 0 || depth > maxBlockDepth {

@@ -22,8 +22,8 @@ import (
 // modifies the slice either, so the caller may keep it.
 func (s *State) Fingers() []Ref { return slices.Clip(s.fingers) }
 
-// Reach returns the identifier of the last node in the successor list, or the node's own identifier if the list is
-// empty. The node needs fingers only for identifiers beyond that point.
+// Reach returns the identifier of the last entry in this node's successor list. If the list is empty, it returns this
+// node's own identifier. The finger table only needs to cover the part of the ring beyond the returned identifier.
 func (s *State) Reach() ID {
 	if len(s.succs) == 0 {
 		return s.self.ID
@@ -47,9 +47,10 @@ func (s *State) SpaceFingers(base int) {
 // MaxFingerBase is the largest base that [State.SpaceFingers] accepts.
 const MaxFingerBase = 256
 
-// NextFinger returns the start of the first finger interval that lies entirely after the identifier pos (see
-// [State.SpaceFingers] for the intervals). It returns false if no such interval starts before the ring wraps around to
-// this node.
+// NextFinger returns the identifier to look up next during a refresh of the finger table. The table has one entry for
+// each section of the ring, called a finger interval (see [State.SpaceFingers]). The result is the start of the first
+// interval that lies entirely after pos. NextFinger returns false if there is no such interval between pos and this
+// node, going clockwise.
 func (s *State) NextFinger(pos ID) (ID, bool) {
 	distance, digit := Distance(s.self.ID, pos), 1+s.extra
 	low := max(0, distance.bitLen()-1) / digit * digit // bits behind its first digit
@@ -57,9 +58,9 @@ func (s *State) NextFinger(pos ID) (ID, bool) {
 	return s.self.ID.Add(next), !next.IsZero()
 }
 
-// Candidates returns up to n nodes that could serve as the finger for one finger interval. The argument first is the
-// view of the node that owns the start of the interval. The result is that node, followed by as many of its successors
-// as lie in the interval.
+// Candidates returns up to n nodes that could fill one entry of the finger table. Each entry covers an interval of the
+// ring. Pass the view of the node that owns the start of that interval. The result is that node, followed by those of
+// its successors that also lie in the interval.
 func (s *State) Candidates(first View, n int) []Ref {
 	end, more := s.NextFinger(first.Self.ID)
 	if !more {
@@ -75,18 +76,19 @@ func (s *State) Candidates(first View, n int) []Ref {
 	return nodes
 }
 
-// SetFinger stores f in the finger table as the first finger after the identifier pos, and drops all fingers between
-// pos and f. It reports whether the caller should continue with the next finger.
+// SetFinger performs one step of a refresh of the finger table (fix_fingers in the Chord paper), and reports whether
+// the refresh should continue. A refresh moves clockwise around the ring, and pos is the identifier that it has
+// reached. SetFinger stores the node f as the first finger after pos, and drops all fingers between pos and f.
 //
-// SetFinger is one step of a clockwise pass that refreshes the finger table (fix_fingers in [ToN]). The argument pos is
-// the identifier that the pass has reached. The node f is either the owner of the identifier NextFinger(pos), or
-// another node that [State.Candidates] returned for the same interval. If an old finger follows f in the same interval,
-// the next step of the pass drops the old finger.
+// To obtain f, look up the owner of the identifier NextFinger(pos). Pass either that owner or another node that
+// [State.Candidates] returned for the same interval. If an old finger follows f in the same interval, the next step
+// drops the old finger.
 //
-// If no node lies between NextFinger(pos) and this node, the pass is complete. SetFinger then drops all fingers after
-// pos and returns false.
+// If no node lies between NextFinger(pos) and this node, the refresh is complete. SetFinger then drops all fingers
+// after pos and returns false.
 //
-// If the successor list has grown past f since f was looked up, SetFinger does not store f, and the pass continues.
+// The successor list may have grown to include f since f was looked up. In that case, SetFinger does not store f, and
+// the refresh continues.
 func (s *State) SetFinger(pos ID, f Ref) bool {
 	target, ok := s.NextFinger(pos)
 	if !ok || !s.starts(target, f) {

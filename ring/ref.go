@@ -34,8 +34,8 @@ func (r Ref) IsZero() bool { return r == Ref{} }
 // String returns the shortened identifier and the address.
 func (r Ref) String() string { return r.ID.Short() + "@" + r.Addr }
 
-// View is an atomic snapshot of a node's neighbors. The proof in [Zave] requires the predecessor and the successor list
-// to be read together.
+// View is an atomic snapshot of a node's predecessor and successor list. The protocol's correctness proof ([Zave])
+// requires the two to be read together.
 type View struct {
 	Self  Ref
 	Pred  Ref   // equals Self only while the node is alone
@@ -54,8 +54,8 @@ func (v View) Reach() Arc {
 	return Arc{After: v.Pred.ID, Through: v.Succs[len(v.Succs)-1].ID}
 }
 
-// With returns the view that results when the node r joins the ring: r is inserted into the successor list in clockwise
-// order. With does not modify v.
+// With returns a copy of the view in which the given node has joined the ring. The node is inserted into the successor
+// list in clockwise order. The original view is not modified.
 func (v View) With(r Ref) View {
 	at, known := slices.BinarySearchFunc(v.Succs, r, func(s, r Ref) int { return Distance(v.Self.ID, s.ID).Compare(Distance(v.Self.ID, r.ID)) })
 	if !known {
@@ -64,24 +64,24 @@ func (v View) With(r Ref) View {
 	return v
 }
 
-// Group returns the replica set for the keys that v.Self owns. The set consists of n distinct servers. A server can
-// have several nodes; the result contains the first one, counting clockwise from v.Self. If the view contains fewer
-// than n servers, the set is smaller.
+// Group returns the replica set for the keys that v.Self owns. The set consists of n distinct servers. Each server is
+// represented by the first of its nodes, counting clockwise from v.Self. If the view contains fewer than n servers, the
+// set is smaller.
 //
-// The servers are spread over zones as evenly as the view allows. Group first picks the nearest server of each zone,
-// then the second nearest of each zone, and so on. With a single zone, it picks the n nearest servers.
+// The servers are spread over zones as evenly as the view allows. Going clockwise, Group picks the first server of each
+// zone, then the second server of each zone, and so on. With a single zone, it picks the first n servers.
 //
 // For m < n, Group(m) is a prefix of Group(n).
 func (v View) Group(n int) []Ref {
 	return v.pick(n, nil)
 }
 
-// Candidates returns a replica set of n servers, followed by up to n alternate servers. It ignores the servers of the
-// nodes in the argument exclude. The replica set is chosen as in [View.Group]. The alternates are chosen in the same
+// Candidates returns a replica set of n servers, followed by up to n alternate servers. Any further arguments are nodes
+// whose servers must be left out. The replica set is chosen as in [View.Group]. The alternates are chosen in the same
 // way from the remaining servers.
 //
-// After a single server has joined or left the ring, the result still includes every server of the previous replica set
-// that is still in the ring.
+// The alternates help to find data after a membership change. If a single server has joined or left the ring, the
+// result includes all remaining servers of the previous replica set.
 func (v View) Candidates(n int, exclude ...Ref) []Ref {
 	group := v.pick(n, exclude)
 	return append(group, v.pick(n, slices.Concat(exclude, group))...)

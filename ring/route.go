@@ -4,9 +4,12 @@ import "slices"
 
 // Step is a node's response to a routing request for an identifier.
 type Step struct {
-	// Covered reports whether the identifier lies in the node's own key range or within its successor list. If Covered is
-	// true, Nodes lists the identifier's successors, starting with the presumed owner. If Covered is false, Nodes lists
-	// possible next hops: nodes that precede the identifier, closest first.
+	// Covered reports whether the responding node knows the owner of the identifier. That is the case if the owner is
+	// the node itself or is in the node's successor list.
+	//
+	// If Covered is true, the Nodes field lists the presumed owner, followed by its successors. If Covered is false,
+	// the Nodes field lists possible next hops. These nodes precede the identifier, and the one closest to the
+	// identifier comes first.
 	Covered bool
 	Nodes   []Ref
 }
@@ -16,8 +19,8 @@ const maxAlternatives = 4
 
 // Route returns the next hops of a lookup for the identifier x. It searches the fingers and the successor list for the
 // nodes that most closely precede x (closest_preceding_node in [ToN] Fig. 5). If the successor list covers x, Route
-// returns the successors of x instead, which ends the lookup. The argument avoid is an optional filter: if it is not
-// nil, Route skips every node for which it returns true.
+// returns the successors of x instead, which ends the lookup. The second argument is an optional filter. Route skips
+// every node for which the filter returns true.
 //
 // Step.Nodes is empty only if the filter excludes all usable nodes: every known node between this node and x, and every
 // successor at or after x. The caller must then backtrack to a node farther from x.
@@ -25,9 +28,12 @@ const maxAlternatives = 4
 // If Step.Covered is set, Step.Nodes may share memory with the successor list and must not be modified.
 func (s *State) Route(x ID, avoid func(ID) bool) Step { return s.RouteNear(x, avoid, nil) }
 
-// RouteNear is like Route, but orders the nodes that precede x by the estimated cost of the whole path to x, instead of
-// by their distance to x. The function toll gives the cost of the first hop. Every returned node is still closer to x
-// than this node is, so the lookup terminates. With a nil toll, RouteNear is the same as Route.
+// RouteNear is like Route, but takes network latency into account. Route prefers the next hop that is closest to x on
+// the ring. RouteNear prefers the next hop that has the lowest estimated cost for the whole path to x. The last
+// argument is a function that returns the cost of the first hop. If that function is nil, RouteNear is the same as
+// Route.
+//
+// Every returned node is still closer to x than this node is, so the lookup terminates.
 func (s *State) RouteNear(x ID, avoid func(ID) bool, toll Toll) Step {
 	if (Arc{After: s.pred.ID, Through: s.self.ID}).Contains(x) {
 		return Step{Covered: true, Nodes: appendLive(append(make([]Ref, 0, 1+len(s.succs)), s.self), s.succs, avoid)}

@@ -8,9 +8,10 @@ import (
 // State is one node's routing state: its predecessor, successor list and finger table. A State is not safe for
 // concurrent use.
 //
-// The methods are the operations of [Zave] section IV. They receive another node's state as a [View]. A View may be
-// stale by the time it arrives, so each operation is a compare-and-set. If the State has meanwhile changed in a way
-// that conflicts with the View, the operation does nothing and returns false.
+// The methods implement the operations in section IV of Zave's paper on the correctness of Chord ([Zave]). They receive
+// another node's state as a [View]. A View may be stale by the time it arrives, so each operation is a compare-and-set.
+// If the State has meanwhile changed in a way that conflicts with the View, the operation does nothing and returns
+// false.
 //
 // Check verifies these invariants:
 //
@@ -26,8 +27,8 @@ import (
 // model checker runs both forms.
 //
 // Deviation: in a ring of fewer than r+1 nodes, a successor list of r entries would wrap around. The list therefore
-// ends before it would reach or pass the node itself. No list is cut short this way in a ring that satisfies the
-// invariant of [Zave], which requires r+1 principals (see [Property]).
+// ends before it would reach or pass the node itself. This never happens in a ring that is large enough for the paper's
+// proof; see [SufficientPrincipals].
 type State struct {
 	self    Ref
 	pred    Ref
@@ -68,9 +69,8 @@ func (s *State) Ideal(members []Ref) {
 	s.fingers = s.idealFingers(members, func(at int) Ref { return members[at] })
 }
 
-// IdealFingers sets the fingers to the values that they have in a converged ring of the given members. For each finger,
-// IdealFingers passes up to n candidates (see [State.Candidates]) to the function choose, which returns the candidate
-// to use.
+// IdealFingers fills the finger table as it would be in a converged ring of the given members. For each entry, it
+// passes up to n candidates (see [State.Candidates]) to the given function, which returns the candidate to use.
 func (s *State) IdealFingers(members []Ref, n int, choose func(candidates []Ref) Ref) {
 	s.fingers = s.idealFingers(members, func(at int) Ref {
 		end := min(at+n, len(members))
@@ -123,12 +123,14 @@ func (s *State) View() View {
 	return View{Self: s.self, Pred: s.pred, Succs: slices.Clip(s.succs)}
 }
 
-// Join inserts this node into the ring, given the view m of the node that will precede it. It copies m's successor list
-// and makes m.Self the predecessor [Zave, Join]. If this node does not lie between m.Self and m's first successor, Join
-// returns false, and the caller must repeat the lookup that found m.
+// Join inserts this node into the ring. The argument is the view of the node that will precede this node. Join makes
+// that node the predecessor and copies its successor list, as in the Join operation of [Zave].
 //
-// If this node has restarted with its old identifier, its old entry may still be first in m's successor list. Join then
-// skips that entry and copies the rest.
+// Join returns false if this node does not lie between the intended predecessor and the predecessor's first successor.
+// The caller must then look up the predecessor again.
+//
+// If this node has restarted with its old identifier, its old entry may still be first in the predecessor's successor
+// list. Join then skips that entry and copies the rest.
 func (s *State) Join(m View) bool {
 	succs := m.Succs
 	if len(succs) > 0 && succs[0].ID == s.self.ID {
@@ -150,9 +152,12 @@ func (s *State) Join(m View) bool {
 	return true
 }
 
-// AdoptSuccessor replaces the successor list with v.Self followed by v.Succs. The view v must be a fresh response from
-// v.Self. AdoptSuccessor returns false and changes nothing unless v.Self is the current successor [Zave,
-// StabilizeFromSuccessor] or lies between this node and the current successor [Zave, StabilizeFromPredecessor].
+// AdoptSuccessor makes a peer this node's successor, and copies the peer's successor list as the rest of this node's
+// list. The argument is the peer's view, which the caller must have just fetched from the peer.
+//
+// The peer must be the current successor, or must lie between this node and the current successor. Otherwise
+// AdoptSuccessor changes nothing and returns false. The two cases are the operations StabilizeFromSuccessor and
+// StabilizeFromPredecessor in [Zave].
 //
 // If this node was alone, AdoptSuccessor also sets the predecessor to the last node in the new list, which is the
 // closest predecessor known. Without a predecessor, this node would claim the whole ring until another node notified
@@ -176,9 +181,9 @@ func (s *State) AdoptSuccessor(v View) bool {
 	return true
 }
 
-// Closer checks whether another node has joined between this node and its successor. The argument v is the successor's
-// view. Closer returns v.Pred and reports whether v.Pred lies between this node and v.Self. If so, v.Pred may be the
-// correct successor, but the caller must contact v.Pred before adopting it.
+// Closer checks whether another node has joined between this node and its successor. The argument is the successor's
+// view. Closer returns the successor's predecessor, and reports whether that node lies between this node and the
+// successor. If so, the returned node may be the correct successor, but the caller must contact it before adopting it.
 func (s *State) Closer(v View) (Ref, bool) {
 	return v.Pred, Between(s.self.ID, v.Pred.ID, v.Self.ID)
 }
@@ -203,11 +208,11 @@ func (s *State) AdoptPredecessor(p Ref) bool {
 	return true
 }
 
-// ReplacePredecessor replaces an unresponsive predecessor with p [Zave, Rectify]. The parameter dead is the
+// ReplacePredecessor replaces an unresponsive predecessor with p [Zave, Rectify]. The first argument is the
 // unresponsive node. If that node is no longer the predecessor, ReplacePredecessor returns false.
 //
-// The replacement p may be this node itself only if the successor list is empty. A node that is its own predecessor
-// claims the whole ring, which is wrong while it has a successor.
+// A node that is its own predecessor claims the whole ring. The replacement may therefore be this node itself only if
+// the successor list is empty.
 func (s *State) ReplacePredecessor(dead, p Ref) bool {
 	if s.pred != dead || p == dead || p.ID == s.self.ID && len(s.succs) > 0 || mutantPredecessorKept.on() {
 		return false

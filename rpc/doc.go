@@ -5,8 +5,8 @@
 // Errors keep their identity across the network: errors.Is matches the same sentinel errors for the caller as on the
 // server. After a failed write, [MaybeApplied] reports whether the write may have taken effect.
 //
-// Most types here are aliases of types in internal packages, where their fields and methods are documented. The
-// packages under rpc/internal are "server" and "gate" (accepting RPCs), "client" and "peers" (sending RPCs), "link" and
-// "frames" (connections), "self" (the server's identity), "metrics" (traffic counters) and "wire" (message validation
-// and conversion).
+// Most types here are aliases of types in internal packages, where their fields and methods are documented. Under
+// rpc/internal, the packages "server" and "gate" accept RPCs, and "client" and "peers" send them. The packages "link"
+// and "frames" manage connections. Package "self" holds the server's identity, "metrics" counts traffic, and "wire"
+// validates and converts messages.
 package rpc

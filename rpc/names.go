@@ -35,9 +35,8 @@ type Candidate = node.Candidate
 // instead. The error identifies that ring, and matches [ErrRingExists].
 type RingExistsError = node.RingExistsError
 
-// Local holds the identity of the local server, as presented to other servers and to clients. The local server's
-// [Peers] and [Server] must be given the same Local. Do not change the Local's exported fields after creating the Peers
-// or the Server.
+// Local holds the identity that the local server presents to other servers and to clients. Pass the same Local value to
+// [NewPeers] and [NewServer], and do not change its exported fields afterward.
 type Local = self.Local
 
 // Metrics is a prometheus.Collector of RPC and traffic metrics. Use the same Metrics for incoming RPCs ([Server]) and
@@ -53,9 +52,11 @@ type RemoteError = wire.RemoteError
 // [Server].
 //
 // Each method returns the values as the receiving server would see them, and the encoded size in bytes. The size
-// excludes gRPC and HTTP/2 framing, which adds a few bytes on an open connection. For a call that Peers would batch
-// with others, the size is that of a batch that contains only this call. For a Neighbors response, Wire always reports
-// the full size, although a real server omits the contents if they have not changed since its previous response.
+// excludes gRPC and HTTP/2 framing, which adds a few bytes on an open connection.
+//
+// The sizes ignore two optimizations. First, a real server batches some calls, but Wire counts each such call as a
+// batch of its own. Second, a real server omits the contents of a Neighbors response if they have not changed, but Wire
+// always counts the full response.
 //
 // The zero Wire is ready to use and safe for concurrent use.
 type Wire = wire.Wire
@@ -74,15 +75,15 @@ type ClientConfig = client.ClientConfig
 // ErrRetryBudget means that an operation was not retried because too many of the client's operations were failing.
 var ErrRetryBudget = client.ErrRetryBudget
 
-// Here is an in-process connection from a [Client] to a server in the same program. The client passes operations
-// directly to this local server, and RPCs to the server's address bypass the network. While the local server is not
-// ready, the client uses other servers.
+// The type Here is an in-process connection from a [Client] to a server in the same program. The client passes
+// operations directly to this local server, and RPCs to the server's address bypass the network. While the local server
+// is not ready, the client uses other servers.
 type Here = client.Here
 
 // Hop describes one of the RPCs that the client sent while looking up a key's owner.
 type Hop = client.Hop
 
-// Member is a virtual node found by Client.Ring.
+// Member describes one virtual node in the result of Client.Ring, which lists the ring's nodes.
 type Member = client.Member
 
 // OpError is the error type of Client operations. It wraps the error of the last attempt. An OpError matches
@@ -131,13 +132,14 @@ type Processor = server.Processor
 // Server handles RPCs from other servers, clients and operators. It always serves RingService, ReplicaService,
 // KVService, and the standard gRPC health and reflection services. [ServerOptions] enables the other services.
 //
-// The Server passes requests to a [Processor], which is normally a node.Process. Until the Processor is set, every RPC
-// of RingService, ReplicaService and KVService except Hello fails with node.ErrNotReady. While the Processor is set but
-// not yet ready, operations that must be forwarded to another server still fail with that error.
+// The Server passes requests to a [Processor], which is normally a node.Process. Until the Processor is set, the RPCs
+// of the three services above fail with node.ErrNotReady, and only the Hello RPC works. After that, operations that
+// must be forwarded to another server keep failing with the same error until the Processor is ready.
 type Server = server.Server
 
-// Listener is a callback for the self-check, a feature with which servers check their own responses for consistency. It
-// receives the records, called notes, that another server made of its responses. It must not block.
+// Listener is a callback for the self-check, a feature with which servers check their own responses for consistency.
+// Each server keeps records of its responses, called notes. The callback receives the notes that another server has
+// sent, and must not block.
 type Listener = server.Listener
 
 // ServerOptions configures a Server. The zero value is valid.
@@ -154,8 +156,8 @@ var (
 	// ErrWrongProcess means that an admin RPC reached a different server than the one specified with [ForProcess]. The
 	// RPC had no effect. Before you retry, check which server is listening at the address.
 	ErrWrongProcess = wire.ErrWrongProcess
-	// ErrRestored means that a prefix watch ended because the ring was restored from a backup. The keys that the watch
-	// has reported may no longer exist, or may have older values. Discard them and start a new watch.
+	// ErrRestored means that a prefix watch ended because the ring was restored from a backup. The restore may have
+	// undone changes that the watch has already reported. Discard the watch's results and start a new watch.
 	ErrRestored = wire.ErrRestored
 	// ErrClosed means that the Peers or Client was closed before or during the call.
 	ErrClosed = wire.ErrClosed
@@ -165,9 +167,8 @@ var (
 // call is safe to retry on any server. If the result is true, a write is safe to retry only with the same request ID.
 func MaybeApplied(err error) bool { return wire.MaybeApplied(err) }
 
-// Answered takes the error of a failed gRPC call to addr, and returns the error that the server itself responded with.
-// It returns nil if the failure came from the transport or from a proxy instead. In that case the call may not have
-// reached the server.
+// Answered extracts the server's own error from a failed gRPC call to addr. It returns nil if the failure came from the
+// transport or from a proxy instead of the server. In that case the call may not have reached the server.
 func Answered(addr string, err error) *RemoteError { return wire.Answered(addr, err) }
 
 // ParseClusterID parses the output of ClusterID.String.
@@ -185,7 +186,8 @@ func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 	return link.NewConn(addr, opts...)
 }
 
-// WithPass returns the NewConn options for connecting to an encrypted ring. A nil pass selects plaintext.
+// WithPass returns the options that [NewConn] needs to connect to an encrypted ring with the given credentials. If the
+// credentials are nil, the connection uses plaintext.
 func WithPass(p *access.Pass) []grpc.DialOption { return link.WithPass(p) }
 
 // Enter presents a join token to the server at addr (HOST:PORT), and returns the secrets and the name of that server's
@@ -220,8 +222,8 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 }
 
 // Assemble waits until enough servers have found each other to bootstrap a new ring; see node.Assembly.Gather. The
-// argument expect is the required number of servers. On every server, Assemble returns the same members and the same
-// cluster ID. Pass both to node.Process.Bootstrap.
+// argument named "expect" is the required number of servers. On every server, Assemble returns the same members and the
+// same cluster ID. Pass both to node.Process.Bootstrap.
 //
 // Every server must call Assemble with the same required number. The servers must be able to reach each other through
 // the seed addresses, directly or indirectly. The local [Server] must already be serving, because the other servers
@@ -265,12 +267,13 @@ func WithPeerMetrics(m *Metrics) PeersOption {
 	return peers.WithPeerMetrics(m)
 }
 
-// ForProcess returns a context that addresses AdminService RPCs to one specific server. The parameter process is that
+// ForProcess returns a context that addresses AdminService RPCs to one specific server. The second argument is that
 // server's ID, as reported in its StatusResponse and Hello. A server with a different ID rejects the RPCs with
 // [ErrWrongProcess].
 //
-// Servers that run an older version do not check the ID. To be safe with those servers too, compare the ID in the
-// server's StatusResponse with the ID that you expect before you send an RPC that changes anything.
+// Servers that run an older version do not check the ID. If you may reach such a server, check the ID yourself before
+// you send an RPC that changes anything: request the server's status, and compare the ID in the response with the
+// expected ID.
 func ForProcess(ctx context.Context, process []byte) context.Context {
 	return server.ForProcess(ctx, process)
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Coverage records how long one of the scenario's checks was active during a run. A run that passes says nothing about
-// the time during which the check was inactive.
+// Coverage records how long one of the scenario's checks was active during a run. A passing run proves nothing about
+// the periods in which the check was inactive.
 type Coverage struct {
 	Check  string        // one of the Cover constants
 	Active time.Duration // virtual time during which the check was active
@@ -36,8 +36,10 @@ func (e *UncheckedError) Error() string {
 }
 
 // Unchecked returns an *UncheckedError if an enabled check was active for at most 0.1% of the run, which is too short
-// to prove anything. Otherwise it returns nil. The check for stale reads (CoverReads) is exempt, because it is only one
-// part of Checks.Data and the other parts are always active.
+// to prove anything. Otherwise it returns nil.
+//
+// The check for stale reads (CoverReads) never causes this error. It is only one of several data checks (Checks.Data),
+// and the other data checks are always active.
 func (r *Result) Unchecked() error {
 	var never []string
 	for _, c := range r.Checked {

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Internet is a Latency based on network coordinates, as in Vivaldi (Dabek et al., SIGCOMM 2004). Each host has a point
-// on a plane and a height. The height models the delay of the host's access link. The round-trip time between two hosts
-// is their distance plus both heights. Round-trip times are therefore constant, symmetric and obey the triangle
+// Internet is a latency model based on network coordinates, as in Vivaldi (Dabek et al., SIGCOMM 2004). Each host has a
+// point on a plane and a height. The height models the delay of the host's access link. The round-trip time between two
+// hosts is their distance plus both heights. Round-trip times are therefore constant, symmetric and obey the triangle
 // inequality. In real networks, this is only approximately true.
 //
 // Hosts cluster around three centers. The 10th, 50th, 90th and 99th percentiles of the round-trip time are 31, 140, 290

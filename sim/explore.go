@@ -36,17 +36,17 @@ type Explored struct {
 	Err   error  // the error of that check
 }
 
-// Explore searches for an event order, or schedule, under which the drill fails a check. Explore tries every schedule
-// in which at most o.Departures steps are delayed, and stops at the first failure. Each schedule runs from the start of
-// the drill.
+// Explore is a model checker. It searches for an event order, or schedule, under which the drill fails a check. Explore
+// tries every schedule with up to a given number of delayed steps (ExploreOptions.Departures), and stops at the first
+// failure. Each schedule runs from the start of the drill.
 //
 // Steps normally run in first-in, first-out order. A reordering delays one step until the step's host has executed some
 // other steps. Such a delay models a late message, a slow timer or a preempted task.
 //
 // The search is pruned in two ways. First, Explore reorders only steps of the same host. This is enough because hosts
-// interact only through messages, and messages can be delayed too. Second, Explore abandons a schedule that reaches a
-// state that has already been reached with the same number of reorderings or fewer. Two states count as equal if the
-// hashes of the nodes' states match and the same steps are pending.
+// interact only through messages, and messages can be delayed too. Second, Explore abandons a schedule when it arrives
+// at a known state, unless it has used fewer reorderings to get there than any earlier schedule. Two states count as
+// equal if the hashes of the nodes' states match and the same steps are pending.
 //
 // If ctx ends, Explore returns the results so far and ctx's error.
 func Explore(ctx context.Context, d *Drill, o ExploreOptions) (*Explored, error) {

@@ -43,12 +43,12 @@ type Gossip struct {
 	LateBy time.Duration
 }
 
-// DefaultGossip returns the parameters that chordd uses by default, with no false or delayed reports. Set the field On
-// in the result to enable gossip.
+// DefaultGossip returns the gossip parameters that chordd uses by default. It injects no false or delayed failure
+// reports. To enable gossip, set Gossip.On in the result.
 func DefaultGossip() Gossip { return PacedGossip(1500 * time.Millisecond) }
 
-// PacedGossip returns the parameters that match rpc/gossip.PacedConfig(pace), where pace is the interval between
-// probes. Set the field On in the result to enable gossip.
+// PacedGossip returns the gossip parameters for the given interval between probes. They match the parameters that
+// rpc/gossip.PacedConfig gives a real server. To enable gossip, set Gossip.On in the result.
 func PacedGossip(pace time.Duration) Gossip {
 	g := Gossip{Probe: pace, Suspicion: 1, Spread: pace / 2, Fanout: 3, News: 10, Retransmit: 4, Rejoin: time.Minute, Missed: 0.15, Sync: 30 * pace, Object: 5 * pace}
 	switch {
@@ -61,7 +61,7 @@ func PacedGossip(pace time.Duration) Gossip {
 }
 
 // Detection returns a random sample of the failure detection time. That is the time from a crash until the first server
-// declares the crashed server dead. The argument n is the number of servers in the cluster, and the argument probers is
+// declares the crashed server dead. The first argument is the number of servers in the cluster. The second argument is
 // how many of those servers can send probes.
 func (g Gossip) Detection(n, probers int, r *Rand) time.Duration {
 	probed := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe) * float64(n) / float64(max(probers, 1)))
@@ -70,10 +70,10 @@ func (g Gossip) Detection(n, probers int, r *Rand) time.Duration {
 }
 
 // Reach returns a random sample of the time that an update takes to reach a given server in a cluster of n servers. The
-// parameter changes is the number of updates that are spreading at the same time.
+// second argument is the number of updates that are spreading at the same time.
 //
-// The number of informed servers grows logistically. Once per Spread interval, each informed server sends a message to
-// Fanout other servers. A message carries at most g.News updates.
+// The number of informed servers grows logistically. Once per interval (Gossip.Spread), each informed server sends a
+// message to a fixed number of other servers (Gossip.Fanout). Gossip.News limits the number of updates in one message.
 func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	const edge = 1e-3 // the very first and last are drawn from a curve that has no end
 	u := min(max(r.Float64(), edge), 1-edge)
@@ -82,15 +82,16 @@ func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 	return time.Duration(max(rounds, 0) * backlog * float64(g.Spread))
 }
 
-// Reunion returns a random sample of the time from the end of a partition until one of n servers first tries to contact
-// the members that were declared dead during the partition.
+// Reunion returns a random sample of the time from the end of a network partition until the first attempt to reconnect.
+// During the partition, each side has declared the other side dead. The wait ends when one of n servers tries to
+// contact those members again.
 func (g Gossip) Reunion(n int, r *Rand) time.Duration {
 	return time.Duration(rand.New(r).ExpFloat64() * float64(g.Rejoin) / float64(max(n, 1)))
 }
 
 // Return returns a random sample of how long a server takes, after a partition, to learn that a member of the other
-// side is alive. The time starts at the first contact between the sides; see [Gossip.Reunion]. The parameter n is the
-// number of servers in the cluster, and the parameter changes is the number of members that return at once.
+// side is alive. The time starts at the first contact between the sides; see [Gossip.Reunion]. The first argument is
+// the number of servers in the cluster. The second argument is the number of members that return at once.
 //
 // The returning member first learns, from gossip or a probe, that it was declared dead. It then spreads a refutation. A
 // server that misses the refutation learns that the member is alive at the next full state sync.

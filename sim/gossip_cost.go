@@ -23,13 +23,13 @@ const (
 	lingers         = 30  // times Probe: how long memberlist remembers the dead, and then until it has probed everybody once more
 )
 
-// Cost estimates the gossip traffic per server in a cluster of n servers. The arguments joins and deaths are rates per
-// second.
+// Cost estimates the gossip traffic per server in a cluster of n servers. The other two arguments are the numbers of
+// servers that join and that fail per second.
 //
 // A join causes one update, which names the new server. A death causes two updates, a suspicion and a confirmation.
 // Each of these updates contains two server names: the dead server's and the reporting server's.
 //
-// Every server retransmits each update Retransmit × log10(m) times, where m counts the live and the recently dead
+// Every server resends each update g.Retransmit × log10(m) times, where m is the number of live and recently dead
 // members. If the messages cannot carry that many updates, each update is retransmitted fewer times. Updates are
 // piggybacked on probes and probe responses. While updates are queued, a server also sends dedicated messages.
 //

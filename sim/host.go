@@ -125,8 +125,8 @@ func (h *Host) Identity() node.Identity {
 	return id
 }
 
-// Process returns the server that runs on the host, or nil. Its blocking methods (Do, Lookup, Join, Leave) may be
-// called only inside Go or Call.
+// Process returns the server that runs on the host, or nil. Call the server's blocking methods (Do, Lookup, Join,
+// Leave) only from a function that you pass to [Host.Go] or [Host.Call].
 func (h *Host) Process() *node.Process { return h.process }
 
 // Running reports whether a server runs on the host. A paused server counts as running.
@@ -155,9 +155,9 @@ func (h *Host) truly(d time.Duration) time.Duration {
 	return time.Duration(float64(d) / (1 + h.traits.drift))
 }
 
-// SetClock sets the host's clock to the true time plus offset. The argument drift is the rate at which the clock gains
-// time after the call: with a drift of 0.01, the clock gains one second every 100 seconds. The drift must be greater
-// than -1. The drift also affects timers that are set after the call.
+// SetClock sets the host's clock to the true time plus offset. The second argument is the drift, which is the rate at
+// which the clock gains time after the call: with a drift of 0.01, the clock gains one second every 100 seconds. The
+// drift must be greater than -1. The drift also affects timers that are set after the call.
 func (h *Host) SetClock(offset time.Duration, drift float64) {
 	t := h.trait()
 	t.offset, t.since, t.drift = offset, h.w.now, drift

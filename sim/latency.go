@@ -26,7 +26,7 @@ func newLatency(spec LatencySpec, seed uint64) (Latency, error) {
 	return NewInternet(seed), nil
 }
 
-// Constant is a Latency that is the same for every message.
+// Constant is a latency model in which every message has the same delay.
 type Constant time.Duration
 
 // OneWay implements Latency.
@@ -40,7 +40,7 @@ func (u UniformLatency) OneWay(_, _ int, r *Rand) time.Duration {
 	return u.Min + time.Duration(r.Float64()*float64(u.Max-u.Min+1))
 }
 
-// Exponential is a Latency that draws each message's delay from an exponential distribution. The value of an
+// Exponential is a latency model that draws each message's delay from an exponential distribution. The value of an
 // Exponential is the mean delay. The Chord paper (ToN 2003, section V-A) uses this model with a mean of 50 ms.
 type Exponential time.Duration
 

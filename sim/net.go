@@ -2,11 +2,11 @@ package sim
 
 import "time"
 
-// Latency models the network delay between hosts. An implementation may draw from the random stream that is passed to
-// OneWay. Apart from that, a delay must not depend on earlier calls.
+// Latency models the network delay between hosts. An implementation may use the random number generator that is passed
+// to OneWay, but must not keep any other state that makes a delay depend on earlier calls.
 type Latency interface {
-	// OneWay returns the delay of a message from one host to another. The delay must not be negative. The parameters named
-	// "from" and "to" are the numbers of the sending and the receiving host, and r is the network's random stream.
+	// OneWay returns the delay of a message from one host to another. The delay must not be negative. The arguments are
+	// the number of the sending host, the number of the receiving host, and the network's random number generator.
 	OneWay(from, to int, r *Rand) time.Duration
 }
 

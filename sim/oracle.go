@@ -26,9 +26,9 @@ type change struct {
 	came bool
 }
 
-// NewOracle returns an empty oracle. The oracle remembers each join and departure for the duration horizon, which must
-// exceed the longest lookup. The parameter reach is the length of a successor list. [Oracle.Group]
-// needs this length to choose replicas as a node would.
+// NewOracle returns an empty oracle. The first argument is how long the oracle remembers each join and departure, and
+// must be longer than any lookup takes. The second argument is the length of a successor list, which [Oracle.Group]
+// needs in order to choose replicas as a node would.
 func NewOracle(horizon time.Duration, reach int) *Oracle {
 	return &Oracle{
 		nodes:   btree.NewG(32, func(a, b ring.Ref) bool { return a.ID.Less(b.ID) }),

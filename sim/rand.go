@@ -8,9 +8,9 @@ type Rand struct{ state uint64 }
 
 var _ rand.Source = (*Rand)(nil)
 
-// NewRand returns a new random stream, which is determined by the three arguments. The arguments purpose and number
-// distinguish the streams of one seed. Streams that differ in any argument are independent. Drawing more numbers from
-// one stream therefore does not affect other streams.
+// NewRand returns a new random stream, which is determined by the three arguments. The second and third arguments are
+// arbitrary labels, which let you derive many streams from one seed. Streams that differ in any argument are
+// independent. Drawing more numbers from one stream therefore does not affect other streams.
 func NewRand(seed uint64, purpose string, number int) *Rand {
 	r := stream(seed, purpose, number)
 	return &r

@@ -54,7 +54,8 @@ func perNode(n uint64, nodeSeconds float64) float64 {
 	return float64(n) / nodeSeconds
 }
 
-// LookupTotals counts lookups. A lookup whose server stopped before it finished is counted only in Aborted.
+// LookupTotals counts the lookups of a run. If a server stops before its lookup has finished, that lookup is counted
+// only in the Aborted field.
 type LookupTotals struct {
 	Right   int // returned the correct owner
 	Late    int // subset of Right: the returned node lost ownership before the lookup ended
@@ -71,8 +72,8 @@ type LookupTotals struct {
 // Done returns the number of finished lookups: right, wrong or failed.
 func (t *LookupTotals) Done() int { return t.Right + t.Wrong + t.Failed }
 
-// OpTotals counts operations of one kind. An operation whose server stopped before it finished is counted only in
-// Aborted.
+// OpTotals counts the operations of one kind. If a server stops before its operation has finished, that operation is
+// counted only in the Aborted field.
 type OpTotals struct {
 	Done    int
 	Missing int // subset of Done: the key did not exist
@@ -114,7 +115,8 @@ type Operation struct {
 	Level    node.Level
 	Begin    time.Duration
 
-	// The remaining fields are set when the operation ends.
+	// End is the time at which the operation ended. This field and the fields below it are set only once the operation
+	// has ended.
 	End      time.Duration
 	Outcome  Outcome
 	Late     bool // a successful lookup returned a node that is no longer the owner
@@ -154,8 +156,8 @@ type Observer struct {
 // Event is a churn or fault event.
 type Event struct {
 	At time.Duration
-	// Kind is join, restart, leave, crash, group, or the Kind of a Fault. The end of a fault is reported as the fault's
-	// Kind with the suffix "-end".
+	// Kind names the event. For churn, it is "join", "restart", "leave", "crash" or "group". For the start of a fault,
+	// it is the value of Fault.Kind. For the end of a fault, it is that value with the suffix "-end".
 	Kind string
 	Node int    // number of the host, or -1 for several hosts or the network
 	Note string // details

@@ -82,38 +82,39 @@ const (
 	LatencyMatrix      = "matrix"
 )
 
-// Churn describes a pattern in which servers join, leave and crash. Several Churn entries can be active at once. While
-// one entry keeps a server down, the other entries do not affect that server.
+// Churn describes a pattern in which servers join, leave and crash. Several such patterns can be active at once. While
+// one pattern keeps a server down, the other patterns do not affect that server.
 type Churn struct {
 	Kind  string        // sessions, poisson, flash-crowd, trace or groups
 	From  time.Duration // start time
 	Until time.Duration // end time; default Scenario.Duration
 
-	// On is the distribution of uptimes if Kind is "sessions". Each server alternates between an uptime drawn from On and
-	// a downtime drawn from Off.
+	// On is the distribution of a server's uptimes, and applies if Kind is "sessions". With that kind of churn, each
+	// server alternates between being up and being down. The field named "Off" gives the distribution of the downtimes.
 	On Distribution
-	// Off is the distribution of downtimes. If Off is not set, the behavior depends on Kind: with "sessions", a server
-	// returns immediately, and with "poisson" or "groups", it never returns.
+	// Off is the distribution of a server's downtimes. If the field is not set, the behavior depends on the kind of
+	// churn. With "sessions", a server returns immediately. With "poisson" or "groups", a server never returns.
 	Off    Distribution
 	Absent float64 // fraction of servers that are down at the start
 
-	// Return says how a server comes back after its downtime. It applies if Kind is "sessions" or "groups", or if Kind is
-	// "poisson" and Off is set.
+	// Return says whether a server comes back with its old disk after a downtime. It applies if Kind is "sessions" or
+	// "groups". It also applies if Kind is "poisson" and a distribution of downtimes is set.
 	Return string // same (default): the server restarts with its disk; new: an empty server replaces it
 
-	// Leave applies if Kind is "sessions" or "flash-crowd".
+	// Leave is the probability of a graceful departure. It applies if Kind is "sessions" or "flash-crowd".
 	Leave float64 // probability that a server leaves gracefully instead of crashing
 
-	// Joins, Leaves and Crashes apply if Kind is "poisson". They are rates in events per second across the whole ring.
+	// The fields Joins, Leaves and Crashes are the rates of those events, in events per second across the whole ring.
+	// They apply if Kind is "poisson".
 	Joins   float64
 	Leaves  float64
 	Crashes float64
-	// Floor is the minimum number of live servers: this entry takes no server down once only Floor servers are left. It
-	// applies if Kind is "poisson" or "groups". The default is Node.Successors + 1.
+	// Floor is the minimum number of live servers. This churn pattern takes no more servers down once the ring has
+	// shrunk to that size. The field applies if Kind is "poisson" or "groups". The default is Node.Successors + 1.
 	Floor int
 
-	// Count is the number of servers that join if Kind is "flash-crowd". The joins are evenly spaced between the times
-	// Churn.From and Churn.From + Churn.Within.
+	// Count is the number of servers that join if Kind is "flash-crowd". The joins are evenly spaced over a period that
+	// starts at Churn.From and lasts for Churn.Within.
 	Count  int
 	Within time.Duration
 	Stay   Distribution // how long each of the new servers stays; default: until the run ends
@@ -121,8 +122,8 @@ type Churn struct {
 	// File names the trace file to replay if Kind is "trace". The file has "time,node,event" rows; see ReadTrace.
 	File string
 
-	// Interval applies if Kind is "groups", which makes the servers of one group (see Scenario.Groups) fail together.
-	// Interval is the mean time between two such failures. The times are exponentially distributed.
+	// Interval is the mean time between two group failures, in which all servers of one group fail together (see
+	// Scenario.Groups). The actual times are exponentially distributed. The field applies if Kind is "groups".
 	Interval time.Duration
 	Share    float64 // fraction of the group's servers that crash; default 1
 }
@@ -160,8 +161,9 @@ type Workload struct {
 	Op    string  // lookup, put, get, delete, cas, incr or touch
 	Style string  // for lookup: iterative (default) or recursive
 	Rate  float64 // operations per second
-	// Per says how Rate is applied. With "global" (the default), Rate is the total for the ring, and random servers issue
-	// the operations. With "node", Rate applies to each server.
+	// Per says whether the Rate field is a total or a per-server rate. With "global" (the default), the rate is the
+	// total for the ring, and random servers issue the operations. With "node", each server issues operations at that
+	// rate.
 	Per   string
 	From  time.Duration // start time
 	Until time.Duration // end time; default Scenario.Duration
@@ -199,20 +201,22 @@ type Fault struct {
 	Kind string        // one of the Fault constants
 	At   time.Duration // start time
 	For  time.Duration // duration; 0 means until the end of Scenario.Duration
-	// Every is the mean interval between repetitions of the fault, counted from the fault's start time. The intervals are
-	// random and exponentially distributed. If the field is 0, the fault occurs once.
+	// The field named "Every" makes the fault repeat. It is the mean interval between repetitions, counted from the
+	// fault's start time. The intervals are random and exponentially distributed. If the field is 0, the fault occurs
+	// once.
 	Every time.Duration
 	Until time.Duration // when repetitions stop; default Scenario.Duration
 
-	// The servers that the fault affects. Set at most one of these fields. Random choices are drawn again for each
-	// repetition.
+	// The fields Nodes, Count, Share and Group select the servers that the fault affects. Set at most one of these
+	// fields. If servers are selected at random, each repetition of the fault selects them again.
 	Nodes []int   // these servers, by number
 	Count int     // this many random servers
 	Share float64 // this fraction of the servers, chosen at random
 	Group int     // the servers of this group (see Scenario.Groups); the first group is 1
 
-	// Shares applies only to a partition fault. It splits all servers at random into sides with these relative sizes.
-	// Without Shares, a partition isolates the affected servers from the rest.
+	// Shares applies only to a network partition. It lists the relative sizes of the partition's sides, and all servers
+	// are assigned to those sides at random. If the list is empty, the partition isolates the affected servers from the
+	// rest.
 	Shares      []float64
 	Probability float64       // for loss and duplicate: overrides the value in Network for all messages
 	Factor      float64       // for slow and disk: multiplies the message or sync latency
@@ -237,8 +241,8 @@ const (
 
 // Checks selects what is verified during a run. A failed check ends the run and is reported in Result.Violation.
 type Checks struct {
-	// Every is the interval between checks of the whole ring. If the interval is 0, the whole ring is checked only at the
-	// start of the run and during the recovery period at the end (Scenario.Heal).
+	// The field named "Every" is the interval between checks of the whole ring. If the interval is 0, the whole ring is
+	// checked only at the start of the run and during the recovery period at the end (Scenario.Heal).
 	Every   time.Duration
 	Ring    bool // the ring's structure is correct; see ring.CheckRing
 	Lookups bool // every lookup returns the correct owner; if false, wrong lookups are only counted

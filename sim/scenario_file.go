@@ -49,8 +49,8 @@ func ReadScenario(name string) (Scenario, error) {
 	return ParseScenario(name, text)
 }
 
-// ParseScenario is like ReadScenario, but parses text instead of reading a file. The parameter called "name" is the
-// file name to use in errors. Relative paths in the scenario are resolved against the directory part of that file name.
+// ParseScenario is like ReadScenario, but parses text instead of reading a file. The first argument is the file name to
+// use in errors. Relative paths in the scenario are resolved against the directory part of that file name.
 func ParseScenario(name string, text []byte) (Scenario, error) {
 	s := DefaultScenario()
 	d := decodeYAML(text, &s)

@@ -35,8 +35,8 @@ type Row struct {
 	Tasks   int     // suspended tasks
 }
 
-// Column describes one column of a run's time series. The field Of is a function that extracts the column's value from
-// a [Row].
+// Column describes one column of a run's time series. The field named "Of" is a function that extracts the column's
+// value from a [Row].
 type Column struct {
 	Name string // name in CSV and JSON files
 	Unit string // s, 1/s, B/s or empty

@@ -17,7 +17,7 @@ type ShrinkStats struct {
 // Shrink minimizes a failing scenario. The caller passes the scenario s and the error that running s returned. Shrink
 // searches for a smaller scenario that fails the same check. It tries a shorter duration, fewer nodes, fewer keys, and
 // fewer entries in the lists of faults, churn and workloads. The largest reductions are tried first. Shrink stops when
-// no reduction reproduces the failure, or after the given number of runs. The function progress may be nil.
+// no reduction reproduces the failure, or after the given number of runs. The progress callback may be nil.
 //
 // Shrink returns the smallest failing scenario and that scenario's failure. The third result is ctx's error if ctx
 // ended the search, and nil otherwise.

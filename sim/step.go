@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Step describes one event of a World. Usually the event has already been executed. Only the Options.Choose hook
-// receives steps that are still pending. A Step contains no pointers.
+// Step describes one event of a World. The Options.Choose hook receives steps that are still pending. Everywhere else,
+// a Step describes an event that has already been executed. A Step contains no pointers.
 type Step struct {
 	Seq    uint64        // unique number of the event, in order of creation
 	At     time.Duration // virtual time at which it ran or is due
@@ -16,7 +16,8 @@ type Step struct {
 	To     int    // number of the host that executes the step, or Harness
 }
 
-// Harness is the host number of steps that belong to the harness, the code that drives the world.
+// Harness is a special host number for steps that belong to no simulated machine. Those steps belong to the harness,
+// which is the code that drives the world.
 const Harness = -1
 
 // StepKind is what happens in a step.

@@ -9,21 +9,23 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// ClosedError reports that a key range is unavailable. The range has no owner because too few of its replicas take part
-// in the election.
+// ClosedError reports that a key range is unavailable. The range has no owner, because too few of its replicas are
+// available to elect one.
 //
-// A ClosedError always matches ErrConsistency. It also matches ErrKeysClosed, except when the range is only waiting for
-// another node to finish its election.
+// A ClosedError always matches ErrConsistency. It normally matches ErrKeysClosed too. It does not match ErrKeysClosed
+// if the range is merely waiting for an election that another node is running.
 type ClosedError struct {
 	Arc  ring.Arc // the unavailable key range
 	Keep []Member // the range's replica set; empty if no responding server knows the replica set
-	// Missed lists the replicas that are missing from the election of the range's owner. It is a subset of Keep.
+	// Missed lists the replicas that did not take part in the election of the range's owner. All of them also appear in
+	// the Keep field.
 	Missed []Member
-	// Err is the reason why the replicas listed in Missed are missing from the election.
+	// Err explains why the replicas in the Missed field did not take part in the election.
 	Err error
 
-	// Opens is the time left until the surviving replicas stop waiting for the missing replicas and elect an owner; see
-	// Config.ForgetDead. If Opens is 0, the range stays unavailable until a quorum is back.
+	// Opens is the time left until the range becomes available again without a quorum. At that point, the surviving
+	// replicas stop waiting for the missing replicas and elect an owner; see Config.ForgetDead. If Opens is 0, the
+	// range stays unavailable until a quorum is back.
 	Opens time.Duration
 }
 
@@ -67,8 +69,8 @@ func anyOf(members []Member, needed int) string {
 // Unwrap returns ErrConsistency and e.Err.
 func (e *ClosedError) Unwrap() []error { return []error{ErrConsistency, e.Err} }
 
-// Is reports whether target is ErrKeysClosed. It returns false if the range is only waiting for another node to finish
-// its election.
+// Is reports whether target is ErrKeysClosed. However, Is returns false if the range is merely waiting for an election
+// that another node is running.
 func (e *ClosedError) Is(target error) bool {
 	return target == ErrKeysClosed && !errors.Is(e.Err, ErrSuperseded)
 }

@@ -12,8 +12,8 @@ type Contact struct {
 	Lasts bool
 }
 
-// By converts a Contact from another server's clock to the local clock. The parameter theirs is a reading of the other
-// server's clock. The parameter ours is a reading of the local clock at the same moment.
+// By converts the times in a Contact from another server's clock to the local clock. The first argument is a reading of
+// the other server's clock. The second argument is a reading of the local clock at the same moment.
 func (c Contact) By(theirs, ours time.Time) Contact {
 	if c.Until.IsZero() {
 		return c
@@ -22,7 +22,8 @@ func (c Contact) By(theirs, ours time.Time) Contact {
 	return Contact{c.Since.Add(ahead), c.Until.Add(ahead), c.Lasts}
 }
 
-// Misses always returns 0, because repair delivers every write that a server has missed.
+// Misses always returns 0, and is kept only for compatibility. A server never misses writes permanently, because repair
+// delivers them when the server returns.
 func (c Contact) Misses(Contact) time.Duration { return 0 }
 
 // Standing holds the numbers of servers that one server considers alive and dead. The type remains for compatibility

@@ -5,8 +5,8 @@
 // The package has no state, takes no locks and makes no RPCs. Start with [Op] and [Record]. [Ballot], [Member] and
 // [Promise] describe which node owns a key range and which servers replicate it.
 //
-// In identifiers, a Process is a server, a Node is one of its virtual nodes, a Member is a replica, a Group is a
-// replica set, an Arc is a key range, and a Place is a position on the ring. Deed and Title are the former names of
-// Promise and Ballot, and remain in some field and method names. Package ring lists the papers that are cited as [Zave]
-// and [ToN].
+// In identifiers, "Process" means a server and "Node" means one of its virtual nodes. "Member" means a replica and
+// "Group" means a replica set. "Arc" means a key range and "Place" means a position on the ring. Deed and Title are the
+// former names of Promise and Ballot, and remain in some field and method names. Package ring lists the papers that are
+// cited as [Zave] and [ToN].
 package kv

@@ -21,8 +21,9 @@ func (o *Op) CheckCondition(latest *Record) error {
 	return nil
 }
 
-// Combine applies the operation to the given record, which must be the key's current record. Combine returns the new
-// value to store, and the number to report in Result.Number.
+// Combine applies the operation to the given record, which must be the key's current record. Its first result is the
+// new value to store. Its second result is the value for Result.Number: the sum after an increment, or the new length
+// after an append or prepend.
 func (o *Op) Combine(latest *Record) (value []byte, number int64, err error) {
 	switch {
 	case latest.Manifest && o.Kind.Builds():
@@ -64,14 +65,14 @@ func (o *Op) add(latest *Record) (int64, error) {
 	return n + o.Add, nil
 }
 
-// Unmet returns the ConditionError for a rejected operation. The parameter c is the reason for the rejection, and
-// the parameter latest is the key's current record.
+// Unmet builds the ConditionError for an operation whose condition was not met. The first argument is the reason for
+// the rejection, and the second argument is the key's current record.
 func Unmet(c Conflict, latest *Record) error {
 	return &ConditionError{Conflict: c, Found: latest.Exists(), Version: latest.Version}
 }
 
-// Show copies the value and metadata of the given record into r, which makes r the result of a get. The remaining TTL
-// is calculated from the given time. If the bare argument is true, Show copies only the metadata.
+// Show fills r with the result of a get, by copying the value and metadata of the given record. The remaining TTL is
+// calculated from the given time. If the last argument is true, Show copies only the metadata.
 func (r *Result) Show(now time.Time, newest *Record, bare bool) {
 	r.Version, r.Expires = newest.Version, newest.Expires
 	if r.Found = newest.Exists(); !r.Found {

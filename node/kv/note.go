@@ -8,7 +8,8 @@ import (
 // the traces to verify that the responses of all servers are consistent. All fields must be set. The functions are
 // called concurrently.
 type Notes struct {
-	// Chosen selects the keys to trace. It reports whether to trace operations on the keys at the given ring position.
+	// Chosen selects the keys to trace. It receives a key's ring position, and returns true if operations on that key
+	// should be traced.
 	Chosen func(place ring.ID) bool
 	// Turn returns a logical timestamp: a number that is higher on every call. If a checker compares the traces of several
 	// servers, those servers must share one Turn function.
@@ -35,9 +36,9 @@ const (
 
 // Note is one trace event. It describes either a response to a client or the assignment of a version.
 //
-// Begin and End are logical timestamps from Notes.Turn. The note for a read has both timestamps, and the read saw the
-// version at some time between the two. The note for an acknowledged write has only End. The note for the assignment of
-// a version has only Begin.
+// The Begin and End fields are logical timestamps from Notes.Turn. A read sets both fields, and observed its version at
+// some point between the two timestamps. An acknowledged write sets only the End field. The assignment of a version
+// sets only the Begin field.
 type Note struct {
 	Kind       NoteKind
 	By         string // address of the server that made the note

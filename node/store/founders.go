@@ -34,8 +34,8 @@ type founder struct {
 // Founders returns the list saved by SetFounders: the servers that bootstrapped a ring together with this server. The
 // list is empty if this server joined an existing ring.
 //
-// The second result is the cluster ID that the directory had when SetFounders was called. If the directory's cluster ID
-// has changed since then, the bootstrap is complete.
+// The second result is the cluster ID that the directory had before the bootstrap. Compare it with the directory's
+// current cluster ID: if the two differ, the bootstrap has completed.
 func (d *Dir) Founders() (list []kv.Candidate, old [16]byte, err error) {
 	name := filepath.Join(d.path, foundersName)
 	raw, err := os.ReadFile(name)
@@ -72,9 +72,9 @@ func (d *Dir) SetFounders(list []kv.Candidate) error {
 }
 
 // Refound permanently stores the server's cluster ID after its ring has been re-created, for example from a backup.
-// Unlike SetRing, it can replace an existing ID. Call Refound only after the server's store has saved its election
-// state (see kv.Promise). The ID may also stay the same, which happens if other servers were still running the old
-// ring.
+// Unlike SetRing, it can replace an existing ID. The new ID may also equal the old one, which happens if other servers
+// were still running the old ring. Call Refound only after the server's store has saved its election state (see
+// kv.Promise).
 func (d *Dir) Refound(cluster [16]byte) error {
 	return d.update(func(id *identity) { id.Cluster, id.Format = cluster, identityFormat })
 }

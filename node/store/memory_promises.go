@@ -55,8 +55,9 @@ func (m *Memory) Deeds() ([]kv.Promise, error) {
 	return slices.Clone(d.all), nil
 }
 
-// SetDeeds updates the stored election state atomically. It deletes the promises whose key ranges end at the positions
-// listed in gone, and then stores each entry of the parameter promises. SetDeeds implements kv.Store.
+// SetDeeds updates the stored election state atomically. The state consists of one kv.Promise per key range. SetDeeds
+// first deletes the promises whose key ranges end at the positions in the first argument. It then stores the promises
+// in the second argument. SetDeeds implements kv.Store.
 func (m *Memory) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	d := m.own()
 	d.mu.Lock()

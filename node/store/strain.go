@@ -26,9 +26,9 @@ const (
 
 var _ kv.Strainer = (*Pebble)(nil)
 
-// Strained returns an error if the store cannot accept writes or its disk is slow. It implements kv.Strainer. Slow
-// syncs make the disk count as slow only in the mode SyncAlways, because writes do not wait for syncs in the other
-// modes.
+// Strained is the store's health check, and implements kv.Strainer. It returns an error if the store cannot accept
+// writes or its disk is slow. Slow disk syncs count as a problem only in the mode SyncAlways, because that is the only
+// mode in which writes wait for syncs.
 func (p *Pebble) Strained() error {
 	if err := p.Writable(); err != nil {
 		return err

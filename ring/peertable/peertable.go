@@ -16,11 +16,11 @@ type Table struct {
 // table grows, up to [MostRows] rows.
 type Row [8]atomic.Uint64
 
-// MostRows is the maximum number of rows in a Table. A table of that size takes 32 KB and has 4,096 slots, the default
-// limit on the number of peers that a server uses for routing.
+// MostRows is the maximum number of rows in a Table. A table of that size takes 32 KB and has 4,096 slots. That is one
+// slot for each peer in a routing table of the default size.
 const MostRows = 512
 
-// Bits is the number of data bits in a word.
+// Bits is the number of bits of data that a Table stores for each peer.
 const Bits = 40
 
 // Hash returns a non-zero 24-bit hash of addr. It is FNV-1a with a final mixing step, because FNV-1a's high bits barely
@@ -73,8 +73,8 @@ func findIn(table []Row, hash uint64) (uint64, *atomic.Uint64) {
 // rowOf returns the row of a table that has the places of a peer.
 func rowOf(table []Row, hash uint64) *Row { return &table[hash>>1&uint64(len(table)-1)] }
 
-// Taken returns an occupied slot that a new peer with the given hash may overwrite. Call Taken when [Table.Place] finds
-// no free slot for the peer.
+// Taken chooses a peer to evict. It returns an occupied slot, which a new peer with the given hash may overwrite. Call
+// it when [Table.Place] finds no free slot for the new peer.
 func (t *Table) Taken(hash uint64) *atomic.Uint64 {
 	return &rowOf(*t.rows.Load(), hash)[hash>>21&7]
 }

@@ -6,11 +6,11 @@ import (
 )
 
 // Coordinate is a server's network coordinate, packed into 40 bits. Each axis takes 13 bits and the height takes 10
-// bits, all in units of [Unit]. The remaining 4 bits hold the estimated relative error, in fifteenths. If those 4 bits
-// are 0, the value holds no coordinate.
+// bits, all in units of [Unit]. The remaining 4 bits hold the estimated relative error, in units of 1/15. An error of 0
+// marks an unset coordinate.
 //
-// A peer cannot send an invalid Coordinate, because every bit pattern decodes to a position whose round-trip time from
-// the origin is at most a few seconds.
+// Every bit pattern is a valid Coordinate, so a coordinate from a peer needs no validation. Even the most distant
+// position is only a few seconds of round-trip time from the origin.
 type Coordinate uint64
 
 // Unit is the resolution of a Coordinate, as a round-trip time.
@@ -35,7 +35,8 @@ const (
 // relative error of predictions, from 0 to 1.
 type Position struct{ X, Y, Height, Error float64 }
 
-// Newcomer is a server's initial position: the origin, with maximum error.
+// Newcomer is the initial network position of a server that has not measured any round trips. It lies at the origin and
+// has the maximum error estimate.
 var Newcomer = Position{Error: 1}
 
 // Coordinate rounds the position to a Coordinate.
@@ -75,16 +76,17 @@ func (p Position) span(to Position) (apart, dx, dy float64) {
 	return math.Sqrt(float64(dx*dx)+float64(dy*dy)) + p.Height + to.Height, dx, dy
 }
 
-// Observe returns the position updated with one measurement. The parameter rtt is the measured round-trip time to a
-// peer, and the parameter named "to" is that peer's coordinate. The parameter direction is an arbitrary number that
-// selects which way to move if the two positions coincide.
+// Observe returns the position updated with one measurement. The first two arguments are the measured round-trip time
+// to a peer and that peer's coordinate. The third argument is an arbitrary number, which selects the direction to move
+// in if the two positions coincide.
 //
 // Observe returns the same result on every machine, so that simulations are reproducible. Explicit float64 conversions
 // keep the compiler from using fused multiply-add, which only some processors have.
 //
-// Observe deviates from the paper in two ways. First, a round trip below one millisecond counts as one millisecond,
-// because the resolution is limited. Second, the predicted round trip is capped at three times the measured round trip.
-// A false coordinate therefore moves a server by at most half a round trip.
+// Observe deviates from the Vivaldi paper in two ways. First, a round trip below one millisecond counts as one
+// millisecond, because the resolution is limited. Second, the predicted round trip is capped at three times the
+// measured round trip. A peer that reports a false coordinate can therefore move this position by at most half a round
+// trip.
 func (p Position) Observe(rtt time.Duration, to Coordinate, direction uint64) Position {
 	trip := max(float64(rtt)/float64(Unit), 2)
 	other := to.position()

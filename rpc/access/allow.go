@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Reserved is the prefix of the keys that store the revocation list. Only servers may write them.
+// Reserved is the prefix of the keys that store the list of revoked tokens. Only servers may write these keys.
 const Reserved = ringKeys + "access."
 
 // ID identifies the grant's holder by role and name, such as "client:web". [Revocation.Name] has the same format.

@@ -21,8 +21,8 @@ import (
 // name, because a server is identified by its ID and not by its address.
 const RingName = "ring.chord.invalid"
 
-// ProcessID is the ID of a server. The same ID identifies the server as a member of the ring and in the certificates of
-// all its ports.
+// ProcessID is the unique ID of a server. The server uses it as its identity in the ring, and includes it in the TLS
+// certificates of all its ports.
 type ProcessID [16]byte
 
 const processURI = "spiffe://chord/process/"

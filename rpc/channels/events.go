@@ -25,8 +25,8 @@ type events struct {
 	telling  bool // a task publishes them
 }
 
-// Heeded reports whether any client in the ring has subscribed to keyspace notifications. It costs only one atomic
-// load.
+// Heeded reports whether any client in the ring has subscribed to keyspace notifications. The call is cheap, because it
+// performs only one atomic load.
 func (b *Bus) Heeded() bool { return b.heeded.Load() }
 
 // heed finds out what Heeded reports. The caller holds the lock, and has changed what somebody wants to hear.
@@ -81,8 +81,8 @@ func (b *Bus) tellEvents() {
 	}
 }
 
-// Key returns the key that a keyspace notification refers to, in its stored form: with the prefix of its Redis database
-// (see [door.DatabasePrefix]). It returns nil if m is not a keyspace notification.
+// Key returns the key that a keyspace notification refers to. The key is in its stored form, which includes the prefix
+// of its Redis database (see [door.DatabasePrefix]). Key returns nil if m is not a keyspace notification.
 func (m *Message) Key() []byte {
 	if !bytes.HasPrefix(m.Channel, []byte(eventChannels)) {
 		return nil

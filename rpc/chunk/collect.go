@@ -22,9 +22,9 @@ type Scanner interface {
 
 var _ Scanner = (*rpc.Client)(nil)
 
-// Leftover describes stored data that no key refers to any longer. The data is either the blocks of one large value or
-// the pages of one large collection. Blocks are left behind when an upload is interrupted, or when a client replaces a
-// value and cannot delete all of the old blocks.
+// Leftover describes garbage: stored data that no key refers to any longer. The data is either the blocks of one large
+// value or the pages of one large collection. Blocks are left behind when an upload is interrupted, or when a client
+// replaces a value and cannot delete all of the old blocks.
 type Leftover struct {
 	Key    []byte // the user's key; nil if it is no longer known
 	Upload UploadID
@@ -44,8 +44,8 @@ type uploadRef struct {
 
 // CollectOptions configures Leftovers and Collect.
 type CollectOptions struct {
-	// OlderThan is the minimum age of a leftover. The [Leftovers] function ignores an upload if less time than this has
-	// passed since the upload's last write.
+	// OlderThan protects uploads that may still be running. An upload counts as garbage only if its last write is at
+	// least this old.
 	OlderThan time.Duration
 	// Progress, if not nil, is called during a scan. It receives the fraction of the ring scanned so far, and the number
 	// of internal keys, such as blocks and pages, found so far.
@@ -55,10 +55,10 @@ type CollectOptions struct {
 // Leftovers finds the blocks and pages that no key refers to, grouped by the upload that wrote them. It lists every key
 // in the ring, but does not read any blocks.
 //
-// To decide whether an upload is in use, Leftovers reads two things: the user's key, which holds the manifest of the
-// current value, and the key's upload record, which tracks an upload in progress. Leftovers reads both from all
-// replicas, and so fails if one of those replicas is down. If the manifest or the upload record is corrupt, Leftovers
-// skips the uploads of that key.
+// To decide whether an upload is in use, Leftovers reads two records. The first is the user's key, which holds the
+// manifest (the block list) of the current value. The second is the key's upload record, which tracks an upload in
+// progress. Leftovers reads both records from all replicas, and so fails if one of those replicas is down. If the
+// manifest or the upload record is corrupt, Leftovers skips the uploads of that key.
 func Leftovers(ctx context.Context, scanner Scanner, opts CollectOptions) ([]Leftover, error) {
 	found := make(map[uploadRef]*Leftover)
 	note := func(id ring.ID, u UploadID, v node.Version) *Leftover {

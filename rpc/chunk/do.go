@@ -39,8 +39,8 @@ type Options struct {
 	Parallel int
 	// Patience is how long to keep retrying the transfer of one block. The default is one minute.
 	Patience time.Duration
-	// Progress is called with the size of each finished block, possibly from several goroutines at once. The parameter
-	// known is true if the block was already at the destination and did not have to be transferred.
+	// Progress is called with the size of each finished block, possibly from several goroutines at once. The second
+	// argument is true if the block was already at the destination and did not have to be transferred.
 	Progress func(bytes int64, known bool)
 }
 
@@ -133,9 +133,9 @@ func Do(ctx context.Context, ring Ring, op node.Op) (node.Result, error) {
 	return r, err
 }
 
-// Freed deletes the old blocks or pages after op has replaced a large value or a large collection. If you have already
-// executed op yourself, call Freed instead of [Do], and pass the result of op as r. Freed returns r, with Replaced
-// cleared if the deletion succeeded.
+// Freed cleans up after a write that has replaced a large value or a large collection, by deleting the old blocks or
+// pages. [Do] performs this cleanup itself. Call Freed only if you have executed the write in some other way, and pass
+// the write and its result. Freed returns that result, with the Replaced field cleared if the deletion succeeded.
 func Freed(ctx context.Context, ring Ring, op node.Op, r node.Result) node.Result {
 	if r.Replaced != nil && (op.Kind == node.OpManifest && sameUpload(op, r.Replaced) || free(ctx, ring, op.Key, op.Level, r, r.Replaced) == nil) {
 		r.Replaced = nil

@@ -28,8 +28,8 @@ const maxOrphans = 4096
 // NewOrphans returns an Orphans with an empty queue.
 func NewOrphans() *Orphans { return &Orphans{make(chan orphan, maxOrphans)} }
 
-// Add queues the pages of an expired collection for deletion. The argument pages is the collection's ID, not a count.
-// Add does not block. If the queue is full, the pages remain stored until "chord gc-chunks" deletes them. See
+// Add queues the pages of an expired collection for deletion. The arguments are the collection's key and the ID of its
+// pages. Add does not block. If the queue is full, the pages remain stored until "chord gc-chunks" deletes them. See
 // node.Events.Orphaned.
 func (o *Orphans) Add(key []byte, pages uint64) {
 	one := orphan{key: bytes.Clone(key)}

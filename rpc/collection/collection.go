@@ -37,8 +37,8 @@ type Sizes = collection.Sizes
 // Append encodes items as a small collection and appends the encoding to dst, which must be empty.
 func Append(dst []byte, items [][]byte) []byte { return collection.Append(dst, items) }
 
-// Parse decodes a small collection. The returned items share memory with value. Parse returns false if value does not
-// encode a small collection, which is one that is stored in a single value.
+// Parse decodes a small collection, which is a collection that is stored in a single value. The returned items share
+// memory with the argument. Parse returns false if the argument does not encode a small collection.
 func Parse(value []byte) (items [][]byte, ok bool) { return collection.Parse(value) }
 
 // AppendScore encodes the score of a sorted set member and appends it to dst.
@@ -51,7 +51,7 @@ func Score(item []byte) (score float64, ok bool) { return collection.Score(item)
 // collection stores its items in pages under separate keys.
 func Large(value []byte) bool { return collection.Large(value) }
 
-// Of returns a new collection that contains the given items. The argument form selects the type: hash, list, set or
+// Of returns a new collection that contains the given items. The first argument selects the type: hash, list, set or
 // sorted set. The collection takes ownership of the slice. The fields of a hash and the members of a set or sorted set
 // must be unique. The members of a sorted set must already be ordered by score.
 func Of(form node.Form, key []byte, items [][]byte, ring Ring, sizes Sizes) *Collection {
@@ -68,10 +68,10 @@ func Open(form node.Form, key, value []byte, ring Ring, sizes Sizes) (*Collectio
 // argument is what the key held before it was overwritten or deleted.
 func Free(key, value []byte, ring Ring) error { return collection.Free(key, value, ring) }
 
-// Spread splits a large collection into pages. If op is a put of a large collection, Spread stores the items in pages
-// under separate keys, and returns a replacement for op: a put whose value only refers to the pages. The caller must
-// execute that put. For any other operation, Spread returns op unchanged. The argument maxValue is the ring's value
-// size limit in bytes.
+// Spread splits a large collection into pages. If op is a put of a large collection, Spread stores the items under
+// separate keys, called pages. It then returns a new put, whose value contains only a reference to those pages. The
+// caller must execute the new put instead of op. For any other operation, Spread returns op unchanged. The argument
+// maxValue is the ring's value size limit in bytes.
 func Spread(ring Ring, op node.Op, maxValue int) (node.Op, error) {
 	return collection.Spread(ring, op, maxValue)
 }
@@ -93,7 +93,8 @@ func OfPage(key []byte) (id ID, ok bool) { return collection.OfPage(key) }
 // does not belong to a large collection.
 func OfValue(value []byte) (id ID, ok bool) { return collection.OfValue(value) }
 
-// UserKey takes the value of a page and returns the key of the collection that the page belongs to.
+// UserKey returns the key of the large collection that a page belongs to. A page is a record that holds some of the
+// collection's items. The argument is the value of that record.
 func UserKey(value []byte) (key []byte, ok bool) { return collection.UserKey(value) }
 
 // SizesFor returns the collection size limits for a ring whose value size limit is maxValue bytes.

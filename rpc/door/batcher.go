@@ -12,11 +12,12 @@ import (
 )
 
 // Batcher combines concurrent operations from all connections into batches. A batch costs little more than a single
-// operation, because it needs only one message to every server that owns some of its keys. The Batcher executes a batch
-// by calling the function in the field Each, which must be set before the Batcher is used.
+// operation, because it needs only one message to every server that owns some of its keys. Before you use a Batcher,
+// set its field named "Each" to the function that executes a batch.
 type Batcher struct {
-	// Each starts executing a batch of operations and returns without waiting for the results. It does not retry. It calls
-	// the answer callback once per operation, from any goroutine. See node.Process.DoEach.
+	// Each is the function that executes a batch of operations. The function must start the operations and return
+	// without waiting for the results. It does not retry. It calls the answer callback once per operation, from any
+	// goroutine. See node.Process.DoEach.
 	Each func(ctx context.Context, ops []node.Op, answer func(i int, r node.Result, err error))
 
 	// singles holds idle requests of one operation. It is not global, because a request contains a channel, which must

@@ -12,8 +12,8 @@ import (
 
 // Failure classifies why a command failed. Each protocol maps a Failure to an error reply.
 //
-// A protocol must not choose an error reply that makes client libraries retry automatically, because the library would
-// resend its whole pipeline, including the commands that succeeded.
+// Some error replies make client libraries retry automatically. A protocol must avoid those replies, because the
+// library would resend its whole pipeline, including the commands that succeeded.
 type Failure uint8
 
 // The failure classes. Every class except Unknown guarantees that nothing was applied.

@@ -14,8 +14,8 @@ func (b *Batcher) DoTogether(ctx context.Context, ops []node.Op) []node.Answer {
 	return b.DoBatch(ctx, ops)
 }
 
-// Together is the former name of [BatchRing], and DoTogether is the former name of DoBatch. [Keys] accepts a Ring that
-// implements either interface.
+// Together is the former name of [BatchRing]. Its method DoTogether is the former name of DoBatch. [Keys] works with a
+// Ring that implements either of the two interfaces.
 type Together interface {
 	DoTogether(ctx context.Context, ops []node.Op) []node.Answer
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Local is a server that runs in the same program, and so can execute operations without a network connection.
+// Local is the interface to a server that runs in the same program. Operations on such a server need no network
+// connection.
 type Local interface {
 	// Do executes an operation without retrying. It returns early if ctx ends.
 	Do(ctx context.Context, op node.Op) (node.Result, error)
@@ -17,7 +18,7 @@ type Local interface {
 }
 
 // LargeValue is the size in bytes at which a value is considered too large to batch. An operation with a value of at
-// least this size goes directly to [Local.Do], for two reasons: batching would not make the operation cheaper, and the
+// least this size goes directly to [Local.Do]. Batching would not make such an operation cheaper. In addition, the
 // server must count the value against its memory limit until the write has finished.
 const LargeValue = 16 << 10
 

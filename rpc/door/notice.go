@@ -17,9 +17,9 @@ func NewNotice(bytes []byte) *Notice { return &Notice{bytes: bytes} }
 // Teller is a connection on which the server can send push messages to the client.
 type Teller interface {
 	net.Conn
-	// Tell queues a push message and returns without blocking. The message follows the replies sent so far, and is
-	// never inserted in the middle of a reply. The client is disconnected if its unread backlog grows beyond 32 MiB, or
-	// beyond the amount that [Memory] allows one connection.
+	// Tell queues a push message and returns without blocking. The message is sent after all earlier replies, and never
+	// in the middle of a reply. The client is disconnected if its unread backlog exceeds 32 MiB or the connection's
+	// memory quota (see [Memory]).
 	Tell(n *Notice)
 }
 

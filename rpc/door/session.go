@@ -41,9 +41,9 @@ type Run struct {
 	// connection without executing any later commands.
 	Wait func(ctx context.Context) (reply []byte)
 
-	// OwnTimeout is for commands, such as FLUSHALL, that have their own timeout and may run longer than the deadline of
-	// the Serve call. The session sets OwnTimeout if that deadline passed during such a command. The commands that follow
-	// then get a new deadline. Without OwnTimeout, they would keep the expired deadline and fail.
+	// OwnTimeout asks the Server for a new deadline. Some commands, such as FLUSHALL, have their own timeout, and may
+	// still be running when the deadline of the Serve call passes. The session sets OwnTimeout when that has happened.
+	// Without a new deadline, the commands that follow would fail at once.
 	OwnTimeout bool
 
 	reads int // values that may be read; 0: maxReads
@@ -66,8 +66,8 @@ const (
 )
 
 // Enough reports whether Session.Serve should return now, so that its replies are sent before it executes another
-// command. The parameter reads is the number of values that the pending commands will read. The parameter replies is
-// the size in bytes of the replies so far.
+// command. The first argument is the number of values that the pending commands will read. The second argument is the
+// size in bytes of the replies so far.
 //
 // Enough also reports true after a slow command, so that the next command gets a new deadline.
 func (r *Run) Enough(reads, replies int) bool {
@@ -84,9 +84,9 @@ func (r *Run) nextReads() int {
 	return min(2*r.reads, maxReads)
 }
 
-// Expired reports whether the deadline of ctx has passed. It compares the deadline with the clock, whereas ctx.Err
-// still returns nil until the context's timer has fired. The result therefore does not depend on the order in which
-// timers with the same deadline fire.
+// Expired reports whether the deadline of ctx has passed. Unlike ctx.Err, it compares the deadline directly with the
+// clock instead of waiting for the context's timer to fire. The result therefore does not depend on the order in which
+// timers fire.
 func Expired(ctx context.Context) bool {
 	deadline, ok := ctx.Deadline()
 	return ok && !time.Now().Before(deadline)

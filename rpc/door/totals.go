@@ -5,8 +5,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// Totals holds the connection and byte counts of a frontend, for the Redis INFO and memcached stats commands. Open is
-// the current number of connections. The other fields are cumulative.
+// Totals holds the connection and byte counts of a frontend, for the Redis INFO and memcached stats commands. The Open
+// field is the current number of connections. The other fields are cumulative.
 type Totals struct{ Open, Accepted, Refused, Received, Sent int64 }
 
 // Totals returns the current totals.

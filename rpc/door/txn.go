@@ -126,9 +126,9 @@ type txnSupport struct {
 // txnRecheck is how long txnSupport is valid. The ring may be upgraded, or a server of an older version may join.
 const txnRecheck = 10 * time.Second
 
-// SupportsTxn reports whether the ring can run transactions on keys that have the same hash tag as key. The result is
-// cached for ten seconds. SupportsTxn finds out by sending a request to the ring, and returns true if that request
-// fails.
+// SupportsTxn reports whether the ring can run transactions on keys that have the same hash tag as key. It finds out by
+// sending a request to the ring, and caches the result for ten seconds. If the request fails, SupportsTxn assumes that
+// transactions are supported.
 func (k *Keys) SupportsTxn(ctx context.Context, key []byte) bool {
 	now := time.Now().UnixMilli()
 	if now-k.txn.at.Load() < txnRecheck.Milliseconds() {

@@ -19,8 +19,8 @@ import (
 // If the callback returns a nil operation, nothing is written. Deleting or touching a missing key also writes nothing.
 // The key keeps its TTL unless the write sets a new one. A TTL of node.Forever removes the expiry.
 //
-// If the key was modified concurrently, Update discards the returned write and calls the callback again. A call must
-// therefore have no side effects that outlast the next call.
+// If the key was modified concurrently, Update discards the returned write and calls the callback again. The callback
+// must therefore be safe to run more than once: each call must overwrite any side effects of the previous call.
 //
 // A large collection is stored in pages under separate keys, and a concurrent write can replace those pages while the
 // callback reads them. If the callback cannot read a page for this reason, it should return collection.ErrStale. Update
@@ -92,15 +92,15 @@ func (k *Keys) doConditional(ctx context.Context, op node.Op, pinned bool) (node
 	return r, err
 }
 
-// Staleness detects lost pages of a large collection. A page can be missing for two reasons: a concurrent write has
-// replaced it, or it has been lost. To tell the two cases apart, Staleness remembers which version each collection's
-// key had the last time a page was missing.
+// Staleness detects data loss in large collections, which store their elements under separate keys called pages. A page
+// can be missing because a concurrent write has replaced it, or because it has been lost. To tell the two cases apart,
+// Staleness remembers the version that each collection had the last time one of its pages was missing.
 type Staleness []node.Version
 
-// Check decides whether a collection.ErrStale error indicates a lost page. The arguments after err are the results of
-// reading the collections' keys. Check compares their versions with the versions that it saw at the previous ErrStale.
-// If no version has changed, no write can have replaced the missing page, so Check returns node.ErrCorrupt. In all
-// other cases, Check returns err unchanged.
+// Check decides whether a missing page, which is reported as collection.ErrStale, has been lost or merely replaced.
+// Pass the error, followed by the result of reading each collection's key. Check compares their versions with the
+// versions that it saw at the previous ErrStale. If no version has changed, no write can have replaced the missing
+// page, so Check returns node.ErrCorrupt. In all other cases, Check returns err unchanged.
 func (s *Staleness) Check(err error, old ...node.Result) error {
 	if !errors.Is(err, collection.ErrStale) {
 		return err

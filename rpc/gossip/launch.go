@@ -50,8 +50,8 @@ var (
 	nameOfSetting = regexp.MustCompile(`^CHORDD_[A-Z_]+=`)
 )
 
-// Command returns a shell command that restarts the server, or "" if the Launch is empty or invalid. If pid is not 0,
-// it is the operating system's ID of the old server process, which must exit before the command is run.
+// Command returns a shell command that restarts the server, or "" if the Launch is empty or invalid. The second result
+// is either 0 or the process ID of the old server. That process must exit before the command is run.
 func (l Launch) Command() (command string, pid int) {
 	parts := strings.Split(string(l), betweenParts)
 	if !utf8.ValidString(string(l)) || strings.ContainsFunc(strings.Join(parts, ""), func(r rune) bool { return !unicode.IsPrint(r) }) {

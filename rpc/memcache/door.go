@@ -19,7 +19,7 @@ const (
 	claimed     uint64 = 1 << 33 // one client was told to replace it
 )
 
-// Config configures a [Door]. Keys and MaxValue are required.
+// Config configures a [Door]. The fields Keys and MaxValue are required.
 type Config struct {
 	Keys       *door.Keys
 	MaxValue   int                // maximum value size in bytes
@@ -29,7 +29,7 @@ type Config struct {
 	Metrics    *door.Metrics      // if nil, no metrics are recorded
 }
 
-// Door serves the memcached clients of one server. It holds the state that their connections share.
+// Door is the memcached frontend of one server. It holds the state that the client connections share.
 type Door struct {
 	cfg      Config
 	keys     *door.Keys
@@ -48,7 +48,8 @@ type served struct {
 	metric *door.Command
 }
 
-// New returns a Door. Use its Session method as door.Config.Open.
+// New returns a memcached frontend. To serve clients with it, pass its Session method to a door.Server in the field
+// door.Config.Open.
 func New(cfg Config) *Door {
 	d := &Door{cfg: cfg, keys: cfg.Keys, commands: make(map[string]served), started: time.Now(), sessions: make(map[*session]struct{})}
 	for _, table := range [][]command{classicCommands, metaCommands, serverCommands} {

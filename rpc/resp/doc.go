@@ -5,7 +5,8 @@
 // Package internal/redis implements the effect of each command on a value. This package turns commands into operations
 // on the ring:
 //
-//   - A read is sent as a single operation. So is a write that needs no prior read, such as SET or INCR (pipeline.go).
+//   - A read is sent as a single operation. A write that needs no prior read, such as SET or INCR, is also a single
+//     operation (pipeline.go).
 //   - Other commands read the key, compute its new value, and write it if the key has not changed meanwhile.
 //     Concurrent commands on one key are combined into a single write (keysteps.go, batch.go).
 //   - MULTI, scripts and commands such as LMOVE change several keys atomically if the keys share a hash tag

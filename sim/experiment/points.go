@@ -14,12 +14,12 @@ import (
 )
 
 // Points runs n independent simulations, called points, and returns their results by index. Each point is one
-// combination of parameter values and a seed, and is computed by calling the function run. Up to p.Workers points run
-// in parallel. The result of an unfinished point is nil. The label identifies these n points in the progress display
-// and on disk, so each call of Points in an experiment needs its own label.
+// combination of parameter values and a seed. Points computes a point by calling the callback named "run". Up to
+// p.Workers points run in parallel. The result of an unfinished point is nil. The label identifies this group of
+// simulations in the progress display and on disk, so use a different label for each group in an experiment.
 //
-// If a point fails or ctx ends, Points starts no new points. It returns the results so far and the first error. A call
-// of run that is in progress must return when ctx ends.
+// If a point fails or ctx ends, Points starts no new points. It returns the results so far and the first error. A
+// callback that is still running must return when ctx ends.
 //
 // If p came from Dir.Resumable, Points saves finished points and reuses them after an interruption. T must therefore
 // survive a JSON round trip (exported fields, no NaN). A point's result must depend only on p and its index i.

@@ -25,7 +25,7 @@ type Point struct {
 	events uint64
 }
 
-// Standing is a snapshot of a Progress.
+// Standing is a snapshot of how far a run has come; see [Progress.Standing].
 type Standing struct {
 	Share              float64 // fraction done, 0 to 1; negative if the total is unknown
 	Finished, Expected int     // number of simulations that have finished, and that are expected in total
@@ -44,7 +44,7 @@ func (p *Progress) Expect(n int) {
 	p.expected += n
 }
 
-// Begin registers a running simulation. The parameter until is the total virtual time that the simulation will run, or
+// Begin registers a running simulation. The second argument is the total virtual time that the simulation will run, or
 // 0 if that time is unknown.
 func (p *Progress) Begin(label string, until time.Duration) *Point {
 	if p == nil {

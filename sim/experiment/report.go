@@ -3,8 +3,8 @@ package experiment
 import "fmt"
 
 // Report holds the results of an experiment or a simulator run. The names of tables, series and figures become file
-// names, so they must be lower-case words with hyphens. No two tables or series may have the same name, and no two
-// figures may have the same name. A figure may have the same name as a table or series.
+// names, so they must be lower-case words with hyphens. Tables and series share one namespace, and figures have their
+// own. Names must be unique within each namespace.
 type Report struct {
 	Summary string // the outcome in one or two sentences
 	Tables  []*Table
@@ -14,7 +14,7 @@ type Report struct {
 	Failed  int      // number of a sweep's runs in which a check failed or was never active
 }
 
-// Origin says where a value comes from.
+// Origin says where a value in a report comes from, for example from a measurement or from a published paper.
 type Origin int
 
 // The values of Origin.
@@ -124,8 +124,8 @@ type Axis struct {
 	Log2     bool   // logarithmic with ticks at powers of two
 	FromZero bool   // always include 0
 	Ticks    []Tick // tick positions in ascending order; nil selects round numbers
-	// Words is true for a categorical axis. The tick labels of such an axis are category names, and the ticks' numeric
-	// values only determine where the names are drawn.
+	// Words is true if the axis is categorical. Its tick labels are then category names, and the ticks' numeric values
+	// only determine where the names are drawn.
 	Words bool
 }
 
@@ -135,7 +135,7 @@ type Tick struct {
 	Label string
 }
 
-// Mark is how the points of a Line are drawn.
+// Mark is the style in which the points of a Line are drawn.
 type Mark int
 
 // The marks.
@@ -146,8 +146,8 @@ const (
 	Bars              // vertical bars, as for a histogram
 )
 
-// Line is one data series in a Figure. Lines with the same Name are drawn in the same color. The dash pattern shows
-// where the values come from, which is given by the [Origin] in the field Of.
+// Line is one data series in a Figure. Lines with the same Name are drawn in the same color. The dash pattern depends
+// on the [Origin] of the values, which is stored in the field named "Of".
 type Line struct {
 	Name   string // label in the legend
 	Of     Origin

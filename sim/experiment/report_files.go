@@ -224,7 +224,7 @@ type TableJSON struct {
 	Rows    []json.RawMessage `json:"rows"` // one object per row, as in the JSONL file
 }
 
-// JSON returns the JSON form of all tables that are not FileOnly.
+// JSON returns the report's tables in JSON form. It omits tables that are marked as FileOnly.
 func (r *Report) JSON() []TableJSON {
 	tables := []TableJSON{}
 	for _, t := range r.Tables {

@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// Simulate runs the scenario with sim.Run and reports progress to the given Point. The parameter prepare is an optional
+// Simulate runs the scenario with sim.Run and reports progress to the given Point. The last argument is an optional
 // function that may modify the simulator's options before the run starts. If an enabled check was never active,
 // Simulate returns the result together with a *sim.UncheckedError.
 func Simulate(ctx context.Context, s sim.Scenario, at *Point, prepare func(*sim.Options)) (*sim.Result, error) {
@@ -48,8 +48,9 @@ var plotted = []string{
 // failures are the metrics of what went wrong, which sweeps draw too.
 var failures = []string{"lookups_wrong", "lookups_failed", "puts_failed", "puts_unknown", "gets_failed", "gets_stale"}
 
-// MetricsOf returns the metrics of a run. Every run has the same metrics in the same order. A metric covers the
-// measured part of the run (see sim.Totals), unless its Doc says otherwise. Shares are fractions from 0 to 1.
+// MetricsOf returns the metrics of a run. Every run has the same metrics in the same order. A metric excludes the run's
+// warm-up and final recovery period, unless the metric's Doc field says otherwise. Proportions are given as fractions
+// from 0 to 1.
 func MetricsOf(res *sim.Result) []Metric {
 	t := &res.Totals
 	lookups := float64(t.Lookups.Done())
@@ -112,7 +113,7 @@ func healedSeconds(res *sim.Result) float64 {
 	return res.Healed.Seconds()
 }
 
-// OfRun builds the report for a simulator run. The parameter failed is the error that the run returned, or nil if all
+// OfRun builds the report for a simulator run. The second argument is the error that the run returned, or nil if all
 // checks passed.
 func OfRun(res *sim.Result, failed error) *Report {
 	r := &Report{Summary: runSummary(res, failed)}

@@ -30,7 +30,8 @@ type Tolerance struct {
 	slack        float64 // absolute, on both sides
 }
 
-// Within allows a relative deviation in both directions: Within(0.03) is ±3%.
+// Within returns a Tolerance that allows the same relative deviation above and below the target. For example,
+// Within(0.03) allows ±3%.
 func Within(share float64) Tolerance { return Tolerance{above: share, below: share} }
 
 // AtMost returns a Tolerance with only an upper limit. A value may exceed the target by the given fraction:
@@ -47,8 +48,8 @@ func (t Tolerance) Slack(amount float64) Tolerance {
 	return t
 }
 
-// Judge returns a Verdict that passes if the measured value (got) deviates from the target by no more than t allows. A
-// NaN fails, because it means that the measurement is missing.
+// Judge compares a measured value (the first argument) with its target. The returned Verdict passes if the deviation is
+// within the tolerance. A NaN always fails, because it means that the measurement is missing.
 func (t Tolerance) Judge(got, target float64) Verdict {
 	diff := got - target
 	ok := diff <= t.limit(t.above, target) && -diff <= t.limit(t.below, target)

@@ -13,8 +13,8 @@ import (
 // schema.json, which documents every column. It writes every table, series and figure as CSV and JSONL, and every
 // figure as PNG and SVG too. Any extra files that the caller passes are written to the directory too.
 //
-// If the argument complete is false, Write marks the report as unfinished and keeps the saved results of individual
-// simulations (see [Points]), so that the run can resume.
+// Pass false as the second argument if the run was interrupted. Write then marks the report as unfinished, and keeps
+// the saved results of individual simulations (see [Points]) so that the run can resume.
 func (d *Dir) Write(r *Report, complete bool, extra ...File) error {
 	if r == nil {
 		r = &Report{}

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// Estimate is a mean over N independent runs, with a 95% confidence interval of Mean ± Half.
+// Estimate is the mean of several independent runs, together with its 95% confidence interval. The Half field is half
+// the width of that interval.
 type Estimate struct {
 	Mean float64
 	Half float64 // NaN if there are fewer than two runs
@@ -29,7 +30,7 @@ func EstimateOf(values []float64) Estimate {
 	return e
 }
 
-// String returns "mean ± half".
+// String returns the mean and half the width of the confidence interval, separated by "±".
 func (e Estimate) String() string {
 	if math.IsNaN(e.Half) {
 		return fmt.Sprintf("%.4g", e.Mean)
