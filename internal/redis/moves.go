@@ -116,8 +116,9 @@ func orNull(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) ([][]byt
 func move(from, to listEnd) Txn {
 	return func(v []*Value, w *Reply) {
 		var taken items
+		var source *collection.Collection
 		give := editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
-			putAt(list, to, taken)
+			list.Receive(source, func() { putAt(list, to, taken) })
 			return w.popped(taken)
 		})
 		take := editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
@@ -130,9 +131,9 @@ func move(from, to listEnd) Txn {
 					return false
 				}
 			}
-			taken = takeFrom(list, from, 1)
+			source, taken = list, takeFrom(list, from, 1)
 			if v[1] == v[0] {
-				putAt(list, to, taken)
+				list.Receive(source, func() { putAt(list, to, taken) })
 				w.popped(taken)
 			}
 			return true
@@ -160,7 +161,7 @@ func moveMember(args [][]byte) ([][]byte, Txn, error) {
 		found, there := from.Find(member)[0] != nil, to.Find(member)[0] != nil
 		if found && v[0] != v[1] {
 			from.Remove(member)
-			to.Put(items{member})
+			to.Receive(from, func() { to.Put(items{member}) })
 		}
 		w.Bool(found)
 		if !found || v[0] == v[1] {

@@ -118,3 +118,33 @@ func TestBatchOnFullStore(t *testing.T) {
 		})
 	}
 }
+
+// The workers of a queue can drain a full store, but no combination of commands adds data to it.
+func TestDrainFullStore(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, healthy := withFaults(t, func(op *node.Op) error {
+			if (op.Kind == node.OpPut || op.Kind == node.OpTxn) && !op.Shrinks {
+				return node.ErrStoreFull
+			}
+			return nil
+		})
+		healthy.ask("rpush", "{q}", "a", "b", "c", "d", "e", "f", "g")
+		healthy.ask("sadd", "{q}s", "m", "n")
+		full := string(failures[door.Full])
+		smuggle, queued := transactionOf("rpush {q}new x; rpoplpush {q}new {q}w")
+		for _, step := range [][2]string{
+			{"lmove {q} {q}w left right", "$1 a"},
+			{"blmove {q} {q}w left right 1", "$1 b"},
+			{"rpoplpush {q} {q}w", "$1 g"},
+			{"brpoplpush {q} {q} 1", "$1 f"},
+			{"smove {q}s {q}t m", ":1"},
+			{"rpush {q} x\r\nlpop {q}\r\nllen {q}\r\nrpush {q} y\r\nrpop {q}", "-" + full + " $1 f :3 -" + full + " $1 e"},
+			{smuggle, queued + "-EXECABORT Transaction discarded because of: " + full},
+			{"lrange {q} 0 -1\r\nlrange {q}w 0 -1", "*2 $1 c $1 d *3 $1 g $1 a $1 b"},
+		} {
+			if got := c.say(step[0] + "\r\n"); got != step[1] {
+				t.Errorf("%q: got %s, want %s", step[0], got, step[1])
+			}
+		}
+	})
+}

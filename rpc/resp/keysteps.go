@@ -52,6 +52,21 @@ func (g *keySteps) run(ctx context.Context, d *Door, replyBytes *atomic.Int64) {
 	c.panics.Check()
 }
 
+// runSeparately runs each step as its own write, after a full store has refused the steps together. The store may admit
+// some of them, such as a pop that was pipelined with a push. Each step gets a new group with its own outcome.
+func (g *keySteps) runSeparately(ctx context.Context, s *session) {
+	if len(g.steps) == 1 {
+		return
+	}
+	g.replyBytes.Add(-int64(len(g.reply.Out)))
+	for _, st := range g.steps {
+		st.group = &keySteps{key: g.key, steps: []*step{st}, reply: redis.Reply{RESP3: s.RESP3}}
+		if st.group.run(ctx, s.door, g.replyBytes); st.group.err == nil {
+			s.replicas = int16(st.group.result.Acks - 1)
+		}
+	}
+}
+
 // apply applies all steps to the value.
 func (g *keySteps) apply(v *redis.Value) error {
 	g.replyBytes.Add(-int64(len(g.reply.Out)))

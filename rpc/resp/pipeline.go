@@ -194,6 +194,8 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 	for _, g := range groups {
 		if g.err == nil {
 			s.replicas = int16(g.result.Acks - 1)
+		} else if !p.atomic && door.FailureOf(g.err) == door.Full {
+			g.runSeparately(ctx, s)
 		}
 	}
 	if p.exec != nil {
