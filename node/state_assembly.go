@@ -31,8 +31,8 @@ type Assembly struct {
 	ready  uint64                 // hash of the list with which this process can found the old ring anew
 }
 
-// NewAssembly returns an Assembly that knows only one server. The parameter self describes the local server. The
-// parameter expect is the number of servers to wait for, including the local server.
+// NewAssembly returns the initial state of a bootstrap, in which only the local server is known. The first argument
+// describes the local server. The second argument is the number of servers to wait for, including the local server.
 func NewAssembly(self Candidate, expect int) *Assembly {
 	return &Assembly{expect: expect, self: self, known: []Candidate{self}, gone: map[[16]byte]uint64{}, heard: map[[16]byte]time.Time{}}
 }
@@ -40,15 +40,14 @@ func NewAssembly(self Candidate, expect int) *Assembly {
 // FoundedWith returns the Assembly of a completed bootstrap. Use it when restarting a server that took part in
 // bootstrapping its ring.
 //
-// The parameter founders lists all the servers that took part. The restarted server announces this
-// list in its Hello messages, so a founder that is still waiting learns that the bootstrap is complete. If the
-// bootstrap re-created an old ring, the parameter old is the old ring's cluster ID. For a new ring, that parameter is
-// zero.
+// The first argument lists all the servers that took part. The restarted server announces this list in its handshakes,
+// so that any of those servers that is still waiting learns that the bootstrap is complete. If the bootstrap re-created
+// an earlier ring, pass that ring's cluster ID as the second argument. Otherwise pass zero.
 func FoundedWith(founders []Candidate, old ClusterID) *Assembly {
 	return &Assembly{base: founders, old: old}
 }
 
-// Tell fills in the bootstrap fields of an outgoing Hello. It does nothing if the Assembly is nil.
+// Tell adds the state of the bootstrap to an outgoing handshake message. It does nothing if the Assembly is nil.
 func (a *Assembly) Tell(h *Hello) {
 	if a == nil {
 		return
@@ -72,10 +71,9 @@ func (a *Assembly) started(with []Candidate) (base []Candidate) {
 	return a.base
 }
 
-// Hear processes the bootstrap fields of a Hello from a peer. If the peer is waiting to bootstrap the same ring as this
-// server, Hear adds every server that the peer has discovered to the Assembly. If the peer is not waiting for the same
-// ring, Hear ignores the Hello, and the peer detects the mismatch from this server's response. Hear does nothing if the
-// Assembly is nil.
+// Hear updates the state of the bootstrap from a peer's handshake message. If the peer is waiting to bootstrap the same
+// ring as this server, Hear records all the servers that the peer has discovered. Otherwise Hear ignores the message,
+// and the peer detects the mismatch from this server's response. Hear does nothing if the Assembly is nil.
 func (a *Assembly) Hear(h *Hello) {
 	if a != nil && a.started(nil) == nil && h.Was == a.old && (h.Expect == a.expect || !a.old.IsZero()) {
 		a.want(h.Wanted)

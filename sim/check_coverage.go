@@ -11,13 +11,13 @@ import (
 type Coverage struct {
 	Check  string        // one of the Cover constants
 	Active time.Duration // virtual time during which the check was active
-	Of     time.Duration // total to compare Active with: the elapsed part of Scenario.Duration
+	Of     time.Duration // total virtual time, which is the elapsed part of Scenario.Duration
 }
 
 // The values of Coverage.Check.
 const (
-	CoverRing    = "ring"    // Checks.Ring, active while the checker is armed
-	CoverLookups = "lookups" // Checks.Lookups, active while the checker is armed
+	CoverRing    = "ring"    // Checks.Ring, active while the correctness proof's assumptions hold
+	CoverLookups = "lookups" // Checks.Lookups, active at the same times as Checks.Ring
 	CoverData    = "data"    // Checks.Data, always active
 	CoverReads   = "reads"   // the part of Checks.Data that forbids stale reads, active in a stable ring
 	CoverAnswers = "answers" // Checks.Answers, always active if the settings guarantee linearizability

@@ -65,7 +65,7 @@ type LookupTotals struct {
 
 	Retries  int                     // attempts after the first
 	Hops     Tally                   // successful RPCs in all attempts of each lookup that returned an owner
-	Timeouts Tally                   // like Hops, but counts RPCs that failed with node.ErrUnreachable
+	Timeouts Tally                   // unanswered RPCs in all attempts of each lookup that returned an owner
 	Latency  *hdrhistogram.Histogram // latency of lookups that returned an owner, in microseconds
 }
 

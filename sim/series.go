@@ -27,8 +27,8 @@ type Row struct {
 	OpP99      time.Duration
 
 	Messages  float64 // messages that a live server sent per second, on average
-	Bytes     float64 // like Messages, but in estimated bytes; see Count.Bytes
-	WireBytes float64 // like Bytes, but the protobuf size without gRPC framing; 0 if Options.Wire is nil
+	Bytes     float64 // estimated bytes that a live server sent per second, on average; see Count.Bytes
+	WireBytes float64 // protobuf bytes that a live server sent per second; 0 if Options.Wire is nil
 
 	Steps   float64 // steps executed per second of virtual time
 	Pending int     // events in the queue

@@ -55,7 +55,7 @@ func hostName(number int) string {
 // Method identifies an RPC: a method of node.Peers, or the handshake by which servers find a ring.
 type Method uint8
 
-// The methods.
+// The RPC methods that the simulator distinguishes.
 const (
 	MethodNeighbors Method = iota + 1
 	MethodNotify

@@ -22,7 +22,7 @@ func (v Version) String() string { return fmt.Sprintf("%d.%x", v.Time, v.Origin)
 // Kind is what a note is about.
 type Kind uint8
 
-// The kinds of note. Seen comes from whoever answers, the others from the owner when it gives a version.
+// The kinds of trace event. Seen comes from whoever answers, the others from the owner when it gives a version.
 const (
 	Seen  Kind = iota // an answer showed this version: a read, a write that was acknowledged, a condition that did not hold
 	Given             // to a write that does not look at what is there

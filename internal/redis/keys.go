@@ -199,7 +199,7 @@ func (c expireWhen) allow(v *Value, e expiry) bool {
 // MemoryUsage is the subcommand MEMORY USAGE. It is not in [Commands], because MEMORY belongs to the frontend.
 var MemoryUsage = Command{
 	Name: "memory|usage", Syntax: "key [SAMPLES count]", Arity: -3, Flags: ReadOnly, Keys: KeySpec{2, 2, 1}, Group: "server", Since: "4.0.0",
-	ParseKey: memoryUsage, Differs: "approximate size on one replica; `SAMPLES` is ignored, and collections above 4 MiB are sampled",
+	ParseKey: memoryUsage, Differs: "returns the approximate size of one replica of the key. The size of a collection above 4 MiB is estimated from a sample. The `SAMPLES` option is ignored",
 }
 
 func memoryUsage(args [][]byte) (Change, error) {

@@ -11,7 +11,7 @@ import (
 // This file has the commands that pop from the first nonempty one of several lists or sorted sets.
 
 // popDiffers describes the blocking pops.
-const popDiffers = "only the clients of one server are served in order; they can wait for at most 5,000 keys in total; only one key is allowed inside MULTI and scripts"
+const popDiffers = "blocked clients are served in arrival order only if they are connected to the same server. The clients of one server can block on at most 5,000 keys in total. Inside MULTI or a script, the command accepts only one key"
 
 // oneAtOnce describes LMPOP and ZMPOP.
 const oneAtOnce = "only one key is allowed inside MULTI and scripts"

@@ -48,7 +48,7 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "mset", Syntax: "key value [key value ...]", Arity: -3, Flags: Write | DenyOOM, Keys: pairs, Group: "string", Since: "1.0.1",
-		Differs:  "not atomic: each key is written separately, and an error reports how many failed",
+		Differs:  "not atomic: each key is written separately. If some writes fail, the error says how many",
 		ParseKey: set, ParseOp: quickSet, merge: mergeOK,
 	},
 	{

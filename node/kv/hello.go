@@ -17,16 +17,16 @@ func (c ClusterID) String() string { return hex.EncodeToString(c[:]) }
 // IsZero reports whether c is unset, which means that the server has not joined a cluster.
 func (c ClusterID) IsZero() bool { return c == ClusterID{} }
 
-// Hello is the handshake message in which a server, the sender, describes itself.
+// Hello is the handshake message. The server that sends the message uses it to describe itself.
 //
-// Four of the fields (Gathered, Expect, Was and Wanted) are used to bootstrap a ring. Bootstrapping either creates a
-// new ring or re-creates an old ring from its records, for example after a restore from a backup.
+// The fields named "Gathered", "Expect", "Was" and "Wanted" are used to bootstrap a ring. Bootstrapping either creates
+// a new ring or re-creates an old ring from its records, for example after a restore from a backup.
 type Hello struct {
 	Addr     string    // the address that the sender advertises to its peers
 	Protocol uint32    // wire protocol version
 	Cluster  ClusterID // zero until the sender belongs to a cluster
-	// Placement is the key placement of the sender's ring. During a bootstrap, it is the placement that the new ring will
-	// have.
+	// Placement specifies how the sender's ring maps keys to ring positions. During a bootstrap, it specifies the
+	// mapping that the new ring will use.
 	Placement ring.Placement
 	Process   Identity
 	Member    bool       // true if the sender has joined a ring and is serving
@@ -50,13 +50,15 @@ type Hello struct {
 	MaxValueBytes int
 	Contact       Contact   // Deprecated: always zero
 	Clock         time.Time // the sender's wall-clock time
-	// Forms is true if the sender stores the flags and data types of records. Older releases do not store them.
+	// Forms is true if the sender can store a record's flags and data type, such as hash or list. Older releases store
+	// neither.
 	Forms bool
-	// Was is the sender's previous cluster ID. It is set if the sender is re-creating or has re-created an old ring from
-	// that ring's records, for example after a restore from a backup. Otherwise it is zero.
+	// Was holds the cluster ID of the sender's previous ring. The field is set only when a ring is re-created from the
+	// records of a previous ring, for example after a restore from a backup. It is set both during and after the
+	// re-creation.
 	Was ClusterID
-	// Wanted is set only while the sender is waiting to re-create an old ring, for example after a restore from a backup.
-	// It lists the addresses of that ring's servers, as far as the sender knows them.
+	// Wanted lists the addresses of the servers in the sender's previous ring, as far as the sender knows them. The
+	// field is set only while the sender is waiting to re-create that ring, for example after a restore from a backup.
 	Wanted []string
 }
 
@@ -67,9 +69,9 @@ func (h *Hello) OfOldRing() bool { return !h.Cluster.IsZero() || !h.Was.IsZero()
 type Greeting struct {
 	Hello
 	Asked string // the address that was dialed
-	// Ahead estimates how far the peer's clock is ahead of the local clock. It is Hello.Clock minus the local wall-clock
-	// time at which the response arrived. Because the response spent time in transit, the estimate can be too low by up to
-	// Took.
+	// Ahead estimates how far the peer's clock is ahead of the local clock. It is the time that the peer reported
+	// (Hello.Clock) minus the local time at which the response arrived. Because the response spent time in transit, the
+	// estimate can be too low by up to the handshake's round-trip time (the Took field).
 	Ahead time.Duration
 	Took  time.Duration // round-trip time of the handshake
 	Err   error         // why the handshake failed
@@ -79,10 +81,11 @@ type Greeting struct {
 type Candidate struct {
 	Process Identity
 	Addr    string
-	// Agrees shows whether the candidates agree on which servers will form the ring. It is a hash of the server list that
-	// this candidate has accepted, or 0 if the candidate has not accepted a list yet.
+	// Agrees is a hash of the list of servers with which this candidate has agreed to form the ring. Candidates compare
+	// their hashes to check that they all have the same list. The hash is 0 if the candidate has not accepted a list
+	// yet.
 	Agrees uint64
-	// WasAt is the candidate's address in the old ring, if an old ring is being re-created. It is empty if the address is
-	// unchanged or unknown.
+	// WasAt is the address that the candidate had in its previous ring. It is used only when that ring is being
+	// re-created from its records. It is empty if the address is unchanged or unknown.
 	WasAt string
 }

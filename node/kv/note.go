@@ -21,7 +21,7 @@ type Notes struct {
 // NoteKind is the kind of event that a Note describes.
 type NoteKind uint8
 
-// The kinds of note.
+// The kinds of trace event.
 const (
 	// NoteSeen means that a response has revealed a version to a client. Three kinds of operation reveal a version: a
 	// read, an acknowledged write, and a write whose condition failed.
@@ -41,7 +41,7 @@ const (
 // sets only the Begin field.
 type Note struct {
 	Kind       NoteKind
-	By         string // address of the server that made the note
+	By         string // address of the server that recorded the event
 	Begin, End uint64 // logical timestamps; zero if unset
 	Place      ring.ID
 	Key        []byte

@@ -13,7 +13,7 @@ import (
 // DefaultMaxConns is the default limit on a Server's concurrent connections.
 const DefaultMaxConns = 10_000
 
-// Config configures a [Server]. Only Open is required.
+// Config configures a [Server]. Only the Open field is required.
 type Config struct {
 	// Open creates the Session for a new connection. The session may close the connection or use it as a [Teller]. The
 	// session must not read from the connection or write to it.

@@ -12,11 +12,11 @@ import (
 
 // metaCommands have flags of one letter behind the key, some with a value right behind the letter.
 var metaCommands = []command{
-	{name: "mg", min: 1, differs: "`h` is always 0, and `l` is the time since the last write. `E` is rejected.", read: readMeta(1, metaGet)},
-	{name: "ms", min: 1, data: 1, differs: "`E` is rejected, because the ring assigns CAS values.", read: readMeta(2, metaSet)},
-	{name: "md", min: 1, differs: "`E` is rejected, because the ring assigns CAS values.", read: vaguely(readMeta(1, metaDelete))},
-	{name: "ma", min: 1, differs: "`E` is rejected, because the ring assigns CAS values.", read: vaguely(readMeta(1, metaCount))},
-	{name: "me", differs: "`la` is the time since the last write.", read: readDebug},
+	{name: "mg", min: 1, differs: "Chord does not track reads. The flag `h` (was the item hit before) therefore always returns 0, and the flag `l` (last access) returns the time since the last write. The flag `E` (set the CAS value) is rejected.", read: readMeta(1, metaGet)},
+	{name: "ms", min: 1, data: 1, differs: "The flag `E` (set the CAS value) is rejected, because Chord assigns all CAS values itself.", read: readMeta(2, metaSet)},
+	{name: "md", min: 1, differs: "The flag `E` (set the CAS value) is rejected, because Chord assigns all CAS values itself.", read: vaguely(readMeta(1, metaDelete))},
+	{name: "ma", min: 1, differs: "The flag `E` (set the CAS value) is rejected, because Chord assigns all CAS values itself.", read: vaguely(readMeta(1, metaCount))},
+	{name: "me", differs: "Chord does not track reads, so the field `la` (last access) is the time since the last write.", read: readDebug},
 }
 
 const (

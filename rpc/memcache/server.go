@@ -16,7 +16,7 @@ const clearTimeout = 30 * time.Second
 
 var serverCommands = []command{
 	{name: "flush_all", max: 2, differs: "Requires `chordd --allow-flush`. Keys written during the flush may survive.", read: readFlush},
-	{name: "stats", differs: "Supports `settings`, `items`, `slabs`, `conns` and `reset`, for this server only. The item count is an estimate.", read: readStats},
+	{name: "stats", differs: "Supports the subcommands `settings`, `items`, `slabs`, `conns` and `reset`. The statistics cover only the server that you are connected to, and the item count is an estimate.", read: readStats},
 	{name: "version", read: answer("VERSION " + version)},
 	{name: "verbosity", min: 1, max: 2, differs: "Has no effect.", read: readVerbosity},
 	{name: "mn", read: answer("MN")},

@@ -26,14 +26,14 @@ var clientCommand = command{
 		{
 			spec: spec{
 				Name: "client|list", Syntax: "[TYPE NORMAL] [ID id ...]", Arity: -2, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "2.4.0",
-				Differs: "covers only this server's connections; in an encrypted ring, only operators see other users' connections",
+				Differs: "covers only the connections to the server that runs the command. In an encrypted ring, a client needs an operator token to see the connections of other users",
 			},
 			serve: clientList,
 		},
 		{
 			spec: spec{
 				Name: "client|kill", Syntax: "ip:port | [ID id] [ADDR ip:port] [LADDR ip:port] [USER name] [TYPE NORMAL] [SKIPME yes | no]", Arity: -3, Flags: redis.Admin | redis.NoScript, Group: "connection", Since: "2.4.0",
-				Differs: "covers only this server's connections; in an encrypted ring, only operators see other users' connections",
+				Differs: "covers only the connections to the server that runs the command. In an encrypted ring, a client needs an operator token to see the connections of other users",
 			},
 			serve: clientKill,
 		},

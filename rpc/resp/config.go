@@ -22,7 +22,7 @@ var configCommand = command{
 		{
 			spec: spec{
 				Name: "config|set", Syntax: "parameter value [parameter value ...]", Arity: -4, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0",
-				Differs: "changes nothing; accepts only a parameter's current value, or any of the flags `KEgx` for `notify-keyspace-events`",
+				Differs: "cannot change any setting. It succeeds only if you set a parameter to its current value, or set `notify-keyspace-events` to a combination of the flags `K`, `E`, `g` and `x`",
 			},
 			serve: configSet,
 		},

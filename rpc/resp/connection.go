@@ -45,7 +45,7 @@ var connectionCommands = []command{
 	{
 		spec: spec{
 			Name: "readonly", Arity: 1, Flags: redis.Fast, Group: "cluster", Since: "3.0.0",
-			Differs: "later reads on the connection use one replica and may be stale",
+			Differs: "makes later reads on the connection ask only one replica, so they may return stale values",
 		},
 		serve: readAt(node.LevelOne),
 	},

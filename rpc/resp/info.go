@@ -16,7 +16,7 @@ import (
 var infoCommand = command{
 	spec: spec{
 		Name: "info", Syntax: "[section ...]", Arity: -1, Group: "server", Since: "1.0.0",
-		Differs: "has only the fields that monitoring tools and clients read; key counts are estimated above 1,000 keys",
+		Differs: "returns only the fields that monitoring tools and client libraries read. Key counts above 1,000 are estimates",
 	},
 	serve: info,
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-const publishDiffers = "the message is sent after the commands pipelined with it; in a script, the reply counts only this server's subscribers"
+const publishDiffers = "in a pipeline, the message is sent only after the other commands have run. In a script, the reply counts only the subscribers on the server that runs the script"
 
 var publishCommands = []command{
 	{

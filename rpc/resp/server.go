@@ -48,7 +48,7 @@ var serverCommands = []command{
 	{
 		spec: spec{
 			Name: "wait", Syntax: "numreplicas timeout", Arity: 3, Flags: redis.NoScript, Group: "generic", Since: "3.0.0",
-			Differs: "does not wait; returns how many replicas besides the owner acknowledged the last write",
+			Differs: "returns immediately. The reply is the number of replicas that acknowledged the last write, not counting the server that owns the key",
 		},
 		serve: wait,
 	},

@@ -138,7 +138,7 @@ type Tick struct {
 // Mark is the style in which the points of a Line are drawn.
 type Mark int
 
-// The marks.
+// The styles in which a Line can be drawn.
 const (
 	Curve Mark = iota // a line, with markers if there are few points
 	Dots              // markers only
