@@ -125,7 +125,7 @@ func Start(ctx context.Context, cfg Config) (*Ring, error) {
 	case <-r.done:
 		return nil, cmp.Or(r.Close(), errLeft)
 	case <-ctx.Done():
-		err := fmt.Errorf("not a member of the ring yet: %w", context.Cause(ctx))
+		err := fmt.Errorf("the server has not joined the ring yet: %w", context.Cause(ctx))
 		if last := why.Load(); last != nil {
 			err = fmt.Errorf("%w: %w", err, inGo(*last))
 		}

@@ -113,7 +113,7 @@ func (c *Client) Update(ctx context.Context, f func(t *Tx) error, keys ...string
 // updateTime is how long Update tries.
 const updateTime = 5 * time.Second
 
-var errAgain = errors.New("a key has changed")
+var errAgain = errors.New("a key changed after the transaction had read it")
 
 func (c *Client) update(ctx context.Context, f func(t *Tx) error, keys []string) error {
 	t := &Tx{keys: make(map[string]*txKey, len(keys))}

@@ -27,7 +27,7 @@ func (p *Process) StepAside(ctx context.Context) error {
 
 func (p *Process) stepAside(ctx context.Context) error {
 	if !p.env.Ready() {
-		return fmt.Errorf("step aside: %w", ErrNotReady)
+		return fmt.Errorf("hand off key ranges: %w", ErrNotReady)
 	}
 	for _, n := range p.ring.Nodes {
 		n.Aside.Store(true)
@@ -35,7 +35,7 @@ func (p *Process) stepAside(ctx context.Context) error {
 	// Bound: the deadline of ctx, or as long as another process answers that can take over.
 	for wait := 5 * time.Millisecond; p.replica != nil; wait = min(2*wait, p.env.Config.RingTimeout/4) {
 		if !p.announce(ctx) {
-			return fmt.Errorf("step aside: %w: no other server in the ring responds", ErrUnreachable)
+			return fmt.Errorf("hand off key ranges: %w: no other server in the ring responds", ErrUnreachable)
 		}
 		waiting, cancel := p.env.Runtime.WithTimeout(ctx, wait)
 		for len(p.owner.Ranges.All()) > 0 && p.env.Runtime.Await(waiting, p.owner.Ranges.Await) == nil {
@@ -45,7 +45,7 @@ func (p *Process) stepAside(ctx context.Context) error {
 			return nil
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("step aside: %d key ranges have not been handed over: %w", len(p.owner.Ranges.All()), ctx.Err())
+			return fmt.Errorf("%d key ranges have not been handed off to other servers: %w", len(p.owner.Ranges.All()), ctx.Err())
 		}
 	}
 	return nil

@@ -61,7 +61,7 @@ func (a *Assembly) Gather(
 	seeds func(context.Context) []string, progress func(known, expect int),
 ) (members []ring.Ref, cluster ClusterID, err error) {
 	if a.expect < 1 || a.expect > maxCandidates {
-		return nil, ClusterID{}, fmt.Errorf("bootstrap-expect: %d, want 1 to %d", a.expect, maxCandidates)
+		return nil, ClusterID{}, fmt.Errorf("bootstrap-expect must be between 1 and %d, but is %d", maxCandidates, a.expect)
 	}
 	reported := 0
 	base, err := a.gather(ctx, rt, timeout, hello, seeds, func([]Greeting) error {
@@ -72,7 +72,7 @@ func (a *Assembly) Gather(
 		return nil
 	})
 	if ctx.Err() != nil {
-		err = fmt.Errorf("bootstrap-expect: found %d of %d servers: %w", len(a.list()), a.expect, err)
+		err = fmt.Errorf("bootstrap-expect: found only %d of the %d servers needed to create the ring: %w", len(a.list()), a.expect, err)
 	}
 	return membersOf(base), clusterOf(a.old, base), err
 }

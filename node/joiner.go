@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -127,7 +128,7 @@ func (j *Joiner) look(ctx context.Context) Lookout {
 }
 
 // errGone: the processes that had a ring do not answer any more, or not as members.
-var errGone = errors.New("the ring that was discovered no longer responds")
+var errGone = errors.New("the servers of the existing ring have stopped responding")
 
 // bootstrap starts a ring together with other processes, for which it waits. If there is a ring already, because
 // this process comes late or in place of a lost one, it joins that.
@@ -161,7 +162,7 @@ func (j *Joiner) bootstrap(ctx context.Context) error {
 func (j *Joiner) helloToElders(ctx context.Context, addr string) (Hello, error) {
 	h, err := j.Around.Hello(ctx, addr)
 	if tell := j.Process.env.Events.Outside; tell != nil && err == nil && !h.Member && h.OfOldRing() {
-		tell([]string{addr}, fmt.Errorf("%w: %s holds data of an existing ring; this server will join that ring once it is running again", ErrNotReady, addr))
+		tell([]string{addr}, env.ErrorLike(ErrNotReady, "%s holds data of an existing ring; this server will join once that ring is running again", addr))
 	}
 	return h, err
 }
@@ -277,7 +278,7 @@ func (j *Joiner) belong(members []Hello) error {
 	addrs := make([]string, len(members))
 	for i, m := range members {
 		if m.Cluster != cluster {
-			return fmt.Errorf("%w: %s belongs to cluster %v, but %s to %v", ErrWrongCluster, members[0].Addr, cluster, m.Addr, m.Cluster)
+			return fmt.Errorf("%w: %s belongs to cluster %v, but %s belongs to cluster %v", ErrWrongCluster, members[0].Addr, cluster, m.Addr, m.Cluster)
 		}
 		addrs[i] = m.Addr
 	}
@@ -327,7 +328,7 @@ func (j *Joiner) adoptPlacement(m Hello) error {
 		return nil
 	}
 	if _, known := j.Around.Cluster(); known {
-		return fmt.Errorf("%w: %s places keys by %v, but this server places them by %v", ErrWrongCluster, m.Addr, m.Placement, p.env.Placement())
+		return fmt.Errorf("%w: %s uses --placement %v, but this server uses --placement %v", ErrWrongCluster, m.Addr, m.Placement, p.env.Placement())
 	}
 	p.env.SetPlacement(m.Placement)
 	return nil

@@ -57,7 +57,7 @@ func (p *Process) handOver(ctx context.Context, patience time.Duration) error {
 	if alone && p.replica != nil {
 		first, err := p.replica.Store.List(ring.FullArc(), Cursor{}, 1)
 		if err == nil && len(first) > 0 {
-			err = fmt.Errorf("%w: there is no other server to take over the data", ErrConsistency)
+			err = env.ErrorLike(ErrConsistency, "there is no other server to take over the data")
 		}
 		if err != nil {
 			return fmt.Errorf("leave: %w", err)
@@ -110,10 +110,10 @@ func (p *Process) waitForHeirs(ctx context.Context, patience time.Duration, look
 			err = cmp.Or(err, ErrUnreachable)
 			missed := p.missedFor(waits)
 			if len(missed) == 0 {
-				return fmt.Errorf("leave: %w: other servers have not yet taken over this server's data (%d key ranges): %w", ErrConsistency, len(waits), err)
+				return env.ErrorLike(ErrConsistency, "leave: other servers have not yet taken over this server's data (%d key ranges): %w", len(waits), err)
 			}
-			return fmt.Errorf("leave: %w: this server's data (%d key ranges) cannot be handed over without %s: %w",
-				ErrConsistency, len(waits), strings.Join(missed, ", "), err)
+			return env.ErrorLike(ErrConsistency, "leave: this server's data (%d key ranges) cannot be handed over without %s: %w",
+				len(waits), strings.Join(missed, ", "), err)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/internal/replica"
 )
@@ -103,7 +104,7 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 	for _, g := range answers {
 		asked = append(asked, g.Asked)
 		if !g.Cluster.IsZero() && g.Cluster != h.a.old && g.Was != h.a.old && slices.Contains(h.j.Seeds, g.Asked) {
-			return fmt.Errorf("join %s: %w: it belongs to cluster %v, but this server belongs to %v", g.Asked, ErrWrongCluster, g.Cluster, h.a.old)
+			return fmt.Errorf("join %s: %w: that server belongs to cluster %v, but this server belongs to %v", g.Asked, ErrWrongCluster, g.Cluster, h.a.old)
 		}
 		if slices.Contains(missing, g.Asked) {
 			if g.Err == nil && !g.OfOldRing() {
@@ -124,14 +125,14 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 	var why error
 	switch waits, ready := h.a.others(list); {
 	case len(missing) > 0 && enough && rest < p.env.Config.Grace:
-		why = fmt.Errorf("the ring will be re-created without the data of the missing servers unless they are back within %v: %w", (p.env.Config.Grace - rest).Round(time.Second), errors.Join(errs...))
+		why = fmt.Errorf("the ring will be re-created without the missing servers and their data unless those servers return within %v: %w", (p.env.Config.Grace - rest).Round(time.Second), errors.Join(errs...))
 	case len(missing) > 0 && !enough:
 		why = fmt.Errorf("the ring cannot be re-created from its data until all its servers are running. Start the missing servers, and list them in --join if their addresses have changed. If they are permanently lost, restart the others with --bootstrap-expect set to the number of servers that remain. Missing servers: %w", errors.Join(errs...))
 	case len(answers) > 0 && rest < legacyQuiet:
 	case !ready:
 		why = h.prepare(ctx, list)
 	case len(waits) > 0:
-		why = fmt.Errorf("%w: the ring will be re-created once these servers have fetched the newest records: %v", ErrNotReady, waits)
+		why = env.ErrorLike(ErrNotReady, "the ring will be re-created once these servers have fetched the newest records: %v", waits)
 	}
 	if why != nil && p.env.Events.Outside != nil && ctx.Err() == nil {
 		p.env.Events.Outside(asked, why)
@@ -140,7 +141,7 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 }
 
 // errNoPart is the error of a process that answers at the address of a missing member, but has no part in the ring.
-var errNoPart = errors.New("it holds no data of this ring")
+var errNoPart = errors.New("the server at this address holds no data of this ring")
 
 // prepare fetches, from all processes in the list, newer versions of the records that this one keeps in their ideal
 // ring. Then this process agrees to the list.

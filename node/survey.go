@@ -52,7 +52,7 @@ func (j *Joiner) survey(ctx context.Context, addrs []string) (s survey, err erro
 			err = &TakenError{Addr: h.Addr}
 		}
 		if err == nil && known && !h.Cluster.IsZero() && h.Cluster != own {
-			err = fmt.Errorf("%w: it belongs to cluster %v, but this server belongs to %v", ErrWrongCluster, h.Cluster, own)
+			err = fmt.Errorf("%w: that server belongs to cluster %v, but this server belongs to %v", ErrWrongCluster, h.Cluster, own)
 		}
 		switch {
 		case errors.Is(err, ErrWrongCluster) && p.leftBehind(&h):

@@ -26,7 +26,7 @@ func TestCheck(t *testing.T) {
 		spoil func(*State)
 		want  string
 	}{
-		{"too long", func(s *State) { s.succs = points(101, 110, 120, 130) }, "4 successors, at most 3"},
+		{"too long", func(s *State) { s.succs = points(101, 110, 120, 130) }, "4 successors, but at most 3"},
 		{"disordered", func(s *State) { s.succs = points(110, 101) }, "successor 1"},
 		{"duplicate", func(s *State) { s.succs = points(101, 101) }, "successor 1"},
 		{"self", func(s *State) { s.succs = points(100) }, "successor 0"},

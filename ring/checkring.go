@@ -275,9 +275,9 @@ func (s *snapshot) sufficientPrincipals(r int) []Broken {
 	case principals > r:
 		return nil
 	case skipped == none:
-		return []Broken{{SufficientPrincipals, fmt.Sprintf("the number of principals (members that no successor list skips) is %d, want %d; the ring has too few members", principals, r+1)}}
+		return []Broken{{SufficientPrincipals, fmt.Sprintf("only %d members are principals (no successor list skips them), but %d are required; the ring has too few members", principals, r+1)}}
 	}
-	return []Broken{{SufficientPrincipals, fmt.Sprintf("the number of principals (members that no successor list skips) is %d, want %d; %s is skipped", principals, r+1, s.at(skipped).Self)}}
+	return []Broken{{SufficientPrincipals, fmt.Sprintf("only %d members are principals (no successor list skips them), but %d are required; %s is skipped", principals, r+1, s.at(skipped).Self)}}
 }
 
 // lists checks NoDuplicates and OrderedSuccessorLists. Entries whose distances from the member grow strictly are both

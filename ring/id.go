@@ -27,7 +27,7 @@ func Hash(key []byte) ID {
 func ParseID(s string) (ID, error) {
 	var id ID
 	if len(s) != 2*len(id) {
-		return ID{}, fmt.Errorf("ring: id %q: want %d hexadecimal digits, got %d bytes", s, 2*len(id), len(s))
+		return ID{}, fmt.Errorf("ring: the ID %q must have %d hexadecimal digits, but has %d bytes", s, 2*len(id), len(s))
 	}
 	if _, err := hex.Decode(id[:], []byte(s)); err != nil {
 		return ID{}, fmt.Errorf("ring: id %q: %w", s, err)

@@ -39,7 +39,7 @@ func ParsePlacement(s string) (Placement, error) {
 			return Placement(p), nil
 		}
 	}
-	return Unplaced, fmt.Errorf("%q, want slot or sha256", s)
+	return Unplaced, fmt.Errorf(`the key placement must be "slot" or "sha256", but is %q`, s)
 }
 
 // MarshalText implements encoding.TextMarshaler using String.

@@ -66,7 +66,7 @@ func TestPlacementNames(t *testing.T) {
 		}
 	}
 	for _, bad := range []string{"", "Slot", "unplaced"} {
-		if got, err := ring.ParsePlacement(bad); err == nil || !strings.Contains(err.Error(), "slot or sha256") {
+		if got, err := ring.ParsePlacement(bad); err == nil || !strings.Contains(err.Error(), `"slot" or "sha256"`) {
 			t.Errorf("%q: got %v, %v", bad, got, err)
 		}
 	}

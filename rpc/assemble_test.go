@@ -280,7 +280,7 @@ func TestAssembleSaysWhoIsMissing(t *testing.T) {
 		c := newCandidate(t, 1)
 		got := c.assemble(within(t, 300*time.Millisecond), 2, "127.0.0.1:1")
 		if !errors.Is(got.err, context.DeadlineExceeded) || !errors.Is(got.err, node.ErrUnreachable) ||
-			!strings.Contains(got.err.Error(), "found 1 of 2") || !strings.Contains(got.err.Error(), "127.0.0.1:1: ") {
+			!strings.Contains(got.err.Error(), "found only 1 of the 2") || !strings.Contains(got.err.Error(), "127.0.0.1:1: ") {
 			t.Errorf("got %v", got.err)
 		}
 	})

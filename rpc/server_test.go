@@ -291,23 +291,23 @@ func TestForgedMessages(t *testing.T) {
 		id := make([]byte, 20)
 		arc := &chordv1.Arc{After: id, Through: id}
 		for field, call := range map[string]func() error{
-			"node: want 20": func() error { _, err := nodes.Neighbors(ctx, &chordv1.NeighborsRequest{}); return err },
-			"from: missing": func() error { _, err := nodes.Notify(ctx, &chordv1.NotifyRequest{Node: id}); return err },
+			"node: the field must have 20": func() error { _, err := nodes.Neighbors(ctx, &chordv1.NeighborsRequest{}); return err },
+			"from: missing":                func() error { _, err := nodes.Notify(ctx, &chordv1.NotifyRequest{Node: id}); return err },
 			"from.addr: missing": func() error {
 				_, err := nodes.Notify(ctx, &chordv1.NotifyRequest{Node: id, From: &chordv1.Ref{Id: id}})
 				return err
 			},
-			"id: want 20": func() error { _, err := nodes.Route(ctx, &chordv1.RouteRequest{Id: id[1:]}); return err },
-			"avoid: 1025 entries": func() error {
+			"id: the field must have 20": func() error { _, err := nodes.Route(ctx, &chordv1.RouteRequest{Id: id[1:]}); return err },
+			"avoid: the list has 1025 entries": func() error {
 				_, err := nodes.Route(ctx, &chordv1.RouteRequest{Id: id, Avoid: make([][]byte, 1025)})
 				return err
 			},
 			"asker: missing": func() error { _, err := nodes.Forward(ctx, &chordv1.ForwardRequest{Node: id, Id: id}); return err },
-			"asker: 262 bytes": func() error {
+			"asker: the field has 262 bytes": func() error {
 				_, err := nodes.Forward(ctx, &chordv1.ForwardRequest{Node: id, Id: id, Asker: strings.Repeat("a", 262)})
 				return err
 			},
-			"hops: 1025 entries": func() error {
+			"hops: the list has 1025 entries": func() error {
 				_, err := nodes.Forward(ctx, &chordv1.ForwardRequest{Node: id, Id: id, Asker: "asker:1", Hops: make([]*chordv1.PassedHop, 1025)})
 				return err
 			},
@@ -319,16 +319,16 @@ func TestForgedMessages(t *testing.T) {
 				_, err := nodes.Arrived(ctx, &chordv1.ArrivedRequest{Owner: &chordv1.Ref{Id: id}})
 				return err
 			},
-			"gathered.id: want 16": func() error {
+			"gathered.id: the field must have 16": func() error {
 				_, err := nodes.Hello(ctx, &chordv1.HelloRequest{Protocol: 1, Gathered: []*chordv1.Process{{}}})
 				return err
 			},
-			"cluster: want 16": func() error { _, err := nodes.Hello(ctx, &chordv1.HelloRequest{Protocol: 1, Cluster: id}); return err },
+			"cluster: the field must be empty or have 16": func() error { _, err := nodes.Hello(ctx, &chordv1.HelloRequest{Protocol: 1, Cluster: id}); return err },
 			"is not a valid replica": func() error {
 				_, err := replicas.Settle(ctx, &chordv1.SettleRequest{Deeds: []*chordv1.Deed{{Arc: &chordv1.Arc{After: id, Through: id}, Group: []*chordv1.Member{{}}}}})
 				return err
 			},
-			"deeds: 1025 entries": func() error {
+			"deeds: the list has 1025 entries": func() error {
 				_, err := replicas.Settle(ctx, &chordv1.SettleRequest{Deeds: make([]*chordv1.Deed, 1025)})
 				return err
 			},
@@ -336,25 +336,25 @@ func TestForgedMessages(t *testing.T) {
 				_, err := replicas.Grant(ctx, &chordv1.GrantRequest{Title: &chordv1.Title{Epoch: 1 << 63, Owner: id}})
 				return err
 			},
-			"arcs: 1025 entries": func() error {
+			"arcs: the list has 1025 entries": func() error {
 				_, err := replicas.Digest(ctx, &chordv1.DigestRequest{Arcs: make([]*chordv1.Arc, 1025)})
 				return err
 			},
-			"arc: missing":      func() error { _, err := replicas.List(ctx, &chordv1.ListRequest{Limit: 1}); return err },
-			"limit: 0, want":    func() error { _, err := replicas.List(ctx, &chordv1.ListRequest{Arc: arc}); return err },
-			"limit: 1025, want": func() error { _, err := replicas.List(ctx, &chordv1.ListRequest{Arc: arc, Limit: 1025}); return err },
-			"from_key: 65537 bytes": func() error {
+			"arc: missing": func() error { _, err := replicas.List(ctx, &chordv1.ListRequest{Limit: 1}); return err },
+			"limit: the value must be between 1 and 1024, but is 0":    func() error { _, err := replicas.List(ctx, &chordv1.ListRequest{Arc: arc}); return err },
+			"limit: the value must be between 1 and 1024, but is 1025": func() error { _, err := replicas.List(ctx, &chordv1.ListRequest{Arc: arc, Limit: 1025}); return err },
+			"from_key: the field has 65537 bytes": func() error {
 				_, err := replicas.List(ctx, &chordv1.ListRequest{Arc: arc, Limit: 1, FromKey: make([]byte, 65537)})
 				return err
 			},
-			"key: 0 bytes":    func() error { _, err := kv.Get(ctx, &chordv1.GetRequest{}); return err },
-			"key: 1025 bytes": func() error { _, err := kv.Delete(ctx, &chordv1.DeleteRequest{Key: make([]byte, 1025)}); return err },
-			"value: 1048577 bytes": func() error {
+			"key: the field must have between 1 and 1024 bytes, but has 0":    func() error { _, err := kv.Get(ctx, &chordv1.GetRequest{}); return err },
+			"key: the field must have between 1 and 1024 bytes, but has 1025": func() error { _, err := kv.Delete(ctx, &chordv1.DeleteRequest{Key: make([]byte, 1025)}); return err },
+			"value: the field has 1048577 bytes": func() error {
 				_, err := kv.Put(ctx, &chordv1.PutRequest{Key: id, Value: make([]byte, 1<<20+1)})
 				return err
 			},
-			"level: 9 is not":  func() error { _, err := kv.Get(ctx, &chordv1.GetRequest{Key: id, Level: 9}); return err },
-			"request: want 16": func() error { _, err := kv.Put(ctx, &chordv1.PutRequest{Key: id, Request: id}); return err },
+			"level: 9 is not": func() error { _, err := kv.Get(ctx, &chordv1.GetRequest{Key: id, Level: 9}); return err },
+			"request: the field must be empty or have 16": func() error { _, err := kv.Put(ctx, &chordv1.PutRequest{Key: id, Request: id}); return err },
 		} {
 			if err := call(); status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), field) {
 				t.Errorf("got %v, want InvalidArgument with %q", err, field)

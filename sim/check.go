@@ -99,7 +99,7 @@ const (
 // Error describes the violation, followed by one line per node involved.
 func (v *Violation) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s broken at %v, step %d: %s", v.Check, v.At, v.Step, v.Detail)
+	fmt.Fprintf(&b, "the check %s failed at %v (step %d): %s", v.Check, v.At, v.Step, v.Detail)
 	for _, n := range v.Nodes {
 		b.WriteString("\n    ")
 		b.WriteString(n)
@@ -322,7 +322,7 @@ func (c *Checker) describe(host int) []string {
 	}
 	var lines []string
 	for _, n := range p.Status().Nodes {
-		lines = append(lines, fmt.Sprintf("%v: pred %v, succs %v, serving %v, settled %v", n.View.Self, n.View.Pred, n.View.Succs, n.Serving, n.Settled))
+		lines = append(lines, fmt.Sprintf("%v: predecessor %v, successors %v, serving: %v, replicas in sync: %v", n.View.Self, n.View.Pred, n.View.Succs, n.Serving, n.Settled))
 	}
 	return lines
 }

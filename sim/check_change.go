@@ -42,7 +42,7 @@ func (c *Checker) checkIncrement(k *keyHistory, op *Operation, b *begun, stable 
 	n := &k.counter
 	number := op.Result.Number
 	if number > n.begun {
-		c.report(CheckCount, fmt.Sprintf("increment of %q returned %d, version %v, but only %d increments have started", op.Key, number, op.Result.Version, n.begun),
+		c.report(CheckCount, fmt.Sprintf("an increment of %q returned %d (version %v), but only %d increments have started", op.Key, number, op.Result.Version, n.begun),
 			append(c.groupHosts(k), op.From)...)
 		return false
 	}
@@ -53,8 +53,7 @@ func (c *Checker) checkIncrement(k *keyHistory, op *Operation, b *begun, stable 
 		n.since, n.numbers, n.highest = c.since, make(map[int64]bool), 0
 	}
 	if n.numbers[number] || number <= b.count {
-		c.report(CheckCount, fmt.Sprintf("increment of %q, started at %v in a ring stable since %v, returned %d, version %v: this result is a duplicate, or is not above %d, which was returned before the increment started",
-			op.Key, op.Begin, c.since, number, op.Result.Version, b.count), append(c.groupHosts(k), op.From)...)
+		c.report(CheckCount, fmt.Sprintf("an increment of %q returned %d (version %v), but its result must be unique and greater than %d, which an earlier increment returned; the increment started at %v, and the ring has been stable since %v", op.Key, number, op.Result.Version, b.count, op.Begin, c.since), append(c.groupHosts(k), op.From)...)
 		return false
 	}
 	n.numbers[number] = true
@@ -81,6 +80,6 @@ func (c *Checker) checkSwap(k *keyHistory, op *Operation) bool {
 func (c *Checker) checkTotal(k *keyHistory, value []byte, from *Host) {
 	n, err := strconv.ParseInt(string(value), 10, 64)
 	if err != nil || n > k.counter.begun {
-		c.report(CheckCount, fmt.Sprintf("counter %q is %.40q after healing, but only %d increments have started", k.key, value, k.counter.begun), from.Number())
+		c.report(CheckCount, fmt.Sprintf("the counter %q is %.40q after the ring has recovered, but only %d increments have started", k.key, value, k.counter.begun), from.Number())
 	}
 }

@@ -26,7 +26,7 @@ func (c *Checker) checkBallotOrder(h *Host, by node.Ballot, records []node.Recor
 	check := func(at ring.ID, key []byte) {
 		switch last := k.ballots[at]; {
 		case last.Newer(by):
-			c.report(CheckTitle, fmt.Sprintf("%s accepted ballot %v at %v (%q) after the newer ballot %v", addrOf(h.Number()), by, at.Short(), key, last), h.Number())
+			c.report(CheckTitle, fmt.Sprintf("%s accepted ballot %v for key %q (position %v) after it had accepted the newer ballot %v", addrOf(h.Number()), by, key, at.Short(), last), h.Number())
 		case by.Newer(last):
 			k.ballots[at] = by
 		}

@@ -46,7 +46,7 @@ func (c *Checker) checkEnd(k *keyHistory, op *Operation) bool {
 		return true
 	}
 	if op.TTL > 0 && op.Result.Expires != end {
-		c.report(CheckExpiry, fmt.Sprintf("%s of %q with TTL %v was acknowledged with version %v and expiry %d, want %d", op.Kind, op.Key, op.TTL, op.Result.Version,
+		c.report(CheckExpiry, fmt.Sprintf("%s of %q with TTL %v was acknowledged with version %v and expiry %d, but the expiry should be %d", op.Kind, op.Key, op.TTL, op.Result.Version,
 			op.Result.Expires, end), op.From)
 		return false
 	}

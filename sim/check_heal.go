@@ -78,7 +78,7 @@ type misplaced struct {
 }
 
 func (m *misplaced) Error() string {
-	return fmt.Sprintf("%q at %s is on %s, but should be on %s", m.key, m.id.Short(), addrsOf(m.have), addrsOf(m.want))
+	return fmt.Sprintf("key %q (position %s) is stored on %s, but should be stored on %s", m.key, m.id.Short(), addrsOf(m.have), addrsOf(m.want))
 }
 
 // concerned returns the hosts that an error of healed is about.

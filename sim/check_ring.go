@@ -209,7 +209,7 @@ func (c *Checker) checkOwners() {
 		if ring.Between(v.Pred.ID, before.ID, v.Self.ID) {
 			a, _ := c.hostOf(before)
 			b, _ := c.hostOf(v.Self)
-			c.report(CheckOwners, fmt.Sprintf("%v is serving, but lies inside the key range that %v serves, %v", before, v.Self, v.Arc()), a, b)
+			c.report(CheckOwners, fmt.Sprintf("%v is serving requests, although it lies inside the key range of %v, which is %v", before, v.Self, v.Arc()), a, b)
 			return
 		}
 	}

@@ -138,10 +138,10 @@ func (d *Drill) parseLine(words []string) (err error) {
 		switch {
 		case err != nil:
 		case at >= len(words):
-			err = fmt.Errorf("too few words (%d)", len(words))
+			err = fmt.Errorf("the line has too few words (%d)", len(words))
 		default:
 			if n, err = strconv.Atoi(words[at]); err == nil && n < least {
-				err = fmt.Errorf("%d, want at least %d", n, least)
+				err = fmt.Errorf("the number must be at least %d, but is %d", least, n)
 			}
 		}
 		return n
@@ -184,10 +184,10 @@ func (d *Drill) parseLine(words []string) (err error) {
 		want = 3
 		d.Holds = append(d.Holds, Hold{Step: number(1, 0), Until: number(2, 1)})
 	default:
-		return fmt.Errorf("unknown keyword")
+		return fmt.Errorf("this is not a known keyword")
 	}
 	if err == nil && len(words) != want {
-		err = fmt.Errorf("%d words, want %d", len(words), want)
+		err = fmt.Errorf("the line must have %d words, but has %d", want, len(words))
 	}
 	return err
 }
@@ -195,15 +195,15 @@ func (d *Drill) parseLine(words []string) (err error) {
 // validate reports the first problem.
 func (d *Drill) validate() error {
 	if d.Nodes < 1 {
-		return fmt.Errorf("drill %s: no nodes", d.Name)
+		return fmt.Errorf("drill %s: the number of nodes must be at least 1", d.Name)
 	}
 	next := d.Nodes
 	for _, a := range d.Actions {
 		switch {
 		case a.At < 0:
-			return fmt.Errorf("drill %s: %s at %v", d.Name, a.Kind, a.At)
+			return fmt.Errorf("drill %s: the time of a %s must not be negative, but is %v", d.Name, a.Kind, a.At)
 		case !slices.Contains([]string{ActionJoin, ActionKill, ActionLeave}, a.Kind):
-			return fmt.Errorf("drill %s: %q, want join, kill or leave", d.Name, a.Kind)
+			return fmt.Errorf(`drill %s: an action must be "join", "kill" or "leave", but is %q`, d.Name, a.Kind)
 		case a.Kind == ActionJoin && a.Host != next:
 			return fmt.Errorf("drill %s: join %d: new hosts must be numbered consecutively, and the next new host is %d", d.Name, a.Host, next)
 		case a.Kind == ActionJoin:

@@ -26,7 +26,7 @@ func Drills() []string {
 func ReadDrill(name string) (*Drill, error) {
 	text, err := shippedDrills.ReadFile("drills/" + name + ".drill")
 	if err != nil {
-		return nil, fmt.Errorf("no drill %q; the built-in drills are %s", name, strings.Join(Drills(), ", "))
+		return nil, fmt.Errorf("there is no built-in drill named %q; the built-in drills are %s", name, strings.Join(Drills(), ", "))
 	}
 	return ParseDrill(string(text))
 }

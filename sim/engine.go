@@ -47,7 +47,7 @@ func (w *World) Fail(err error) {
 // loop executes the steps that are due up to a virtual time, until enough, if not nil, says that it is.
 func (w *World) loop(until time.Duration, enough func() bool) {
 	if w.busy {
-		panic("sim: a task must not run its own world")
+		panic("sim: a task must not call the methods that run the simulation, such as World.Run")
 	}
 	w.busy = true
 	defer func() {

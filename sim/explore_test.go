@@ -152,15 +152,15 @@ func TestParseDrillRefuses(t *testing.T) {
 		{"nodes 4", `line 1: a drill must begin with the line "drill NAME"`},
 		{"drill x\nnodes", "line 2: nodes"},
 		{"drill x\nnodes 4 5", "line 2: nodes"},
-		{"drill x\nnodes 4\nfly 3", "line 3: fly: unknown"},
+		{"drill x\nnodes 4\nfly 3", "line 3: fly: this is not a known keyword"},
 		{"drill x\nnodes 4\nat now kill 1", "line 3: at"},
 		{"drill x\nnodes 4\nat 1s kill -1", "line 3: at"},
-		{"drill x\nnodes 4\nat 1s eat 1", `"eat", want join, kill or leave`},
+		{"drill x\nnodes 4\nat 1s eat 1", `must be "join", "kill" or "leave", but is "eat"`},
 		{"drill x\nnodes 4\nat 1s join 7", "the next new host is 4"},
 		{"drill x\nnodes 4\nat 1s kill 4", "there is no such host"},
 		{"drill x\nnodes 4\nhold 3 1\nhold 3 1", "ascending order"},
 		{"drill x\nnodes 4\nreplicas 9", "successors: 2"},
-		{"drill x", "no nodes"},
+		{"drill x", "the number of nodes must be at least 1"},
 	} {
 		if _, err := sim.ParseDrill(tt.text); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%q: got %v, want an error with %q", tt.text, err, tt.want)

@@ -43,7 +43,7 @@ func (m *Matrix) RTT(i, j int) time.Duration { return m.oneWay[i*m.n+j] + m.oneW
 
 func (t *table) matrix() (*Matrix, error) {
 	if len(t.rows) == 0 {
-		return nil, fmt.Errorf("%s: empty", t.name)
+		return nil, fmt.Errorf("the file %s is empty", t.name)
 	}
 	m := &Matrix{n: len(t.rows[0].cells)}
 	named := 0 // cells before the values of a row
@@ -59,15 +59,15 @@ func (t *table) matrix() (*Matrix, error) {
 	for i, row := range t.rows {
 		switch n := len(row.cells) - named; {
 		case named > 0 && i < m.n && n == m.n && !strings.EqualFold(row.cells[0], m.Sites[i]):
-			return nil, t.errorf(row, "row is named %q, but the header has %q in position %d", row.cells[0], m.Sites[i], i+1)
+			return nil, t.errorf(row, "the row is named %q, but the header has %q in position %d", row.cells[0], m.Sites[i], i+1)
 		case n != m.n:
-			return nil, t.errorf(row, "%d values, want %d as in the first row, separated by %s", n, m.n, t.separatedBy())
+			return nil, t.errorf(row, "the row has %d values, but the first row has %d; values must be separated by %s", n, m.n, t.separatedBy())
 		case i == m.n:
-			return nil, t.errorf(row, "more than %d rows of %d values, want a square", m.n, m.n)
+			return nil, t.errorf(row, "the matrix must be square, but has more than %d rows of %d values", m.n, m.n)
 		}
 	}
 	if rows := len(t.rows); rows != m.n {
-		return nil, t.errorf(t.rows[rows-1], "ends after %d rows of %d values, want a square", rows, m.n)
+		return nil, t.errorf(t.rows[rows-1], "the matrix must be square, but has only %d rows of %d values", rows, m.n)
 	}
 	return m, t.roundTrips(m, named)
 }
@@ -94,7 +94,7 @@ func (t *table) roundTrips(m *Matrix, named int) error {
 				return t.errorf(row, "value %d: %w", i+1, err)
 			}
 			if most := float64(maxRoundTrip.Milliseconds()); !(ms >= 0 && ms <= most) { // NaN too
-				return t.errorf(row, "value %d: %s, want 0 to %v milliseconds", i+1, cell, most)
+				return t.errorf(row, "value %d must be between 0 and %v milliseconds, but is %s", i+1, most, cell)
 			}
 			m.oneWay = append(m.oneWay, time.Duration(ms*float64(time.Millisecond))/2)
 		}

@@ -94,24 +94,24 @@ func (o *Options) Validate() error {
 		errs = append(errs, err)
 	}
 	if o.VNodes < 1 {
-		bad("vnodes: %d, want at least 1", o.VNodes)
+		bad("vnodes must be at least 1, but is %d", o.VNodes)
 	}
 	if o.Zones < 0 {
-		bad("zones: %d, want at least 0", o.Zones)
+		bad("zones must not be negative, but is %d", o.Zones)
 	}
 	if o.Tasks > Goroutines {
-		bad("task kind: %d, want %d or %d", o.Tasks, Coroutines, Goroutines)
+		bad("the task kind must be %d or %d, but is %d", Coroutines, Goroutines, o.Tasks)
 	}
 	for _, p := range []struct {
 		name  string
 		value float64
 	}{{"loss", o.Loss}, {"duplicate", o.Duplicate}, {"wire share", o.WireShare}} {
 		if math.IsNaN(p.value) || p.value < 0 || p.value > 1 {
-			bad("%s: %v, want 0 to 1", p.name, p.value)
+			bad("%s must be between 0 and 1, but is %v", p.name, p.value)
 		}
 	}
 	if o.Bandwidth < 0 {
-		bad("bandwidth: %d bytes per second, want at least 0", o.Bandwidth)
+		bad("bandwidth must not be negative, but is %d bytes per second", o.Bandwidth)
 	}
 	if o.Gossip.On {
 		for _, p := range o.Gossip.problems() {
@@ -119,10 +119,10 @@ func (o *Options) Validate() error {
 		}
 	}
 	if o.SyncInterval < 0 || o.SyncLatency < 0 {
-		bad("sync interval %v and latency %v, want at least 0", o.SyncInterval, o.SyncLatency)
+		bad("the sync interval and the sync latency must not be negative, but are %v and %v", o.SyncInterval, o.SyncLatency)
 	}
 	if o.Reunite < 0 {
-		bad("reunite: %v, want at least 0", o.Reunite)
+		bad("reunite must not be negative, but is %v", o.Reunite)
 	}
 	return errors.Join(errs...)
 }

@@ -109,11 +109,11 @@ func decodeYAML(text []byte, v any) *decoder {
 	}
 	switch len(bodies) {
 	case 0:
-		d.problems = append(d.problems, Problem{Message: "the scenario is empty: want at least one field, such as nodes: 100"})
+		d.problems = append(d.problems, Problem{Message: "the scenario is empty; it must have at least one field, such as nodes: 100"})
 	case 1:
 		d.decode(bodies[0], reflect.ValueOf(v).Elem(), "")
 	default:
-		d.problem("", bodies[1].GetToken(), "the file contains a second YAML document, want one")
+		d.problem("", bodies[1].GetToken(), "the file contains more than one YAML document")
 	}
 	return d
 }
@@ -145,7 +145,7 @@ func (d *decoder) decode(n ast.Node, v reflect.Value, path string) {
 	case v.Kind() == reflect.Slice:
 		list, ok := n.(*ast.SequenceNode)
 		if !ok {
-			d.problem(path, n.GetToken(), "want a list")
+			d.problem(path, n.GetToken(), "the value must be a list")
 			return
 		}
 		v.Set(reflect.MakeSlice(v.Type(), len(list.Values), len(list.Values)))
@@ -155,7 +155,7 @@ func (d *decoder) decode(n ast.Node, v reflect.Value, path string) {
 	default:
 		text, ok := scalarText(n)
 		if !ok {
-			d.problem(path, n.GetToken(), "want %s", wanted(v.Type()))
+			d.problem(path, n.GetToken(), "the value must be %s", wanted(v.Type()))
 			return
 		}
 		if err := setScalar(v, text, path); err != nil {
@@ -167,7 +167,7 @@ func (d *decoder) decode(n ast.Node, v reflect.Value, path string) {
 func (d *decoder) decodeStruct(n ast.Node, v reflect.Value, path string) {
 	mapping, ok := n.(ast.MapNode)
 	if !ok {
-		d.problem(path, n.GetToken(), "want settings, for example %s", example(v.Type()))
+		d.problem(path, n.GetToken(), "the value must be a set of fields, such as %s", example(v.Type()))
 		return
 	}
 	for it := mapping.MapRange(); it.Next(); {
@@ -175,11 +175,11 @@ func (d *decoder) decodeStruct(n ast.Node, v reflect.Value, path string) {
 		field, ok := fieldByName(v, key.Value)
 		if !ok {
 			names := slices.DeleteFunc(fieldNames(v.Type()), func(name string) bool { return slices.Contains(ignoredSettings, name) })
-			d.problem(path, key, "unknown field %q, want one of: %s", key.Value, strings.Join(names, ", "))
+			d.problem(path, key, "unknown field %q; the valid fields are: %s", key.Value, strings.Join(names, ", "))
 			continue
 		}
 		if it.Value().Type() == ast.NullType {
-			d.problem(join(path, key.Value), key, "no value")
+			d.problem(join(path, key.Value), key, "the field has no value")
 			continue
 		}
 		d.decode(it.Value(), field, join(path, key.Value))
@@ -209,7 +209,7 @@ func setScalar(v reflect.Value, text, path string) error {
 	if err := typed.Given(text); err != nil && text != "" && path != "description" {
 		return fmt.Errorf("%q: %w", text, err)
 	}
-	bad := fmt.Errorf("%q, want %s", text, wanted(v.Type()))
+	bad := fmt.Errorf("the value must be %s, but is %q", wanted(v.Type()), text)
 	if v.Type() == durationType {
 		x, err := typed.Duration(text)
 		if err != nil {
@@ -262,11 +262,11 @@ func setScalar(v reflect.Value, text, path string) error {
 func wanted(t reflect.Type) string {
 	switch {
 	case t == durationType:
-		return "a duration with its unit, for example 30s or 1h30m"
+		return "a duration with a unit, such as 30s or 1h30m"
 	case t.Kind() == reflect.Int:
 		return "a whole number"
 	case t.Kind() == reflect.Uint64:
-		return "a whole number, at least 0"
+		return "a non-negative whole number"
 	case t.Kind() == reflect.Float64:
 		return "a number"
 	case t.Kind() == reflect.Bool:

@@ -12,7 +12,7 @@ func (s Scenario) Notes() []string {
 	var v validator
 	end := func(path string, at time.Duration) {
 		if at > s.Duration {
-			v.bad(path, "lasts until %v, but the run ends at %v", at, s.Duration)
+			v.bad(path, "this entry lasts until %v, but the run ends at %v", at, s.Duration)
 		}
 	}
 	if last := time.Duration(s.Nodes-1) * s.JoinInterval; s.Start == StartJoin && last >= s.Duration {

@@ -162,7 +162,7 @@ func TestEveryFieldHasATextForm(t *testing.T) {
 		t.Fatalf("got %v, want only complaints about values", err)
 	}
 	for _, p := range wrong.Problems {
-		if strings.Contains(p.Message, "unknown field") || strings.Contains(p.Message, "want a duration") || strings.Contains(p.Message, "whole number") {
+		if strings.Contains(p.Message, "unknown field") || strings.Contains(p.Message, "must be a duration") || strings.Contains(p.Message, "whole number") {
 			t.Errorf("%s: %s", p.Path, p.Message)
 		}
 	}

@@ -26,7 +26,7 @@ func newSessions(d Distribution) (sessions, error) {
 	given := 0
 	for _, x := range []time.Duration{d.Mean, d.Median, d.Scale} {
 		if x < 0 || x > maxDuration {
-			return sessions{}, fmt.Errorf("%v, want more than 0, at most %v", x, maxDuration)
+			return sessions{}, fmt.Errorf("the duration must be positive and at most %v, but is %v", maxDuration, x)
 		}
 		if x > 0 {
 			given++
@@ -39,7 +39,7 @@ func newSessions(d Distribution) (sessions, error) {
 	case d.Mean > 0:
 		unit := s.unitMean()
 		if math.IsInf(unit, 0) {
-			return sessions{}, fmt.Errorf("pareto with shape %v has no mean: give median or scale", s.shape)
+			return sessions{}, fmt.Errorf(`a pareto distribution with shape %v has no finite mean; set the field "median" or "scale" instead`, s.shape)
 		}
 		s.scale = float64(d.Mean) / unit
 	case d.Median > 0:
@@ -54,17 +54,17 @@ func (s sessions) checkShape(d Distribution) error {
 	switch s.kind {
 	case DistPareto, DistWeibull:
 		if !(s.shape >= 0.05 && s.shape <= 100) {
-			return fmt.Errorf("%s: shape %v, want 0.05 to 100", s.kind, s.shape)
+			return fmt.Errorf("the shape of a %s distribution must be between 0.05 and 100, but is %v", s.kind, s.shape)
 		}
 	case DistExponential, DistConstant:
 		if s.shape != 0 {
 			return fmt.Errorf("the field \"shape\" does not apply to the %s distribution", s.kind)
 		}
 		if s.kind == DistConstant && d.Mean == 0 {
-			return errors.New("constant: put the value in the field \"mean\"")
+			return errors.New(`a constant distribution takes its value from the field "mean", which is not set`)
 		}
 	default:
-		return fmt.Errorf("kind %q, want one of: %s, %s, %s, %s", s.kind, DistExponential, DistPareto, DistWeibull, DistConstant)
+		return fmt.Errorf(`the field "kind" must be %s, %s, %s or %s, but is %q`, DistExponential, DistPareto, DistWeibull, DistConstant, s.kind)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func ReadTrace(name string) (*Trace, error) {
 	for _, row := range table.rows {
 		e, err := table.event(row, times)
 		if err == nil && len(t.Events) > 0 && e.At < t.Events[len(t.Events)-1].At {
-			err = fmt.Errorf("time %v is earlier than the previous row's %v", e.At, t.Events[len(t.Events)-1].At)
+			err = fmt.Errorf("the time %v is earlier than the time in the previous row (%v)", e.At, t.Events[len(t.Events)-1].At)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("trace: %w", table.errorf(row, "%w", err))
@@ -53,26 +53,26 @@ func ReadTrace(name string) (*Trace, error) {
 		t.Events = append(t.Events, e)
 	}
 	if len(t.Events) == 0 {
-		return nil, fmt.Errorf("trace: %s: no events", name)
+		return nil, fmt.Errorf("trace: %s contains no events", name)
 	}
 	return t, nil
 }
 
 func (t *table) event(row tableRow, times numbers) (TraceEvent, error) {
 	if len(row.cells) != 3 {
-		return TraceEvent{}, fmt.Errorf("%d fields, want 3: time, node and event, separated by %s", len(row.cells), t.separatedBy())
+		return TraceEvent{}, fmt.Errorf("the row has %d fields, but must have 3 (time, node and event), separated by %s", len(row.cells), t.separatedBy())
 	}
 	at, node := row.cells[0], row.cells[1]
 	e := TraceEvent{Node: node, Kind: strings.ToLower(row.cells[2]), Line: row.line}
 	var err error
 	if e.At, err = times.time(at); err != nil {
-		return TraceEvent{}, fmt.Errorf("time %w", err)
+		return TraceEvent{}, fmt.Errorf("invalid time: %w", err)
 	}
 	if node == "" {
-		return TraceEvent{}, fmt.Errorf("no node")
+		return TraceEvent{}, fmt.Errorf("the row does not name a node")
 	}
 	if e.Kind != TraceJoin && e.Kind != TraceLeave && e.Kind != TraceCrash {
-		return TraceEvent{}, fmt.Errorf("event %q, want %s, %s or %s", row.cells[2], TraceJoin, TraceLeave, TraceCrash)
+		return TraceEvent{}, fmt.Errorf("the event must be %s, %s or %s, but is %q", TraceJoin, TraceLeave, TraceCrash, row.cells[2])
 	}
 	return e, nil
 }
@@ -87,9 +87,9 @@ func (n numbers) time(cell string) (time.Duration, error) {
 	case err != nil && looksNumeric(cell):
 		return 0, err
 	case err != nil:
-		return 0, fmt.Errorf("%q, want seconds or a duration such as 1m30s", cell)
+		return 0, fmt.Errorf("%q is neither a number of seconds nor a duration such as 1m30s", cell)
 	case !(seconds >= 0 && seconds <= maxDuration.Seconds()): // NaN too
-		return 0, fmt.Errorf("%s, want 0 to %v seconds", cell, maxDuration.Seconds())
+		return 0, fmt.Errorf("%s is not between 0 and %v seconds", cell, maxDuration.Seconds())
 	}
 	return time.Duration(seconds * float64(time.Second)), nil
 }
@@ -103,8 +103,7 @@ func (t *Trace) check(nodes int) error {
 	}
 	for _, e := range t.Events {
 		if joins := e.Kind == TraceJoin; joins == member[e.Node] {
-			return fmt.Errorf("trace: %s:%d: %s of %s, which is %s at that time", t.File, e.Line, e.Kind, e.Node,
-				map[bool]string{true: "a member", false: "not a member"}[joins])
+			return fmt.Errorf("trace: %s:%d: node %s cannot %s, because it is %s at that time", t.File, e.Line, e.Node, e.Kind, map[bool]string{true: "a member", false: "not a member"}[joins])
 		}
 		member[e.Node] = e.Kind == TraceJoin
 	}

@@ -50,22 +50,22 @@ func TestTraceForms(t *testing.T) {
 
 func TestTraceErrors(t *testing.T) {
 	for _, test := range []struct{ text, want string }{
-		{"", ": no events"},
-		{"time,node,event\n", ": no events"},
-		{"1,2\n", ":1: 2 fields, want 3"},
-		{"soon,2,join\n", `:1: time "soon", want seconds`},
-		{"-1,2,join\n", ":1: time -1, want 0 to"},
-		{"-1s,2,join\n", `:1: time "-1s"`},
-		{"NaN,2,join\n", ":1: time NaN, want 0 to"},
-		{"1,,join\n", ":1: no node"},
-		{"1,5,3,join\n", ":1: 4 fields, want 3"},
-		{"time,node,event\n1,5,join,3\n", ":2: 4 fields, want 3"},
-		{"1.234;3;join\n", `:1: time "1.234" may have thousands separators`},
-		{"1,a,join\n#DIV/0!,b,join\n3,c,join\n", `:2: time "#DIV/0!", want seconds`},
-		{"1;a;join\n#NV;b;join\n", `:2: time "#NV", want seconds`},
+		{"", " contains no events"},
+		{"time,node,event\n", " contains no events"},
+		{"1,2\n", ":1: the row has 2 fields, but must have 3"},
+		{"soon,2,join\n", `:1: invalid time: "soon" is neither a number of seconds`},
+		{"-1,2,join\n", ":1: invalid time: -1 is not between 0 and"},
+		{"-1s,2,join\n", `:1: invalid time: "-1s"`},
+		{"NaN,2,join\n", ":1: invalid time: NaN is not between 0 and"},
+		{"1,,join\n", ":1: the row does not name a node"},
+		{"1,5,3,join\n", ":1: the row has 4 fields, but must have 3"},
+		{"time,node,event\n1,5,join,3\n", ":2: the row has 4 fields, but must have 3"},
+		{"1.234;3;join\n", `:1: invalid time: "1.234" may have thousands separators`},
+		{"1,a,join\n#DIV/0!,b,join\n3,c,join\n", `:2: invalid time: "#DIV/0!" is neither a number of seconds`},
+		{"1;a;join\n#NV;b;join\n", `:2: invalid time: "#NV" is neither a number of seconds`},
 		{"1,M\xfcller,join\n", ": line 1: "},
-		{"1,2,joins\n", `:1: event "joins", want join, leave or crash`},
-		{"2,a,join\n\n1,b,join\n", ":3: time 1s is earlier than the previous row's 2s"},
+		{"1,2,joins\n", `:1: the event must be join, leave or crash, but is "joins"`},
+		{"2,a,join\n\n1,b,join\n", ":3: the time 1s is earlier than the time in the previous row (2s)"},
 	} {
 		name := writeFile(t, test.text)
 		_, err := sim.ReadTrace(name)

@@ -25,38 +25,38 @@ func (v *validator) oneOf(path, value string, choices ...string) bool {
 	if slices.Contains(choices, "") {
 		choices = slices.DeleteFunc(slices.Clone(choices), func(c string) bool { return c == "" })
 	}
-	v.bad(path, "%q, want one of: %s", value, strings.Join(choices, ", "))
+	v.bad(path, "the value is %q, but must be one of: %s", value, strings.Join(choices, ", "))
 	return false
 }
 
 func (v *validator) count(path string, value, least, most int) {
 	if value < least || value > most {
-		v.bad(path, "%d, want %d to %d", value, least, most)
+		v.bad(path, "the value must be between %d and %d, but is %d", least, most, value)
 	}
 }
 
 func (v *validator) fraction(path string, value float64) {
 	if !(value >= 0 && value <= 1) {
-		v.bad(path, "%v, want 0 to 1", value)
+		v.bad(path, "the value must be between 0 and 1, but is %v", value)
 	}
 }
 
 func (v *validator) atLeastZero(path string, value float64) {
 	if !(value >= 0 && value <= 1e9) {
-		v.bad(path, "%v, want 0 to 1e9", value)
+		v.bad(path, "the value must be between 0 and 1e9, but is %v", value)
 	}
 }
 
 func (v *validator) positive(path string, value float64) {
 	if !(value > 0 && value <= 1e9) {
-		v.bad(path, "%v, want more than 0, at most 1e9", value)
+		v.bad(path, "the value must be positive and at most 1e9, but is %v", value)
 	}
 }
 
 // duration checks a time that may be 0 only if least is.
 func (v *validator) duration(path string, value, least time.Duration) {
 	if value < least || value > maxDuration {
-		v.bad(path, "%v, want %v to %v", value, least, maxDuration)
+		v.bad(path, "the value must be between %v and %v, but is %v", least, maxDuration, value)
 	}
 }
 
@@ -66,7 +66,7 @@ func (v *validator) only(path, kind string, value any, fields ...string) {
 	s := reflect.ValueOf(value)
 	for i, name := range fieldNames(s.Type()) {
 		if !s.Field(i).IsZero() && !slices.Contains(fields, name) {
-			v.bad(join(path, name), "does not apply to %s, whose fields are: %s", kind, strings.Join(fields, ", "))
+			v.bad(join(path, name), "this field does not apply to an entry with %q, which accepts only these fields: %s", kind, strings.Join(fields, ", "))
 		}
 	}
 }

@@ -97,7 +97,7 @@ func (w *World) wireRequest(c *call) (size int) {
 		q.data.op, size, err = x.DoRequest(q.data.op)
 	}
 	if err != nil {
-		w.Fail(fmt.Errorf("convert the request of %v: %w", c.method, err))
+		w.Fail(fmt.Errorf("convert the request of the %v RPC: %w", c.method, err))
 	}
 	return size
 }

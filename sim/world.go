@@ -67,7 +67,7 @@ func (w *World) Close() error {
 	return errors.Join(failed, stuck)
 }
 
-var errClosed = errors.New("sim: the world is closed")
+var errClosed = errors.New("sim: the simulation has been closed")
 
 // AddHost adds a machine that does not run a server yet.
 func (w *World) AddHost() *Host {

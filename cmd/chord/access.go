@@ -200,7 +200,7 @@ track of. Servers are not affected, because they do not use tokens.`,
 				return cli.Usagef("revoke: name a client or operator, or use --before to revoke everyone's tokens")
 			}
 			if err := access.CheckID(r.Name); err != nil || len(args) > 0 && r.Name == "" {
-				return cli.Usagef("revoke: %q: want client:NAME or operator:NAME", r.Name)
+				return cli.Usagef("revoke: the argument must be client:NAME or operator:NAME, but is %q", r.Name)
 			}
 			if before != "" {
 				var err error
@@ -223,11 +223,11 @@ func parseTime(text string) (time.Time, error) {
 	}
 	switch {
 	case err != nil:
-		return t, errors.New("want a date such as 2026-06-01, or a time such as 2026-06-01T15:04:05Z")
+		return t, errors.New("the value must be a date such as 2026-06-01, or a time such as 2026-06-01T15:04:05Z")
 	case t.After(time.Now()):
-		return t, errors.New("the time is in the future")
+		return t, errors.New("the time must not be in the future")
 	case t.Unix() <= 0:
-		return t, errors.New("want a time after 1970-01-01")
+		return t, errors.New("the time must be after 1970-01-01")
 	}
 	return t, nil
 }

@@ -91,18 +91,18 @@ const (
 // check completes the global flags and reports what is wrong with them.
 func (g *globals) check() error {
 	if g.timeout <= 0 {
-		return cli.Usagef("--timeout %v: want more than 0", g.timeout)
+		return cli.Usagef("--timeout must be positive, but is %v", g.timeout)
 	}
 	if g.wait < 0 {
-		return cli.Usagef("--wait %v: want at least 0", g.wait)
+		return cli.Usagef("--wait must not be negative, but is %v", g.wait)
 	}
 	level, err := node.ParseLevel(g.consistency)
 	if err != nil {
-		return cli.Usagef("--consistency %q: want one, quorum or all", g.consistency)
+		return cli.Usagef(`--consistency must be "one", "quorum" or "all", but is %q`, g.consistency)
 	}
 	g.level = level
 	if len(g.servers) == 0 {
-		return cli.Usagef("--server: want at least one address")
+		return cli.Usagef("--server needs at least one address")
 	}
 	for i, s := range g.servers {
 		if g.servers[i], err = completeAddr(s, defaultPort); err != nil {
@@ -122,22 +122,22 @@ func (g *globals) check() error {
 func completeAddr(addr, port string) (string, error) {
 	addr = strings.TrimSpace(addr)
 	if addr == "" || strings.ContainsAny(addr, " \t") {
-		return "", fmt.Errorf("want host:port")
+		return "", fmt.Errorf("the address must have the form host:port")
 	}
 	if strings.Contains(addr, "/") {
-		return "", fmt.Errorf("want host:port, not a URL or a path")
+		return "", fmt.Errorf("the address must have the form host:port, and cannot be a URL or a path")
 	}
 	host, p, err := net.SplitHostPort(addr)
 	if err != nil {
 		host, p = strings.Trim(addr, "[]"), port
 		if _, err := netip.ParseAddr(host); err != nil && strings.Contains(host, ":") {
-			return "", fmt.Errorf("want host:port")
+			return "", fmt.Errorf("the address must have the form host:port")
 		}
 	}
 	if host == "" {
 		host = "127.0.0.1"
 	} else if strings.Trim(host, "0123456789") == "" {
-		return "", fmt.Errorf("want host:port, such as 127.0.0.1:%s", host)
+		return "", fmt.Errorf("the address must have the form host:port, such as 127.0.0.1:%s", host)
 	}
 	if p == "" {
 		p = port

@@ -42,11 +42,11 @@ See https://github.com/chordkv/chord/blob/main/docs/backup.md`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case !path.IsAbs(args[0]):
-				return cli.Usagef("%s: want an absolute path on the server's machine", args[0])
+				return cli.Usagef("the backup directory must be an absolute path on the server's machine, but is %q", args[0])
 			case all && a.globals.admin != "":
 				return cli.Usagef("--admin and --all cannot be used together")
 			case wait <= 0:
-				return cli.Usagef("--wait %v: want more than 0", wait)
+				return cli.Usagef("--wait must be positive, but is %v", wait)
 			}
 			if all {
 				return a.backupAll(cmd.Context(), args[0], wait)

@@ -171,20 +171,20 @@ func (a *app) runBatch(ctx context.Context, op node.Op, args []string, formatNam
 func checkBatchFormat(kind node.Kind, formatName string) error {
 	switch {
 	case kind == node.OpPut && isKeys(formatName):
-		return cli.Usagef("--format keys: mput requires values").WithHint(`To store keys with empty values, use "chord import --format keys".`)
+		return cli.Usagef("--format keys cannot be used with mput, because mput needs a value for each key").WithHint(`To store keys with empty values, use "chord import --format keys".`)
 	case kind == node.OpPut:
 		return checkImportFormat(formatName)
 	case isKeys(formatName), formatName == string(format.JSON), formatName == string(format.TSV):
 		return nil
 	}
-	return cli.Usagef("--format %q: want keys, json or tsv", formatName)
+	return cli.Usagef(`--format must be "keys", "json" or "tsv", but is %q`, formatName)
 }
 
 // parseAssignment reads KEY=VALUE.
 func parseAssignment(arg string) (format.Pair, error) {
 	key, value, ok := strings.Cut(arg, "=")
 	if !ok {
-		return format.Pair{}, cli.Usagef("%q: want KEY=VALUE", arg).WithHint("If the key contains =, pass the pair on standard input: chord mput -")
+		return format.Pair{}, cli.Usagef("each argument must have the form KEY=VALUE, but %q does not", arg).WithHint("If the key contains =, pass the pair on standard input: chord mput -")
 	}
 	return format.Pair{Key: []byte(key), Value: []byte(value)}, nil
 }
@@ -299,7 +299,7 @@ func (m *batch) show(key []byte, r node.Result, err error) error {
 	case err != nil || m.op.Kind != node.OpGet:
 	case r.Manifest:
 		err = &cli.Failure{
-			Exit: cli.ExitPrecondition, Code: "CHUNKED", Message: fmt.Sprintf("get %s: the value is chunked", format.QuoteKey(key)), Hint: `Read it with "chord get".`,
+			Exit: cli.ExitPrecondition, Code: "CHUNKED", Message: fmt.Sprintf("get %s: the value is stored in blocks (chunked), so mget cannot print it", format.QuoteKey(key)), Hint: `Read it with "chord get".`,
 		}
 	case r.Form != node.Plain && !m.a.JSON():
 		err = notPlain(key, r.Form)

@@ -79,27 +79,27 @@ func (f *benchFlags) check() error {
 	switch c.work {
 	case workPut, workGet, workMixed, workLookup:
 	default:
-		return cli.Usagef("bench %q: want put, get, mixed or lookup", c.work)
+		return cli.Usagef(`bench: the workload must be "put", "get", "mixed" or "lookup", but is %q`, c.work)
 	}
 	switch {
 	case c.clients < 1 || c.clients > 1<<16:
-		return cli.Usagef("--clients %d: want 1 to %d", c.clients, 1<<16)
+		return cli.Usagef("--clients must be between 1 and %d, but is %d", 1<<16, c.clients)
 	case c.duration <= 0:
-		return cli.Usagef("--duration %v: want more than 0", c.duration)
+		return cli.Usagef("--duration must be positive, but is %v", c.duration)
 	case c.warmup < 0:
-		return cli.Usagef("--warmup %v: want at least 0", c.warmup)
+		return cli.Usagef("--warmup must not be negative, but is %v", c.warmup)
 	case !(c.rate >= 0) || math.IsInf(c.rate, 1):
-		return cli.Usagef("--rate %v: want at least 0", c.rate)
+		return cli.Usagef("--rate must not be negative, but is %v", c.rate)
 	case c.size < 0 || c.size > defaultMaxRead:
-		return cli.Usagef("--size %d: want 0 to %d", c.size, defaultMaxRead)
+		return cli.Usagef("--size must be between 0 and %d, but is %d", defaultMaxRead, c.size)
 	case c.keys < 1 || c.keys > maxBenchKeys:
-		return cli.Usagef("--keys %d: want 1 to %d", c.keys, maxBenchKeys)
+		return cli.Usagef("--keys must be between 1 and %d, but is %d", maxBenchKeys, c.keys)
 	case c.dist != distUniform && c.dist != distZipf:
-		return cli.Usagef("--dist %q: want uniform or zipf", c.dist)
+		return cli.Usagef(`--dist must be "uniform" or "zipf", but is %q`, c.dist)
 	case !(c.zipf > 0) || math.IsInf(c.zipf, 1):
-		return cli.Usagef("--zipf-exponent %v: want more than 0", c.zipf)
+		return cli.Usagef("--zipf-exponent must be positive, but is %v", c.zipf)
 	case !(c.readShare >= 0 && c.readShare <= 1):
-		return cli.Usagef("--read-share %v: want 0 to 1", c.readShare)
+		return cli.Usagef("--read-share must be between 0 and 1, but is %v", c.readShare)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (a *app) bench(ctx context.Context, f benchFlags) error {
 	}
 	defer c.Close()
 	if limit := hello.MaxValueBytes; f.load.size > limit {
-		return cli.Usagef("--size %d: the ring accepts values of at most %s bytes", f.load.size, cli.GroupDigits(int64(limit)))
+		return cli.Usagef("--size is %d, but the ring accepts values of at most %s bytes", f.load.size, cli.GroupDigits(int64(limit)))
 	}
 	var hdr *outfile.File
 	if f.hdr != "" {

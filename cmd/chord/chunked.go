@@ -44,14 +44,14 @@ func (f *chunkedFlags) check(condition conditionFlags) error {
 	case condition != (conditionFlags{}):
 		return cli.Usagef("--chunked cannot be used with --create, --replace or --if-version")
 	case f.parallel < 1 || f.parallel > 1024:
-		return cli.Usagef("--parallel %d: want 1 to 1024", f.parallel)
+		return cli.Usagef("--parallel must be between 1 and 1024, but is %d", f.parallel)
 	}
 	return checkRetryFor(f.retryFor)
 }
 
 func checkRetryFor(d time.Duration) error {
 	if d <= 0 {
-		return cli.Usagef("--retry-for %v: want more than 0", d)
+		return cli.Usagef("--retry-for must be positive, but is %v", d)
 	}
 	return nil
 }
@@ -289,7 +289,7 @@ replica, so it fails if one of those replicas is down.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if olderThan < time.Minute {
-				return cli.Usagef("--older-than %v: want at least 1m", olderThan)
+				return cli.Usagef("--older-than must be at least 1m, but is %v", olderThan)
 			}
 			return a.gcChunks(cmd.Context(), olderThan, yes)
 		},

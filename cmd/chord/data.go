@@ -274,7 +274,7 @@ func (a *app) getOnce(ctx context.Context, key []byte, to string, retryFor time.
 		}
 		if isLarge(r.Form, r.Value) {
 			return &cli.Failure{
-				Exit: cli.ExitPrecondition, Code: "WRONG_FORM", Message: fmt.Sprintf("get %s: it is a large %v", format.QuoteKey(key), r.Form),
+				Exit: cli.ExitPrecondition, Code: "WRONG_FORM", Message: fmt.Sprintf("get %s: the key holds a %v that is too large for this command", format.QuoteKey(key), r.Form),
 				Hint: "Read it with a Redis client.",
 			}
 		}
@@ -384,7 +384,7 @@ func notFound(op string, key []byte) error {
 // notPlain refuses to print a collection where that would be taken for text, or that another program has made.
 func notPlain(key []byte, form node.Form) error {
 	return &cli.Failure{
-		Exit: cli.ExitPrecondition, Code: "WRONG_FORM", Message: fmt.Sprintf("get %s: it is a %v", format.QuoteKey(key), form),
+		Exit: cli.ExitPrecondition, Code: "WRONG_FORM", Message: fmt.Sprintf("get %s: the key holds a %v, not a string", format.QuoteKey(key), form),
 		Hint: `Use "-o json" to print it.`,
 	}
 }

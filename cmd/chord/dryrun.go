@@ -57,7 +57,7 @@ func (a *app) dryRun(ctx context.Context, in *input, name format.Name) error {
 		a.noteLeftOut(out.LeftOut)
 	}
 	if err == nil && out.Bad > 0 {
-		return cli.Usagef("%s: %s malformed", in.name, cli.GroupDigits(out.Bad))
+		return cli.Usagef("%s contains malformed entries (%s in total)", in.name, cli.GroupDigits(out.Bad))
 	}
 	return err
 }

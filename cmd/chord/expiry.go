@@ -42,11 +42,11 @@ func (f *ttlFlag) apply(op *node.Op) error {
 	}
 	ttl, err := typed.Duration(f.text)
 	if err != nil {
-		return cli.Usagef("--ttl %q: want a duration such as 30s, 15m or 720h (at most %.0fh), or forever", f.text, node.MaxTTL.Hours())
+		return cli.Usagef(`--ttl must be "forever" or a duration such as 30s, 15m or 720h (at most %.0fh), but is %q`, node.MaxTTL.Hours(), f.text)
 	}
 	op.TTL = ttl
 	if ttl == 0 || ttl == node.Forever { // which are other words to CheckExpiry
-		return cli.Usagef("--ttl %v: want at least 1ms", ttl)
+		return cli.Usagef("--ttl must be at least 1ms, but is %v", ttl)
 	}
 	if err := op.CheckExpiry(time.Now()); err != nil {
 		return cli.Usagef("--ttl: %s", strings.TrimPrefix(err.Error(), node.ErrInvalid.Error()+": "))

@@ -93,12 +93,12 @@ func (f *exportFlags) check(path string) error {
 		case ".tsv":
 			f.format = string(format.TSV)
 		case ".csv", ".xls", ".xlsx", ".ods":
-			return cli.Usagef("export: %s: only json and tsv are supported", path).WithHint("Spreadsheets can open tsv: chord export %s.tsv", strings.TrimSuffix(path, filepath.Ext(path)))
+			return cli.Usagef("export: cannot write %s, because only the json and tsv formats are supported", path).WithHint("Spreadsheets can open tsv: chord export %s.tsv", strings.TrimSuffix(path, filepath.Ext(path)))
 		case ".gz", ".zst", ".xz", ".bz2", ".zip":
-			return cli.Usagef("export: %s: export does not compress its output", path).WithHint("Use a pipe instead: chord export | gzip > dump.jsonl.gz")
+			return cli.Usagef("export: cannot write %s, because this command does not compress its output", path).WithHint("Use a pipe instead: chord export | gzip > dump.jsonl.gz")
 		}
 	default:
-		return cli.Usagef("--format %q: want auto, json or tsv", f.format)
+		return cli.Usagef(`--format must be "auto", "json" or "tsv", but is %q`, f.format)
 	}
 	if path == "-" && (f.resume || f.checkpoint != "" || f.force) {
 		return cli.Usagef("--resume, --checkpoint and --force require a FILE")

@@ -333,7 +333,7 @@ func TestGetLarge(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, output := range []string{"text", "json"} {
-		if got, errs := w.chord(t, "get", "k", "-o", output), w.err.String(); got != cli.ExitPrecondition || !strings.Contains(errs, "it is a large hash") || w.out.Len() > 0 {
+		if got, errs := w.chord(t, "get", "k", "-o", output), w.err.String(); got != cli.ExitPrecondition || !strings.Contains(errs, "the key holds a hash that is too large") || w.out.Len() > 0 {
 			t.Errorf("%s: exit code %d: %s%s", output, got, errs, w.out.String())
 		}
 	}
@@ -353,7 +353,7 @@ func TestFlagsAndFormTravel(t *testing.T) {
 		t.Errorf("get: %s", got)
 	}
 	for _, args := range [][]string{{"get", "ranks"}, {"get", "ranks", "--to", filepath.Join(t.TempDir(), "ranks")}, {"mget", "ranks"}} {
-		if got, errs := w.chord(t, args...), w.err.String(); got != cli.ExitPrecondition || !strings.Contains(errs, `"ranks": it is a sorted set`) || w.out.Len() > 0 {
+		if got, errs := w.chord(t, args...), w.err.String(); got != cli.ExitPrecondition || !strings.Contains(errs, `"ranks": the key holds a sorted set`) || w.out.Len() > 0 {
 			t.Errorf("%q: exit code %d: %s%s", args, got, errs, w.out.String())
 		}
 	}

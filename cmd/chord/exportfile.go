@@ -92,7 +92,7 @@ func (x *exporter) check(f exportFlags, hello rpc.Hello) error {
 	x.state.Force, x.state.Cluster = f.force, hello.Cluster.String()
 	for _, name := range []string{x.to, part} {
 		if !f.force && fileSize(name) >= 0 {
-			return cli.Usagef("export: %s exists", name).WithHint("Continue with --resume, overwrite it with --force, or choose another file.")
+			return cli.Usagef("export: %s already exists", name).WithHint("Continue with --resume, overwrite it with --force, or choose another file.")
 		}
 	}
 	return x.checkTarget()
@@ -112,7 +112,7 @@ func (x *exporter) checkResumed(part string) error {
 		return x.checkTarget()
 	}
 	if fileSize(part) >= 0 {
-		return cli.Usagef("export: %s exists", part).WithHint("Move or rename that file, because the resumed export needs its name.")
+		return cli.Usagef("export: %s already exists", part).WithHint("Move or rename that file, because the resumed export needs its name.")
 	}
 	return os.Rename(written, part)
 }
@@ -123,7 +123,7 @@ func (x *exporter) checkTarget() error {
 		return nil
 	}
 	if !x.state.Force {
-		return cli.Usagef("export: %s exists; it was created after the export started", x.to).WithHint("Move or rename that file, then continue with --resume.")
+		return cli.Usagef("export: %s did not exist when the export started, but exists now", x.to).WithHint("Move or rename that file, then continue with --resume.")
 	}
 	file, err := os.OpenFile(x.to, os.O_WRONLY, 0)
 	if err != nil {

@@ -93,7 +93,7 @@ func checkImportFormat(name string) error {
 	if slices.Contains(importFormats, name) {
 		return nil
 	}
-	return cli.Usagef("--format %q: want %s", name, strings.Join(importFormats, ", "))
+	return cli.Usagef("--format is %q, but must be one of: %s", name, strings.Join(importFormats, ", "))
 }
 
 func (f *importFlags) check(path string) error {
@@ -102,11 +102,11 @@ func (f *importFlags) check(path string) error {
 	}
 	switch {
 	case f.inFlight < 1 || f.inFlight > 1<<16:
-		return cli.Usagef("--in-flight %d: want 1 to %d", f.inFlight, 1<<16)
+		return cli.Usagef("--in-flight must be between 1 and %d, but is %d", 1<<16, f.inFlight)
 	case f.retryFor < 0:
-		return cli.Usagef("--retry-for %v: want at least 0", f.retryFor)
+		return cli.Usagef("--retry-for must not be negative, but is %v", f.retryFor)
 	case f.maxFailures < 1:
-		return cli.Usagef("--max-failures %d: want at least 1", f.maxFailures)
+		return cli.Usagef("--max-failures must be at least 1, but is %d", f.maxFailures)
 	}
 	if f.checkpoint == "" && path != "-" {
 		f.checkpoint = filepath.Clean(path) + ".checkpoint"
@@ -135,7 +135,7 @@ func (a *app) importFile(ctx context.Context, path string, f importFlags) error 
 			return err
 		}
 		if from.Input != in.print {
-			return cli.Usagef("%s does not match checkpoint %s: it is a different file, or it has changed", path, f.checkpoint).
+			return cli.Usagef("the contents of %s differ from the input that checkpoint %s was saved for", path, f.checkpoint).
 				WithHint("Omit --resume to import it from the beginning.")
 		}
 		if from.Format == format.Redis && from.Numbering != numbering {

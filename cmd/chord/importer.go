@@ -201,7 +201,7 @@ func (im *importer) put(ctx context.Context, p format.Pair) error {
 			return err
 		}
 		if try == quietRetries {
-			im.refused.Do(func() { im.bad(fmt.Errorf("%w: retrying for up to %v", err, im.cfg.keyDeadline)) })
+			im.refused.Do(func() { im.bad(fmt.Errorf("%w; retrying for up to %v", err, im.cfg.keyDeadline)) })
 		}
 		if maybe = maybe || errors.Is(err, node.ErrUnknown); maybe {
 			op.Again(node.Elapsed(first, time.Now()))

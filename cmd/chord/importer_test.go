@@ -277,7 +277,7 @@ func TestImportMalformedLine(t *testing.T) {
 	if got, want := w.chord(t, "import", path), cli.ExitUsage; got != want {
 		t.Errorf("file: exit code: got %d, want %d", got, want)
 	}
-	if got, want := w.err.String(), "line 3: no tab between key and value"; !strings.Contains(got, want) {
+	if got, want := w.err.String(), "line 3: the line has no tab between key and value"; !strings.Contains(got, want) {
 		t.Errorf("file: got %q, want %q in it", got, want)
 	}
 	if got := len(w.ring.records); got != 0 {
@@ -296,7 +296,7 @@ func TestImportMalformedLine(t *testing.T) {
 	if got, want := out, "5 lines: 4 acknowledged, 0 failed, 1 skipped"; !strings.HasPrefix(got, want) {
 		t.Errorf("--skip-bad: got %q, want prefix %q", got, want)
 	}
-	if got, want := w.err.String(), "line 3: no tab"; !strings.Contains(got, want) {
+	if got, want := w.err.String(), "line 3: the line has no tab"; !strings.Contains(got, want) {
 		t.Errorf("--skip-bad: stderr: got %q, want %q in it", got, want)
 	}
 }
@@ -365,7 +365,7 @@ func TestImportRefusesAnotherFile(t *testing.T) {
 	if got, want := w.chord(t, "import", path, "--resume"), cli.ExitUsage; got != want {
 		t.Errorf("exit code: got %d, want %d", got, want)
 	}
-	if got, want := w.err.String(), "does not match checkpoint"; !strings.Contains(got, want) {
+	if got, want := w.err.String(), "differ from the input that checkpoint"; !strings.Contains(got, want) {
 		t.Errorf("got %q, want %q in it", got, want)
 	}
 }

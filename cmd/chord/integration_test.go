@@ -299,7 +299,7 @@ func TestRealConditions(t *testing.T) {
 	one, other := processes[:1], processes[2:3]
 	runReal(t, cli.ExitOK, one, "put", "lock", "me", "--create")
 	_, errs := runReal(t, cli.ExitPrecondition, other, "put", "lock", "you", "--create")
-	wantContains(t, errs, `put "lock": condition not met: the key exists, version `, "--if-version ")
+	wantContains(t, errs, `put "lock": condition not met: the key already exists and has version `, "--if-version ")
 	var held struct{ Version string }
 	out, _ := runReal(t, cli.ExitOK, other, "get", "lock", "-o", "json")
 	if err := json.Unmarshal([]byte(out), &held); err != nil {

@@ -49,7 +49,7 @@ On a terminal, the list stops after 1,000 keys and shows how to continue.`,
 				l.prefix = []byte(args[0])
 			}
 			if l.limit < 0 {
-				return cli.Usagef("--limit %d: want at least 0", l.limit)
+				return cli.Usagef("--limit must not be negative, but is %d", l.limit)
 			}
 			if !cmd.Flags().Changed("limit") && a.StdoutTTY && !a.JSON() {
 				l.limit = keysPage

@@ -91,7 +91,7 @@ func (a *app) login(ctx context.Context, addr string) error {
 	return nil
 }
 
-var errNoToken = errors.New("no token")
+var errNoToken = errors.New("no token was entered")
 
 // isPlaintext reports whether a server responds without encryption.
 func (a *app) isPlaintext(ctx context.Context, addr string) bool {
@@ -130,7 +130,7 @@ func (a *app) readToken(ctx context.Context) (*access.Context, error) {
 			raw, err = plaintext.Decode(raw)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("login: the token: %w", err)
+			return nil, fmt.Errorf("login: cannot read the token: %w", err)
 		}
 		text = string(raw)
 	}

@@ -49,14 +49,14 @@ for forwarded hops.`,
 			}
 			s, err := node.ParseStyle(style)
 			if err != nil {
-				return cli.Usagef("--style %q: want iterative or recursive", style)
+				return cli.Usagef(`--style must be "iterative" or "recursive", but is %q`, style)
 			}
 			return a.lookup(cmd.Context(), k, s, trace)
 		},
 	}
 	key.add(cmd)
 	cmd.Flags().BoolVar(&trace, "trace", false, "print each hop: virtual node, server, round-trip time and result")
-	cmd.Flags().StringVar(&style, "style", node.Iterative.String(), "iterative (chord contacts each hop) or recursive (each hop forwards the lookup)")
+	cmd.Flags().StringVar(&style, "style", node.Iterative.String(), "lookup style: iterative (chord contacts each hop) or recursive (each hop forwards the lookup)")
 	cli.CompleteWith(cmd, "style", node.Iterative.String(), node.Recursive.String())
 	return cmd
 }

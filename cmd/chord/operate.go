@@ -38,7 +38,7 @@ again.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if wait <= 0 {
-				return cli.Usagef("--wait %v: want more than 0", wait)
+				return cli.Usagef("--wait must be positive, but is %v", wait)
 			}
 			if undo {
 				return a.rejoin(cmd.Context())
@@ -163,7 +163,7 @@ func (a *app) confirm(s *chordv1.StatusResponse, yes bool, consequence string) e
 	case "y", "yes":
 		return nil
 	}
-	return &cli.Failure{Exit: cli.ExitOther, Code: "NOT_CONFIRMED", Message: "not confirmed; nothing was done"}
+	return &cli.Failure{Exit: cli.ExitOther, Code: "NOT_CONFIRMED", Message: "the operation was not confirmed, so nothing was done"}
 }
 
 // done reports what a process was made to do.

@@ -46,12 +46,12 @@ The command shows the affected keys and asks for confirmation first.`,
 				}
 			}
 			if wait <= 0 {
-				return cli.Usagef("--wait %v: want more than 0", wait)
+				return cli.Usagef("--wait must be positive, but is %v", wait)
 			}
 			return a.recover(cmd.Context(), within, yes, wait)
 		},
 	}
-	cmd.Flags().StringVar(&arc, "arc", "", "recover only the key range `AFTER..THROUGH`: from just after one ring position up to and including another. Both are in hex, and trailing zeros can be omitted, as in 00..80")
+	cmd.Flags().StringVar(&arc, "arc", "", "recover only the key range `AFTER..THROUGH`, which excludes the ring position AFTER and includes THROUGH. Positions are hexadecimal, and trailing zeros can be omitted, as in 00..80")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "skip the confirmation prompt")
 	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "timeout for copying records to the surviving servers")
 	return cmd

@@ -49,7 +49,7 @@ progress made so far.`,
 			return a.repair(cmd.Context(), request)
 		},
 	}
-	cmd.Flags().StringVar(&arc, "arc", "", "repair only the key range `AFTER..THROUGH`: from just after one ring position up to and including another. Both are in hex, and trailing zeros can be omitted, as in 00..80")
+	cmd.Flags().StringVar(&arc, "arc", "", "repair only the key range `AFTER..THROUGH`, which excludes the ring position AFTER and includes THROUGH. Positions are hexadecimal, and trailing zeros can be omitted, as in 00..80")
 	return cmd
 }
 
@@ -62,7 +62,7 @@ func parseArc(s string) (ring.Arc, error) {
 	after, err1 := parse(first)
 	through, err2 := parse(last)
 	if !ok || first == "" || last == "" || err1 != nil || err2 != nil {
-		return ring.Arc{}, errors.New("want AFTER..THROUGH, two IDs of up to 40 hex digits, such as 00..80")
+		return ring.Arc{}, errors.New("the key range must have the form AFTER..THROUGH, such as 00..80, where each end has up to 40 hexadecimal digits")
 	}
 	return ring.Arc{After: after, Through: through}, nil
 }

@@ -105,7 +105,7 @@ func TestLogin(t *testing.T) {
 	}
 
 	_, errs := u.run(cli.ExitPrecondition, tokenOf(t, ringSecret, loginWith(aliceGrant), time.Now(), time.Hour), "login "+addr)
-	wantContains(t, errs, `context "01000000" already exists for client "web" of ring 01000000`)
+	wantContains(t, errs, `context "01000000" already holds the login of client "web" for ring 01000000`)
 	u.run(cli.ExitOK, tokenOf(t, ringSecret, loginWith(aliceGrant), time.Now(), time.Hour), "login --context boss "+addr)
 	out, _ = u.run(cli.ExitOK, "", "context")
 	wantContains(t, squeeze(out), "* boss 01000000 "+addr+" and 2 more operator:alice", "01000000 01000000 "+addr+" and 2 more client:web write:app/")
@@ -121,7 +121,7 @@ func TestLogin(t *testing.T) {
 	wantContains(t, errs, "use --server to say which server")
 	u.run(cli.ExitOK, "", "context remove 01000000")
 	_, errs = u.run(cli.ExitUsage, "", "context use 01000000")
-	wantContains(t, errs, `no context "01000000" (available: boss)`)
+	wantContains(t, errs, `no context named "01000000" (available: boss)`)
 }
 
 // TestBadTokens: what is pasted wrong is refused before anything is sent.
@@ -131,7 +131,7 @@ func TestBadTokens(t *testing.T) {
 	for text, want := range map[string]string{
 		"\n":               "no token",
 		"password":         "the token is corrupt: it does not begin with chordj1",
-		good[:83]:          "the token is corrupt: 83 characters, want 84",
+		good[:83]:          "the token is corrupt: it has 83 characters, but should have 84",
 		good:               "this is a join token for servers",
 		good + "\n" + good: "the token is corrupt",
 	} {
@@ -225,17 +225,17 @@ func TestRefusals(t *testing.T) {
 	_, errs = u.run(cli.ExitPermission, "", "export -")
 	wantContains(t, errs, `client "web" may read app/ only`)
 
-	u.refused(codeLogin, replaced+` has changed its secret on 2026-12-01 at 08:00:00 UTC; log in again`, "put app/k v --context test --server "+replaced)
-	u.refused(codeLogin, lost+` has changed its secret since you logged in; log in again`, "put app/k v --context test --server "+lost)
+	u.refused(codeLogin, "the ring at "+replaced+` has replaced its secret on 2026-12-01 at 08:00:00 UTC; log in again`, "put app/k v --context test --server "+replaced)
+	u.refused(codeLogin, "the ring at "+lost+` has replaced its secret since you logged in; log in again`, "put app/k v --context test --server "+lost)
 	_, errs = u.run(cli.ExitPermission, "", "get app/k -o json --context test --server "+ahead)
-	wantContains(t, errs, `"code":"CERTIFICATE"`, "Either this machine's clock or the server's clock is wrong.", // today's date may change during the test
-		ahead+" has a certificate valid from "+day(future.AddDate(0, 0, -1))+" to "+day(future.AddDate(0, 0, 7)))
+	wantContains(t, errs, `"code":"CERTIFICATE"`, "Check the clocks of this machine and the server.", // today's date may change during the test
+		"the certificate of "+ahead+" is valid from "+day(future.AddDate(0, 0, -1))+" to "+day(future.AddDate(0, 0, 7)))
 
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, webGrant, time.Now().Add(-time.Hour), time.Hour-3*time.Minute)
 	_, errs = u.run(cli.ExitPermission, "", "get app/k --server "+addr)
 	wantContains(t, errs, "chord: the token expired ", `ago: create a new one with "chordd token"`)
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, loginWith(webGrant), time.Now(), time.Hour)
-	u.refused("PERMISSION", `get "app/k": this token is for "chord login" only; a program needs one created with --ttl`, "get app/k --server "+addr)
+	u.refused("PERMISSION", `get "app/k": this token works only with "chord login"; for a program, create a token with "chordd token --ttl"`, "get app/k --server "+addr)
 	u.refused(codeLogin, replaced+" belongs to ring 01000000, whose secret was replaced on 2026-12-01 at 08:00:00 UTC. "+
 		"The token is older than the new secret or belongs to another ring, so you need a new one.", "get app/k --server "+replaced)
 }
@@ -311,7 +311,7 @@ func TestOnTheMachine(t *testing.T) {
 	out, _ = u.run(cli.ExitOK, "", "access --context "+secret+" --server "+addr)
 	wantContains(t, out, "operator:local")
 	_, errs := u.run(cli.ExitUsage, "", "status --context "+filepath.Dir(dir))
-	wantContains(t, errs, "has no secret: want the data directory of a server in an encrypted ring")
+	wantContains(t, errs, "contains no ring secret; give the data directory of a server in an encrypted ring")
 }
 
 // TestImportIsRefused: a pair that may not be written is not tried again, which would not help.

@@ -89,7 +89,7 @@ be repeated.`,
 func (a *app) watchPrefix(ctx context.Context, prefix []byte, flags watchFlags) error {
 	switch {
 	case flags.count < 0:
-		return cli.Usagef("--count %d: want at least 0", flags.count)
+		return cli.Usagef("--count must not be negative, but is %d", flags.count)
 	case flags.after != "":
 		return cli.Usagef("--after and --prefix cannot be used together")
 	}
@@ -134,7 +134,7 @@ func (a *app) watch(ctx context.Context, key []byte, flags watchFlags) error {
 	var after node.Version
 	switch {
 	case flags.count < 0:
-		return cli.Usagef("--count %d: want at least 0", flags.count)
+		return cli.Usagef("--count must not be negative, but is %d", flags.count)
 	case flags.after != "" && flags.changes:
 		return cli.Usagef("--after and --changes cannot be used together")
 	case flags.after != "":

@@ -34,7 +34,7 @@ func (a *app) wrongRingFailure(addr string, found error) *cli.Failure {
 		if !other.Replaced.IsZero() {
 			since = "on " + access.Moment(other.Replaced)
 		}
-		f.Code, f.Message = codeLogin, fmt.Sprintf("%s has changed its secret %s; log in again", addr, since)
+		f.Code, f.Message = codeLogin, fmt.Sprintf("the ring at %s has replaced its secret %s; log in again", addr, since)
 	case errors.As(found, &other) && a.identity.Ring == "" && !other.Replaced.IsZero():
 		f.Code, f.Message = codeLogin, fmt.Sprintf("%s belongs to %s, whose secret was replaced on %s. %v is older than the new secret or belongs to another ring, so you need a new one.",
 			addr, ringText(other.Ring, "a ring"), access.Moment(other.Replaced), capitalize(a.identity.String()))
@@ -42,7 +42,7 @@ func (a *app) wrongRingFailure(addr string, found error) *cli.Failure {
 		f.Code, f.Message = "WRONG_RING", fmt.Sprintf("%s belongs to %s, but %v belongs to %s; choose another context with --context, or log in",
 			addr, ringText(other.Ring, "another ring"), a.identity, ringText(a.identity.Ring, "a different ring"))
 	case errors.As(found, &invalid) && invalid.Reason == x509.Expired:
-		f.Code, f.Message = "CERTIFICATE", fmt.Sprintf("%s has a certificate valid from %s to %s, but today is %s on this machine. Either this machine's clock or the server's clock is wrong.",
+		f.Code, f.Message = "CERTIFICATE", fmt.Sprintf("the certificate of %s is valid from %s to %s, but this machine's date is %s. Check the clocks of this machine and the server.",
 			addr, day(invalid.Cert.NotBefore), day(invalid.Cert.NotAfter), day(time.Now()))
 	default:
 		return nil

@@ -69,7 +69,7 @@ func parseFile(text []byte, known []string) (entries []fileEntry, problems []fil
 	}
 	mapping, ok := bodies[0].(ast.MapNode)
 	if !ok {
-		return nil, []fileProblem{problemAt(bodies[0].GetToken(), "want one setting per line, for example: replicas: 3")}
+		return nil, []fileProblem{problemAt(bodies[0].GetToken(), `the file must have one setting per line, such as "replicas: 3"`)}
 	}
 	names := map[string]bool{}
 	for _, n := range known {
@@ -118,7 +118,7 @@ func scalar(n ast.Node) (string, error) {
 	case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
 		return n.GetToken().Value, nil
 	case *ast.NullNode:
-		return "", errors.New("no value")
+		return "", errors.New("the setting has no value")
 	}
-	return "", fmt.Errorf("want a plain value, not a %s", n.Type().YAMLName())
+	return "", fmt.Errorf("the value must be a plain value, not a %s", n.Type().YAMLName())
 }

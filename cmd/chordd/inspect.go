@@ -43,7 +43,7 @@ other replicas.`,
 				err = printInspection(env.page(), r)
 			}
 			if err != nil {
-				return fmt.Errorf("print: %w", err)
+				return fmt.Errorf("print the report: %w", err)
 			}
 			if r.Corrupt > 0 || r.Tree != "" {
 				return &cli.Failure{

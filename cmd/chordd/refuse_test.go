@@ -94,7 +94,7 @@ func TestDataDirectoryRefused(t *testing.T) {
 			data := filepath.Join(dir, "data")
 			startHere(t, alone(t, "--data", data, "--vnodes", "3")...).stop(t)
 			return data
-		}, []string{"vnodes 3, not 2"}},
+		}, []string{"created with --vnodes 3, but the server was started with --vnodes 2"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			data := test.prepare(t, t.TempDir())

@@ -50,7 +50,7 @@ the ring, or restore individual keys with "chord import".`,
 			}
 			if r.Corrupt > 0 && !damaged {
 				return &cli.Failure{
-					Exit: cli.ExitUnhealthy, Message: fmt.Sprintf("%s is corrupt in %s places; nothing was copied", args[0], cli.GroupDigits(r.Corrupt)),
+					Exit: cli.ExitUnhealthy, Message: fmt.Sprintf("%s contains corrupt data (places affected: %s), so nothing was copied", args[0], cli.GroupDigits(r.Corrupt)),
 					Hint: `Run "chordd inspect" for details. Add --damaged to restore the readable records; the remaining records are in the backups that were taken of other servers at the same time.`,
 				}
 			}

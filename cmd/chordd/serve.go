@@ -132,7 +132,7 @@ func adviseListen(e *host.ListenError) string {
 	case errors.Is(e, syscall.EADDRNOTAVAIL):
 		return fmt.Sprintf("%s: %s is not an address of this machine: choose one with --%s or %s", e.Setting, e.Addr, e.Setting, variable)
 	case errors.Is(e, syscall.EACCES):
-		return fmt.Sprintf("%s: %s: permission denied; choose a port above 1023 with --%s or %s", e.Setting, e.Addr, e.Setting, variable)
+		return fmt.Sprintf("%s: this user may not listen on %s; choose a port above 1023 with --%s or %s", e.Setting, e.Addr, e.Setting, variable)
 	}
 	return e.Error()
 }

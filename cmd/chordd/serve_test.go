@@ -187,7 +187,7 @@ func TestJoinRetries(t *testing.T) {
 		addr := d.ready(t)["advertise"]
 		twin := startHere(t, alone(t, "--data", copied, "--join", addr)...)
 		line := twin.await(t, "not a member of the ring yet; retrying")
-		if text := line["error"].(string); !strings.Contains(text, node.ErrTaken.Error()+": it runs at "+addr) {
+		if text := line["error"].(string); !strings.Contains(text, node.ErrTaken.Error()+" and is running at "+addr) {
 			t.Errorf("the log does not say what is wrong: %v", text)
 		}
 	})

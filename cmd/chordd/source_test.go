@@ -35,7 +35,7 @@ func TestJoinByFile(t *testing.T) {
 	members := filepath.Join(t.TempDir(), "members")
 	write(t, members, "# nobody yet\n")
 	d := startHere(t, inMemory("--join", "file://"+members)...)
-	if line := d.await(t, messageUnresolved); line["source"] != "file://"+members || line["error"] != "the source lists no addresses" {
+	if line := d.await(t, messageUnresolved); line["source"] != "file://"+members || line["error"] != "the DNS name or file lists no addresses" {
 		t.Errorf("the log does not say what is wrong: %v", line)
 	}
 	d.await(t, messageTrying)

@@ -109,7 +109,7 @@ program, which reads the token from CHORD_TOKEN.`,
   chordd token --for operator:alice`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return cli.Usagef("token: takes no arguments, got %q", args[0]).WithHint("Use --for to say who the token is for: chordd token --for client:%s", strings.TrimPrefix(args[0], "client:"))
+				return cli.Usagef("token: this command takes no arguments, but was given %q", args[0]).WithHint("Use --for to say who the token is for: chordd token --for client:%s", strings.TrimPrefix(args[0], "client:"))
 			}
 			return nil
 		},
@@ -165,18 +165,18 @@ func grantFor(g *access.Grant, who, ttl string) (time.Duration, error) {
 	case ttl != "":
 		var err error
 		if lasts, err = typed.Duration(ttl); err != nil || lasts < time.Second {
-			return 0, fmt.Errorf("ttl: %q, want a duration such as 720h, or never", ttl)
+			return 0, fmt.Errorf(`--ttl must be "never" or a duration of at least 1s, such as 720h, but is %q`, ttl)
 		}
 	}
 	if g.Role == access.Process && (lasts == 0 || lasts > maxJoinTime) {
-		return 0, fmt.Errorf("ttl: %s, want at most %v for a server's join token", ttl, maxJoinTime)
+		return 0, fmt.Errorf("--ttl must be at most %v for a server's join token, but is %s", maxJoinTime, ttl)
 	}
 	if g.Role == access.Client && g.Read == nil && g.Write == nil && g.All == access.None {
-		return 0, fmt.Errorf("for %s: grant access to keys with --read, --write, --read-all or --all", who)
+		return 0, fmt.Errorf("--for %s: a client token needs access to keys; add --read, --write, --read-all or --all", who)
 	}
 	g.Login = g.Role != access.Process && ttl == ""
 	if err := g.Check(); err != nil {
-		return 0, fmt.Errorf("for %s: %w", who, err)
+		return 0, fmt.Errorf("--for %s: %w", who, err)
 	}
 	return lasts, nil
 }

@@ -48,12 +48,12 @@ func TestTokenCommand(t *testing.T) {
 		}
 	}
 	for args, want := range map[string]string{
-		"--for client:web":                  "access to keys with --read, --write, --read-all or --all",
+		"--for client:web":                  "access to keys; add --read, --write, --read-all or --all",
 		"--for client:web --write=":         "the value is empty",
-		"--for web --all":                   "want process, client:NAME or operator:NAME",
+		"--for web --all":                   `must be for "process" (a server), "client:NAME" or "operator:NAME"`,
 		"--for operator:alice --write app/": "an operator may use all keys",
 		"--ttl never":                       "at most 24h0m0s for a server's join token",
-		"--ttl soon":                        "want a duration",
+		"--ttl soon":                        "or a duration of at least 1s",
 	} {
 		code, stdout, stderr := runForTest(t, nil, append([]string{"token", "--secret-file", file}, strings.Fields(args)...)...)
 		if code != cli.ExitUsage || stdout != "" || !strings.Contains(stderr, want) {
@@ -85,7 +85,7 @@ func TestRefusedAccess(t *testing.T) {
 		"no token":     {append(join, "--tls", "on"), "", `joining needs a token: run "chordd token" on one of the ring's machines`},
 		"half a token": {join, "chordj1nmvhgitlfkatef4", "the token is corrupt: only 22 characters"},
 		"no address":   {nil, "chordj1nmvhgitlfkatef4", ""},
-		"no secret":    {[]string{"--secret-file", file}, "", "want 64 hexadecimal digits, for example from: openssl rand -hex 32"},
+		"no secret":    {[]string{"--secret-file", file}, "", "to generate a secret, run: openssl rand -hex 32"},
 		"insecure":     {[]string{"--secret-file", file, "--insecure"}, "", "remove --insecure"},
 	} {
 		var stdout, stderr bytes.Buffer

@@ -27,7 +27,7 @@ type globals struct {
 // check completes the global flags and reports what is wrong with them.
 func (g *globals) check() error {
 	if g.workers < 0 {
-		return cli.Usagef("--workers %d: want at least 0", g.workers)
+		return cli.Usagef("--workers must not be negative, but is %d", g.workers)
 	}
 	if g.workers == 0 {
 		g.workers = runtime.GOMAXPROCS(0)

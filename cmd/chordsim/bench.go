@@ -39,10 +39,10 @@ func newBench(a *app) *cobra.Command {
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(f.nodes) == 0 || slices.Min(f.nodes) < 1 {
-				return cli.Usagef("--nodes: want at least one size, each at least 1")
+				return cli.Usagef("--nodes must list at least one ring size, and each size must be at least 1")
 			}
 			if f.duration <= 0 {
-				return cli.Usagef("--duration %v: want more than 0", f.duration)
+				return cli.Usagef("--duration must be positive, but is %v", f.duration)
 			}
 			return a.bench(cmd.Context(), f)
 		},

@@ -139,7 +139,7 @@ func (a *app) experiment(cmd *cobra.Command, e *experiment.Experiment, f experim
 	for _, s := range f.set {
 		name, value, ok := strings.Cut(s, "=")
 		if !ok {
-			return cli.Usagef("--set %q: want NAME=VALUE", s)
+			return cli.Usagef("--set must have the form NAME=VALUE, but is %q", s)
 		}
 		var err error
 		if p, err = p.With(name, value); err != nil {

@@ -68,7 +68,7 @@ func newExplore(a *app) *cobra.Command {
 	fl := cmd.Flags()
 	fl.SortFlags = false
 	fl.IntVar(&f.departures, "departures", 4, "maximum number of delayed steps in one schedule")
-	fl.StringVar(&f.grain, "grain", grainBoth, "size of a step: deliveries (a step handles a whole message), sections (a step runs one critical section of the code), or both (search twice, once with each size)")
+	fl.StringVar(&f.grain, "grain", grainBoth, `what counts as one step: "deliveries" (handling a whole message), "sections" (running one critical section of the code), or "both" (search once with each)`)
 	fl.DurationVar(&f.window, "window", 0, "delay only steps that are due within this time after the drill starts (default: set by the drill)")
 	fl.IntVar(&f.hold, "hold", 0, "how many other steps on the same server may overtake a delayed step (default 1)")
 	fl.StringVar(&f.out, "out", defaultOut, "`directory` in which failing schedules are saved as drill files")
@@ -79,13 +79,13 @@ func newExplore(a *app) *cobra.Command {
 func (f *exploreFlags) check() error {
 	switch {
 	case f.departures < 0:
-		return cli.Usagef("--departures %d: want at least 0", f.departures)
+		return cli.Usagef("--departures must not be negative, but is %d", f.departures)
 	case f.grain != grainDeliveries && f.grain != grainSections && f.grain != grainBoth:
-		return cli.Usagef("--grain %q: want deliveries, sections or both", f.grain)
+		return cli.Usagef(`--grain must be "deliveries", "sections" or "both", but is %q`, f.grain)
 	case f.window < 0:
-		return cli.Usagef("--window %v: want at least 0", f.window)
+		return cli.Usagef("--window must not be negative, but is %v", f.window)
 	case f.hold < 0:
-		return cli.Usagef("--hold %d: want at least 0", f.hold)
+		return cli.Usagef("--hold must not be negative, but is %d", f.hold)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (f *exploreFlags) drills(names []string) ([]*sim.Drill, error) {
 func readDrill(name string) (*sim.Drill, error) {
 	if !strings.ContainsAny(name, `/\.`) {
 		if !slices.Contains(sim.Drills(), name) {
-			f := cli.Usagef("no drill %q", name)
+			f := cli.Usagef("there is no built-in drill named %q", name)
 			f.Hint = fmt.Sprintf("The built-in drills are %s.", strings.Join(sim.Drills(), ", "))
 			if near := cli.Nearest(name, sim.Drills()); near != "" {
 				f.Hint = fmt.Sprintf("Did you mean %q? %s", near, f.Hint)
@@ -127,7 +127,7 @@ func readDrill(name string) (*sim.Drill, error) {
 	}
 	text, err := readText(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, cli.Usagef("no drill file %s", name)
+		return nil, cli.Usagef("the drill file %s does not exist", name)
 	}
 	if err != nil {
 		return nil, err

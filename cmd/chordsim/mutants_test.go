@@ -23,7 +23,7 @@ func TestMutantsAreFoundByLikeness(t *testing.T) {
 		t.Fatalf("got %s", w.err.String())
 	}
 	w.must(t, cli.ExitUnhealthy, strings.Fields(command)...)
-	if got := w.err.String(); !strings.Contains(got, "Answers broken") {
+	if got := w.err.String(); !strings.Contains(got, "the check Answers failed") {
 		t.Errorf("the scenario shows %s", got)
 	}
 }

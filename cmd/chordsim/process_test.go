@@ -225,7 +225,7 @@ func TestExperiment(t *testing.T) {
 	if code := w.chordsim(t.Context(), run...); code != cli.ExitOK && code != cli.ExitUnhealthy {
 		t.Fatalf("exit code %d: %s", code, w.err.String())
 	}
-	if third := w.result(t); third.Earlier || !strings.Contains(w.err.String(), "from commit abc; starting over") {
+	if third := w.result(t); third.Earlier || !strings.Contains(w.err.String(), "(commit abc); starting over") {
 		t.Errorf("with another commit: %+v, %s", third, w.err.String())
 	}
 	if got := read(t, first.Dir, "paths.csv"); got != before["paths.csv"] {
@@ -303,7 +303,7 @@ func TestErrorsNameTheField(t *testing.T) {
 		{"run bad.yaml", "bad.yaml:4:28: churn[0].joins"},
 		{"run --set nods=7", `unknown field "nods"`},
 		{"sweep --set nods=7,8", `unknown field "nods"`},
-		{"experiment path-length --set size=5", `no parameter "size"; the parameters are nodes, `},
+		{"experiment path-length --set size=5", `no parameter named "size"; the parameters are nodes, `},
 	} {
 		w.must(t, cli.ExitUsage, strings.Fields(tc.line)...)
 		if got := w.err.String(); !strings.Contains(got, tc.want) {
@@ -435,7 +435,7 @@ func TestScriptOfWhatWasFound(t *testing.T) {
 	w := newWorld()
 	w.must(t, cli.ExitOK, "replay", path)
 	f := violated(d.Name, &sim.Violation{Check: "Ring", Detail: "two rings"}, path)
-	if f.Exit != cli.ExitUnhealthy || f.Hint != "Replay it: chordsim replay found/tiny-sections.drill" || !strings.HasPrefix(f.Message, "tiny: Ring broken") {
+	if f.Exit != cli.ExitUnhealthy || f.Hint != "Replay it: chordsim replay found/tiny-sections.drill" || !strings.HasPrefix(f.Message, "tiny: the check Ring failed") {
 		t.Errorf("got %+v", f)
 	}
 }

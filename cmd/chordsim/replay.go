@@ -37,7 +37,7 @@ func newReplay(a *app) *cobra.Command {
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !(wire >= 0 && wire <= 1) {
-				return cli.Usagef("--verify-wire %v: want 0 to 1", wire)
+				return cli.Usagef("--verify-wire must be between 0 and 1, but is %v", wire)
 			}
 			return a.replay(cmd.Context(), args[0], wire, search)
 		},
@@ -59,7 +59,7 @@ type replayedJSON struct {
 func (a *app) replay(ctx context.Context, file string, wire float64, search bool) error {
 	text, err := readText(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return cli.Usagef("no file %s", file)
+		return cli.Usagef("the file %s does not exist", file)
 	}
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func (a *app) replay(ctx context.Context, file string, wire float64, search bool
 		return a.replayHistory(ctx, file, text, wire, search)
 	}
 	if search {
-		return cli.Usagef("--search: %s is not a history file", file)
+		return cli.Usagef("--search works only with a history file, and %s is not one", file)
 	}
 	if isDrill(text) {
 		return a.replayDrill(file, string(text))

@@ -87,7 +87,7 @@ func (a *app) openDir(path string, m experiment.Meta, fresh bool) (*experiment.D
 // opened says what has become of an earlier run.
 func (a *app) opened(d *experiment.Dir, err error) (*experiment.Dir, error) {
 	if err == nil && d.Outdated != "" {
-		a.Note("%s: the results are from commit %s; starting over", d.Path, d.Outdated)
+		a.Note("%s: the existing results were produced by a different build (commit %s); starting over", d.Path, d.Outdated)
 	}
 	return d, err
 }

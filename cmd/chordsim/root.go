@@ -58,7 +58,7 @@ func newRoot(a *app) *cobra.Command {
 func addGlobalFlags(root *cobra.Command, a *app) {
 	f, g := root.PersistentFlags(), &a.globals
 	a.AddOutputFlag(root)
-	f.IntVar(&g.workers, "workers", 0, "simulations to run in parallel (0: one per core); does not affect results")
+	f.IntVar(&g.workers, "workers", 0, "number of simulations to run in parallel; 0 means one per core. The number does not affect the results")
 	a.AddQuietFlags(root)
 	f.StringVar(&g.cpuProfile, "cpuprofile", "", "write a CPU profile to `file`, for go tool pprof")
 	f.StringVar(&g.memProfile, "memprofile", "", "write an allocation profile to `file`")

@@ -47,7 +47,7 @@ func readScenario(name string) (sim.Scenario, error) {
 	case strings.ContainsAny(name, `/\.`):
 		s, err := sim.ReadScenario(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			return s, cli.Usagef("no scenario file %s", name).WithHint(`"chordsim list scenarios" lists the built-in scenarios.`)
+			return s, cli.Usagef("the scenario file %s does not exist", name).WithHint(`"chordsim list scenarios" lists the built-in scenarios.`)
 		}
 		return s, err
 	}
@@ -87,7 +87,7 @@ var fields = []struct{ flag, path, usage string }{
 	{"loss", "network.loss", "`probability` that a message is lost"},
 	{"successors", "node.successors", "`length` of the successor lists"},
 	{"gossip", "gossip.on", "`true` enables gossip, so that lookups take one hop"},
-	{"stabilize", "node.stabilize-interval", "`time` between a node's checks of its successor; while the ring is unchanged, nodes back off to the interval in the scenario field node.stabilize-quiet"},
+	{"stabilize", "node.stabilize-interval", "`time` between a node's checks of its successor. While the ring is unchanged, the time grows up to the value of the scenario field node.stabilize-quiet"},
 }
 
 // add adds the flags; set is what --set is for.

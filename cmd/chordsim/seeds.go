@@ -33,7 +33,7 @@ preconditions were never met.`
 const standardScenario = "standard-faults"
 
 // verifyUsage explains --verify-wire.
-const verifyUsage = "`fraction` of messages, 0 to 1, to encode and decode as protobuf, which tests the wire format"
+const verifyUsage = "`fraction` of messages (0 to 1) that are encoded and decoded as protobuf, to test the wire format"
 
 type seedsFlags struct {
 	scenario scenarioFlags
@@ -86,13 +86,13 @@ func newSeeds(a *app) *cobra.Command {
 func (f *seedsFlags) plan(cmd *cobra.Command, args []string) (sim.Scenario, error) {
 	switch {
 	case f.count < 1:
-		return sim.Scenario{}, cli.Usagef("--count %d: want at least 1", f.count)
+		return sim.Scenario{}, cli.Usagef("--count must be at least 1, but is %d", f.count)
 	case f.shrink < 0:
-		return sim.Scenario{}, cli.Usagef("--shrink %d: want at least 0", f.shrink)
+		return sim.Scenario{}, cli.Usagef("--shrink must not be negative, but is %d", f.shrink)
 	case f.most < 1:
-		return sim.Scenario{}, cli.Usagef("--most %d: want at least 1", f.most)
+		return sim.Scenario{}, cli.Usagef("--most must be at least 1, but is %d", f.most)
 	case !(f.verify >= 0 && f.verify <= 1):
-		return sim.Scenario{}, cli.Usagef("--verify-wire %v: want 0 to 1", f.verify)
+		return sim.Scenario{}, cli.Usagef("--verify-wire must be between 0 and 1, but is %v", f.verify)
 	}
 	name := standardScenario
 	if len(args) > 0 {

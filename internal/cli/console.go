@@ -56,7 +56,7 @@ func (c *Console) Root(root *cobra.Command, prepare func(cmd *cobra.Command) err
 			return err
 		}
 		if c.Output != "text" && c.Output != "json" {
-			return Usagef("--output %q: want text or json", c.Output)
+			return Usagef(`--output must be "text" or "json", but is %q`, c.Output)
 		}
 		return prepare(cmd)
 	}

@@ -14,7 +14,7 @@ func TestPrint(t *testing.T) {
 	full := &cli.Failure{
 		Exit: cli.ExitUnavailable, Code: "UNAVAILABLE", Message: "cannot reach <a>", Hint: "Start one.", Attempted: []string{"a:1", "b:2"}, Retryable: true,
 	}
-	bare := cli.Usagef("--size %d: want at least 0", -1)
+	bare := cli.Usagef("--size must not be negative, but is %d", -1)
 	color := cli.NewStyle(true, false, func(string) (string, bool) { return "", false })
 	for _, tc := range []struct {
 		name  string
@@ -24,13 +24,13 @@ func TestPrint(t *testing.T) {
 		want  string
 	}{
 		{"text", full, false, cli.Style{}, "prog: cannot reach <a>\n  Start one.\n"},
-		{"text without hint", bare, false, cli.Style{}, "prog: --size -1: want at least 0\n"},
-		{"color", bare, false, color, "\x1b[31mprog:\x1b[0m --size -1: want at least 0\n"},
+		{"text without hint", bare, false, cli.Style{}, "prog: --size must not be negative, but is -1\n"},
+		{"color", bare, false, color, "\x1b[31mprog:\x1b[0m --size must not be negative, but is -1\n"},
 		{
 			"JSON", full, true, color,
 			`{"error":{"code":"UNAVAILABLE","message":"cannot reach <a>","hint":"Start one.","attempted":["a:1","b:2"],"retryable":true}}` + "\n",
 		},
-		{"JSON without hint", bare, true, color, `{"error":{"code":"USAGE","message":"--size -1: want at least 0","retryable":false}}` + "\n"},
+		{"JSON without hint", bare, true, color, `{"error":{"code":"USAGE","message":"--size must not be negative, but is -1","retryable":false}}` + "\n"},
 	} {
 		var b bytes.Buffer
 		tc.f.Print(&b, "prog", tc.json, tc.style)

@@ -158,7 +158,7 @@ func helpFor(cmd *cobra.Command, args []string) error {
 func NoArgs(cmd *cobra.Command, args []string) error {
 	return Args(func(_ *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return fmt.Errorf("takes no arguments, got %q", args[0])
+			return fmt.Errorf("this command takes no arguments, but was given %q", args[0])
 		}
 		return nil
 	})(cmd, args)

@@ -78,12 +78,12 @@ func TestWrongLines(t *testing.T) {
 		{"store k -12", "store: unknown shorthand flag: '1' in -12", `Run "prog store --help" to list the flags. Put -- before a key or value that starts with a dash.`},
 		{"store -hello v", "store: unknown shorthand flag: 'e' in -ello", `Run "prog store --help" to list the flags. Put -- before a key or value that starts with a dash.`},
 		{"run w --count", "run: flag needs an argument: --count", `Run "prog run --help" to list the flags.`},
-		{"run w --count some", `run: --count "some": want an integer`, `Run "prog run --help" to list the flags.`},
-		{"run w --seed -1", `run: --seed "-1": want a non-negative integer`, `Run "prog run --help" to list the flags.`},
-		{"run w --sizes 1,x", `run: --sizes "1,x": want comma-separated integers`, `Run "prog run --help" to list the flags.`},
-		{"run w --rate x", `run: --rate "x": want a number`, `Run "prog run --help" to list the flags.`},
-		{"run w --quiet=x", `run: --quiet "x": want true or false`, `Run "prog run --help" to list the flags.`},
-		{"run w --timeout 5", `run: --timeout "5": want a duration with a unit, such as 30s, 5m or 1d`, `Run "prog run --help" to list the flags.`},
+		{"run w --count some", `run: --count "some": the value must be an integer`, `Run "prog run --help" to list the flags.`},
+		{"run w --seed -1", `run: --seed "-1": the value must be a non-negative integer`, `Run "prog run --help" to list the flags.`},
+		{"run w --sizes 1,x", `run: --sizes "1,x": the value must be a comma-separated list of integers`, `Run "prog run --help" to list the flags.`},
+		{"run w --rate x", `run: --rate "x": the value must be a number`, `Run "prog run --help" to list the flags.`},
+		{"run w --quiet=x", `run: --quiet "x": the value must be true or false`, `Run "prog run --help" to list the flags.`},
+		{"run w --timeout 5", `run: --timeout "5": the value must be a duration with a unit, such as 30s, 5m or 1d`, `Run "prog run --help" to list the flags.`},
 		{"--timout 5s", "unknown flag: --timout", `Did you mean --timeout? Run "prog --help" to list the flags.`},
 		{"run", "run: accepts 1 arg(s), received 0", "Usage: prog run WORLD [flags]"},
 		{"rnu", `unknown command "rnu" for "prog"`, `Did you mean "prog run"? Run "prog --help" to list the commands.`},
@@ -91,8 +91,8 @@ func TestWrongLines(t *testing.T) {
 		{"RUN w", `unknown command "RUN" for "prog"`, `Did you mean "prog run"? Run "prog --help" to list the commands.`},
 		{"summary", `unknown command "summary" for "prog"`, `Did you mean "prog report"? Run "prog --help" to list the commands.`},
 		{"help rnu", `unknown command "rnu" for "prog"`, `Did you mean "prog run"? Run "prog --help" to list the commands.`},
-		{"report now", `report: takes no arguments, got "now"`, "Usage: prog report [flags]"},
-		{"report 127.0.0.1:7410", `report: takes no arguments, got "127.0.0.1:7410"`, "To choose a server, use --server 127.0.0.1:7410. Usage: prog report [flags]"},
+		{"report now", `report: this command takes no arguments, but was given "now"`, "Usage: prog report [flags]"},
+		{"report 127.0.0.1:7410", `report: this command takes no arguments, but was given "127.0.0.1:7410"`, "To choose a server, use --server 127.0.0.1:7410. Usage: prog report [flags]"},
 		{"store hello big wide world", "store: accepts 2 arg(s), received 4", "Quote a key or value that contains spaces. Usage: prog store KEY VALUE [flags]"},
 		{"frob", `unknown command "frob" for "prog"`, `Run "prog --help" to list the commands.`},
 	} {
@@ -121,7 +121,7 @@ func TestEnvironment(t *testing.T) {
 	env["PROG_TIMEOUT"] = "never"
 	root = newCommand(&got, lookupEnv)
 	f := cli.AsFailure(execute(root, "run", "w"))
-	if want := `environment: PROG_TIMEOUT="never": want a duration with a unit, such as 30s, 5m or 1d`; f == nil || f.Message != want || f.Exit != cli.ExitUsage {
+	if want := `environment: PROG_TIMEOUT="never": the value must be a duration with a unit, such as 30s, 5m or 1d`; f == nil || f.Message != want || f.Exit != cli.ExitUsage {
 		t.Errorf("got %+v, want %s", f, want)
 	}
 }

@@ -94,15 +94,15 @@ func wrong(text string, refused error) error {
 func (g given) wanted(refused error) error {
 	switch g.Type() {
 	case "int", "int64":
-		return errors.New("want an integer")
+		return errors.New("the value must be an integer")
 	case "uint64":
-		return errors.New("want a non-negative integer")
+		return errors.New("the value must be a non-negative integer")
 	case "intSlice":
-		return errors.New("want comma-separated integers")
+		return errors.New("the value must be a comma-separated list of integers")
 	case "float64":
-		return errors.New("want a number")
+		return errors.New("the value must be a number")
 	case "bool":
-		return errors.New("want true or false")
+		return errors.New("the value must be true or false")
 	}
 	return refused
 }

@@ -42,7 +42,7 @@ func (l *List) Set(text string) error {
 		}
 	}
 	if len(values) == 0 && text != "" {
-		return errors.New("want comma-separated values")
+		return errors.New("the value must be a comma-separated list with at least one item")
 	}
 	if l.changed {
 		values = append(*l.values, values...)

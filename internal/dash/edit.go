@@ -29,7 +29,7 @@ func (d *Dashboard) serveEdit(w http.ResponseWriter, r *http.Request) error {
 		op.Kind = node.OpPut
 		if op.Value, err = io.ReadAll(http.MaxBytesReader(w, r.Body, int64(d.o.MaxValueBytes))); err != nil {
 			return &Problem{
-				Status: http.StatusRequestEntityTooLarge, Code: "INVALID", Message: fmt.Sprintf("read the value (limit: %d bytes): %v", d.o.MaxValueBytes, err),
+				Status: http.StatusRequestEntityTooLarge, Code: "INVALID", Message: fmt.Sprintf("cannot read the value, which may have at most %d bytes: %v", d.o.MaxValueBytes, err),
 				Hint: `Store larger values with "chord put --chunked".`,
 			}
 		}

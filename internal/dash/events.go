@@ -53,7 +53,7 @@ func (d *Dashboard) serveEvents(w http.ResponseWriter, r *http.Request) error {
 	}
 	seq, err := strconv.ParseUint(after, 10, 64)
 	if err != nil && after != "" {
-		return &Problem{http.StatusBadRequest, "INVALID", fmt.Sprintf("invalid after %q: use the seq field of an event or of the response to GET /api/v1/ring", after), "", false}
+		return &Problem{http.StatusBadRequest, "INVALID", fmt.Sprintf(`the parameter "after" must be the seq field of an event or of the response to GET /api/v1/ring, but is %q`, after), "", false}
 	}
 	c := d.ring
 	if !c.enter() {

@@ -28,7 +28,7 @@ func (d *Dashboard) killProcess(w http.ResponseWriter, r *http.Request) error {
 	case d.o.Lab == nil:
 		return errNoLab
 	case id == d.o.Self:
-		return &Problem{http.StatusConflict, "SELF", "that server hosts this dashboard", "Kill it from another server's dashboard.", false}
+		return &Problem{http.StatusConflict, "SELF", "this dashboard cannot kill the server that hosts it", "Kill it from another server's dashboard.", false}
 	}
 	if err := d.o.Lab.Kill(id); err != nil {
 		return err

@@ -44,7 +44,7 @@ func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) error {
 	if text := query.Get("limit"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 || n > maxListed {
-			return invalid("invalid limit %q: must be between 1 and %d", text, maxListed)
+			return invalid(`the parameter "limit" must be between 1 and %d, but is %q`, maxListed, text)
 		}
 		limit = n
 	}

@@ -64,7 +64,7 @@ func (d *Dashboard) find(ctx context.Context, client *rpc.Client, key []byte, st
 			t.add(id, owner, node.Hop{Node: h.Node, Covered: h.Covered, RTT: h.RTT, Err: h.Err}, h.Settled, style)
 		}
 	default:
-		return ring.View{}, invalid("invalid trace %q: must be %s or %s", style, byProcess, byFingers)
+		return ring.View{}, invalid(`the parameter "trace" must be %s or %s, but is %q`, byProcess, byFingers, style)
 	}
 	a.ID, a.Owner, a.Arc = id.String(), ref{owner.Self.ID.String(), owner.Self.Addr}, arcOf(owner.Arc())
 	if t.Elapsed = time.Since(began).Nanoseconds(); style != "" {

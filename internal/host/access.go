@@ -78,7 +78,7 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 	given := e.cfg.SecretFile != "" || e.cfg.Token != "" || len(known.Names) > 0
 	switch {
 	case e.cfg.Insecure && given:
-		return nil, refused("insecure: this server has a secret, a secret file or a token for an encrypted ring; remove --insecure")
+		return nil, refused("insecure: this server has credentials for an encrypted ring (a stored secret, a secret file or a token); remove --insecure")
 	case e.cfg.SecretFile != "":
 		if info, err := os.Stat(e.cfg.SecretFile); err == nil && info.Mode().Perm()&0o007 != 0 { // which orchestrators may do
 			e.log.Warn().Str("file", e.cfg.SecretFile).Msg("the ring's secret file is readable by all users; restrict it with chmod o=")
@@ -87,7 +87,7 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 	case len(known.Secrets) > 0 && e.tokenIsNewer(known.Secrets):
 		secrets, err := e.fetchSecrets(ctx)
 		if err != nil && ctx.Err() == nil {
-			e.log.Warn().Err(err).Msg("the join token was not accepted; it was made with a different secret than this server has stored, and the server is continuing with the stored secret")
+			e.log.Warn().Err(err).Msg("the join token was not accepted, so this server continues to use the ring secret that it has stored")
 			return known.Secrets, nil
 		}
 		return secrets, err
@@ -102,7 +102,7 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 	case e.cfg.Bootstrap > 1:
 		return nil, refused("bootstrap-expect: servers that create an encrypted ring together need the same --secret-file; generate one with: openssl rand -hex 32")
 	case len(e.data.peers()) > 0:
-		return nil, refused("this server belongs to a plaintext ring, or was restored from a backup (backups contain no secret); start it with --insecure or with the ring's --secret-file")
+		return nil, refused("this server has run before, but its data directory holds no ring secret. If its ring is not encrypted, start it with --insecure. If it was restored from a backup of an encrypted ring, start it with the ring's --secret-file")
 	case len(e.cfg.Join) > 0:
 		return nil, refused(`joining needs a token: run "chordd token" on one of the ring's machines`)
 	}
@@ -186,7 +186,7 @@ func (e *encryption) fetchSecrets(ctx context.Context) ([]access.Secret, error) 
 			e.log.Info().Err(err).Strs("join", seeds).Msg("cannot authenticate with the ring yet; retrying")
 		})
 		if e.live.Sleep(ctx, enterRetry) != nil {
-			return nil, fmt.Errorf("no server admitted this server to the ring: %w", err)
+			return nil, fmt.Errorf("no member of the ring accepted this server's join token: %w", err)
 		}
 	}
 }

@@ -232,7 +232,7 @@ func (c *gossiper) events() gossip.Events {
 			own, _ := c.local.Cluster()
 			c.logThrottle.Do("foreign "+cluster, func() {
 				c.log.Error().Str("with", addr).Str("theirs", cluster).Stringer("ours", own).
-					Msg("wrong cluster: refused to gossip with a server of another ring; no data was exchanged. One of the two servers has a gossip address that the other server's ring used before. Give the server with the reused address a different --gossip address, or correct --join on the server that opened the connection")
+					Msg("wrong cluster: refused to gossip with a server of another ring; no data was exchanged. If one of the two servers reuses a gossip address from the other's ring, give it a different --gossip address. Otherwise, correct --join on the server that opened the connection")
 			})
 		},
 	}
@@ -273,7 +273,7 @@ func (c *gossiper) leave() {
 	if g := c.running(); g != nil {
 		c.meetNeighbors(g)
 		if err := g.Leave(c.member.handedOver.Load(), gossipLeaveTimeout); err != nil {
-			c.log.Debug().Err(err).Msg("could not announce the shutdown to all servers")
+			c.log.Debug().Err(err).Msg("could not tell all other servers that this server is shutting down")
 		}
 	}
 	c.close()

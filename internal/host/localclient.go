@@ -11,6 +11,7 @@ import (
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -92,7 +93,7 @@ func (i *localClient) doWith(ctx context.Context, op node.Op, ended func()) (nod
 }
 
 // errNoMemory rejects an operation before it has started.
-var errNoMemory = fmt.Errorf("%w: too many large values are being written at once", node.ErrNotReady)
+var errNoMemory error = &access.Refusal{Text: "too many large values are being written at once; retry later", Err: node.ErrNotReady}
 
 // DoEach is node.Process.DoEach.
 func (i *localClient) DoEach(ctx context.Context, ops []node.Op, answer func(n int, r node.Result, err error)) {

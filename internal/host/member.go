@@ -118,7 +118,7 @@ func (m *member) report(events *node.Events) {
 	}
 	events.WrongCluster = func(err error) {
 		m.logThrottle.Do("reunite", func() {
-			m.log.Error().Err(err).Msg("an address that this server uses to find its ring (a seed address) leads to a server of another ring")
+			m.log.Error().Err(err).Msg("this server tried to contact its own ring, but reached a server of another ring; check the addresses in --join")
 		})
 	}
 }

@@ -32,7 +32,11 @@ func (e *env) watchMemory(ctx context.Context) {
 		}
 		short := isShort(info)
 		if e.options.capacity.SetShort(short) {
-			e.log.Warn().Bool("short", short).Msg("the machine's available memory has changed: if the field short is true, memory is low and writes are rejected; if it is false, memory has recovered")
+			message := "the machine has enough available memory again; accepting writes"
+			if short {
+				message = "the machine is nearly out of memory; rejecting writes"
+			}
+			e.log.Warn().Bool("short", short).Msg(message)
 		}
 		if short && time.Since(lastFreed) > freeMemoryInterval {
 			debug.FreeOSMemory()

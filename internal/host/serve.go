@@ -91,7 +91,7 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 		return p.release()
 	case broken = <-p.failed:
 		if errors.Is(broken, node.ErrLeftOut) {
-			p.log.Warn().Err(broken).Msg("restarting with an empty store")
+			p.log.Warn().Err(broken).Msg("the ring was re-created without this server, so the server is restarting with an empty store")
 			break
 		}
 		p.log.Error().Err(broken).Msg("fatal error; stopping")

@@ -31,7 +31,7 @@ const (
 )
 
 // errNoAddresses reports an empty source. That counts as a failure, so that no server mistakes itself for the first.
-var errNoAddresses = errors.New("the source lists no addresses")
+var errNoAddresses = errors.New("the DNS name or file lists no addresses")
 
 // source is one value of --join: where addresses of members come from, anew each time.
 type source interface {
@@ -75,19 +75,19 @@ func parseSource(text string) (source, error) {
 		return parseDNS(rest)
 	case "dnssrv":
 		if !isName(rest) || !srvPrefix.MatchString(rest) {
-			return nil, fmt.Errorf("%q, want dnssrv://_SERVICE._PROTO.NAME without a port, for example dnssrv://_chord._tcp.chord.example.com", text)
+			return nil, fmt.Errorf("%q must have the form dnssrv://_SERVICE._PROTO.NAME without a port, such as dnssrv://_chord._tcp.chord.example.com", text)
 		}
 		return srvSource(rest), nil
 	case "file":
 		if rest == "" {
-			return nil, fmt.Errorf("%q, want file://PATH, for example file:///etc/chord/members", text)
+			return nil, fmt.Errorf("%q must have the form file://PATH, such as file:///etc/chord/members", text)
 		}
 		if err := typed.Path(rest); err != nil {
 			return nil, fmt.Errorf("%q: %w", text, err)
 		}
 		return fileSource(rest), nil
 	}
-	return nil, fmt.Errorf("%q, want HOST:PORT, dns://NAME, dnssrv://_SERVICE._PROTO.NAME or file://PATH", text)
+	return nil, fmt.Errorf("%q must have one of the forms HOST:PORT, dns://NAME, dnssrv://_SERVICE._PROTO.NAME and file://PATH", text)
 }
 
 // parseDNS takes what follows dns://, a name with or without a port.
@@ -96,11 +96,11 @@ func parseDNS(rest string) (source, error) {
 	if strings.Contains(rest, ":") {
 		var err error
 		if s.name, s.port, err = SplitAddr(rest); err != nil || s.port == 0 {
-			return nil, fmt.Errorf("%q, want dns://NAME or dns://NAME:PORT with a port from 1 to 65535", "dns://"+rest)
+			return nil, fmt.Errorf("%q must have the form dns://NAME or dns://NAME:PORT, with a port from 1 to 65535", "dns://"+rest)
 		}
 	}
 	if !isName(s.name) {
-		return nil, fmt.Errorf("%q, want a host name, for example dns://chord.example.com:%d", "dns://"+rest, defaultPort)
+		return nil, fmt.Errorf("%q must contain a host name, as in dns://chord.example.com:%d", "dns://"+rest, defaultPort)
 	}
 	return s, nil
 }
@@ -112,7 +112,7 @@ func checkSeed(addr string) error {
 	if host, port, err := SplitAddr(addr); err != nil {
 		return err
 	} else if isUnspecified(host) || port == 0 {
-		return fmt.Errorf("%s is not an address that can be reached; give a host and a port", addr)
+		return fmt.Errorf("%s is not an address that can be reached; give a specific host and port", addr)
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (s fileSource) resolve(context.Context, *net.Resolver) ([]string, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxSourceBytes { // reading a pipe might never end
-		return nil, fmt.Errorf("%s: want a regular file of at most %d bytes", path, maxSourceBytes)
+		return nil, fmt.Errorf("%s must be a regular file of at most %d bytes", path, maxSourceBytes)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {

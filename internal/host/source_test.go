@@ -159,8 +159,8 @@ func TestResolveFile(t *testing.T) {
 		{source: "file://wrong", want: []string{"10.0.0.1:7400", "10.0.0.2:7400"}, err: []string{
 			`wrong:2: "chord.test", want HOST:PORT`, "wrong:4: 0.0.0.0:7400 is not an address that can be reached",
 		}},
-		{source: "file://large", err: []string{"want a regular file"}},
-		{source: "file://.", err: []string{"want a regular file"}},
+		{source: "file://large", err: []string{"must be a regular file"}},
+		{source: "file://.", err: []string{"must be a regular file"}},
 		{source: "file://gone", err: []string{"no such file"}},
 	} {
 		for _, part := range append(test.err, "")[:max(1, len(test.err))] {

@@ -114,7 +114,7 @@ func beside(path string) (*os.File, error) {
 }
 
 // errHeld: another command has the file.
-var errHeld = errors.New("another command is writing it")
+var errHeld = errors.New("another command is writing to this file")
 
 // hold opens a regular file and locks it until it is closed.
 func hold(name string, flag int, mode fs.FileMode) (*os.File, error) {

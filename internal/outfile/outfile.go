@@ -66,7 +66,7 @@ func Resume(path string) (*File, error) {
 	mode := modeBeside(real)
 	part, err := hold(real+PartSuffix, os.O_CREATE, mode)
 	if errors.Is(err, errHeld) {
-		return nil, fmt.Errorf("%s: another command is writing it", path)
+		return nil, fmt.Errorf("%s: another command is writing to this file", path)
 	}
 	if err != nil {
 		return nil, about(path, err)

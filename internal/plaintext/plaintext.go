@@ -98,7 +98,7 @@ func detect(head []byte) (text encoding.Encoding, mark int, err error) {
 
 // notUTF8 words what is wrong with the bytes at the beginning of b.
 func notUTF8(b []byte) string {
-	reason := fmt.Sprintf("byte 0x%02x is not UTF-8", b[0])
+	reason := fmt.Sprintf("the byte 0x%02x is not valid UTF-8", b[0])
 	if r := charmap.Windows1252.DecodeByte(b[0]); r != utf8.RuneError && r > 0x9f {
 		reason += fmt.Sprintf(`: in Windows-1252, which editors call ANSI, it is "%c"`, r)
 	}
@@ -119,7 +119,7 @@ func check(text []byte, line int, decoded bool) error {
 			rest = rest[size:]
 		}
 	case decoded:
-		at, reason = bytes.Index(text, []byte(string(utf8.RuneError))), "incomplete character: the file is corrupt, or does not match its byte-order mark"
+		at, reason = bytes.Index(text, []byte(string(utf8.RuneError))), "the file contains a character that is invalid in the encoding that its byte-order mark declares"
 	}
 	if zero := bytes.IndexByte(text, 0); zero >= 0 && (at < 0 || zero < at) {
 		at, reason = zero, "found a NUL byte, so this is not a text file"

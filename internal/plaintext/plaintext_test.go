@@ -84,12 +84,12 @@ func TestReaderDoesNotWait(t *testing.T) {
 
 func TestRefusedByName(t *testing.T) {
 	for _, test := range []struct{ file, want string }{
-		{"a\tb\r\nM\xfcller\tx\n", `line 2: byte 0xfc is not UTF-8: in Windows-1252, which editors call ANSI, it is "ü"`},
-		{"a\rb\rM\xfcller", `line 3: byte 0xfc`},
-		{strings.Repeat("x\r\n", 100000) + "\x81", `line 100001: byte 0x81 is not UTF-8; save`},
-		{"cut \xe2\x82", `line 1: byte 0xe2 is not UTF-8`},
-		{"\xff\xfea\x00\x00\xd8b\x00", "line 1: incomplete character"},
-		{"\xff\xfea\x00b", "line 1: incomplete character"},
+		{"a\tb\r\nM\xfcller\tx\n", `line 2: the byte 0xfc is not valid UTF-8: in Windows-1252, which editors call ANSI, it is "ü"`},
+		{"a\rb\rM\xfcller", `line 3: the byte 0xfc`},
+		{strings.Repeat("x\r\n", 100000) + "\x81", `line 100001: the byte 0x81 is not valid UTF-8; save`},
+		{"cut \xe2\x82", `line 1: the byte 0xe2 is not valid UTF-8`},
+		{"\xff\xfea\x00\x00\xd8b\x00", "line 1: the file contains a character that is invalid"},
+		{"\xff\xfea\x00b", "line 1: the file contains a character that is invalid"},
 		{"a\nsome \x00 byte in a text", "line 2: found a NUL byte, so this is not a text file"},
 		{"PK\x03\x04...", "save the sheet as CSV"},
 		{"\x1f\x8b\x08", "compressed with gzip"},

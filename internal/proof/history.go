@@ -80,7 +80,7 @@ func ParseHistory(text []byte) (*History, error) {
 	}
 	for i, n := range h.Notes {
 		if n.Kind > Built {
-			return nil, fmt.Errorf("the history is corrupt: note %d has kind %d, want 0 to %d", i, n.Kind, Built)
+			return nil, fmt.Errorf("the history is corrupt: entry %d has kind %d, but the kind must be between 0 and %d", i, n.Kind, Built)
 		}
 	}
 	return h, nil

@@ -76,7 +76,7 @@ func (r *Replay) do(args [][]byte, most int, now int64) ([]byte, error) {
 		return nil, err
 	}
 	if cmd.ParseKey == nil {
-		return nil, fmt.Errorf("%s is not a command on a single key", cmd.Name)
+		return nil, fmt.Errorf("%s is not a single-key command", cmd.Name)
 	}
 	do, err := cmd.ParseKey(args[cmd.Keys.First:])
 	if err != nil {

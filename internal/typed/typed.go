@@ -39,7 +39,7 @@ func Path(path string) error {
 	case len(start) > 1 && start[0] == '$' && unicode.IsLetter(rune(start[1])):
 		return fmt.Errorf("%s is expanded only by a shell; give the full path, or ./%s if you mean that literal name", start, path)
 	case strings.HasPrefix(path, "file://"):
-		return errors.New("want a path, not a URL; remove file://")
+		return errors.New("the value must be a path, not a URL; remove file://")
 	case strings.ContainsFunc(path, unicode.IsControl):
 		return errors.New("the path contains a control character")
 	case path != strings.TrimSpace(path):

@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	errDuration = errors.New("want a duration with a unit, such as 30s, 5m or 1d")
-	errBytes    = errors.New("want a whole number of bytes, with an optional unit, such as 64MB or 512Mi")
+	errDuration = errors.New("the value must be a duration with a unit, such as 30s, 5m or 1d")
+	errBytes    = errors.New("the value must be a whole number of bytes with an optional unit, such as 64MB or 512Mi")
 )
 
 // span is a part of a duration: a number and its unit.
@@ -45,7 +45,7 @@ func Duration(text string) (time.Duration, error) {
 			return 0, errDuration
 		}
 		if d > (math.MaxInt64-sum)/unit.times {
-			return 0, fmt.Errorf("want at most %v", time.Duration(math.MaxInt64))
+			return 0, fmt.Errorf("the duration must be at most %v", time.Duration(math.MaxInt64))
 		}
 		sum, rest = sum+d*unit.times, rest[len(part[0]):]
 	}

@@ -48,7 +48,7 @@ var (
 	ErrEncryption = errors.New("TLS mismatch: one side uses TLS and the other uses plaintext")
 	// ErrRingExists means that bootstrapping a new ring has stopped because a peer already belongs to a ring. Join the
 	// peer's ring instead.
-	ErrRingExists = errors.New("a ring exists already")
+	ErrRingExists = errors.New("a ring already exists")
 	// ErrConsistency means that fewer replicas responded than the consistency level requires. A read is safe to retry.
 	// A write may have been applied if the error also matches ErrUnknown.
 	ErrConsistency = errors.New("too few replicas responded")
@@ -58,7 +58,7 @@ var (
 	ErrKeysClosed = errors.New("no quorum")
 	// ErrMinority means that the server has learned through gossip that most servers in the cluster appear to have failed.
 	// Only servers of earlier releases return this error. Nothing was applied.
-	ErrMinority = errors.New("in the minority of the cluster")
+	ErrMinority = errors.New("the server cannot reach a majority of the cluster")
 	// ErrUnknown means that a write was sent to replicas, but too few acknowledged it. The write may or may not take
 	// effect. Retrying it with the same request ID is safe.
 	ErrUnknown = errors.New("outcome unknown")
@@ -116,7 +116,7 @@ func (e *NotOwnerError) Is(target error) bool { return target == ErrNotOwner }
 type TakenError struct{ Addr string }
 
 func (e *TakenError) Error() string {
-	return fmt.Sprintf("%v: it runs at %s; was the data directory copied? Stop one of the two servers, or start this one with an empty directory", ErrTaken, e.Addr)
+	return fmt.Sprintf("%v and is running at %s. This happens if a data directory was copied. Stop one of the two servers, or start this one with an empty directory", ErrTaken, e.Addr)
 }
 
 // Is reports whether target is ErrTaken.
@@ -135,7 +135,7 @@ func (e *SupersededError) Error() string {
 	if e.Epoch == 0 {
 		return fmt.Sprintf("%v: an election is in progress", ErrSuperseded)
 	}
-	return fmt.Sprintf("%v: superseded by ballot %v", ErrSuperseded, Ballot{e.Epoch, e.Owner})
+	return fmt.Sprintf("%v: a newer election (ballot %v) has replaced the owner", ErrSuperseded, Ballot{e.Epoch, e.Owner})
 }
 
 // Is reports whether target is ErrSuperseded.
@@ -167,19 +167,19 @@ type ConditionError struct {
 func (e *ConditionError) Error() string {
 	switch e.Conflict {
 	case Exists:
-		return fmt.Sprintf("%v: the key exists, version %v", ErrCondition, e.Version)
+		return fmt.Sprintf("%v: the key already exists and has version %v", ErrCondition, e.Version)
 	case Missing:
 		return fmt.Sprintf("%v: the key has no value", ErrCondition)
 	case Changed:
 		return fmt.Sprintf("%v: the key has version %v", ErrCondition, e.Version)
 	case NotNumber:
-		return fmt.Sprintf("%v: the value, version %v, is not a 64-bit integer", ErrCondition, e.Version)
+		return fmt.Sprintf("%v: the value (version %v) is not a 64-bit integer", ErrCondition, e.Version)
 	case Overflow:
 		return fmt.Sprintf("%v: the sum overflows a 64-bit integer; the value has version %v", ErrCondition, e.Version)
 	case Chunked:
-		return fmt.Sprintf("%v: the value, version %v, is a large value that is stored in blocks", ErrCondition, e.Version)
+		return fmt.Sprintf("%v: the value (version %v) is a large value that is stored in blocks", ErrCondition, e.Version)
 	case WrongForm:
-		return fmt.Sprintf("%v: the value, version %v, is a collection", ErrCondition, e.Version)
+		return fmt.Sprintf("%v: the value (version %v) is a collection", ErrCondition, e.Version)
 	}
 	return fmt.Sprintf("%v on the first attempt of this request; the key now has version %v", ErrCondition, e.Version)
 }

@@ -46,9 +46,9 @@ func (o *Op) CheckExpiry(now time.Time) error {
 	case o.TTL != 0 && o.Expires != 0:
 		return fmt.Errorf("%w: set either a TTL or an expiry time, not both", ErrInvalid)
 	case o.TTL < Forever || o.Expires < 0:
-		return fmt.Errorf("%w: TTL must be positive, got %v", ErrInvalid, o.TTL)
+		return fmt.Errorf("%w: the TTL must be positive, but is %v", ErrInvalid, o.TTL)
 	case o.TTL > 0 && o.TTL < time.Millisecond:
-		return fmt.Errorf("%w: TTL must be at least 1ms, got %v", ErrInvalid, o.TTL)
+		return fmt.Errorf("%w: the TTL must be at least 1ms, but is %v", ErrInvalid, o.TTL)
 	case o.TTL > MaxTTL:
 		return fmt.Errorf("%w: TTL %v exceeds the maximum of %v", ErrInvalid, o.TTL, MaxTTL)
 	case o.Expires > now.Add(MaxTTL).UnixMilli():

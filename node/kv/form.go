@@ -30,7 +30,7 @@ func ParseForm(s string) (Form, error) {
 			return f, nil
 		}
 	}
-	return 0, fmt.Errorf("form %q: want plain, hash, list, set or sorted set", s)
+	return 0, fmt.Errorf(`the data type must be "plain", "hash", "list", "set" or "sorted set", but is %q`, s)
 }
 
 // These constants describe the header of a paged collection. A paged collection is a large collection whose elements

@@ -41,9 +41,9 @@ func (h History) Check() error {
 	case n == 0:
 		return nil
 	case n%outcomeBytes != 1 || n > 1+MaxOutcomes*outcomeBytes:
-		return fmt.Errorf("%w: malformed write history of %d bytes", ErrInvalid, n)
+		return fmt.Errorf("%w: the record's write history has an invalid length of %d bytes", ErrInvalid, n)
 	case h[0]&^historyLost != 0:
-		return fmt.Errorf("%w: write history has unknown flags %02x", ErrInvalid, h[0])
+		return fmt.Errorf("%w: the record's write history has unknown flags %02x", ErrInvalid, h[0])
 	}
 	return nil
 }

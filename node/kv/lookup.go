@@ -42,7 +42,7 @@ func (s Style) String() string { return styleNames[s] }
 func ParseStyle(s string) (Style, error) {
 	i := slices.Index(styleNames[:], s)
 	if i < 0 {
-		return 0, fmt.Errorf("%w: lookup style %q, want iterative or recursive", ErrInvalid, s)
+		return 0, fmt.Errorf(`%w: the lookup style must be "iterative" or "recursive", but is %q`, ErrInvalid, s)
 	}
 	return Style(i), nil
 }
@@ -72,7 +72,7 @@ type Arrival struct {
 
 // ErrPassedOver is the Hop.Err of a node that a recursive lookup skipped because the node did not respond. Only the
 // previous node on the path knows the exact cause.
-var ErrPassedOver = fmt.Errorf("%w: it did not respond to the previous hop", ErrUnreachable)
+var ErrPassedOver = fmt.Errorf("%w: the lookup could not be forwarded to this virtual node, so the node was skipped", ErrUnreachable)
 
 // Avoid returns the nodes that failed to accept the query.
 func (q *Query) Avoid() (ids []ring.ID) {

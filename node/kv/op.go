@@ -73,7 +73,7 @@ func ParseLevel(s string) (Level, error) {
 			return l, nil
 		}
 	}
-	return 0, fmt.Errorf("consistency level %q: want \"one\", \"quorum\" or \"all\"", s)
+	return 0, fmt.Errorf(`the consistency level must be "one", "quorum" or "all", but is %q`, s)
 }
 
 // Again marks a write as a retry. The argument is the time that has passed since the write's first attempt; see

@@ -36,11 +36,11 @@ func (v Version) String() string {
 func ParseVersion(s string) (Version, error) {
 	var millis, counter, origin uint64
 	if _, err := fmt.Sscanf(s, "%d.%d-%x", &millis, &counter, &origin); err != nil || counter > 0xffff || millis > 1<<48-1 {
-		return Version{}, fmt.Errorf("version %q: want a version such as 1700000000000.0-00000000000000ab", s)
+		return Version{}, fmt.Errorf("%q is not a valid version; a version looks like 1700000000000.0-00000000000000ab", s)
 	}
 	v := Version{Time: millis<<16 | counter, Origin: origin}
 	if v.String() != s {
-		return Version{}, fmt.Errorf("version %q: want a version such as %v", s, v)
+		return Version{}, fmt.Errorf("%q is not a valid version; did you mean %v?", s, v)
 	}
 	return v, nil
 }

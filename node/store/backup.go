@@ -77,7 +77,7 @@ func (d *Dir) makeBackupDir(to string) error {
 	if err == nil || errors.Is(err, fs.ErrExist) || strings.HasPrefix(to, own+string(filepath.Separator)) {
 		return err
 	}
-	return fmt.Errorf("%w: back up to %s inside the data directory, then copy the backup from there", err, filepath.Join(own, "backup", filepath.Base(to)))
+	return fmt.Errorf("%w; back up to %s, which is inside the data directory, and then copy the backup from there", err, filepath.Join(own, "backup", filepath.Base(to)))
 }
 
 // markCopied notes in the directory of a store that it is a copy: what its process has promised since, the original may

@@ -47,7 +47,7 @@ func (c *clockFile) load() error {
 		}
 	}
 	if c.upTo.IsZero() {
-		return fmt.Errorf("the file %s is corrupt: remove it, unless this machine's clock was set back since the server last ran", clockName)
+		return fmt.Errorf("the file named %q in the data directory is corrupt; you can delete it, unless this machine's clock was set back since the server last ran", clockName)
 	}
 	return nil
 }
@@ -61,7 +61,7 @@ func (c *clockFile) note(upTo time.Time) error {
 	}
 	line := encodeClock(upTo)
 	if int64(len(line)) != clockLine {
-		return fmt.Errorf("%w: cannot save a time in the year %d", kv.ErrClockSkew, upTo.Year())
+		return fmt.Errorf("%w: the clock shows the year %d, which cannot be saved", kv.ErrClockSkew, upTo.Year())
 	}
 	if err := c.write(line); err != nil {
 		return storeError("write "+c.path, err)

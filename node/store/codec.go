@@ -170,21 +170,21 @@ func decodeParts(diskKey, raw []byte) (h head, history, value []byte, err error)
 		return head{}, nil, nil, fmt.Errorf("%w: "+format, append([]any{kv.ErrCorrupt}, args...)...)
 	}
 	if len(raw) < recordOverhead {
-		return corrupt("%d bytes, want at least %d", len(raw), recordOverhead)
+		return corrupt("the record must have at least %d bytes, but has %d", recordOverhead, len(raw))
 	}
 	end := len(raw) - checksumBytes
 	if got, want := checksum(diskKey, raw[:end]), binary.BigEndian.Uint32(raw[end:]); got != want {
 		return corrupt("the computed checksum %08x differs from the stored checksum %08x", got, want)
 	}
 	if raw[0] < recordFormat || raw[0] > formFormat {
-		return corrupt("record format %d, want %d to %d", raw[0], recordFormat, formFormat)
+		return corrupt("the record's format must be between %d and %d, but is %d", recordFormat, formFormat, raw[0])
 	}
 	h, history, value, ok := decodeBody(raw[:end])
 	switch {
 	case !ok, raw[0] == historyFormat && len(history) == 0:
-		return corrupt("record of %d bytes in format %d has a history of %d bytes", len(raw), raw[0], len(history))
+		return corrupt("the record (%d bytes, format %d) has an invalid write history of %d bytes", len(raw), raw[0], len(history))
 	case raw[0] == formFormat && [formBytes]byte(raw[headerBytes:]) == [formBytes]byte{}:
-		return corrupt("format %d without flags or a data type", raw[0])
+		return corrupt("a record in format %d must have flags or a data type, but this record has neither", raw[0])
 	case h.expires < 0, raw[0] == expiryFormat && h.expires == 0:
 		return corrupt("invalid expiry time %d", h.expires)
 	case raw[1]&^(flagTombstone|flagManifest) != 0 || h.tombstone && (raw[1] != flagTombstone || len(value) > 0):

@@ -201,7 +201,7 @@ func spoilTables(t *testing.T, disk vfs.FS, at int64) {
 func TestOwnDataIsSpoiltWhileOpen(t *testing.T) {
 	disk, opts := newCutDisk(), smallOptions()
 	var met atomic.Bool
-	opts.FS, opts.CacheBytes, opts.Log = disk, 0, zerolog.New(&whenLogged{words: "corrupt table", do: func() { met.Store(true) }})
+	opts.FS, opts.CacheBytes, opts.Log = disk, 0, zerolog.New(&whenLogged{words: "corrupt SSTable", do: func() { met.Store(true) }})
 	s := openPebble(t, "records", opts)
 	var records []kv.Record
 	for i := range 5000 {

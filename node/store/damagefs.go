@@ -67,7 +67,7 @@ func (t *table) ReadAt(b []byte, offset int64) (n int, err error) {
 		return n, err
 	}
 	if _, damaged := t.fs.damaged.Load(t.name); damaged && !soundBlock(b[:n]) {
-		return 0, fmt.Errorf("%w: block %d/%d of %s", pebble.ErrCorruption, offset, n, t.name)
+		return 0, fmt.Errorf("%w: the block at offset %d (%d bytes) of %s is corrupt", pebble.ErrCorruption, offset, n, t.name)
 	}
 	return n, nil
 }

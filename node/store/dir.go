@@ -134,8 +134,7 @@ func checkContents(path string) error {
 	}
 	for _, e := range entries {
 		if !slices.Contains(harmlessNames, e.Name()) {
-			return fmt.Errorf("contains %q but no %s, so it is not a data directory: "+
-				"use an empty or new directory, or restore %s", e.Name(), identityName, identityName)
+			return fmt.Errorf("it contains %q but no %s, so it is not a Chord data directory; use an empty or new directory, or restore %s", e.Name(), identityName, identityName)
 		}
 	}
 	return nil
@@ -145,7 +144,7 @@ func checkContents(path string) error {
 func lockDir(path string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(path, lockName), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("not writable: %w", err)
+		return nil, fmt.Errorf("it is not writable: %w", err)
 	}
 	if err := lockFile(f, syscall.LOCK_EX); err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -157,9 +156,9 @@ func lockDir(path string) (*os.File, error) {
 func lockFile(f *os.File, how int) error {
 	err := syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		err = errors.New("in use by another process")
+		err = errors.New("it is in use by another process")
 		if pid, readErr := io.ReadAll(io.LimitReader(f, 20)); readErr == nil && len(pid) > 0 {
-			err = fmt.Errorf("in use by process %s", strings.TrimSpace(string(pid)))
+			err = fmt.Errorf("it is in use by process %s", strings.TrimSpace(string(pid)))
 		}
 	}
 	return err
@@ -359,7 +358,7 @@ func (h *hexID) UnmarshalText(text []byte) error {
 		return nil
 	}
 	if len(text) != hex.EncodedLen(len(h)) {
-		return fmt.Errorf("id %q: want %d hexadecimal digits", text, hex.EncodedLen(len(h)))
+		return fmt.Errorf("the ID %q must have %d hexadecimal digits", text, hex.EncodedLen(len(h)))
 	}
 	_, err := hex.Decode(h[:], text)
 	return err

@@ -183,7 +183,7 @@ func TestTreeSurvivesRestart(t *testing.T) {
 		log  string // what the next opening says
 	}{
 		{"closed", (*store.Pebble).Close, ""},
-		{"abandoned", (*store.Pebble).Abandon, "brought up to date"},
+		{"abandoned", (*store.Pebble).Abandon, "brought the hash tree up to date"},
 		{"checkpoint and more", func(s *store.Pebble) error {
 			_, err := s.Apply([]kv.Record{put("one", "more", 1)})
 			return errors.Join(s.Checkpoint(), err, s.Abandon())

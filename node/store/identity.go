@@ -55,7 +55,7 @@ type contact struct {
 
 func newIdentity(opts DirOptions) (identity, error) {
 	if opts.VNodes < 0 {
-		return identity{}, fmt.Errorf("vnodes: %d, want at least 1", opts.VNodes)
+		return identity{}, fmt.Errorf("vnodes must be at least 1, but is %d", opts.VNodes)
 	}
 	id := identity{Format: identityFormat, VNodes: max(opts.VNodes, 1), Created: opts.Now().UTC()}
 	id.LastAlive = id.Created // what it copies before it is a member is as old as that
@@ -89,7 +89,7 @@ func decodeIdentity(raw []byte) (identity, error) {
 		return identity{}, damaged(err)
 	}
 	if head.Format > identityFormat {
-		return identity{}, fmt.Errorf("has format %d, written by a newer version of Chord; this version supports formats up to %d: run the newer version",
+		return identity{}, fmt.Errorf("it was written by a newer version of Chord (data format %d), and this version supports only formats up to %d; run the newer version",
 			head.Format, identityFormat)
 	}
 	var id identity
@@ -97,7 +97,7 @@ func decodeIdentity(raw []byte) (identity, error) {
 		return identity{}, damaged(err)
 	}
 	if !bytes.Equal(id.encode(), raw) {
-		return identity{}, damaged(errors.New("wrong checksum"))
+		return identity{}, damaged(errors.New("its checksum does not match"))
 	}
 	if id.Format < 1 || id.Process == (hexID{}) || id.VNodes < 1 || id.Incarnation < 1 {
 		return identity{}, damaged(errors.New("a field is missing"))
@@ -117,11 +117,10 @@ func (id identity) node() kv.Identity {
 // check compares the identity with what the caller expects.
 func (id identity) check(opts DirOptions) error {
 	if want := hexID(opts.Cluster); want != (hexID{}) && id.Cluster != (hexID{}) && id.Cluster != want {
-		return fmt.Errorf("belongs to cluster %x, not %x", id.Cluster, want)
+		return fmt.Errorf("it belongs to cluster %x, not %x", id.Cluster, want)
 	}
 	if opts.VNodes != 0 && opts.VNodes != id.VNodes {
-		return fmt.Errorf("was created with vnodes %d, not %d, and the server's ring positions depend on that number: start with vnodes %d; to change the number, "+
-			"remove the server from the ring and restart it with an empty directory", id.VNodes, opts.VNodes, id.VNodes)
+		return fmt.Errorf("it was created with --vnodes %d, but the server was started with --vnodes %d. Restart with --vnodes %d. To change the number, remove the server from the ring and restart it with an empty directory", id.VNodes, opts.VNodes, id.VNodes)
 	}
 	return nil
 }

@@ -63,28 +63,28 @@ func (o PebbleOptions) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if o.Sync > SyncNever {
-		bad("sync mode: unknown value %d", o.Sync)
+		bad("sync mode has the unknown value %d", o.Sync)
 	}
 	if o.Sync == SyncInterval && o.SyncEvery <= 0 {
-		bad("sync interval: %v, want more than 0", o.SyncEvery)
+		bad("sync interval must be positive, but is %v", o.SyncEvery)
 	}
 	if o.CacheBytes < 0 || o.CacheBytes > MaxCacheBytes {
-		bad("cache: %d bytes, want 0 to 1 TiB", o.CacheBytes)
+		bad("the cache size must be between 0 and 1 TiB, but is %d bytes", o.CacheBytes)
 	}
 	if o.MemTableBytes < 64<<10 || o.MemTableBytes > 1<<30 {
-		bad("memtable: %d bytes, want 64 KiB to 1 GiB", o.MemTableBytes)
+		bad("the memtable size must be between 64 KiB and 1 GiB, but is %d bytes", o.MemTableBytes)
 	}
 	if o.OpenTables < 0 {
-		bad("open tables: %d, want at least 0", o.OpenTables)
+		bad("the number of open tables must not be negative, but is %d", o.OpenTables)
 	}
 	if o.ReserveBytes < 0 {
-		bad("reserve: %d bytes, want at least 0", o.ReserveBytes)
+		bad("the disk space reserve must not be negative, but is %d bytes", o.ReserveBytes)
 	}
 	if o.BallastBytes < 0 {
-		bad("ballast: %d bytes, want at least 0", o.BallastBytes)
+		bad("the size of the ballast file must not be negative, but is %d bytes", o.BallastBytes)
 	}
 	if o.ScrubInterval < 0 {
-		bad("scrub interval: %v, want at least 0", o.ScrubInterval)
+		bad("scrub interval must not be negative, but is %v", o.ScrubInterval)
 	}
 	return errors.Join(errs...)
 }
@@ -148,15 +148,15 @@ func (p *Pebble) listener() *pebble.EventListener {
 		BackgroundError: func(err error) { log.Error().Err(err).Msg("flush or compaction failed") },
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			p.damage.note(info.Path)
-			p.corruptLog.Error().Str("file", info.Path).Err(info.Details).Msg("corrupt table")
+			p.corruptLog.Error().Str("file", info.Path).Err(info.Details).Msg("found a corrupt SSTable")
 			if start := info.Bounds.Start; len(start) > 0 && start[0] == metaSpace {
 				p.tree.askSalvage(ownDamage) // maybe it is there, where no scrub comes by
 			}
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
 			p.stalls.Add(1)
-			log.Warn().Str("reason", info.Reason).Msg("writes stalled")
+			log.Warn().Str("reason", info.Reason).Msg("the storage engine has stalled writes")
 		},
-		WriteStallEnd: func() { log.Info().Msg("writes resumed") },
+		WriteStallEnd: func() { log.Info().Msg("the storage engine has resumed writes") },
 	}
 }

@@ -174,4 +174,4 @@ func (p *Pebble) absent(id ring.ID) error {
 	return fmt.Errorf("%w: the key may have been in a corrupt block that was removed", kv.ErrCorrupt)
 }
 
-var errSpoilt = errors.New("adjacent data is also corrupt")
+var errSpoilt = errors.New("the data next to the corrupt block is also corrupt")

@@ -65,7 +65,7 @@ func (p *Pebble) openPromises() error {
 // disown makes the promises those of somebody else.
 func (p *Pebble) disown() error {
 	if err := p.db.Set(birthKey, binary.BigEndian.AppendUint64(nil, 0), pebble.Sync); err != nil {
-		return storeError("discard the promises of a copied store", err)
+		return storeError("discard the election state of a copied store", err)
 	}
 	p.promises.birth.Store(0)
 	return nil
@@ -118,7 +118,7 @@ func (p *Pebble) readPromises() error {
 		return err
 	}
 	if len(raw) != 8 {
-		return errors.Join(fmt.Errorf("%w: replica ID of %d bytes", kv.ErrCorrupt, len(raw)), closer.Close())
+		return errors.Join(fmt.Errorf("%w: the stored replica ID must have 8 bytes, but has %d", kv.ErrCorrupt, len(raw)), closer.Close())
 	}
 	p.promises.birth.Store(binary.BigEndian.Uint64(raw))
 	if err := closer.Close(); err != nil {
@@ -179,7 +179,7 @@ func (p *Pebble) Deeds() ([]kv.Promise, error) {
 	for through, row := range p.promises.rows {
 		d, err := decodePromise(appendPromiseKey(nil, through), row)
 		if err != nil {
-			return nil, storeError("read the promises", err)
+			return nil, storeError("read the election state", err)
 		}
 		all = append(all, d)
 	}

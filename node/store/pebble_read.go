@@ -131,7 +131,7 @@ func isCorrupt(err error) bool {
 // sawCorrupt counts and logs a corrupt record, by its place: keys are not for whoever reads logs.
 func (p *Pebble) sawCorrupt(diskKey []byte, err error) {
 	p.corrupt.Add(1)
-	p.corruptLog.Error().Stringer("place", placeIn(diskKey)).Err(err).Msg("corrupt record")
+	p.corruptLog.Error().Stringer("place", placeIn(diskKey)).Err(err).Msg("found a corrupt record")
 }
 
 // List implements kv.Store.

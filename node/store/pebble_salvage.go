@@ -52,7 +52,7 @@ func (p *Pebble) salvage(d damage) error {
 		return nil
 	}
 	p.opts.Log.Warn().Hex("from", found.start).Hex("to", found.end).Int("kept", kept).Dur("took", time.Since(began)).
-		Msg("removed a corrupt block from a table; its records will be fetched from other replicas")
+		Msg("removed a corrupt block from an SSTable; the block's records will be fetched from other replicas")
 	if found.start[0] == metaSpace {
 		if err := p.checkpoint(); err != nil { // the tree in memory is whole
 			return err

@@ -32,7 +32,7 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 			r.Corrected++
 			p.treeErrors.Add(1)
 			p.opts.Log.Error().Int64("records", found.off.count).Int("corrupt", found.corrupt).Stringer("from", found.span.first).
-				Msg("scrub: the hash tree did not match the records")
+				Msg("the disk scrub found that the hash tree did not match the records")
 		}
 		share := float64(found.sum.Count+1) / float64(p.tree.root.count.Load()+1)
 		if err := sleep(ctx, time.Duration(share*float64(take))); err != nil {
@@ -52,7 +52,7 @@ func (p *Pebble) scrubAlways(ctx context.Context, interval time.Duration) {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			p.opts.Log.Error().Err(err).Msg("scrub")
+			p.opts.Log.Error().Err(err).Msg("the disk scrub failed; it will be retried")
 			_ = sleep(ctx, interval)
 		default:
 			p.opts.Log.Debug().Int64("records", r.Records).Int64("corrupt", r.Corrupt).Dur("took", time.Since(began)).Msg("scrub finished")

@@ -190,7 +190,7 @@ func (p *Pebble) readTree() (known bool, err error) {
 // loadTree reads the checkpoint.
 func (p *Pebble) loadTree(note []byte) error {
 	if len(note) != 1+8+8+4 || note[0] != treeFormat {
-		return fmt.Errorf("%w: checkpoint %x", errTree, note)
+		return fmt.Errorf("%w: its checkpoint %x is invalid", errTree, note)
 	}
 	p.tree.generation = binary.BigEndian.Uint64(note[1:])
 	p.tree.saved.Store(binary.BigEndian.Uint64(note[9:]))
@@ -205,11 +205,11 @@ func (p *Pebble) loadTree(note []byte) error {
 		return err
 	}
 	if checksum(note[:17], stored) != binary.BigEndian.Uint32(note[17:]) {
-		return fmt.Errorf("%w: wrong checksum", errTree)
+		return fmt.Errorf("%w: its checksum does not match", errTree)
 	}
 	rest, err := p.tree.root.load(stored, 0)
 	if err == nil && len(rest) > 0 {
-		err = fmt.Errorf("%w: %d unexpected bytes at the end", errTree, len(rest))
+		err = fmt.Errorf("%w: it ends with %d unexpected bytes", errTree, len(rest))
 	}
 	return err
 }
@@ -230,7 +230,7 @@ func (p *Pebble) replayJournal(known bool) error {
 		return nil
 	})
 	if entries > 0 {
-		p.opts.Log.Info().Int("commits", entries).Dur("took", time.Since(began)).Msg("hash tree brought up to date after a crash")
+		p.opts.Log.Info().Int("commits", entries).Dur("took", time.Since(began)).Msg("brought the hash tree up to date after a crash")
 	}
 	return err
 }

@@ -76,13 +76,13 @@ func (s *space) opened() error {
 	defer s.mu.Unlock()
 	if s.held > s.ballast {
 		if err := s.deflate(); err != nil {
-			return fmt.Errorf("ballast: %w", err)
+			return fmt.Errorf("shrink the ballast file: %w", err)
 		}
 	}
 	s.look()
 	if s.held < s.ballast {
 		s.log.Warn().Uint64("free", s.free.Load()).Uint64("reserve", s.reserve).Uint64("ballast", s.ballast).
-			Msg("too little disk space for the ballast file; it will be created once there is enough")
+			Msg("there is too little disk space to create the ballast file, which reserves space for emergencies; the file will be created once there is enough")
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (s *space) admit(n int) error {
 	if !s.full.Load() {
 		return nil
 	}
-	return fmt.Errorf("%w: %s has %d MiB free, writes need %d MiB",
+	return fmt.Errorf("%w: %s has %d MiB free, but writes need %d MiB",
 		kv.ErrStoreFull, s.dir, s.free.Load()>>20, max(s.resume()>>20, 1))
 }
 
@@ -196,7 +196,7 @@ func (s *space) look() {
 	free := usage.AvailBytes
 	if missing := s.ballast - min(s.held, s.ballast); missing > 0 && free >= s.resume()+s.ballast {
 		if err := s.inflate(); err != nil {
-			s.log.Warn().Err(err).Msg("cannot create the ballast file")
+			s.log.Warn().Err(err).Msg("cannot create the ballast file, which reserves disk space for emergencies")
 			return
 		}
 		if free != unknownSpace {
@@ -234,16 +234,16 @@ func (s *space) ranOut() bool {
 		return false
 	}
 	if err := s.deflate(); err != nil {
-		s.log.Error().Err(err).Msg("cannot delete the ballast file")
+		s.log.Error().Err(err).Msg("cannot delete the ballast file to free its reserved disk space")
 		return false
 	}
-	s.log.Warn().Uint64("bytes", s.ballast).Msg("deleted the ballast file to finish writes in flight")
+	s.log.Warn().Uint64("bytes", s.ballast).Msg("deleted the ballast file, so that writes in flight can use its reserved disk space")
 	return true
 }
 
 // tableRanOut is told of a table that met a full disk. Pebble gives back what it has written of it.
 func (s *space) tableRanOut() {
-	s.setFull("no disk space for a flush or compaction; rejecting writes")
+	s.setFull("there is no disk space for a flush or compaction; rejecting writes")
 	s.noTables.Store(int64(time.Since(s.start) + tableDelay))
 }
 

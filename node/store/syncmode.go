@@ -30,5 +30,5 @@ func ParseSyncMode(s string) (SyncMode, error) {
 			return m, nil
 		}
 	}
-	return 0, fmt.Errorf("sync mode %q: want always, interval or never", s)
+	return 0, fmt.Errorf(`sync mode must be "always", "interval" or "never", but is %q`, s)
 }

@@ -89,7 +89,7 @@ func notWhole(missing []string) error {
 	if n > most {
 		text += fmt.Sprintf(", and %d more", n-most)
 	}
-	return fmt.Errorf("incomplete: %s: copy it again, or use another backup", text)
+	return fmt.Errorf("the backup is incomplete (%s); copy it again, or use another backup", text)
 }
 
 // noIdentity says what a directory is that has no chord.json.
@@ -98,7 +98,7 @@ func noIdentity(dir string) error {
 		return fmt.Errorf("it is not a data directory itself, but contains data directories: specify one of them, such as %s", filepath.Dir(inside[0]))
 	}
 	if _, err := os.Stat(filepath.Join(dir, recordsName)); err == nil {
-		return fmt.Errorf("incomplete: %s is missing, so the backup was interrupted or only partly copied", identityName)
+		return fmt.Errorf("the backup is incomplete because %s is missing; take or copy the backup again", identityName)
 	}
 	return fmt.Errorf("it contains no %s, so it is not a data directory", identityName)
 }

@@ -26,7 +26,7 @@ func RingOf(cert *x509.Certificate) string {
 var (
 	// ErrStranger means that the server is not a member of the ring that the client expects. Check the address and the
 	// token. [ErrPlaintext] and [OtherRingError] both match ErrStranger.
-	ErrStranger = errors.New("not a server of this ring")
+	ErrStranger = errors.New("the server does not belong to this ring")
 	// ErrPlaintext means that the server does not use TLS. It matches ErrStranger.
 	ErrPlaintext error = plaintextError{}
 )

@@ -161,7 +161,7 @@ func ofDirectory(dir string) (*Context, error) {
 	case len(kept.Secrets) == 0 && len(kept.Names) > 0:
 		return nil, fmt.Errorf("%s: this server reads the ring's secrets from a file: specify that file instead", dir)
 	case len(kept.Secrets) == 0:
-		return nil, fmt.Errorf("%s has no secret: want the data directory of a server in an encrypted ring", dir)
+		return nil, fmt.Errorf("%s contains no ring secret; give the data directory of a server in an encrypted ring", dir)
 	}
 	c, err := ofSecrets(dir, kept.Secrets)
 	if err != nil {

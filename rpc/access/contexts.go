@@ -53,7 +53,7 @@ func (c Contexts) Hidden() error { return c.hidden }
 // ErrContextGone means that the file of the current context has been removed.
 var ErrContextGone = errors.New("its file is missing")
 
-var errNoConfigDir = errors.New("no configuration directory: set HOME to a directory that this user owns")
+var errNoConfigDir = errors.New("cannot find a directory for saved logins; set HOME to a directory that this user owns")
 
 // Dir returns the directory that contains the context files.
 func (c Contexts) Dir() string { return filepath.Join(c.dir, "contexts") }
@@ -63,7 +63,7 @@ func (c Contexts) file(name string) string { return filepath.Join(c.Dir(), name+
 // checkContextName returns what is wrong with a name. The names of files are no others.
 func checkContextName(name string) error {
 	if err := checkName(name); err != nil || strings.HasPrefix(name, ".") {
-		return fmt.Errorf("context %q: want 1 to %d letters, digits and any of . _ - @, not starting with a dot", name, maxName)
+		return fmt.Errorf("the context name %q must consist of 1 to %d letters, digits or the characters . _ - @, and must not start with a dot", name, maxName)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (c Contexts) InUse() (*Context, error) {
 	}
 	found, err := c.read(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("context %q is in use, but %w: log in again, or choose another one with --context", name, ErrContextGone)
+		err = fmt.Errorf("the default context is %q, but %w; log in again, or choose another context with --context", name, ErrContextGone)
 	}
 	return found, err
 }
@@ -199,13 +199,13 @@ func (c Contexts) named(name string) (*Context, error) {
 func (c Contexts) unknown(name string) error {
 	all, _ := c.List() // what cannot be read is not what is looked for
 	if len(all) == 0 {
-		return fmt.Errorf(`no context %q: create one with "chord login"`, name)
+		return fmt.Errorf(`there is no context named %q; create one with "chord login"`, name)
 	}
 	names := make([]string, len(all))
 	for i, one := range all {
 		names[i] = one.Name
 	}
-	return fmt.Errorf("no context %q (available: %s)", name, strings.Join(names, ", "))
+	return fmt.Errorf("there is no context named %q (available: %s)", name, strings.Join(names, ", "))
 }
 
 // Save stores a context under its name. It returns an error if a context with that name already exists and belongs to a
@@ -219,7 +219,7 @@ func (c Contexts) Save(s *Context) error {
 	}
 	old, err := c.read(s.Name)
 	if err == nil && (old.Ring != s.Ring || old.Token.Grant.ID() != s.Token.Grant.ID()) {
-		return fmt.Errorf("context %q already exists for %s of ring %s: remove it, or choose another name", s.Name, old.Token.Grant.Who(), old.Ring)
+		return fmt.Errorf("the context %q already holds the login of %s for ring %s; remove the context, or choose another name", s.Name, old.Token.Grant.Who(), old.Ring)
 	}
 	return c.save(s)
 }

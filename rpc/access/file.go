@@ -71,7 +71,7 @@ func DecodeFile(raw []byte) (f File, err error) {
 		}
 	}
 	if !bytes.Equal(f.Encode(), raw) {
-		return File{}, damagedFile(errors.New("wrong checksum"))
+		return File{}, damagedFile(errors.New("its checksum does not match"))
 	}
 	return f, nil
 }

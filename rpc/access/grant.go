@@ -62,7 +62,7 @@ func (g *Grant) Check() error {
 		}
 		return nil
 	case g.Role != Client && g.Role != Operator:
-		return errors.New("want process, client:NAME or operator:NAME")
+		return errors.New(`a token must be for "process" (a server), "client:NAME" or "operator:NAME"`)
 	case checkName(g.Name) != nil:
 		return checkName(g.Name)
 	case g.Role == Operator && limited:
@@ -79,7 +79,7 @@ func (g *Grant) Check() error {
 
 func checkName(name string) error {
 	if name == "" || len(name) > maxName || strings.ContainsFunc(name, unfit) {
-		return fmt.Errorf("name %q: want 1 to %d letters, digits and any of . _ - @", name, maxName)
+		return fmt.Errorf("the name %q must consist of 1 to %d letters, digits or the characters . _ - @", name, maxName)
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func parseGrant(s string) (g Grant, err error) {
 		return Grant{}, err
 	}
 	if g.String() != s {
-		return Grant{}, fmt.Errorf("%q is not in canonical form", s)
+		return Grant{}, fmt.Errorf("the token's permissions %q are not in canonical form", s)
 	}
 	return g, nil
 }

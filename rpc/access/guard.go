@@ -23,7 +23,7 @@ type Refusal struct {
 // Error implements error.
 func (r *Refusal) Error() string { return r.Text }
 
-// Unwrap returns Err, which is ErrLogin, ErrDenied or ErrCrowded.
+// Unwrap returns Err, which is the sentinel error that classifies the refusal, such as ErrLogin or ErrDenied.
 func (r *Refusal) Unwrap() error { return r.Err }
 
 // Guard authenticates the clients on all ports of a server and tracks their connections.
@@ -75,7 +75,7 @@ func (g *Guard) VerifyClient(text string) (Token, error) {
 	case t.Grant.Role == Process:
 		return Token{}, &Refusal{"this token can only be used to join a server to the ring", ErrDenied}
 	case t.Grant.Login:
-		return Token{}, &Refusal{`this token is for "chord login" only; a program needs one created with --ttl`, ErrDenied}
+		return Token{}, &Refusal{`this token works only with "chord login"; for a program, create a token with "chordd token --ttl"`, ErrDenied}
 	}
 	return t, nil
 }

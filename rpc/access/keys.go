@@ -85,7 +85,7 @@ func (k *Keys) Verify(text string, now time.Time) (Token, error) {
 		return t, t.over(now)
 	}
 	if !k.replaced.IsZero() {
-		return Token{}, fmt.Errorf("%w, or predates this ring's secret, which was replaced on %s: create a new token", ErrOtherRing, Moment(k.replaced))
+		return Token{}, fmt.Errorf("%w, or was created before this ring's secret was replaced on %s; create a new token", ErrOtherRing, Moment(k.replaced))
 	}
 	return Token{}, ErrOtherRing
 }

@@ -32,7 +32,7 @@ const PacketOverhead = 2 + 12 + 16
 const packetMark = 0xe1
 
 // errForged is a packet of somebody who does not have the secret, or an old one.
-var errForged = errors.New("not encrypted by a server of this ring")
+var errForged = errors.New("the packet was not encrypted with this ring's secret")
 
 // NewPackets returns a cipher that uses one or more secrets. The cipher calls now() to read the current time.
 func NewPackets(secrets []Secret, now func() time.Time) *Packets {

@@ -21,7 +21,7 @@ func CheckID(id string) error {
 	if id == "" || (role == Client.String() || role == Operator.String()) && checkName(name) == nil {
 		return nil
 	}
-	return fmt.Errorf("%q: want client:NAME or operator:NAME", id)
+	return fmt.Errorf("the name must have the form client:NAME or operator:NAME, but is %q", id)
 }
 
 // RevokedError means that a token has been revoked. It matches [ErrLogin].

@@ -29,18 +29,18 @@ func ParseSecrets(text []byte) ([]Secret, error) {
 		}
 		var s Secret
 		if n, err := hex.Decode(make([]byte, hex.DecodedLen(len(line))), line); err != nil || n != len(s) {
-			return nil, fmt.Errorf("line %d: want 64 hexadecimal digits, for example from: openssl rand -hex 32", i+1)
+			return nil, fmt.Errorf("line %d must consist of 64 hexadecimal digits; to generate a secret, run: openssl rand -hex 32", i+1)
 		}
 		_, _ = hex.Decode(s[:], line) // it went well just now
 		for _, other := range secrets {
 			if s == other {
-				return nil, fmt.Errorf("line %d: duplicate secret", i+1)
+				return nil, fmt.Errorf("line %d repeats an earlier secret", i+1)
 			}
 		}
 		secrets = append(secrets, s)
 	}
 	if len(secrets) == 0 {
-		return nil, fmt.Errorf("no secret: want 64 hexadecimal digits, for example from: openssl rand -hex 32")
+		return nil, fmt.Errorf("the file contains no secret; to generate one, run: openssl rand -hex 32")
 	}
 	return secrets, nil
 }

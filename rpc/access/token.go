@@ -62,7 +62,7 @@ func newToken(s Secret, a *authority, g Grant, now time.Time, ttl time.Duration)
 	} else {
 		t.Ends = now.Add(ttl).Truncate(time.Second)
 		if t.Ends.Unix() > math.MaxUint32 {
-			return Token{}, fmt.Errorf("a token must expire by %s, or never", time.Unix(math.MaxUint32, 0).UTC().Format(time.DateOnly))
+			return Token{}, fmt.Errorf("a token's expiry date cannot be later than %s; choose a shorter lifetime, or a token that never expires", time.Unix(math.MaxUint32, 0).UTC().Format(time.DateOnly))
 		}
 		b = binary.BigEndian.AppendUint32(b, uint32(t.Ends.Unix()))
 	}
@@ -91,7 +91,7 @@ func parseToken(text string) (t Token, b []byte, err error) {
 		err = shortError(fmt.Sprintf("only %d characters", len(text)))
 	case len(b) != tokenHead+int(b[tokenHead-1])+macSize:
 		want := tokenHead + int(b[tokenHead-1]) + macSize
-		err = fmt.Errorf("%d characters, want %d", len(text), len(tokenPrefix)+tokenDigits.EncodedLen(want))
+		err = fmt.Errorf("it has %d characters, but should have %d", len(text), len(tokenPrefix)+tokenDigits.EncodedLen(want))
 		if len(b) < want {
 			err = shortError(err.Error())
 		}

@@ -20,7 +20,7 @@ const maxVisits = 2 * 256
 
 // ErrCrowded means that a server has reached a limit on connections or load. Close some connections, or use another
 // server.
-var ErrCrowded = fmt.Errorf("more than %d connections", maxVisits)
+var ErrCrowded = fmt.Errorf("the token's holder has reached the limit of %d connections", maxVisits)
 
 // Enter registers an authenticated connection. The caller must call [Guard.Leave] when the connection closes. Enter
 // returns [ErrCrowded] if the token's holder has too many connections.

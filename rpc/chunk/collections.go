@@ -40,7 +40,7 @@ func Whole(ctx context.Context, ring Ring, key []byte, r node.Result) (node.Resu
 // maxTries is how often a collection is read that has changed meanwhile, before it is read in pieces.
 const maxTries = 5
 
-var errKeepsChanging = errors.New("the collection keeps changing")
+var errKeepsChanging = errors.New("the collection changed during every attempt to read it")
 
 func wholeOf(ask collection.Ring, key []byte, r node.Result) (node.Result, error) {
 	tries := 1

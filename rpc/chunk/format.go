@@ -126,13 +126,13 @@ func (m *Manifest) encode() []byte {
 // ParseManifest decodes a manifest. If the manifest is invalid, the error wraps node.ErrCorrupt.
 func ParseManifest(b []byte) (*Manifest, error) {
 	corrupt := func(format string, args ...any) (*Manifest, error) {
-		return nil, fmt.Errorf("%w: manifest: %s", node.ErrCorrupt, fmt.Sprintf(format, args...))
+		return nil, fmt.Errorf("%w: the manifest of a chunked value is invalid: %s", node.ErrCorrupt, fmt.Sprintf(format, args...))
 	}
 	if len(b) < manifestHeaderBytes {
 		return corrupt("%d bytes", len(b))
 	}
 	if b[0] != manifestFormat {
-		return corrupt("format %d, want %d", b[0], manifestFormat)
+		return corrupt("it has format %d, but only format %d is supported", b[0], manifestFormat)
 	}
 	m := &Manifest{Upload: UploadID(b[1:]), Size: int64(binary.BigEndian.Uint64(b[17:])), BlockBytes: int(binary.BigEndian.Uint32(b[25:]))}
 	if m.Size < 0 || m.Size > 1<<60 || m.BlockBytes < hashBytes || m.BlockBytes > maxBlockBytes || m.BlockBytes%hashBytes != 0 {
@@ -140,7 +140,7 @@ func ParseManifest(b []byte) (*Manifest, error) {
 	}
 	rest := b[manifestHeaderBytes:]
 	if int64(len(rest)) != m.indexBlocks()*hashBytes {
-		return corrupt("%d bytes of hashes, want %d", len(rest), m.indexBlocks()*hashBytes)
+		return corrupt("it has %d bytes of block hashes, but should have %d", len(rest), m.indexBlocks()*hashBytes)
 	}
 	m.index = make([]hash, m.indexBlocks())
 	for i := range m.index {
@@ -172,10 +172,10 @@ func parseUpload(id ring.ID, b []byte) (*uploadRecord, error) {
 	var r uploadRecord
 	err := json.Unmarshal(b, &r)
 	if err == nil && (ring.Hash(r.Key) != id || len(r.Upload) != 2*len(UploadID{})) {
-		err = errors.New("wrong key or upload ID")
+		err = errors.New("it has the wrong key or upload ID")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: upload record: %w", node.ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: the record of an unfinished upload is invalid: %w", node.ErrCorrupt, err)
 	}
 	return &r, nil
 }

@@ -56,7 +56,7 @@ const (
 // late retry could overwrite the client's next write.
 func (k *Keys) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	if err := ctx.Err(); err != nil {
-		return node.Result{}, fmt.Errorf("deadline passed before the operation started: %w", err) // an earlier command has used up the time
+		return node.Result{}, fmt.Errorf("the deadline passed before the operation started: %w", err) // an earlier command has used up the time
 	}
 	if err := k.allow(ctx, &op); err != nil {
 		return node.Result{}, err

@@ -95,7 +95,7 @@ func (c Config) Validate() error {
 		errs = append(errs, err)
 	}
 	if len(c.Cluster) == 0 || len(c.Cluster) > memberlist.LabelMaxSize {
-		errs = append(errs, fmt.Errorf("cluster: %q, want 1 to %d bytes", c.Cluster, memberlist.LabelMaxSize))
+		errs = append(errs, fmt.Errorf("the cluster name must have between 1 and %d bytes, but is %q", memberlist.LabelMaxSize, c.Cluster))
 	}
 	for _, d := range []struct {
 		name string
@@ -108,17 +108,17 @@ func (c Config) Validate() error {
 		{"linger", c.Linger},
 	} {
 		if d.d <= 0 {
-			errs = append(errs, fmt.Errorf("%s: %v, want more than 0", d.name, d.d))
+			errs = append(errs, fmt.Errorf("%s must be positive, but is %v", d.name, d.d))
 		}
 	}
 	if c.ProbeTimeout >= c.ProbeInterval {
-		errs = append(errs, fmt.Errorf("probe timeout: %v, want less than the probe interval %v", c.ProbeTimeout, c.ProbeInterval))
+		errs = append(errs, fmt.Errorf("the probe timeout must be shorter than the probe interval (%v), but is %v", c.ProbeInterval, c.ProbeTimeout))
 	}
 	if c.Suspicion < 1 {
-		errs = append(errs, fmt.Errorf("suspicion: %d, want at least 1", c.Suspicion))
+		errs = append(errs, fmt.Errorf("the suspicion multiplier must be at least 1, but is %d", c.Suspicion))
 	}
 	if c.Retransmit < 1 {
-		errs = append(errs, fmt.Errorf("retransmit: %d, want at least 1", c.Retransmit))
+		errs = append(errs, fmt.Errorf("the retransmit multiplier must be at least 1, but is %d", c.Retransmit))
 	}
 	return errors.Join(errs...)
 }

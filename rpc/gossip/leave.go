@@ -49,7 +49,7 @@ func readLeaveNotice(text []byte) (Member, error) {
 	return m, err
 }
 
-var errLeaveNotice = errors.New("not a leave notice")
+var errLeaveNotice = errors.New("the message is not a valid announcement that a server is leaving")
 
 // Name implements memberlist.NamedBroadcast.
 func (f leaveNotice) Name() string { return f.name }

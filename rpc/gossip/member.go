@@ -62,7 +62,7 @@ const (
 	doorCluster = 1
 )
 
-var errMeta = errors.New("metadata")
+var errMeta = errors.New("a server's gossip metadata is invalid")
 
 // Nodes returns the server's virtual nodes.
 func (m Member) Nodes() []ring.Ref { return m.Identity.Refs(m.Addr) }
@@ -104,17 +104,17 @@ func (m Member) meta() ([]byte, error) {
 
 func (m Member) validate() error {
 	if m.Identity.VNodes < 1 || m.Identity.VNodes > maxVNodes {
-		return fmt.Errorf("%w: %d virtual nodes, want 1 to %d", errMeta, m.Identity.VNodes, maxVNodes)
+		return fmt.Errorf("%w: the number of virtual nodes must be between 1 and %d, but is %d", errMeta, maxVNodes, m.Identity.VNodes)
 	}
 	if m.Addr == "" {
-		return fmt.Errorf("%w: no address", errMeta)
+		return fmt.Errorf("%w: the address is missing", errMeta)
 	}
 	for _, f := range []struct {
 		name, text string
 		most       int
 	}{{"address", m.Addr, maxAddrBytes}, {"zone", m.Zone, MaxZoneBytes}, {"version", m.Version, maxVersionBytes}, {"Redis address", m.Door.Addr, MaxDoorBytes}} {
 		if len(f.text) > f.most {
-			return fmt.Errorf("%w: the %s has %d bytes, want at most %d", errMeta, f.name, len(f.text), f.most)
+			return fmt.Errorf("%w: the %s has %d bytes, but the limit is %d", errMeta, f.name, len(f.text), f.most)
 		}
 		if !utf8.ValidString(f.text) {
 			return fmt.Errorf("%w: the %s is not UTF-8", errMeta, f.name)
@@ -126,14 +126,14 @@ func (m Member) validate() error {
 // memberOf reads what a process says about itself, which may be hostile.
 func memberOf(n *memberlist.Node) (m Member, err error) {
 	if len(n.Name) != hex.EncodedLen(len(m.Identity.Process)) {
-		return Member{}, fmt.Errorf("name %.40q: want %d hexadecimal digits", n.Name, hex.EncodedLen(len(m.Identity.Process)))
+		return Member{}, fmt.Errorf("the member name %.40q must have %d hexadecimal digits", n.Name, hex.EncodedLen(len(m.Identity.Process)))
 	}
 	if _, err := hex.Decode(m.Identity.Process[:], []byte(n.Name)); err != nil || m.name() != n.Name {
-		return Member{}, fmt.Errorf("name %.40q: want hexadecimal digits in lower case", n.Name)
+		return Member{}, fmt.Errorf("the member name %.40q must consist of lower-case hexadecimal digits", n.Name)
 	}
 	r := metaReader{rest: n.Meta}
 	if format := r.byte(); r.err == nil && format != metaFormat {
-		return Member{}, fmt.Errorf("%w: format %d, but this program supports only %d", errMeta, format, metaFormat)
+		return Member{}, fmt.Errorf("%w: it has format %d, but this program supports only format %d", errMeta, format, metaFormat)
 	}
 	m.Identity.VNodes = int(min(r.uvarint(), maxVNodes+1)) // validate refuses what was cut
 	m.Identity.Incarnation = r.uvarint()
@@ -165,7 +165,7 @@ type metaReader struct {
 
 func (r *metaReader) take(n uint64) []byte {
 	if n > uint64(len(r.rest)) {
-		r.rest, r.err = nil, fmt.Errorf("%w: truncated", errMeta)
+		r.rest, r.err = nil, fmt.Errorf("%w: it is truncated", errMeta)
 		return nil
 	}
 	taken := r.rest[:n]
@@ -183,7 +183,7 @@ func (r *metaReader) byte() byte {
 func (r *metaReader) uvarint() uint64 {
 	v, n := binary.Uvarint(r.rest)
 	if n <= 0 {
-		r.rest, r.err = nil, fmt.Errorf("%w: truncated", errMeta)
+		r.rest, r.err = nil, fmt.Errorf("%w: it is truncated", errMeta)
 		return 0
 	}
 	r.take(uint64(n))

@@ -33,7 +33,7 @@ func secureBy(c *access.Certificates) *secure {
 	return &secure{c.Packets(), c.Server(protocol), c.Peer(protocol)}
 }
 
-var errPlain = errors.New("the peer is not a server of this ring, or does not use encryption")
+var errPlain = errors.New("the peer did not authenticate itself as a server of this encrypted ring")
 
 // seal encrypts a packet behind its label.
 func (s *secure) seal(packet []byte) ([]byte, error) {

@@ -98,7 +98,7 @@ func (w *watch) NotifyAlive(n *memberlist.Node) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if _, known := w.alive[m.name()]; !known && len(w.alive) >= w.most {
-		return fmt.Errorf("%s: the limit of %d members has been reached", m.name(), w.most)
+		return fmt.Errorf("cannot add %s, because gossip has reached its limit of %d members", m.name(), w.most)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ const (
 	errEmptyKey redis.Error = "ERR empty keys are not supported"
 	errReserved redis.Error = "ERR keys that begin with \\x00chord. are reserved for internal use"
 	errSilent   redis.Error = "UNAVAILABLE the server that owns the key is not responding, and failover takes a few seconds; nothing was applied"
-	errTooMuch  redis.Error = "ERR the command touches too much of a large collection; read it in parts, for example with HSCAN or LRANGE, or change fewer elements at a time"
+	errTooMuch  redis.Error = "ERR the command accesses too many elements of a large collection; read it in parts, for example with HSCAN or LRANGE, or change fewer elements at a time"
 )
 
 // failures are the replies when the ring does not execute a command. None has a prefix that makes client libraries

@@ -68,7 +68,7 @@ func runChurnP2PSim(ctx context.Context, p Params, progress *Progress) (*Report,
 	ways := p.Texts("ways")
 	for _, way := range ways {
 		if way != wayPlain && way != wayNear {
-			return nil, fmt.Errorf("way %q: want %s or %s", way, wayPlain, wayNear)
+			return nil, fmt.Errorf(`the parameter "way" must be %q or %q, but is %q`, wayPlain, wayNear, way)
 		}
 	}
 	var settings []p2psimSetting

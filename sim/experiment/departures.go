@@ -34,7 +34,7 @@ var shapes = map[string]float64{"exponential": 1, "weibull": 0.5}
 func shapeOf(name string) (float64, error) {
 	k, ok := shapes[name]
 	if !ok {
-		return 0, fmt.Errorf("no distribution %q: want exponential or weibull", name)
+		return 0, fmt.Errorf(`the distribution must be "exponential" or "weibull", but is %q`, name)
 	}
 	return k, nil
 }

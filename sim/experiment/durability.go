@@ -220,5 +220,5 @@ func addCostRow(t *Table, f *Figure, name string, s storage, patience []time.Dur
 	}
 	restored := mean(func(pt durabilityPoint) float64 { return s.restored(pt.storagePoint).Hours() })
 	f.AddLine(line.Name, Ours, Dots).Add(restored, moved/oracle)
-	t.Add(append(cells, Demand(moved > oracle && moved < 1.1*atOnce, "%.1f, want %.1f to %.1f", moved, oracle, atOnce))...)
+	t.Add(append(cells, Demand(moved > oracle && moved < 1.1*atOnce, "%.1f is not between %.1f and %.1f", moved, oracle, atOnce))...)
 }

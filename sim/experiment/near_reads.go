@@ -150,7 +150,7 @@ func reportReads(r *Report, done []readPoint) {
 		ratio := float64(pt.P50) / float64(pt.RTT50)
 		var verdict any
 		if limit, ok := limits[pt.Level]; ok && pt.Gossip {
-			verdict = Demand(pt.Missed == 0 && ratio < limit, "%d missed, %.2f of the median round trip, want less than %.2f", pt.Missed, ratio, limit)
+			verdict = Demand(pt.Missed == 0 && ratio < limit, "%d gets missed, and the latency is %.2f times the median round trip; the limit is %.2f", pt.Missed, ratio, limit)
 		}
 		t.Add(pt.Session.Minutes(), pt.Level.String(), yesNo(pt.Gossip), pt.Gets, pt.Failed, pt.Missed,
 			milli(pt.P50), milli(pt.P95), milli(pt.P99), milli(pt.RTT50), ratio, pt.Calls, verdict)

@@ -52,7 +52,7 @@ func (p Params) Settings() []Setting {
 func (p Params) With(name, text string) (Params, error) {
 	i := p.index(name)
 	if i < 0 {
-		return p, fmt.Errorf("no parameter %q; the parameters are %s", name, strings.Join(p.names(), ", "))
+		return p, fmt.Errorf("there is no parameter named %q; the parameters are %s", name, strings.Join(p.names(), ", "))
 	}
 	v, err := parseValue(p.values[i], text)
 	if err != nil {

@@ -59,7 +59,7 @@ func runPartitionHeal(ctx context.Context, p Params, progress *Progress) (*Repor
 	splits, gossip, seeds := p.Texts("splits"), p.Texts("gossip"), p.Int("seeds")
 	for _, g := range gossip {
 		if g != "no" && g != "yes" {
-			return nil, fmt.Errorf("gossip %q: want no or yes", g)
+			return nil, fmt.Errorf(`the parameter "gossip" must be "no" or "yes", but is %q`, g)
 		}
 	}
 	var parts [][]float64
@@ -94,13 +94,13 @@ func parseSplit(text string) (shares []float64, err error) {
 	for part := range strings.SplitSeq(text, "/") {
 		percent, err := strconv.ParseFloat(part, 64)
 		if err != nil || !(percent > 0) {
-			return nil, fmt.Errorf("split %q: want percentages separated by /, such as 90/10", text)
+			return nil, fmt.Errorf("a split must be a list of percentages separated by /, such as 90/10, but is %q", text)
 		}
 		shares = append(shares, percent/100)
 		sum += percent
 	}
 	if len(shares) < 2 || sum < 99.9 || sum > 100.1 {
-		return nil, fmt.Errorf("split %q: want two or more percentages that add up to 100", text)
+		return nil, fmt.Errorf("a split must have two or more percentages that add up to 100, but is %q", text)
 	}
 	return shares, nil
 }

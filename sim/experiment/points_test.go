@@ -191,7 +191,7 @@ func TestParams(t *testing.T) {
 		t.Errorf("got %v, want %v", again.Settings(), changed.Settings())
 	}
 	for set, want := range map[string]string{
-		"node=8": `no parameter "node"; the parameters are nodes, rate`, "keys=1.5": `parameter keys: "1.5" is not a whole number`, "rate=NaN": "not a number",
+		"node=8": `no parameter named "node"; the parameters are nodes, rate`, "keys=1.5": `parameter keys: "1.5" is not a whole number`, "rate=NaN": "not a number",
 		"for=10": "with a unit", "nodes=1,": `"" is not a whole number`,
 	} {
 		name, value, _ := strings.Cut(set, "=")

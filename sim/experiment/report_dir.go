@@ -16,7 +16,7 @@ var (
 	ErrForeign = errors.New("not a result directory")
 	// ErrOther means that the directory contains the results of a different run. Choose another directory, or call OpenDir
 	// with fresh set to true to replace the results.
-	ErrOther = errors.New("results of another run")
+	ErrOther = errors.New("the directory holds the results of another run")
 )
 
 // Meta records how results were produced, so that they can be reproduced. It contains no host name or timestamp.
@@ -157,18 +157,18 @@ func (d *Dir) Meta() Meta { return d.meta }
 func difference(old, now paramsJSON) string {
 	switch {
 	case old.Kind != now.Kind || old.Name != now.Name:
-		return fmt.Sprintf("%s %s, not %s %s", old.Kind, old.Name, now.Kind, now.Name)
+		return fmt.Sprintf("that run is the %s %s, not the %s %s", old.Kind, old.Name, now.Kind, now.Name)
 	case old.Seed != now.Seed:
-		return fmt.Sprintf("seed %d, not %d", old.Seed, now.Seed)
+		return fmt.Sprintf("that run has seed %d, not %d", old.Seed, now.Seed)
 	case old.Shard != now.Shard:
-		return fmt.Sprintf("shard %q, not %q", old.Shard, now.Shard)
+		return fmt.Sprintf("that run is shard %q, not %q", old.Shard, now.Shard)
 	}
 	for i, s := range now.Settings {
 		if i >= len(old.Settings) || old.Settings[i] != s {
-			return "with a different " + s.Name
+			return fmt.Sprintf("the setting %q of that run is different", s.Name)
 		}
 	}
-	return "with more settings"
+	return "that run has more settings"
 }
 
 func readParams(path string) (paramsJSON, error) {

@@ -83,7 +83,7 @@ func findModel(name string) (sessionModel, error) {
 			return m, nil
 		}
 	}
-	return sessionModel{}, fmt.Errorf("no session model %q; the models are %s", name, strings.Join(modelNames(), ", "))
+	return sessionModel{}, fmt.Errorf("there is no session model named %q; the models are %s", name, strings.Join(modelNames(), ", "))
 }
 
 func reportSessions(r *Report, models []sessionModel, runs [][]churnPoint) {

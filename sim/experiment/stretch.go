@@ -90,7 +90,7 @@ func runStretch(ctx context.Context, p Params, progress *Progress) (*Report, err
 				continue
 			}
 		default:
-			return nil, fmt.Errorf("network %q: want %s, %s or %s", network, netSpace, netInternet, netMatrix)
+			return nil, fmt.Errorf("the network must be %q, %q or %q, but is %q", netSpace, netInternet, netMatrix, network)
 		}
 		for _, s := range p.Ints("candidates") {
 			rings = append(rings, stretchPoint{Network: network, Base: 2, Candidates: s})

@@ -37,12 +37,12 @@ type Sweeping struct {
 func ParseSweeping(text string) (Sweeping, error) {
 	path, values, ok := strings.Cut(text, "=")
 	if !ok || path == "" || values == "" {
-		return Sweeping{}, fmt.Errorf("%q: want PATH=VALUE,VALUE,... such as network.loss=0,0.01", text)
+		return Sweeping{}, fmt.Errorf("%q must have the form PATH=VALUE,VALUE,..., such as network.loss=0,0.01", text)
 	}
 	a := Sweeping{Path: strings.TrimSpace(path)}
 	for _, v := range splitValues(values) {
 		if v == "" || slices.Contains(a.Values, v) {
-			return Sweeping{}, fmt.Errorf("%q: a value is empty or repeated", text)
+			return Sweeping{}, fmt.Errorf("%q contains an empty or repeated value", text)
 		}
 		a.Values = append(a.Values, v)
 	}
@@ -160,7 +160,7 @@ func ParseSeeds(text string) (first, last uint64, err error) {
 	first, err1 := strconv.ParseUint(from, 10, 64)
 	last, err2 := strconv.ParseUint(to, 10, 64)
 	if err1 != nil || err2 != nil || last < first || last-first >= maxPoints {
-		return 0, 0, fmt.Errorf("%q: want FIRST..LAST, at most %s seeds", text, groupDigits(maxPoints))
+		return 0, 0, fmt.Errorf("%q must have the form FIRST..LAST, and cover at most %s seeds", text, groupDigits(maxPoints))
 	}
 	return first, last, nil
 }
@@ -178,7 +178,7 @@ func With(s sim.Scenario, changes ...string) (sim.Scenario, error) {
 	for _, change := range changes {
 		path, text, ok := strings.Cut(change, "=")
 		if !ok {
-			return s, fmt.Errorf("%q: want PATH=VALUE", change)
+			return s, fmt.Errorf("%q must have the form PATH=VALUE", change)
 		}
 		var value any
 		if err := yaml.UnmarshalWithOptions([]byte(text), &value, yaml.UseOrderedMap()); err != nil {
@@ -206,7 +206,7 @@ func setPath(tree any, path string, value any) (any, error) {
 	name, index, indexed := strings.Cut(name, "[")
 	items, ok := tree.(yaml.MapSlice)
 	if tree != nil && !ok || name == "" {
-		return nil, errors.New("no such field")
+		return nil, errors.New("the scenario has no such field")
 	}
 	at := slices.IndexFunc(items, func(item yaml.MapItem) bool { return item.Key == name })
 	var old any
@@ -241,7 +241,7 @@ func setElement(list any, index string, set func(any) (any, error)) (any, error)
 	elements, _ := list.([]any)
 	i, err := strconv.Atoi(index)
 	if err != nil || i < 0 || i > len(elements) {
-		return nil, fmt.Errorf("index [%s] is out of range for a list of %d", index, len(elements))
+		return nil, fmt.Errorf("the index [%s] is out of range, because the list has %d entries", index, len(elements))
 	}
 	if i == len(elements) {
 		elements = append(elements, nil)

@@ -78,9 +78,9 @@ func (s Sweep) extend(path string, m Meta) error {
 		return err
 	}
 	if all := seedsText(min(s.First, before.First), max(s.Last, before.Last)); all == seedsText(before.First, before.Last) {
-		return fmt.Errorf("%s: %w: it covers seeds %s, which include the requested ones", path, ErrOther, all)
+		return fmt.Errorf("%s: %w: that run covers seeds %s, which already include the requested seeds", path, ErrOther, all)
 	} else if all != seedsText(s.First, s.Last) {
-		return fmt.Errorf("%s: %w: it covers seeds %s; use --seeds %s to extend it", path, ErrOther, seedsText(before.First, before.Last), all)
+		return fmt.Errorf("%s: %w: that run covers seeds %s; use --seeds %s to extend it", path, ErrOther, seedsText(before.First, before.Last), all)
 	}
 	known, err := s.known(path, old)
 	if err != nil {
@@ -184,7 +184,7 @@ func (s Sweep) readRuns(path string) ([]*Outcome, error) {
 		points = append(points, o)
 	}
 	if len(points) != s.Points() {
-		return nil, fmt.Errorf("%s: %s.jsonl has %d runs, want %d", path, runsTable, len(points), s.Points())
+		return nil, fmt.Errorf("%s: %s.jsonl has %d runs, but should have %d", path, runsTable, len(points), s.Points())
 	}
 	return points, nil
 }

@@ -81,10 +81,10 @@ func readParts(paths []string) ([]part, error) {
 		}
 		switch {
 		case p.params.Kind != KindSweep || err != nil:
-			bad.add(path, "not part of a sweep")
+			bad.add(path, "the directory is not part of a sweep")
 			continue
 		case !p.params.Complete:
-			bad.add(path, "not finished: run %s again to resume it", p.what())
+			bad.add(path, "this part is not finished; run %s again to resume it", p.what())
 			continue
 		}
 		if p.sweep, err = sweepOf(p.params); err != nil {
@@ -114,9 +114,9 @@ func checkParts(parts []part) error {
 		like.Shard = first.params.Shard
 		switch {
 		case !first.params.same(like):
-			bad.add(p.path, "belongs to a different sweep than %s: %s", first.path, difference(first.params, like))
+			bad.add(p.path, "this part belongs to a different sweep than %s: %s", first.path, difference(first.params, like))
 		case !first.params.sameCode(like):
-			bad.add(p.path, "produced by commit %s, but %s was produced by commit %s", like.Commit, first.path, first.params.Commit)
+			bad.add(p.path, "this part was produced by commit %s, but %s was produced by commit %s", like.Commit, first.path, first.params.Commit)
 		}
 	}
 	if bad != nil {
@@ -146,7 +146,7 @@ func checkShards(parts []part) (bad partErrors) {
 	for _, p := range parts {
 		switch {
 		case p.shard.Of != first.shard.Of:
-			bad.add(p.path, "belongs to a sweep with %d shards, but %s belongs to a sweep with %d", max(1, p.shard.Of), first.path, len(seen))
+			bad.add(p.path, "this part belongs to a sweep with %d shards, but %s belongs to a sweep with %d", max(1, p.shard.Of), first.path, len(seen))
 		case seen[p.shard.Index] != "":
 			bad.add(p.path, "%s is also in %s", p.what(), seen[p.shard.Index])
 		default:

@@ -85,7 +85,7 @@ func TestSweepRefuses(t *testing.T) {
 		{"seed=1,2", "use --seeds"},
 		{"nodes=5;nodes=6", "twice"},
 		{"network.loss=0,2", "loss"},
-		{"churn[1].kind=poisson", "out of range for a list of 0"},
+		{"churn[1].kind=poisson", "out of range, because the list has 0"},
 		{"nodes.x=1", "no such field"},
 	} {
 		s := smallSweep(t)
@@ -268,7 +268,7 @@ func TestSweepIsExtended(t *testing.T) {
 	if !strings.Contains(strings.Join(strings.Fields(got["params.json"]), " "), `"small.yaml", "--seeds", "3..5" ]`) {
 		t.Errorf("merged: params.json is %s", got["params.json"])
 	}
-	for seed, want := range map[uint64]string{9: "--seeds 3..9 to extend it", 4: "covers seeds 3..5, which include"} {
+	for seed, want := range map[uint64]string{9: "--seeds 3..9 to extend it", 4: "covers seeds 3..5, which already include"} {
 		other := all
 		other.First, other.Last = seed, seed
 		if _, err := other.Open(whole, sweepMeta(other, ""), false); !errors.Is(err, experiment.ErrOther) || !strings.Contains(err.Error(), want) {
@@ -351,8 +351,8 @@ func TestMergeRefuses(t *testing.T) {
 		"other shards":   {[]string{a, part("thirds", "1/3", s, nil)}, "a sweep with 3 shards, but"},
 		"whole and part": {[]string{a, part("whole", "", s, nil)}, "a sweep with 1 shards, but"},
 		"a gap":          {[]string{a, b, part("later", "", other, nil)}, "seeds 5..6 are missing"},
-		"other grid":     {[]string{a, part("grid", "1/2", grid, nil)}, "belongs to a different sweep than " + a + ": with a different scenario"},
-		"unfinished":     {[]string{a, unfinished}, "not finished: run shard 1/2 again"},
+		"other grid":     {[]string{a, part("grid", "1/2", grid, nil)}, "belongs to a different sweep than " + a + `: the setting "scenario" of that run is different`},
+		"unfinished":     {[]string{a, unfinished}, "not finished; run shard 1/2 again"},
 		"a hole":         {[]string{a, holed}, "has no intact point-000001.json"},
 	} {
 		_, _, err := experiment.Merge(filepath.Join(dir, "out"), false, tc.parts...)

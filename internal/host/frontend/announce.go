@@ -48,7 +48,7 @@ func CheckAdvertised(advertise string) error {
 	ip, _ := netip.ParseAddr(host)
 	n, err := strconv.ParseUint(cmp.Or(port, "1"), 10, 16)
 	if most := gossip.MaxDoorBytes - len("[]:65535"); advertise != "" && (host == "" || ip.IsUnspecified() || err != nil || n == 0 || len(host) > most) {
-		return fmt.Errorf("%q, want HOST or HOST:PORT: the address that clients connect to, with a host name of at most %d bytes", advertise, most)
+		return fmt.Errorf("%q must be an address that clients can connect to, in the form HOST or HOST:PORT, with a host name of at most %d bytes", advertise, most)
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 		NeighborsChanged: func(old, new ring.View) {
 			m.neighborChanges.Inc()
 			log.Debug().Stringer("node", new.Self.ID).Stringer("predecessor", new.Pred).Stringer("was", old.Pred).
-				Stringer("successor", successor(new)).Stringer("successor_was", successor(old)).Msg("neighbors changed")
+				Stringer("successor", successor(new)).Stringer("successor_was", successor(old)).Msg("a virtual node's predecessor or successor has changed")
 		},
 		PeerFailed: func(peer ring.Ref, err error) {
 			m.peerFailures.Inc()
@@ -48,10 +48,10 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 		},
 		Relieved: func(why error) {
 			if why == nil {
-				log.Info().Msg("this server is taking back ownership of its key ranges, because its store has recovered or no other server is available to own them")
+				log.Info().Msg("this server is taking back ownership of its key ranges")
 				return
 			}
-			log.Warn().Err(why).Msg("this server's store is rejecting writes or is too slow; handing ownership of this server's key ranges to other servers until the store recovers. This server remains a replica of those ranges")
+			log.Warn().Err(why).Msg("this server's store is unhealthy, so other servers are taking over ownership of its key ranges until the store recovers; this server remains a replica of those ranges")
 		},
 		Held: func(n ring.Ref, arc ring.Arc, left time.Duration) {
 			log.Debug().Stringer("node", n.ID).Stringer("arc", arc).Dur("left_ms", left).Msg("delaying re-replication of a key range")
@@ -105,7 +105,7 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 		Violation: func(n ring.Ref, err error) {
 			m.violations.Inc()
 			throttle.Do("violation "+n.ID.String(), func() {
-				log.Error().Stringer("node", n.ID).Err(err).Msg("a virtual node's state violates an invariant, which indicates a bug or a malicious peer; please report it")
+				log.Error().Stringer("node", n.ID).Err(err).Msg("a virtual node's state violates an invariant; please report this as a bug")
 			})
 		},
 		Closed: func(n ring.Ref, why *node.ClosedError) {

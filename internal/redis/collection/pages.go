@@ -19,7 +19,7 @@ var (
 	// ErrStale means that the collection changed while its pages were being read. Read the key again.
 	ErrStale = errors.New("the collection changed while it was being read")
 	// ErrTooMuch means that one command would read or modify more of a large collection than the limits allow.
-	ErrTooMuch = errors.New("the operation touches too much of a large collection")
+	ErrTooMuch = errors.New("the operation accesses too many elements of a large collection")
 )
 
 // Sizes holds the size limits of a collection, in bytes.

@@ -136,7 +136,7 @@ func command(L *lua.LState) lua.LValue {
 	r.reply = r.command(r.reply[:0], r.resp, args)
 	reply, rest := value(L, r.reply)
 	if len(rest) > 0 {
-		fail(L, "%s replied more than once: %.40q", bytes.ToUpper(args[0]), rest)
+		fail(L, "the command %s produced more than one reply; the extra output is %.40q", bytes.ToUpper(args[0]), rest)
 	}
 	return reply
 }

@@ -154,7 +154,7 @@ func (e *Env) Suspected(ref ring.Ref) bool {
 
 // NotAsked returns the error of a call that is not made, because the process that it would go to is suspected.
 func (e *Env) NotAsked(to ring.Ref) error {
-	return fmt.Errorf("%w: %s failed to respond within the last %v", kv.ErrUnreachable, to.Addr, e.Config.SuspectTime)
+	return fmt.Errorf("%w: the request was not sent, because %s has failed to respond within the last %v", kv.ErrUnreachable, to.Addr, e.Config.SuspectTime)
 }
 
 // SuspectsLast returns the nodes in the same order, but those of suspected processes at the end.
@@ -166,7 +166,7 @@ func (e *Env) SuspectsLast(refs []ring.Ref) []ring.Ref {
 }
 
 // ErrNotSoon is the error of a call to a peer that may be alive, but takes longer than its answers usually do.
-var ErrNotSoon = errors.New("no timely response")
+var ErrNotSoon = errors.New("the peer is taking longer than usual to respond")
 
 // CallSoon is CallRing for a caller that can ask another peer instead: it makes one attempt, and fails with ErrNotSoon
 // if the answer is unusually late.

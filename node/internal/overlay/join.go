@@ -54,7 +54,7 @@ func (n *Node) Accepted(ctx context.Context) error {
 		n.stabilize(ctx)
 		succs := n.Snap.Load().View.Succs
 		if len(succs) == 0 {
-			return fmt.Errorf("%w: no live successor", kv.ErrNoRoute)
+			return fmt.Errorf("%w: the joining virtual node has no live successor", kv.ErrNoRoute)
 		}
 		if v, err := n.overlay.CallNeighbors(ctx, succs[0]); err == nil && v.Pred == n.Self && n.follows(ctx) {
 			return nil
@@ -64,7 +64,7 @@ func (n *Node) Accepted(ctx context.Context) error {
 		}
 		wait *= 2
 	}
-	return fmt.Errorf("%w: the neighbors %v have not accepted this virtual node", kv.ErrNoRoute, n.Snap.Load().View)
+	return fmt.Errorf("%w: the joining virtual node has not been accepted by its neighbors %v", kv.ErrNoRoute, n.Snap.Load().View)
 }
 
 // follows reports whether n's predecessor has n as its successor. If its successor lies before n, and so joined

@@ -99,7 +99,7 @@ func (w *Walk) find(ctx context.Context) (ring.View, error) {
 			return owner, nil
 		}
 	}
-	return ring.View{}, fmt.Errorf("%w: gave up after %d hops", kv.ErrNoRoute, len(w.Hops))
+	return ring.View{}, fmt.Errorf("%w: the lookup gave up after %d hops", kv.ErrNoRoute, len(w.Hops))
 }
 
 // localStep answers a Route from the own node that knows the shortest way to id: the one whose successor list covers
@@ -170,7 +170,7 @@ func (w *Walk) Approach(ctx context.Context) ([]ring.Ref, error) {
 			continue
 		}
 		if len(w.open) == 0 {
-			return nil, fmt.Errorf("%w: after %d hops, %d virtual nodes did not respond", kv.ErrNoRoute, len(w.Hops), len(w.avoid))
+			return nil, fmt.Errorf("%w: the lookup ran out of nodes to ask after %d hops, because %d virtual nodes did not respond", kv.ErrNoRoute, len(w.Hops), len(w.avoid))
 		}
 		next := w.open[len(w.open)-1]
 		w.open = w.open[:len(w.open)-1]
@@ -205,7 +205,7 @@ func (w *Walk) Approach(ctx context.Context) ([]ring.Ref, error) {
 			return !entrance && !ring.Between(next.ID, r.ID, w.ID)
 		}))
 	}
-	return nil, fmt.Errorf("%w: gave up after %d hops", kv.ErrNoRoute, len(w.Hops))
+	return nil, fmt.Errorf("%w: the lookup gave up after %d hops", kv.ErrNoRoute, len(w.Hops))
 }
 
 // push adds refs, the best of which comes first, to the nodes to ask next, the best of which comes last. Nodes of

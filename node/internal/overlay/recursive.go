@@ -26,7 +26,7 @@ func (o *Overlay) Forward(node ring.ID, q kv.Query) error {
 		return err
 	}
 	if len(q.Hops) == 0 || len(q.Hops) > o.Config.MaxHops {
-		return fmt.Errorf("%w: lookup has %d hops, the limit is %d", kv.ErrInvalid, len(q.Hops), o.Config.MaxHops)
+		return fmt.Errorf("%w: a forwarded lookup must have between 1 and %d hops, but has %d", kv.ErrInvalid, o.Config.MaxHops, len(q.Hops))
 	}
 	if o.sending.Add(1) > maxForwards {
 		o.sending.Add(-1)
@@ -114,7 +114,7 @@ func (o *Overlay) answer(ctx context.Context, a kv.Arrival, asker string) {
 // Arrived is Process.Arrived.
 func (o *Overlay) Arrived(a kv.Arrival) error {
 	if len(a.Hops) > o.Config.MaxHops {
-		return fmt.Errorf("%w: lookup has %d hops, the limit is %d", kv.ErrInvalid, len(a.Hops), o.Config.MaxHops)
+		return fmt.Errorf("%w: a forwarded lookup must have between 1 and %d hops, but has %d", kv.ErrInvalid, o.Config.MaxHops, len(a.Hops))
 	}
 	if deliver := o.Contacts.arrived(a.Number); deliver != nil {
 		deliver(a)

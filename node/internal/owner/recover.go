@@ -26,7 +26,7 @@ func (o *Owner) Recover(ctx context.Context, within ring.Arc) error {
 		}
 	}
 	if parts == 0 {
-		return fmt.Errorf("recover: %w: no keys in %v are unavailable on %s", kv.ErrInvalid, within, o.Address)
+		return fmt.Errorf("recover: %w: %s has no unavailable keys in key range %v", kv.ErrInvalid, o.Address, within)
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("recover: %w", err)

@@ -3,8 +3,8 @@ package owner
 import (
 	"context"
 	"errors"
-	"fmt"
 
+	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -33,7 +33,7 @@ func (o *Owner) refillPart(ctx context.Context, d kv.Promise) error {
 	case d.Filled != d.Promised:
 		return o.RefillAnew(ctx, d)
 	case len(d.Group) < 2:
-		return fmt.Errorf("%w: no other replica has the data of key range %v", kv.ErrConsistency, d.Arc)
+		return env.ErrorLike(kv.ErrConsistency, "no other replica has the data of key range %v", d.Arc)
 	}
 	from := d.Group[1:]
 	if !d.Group[0].Is(self) {
@@ -60,7 +60,7 @@ func (o *Owner) RefillAnew(ctx context.Context, d kv.Promise) error {
 	}
 	for _, h := range g.Holdings {
 		if by := h.Deed; by.Filled != by.Promised || d.Filled.Newer(by.Filled) || len(by.Group) == 0 || !by.Group[0].Is(g.Member) {
-			return fmt.Errorf("%w: key range %v currently has no owner", kv.ErrConsistency, by.Arc)
+			return env.ErrorLike(kv.ErrConsistency, "key range %v currently has no owner", by.Arc)
 		}
 		if err := o.refillFrom(ctx, g.Member, h.Deed.Arc, d.Promised, reconcile.TakeAll); err != nil {
 			return err

@@ -264,7 +264,7 @@ func (o *Owner) Repair(ctx context.Context, within ring.Arc, report func(kv.Repa
 		parts, errs = parts+compared, append(errs, err)
 	}
 	if parts == 0 {
-		return fmt.Errorf("repair: %w: %s owns no keys in %v", kv.ErrInvalid, o.Address, within)
+		return fmt.Errorf("repair: %w: %s owns no keys in key range %v", kv.ErrInvalid, o.Address, within)
 	}
 	return errors.Join(errs...)
 }

@@ -75,7 +75,7 @@ func (c *Election) merge(ctx context.Context, q *Span) error {
 	has := func(v *Voter) *kv.Holding { return q.holdingFrom(v.granted) }
 	from := source(c.Voters, has)
 	if from == nil {
-		return fmt.Errorf("%w: no replica has the data of key range %v", kv.ErrConsistency, q.Arc)
+		return env.ErrorLike(kv.ErrConsistency, "no replica has the data of key range %v", q.Arc)
 	}
 	newest := has(from)
 	take := func(v *Voter, how reconcile.Direction) error {
@@ -199,7 +199,7 @@ func (c *Election) since(q *Span) uint64 {
 
 // errFinished: the node has finished another proposer's change to a group that it is not in. The next election can
 // make it the owner.
-var errFinished = errors.New("an earlier change of the replica set was incomplete")
+var errFinished = errors.New("this virtual node first had to finish an earlier change of the replica set, and needs another election to become the owner")
 
 // promisesOf returns the promises that member m gets.
 func (c *Election) promisesOf(m kv.Member) (promises []kv.Promise) {

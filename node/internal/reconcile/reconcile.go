@@ -62,7 +62,7 @@ func (r *Comparison) Perform(ctx context.Context, arc ring.Arc) (err error) {
 	r.Replica.Compares.Add(1<<32 + 1)
 	defer r.Replica.Compares.Add(math.MaxUint64) // one less
 	if err = r.run(ctx, arc); err != nil {
-		err = fmt.Errorf("reconcile %v with %v: %w", arc, r.Peer.Addr, err)
+		err = fmt.Errorf("synchronize key range %v with %v: %w", arc, r.Peer.Addr, err)
 	}
 	return err
 }
@@ -113,7 +113,7 @@ func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring
 		return nil, err
 	}
 	if len(theirs) != len(arcs) {
-		return nil, fmt.Errorf("%w: the replica returned %d hash lists for %d key ranges", kv.ErrInvalid, len(theirs), len(arcs))
+		return nil, fmt.Errorf("%w: the replica was asked for the hashes of %d key ranges, but returned them for %d", kv.ErrInvalid, len(arcs), len(theirs))
 	}
 	var parts []ring.Arc
 	var hashes []uint64

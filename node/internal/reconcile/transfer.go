@@ -111,7 +111,7 @@ func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv
 		if replaces != nil && replaces[i].IsZero() && !v.IsZero() && batch[i].Version.Newer(v) {
 			unlisted, stored = append(unlisted, batch[i]), append(stored, v)
 		} else if batch[i].Version.Newer(v) || batch[i].Version.IsZero() && v == replaces[i] {
-			return fmt.Errorf("%w: for the record at %v, the replica reports version %v after receiving version %v", kv.ErrInvalid, batch[i].Place, v, batch[i].Version)
+			return fmt.Errorf("%w: the replica was sent version %v of the record at %v, but then reported version %v", kv.ErrInvalid, batch[i].Version, batch[i].Place, v)
 		}
 	}
 	r.Sent += len(batch) - len(unlisted)

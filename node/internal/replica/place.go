@@ -42,7 +42,7 @@ func (r *Replica) placeEntries(all []kv.Entry) error {
 func (r *Replica) checkPlaces(records []kv.Record) {
 	for i := range records {
 		if rec, want := &records[i], r.Placement().Of(records[i].Key); rec.Place != want {
-			panic(fmt.Sprintf("%q has ring position %v, want %v", rec.Key, rec.Place, want))
+			panic(fmt.Sprintf("key %q has ring position %v, but should have %v", rec.Key, rec.Place, want))
 		}
 	}
 }

@@ -160,7 +160,7 @@ func (w *write) decide(latest kv.Record) error {
 		w.record.Flags, w.record.Form = latest.Flags, latest.Form
 	}
 	if n := len(w.record.Value); n > s.Config.MaxValueBytes {
-		return fmt.Errorf("%w: the value would have %d bytes, the limit is %d", kv.ErrInvalid, n, s.Config.MaxValueBytes)
+		return fmt.Errorf("%w: the value would have %d bytes, but the limit is %d", kv.ErrInvalid, n, s.Config.MaxValueBytes)
 	}
 	began := s.Turn(w.place)
 	if w.record.Version, err = s.replica.Clock.Next(latest.Version); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"
@@ -206,7 +207,7 @@ func (q *quorumRead) enough(need int) error {
 	if errors.Is(failed, kv.ErrSuperseded) || errors.Is(failed, kv.ErrNotFilled) {
 		return owner.ErrElecting
 	}
-	return fmt.Errorf("%w: got %d of %d required responses: %w", kv.ErrConsistency, len(q.answers), need, failed)
+	return fmt.Errorf("%w: the read got %d of the %d required responses: %w", kv.ErrConsistency, len(q.answers), need, failed)
 }
 
 // askFirst asks just as many members as the reads need, the nearest ones, and another whenever one of them fails or
@@ -298,7 +299,7 @@ func (a *poll) add(i int, err error) (enough bool) {
 		case j-first < len(got.Found):
 			f := &got.Found[j-first]
 			if a.server.replica.Early(&f.Record) {
-				q.fail(a.members[i], fmt.Errorf("%w: the replica expired the key prematurely", kv.ErrCorrupt))
+				q.fail(a.members[i], env.ErrorLike(kv.ErrCorrupt, "the replica removed the key's value before its TTL had expired"))
 				continue
 			}
 			if q.given.IsZero() || !f.Given.IsZero() && q.given.Newer(f.Given) {

@@ -139,7 +139,7 @@ func (b *batch) count(w *write, m kv.Member, r reply, need int) {
 		w.acks++
 		w.kept = w.kept || m.Addr == b.server.Address || mutant.AckOwnLate.On()
 	case r.err == nil:
-		r.err = fmt.Errorf("%w: the replica reports version %v after receiving version %v", kv.ErrInvalid, r.version, w.record.Version)
+		r.err = fmt.Errorf("%w: the replica was sent version %v, but then reported version %v", kv.ErrInvalid, w.record.Version, r.version)
 		fallthrough
 	default:
 		if kv.Refusal(r.err) {

@@ -132,7 +132,7 @@ func (c *txn) plan(parts []kv.Op) error {
 		}
 	}
 	if size > most {
-		return fmt.Errorf("%w: the transaction's keys and values total %d bytes, the limit is %d", kv.ErrInvalid, size, most)
+		return fmt.Errorf("%w: the transaction's keys and values total %d bytes, but the limit is %d", kv.ErrInvalid, size, most)
 	}
 	c.parts = make([]kv.Op, len(parts))
 	for i, part := range parts {

@@ -26,7 +26,7 @@ func (w *write) verdict(need int) error {
 		return failed
 	}
 	w.node.Doubt(true)
-	return fmt.Errorf("%w: %w: got %d of %d required acknowledgments: %w", kv.ErrUnknown, kv.ErrConsistency, w.acks, need, failed)
+	return fmt.Errorf("%w: %w: the write got %d of the %d required acknowledgments: %w", kv.ErrUnknown, kv.ErrConsistency, w.acks, need, failed)
 }
 
 // takeBack puts the former record back into the local store if no other member has taken the new one, maybe for want of

@@ -14,7 +14,7 @@ import (
 // WatchPrefix is Process.WatchPrefix.
 func (s *Server) WatchPrefix(ctx context.Context, prefix []byte, tell func(kv.Stored) error) error {
 	if n, limit := len(prefix), s.Config.MaxKeyBytes; n > limit {
-		return fmt.Errorf("%w: the prefix has %d bytes, the key size limit is %d", kv.ErrInvalid, n, limit)
+		return fmt.Errorf("%w: the prefix has %d bytes, but the key size limit is %d", kv.ErrInvalid, n, limit)
 	}
 	w := s.replica.Watches().AddPrefix(string(prefix), s.Config.BatchRecords, s.Config.BatchBytes)
 	if w == nil {

@@ -320,7 +320,7 @@ func (w *write) fence() error {
 	ctx, cancel := w.server.Runtime.WithTimeout(w.server.Context, w.server.Config.ReplicaTimeout)
 	defer cancel()
 	if err := w.server.Runtime.Await(ctx, l.Quiet); err != nil {
-		return fmt.Errorf("%w: earlier writes are not stored yet: %w", kv.ErrConsistency, err)
+		return env.ErrorLike(kv.ErrConsistency, "earlier writes have not been stored yet: %w", err)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 func (c *Client) on(ctx context.Context, addr string, call func(ctx context.Context, s *server) error) error {
 	s := c.servers.learn(addr)
 	if s == nil || !s.acquire() {
-		return wire.Unreachable(addr, "this client has too many servers in use and cannot add a connection", false)
+		return wire.Unreachable(addr, "this client has reached its limit of connected servers, and all its connections are in use", false)
 	}
 	defer s.release()
 	callCtx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout)
@@ -138,7 +138,7 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 		}
 		l.Entries, err = wire.EntriesFromProto(m.GetEntries())
 		if err == nil && len(l.Entries) > limit {
-			err = wire.BadField("entries", "%d, want at most %d", len(l.Entries), limit)
+			err = wire.BadField("entries", "the list has %d entries, but at most %d were requested", len(l.Entries), limit)
 		}
 		if err == nil {
 			l.Owned = m.GetOwned()

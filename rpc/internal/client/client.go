@@ -158,9 +158,9 @@ func (c *Client) check(ctx context.Context, a *attempts) error {
 	case len(op.Key) == 0:
 		return bad("the key is empty")
 	case len(op.Name()) > hello.MaxKeyBytes:
-		return bad("the key has %d bytes, the limit is %d", len(op.Key), hello.MaxKeyBytes)
+		return bad("the key has %d bytes, but the limit is %d", len(op.Key), hello.MaxKeyBytes)
 	case len(op.Value) > hello.MaxValueBytes && op.Kind != node.OpTxn:
-		return bad("the value has %d bytes, the limit is %d", len(op.Value), hello.MaxValueBytes)
+		return bad("the value has %d bytes, but the limit is %d", len(op.Value), hello.MaxValueBytes)
 	}
 	if err := a.op.CheckExpiry(a.start); err != nil {
 		return a.failed(err, false)

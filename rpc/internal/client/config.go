@@ -75,11 +75,11 @@ func (c ClientConfig) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if len(c.Servers) == 0 {
-		bad("servers: none given, want the host:port of at least one server")
+		bad("servers must list the host:port of at least one server, but is empty")
 	}
 	for _, addr := range c.Servers {
 		if host, port, err := net.SplitHostPort(addr); err != nil || host == "" || port == "" {
-			bad("server %q: want host:port", addr)
+			bad("the server address %q must have the form host:port", addr)
 		}
 	}
 	for _, d := range []struct {
@@ -89,23 +89,23 @@ func (c ClientConfig) Validate() error {
 		{"timeout", c.Timeout}, {"attempt timeout", c.AttemptTimeout}, {"backoff min", c.BackoffMin}, {"backoff max", c.BackoffMax},
 	} {
 		if d.d <= 0 {
-			bad("%s: %v, want more than 0", d.name, d.d)
+			bad("%s must be positive, but is %v", d.name, d.d)
 		}
 	}
 	if c.AttemptTimeout > c.Timeout {
-		bad("attempt timeout: %v, want at most timeout = %v", c.AttemptTimeout, c.Timeout)
+		bad("attempt timeout must not exceed the overall timeout (%v), but is %v", c.Timeout, c.AttemptTimeout)
 	}
 	if c.BackoffMin > c.BackoffMax {
-		bad("backoff min: %v, want at most backoff max = %v", c.BackoffMin, c.BackoffMax)
+		bad("the minimum backoff must not exceed the maximum backoff (%v), but is %v", c.BackoffMax, c.BackoffMin)
 	}
 	if !(c.RetryRatio >= 0 && c.RetryRatio <= 1) {
-		bad("retry ratio: %v, want 0 to 1", c.RetryRatio)
+		bad("retry ratio must be between 0 and 1, but is %v", c.RetryRatio)
 	}
 	if !(c.RetryFloor >= 0 && c.RetryFloor <= maxRetryFloor) {
-		bad("retry floor: %v per second, want 0 to %d", c.RetryFloor, maxRetryFloor)
+		bad("retry floor must be between 0 and %d per second, but is %v", maxRetryFloor, c.RetryFloor)
 	}
 	if c.RetryBurst < 0 {
-		bad("retry burst: %d, want at least 0", c.RetryBurst)
+		bad("retry burst must not be negative, but is %d", c.RetryBurst)
 	}
 	for _, n := range []struct {
 		name string
@@ -114,7 +114,7 @@ func (c ClientConfig) Validate() error {
 		{"max arcs", c.MaxArcs}, {"max servers", c.MaxServers}, {"max hops", c.MaxHops},
 	} {
 		if n.n < 1 {
-			bad("%s: %d, want at least 1", n.name, n.n)
+			bad("%s must be at least 1, but is %d", n.name, n.n)
 		}
 	}
 	return errors.Join(errs...)

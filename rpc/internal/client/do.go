@@ -193,7 +193,7 @@ func (a *attempts) wait(ctx context.Context, cause error) error {
 		}
 		d := backoff(a.c.cfg.BackoffMin, a.c.cfg.BackoffMax, n)
 		if time.Until(a.deadline) <= d {
-			return fmt.Errorf("%w after the last attempt: %w", context.DeadlineExceeded, cause)
+			return fmt.Errorf("%w; the last attempt failed with: %w", context.DeadlineExceeded, cause)
 		}
 		if err := a.c.pause(ctx, d); err != nil {
 			return fmt.Errorf("%w: %w", err, cause)

@@ -68,7 +68,7 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix []byte, opts PrefixOpti
 		return w.failed(nobody.Err, nobody.Retryable)
 	}
 	if n, limit := len(prefix), hello.MaxKeyBytes; n > limit {
-		return w.failed(fmt.Errorf("%w: the prefix has %d bytes, the key size limit is %d", node.ErrInvalid, n, limit), false)
+		return w.failed(fmt.Errorf("%w: the prefix has %d bytes, but the key size limit is %d", node.ErrInvalid, n, limit), false)
 	}
 	w.ring, w.spare = hello.Cluster, hello.WriteQuorum-1
 	w.told = newDeliveredVersions(cmp.Or(opts.Keys, 1<<20))

@@ -228,8 +228,7 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error)
 			ask(m.Addr)
 		}
 	}
-	return nil, fmt.Errorf("%w: only %d of %d servers listed the keys after %v, which is not a quorum of their replicas: %w",
-		node.ErrConsistency, len(heard), len(asked), piece.After.Short(), errors.Join(errs...))
+	return nil, fmt.Errorf("%w: the scan needs a quorum of replicas for the keys after ring position %v, but only %d of %d servers responded: %w", node.ErrConsistency, piece.After.Short(), len(heard), len(asked), errors.Join(errs...))
 }
 
 // sameBallot returns the listings that share the ballot of the latest one, if they come from a majority of that

@@ -67,7 +67,7 @@ type walker struct {
 func (w *walker) run(ctx context.Context) (ring.View, error) {
 	for ctx.Err() == nil {
 		if len(w.trace.Hops) >= w.c.cfg.MaxHops {
-			return ring.View{}, fmt.Errorf("%w: gave up after %d RPCs", node.ErrNoRoute, len(w.trace.Hops))
+			return ring.View{}, fmt.Errorf("%w: the lookup gave up after %d RPCs", node.ErrNoRoute, len(w.trace.Hops))
 		}
 		at, ok := w.next(ctx)
 		if !ok {
@@ -255,10 +255,10 @@ func (c *Client) Ring(ctx context.Context, progress func(asked, known int)) ([]M
 	}
 	err = ctx.Err()
 	if err == nil && len(known) > maxRingMembers {
-		err = fmt.Errorf("more than %d virtual nodes", maxRingMembers)
+		err = fmt.Errorf("the ring has more than %d virtual nodes, which is the limit for listing them", maxRingMembers)
 	}
 	if err != nil {
-		return members, &OpError{Op: "walk the ring", Elapsed: time.Since(start), Retryable: true, Err: err}
+		return members, &OpError{Op: "list the ring's virtual nodes", Elapsed: time.Since(start), Retryable: true, Err: err}
 	}
 	return sortMembers(members), nil
 }

@@ -134,7 +134,7 @@ func (w *watcher) follow(ctx context.Context) error {
 func (c *Client) listen(ctx context.Context, addr string, call func(ctx context.Context, conn *grpc.ClientConn) error) error {
 	s := c.servers.learn(addr)
 	if s == nil || !s.acquire() {
-		return wire.Unreachable(addr, "this client has too many servers in use and cannot add a connection", false)
+		return wire.Unreachable(addr, "this client has reached its limit of connected servers, and all its connections are in use", false)
 	}
 	defer s.release()
 	conn, err := s.watches.take()

@@ -43,7 +43,7 @@ func Open(ctx context.Context, conn net.Conn, auth credentials.AuthInfo, method 
 	}
 	answer, err := http.ReadResponse(s.in, request)
 	if err == nil && answer.StatusCode != http.StatusSwitchingProtocols {
-		err = fmt.Errorf("asked for %s, got %s", Protocol, answer.Status)
+		err = fmt.Errorf("the server refused to upgrade the connection to %s, and responded with %s", Protocol, answer.Status)
 	}
 	if err != nil {
 		s.Close()
@@ -72,7 +72,7 @@ func Accept(conn net.Conn, auth credentials.AuthInfo, longest int, count Traffic
 	if request.Header.Get("Upgrade") != Protocol {
 		_, _ = io.WriteString(conn, "HTTP/1.1 426 Upgrade Required\r\nUpgrade: h2c\r\nConnection: Upgrade, close\r\nContent-Type: text/plain\r\n\r\n"+
 			"This chordd port speaks gRPC. The dashboard is on the admin port (--admin).\n")
-		return nil, fmt.Errorf("%s %s: a request without an upgrade to %s", request.Method, request.URL.Path, Protocol)
+		return nil, fmt.Errorf("the HTTP request %s %s does not ask for an upgrade to %s", request.Method, request.URL.Path, Protocol)
 	}
 	carried := make(metadata.MD, len(request.Header))
 	for name, values := range request.Header {

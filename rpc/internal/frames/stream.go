@@ -124,7 +124,7 @@ func (s *Stream) read(m any) (flags byte, err error) {
 		return flags, status.Errorf(codes.Internal, "unsupported frame flags %x", flags)
 	}
 	if size > s.longest {
-		return flags, status.Errorf(codes.ResourceExhausted, "the message has %d bytes, the limit is %d", size, s.longest)
+		return flags, status.Errorf(codes.ResourceExhausted, "the message has %d bytes, but the limit is %d", size, s.longest)
 	}
 	if err := s.decode(size, m); err != nil {
 		return flags, err
@@ -224,4 +224,4 @@ func (s *Stream) SendHeader(metadata.MD) error { return errNoHeaders }
 // SetTrailer implements grpc.ServerStream.
 func (s *Stream) SetTrailer(metadata.MD) {}
 
-var errNoHeaders = errors.New("a frames stream has no headers")
+var errNoHeaders = errors.New("this stream does not use HTTP/2, so it cannot carry gRPC headers")

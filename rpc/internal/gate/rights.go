@@ -109,7 +109,7 @@ func allowed(method string, who roles, by *access.Grant) error {
 	case who == joiners:
 		text = "this token can only be used to join a server to the ring"
 	case who == logins:
-		text = `this token is for "chord login" only; a program needs one created with --ttl`
+		text = `this token works only with "chord login"; for a program, create a token with "chordd token --ttl"`
 	case may&operators != nobody:
 		text = by.Who() + " may not do this: it requires an operator token"
 	case may&(processes|joiners) != nobody:

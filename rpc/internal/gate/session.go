@@ -154,7 +154,7 @@ func (g *session) show(token string) (*access.Token, error) {
 		return &t, err
 	}
 	if g.left || len(g.visits) == maxShownTokens {
-		return &t, fmt.Errorf("%w: this connection has already presented %d tokens", access.ErrCrowded, maxShownTokens)
+		return &t, &access.Refusal{Text: fmt.Sprintf("this connection has already presented %d tokens, which is the limit", maxShownTokens), Err: access.ErrCrowded}
 	}
 	v, err := guard.Enter(t, g.conn.RemoteAddr().String(), func() { _ = g.conn.Close() })
 	if err == nil {

@@ -111,7 +111,7 @@ func applyCall(called wire.Terms, records []node.Record) (call *wire.ReplicaCall
 // versionsIn reads the reply to a call that has stored n records.
 func versionsIn(reply *wire.ReplicaReply, from node.Member, n int) ([]node.Version, error) {
 	if got := len(reply.Versions); got != n {
-		return nil, wire.Malformed(from.Addr, wire.BadField("versions", "%d, want %d", got, n))
+		return nil, wire.Malformed(from.Addr, wire.BadField("versions", "the list has %d entries, but should have %d", got, n))
 	}
 	return reply.Versions, nil
 }
@@ -145,7 +145,7 @@ func fetchCall(called wire.Terms, wants []node.Want) (call *wire.ReplicaCall, n,
 // foundIn reads the reply to a call with n wants.
 func foundIn(reply *wire.ReplicaReply, from node.Member, n int) ([]node.Found, error) {
 	if got := len(reply.Found); got < 1 || got > n {
-		return nil, wire.Malformed(from.Addr, wire.BadField("found", "%d, want 1 to %d", got, n))
+		return nil, wire.Malformed(from.Addr, wire.BadField("found", "the list has %d entries, but should have between 1 and %d", got, n))
 	}
 	return reply.Found, nil
 }

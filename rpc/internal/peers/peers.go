@@ -153,7 +153,7 @@ func (p *Peers) lookup(addr string, fresh *remote) (*remote, error) {
 			return nil, nil
 		}
 		if len(p.byAddr) >= maxConns {
-			return nil, wire.Unreachable(addr, "too many connections", false)
+			return nil, wire.Unreachable(addr, "this server has reached its limit of connections to other servers", false)
 		}
 		p.byAddr[addr] = r
 	}

@@ -131,7 +131,7 @@ func (p *Peers) Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]nod
 			return nil, err
 		}
 		if got := len(m.GetSummaries()); got != len(part) {
-			return nil, wire.Malformed(to.Addr, wire.BadField("summaries", "%d, want %d", got, len(part)))
+			return nil, wire.Malformed(to.Addr, wire.BadField("summaries", "the list has %d entries, but should have %d", got, len(part)))
 		}
 		summaries = append(summaries, wire.SummariesFromProto(m.GetSummaries())...)
 	}
@@ -148,7 +148,7 @@ func (p *Peers) Outline(ctx context.Context, to ring.Ref, arcs []ring.Arc, detai
 	}
 	outlines, err := wire.OutlinesFromProto(m)
 	if err == nil && len(outlines) != len(arcs) {
-		err = wire.BadField("counts", "%d, want %d", len(outlines), len(arcs))
+		err = wire.BadField("counts", "the list has %d entries, but should have %d", len(outlines), len(arcs))
 	}
 	if err != nil {
 		return nil, wire.Malformed(to.Addr, err)
@@ -185,7 +185,7 @@ func (p *Peers) List(ctx context.Context, to ring.Ref, arc ring.Arc, from node.C
 		}
 		got, err := wire.EntriesFromProto(m.GetEntries())
 		if err == nil && len(got) > page {
-			err = wire.BadField("entries", "%d, want at most %d", len(got), page)
+			err = wire.BadField("entries", "the list has %d entries, but at most %d were requested", len(got), page)
 		}
 		if err != nil {
 			return nil, wire.Malformed(to.Addr, err)

@@ -14,7 +14,7 @@ import (
 func ParseClusterID(s string) (node.ClusterID, error) {
 	var c node.ClusterID
 	if len(s) != hex.EncodedLen(len(c)) {
-		return node.ClusterID{}, fmt.Errorf("cluster id %q: want %d hexadecimal digits, got %d characters", s, hex.EncodedLen(len(c)), len(s))
+		return node.ClusterID{}, fmt.Errorf("the cluster ID %q must have %d hexadecimal digits, but has %d characters", s, hex.EncodedLen(len(c)), len(s))
 	}
 	if _, err := hex.Decode(c[:], []byte(s)); err != nil {
 		return node.ClusterID{}, fmt.Errorf("cluster id %q: %w", s, err)

@@ -53,7 +53,7 @@ func (a *accounts) open(by *access.Grant, kind streamKind) (b *budget, close fun
 		c = &account{budget: newBudget(a.load)}
 	}
 	if c.of[kind] == maxEach[kind] {
-		return nil, nil, fmt.Errorf("%w: %s already has %d open watches of this type on this server (key watches and prefix watches have separate limits)", node.ErrTooManyWatches, by.Who(), c.of[kind])
+		return nil, nil, fmt.Errorf("%w: %s has reached its limit of %d open watches of this type on this server (key watches and prefix watches have separate limits)", node.ErrTooManyWatches, by.Who(), c.of[kind])
 	}
 	if a.byName == nil {
 		a.byName = make(map[string]*account)

@@ -53,10 +53,10 @@ func (s *Server) checkOp(by *access.Grant, op node.Op, valueKey []byte) error {
 // checkSize enforces the limits for keys and values.
 func (s *Server) checkSize(op node.Op) error {
 	if n, limit := len(op.Key), s.local.Config.MaxKeyBytes; n < 1 || n > limit {
-		return wire.Invalid(wire.BadField("key", "%d bytes, want 1 to %d", n, limit))
+		return wire.Invalid(wire.BadField("key", "the field must have between 1 and %d bytes, but has %d", limit, n))
 	}
 	if n, limit := len(op.Value), s.local.Config.MaxValueBytes; n > limit {
-		return wire.Invalid(wire.BadField("value", "%d bytes, want at most %d", n, limit))
+		return wire.Invalid(wire.BadField("value", "the field has %d bytes, but the limit is %d", n, limit))
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (k kvService) Watch(m *chordv1.WatchRequest, stream chordv1.KVService_Watch
 	return k.s.watch(stream, func(ctx context.Context, p Processor) error {
 		return p.Watch(ctx, m.GetKey(), wire.VersionFromProto(m.GetAfter()), func(r node.Result) error {
 			if !unread.reserve(len(r.Value)) {
-				return fmt.Errorf("%w: this client is too slow to read the watch's updates", node.ErrTooManyWatches) // it may go on from there
+				return &access.Refusal{Text: "the watch was canceled, because the client reads its updates too slowly", Err: node.ErrTooManyWatches} // it may go on from there
 			}
 			return stream.SendMsg(countedAnswer{wire.GetToProto(r, true), unread, len(r.Value)})
 		})
@@ -137,7 +137,7 @@ func (k kvService) Watch(m *chordv1.WatchRequest, stream chordv1.KVService_Watch
 // WatchPrefix implements KVService. Not even when draining is it refused: nobody else can tell what is stored here.
 func (k kvService) WatchPrefix(m *chordv1.WatchPrefixRequest, stream chordv1.KVService_WatchPrefixServer) error {
 	if n, limit := len(m.GetPrefix()), k.s.local.Config.MaxKeyBytes; n > limit {
-		return wire.Invalid(wire.BadField("prefix", "%d bytes, want at most %d", n, limit))
+		return wire.Invalid(wire.BadField("prefix", "the field has %d bytes, but the limit is %d", n, limit))
 	}
 	by := k.s.gate.Caller(stream.Context())
 	if err := by.AllowRead(m.GetPrefix()); err != nil {

@@ -303,7 +303,7 @@ func (b *replicaBatch) fetchRecords(ctx context.Context, t wire.Terms, wants []n
 	}
 	found, err := p.Fetch(ctx, t.To, t.By, wants)
 	if err == nil && len(found) == 0 {
-		err = errors.New("fetch: no result for the first key")
+		err = errors.New("fetch: the replica returned no result for the first key")
 	}
 	return found, err
 }

@@ -119,12 +119,12 @@ func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chor
 		return nil, wire.Invalid(err)
 	}
 	if n := len(m.GetFromKey()); n > wire.MaxWireKey {
-		return nil, wire.Invalid(wire.BadField("from_key", "%d bytes, want at most %d", n, wire.MaxWireKey))
+		return nil, wire.Invalid(wire.BadField("from_key", "the field has %d bytes, but the limit is %d", n, wire.MaxWireKey))
 	}
 	// A longer list could not be told from the end of the arc if it were cut, and would not fit into a message with the
 	// longest keys.
 	if n := m.GetLimit(); n < 1 || n > wire.MaxPage {
-		return nil, wire.Invalid(wire.BadField("limit", "%d, want 1 to %d", n, wire.MaxPage))
+		return nil, wire.Invalid(wire.BadField("limit", "the value must be between 1 and %d, but is %d", wire.MaxPage, n))
 	}
 	l, err := p.ListKept(ctx, arc, node.Cursor{Key: m.GetFromKey()}, int(m.GetLimit()))
 	if err != nil {

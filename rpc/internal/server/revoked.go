@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -102,5 +101,5 @@ func (s *Server) revoke(ctx context.Context, added access.Revocation) ([]access.
 			return nil, err
 		}
 	}
-	return nil, fmt.Errorf("%w: too many concurrent revocations", node.ErrConsistency)
+	return nil, &access.Refusal{Text: "other revocations kept changing the revocation list; try again", Err: node.ErrConsistency}
 }

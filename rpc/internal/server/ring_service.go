@@ -69,7 +69,7 @@ func (r ringService) Notify(ctx context.Context, m *chordv1.NotifyRequest) (*cho
 		return nil, wire.Invalid(err)
 	}
 	if from.Addr == "" {
-		return nil, wire.Invalid(wire.BadField("from.addr", "missing"))
+		return nil, wire.Invalid(wire.BadField("from.addr", "missing, although the field is required"))
 	}
 	if err := gate.SpeaksFor(ctx, from.ID); err != nil {
 		return nil, err

@@ -47,7 +47,7 @@ func inField(err error, format string, args ...any) error {
 // IdFromProto reads the identifier in a field.
 func IdFromProto(field string, b []byte) (ring.ID, error) {
 	if len(b) != len(ring.ID{}) {
-		return ring.ID{}, BadField(field, "want %d bytes, got %d", len(ring.ID{}), len(b))
+		return ring.ID{}, BadField(field, "the field must have %d bytes, but has %d", len(ring.ID{}), len(b))
 	}
 	return ring.ID(b), nil
 }
@@ -90,14 +90,14 @@ func IdsToProto(ids []ring.ID) [][]byte {
 
 func checkCount(field string, n, limit int) error {
 	if n > limit {
-		return BadField(field, "%d entries, want at most %d", n, limit)
+		return BadField(field, "the list has %d entries, but the limit is %d", n, limit)
 	}
 	return nil
 }
 
 func checkAddr(field, addr string) error {
 	if len(addr) > maxAddrBytes {
-		return BadField(field, "%d bytes, want at most %d", len(addr), maxAddrBytes)
+		return BadField(field, "the field has %d bytes, but the limit is %d", len(addr), maxAddrBytes)
 	}
 	if !utf8.ValidString(addr) { // generated code does not look
 		return BadField(field, "%q is not UTF-8", addr)
@@ -116,7 +116,7 @@ func RefToProto(r ring.Ref) *chordv1.Ref {
 // RefFromProto reads the node in a field, which must be there.
 func RefFromProto(field string, m *chordv1.Ref) (ring.Ref, error) {
 	if m == nil {
-		return ring.Ref{}, BadField(field, "missing")
+		return ring.Ref{}, BadField(field, "missing, although the field is required")
 	}
 	id, err := IdFromProto(field+".id", m.Id)
 	if err != nil {
@@ -168,7 +168,7 @@ func ArcToProto(a ring.Arc) *chordv1.Arc {
 // ArcFromProto reads the arc in a field, which must be there.
 func ArcFromProto(field string, m *chordv1.Arc) (ring.Arc, error) {
 	if m == nil {
-		return ring.Arc{}, BadField(field, "missing")
+		return ring.Arc{}, BadField(field, "missing, although the field is required")
 	}
 	after, err := IdFromProto(field+".after", m.After)
 	if err != nil {
@@ -282,7 +282,7 @@ func QueryFromProto(m *chordv1.ForwardRequest) (to ring.ID, q node.Query, err er
 		return to, q, err
 	}
 	if q.Asker == "" {
-		return to, q, BadField("asker", "missing")
+		return to, q, BadField("asker", "missing, although the field is required")
 	}
 	if err = checkAddr("asker", q.Asker); err != nil {
 		return to, q, err
@@ -335,18 +335,18 @@ func IdentityToProto(id node.Identity, addr string) *chordv1.Process {
 // IdentityFromProto reads who a process is and where it listens.
 func IdentityFromProto(field string, m *chordv1.Process) (node.Identity, string, error) {
 	if m == nil {
-		return node.Identity{}, "", BadField(field, "missing")
+		return node.Identity{}, "", BadField(field, "missing, although the field is required")
 	}
 	id := node.Identity{VNodes: int(m.Vnodes), Incarnation: m.Incarnation, Zone: ring.Zone(m.Zone)}
 	if len(m.Id) != len(id.Process) {
-		return node.Identity{}, "", BadField(field+".id", "want %d bytes, got %d", len(id.Process), len(m.Id))
+		return node.Identity{}, "", BadField(field+".id", "the field must have %d bytes, but has %d", len(id.Process), len(m.Id))
 	}
 	copy(id.Process[:], m.Id)
 	if m.Vnodes < 1 || m.Vnodes > MaxVNodes {
-		return node.Identity{}, "", BadField(field+".vnodes", "%d, want 1 to %d", m.Vnodes, MaxVNodes)
+		return node.Identity{}, "", BadField(field+".vnodes", "the value must be between 1 and %d, but is %d", MaxVNodes, m.Vnodes)
 	}
 	if m.Addr == "" {
-		return node.Identity{}, "", BadField(field+".addr", "missing")
+		return node.Identity{}, "", BadField(field+".addr", "missing, although the field is required")
 	}
 	return id, m.Addr, checkAddr(field+".addr", m.Addr)
 }

@@ -66,7 +66,7 @@ func ChangeFromProto(m *chordv1.ChangeRequest) (node.Op, error) {
 		op.Value = valueFromProto(op.Value, true)
 	}
 	if err == nil && !changes(&op) {
-		err = BadField("condition", "missing")
+		err = BadField("condition", "missing, although the field is required")
 	}
 	return op, err
 }

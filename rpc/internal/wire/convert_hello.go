@@ -49,12 +49,12 @@ func helloFields(m *chordv1.HelloResponse) (h node.Hello, err error) {
 	}
 	switch n := h.Replicas; {
 	case n < 1 || h.WriteQuorum < 1 || h.WriteQuorum > n || h.ReadQuorum < 1 || h.ReadQuorum > n:
-		return node.Hello{}, BadField("replicas", "%d with write quorum %d and read quorum %d is invalid: each quorum must be between 1 and the number of replicas", n, h.WriteQuorum, h.ReadQuorum)
+		return node.Hello{}, BadField("replicas", "the number of replicas is %d, so the write quorum (%d) and the read quorum (%d) must both be between 1 and that number", n, h.WriteQuorum, h.ReadQuorum)
 	case h.MaxKeyBytes < 1:
-		return node.Hello{}, BadField("max_key_bytes", "0, want at least 1")
+		return node.Hello{}, BadField("max_key_bytes", "the value must be at least 1, but is 0")
 	}
 	if m.GetClockMs() > maxAgoMs {
-		return node.Hello{}, BadField("clock_ms", "%d, want at most %d", m.GetClockMs(), maxAgoMs)
+		return node.Hello{}, BadField("clock_ms", "the value must be at most %d, but is %d", maxAgoMs, m.GetClockMs())
 	}
 	h.Clock = time.UnixMilli(int64(m.GetClockMs()))
 	h.Nodes, err = refsFromProto("nodes", m.GetNodes())
@@ -104,7 +104,7 @@ func ClusterFromProto(field string, b []byte) (node.ClusterID, error) {
 	case len(node.ClusterID{}):
 		return node.ClusterID(b), nil
 	}
-	return node.ClusterID{}, BadField(field, "want %d bytes or none, got %d", len(node.ClusterID{}), len(b))
+	return node.ClusterID{}, BadField(field, "the field must be empty or have %d bytes, but has %d", len(node.ClusterID{}), len(b))
 }
 
 // CandidatesToProto makes a message of each process that is about to start a ring.

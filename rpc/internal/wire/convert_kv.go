@@ -39,7 +39,7 @@ func requestFromProto(field string, b []byte) (node.RequestID, error) {
 	case len(node.RequestID{}):
 		return node.RequestID(b), nil
 	}
-	return node.RequestID{}, BadField(field, "want %d bytes or none, got %d", len(node.RequestID{}), len(b))
+	return node.RequestID{}, BadField(field, "the field must be empty or have %d bytes, but has %d", len(node.RequestID{}), len(b))
 }
 
 // maxWireTime is the last time that a version can have, in milliseconds since 1970.
@@ -47,14 +47,14 @@ const maxWireTime = 1<<48 - 1
 
 func checkWireKey(field string, key []byte) error {
 	if len(key) < 1 || len(key) > MaxWireKey {
-		return BadField(field, "%d bytes, want 1 to %d", len(key), MaxWireKey)
+		return BadField(field, "%d bytes is not a valid key length; a key must have between 1 and %d bytes", len(key), MaxWireKey)
 	}
 	return nil
 }
 
 func formFromProto(field string, form uint32) (node.Form, error) {
 	if form > math.MaxUint8 {
-		return 0, BadField(field, "%d, want at most %d", form, math.MaxUint8)
+		return 0, BadField(field, "the value must be at most %d, but is %d", math.MaxUint8, form)
 	}
 	return node.Form(form), nil
 }

@@ -37,11 +37,11 @@ func blocksFromProto(blocks []uint64, rest []*chordv1.Arc) ([]ring.Arc, error) {
 		case number == 0 && len(others) > 0:
 			arcs[i], others = others[0], others[1:]
 		default:
-			return nil, BadField("blocks", "%d is not a valid block number (%d explicit ranges remain)", number, len(others))
+			return nil, BadField("blocks", `%d is not a valid block number (key ranges left in the field "arcs": %d)`, number, len(others))
 		}
 	}
 	if len(others) > 0 {
-		return nil, BadField("arcs", "%d too many", len(others))
+		return nil, BadField("arcs", "the list has %d entries too many", len(others))
 	}
 	return arcs, nil
 }
@@ -58,11 +58,11 @@ func OutlineRequestFromProto(m *chordv1.OutlineRequest) (arcs []ring.Arc, d node
 		return nil, d, err
 	}
 	if b := m.GetBits(); b != 2 && b != 4 {
-		return nil, d, BadField("bits", "%d, want 2 or 4", b)
+		return nil, d, BadField("bits", "the value must be 2 or 4, but is %d", b)
 	}
 	// What comes back must fit into a message.
 	if n := uint64(m.GetRecords()) * uint64(len(arcs)); n > MaxItems || m.GetRecords() < 1 {
-		return nil, d, BadField("records", "%d requested for each of %d key ranges, want at least 1 per range and at most %d in total", m.GetRecords(), len(arcs), MaxItems)
+		return nil, d, BadField("records", "the request asks for %d records from each of %d key ranges, but must ask for at least 1 per range and at most %d in total", m.GetRecords(), len(arcs), MaxItems)
 	}
 	return arcs, node.Detail{Bits: int(m.GetBits()), Records: int(m.GetRecords())}, nil
 }
@@ -87,13 +87,13 @@ func OutlinesFromProto(m *chordv1.OutlineResponse) ([]node.Outline, error) {
 	for i, count := range m.GetCounts() {
 		n := int(count >> 1)
 		if n > len(hashes) {
-			return nil, BadField("counts", "%d hashes, have %d", n, len(hashes))
+			return nil, BadField("counts", "an entry announces %d hashes, but only %d remain", n, len(hashes))
 		}
 		outlines[i] = node.Outline{Split: count&1 == 1, Hashes: hashes[:n:n]}
 		hashes = hashes[n:]
 	}
 	if len(hashes) > 0 {
-		return nil, BadField("hashes", "%d too many", len(hashes))
+		return nil, BadField("hashes", "the list has %d entries too many", len(hashes))
 	}
 	return outlines, nil
 }
@@ -117,7 +117,7 @@ func NameRequestFromProto(m *chordv1.NameRequest) ([]node.Unnamed, error) {
 		return nil, err
 	}
 	if got := len(m.GetCounts()); got != len(arcs) {
-		return nil, BadField("counts", "%d, want %d", got, len(arcs))
+		return nil, BadField("counts", "the list has %d entries, but should have %d", got, len(arcs))
 	}
 	hashes := m.GetHashes()
 	if err := checkCount("hashes", len(hashes), node.OutlineHashes); err != nil {
@@ -127,13 +127,13 @@ func NameRequestFromProto(m *chordv1.NameRequest) ([]node.Unnamed, error) {
 	for i, arc := range arcs {
 		n := int(m.Counts[i])
 		if n > len(hashes) {
-			return nil, BadField("counts", "%d hashes, have %d", n, len(hashes))
+			return nil, BadField("counts", "an entry announces %d hashes, but only %d remain", n, len(hashes))
 		}
 		unnamed[i] = node.Unnamed{Arc: arc, Hashes: hashes[:n:n]}
 		hashes = hashes[n:]
 	}
 	if len(hashes) > 0 {
-		return nil, BadField("hashes", "%d too many", len(hashes))
+		return nil, BadField("hashes", "the list has %d entries too many", len(hashes))
 	}
 	return unnamed, nil
 }

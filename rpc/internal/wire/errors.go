@@ -26,7 +26,7 @@ var (
 	// or have older values, so discard them and start a new watch.
 	ErrRestored = errors.New("the ring was restored from a backup")
 	// ErrClosed means that the Peers or Client was closed before or during the call.
-	ErrClosed = errors.New("closed")
+	ErrClosed = errors.New("the client has been closed")
 )
 
 // errorDomain is the ErrorInfo domain of everything that our handlers return. An error without it was made by something

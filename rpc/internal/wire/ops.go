@@ -136,7 +136,7 @@ func (c *OpCall) read(message []byte) error {
 		}
 	}
 	if c.Op.Kind == 0 {
-		err = cmp.Or(err, BadField("op", "missing"))
+		err = cmp.Or(err, BadField("op", "missing, although the field is required"))
 	}
 	return cmp.Or(f.err, err)
 }
@@ -376,7 +376,7 @@ func ResultOf(addr string, op *node.Op, reply *OpReply) (node.Result, error) {
 	case reply.Error != nil:
 		return node.Result{}, ItemErrorFromProto(addr, reply.Error)
 	case reply.field != resultField(op):
-		return node.Result{}, Malformed(addr, BadField("reply", "does not match a %v request", op.Kind))
+		return node.Result{}, Malformed(addr, BadField("reply", "the response is not of the type that a %v request expects", op.Kind))
 	case op.Kind == node.OpGet:
 		r.Value = valueFromProto(r.Value, r.Found && !op.Bare)
 	}

@@ -71,13 +71,13 @@ func readRecord(message []byte, r *node.Record, mayBeKey bool) (err error) {
 func checkRecord(r *node.Record) error {
 	switch {
 	case r.Tombstone && r.Manifest:
-		return BadField("record.manifest", "set on a tombstone")
+		return BadField("record.manifest", "the field must not be set on a tombstone")
 	case r.Tombstone && len(r.Value) > 0:
-		return BadField("record.value", "%d bytes in a tombstone", len(r.Value))
+		return BadField("record.value", "a tombstone must have no value, but this one has %d bytes", len(r.Value))
 	case r.Expires < 0 || r.Expires > maxWireTime:
-		return BadField("record.expires", "%d, want 0 to %d", r.Expires, int64(maxWireTime))
+		return BadField("record.expires", "the value must be between 0 and %d, but is %d", int64(maxWireTime), r.Expires)
 	case r.Version.IsZero():
-		return BadField("record.version", "missing")
+		return BadField("record.version", "missing, although the field is required")
 	}
 	if err := r.History.Check(); err != nil {
 		return BadField("record.history", "%v", err)

@@ -123,9 +123,9 @@ func (c *ReplicaCall) readFields(message []byte) (err error) {
 func (c *ReplicaCall) check() error {
 	switch {
 	case min(len(c.Records), 1)+min(len(c.Wants), 1)+min(len(c.Ranges), 1) != 1:
-		return BadField("call", "%d records, %d wants and %d ranges, but exactly one of these lists must be non-empty", len(c.Records), len(c.Wants), len(c.Ranges))
+		return BadField("call", `exactly one of the lists "records", "wants" and "ranges" must be non-empty, but they have %d, %d and %d entries`, len(c.Records), len(c.Wants), len(c.Ranges))
 	case len(c.Replaces) > 0 && len(c.Replaces) != len(c.Records):
-		return BadField("replaces", "%d, want %d or none", len(c.Replaces), len(c.Records))
+		return BadField("replaces", "the list must be empty or have %d entries, but has %d", len(c.Records), len(c.Replaces))
 	}
 	return nil
 }
@@ -191,7 +191,7 @@ func appendRange(b []byte, field protowire.Number, c *node.OwnedRange) []byte {
 
 func readRange(b []byte) (c node.OwnedRange, err error) {
 	if len(b) != rangeBytes {
-		return c, BadField("ranges", "%d bytes, want %d", len(b), rangeBytes)
+		return c, BadField("ranges", "an entry has %d bytes, but must have %d", len(b), rangeBytes)
 	}
 	c.By, err = packedBallot("ranges", b[:ballotBytes])
 	b = b[ballotBytes:]

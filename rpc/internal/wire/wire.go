@@ -83,7 +83,7 @@ func crossNotify(to, from ring.Ref, changed bool) (gotTo, gotFrom ring.Ref, size
 		return gotTo, gotFrom, 0, err
 	}
 	if m.GetChanged() != changed {
-		return gotTo, gotFrom, size, BadField("changed", "%v, want %v", m.GetChanged(), changed)
+		return gotTo, gotFrom, size, BadField("changed", "the value must be %v, but is %v", changed, m.GetChanged())
 	}
 	if to.ID, err = IdFromProto("node", m.GetNode()); err != nil {
 		return gotTo, gotFrom, size, err
@@ -171,17 +171,17 @@ func (Wire) Failure(answer error) (got error, size int, err error) {
 	inBatch := ItemErrorFromProto(wireAddr, item)
 	for _, e := range errorTable {
 		if errors.Is(got, e.err) != errors.Is(inBatch, e.err) {
-			return nil, 0, fmt.Errorf("%w became %w in a status and %w in a batch", answer, got, inBatch)
+			return nil, 0, fmt.Errorf("the error %w was decoded as %w from a gRPC status, but as %w from a batch response", answer, got, inBatch)
 		}
 	}
 	if hintOf(got) != hintOf(inBatch) {
-		return nil, 0, fmt.Errorf("hint %v in a status and %v in a batch", hintOf(got), hintOf(inBatch))
+		return nil, 0, fmt.Errorf("the owner hint was decoded as %v from a gRPC status, but as %v from a batch response", hintOf(got), hintOf(inBatch))
 	}
 	if newerBallot(got) != newerBallot(inBatch) {
-		return nil, 0, fmt.Errorf("superseded by %v in a status and by %v in a batch", newerBallot(got), newerBallot(inBatch))
+		return nil, 0, fmt.Errorf("the newer ballot was decoded as %v from a gRPC status, but as %v from a batch response", newerBallot(got), newerBallot(inBatch))
 	}
 	if a, b := conditionOf(got), conditionOf(inBatch); a != b && (a == nil || b == nil || *a != *b) {
-		return nil, 0, fmt.Errorf("%v in a status and %v in a batch", a, b)
+		return nil, 0, fmt.Errorf("an error detail was decoded as %v from a gRPC status, but as %v from a batch response", a, b)
 	}
 	return got, size, nil
 }

@@ -19,7 +19,7 @@ func parts[T, U any](list []T, most int, send func(part []T) ([]U, int, error)) 
 			return nil, size, err
 		}
 		if len(arrived) != len(part) {
-			return nil, size, BadField("list", "%d entries, want %d", len(arrived), len(part))
+			return nil, size, BadField("list", "the list has %d entries, but should have %d", len(arrived), len(part))
 		}
 		got, size = append(got, arrived...), size+bytes
 	}
@@ -231,7 +231,7 @@ func (Wire) DoRequest(op node.Op) (node.Op, int, error) {
 		return node.Op{}, 0, err
 	}
 	if err = m.Err; err == nil && !m.Direct {
-		err = BadField("direct", "false, want true")
+		err = BadField("direct", "the value must be true, but is false")
 	}
 	return m.Op, size, err
 }

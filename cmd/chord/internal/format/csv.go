@@ -32,7 +32,7 @@ func isCSV(head []byte) bool {
 }
 
 var (
-	errNoColumns = errors.New("want at least two columns, separated by commas, semicolons or tabs")
+	errNoColumns = errors.New("the file must have at least two columns, separated by commas, semicolons or tabs")
 	errSeparator = errors.New(`the separator could be a comma or a semicolon: add "sep=," or "sep=;" as the first line`)
 )
 
@@ -76,7 +76,7 @@ func withoutHeader(head []byte, separator rune) (sheet, error) {
 		case key && value:
 			return s, errors.New(`the rows above the "key" and "value" header look like data: delete either those rows or the header`)
 		case key != value && i == 0:
-			return s, fmt.Errorf(`the header has columns %q: want one named "key" and one named "value"`, row)
+			return s, fmt.Errorf(`the header must have a column named "key" and a column named "value", but its columns are %q`, row)
 		}
 	}
 	if end := slices.IndexFunc(rows, func(row []string) bool { return filled(row) != 1 }); end > 0 && filled(rows[end]) == 0 {
@@ -180,7 +180,7 @@ func readCSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.Is(err, errTooLong):
-			return fmt.Errorf("line %d: %w, or a quote is not closed", r.line, err)
+			return fmt.Errorf("line %d: %w; check the line for a quote that is not closed", r.line, err)
 		case errors.Is(err, errQuotes) && r.line == r.lines.line:
 			e.Err = err
 		case errors.Is(err, errQuotes), errors.Is(err, errMixedEnds):
@@ -190,7 +190,7 @@ func readCSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		default:
 			e = s.entry(fields, n)
 			if mysql && e.Err == nil && bytes.ContainsRune(slices.Concat(e.Key, e.Value), '\\') {
-				e.Err = errors.New("ambiguous backslash: it is literal in a spreadsheet, but an escape in mysql --batch output; if the file is from a spreadsheet, use --format csv; if it is from mysql, run mysql with -N to omit the header and import that output")
+				e.Err = errors.New("the line contains a backslash, which is literal in a spreadsheet but starts an escape in the output of mysql --batch. For a spreadsheet, use --format csv. For mysql, export again with mysql -N, which omits the header")
 			}
 			if n == s.above && s.header == nil && e.Err == nil && !e.Skip {
 				o.warn(fmt.Sprintf(`The file has no "key" and "value" header, so its first line is imported as data: %s = %s.`, QuoteKey(e.Key), QuoteKey(e.Value)))
@@ -217,7 +217,7 @@ func (s *sheet) entry(fields []string, row int) (e Entry) {
 		return e
 	}
 	if len(fields) <= max(s.key, s.value) {
-		e.Err = fmt.Errorf("%s, want a key and a value", cli.Plural(int64(len(fields)), "column"))
+		e.Err = fmt.Errorf("the row must have a key and a value, but has only %s", cli.Plural(int64(len(fields)), "column"))
 		return e
 	}
 	e.Key, e.Value = []byte(fields[s.key]), []byte(fields[s.value])
@@ -225,7 +225,7 @@ func (s *sheet) entry(fields []string, row int) (e Entry) {
 		switch {
 		case column == s.key || column == s.value || field == "":
 		case s.header == nil:
-			e.Err = fmt.Errorf(`%d columns: add a header row that names the "key" and "value" columns`, len(fields))
+			e.Err = fmt.Errorf(`the row has %d columns; add a header row that names the "key" and "value" columns`, len(fields))
 			return e
 		case column < len(s.header):
 			e.LeftOut = append(e.LeftOut, fmt.Sprintf("column %q", strings.TrimSpace(s.header[column])))

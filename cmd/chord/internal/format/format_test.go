@@ -113,7 +113,7 @@ func TestTooLong(t *testing.T) {
 		"add a 0 0 1\r\n1\r\nadd b 0 0 102400\r\n" + long + "\r\n",
 	} {
 		got := readEntries(t, strings.NewReader(file), Auto, false)
-		if !regexp.MustCompile(`(?:line|entry) [12]: longer than`).MatchString(got) || !strings.Contains(got, `"a" = `) || strings.Contains(got, `"b" = `) {
+		if !regexp.MustCompile(`(?:line|entry) [12]: the entry is longer than`).MatchString(got) || !strings.Contains(got, `"a" = `) || strings.Contains(got, `"b" = `) {
 			t.Errorf("%.40q: got %.300s", file, got)
 		}
 	}

@@ -72,7 +72,7 @@ func parseJSON(text []byte, o readOptions) (e Entry) {
 		return e
 	}
 	if !bytes.HasPrefix(bytes.TrimLeft(text, " \t"), []byte("{")) {
-		e.Err = errors.New("not a JSON object with key and value")
+		e.Err = errors.New(`the line must be a JSON object with the fields "key" and "value"`)
 		return e
 	}
 	if err := json.Unmarshal(text, &m); err != nil {

@@ -203,17 +203,17 @@ func jsonText(name string, v jsontext.Value) ([]byte, error) {
 	case '"':
 		return jsontext.AppendUnquote([]byte{}, v)
 	case '0':
-		return nil, fmt.Errorf(`%s is a number: want a string, such as "%s"`, name, v)
+		return nil, fmt.Errorf(`%s must be a string, such as "%s", but is a number`, name, v)
 	case 't', 'f':
-		return nil, fmt.Errorf(`%s is %s: want a string, such as "%s"`, name, v, v)
+		return nil, fmt.Errorf(`%s must be a string, such as "%s", but is %s`, name, v, v)
 	case 'n':
-		return nil, fmt.Errorf(`%s is null: use "" for an empty string, or remove the entry`, name)
+		return nil, fmt.Errorf(`%s is null; use "" for an empty string, or remove the entry`, name)
 	case '{':
 		what = "an object"
 	case '[':
 		what = "an array"
 	}
-	return nil, fmt.Errorf("%s is %s: want a string (in jq: .value |= tostring)", name, what)
+	return nil, fmt.Errorf("%s must be a string, but is %s; to convert it with jq, use: .value |= tostring", name, what)
 }
 
 // jsonBase64 returns the bytes of a member that has to be base64.

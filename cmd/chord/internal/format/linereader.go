@@ -10,7 +10,7 @@ import (
 )
 
 // errTooLong: it cannot be a key and a value within the limits.
-var errTooLong = errors.New("longer than the ring's size limits allow")
+var errTooLong = errors.New("the entry is longer than the ring's size limits allow")
 
 // eachLine gives emit what parse makes of each line that is not blank. The line belongs to parse until it returns.
 func eachLine(in *bufio.Reader, o readOptions, parse func(line []byte) Entry, emit func(Entry) error) error {

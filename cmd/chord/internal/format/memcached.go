@@ -31,12 +31,12 @@ func readMemcached(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 		}
 		m := storeCommand.FindSubmatch(line)
 		if m == nil {
-			return fmt.Errorf(`entry %d: want "add KEY FLAGS EXPIRY BYTES" followed by a data line, as printed by "memcached-tool HOST dump"`, n)
+			return fmt.Errorf(`entry %d must be a line "add KEY FLAGS EXPIRY BYTES" followed by a data line, as printed by "memcached-tool HOST dump"`, n)
 		}
 		e := Entry{Number: n, Pair: Pair{Key: bytes.Clone(m[1])}}
 		flags, err := strconv.ParseUint(string(m[2]), 10, 32)
 		if err != nil {
-			return fmt.Errorf("entry %d: flags %s: want at most 32 bits", n, m[2])
+			return fmt.Errorf("entry %d: the flags must fit in 32 bits, but are %s", n, m[2])
 		}
 		e.Flags = flags // which say how the client has encoded the value
 		e.Expires = memcachedExpiry(m[3], o.now)

@@ -146,7 +146,7 @@ func (c *redisCommands) warnMissing(name string, key []byte) {
 // transaction is MULTI, EXEC and DISCARD.
 func (c *redisCommands) transaction(name string, _ [][]byte) error {
 	if !c.inMulti && name != "MULTI" {
-		return fmt.Errorf("%s without MULTI", name)
+		return fmt.Errorf("%s has no preceding MULTI", name)
 	}
 	commands := c.queued
 	c.inMulti, c.queued = name == "MULTI", nil
@@ -163,7 +163,7 @@ func (c *redisCommands) transaction(name string, _ [][]byte) error {
 
 // wrongCount says that a command cannot have so many arguments.
 func wrongCount(name string, args [][]byte) error {
-	return fmt.Errorf("%s does not take %s", name, cli.Plural(int64(len(args)), "argument"))
+	return fmt.Errorf("the command %s cannot be called with %s", name, cli.Plural(int64(len(args)), "argument"))
 }
 
 func (c *redisCommands) selectDatabase(name string, args [][]byte) (err error) {

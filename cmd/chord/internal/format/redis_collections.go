@@ -90,7 +90,7 @@ func (c *redisCommands) typed(name string, key []byte, t redisType) (*redisKey, 
 	case t.kind == hyperLogLog && k.Form == node.Plain && k.kind == "":
 		k.kind = hyperLogLog
 	case k.Form != t.form || k.Form == node.Plain && k.kind != t.kind:
-		return nil, fmt.Errorf("%s %s: the key holds a %s; the file may mix several databases", name, QuoteKey(key), k.typeName())
+		return nil, fmt.Errorf("%s %s: the key already holds a %s, possibly because the file mixes several databases", name, QuoteKey(key), k.typeName())
 	}
 	return k, nil
 }

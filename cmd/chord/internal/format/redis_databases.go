@@ -35,7 +35,7 @@ func (n *databaseNames) in(db int, key []byte) ([]byte, error) {
 func parseDatabase(text []byte) (int, error) {
 	n, err := strconv.Atoi(string(text))
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("database %q: want a number", text)
+		return 0, fmt.Errorf("the database must be a non-negative number, but is %q", text)
 	}
 	return n, nil
 }

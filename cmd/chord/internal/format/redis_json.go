@@ -74,9 +74,9 @@ func readRedisJSON(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 		case kind == '[' && r.rdbTool && n == 0:
 			err = r.eachChild(r.database)
 		case kind == '{':
-			return errors.New(`the input has several objects without a "key" field: want {"key":...,"value":...} on each line`)
+			return errors.New(`the input has several objects without a "key" field; each line must have the form {"key":...,"value":...}`)
 		default:
-			return errors.New(`no keys found: want one object that maps keys to values, such as {"user:1":"Anna"}`)
+			return errors.New(`the input contains no keys; it must be one JSON object that maps keys to values, such as {"user:1":"Anna"}`)
 		}
 		if err != nil {
 			return err
@@ -178,7 +178,7 @@ func (r *redisJSON) text(name string, v jsontext.Value) ([]byte, error) {
 
 var (
 	rdbEscape    = regexp.MustCompile(`\\x[0-9A-F]{2}`)
-	errRDBEscape = errors.New(`ambiguous \x, which could be literal text or an escaped byte: use "rdb --command protocol"`)
+	errRDBEscape = errors.New(`the text contains \x, which could be literal text or an escaped byte; dump the data again with "rdb --command protocol"`)
 )
 
 // collection takes a hash, list, set or sorted set; nil is one that is longer than the ring takes.

@@ -130,7 +130,7 @@ func splitRedisLine(line []byte) (args [][]byte, err error) {
 	}
 }
 
-var errOpen = errors.New(`unclosed quote: write a line break inside a value as \n, or dump the data as JSON or RESP instead`)
+var errOpen = errors.New(`a quote is not closed; write a line break inside a value as \n, or dump the data as JSON or RESP instead`)
 
 // unquoteRedis reads an argument between quotation marks, in which a backslash escapes some characters.
 func unquoteRedis(text []byte, escaped string) (arg, rest []byte, err error) {

@@ -257,7 +257,7 @@ func (c *redisCommands) getExpiring(name string, args [][]byte) error {
 func (c *redisCommands) deadline(option string, text []byte) (int64, error) {
 	n, err := strconv.ParseInt(string(text), 10, 64)
 	if err != nil || n > 1<<50 || n < -1<<50 {
-		return 0, fmt.Errorf("%s %q: want a number", option, text)
+		return 0, fmt.Errorf("the argument of %s must be a number, but is %q", option, text)
 	}
 	if !strings.HasPrefix(option, "PX") {
 		n *= 1000

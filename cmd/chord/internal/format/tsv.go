@@ -94,7 +94,7 @@ func readTSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		e := parseTSVLine(line, o.keysOnly)
 		if !foreign || e.Err != nil || !bytes.Contains(line, []byte(`:\`)) { // which is much faster to find in a long value
 		} else if path := drivePath.Find(line); path != nil {
-			e.Err = fmt.Errorf("%s could be a Windows path or an escape: use --format csv if backslashes are literal, or --format tsv if they are escapes", bytes.Trim(path, "\t \""))
+			e.Err = fmt.Errorf("%s could be a Windows path or an escape sequence; use --format csv if backslashes are literal, or --format tsv if they start escapes", bytes.Trim(path, "\t \""))
 		}
 		doubt(first && strings.EqualFold(string(line), "key\tvalue"), `The first line is imported as data, under the key "key".`)
 		doubt(len(e.Value) > 1 && e.Value[0] == '"' && e.Value[len(e.Value)-1] == '"', "Quotes around values are stored as part of the values.")
@@ -112,7 +112,7 @@ func parseTSVLine(line []byte, keysOnly bool) (e Entry) {
 		return e
 	}
 	if !ok && !keysOnly {
-		e.Err = errors.New("no tab between key and value")
+		e.Err = errors.New("the line has no tab between key and value")
 		return e
 	}
 	if e.Key, e.Err = Unescape(k); e.Err != nil {
@@ -124,7 +124,7 @@ func parseTSVLine(line []byte, keysOnly bool) (e Entry) {
 	}
 	v, more, _ := bytes.Cut(v, []byte("\t"))
 	if len(bytes.Trim(more, "\t")) > 0 {
-		e.Err = fmt.Errorf(`%d columns: write a tab inside a value as \t, or add a header row that names the "key" and "value" columns`,
+		e.Err = fmt.Errorf(`the line has %d columns; write a tab inside a value as \t, or add a header row that names the "key" and "value" columns`,
 			bytes.Count(line, []byte("\t"))+1)
 		return e
 	}
@@ -185,7 +185,7 @@ func Unescape(b []byte) ([]byte, error) {
 		out = append(out, b[:i]...)
 		b = b[i+1:]
 		if len(b) == 0 {
-			return nil, errors.New(`trailing backslash: write a backslash as \\`)
+			return nil, errors.New(`the text ends with a single backslash; write a backslash as \\`)
 		}
 		c := b[0]
 		b = b[1:]
@@ -200,11 +200,11 @@ func Unescape(b []byte) ([]byte, error) {
 			out = append(out, '\r')
 		case 'x':
 			if len(b) < 2 {
-				return nil, errors.New(`\x: want two hexadecimal digits`)
+				return nil, errors.New(`\x must be followed by two hexadecimal digits`)
 			}
 			var err error
 			if out, err = hex.AppendDecode(out, b[:2]); err != nil {
-				return nil, fmt.Errorf(`\x%s: want two hexadecimal digits`, b[:2])
+				return nil, fmt.Errorf(`\x must be followed by two hexadecimal digits, but is followed by %q`, b[:2])
 			}
 			b = b[2:]
 		default:

@@ -124,5 +124,5 @@ func parseExpiry(text string) (int64, error) {
 			return t.UnixMilli(), nil
 		}
 	}
-	return 0, fmt.Errorf("expires %q: want a time such as 2030-01-31T12:00:00.000Z", text)
+	return 0, fmt.Errorf(`"expires" must be a time such as 2030-01-31T12:00:00.000Z, but is %q`, text)
 }
