@@ -52,8 +52,8 @@ type Config struct {
 
 	// Listen is the HOST:PORT on which the server accepts connections from other servers and from clients.
 	//
-	// If Listen is empty, the server listens on port 7400 of the local IP address from which it reaches the first Join
-	// address. If port 7400 is taken, the server picks a free port.
+	// If Listen is empty, the server listens on port 7400. It uses the local IP address that has a route to the first
+	// address in Join. If port 7400 is taken, the server picks a free port.
 	//
 	// The gossip protocol, with which servers detect each other's failures, uses the listen port plus one, for both TCP
 	// and UDP. If that port is taken, gossip picks a free port.
@@ -100,8 +100,8 @@ type Ring struct {
 }
 
 // Start starts an embedded server and returns once the server has joined or created a ring. The context applies only to
-// the startup. If the context has no deadline, Start waits indefinitely until it can join a ring through Config.Join,
-// or until Config.Expect servers have found each other.
+// the startup. Without a deadline, Start may wait indefinitely, either for a ring to join (see Config.Join) or for
+// enough servers to create a ring (see Config.Expect).
 func Start(ctx context.Context, cfg Config) (*Ring, error) {
 	own, options, err := cfg.settings(ctx)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 )
 
 // Txn applies several operations atomically, so that no reader sees a partly applied transaction. The operations can be
-// [Put], [Add], [Delete] and [Touch]. A [Get] with [IfVersion] is also allowed: it returns no value, and only makes the
-// transaction conditional on the key's version. If any condition fails, Txn applies nothing and returns [ErrConflict].
+// [Put], [Add], [Delete] and [Touch]. To make the transaction conditional on a key that it does not write, add a [Get]
+// with [IfVersion]. Such a Get returns no value. If any condition fails, Txn applies nothing and returns [ErrConflict].
 //
 // All keys must have the same hash tag, which is the part of the key in braces. For example, "{cart:7}items" and
 // "{cart:7}sum" have the same hash tag. The total size of the values must not exceed twice the ring's value size limit.

@@ -15,9 +15,9 @@ import (
 // The server stays in all its replica sets, keeps its data, and forwards client requests. It reports itself as joining
 // (Granted.Joining) because it may take its positions back, so owners do not move its data elsewhere.
 
-// StepAside transfers ownership of all the server's key ranges to other servers, and returns once the transfer is
-// complete. The server keeps serving each range until the range has a new owner. The server gives up only the
-// ownership: it remains a replica of the ranges.
+// StepAside transfers the ownership of all the server's key ranges to other servers, much like a leadership transfer in
+// Raft. It returns once the transfer is complete. The server keeps serving each range until the range has a new owner.
+// The server gives up only the ownership: it remains a replica of the ranges.
 //
 // StepAside returns ErrUnreachable if no other server can take over. It can also return ErrNotReady or ctx's error.
 func (p *Process) StepAside(ctx context.Context) error {

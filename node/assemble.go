@@ -27,8 +27,8 @@ const (
 	maxCandidates = 1024
 )
 
-// RingExistsError is an ErrRingExists that carries the address of a server in the existing ring, and that ring's
-// cluster ID.
+// RingExistsError is the detailed form of ErrRingExists. It reports that a ring already exists, and carries that ring's
+// cluster ID and the address of one of its servers.
 type RingExistsError struct {
 	Addr    string
 	Cluster ClusterID
@@ -41,21 +41,24 @@ func (e *RingExistsError) Error() string {
 // Is reports whether target is ErrRingExists.
 func (e *RingExistsError) Is(target error) bool { return target == ErrRingExists }
 
-// Gather waits until enough servers have discovered each other to bootstrap a ring. The required number is the one that
-// was passed to NewAssembly. Every server that takes part must call Gather, and gets the same two results. The first
-// result lists the virtual nodes of all servers, sorted by identifier; pass it to Process.Bootstrap. The second result
-// is the cluster ID, which is derived from the server IDs.
+// Gather waits until enough servers have discovered each other to bootstrap a ring. The required number of servers is
+// set by NewAssembly.
+//
+// Every server that takes part must call Gather, and all of them get the same results. The first result lists the
+// virtual nodes of all servers, sorted by identifier. Pass that list to Process.Bootstrap. The second result is the
+// cluster ID, which is derived from the server IDs.
 //
 // Gather works in rounds, and the timeout argument limits the duration of each round. In each round, Gather calls the
-// seeds function to get the addresses of peers. Gather and each peer then exchange Hello messages that list the servers
-// they know; see Tell and Hear. Every server must be reachable from every other server through the seed addresses,
-// directly or indirectly. Gather returns once it knows that all servers have the same list.
+// seeds function to get the addresses of peers. It then exchanges a Hello message with each peer, in which each side
+// lists the servers that it knows (see the methods Tell and Hear). Servers therefore also discover each other
+// indirectly, but the seed addresses must connect all of them. Gather returns once it knows that all servers have the
+// same list.
 //
-// If progress is not nil, Gather calls it whenever the number of known servers changes.
+// If the progress callback is not nil, Gather calls it whenever the number of known servers changes.
 //
 // If a peer already belongs to a ring, Gather returns a RingExistsError, and the caller should join that ring. Gather
-// also fails if two servers disagree on the expected number of servers or on the key placement. Otherwise Gather keeps
-// trying until ctx ends.
+// also fails if two servers disagree on the expected number of servers, or on how keys are mapped to ring positions.
+// Otherwise Gather keeps trying until ctx ends.
 func (a *Assembly) Gather(
 	ctx context.Context, rt Runtime, timeout time.Duration, hello func(ctx context.Context, addr string) (Hello, error),
 	seeds func(context.Context) []string, progress func(known, expect int),

@@ -19,23 +19,26 @@ import (
 type Joiner struct {
 	// Process is the server to connect.
 	Process *Process
-	// Around is the Joiner's environment. It performs handshakes, discovers peers and saves the server's state.
+	// Around provides the operations that the Joiner depends on: handshakes, peer discovery, and saving the server's
+	// state.
 	Around Surroundings
 	// Seeds lists the peer addresses that the operator has configured. It is an error if a seed belongs to a different
 	// cluster.
 	Seeds []string
-	// Sources is true if some of the Seeds are discovery sources, such as DNS names. A discovery source can be temporarily
-	// empty, so the server does not create a new ring merely because it has found no peers.
+	// Sources is true if some entries of Seeds are discovery sources, such as DNS names, instead of fixed addresses. A
+	// discovery source can be temporarily empty. If Sources is true, the server therefore does not create a new ring
+	// merely because it has found no peers.
 	Sources bool
-	// Placement is the key placement to use if this server creates a ring. Servers that bootstrap a ring together must use
-	// the same placement.
+	// Placement selects how keys are mapped to ring positions. It applies only if this server creates a ring. Servers
+	// that bootstrap a ring together must use the same placement.
 	Placement ring.Placement
 	// Expect is the number of servers that bootstrap a ring together, including this server. It is 0 if not configured.
 	Expect int
-	// Interval is the time between searches for servers that the ring has lost contact with. 0 means 15 seconds.
+	// Interval is how often the Joiner searches for servers that have become disconnected from the ring. 0 means every
+	// 15 seconds.
 	Interval time.Duration
-	// Legacy describes the ring from which the server's records came. Set it if the store contains records but no election
-	// state, for example after a restore from a backup.
+	// Legacy describes an earlier ring whose records are in the server's store. Set it if the store contains records
+	// but has no state from owner elections, for example after a restore from a backup.
 	Legacy *Legacy
 }
 
@@ -47,32 +50,33 @@ type Surroundings interface {
 	// Look discovers peers: it returns the addresses at which servers of the ring may currently be found. The result can
 	// change between calls, because DNS records and files can change.
 	Look(ctx context.Context) Lookout
-	// Announce publishes the progress of a bootstrap. From now on, every Hello that the server sends must include the
-	// state of the given Assembly.
+	// Announce publishes the progress of a bootstrap, which the given Assembly tracks. After the call, every handshake
+	// message (Hello) that the server sends must include the Assembly's current state.
 	Announce(a *Assembly)
 	// SetFounders durably stores the founders, which are the servers that bootstrap the ring together.
 	//
-	// After a restart, the program must read the stored founders back. If the server stopped before SetCluster was called,
-	// the bootstrap is unfinished, and the program must pass the founders in Legacy.Founders. If the server stopped after
-	// SetCluster was called, the program must announce the founders with FoundedWith.
+	// After a restart, the program must load the founders again. If no cluster ID is stored yet (see SetCluster), the
+	// bootstrap is unfinished, and the program must pass the founders in Legacy.Founders. If a cluster ID is stored,
+	// the program must pass the founders to FoundedWith instead.
 	SetFounders(founders []Candidate) error
 
 	// Cluster returns the server's cluster ID. The boolean is false if the server has not joined a cluster yet.
 	Cluster() (ClusterID, bool)
 	// SetCluster durably and permanently stores the server's cluster ID and key placement (Process.Placement).
 	//
-	// The argument peers lists the addresses of servers that are in the ring or about to join it. If no peer addresses are
-	// stored yet, SetCluster must store these addresses before the cluster ID. Otherwise the server could restart without
-	// any peers, and would assume that it is the whole ring.
+	// The argument peers lists the addresses of servers that are in the ring or about to join it. If no peer addresses
+	// are stored yet, SetCluster must store these addresses first and the cluster ID second. With the opposite order, a
+	// crash in between would leave a server that knows no peers and assumes that it is the whole ring.
 	SetCluster(id ClusterID, peers []string) error
-	// SetPeers stores peer addresses, so that Look can return them after a restart. SetPeers may ignore errors, because it
-	// is called periodically.
+	// SetPeers stores peer addresses, so that the Look method can return them after a restart. An implementation may
+	// ignore storage errors, because SetPeers is called periodically.
 	SetPeers(addrs []string)
-	// SetAlive records that the server is alive. Like SetPeers, it may ignore errors.
+	// SetAlive records that the server is still running. An implementation may ignore storage errors, because SetAlive
+	// is called periodically.
 	SetAlive()
 }
 
-// Lookout is the result of peer discovery; see Surroundings.Look.
+// Lookout holds the peer addresses that discovery has found. Surroundings.Look returns it.
 type Lookout struct {
 	Addrs  []string // addresses of other servers, whether configured or remembered from an earlier run
 	Own    bool     // true if the server's own address is among the configured addresses
@@ -92,7 +96,8 @@ const (
 // bootstraps a new ring.
 //
 // Enter retries until it succeeds, and returns an error only if retrying cannot help. The error is ctx's error,
-// ErrWrongCluster, ErrEncryption or ErrLeftOut. After ErrLeftOut, the server may start over with an empty store.
+// ErrWrongCluster, ErrEncryption or ErrLeftOut. ErrLeftOut means that the other servers have started the ring without
+// this server, which may then start over with an empty store.
 func (j *Joiner) Enter(ctx context.Context) error {
 	if j.Legacy != nil && j.Process.replica != nil {
 		return j.refound(ctx)

@@ -15,10 +15,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Leave removes the server from the ring and stops the server, even if its data cannot be handed over. Unlike Withdraw,
-// Leave does not check first whether other servers can take over the data. If no server can take over, Leave gives up
-// and returns an error, and the data may be under-replicated. A server that was in a ring is always stopped by the time
-// Leave returns, even if Leave returns an error.
+// Leave removes the server from the ring, tries to hand its data over to other servers, and stops the server. Unlike
+// Withdraw, Leave does not check first whether the handover is possible. If no server can take over the data, Leave
+// returns an error, and the data may be under-replicated. If the server was in a ring, it is stopped even when Leave
+// returns an error.
 func (p *Process) Leave(ctx context.Context) error {
 	if !p.env.Ready() {
 		return fmt.Errorf("leave: %w", ErrNotReady)

@@ -20,15 +20,16 @@ import (
 // records that it is to keep, and noted where the others are. Nothing is served until all have agreed. So versions
 // alone say which records are newest, and a process that is killed has lost nothing but time.
 
-// Legacy describes the old ring of a server whose store contains records but no election state. A store is in this
-// condition after a restore from a backup, or after an upgrade from a release that stored no election state. The old
-// ring's servers then have to re-create the ring by bootstrapping together.
+// Legacy describes the previous ring of a server. It is needed when the server's store contains records, but not the
+// election state that says which servers own and replicate them. This happens after a restore from a backup, or after
+// an upgrade from a release that stored no election state. The old ring's servers then have to re-create the ring by
+// bootstrapping together.
 type Legacy struct {
 	Cluster ClusterID // the ring's cluster ID
 	Peers   []string  // addresses of the ring's other servers
 	WasAt   string    // this server's former address in the ring; empty if unknown or unchanged
-	// Note is a callback that must durably store the given addresses. The Joiner calls it with the addresses of the other
-	// servers before they re-create the ring together.
+	// Note is a callback that must durably store a list of server addresses. Just before the ring is re-created, the
+	// Joiner calls it with the addresses of the other servers that take part.
 	Note func([]string) error
 	// Founders lists the servers with which this server has already started to re-create the ring. It is nil if the
 	// re-creation has not started.

@@ -7,8 +7,8 @@ import (
 )
 
 // Property names a correctness condition of the ring. Each condition is evaluated on a snapshot that holds the [View]
-// of every live node. The property names and the following terms come from sections V and VI of [Zave], the paper cited
-// in the package documentation.
+// of every live node. The property names and the following terms come from sections V and VI of Pamela Zave's paper on
+// the correctness of Chord ([Zave]).
 //
 // A member is a live node. A member's best successor is the first live entry in its successor list.
 //
@@ -20,26 +20,29 @@ type Property string
 // protocol preserves both. The invariant implies all other properties except Ideal. Ideal holds only eventually, after
 // nodes have stopped joining and failing.
 const (
-	// OneLiveSuccessor requires every member's successor list to have a live entry.
+	// OneLiveSuccessor requires that every live node has at least one live node in its successor list.
 	OneLiveSuccessor Property = "OneLiveSuccessor"
-	// SufficientPrincipals requires at least r+1 principals, where r is the length of a full successor list. A principal
-	// is a member that no successor list skips over. A ring with fewer than r+1 members cannot satisfy this property.
+	// SufficientPrincipals requires that at least r+1 live nodes are principals, where r is the length of a full
+	// successor list. A live node is a principal if no successor list skips over it. A ring with fewer than r+1 nodes
+	// cannot satisfy this property.
 	SufficientPrincipals Property = "SufficientPrincipals"
 	// NoDuplicates requires that no node appears twice in a successor list, and that no member lists itself.
 	NoDuplicates Property = "NoDuplicates"
-	// OrderedSuccessorLists requires any three entries of an extended successor list (a member followed by its successor
-	// list) to be in clockwise order.
+	// OrderedSuccessorLists requires every live node's successor list to be in clockwise order, starting from the node
+	// itself.
 	OrderedSuccessorLists Property = "OrderedSuccessorLists"
-	// AtLeastOneRing requires a cycle: some member must be able to reach itself by following best successors. A member's
-	// best successor is the first live entry in its successor list. The members on such a cycle are called ring members.
+	// AtLeastOneRing requires the successor links to form at least one cycle. Starting at some live node and repeatedly
+	// moving to the first live successor must lead back to that node. The nodes on such a cycle are called ring
+	// members.
 	AtLeastOneRing Property = "AtLeastOneRing"
-	// AtMostOneRing requires all ring members (see AtLeastOneRing) to be on the same cycle.
+	// AtMostOneRing requires the successor links to form at most one cycle, so that the ring has not split. See
+	// AtLeastOneRing.
 	AtMostOneRing Property = "AtMostOneRing"
 	// OrderedRing requires the cycle to be in identifier order: if A is on the cycle and B is the first live successor of
 	// A, no other member of the cycle may lie between A and B.
 	OrderedRing Property = "OrderedRing"
-	// PrincipalsInRing requires every principal (a member that no successor list skips over) to be on a cycle, as defined
-	// at AtLeastOneRing.
+	// PrincipalsInRing requires every principal to be on a cycle of successor links (see AtLeastOneRing). A live node
+	// is a principal if no successor list skips over it.
 	PrincipalsInRing Property = "PrincipalsInRing"
 	// ConnectedAppendages requires every member to be connected to a cycle: starting at any member and repeatedly moving
 	// to the first live successor must lead to a cycle.
@@ -47,11 +50,12 @@ const (
 	// Ideal requires the ring to have converged: every member's predecessor and successor list must be correct. See
 	// [CheckIdeal].
 	Ideal Property = "Ideal"
-	// DistinctMembers requires all members to have distinct identifiers, which [Zave] assumes.
+	// DistinctMembers requires all live nodes to have distinct identifiers. The protocol's correctness proof ([Zave])
+	// assumes this.
 	DistinctMembers Property = "DistinctMembers"
 )
 
-// Broken is an error that describes a violated [Property]. Witness is a counterexample.
+// Broken is an error that describes a violated [Property]. Its Witness field is a counterexample.
 type Broken struct {
 	Property Property
 	Witness  string
@@ -60,18 +64,20 @@ type Broken struct {
 // Error returns the property's name and the counterexample.
 func (b Broken) Error() string { return string(b.Property) + ": " + b.Witness }
 
-// CheckRing checks a snapshot of the views of all live nodes against every [Property] except Ideal. The argument r is
-// the length of a full successor list. CheckRing returns the violated properties in the order in which their constants
-// are declared. Each property is reported with at most one counterexample.
+// CheckRing checks a ring for violations of every [Property] except Ideal. Its input is a snapshot that holds the view
+// of each live node (member). The argument r is the length of a full successor list. CheckRing returns the violated
+// properties in the order in which their constants are declared. Each property is reported with at most one
+// counterexample.
 //
-// CheckRing extends [Zave] in three ways:
+// The properties come from Zave's paper on the correctness of Chord ([Zave]). CheckRing extends the paper's definitions
+// in three ways:
 //
-//   - A successor list may be shorter than r, and a member with an empty list is its own best successor. This covers
-//     rings of fewer than r+1 members, which [Zave] excludes. Such a ring never satisfies SufficientPrincipals, and may
-//     violate PrincipalsInRing while it grows.
-//   - A list entry is live only if a member has both its identifier and its address.
-//   - If a member has an entry's identifier but a different address, the entry stands for a failed node just after that
-//     member, so the list skips the member.
+//   - A successor list may be shorter than r, and a member with an empty list counts as its own successor. This covers
+//     rings of fewer than r+1 members, which the paper excludes. Such a ring never satisfies SufficientPrincipals, and
+//     may violate PrincipalsInRing while it grows.
+//   - An entry in a successor list counts as live only if both its identifier and its address match a member.
+//   - An entry may match a member's identifier but not the member's address. Such an entry is treated as a failed node
+//     that lies just after the member, so the list counts as skipping that member.
 //
 // CheckRing sorts the views by identifier if necessary. Apart from that, it takes O(N r) steps for N members, provided
 // that the lists are ordered and few entries have failed.

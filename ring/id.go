@@ -87,8 +87,8 @@ func (id ID) Less(other ID) bool {
 	return id.Compare(other) < 0
 }
 
-// Between reports whether x lies strictly between a and b, going clockwise from a. The interval from a to a is the
-// whole ring except a, so Between(a, x, a) holds for every x other than a [Zave, module "identifiers"].
+// Between reports whether x lies strictly between a and b, going clockwise from a. If the two ends are equal, the
+// interval is the whole ring except that one position. This is the definition in the module "identifiers" of [Zave].
 func Between(a, x, b ID) bool {
 	ah, xh, bh := binary.BigEndian.Uint64(a[:8]), binary.BigEndian.Uint64(x[:8]), binary.BigEndian.Uint64(b[:8])
 	if ah == xh || xh == bh || ah == bh {

@@ -7,8 +7,8 @@ import (
 )
 
 // Placement is the rule that maps keys to ring positions. All servers of a ring use the same rule, and a ring's rule
-// never changes. The zero value is BySHA256. The simulator uses BySHA256. Rings created by a version of Chord that did
-// not have BySlot also use BySHA256.
+// never changes. The zero value is BySHA256, which is used by the simulator and by rings that were created before Chord
+// supported BySlot.
 type Placement uint8
 
 // The placement rules.
@@ -125,8 +125,8 @@ func crc16(b []byte) (crc uint16) {
 	return crc
 }
 
-// TagArc returns the key range that contains all keys with the same hash tag as key. It returns false unless p is
-// BySlot, because only BySlot keeps those keys together.
+// TagArc returns the key range that contains all keys with the same hash tag as key. Only the placement BySlot keeps
+// those keys together, so TagArc returns false for any other placement.
 func (p Placement) TagArc(key []byte) (Arc, bool) {
 	if p != BySlot {
 		return Arc{}, false

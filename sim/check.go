@@ -25,42 +25,49 @@ type Violation struct {
 // protocol's correctness proof. Other checks apply only in a stable ring, where all predecessors and successor lists
 // are correct and all replicas are in sync. See [Checker] for details.
 const (
-	// CheckLocalState verifies that ring.State.Check passes on every node. It always applies.
+	// CheckLocalState verifies the invariants of each node's routing state, by calling ring.State.Check. The check
+	// applies throughout a run.
 	CheckLocalState = "LocalState"
 	// CheckSuccession verifies that a node never replaces a live predecessor or successor with a more distant node. It
-	// applies while the [Checker] is armed.
+	// applies only while the assumptions of the ring protocol's correctness proof hold; see [Checker].
 	CheckSuccession = "Succession"
-	// CheckOwners verifies that no two nodes serve the same identifier. It applies while the [Checker] is armed.
+	// CheckOwners verifies that no two nodes serve the same ring position. It applies only while the assumptions of the
+	// ring protocol's correctness proof hold; see [Checker].
 	CheckOwners = "Owners"
 	// CheckLookup verifies that every lookup finds a route. The node that a lookup returns must have been the owner at
-	// some point during the lookup. The check applies while the [Checker] is armed.
+	// some point during the lookup. The check applies only while the assumptions of the ring protocol's correctness
+	// proof hold; see [Checker].
 	CheckLookup = "Lookup"
-	// CheckAck verifies that an acknowledged write is on as many disks as its consistency level requires. One of those
-	// disks must belong to the key's owner, until as many other servers have the write as there are replicas per key. The
-	// check always applies.
+	// CheckAck verifies that an acknowledged write is on as many disks as its consistency level requires. The key's
+	// owner must also have the write on its disk. The owner is exempt only if N other servers have the write, where N
+	// is the replication factor. The check applies throughout a run.
 	CheckAck = "Ack"
-	// CheckTitle verifies that a key has at most one elected owner. A ballot identifies one election of an owner, as in
-	// Paxos. At most one ballot may have the votes of a majority of the key's replica set. Once a server has accepted a
-	// request under one ballot, it must not accept requests under older ballots. The check always applies.
+	// CheckTitle verifies election safety: a key has at most one elected owner at a time. As in Paxos, each election is
+	// identified by a ballot. At most one ballot may have the votes of a majority of the key's replicas. In addition,
+	// once a server has accepted a request with some ballot, it must reject requests with older ballots. The check
+	// applies throughout a run.
 	CheckTitle = "Title"
 	// CheckCopies verifies that no replica drops an acknowledged write too early. A replica may lose the write only by
 	// losing its disk, or after handing the write over to other servers. The check always applies.
 	CheckCopies = "Copies"
-	// CheckHandOver verifies that a server that has left the ring has handed over its records: each record must be on as
-	// many other servers as there are replicas per key. It applies in a stable ring.
+	// CheckHandOver verifies that a server hands over its records when it leaves the ring. Afterward, each record must
+	// be on N other servers, where N is the replication factor. The check applies only while the ring has converged and
+	// all replicas are in sync.
 	CheckHandOver = "HandOver"
 	// CheckValue verifies that a read returns a value that was written to the key, together with the version of that
 	// write. It always applies.
 	CheckValue = "Value"
-	// CheckOnce verifies that a write gets only one version, however often it is retried. It applies while the [Checker]
-	// is armed.
+	// CheckOnce verifies that a write gets only one version, however often it is retried. It applies only while the
+	// assumptions of the ring protocol's correctness proof hold; see [Checker].
 	CheckOnce = "Once"
-	// CheckCount verifies that a counter never exceeds the number of increments started. In a stable ring, it also
-	// verifies the result of each acknowledged increment. The result must be unique, and higher than every result that was
-	// returned before the increment began.
+	// CheckCount verifies that a counter never exceeds the number of increments that clients have started.
+	//
+	// While the ring has converged and all replicas are in sync, the check also verifies the result of each
+	// acknowledged increment. The result must be unique, and higher than every result that was returned before the
+	// increment began.
 	CheckCount = "Count"
-	// CheckSwap verifies compare-and-swap: if two conditional writes expect the same version, at most one succeeds. It
-	// applies in a stable ring.
+	// CheckSwap verifies compare-and-swap: if two conditional writes expect the same version, at most one succeeds. The
+	// check applies only while the ring has converged and all replicas are in sync.
 	CheckSwap = "Swap"
 	// CheckExpiry verifies that a value expires on time, within the allowed clock skew, and that all servers report the
 	// same expiry time. It always applies.
@@ -68,22 +75,27 @@ const (
 	// CheckClock verifies that each server assigns increasing versions, even if its clock is set back. It always applies.
 	CheckClock = "Clock"
 	// CheckOrder verifies that a write gets a newer version than all writes that were acknowledged before it began. It
-	// applies while the [Checker] is armed.
+	// applies only while the assumptions of the ring protocol's correctness proof hold; see [Checker].
 	CheckOrder = "Order"
-	// CheckRefused verifies that no read returns the value of a write that was reported as not applied. It always applies.
+	// CheckRefused verifies that a rejected write has no effect. If a write was reported as not applied, no read may
+	// return its value. The check applies throughout a run.
 	CheckRefused = "Refused"
-	// CheckStale verifies that reads are not stale. A read must not return an older version than one that was acknowledged
-	// or read before the read began. The check applies in a stable ring.
+	// CheckStale verifies that reads are not stale. Once a version has been acknowledged or read, no read that starts
+	// later may return an older version. The check applies only while the ring has converged and all replicas are in
+	// sync.
 	CheckStale = "Stale"
-	// CheckDeleted verifies that a deleted value does not reappear. It is a special case of CheckStale and applies in a
-	// stable ring.
+	// CheckDeleted verifies that a deleted value does not reappear. It is a special case of CheckStale, and applies
+	// only while the ring has converged and all replicas are in sync.
 	CheckDeleted = "Deleted"
-	// CheckSpread verifies that a read returns only durable values. Enough replicas must have the value on disk that every
-	// later read finds it, even after a crash. The check applies in a stable ring.
+	// CheckSpread verifies that a read returns only durable values. Enough replicas must have the value on disk that
+	// every later read finds it, even after a crash. The check applies only while the ring has converged and all
+	// replicas are in sync.
 	CheckSpread = "Spread"
-	// CheckDenied verifies that a read does not return "not found" for a key whose write was acknowledged. It applies
-	// while the [Checker] is armed. It also applies after all servers have gone down, until the number of running servers
-	// reaches the replication factor.
+	// CheckDenied verifies that a read never returns "not found" for a key whose write was acknowledged.
+	//
+	// The check applies while the assumptions of the ring protocol's correctness proof hold; see [Checker]. It also
+	// applies while the ring restarts after all servers have gone down, up to the point at which as many servers are
+	// running as there are replicas per key.
 	CheckDenied = "Denied"
 	// CheckAnswers verifies that quorum operations are linearizable, treating each key as a register. It applies whenever
 	// the configured quorums are majorities.
@@ -111,15 +123,16 @@ func (v *Violation) Error() string {
 // (the code that drives the World) must call Begin and End for each operation. The checker observes everything else by
 // itself.
 //
-// Some checks always apply. Others apply only in certain states, which are called ideal, stable and armed.
+// Some checks always apply. Others apply only in certain states. The three states that matter are called "ideal",
+// "stable" and "armed".
 //
 // The ring is ideal if every predecessor and successor list is correct. It is stable if it is ideal and all replicas
 // are in sync. The strictest checks of reads apply only in a stable ring.
 //
-// The checker is armed while the assumptions of Zave's correctness proof hold (see package ring). The ring properties
-// are checked only then. The checker becomes armed when the ring is ideal, the ring has more nodes than a successor
-// list has entries, and the network loses no messages. The checker is disarmed when a failure breaks an assumption, or
-// when a live peer is suspected of having failed.
+// The checker is armed while the assumptions of the ring protocol's correctness proof hold (see package ring). The
+// ring's invariants are checked only in this state. The checker becomes armed when three conditions hold: the ring is
+// ideal, it has more nodes than a successor list has entries, and the network loses no messages. The checker is
+// disarmed when a failure breaks an assumption, or when a live peer is suspected of having failed.
 type Checker struct {
 	checks  Checks
 	cfg     node.Config
@@ -172,7 +185,8 @@ type watched struct {
 
 const never = -time.Hour
 
-// NewChecker returns a checker for one world that runs the scenario s. It uses the scenario's checks and node settings.
+// NewChecker returns a checker for one run of the given scenario. The scenario determines which checks are enabled, and
+// supplies the servers' settings.
 func NewChecker(s *Scenario) *Checker {
 	cfg := s.Node
 	cfg.WriteQuorum, cfg.ReadQuorum = cfg.Quorums()

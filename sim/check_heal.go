@@ -12,12 +12,12 @@ import (
 )
 
 // Heal waits for the ring to recover and returns how long recovery took. If recovery takes longer than the given
-// timeout, Heal reports a violation of [CheckHeal]. Call Heal from a harness task, after the faults have ended and the
-// crashed servers have restarted.
+// timeout, Heal reports a violation of [CheckHeal]. Call Heal from a task of the code that drives the world (see
+// [World.Go]), after the faults have ended and the crashed servers have restarted.
 //
-// The ring has recovered when it is stable (see [Checker]), every key is on exactly its replica set, and old tombstones
-// are gone. Heal also reports a violation if a key range stays unavailable for more than 10 seconds. If Checks.Data is
-// set, Heal reads every key back after recovery.
+// The ring has recovered when it has converged, all replicas are in sync, no server stores keys that belong elsewhere,
+// and old tombstones are gone. Heal also reports a violation if a key range stays unavailable for more than 10 seconds.
+// If Checks.Data is set, Heal reads every key back after recovery.
 func (c *Checker) Heal(timeout time.Duration) time.Duration {
 	began := c.w.Now()
 	c.scan()

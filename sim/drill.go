@@ -14,10 +14,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Drill is a tiny scenario that [Explore] can run under many different event orders. It has a few nodes, a few actions,
-// and a list of reorderings. Steps normally run in first-in, first-out order, and each reordering (a [Hold]) delays one
-// step. The list of reorderings therefore defines one event order, called a schedule. [ParseDrill] reads a drill's text
-// form:
+// Drill is a tiny scenario for model checking. [Explore] runs it under many different event orders. A drill has a few
+// nodes, a few actions, and a list of reorderings. Events, called steps, normally run in first-in, first-out order, and
+// each reordering (a [Hold]) delays one step. The list of reorderings therefore defines one event order, called a
+// schedule. [ParseDrill] reads a drill's text form:
 //
 //	drill join-before-crash   # the name; # starts a comment
 //	seed 1
@@ -45,7 +45,7 @@ type Drill struct {
 	Holds      []Hold // sorted by step
 }
 
-// Action is a join, kill or leave in a Drill.
+// Action is an event in a [Drill]: a server joins the ring, is killed, or leaves the ring.
 type Action struct {
 	At   time.Duration // time since the start of the drill
 	Kind string        // join, kill or leave
@@ -59,13 +59,15 @@ const (
 	ActionLeave = "leave"
 )
 
-// Hold is one reordering in a Drill. It delays one step until the step's host has executed a number of other steps.
+// Hold changes the order of events in a [Drill]. It delays one event (a step) until the same host has executed a given
+// number of other events.
 type Hold struct {
 	// Step is the number of the step to delay. Steps are numbered consecutively within one run of the drill. The counter
 	// advances both when a step is executed and when a step is delayed.
 	Step int
-	// Until is the number of other steps that the host executes before the delayed step. If the delayed step belongs to no
-	// host but to the harness (the code that drives the drill), steps on any host count.
+	// Until is the length of the delay, counted in steps. The delayed step runs after its host has executed this many
+	// other steps. Some steps have no host, because they belong to the code that drives the drill. When such a step is
+	// delayed, the steps of all hosts are counted.
 	Until int
 }
 

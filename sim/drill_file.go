@@ -9,7 +9,8 @@ import (
 //go:embed drills
 var shippedDrills embed.FS
 
-// Drills returns the names of the built-in drills, which ReadDrill accepts.
+// Drills returns the names of the built-in model checking scenarios (see [Drill]). Pass a name to ReadDrill to load
+// one.
 func Drills() []string {
 	entries, err := shippedDrills.ReadDir("drills")
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 // maxRoundTrip is the largest value that a matrix file may have: more than any network takes, and far from overflow.
 const maxRoundTrip = time.Hour
 
-// Matrix is a Latency based on measured round-trip times between sites. Host i is at site i modulo the number of sites.
+// Matrix is a latency model based on measured round-trip times between sites. Hosts are assigned to the sites
+// round-robin, in the order of their numbers.
 type Matrix struct {
 	Sites  []string        // site names; empty if the file has none
 	n      int             // how many there are

@@ -23,7 +23,8 @@ type Options struct {
 	Bandwidth int     // bytes per second that a host can send; 0 disables the limit; see Host.SetBandwidth
 
 	// SyncInterval is the time between periodic disk syncs (chordd --sync interval). A machine crash loses the writes
-	// since the last sync, even if they were acknowledged. With 0, every write is synced before it is acknowledged.
+	// since the last sync, even if they were acknowledged. If the interval is 0, every write is synced before it is
+	// acknowledged.
 	SyncInterval time.Duration
 	// SyncLatency is how long a synced write takes.
 	SyncLatency time.Duration
@@ -31,8 +32,8 @@ type Options struct {
 	// Bare makes servers run without a store. This saves memory in large worlds that only route lookups.
 	Bare bool
 
-	// Reunite is the interval at which a server tries to contact former members that are no longer in its ring, so that a
-	// split ring merges again. If Reunite is 0, the interval is 15 seconds, as in chordd.
+	// Reunite is how often a server tries to contact former members of its ring, so that a ring that has split can
+	// merge again. If Reunite is 0, the interval is 15 seconds, as in chordd.
 	Reunite time.Duration
 
 	Gossip Gossip // the gossip model; the zero value disables gossip
@@ -40,7 +41,8 @@ type Options struct {
 	// Wire converts messages to their network encoding and back, and reports their size. If Wire is nil, messages are
 	// copied instead of encoded, and Stats counts no wire bytes.
 	Wire Wire
-	// WireShare is the fraction of messages, chosen at random, that pass through Wire. Lower it to speed up large runs.
+	// WireShare is the fraction of messages that are actually encoded and decoded; see the Wire field. The messages are
+	// chosen at random. Lower the fraction to speed up large runs.
 	WireShare float64
 
 	// Events, if set, returns the event hooks for a server that is about to start on h. The simulator does not modify the
@@ -52,16 +54,16 @@ type Options struct {
 	// step advances the clock, so the skipped steps run late. Use Choose only in small worlds, because each step costs
 	// time proportional to the number of pending steps.
 	Choose func(pending []Step) int
-	// Sections divides execution into smaller steps, so that the Choose hook can interleave critical sections. If Sections
-	// is true, a new step begins at each access to a node's shared state, and RPC handlers run as tasks.
+	// Sections enables finer-grained steps, so that the Choose hook can interleave critical sections. If the field is
+	// true, a new step begins at each access to a node's shared state, and RPC handlers run as tasks.
 	Sections bool
 	// Heeded is an optional hook that is called after the replica on host h has handled a read or write request from a
 	// key's owner. The node.Ballot identifies the election that the owner won. For a write, the []node.Record holds the
 	// records to store. For a read, the []node.Want lists the requested keys. If the replica refused the request, err is
 	// not nil.
 	Heeded func(h *Host, by node.Ballot, records []node.Record, wants []node.Want, err error)
-	// Deeded is an optional hook that is called whenever a host's stored votes in owner elections change (see
-	// node.Promise).
+	// Deeded is an optional hook that is called whenever a host's stored election state changes. That state consists of
+	// the host's votes in elections of key owners, and the results of those elections; see node.Promise.
 	Deeded func(h *Host)
 	// AfterStep, if set, is called after each step, while no task is running. The function may inspect the world, call
 	// World.Fail, and do anything else that is allowed between two calls of World.Run.
@@ -80,8 +82,8 @@ func defaultConfig() node.Config {
 }
 
 // DefaultOptions returns options with one virtual node per server and a fault-free network. Servers use chordd's
-// settings with two exceptions: fingers are not chosen by network proximity, and there is no grace period before the
-// replicas on a failed server are replaced (Config.Grace is 0).
+// settings, with two exceptions. First, finger table entries are not chosen by network latency. Second, the replicas on
+// a failed server are replaced without a grace period (Config.Grace is 0).
 func DefaultOptions() Options {
 	return Options{Seed: 1, Config: defaultConfig(), VNodes: 1, WireShare: 1}
 }

@@ -29,8 +29,9 @@ type Wire interface {
 	GrantResponse(from string, g node.Granted) (node.Granted, int, error)
 	SettleRequest(to node.Member, promises []node.Promise) (gotTo node.Member, got []node.Promise, size int, err error)
 	SettleResponse() (int, error)
-	// Terms encodes and decodes two values that accompany ApplyRequest and FetchRequest: the intended recipient, and the
-	// ballot under which the sender was elected as owner.
+	// Terms encodes and decodes the header of a request to a replica (ApplyRequest or FetchRequest). The header
+	// consists of the intended recipient and the sender's ballot, which identifies the election that made the sender
+	// the owner.
 	Terms(to node.Member, by node.Ballot) (node.Member, node.Ballot, int, error)
 	ApplyRequest(records []node.Record, replaces []node.Version) (got []node.Record, gotReplaces []node.Version, size int, err error)
 	ApplyResponse(versions []node.Version) ([]node.Version, int, error)

@@ -166,18 +166,18 @@ func (w *World) Now() time.Duration { return w.now }
 func (w *World) Seed() uint64 { return w.options.Seed }
 
 // Rand returns a new random stream for the code that drives the world. The stream is derived from the world's seed and
-// the argument purpose, which is an arbitrary label; see NewRand. The stream is independent of the simulator's own
-// streams.
+// the argument, which is an arbitrary label; see NewRand. The stream is independent of the simulator's own streams.
 func (w *World) Rand(purpose string) *Rand { return NewRand(w.options.Seed, "harness "+purpose, 0) }
 
 // Checksum returns the checksum of all steps so far.
 func (w *World) Checksum() uint64 { return uint64(w.sum) }
 
-// Go starts f as a harness task, which may block.
+// Go starts f as a harness task. A harness task runs inside the simulation but belongs to no server, and may block in
+// virtual time.
 func (w *World) Go(f func()) { w.schedule(nil, StepTask, 0, f) }
 
-// At starts f as a harness task at virtual time t, or immediately if t has passed. The returned function cancels the
-// task if it has not started.
+// At starts f as a harness task (see [World.Go]) at virtual time t, or immediately if t has passed. The returned
+// function cancels the task if it has not started.
 func (w *World) At(t time.Duration, f func()) (stop func()) {
 	return w.stopper(w.schedule(nil, StepTimer, t-w.now, f))
 }
@@ -189,15 +189,15 @@ func (w *World) inHarness(what string) {
 	}
 }
 
-// Sleep blocks the calling harness task for the virtual duration d.
+// Sleep blocks the calling task for the virtual duration d. Call it only from a harness task; see [World.Go].
 func (w *World) Sleep(d time.Duration) {
 	w.inHarness("World.Sleep")
 	w.wakeAt(w.now+max(d, 0), w.current)
 	w.park("World.Sleep")
 }
 
-// WaitFor blocks the calling harness task until cond returns true or the timeout expires. It reports whether cond
-// returned true. WaitFor calls cond immediately and then once per interval.
+// WaitFor blocks the calling harness task (see [World.Go]) until cond returns true or the timeout expires. It reports
+// whether cond returned true. WaitFor calls cond immediately and then once per interval.
 func (w *World) WaitFor(cond func() bool, interval, timeout time.Duration) bool {
 	for end := w.now + timeout; ; w.Sleep(min(interval, end-w.now)) {
 		if cond() {
@@ -209,7 +209,8 @@ func (w *World) WaitFor(cond func() bool, interval, timeout time.Duration) bool 
 	}
 }
 
-// Gather runs f(0) to f(n-1) as harness tasks, and blocks the calling harness task until all have returned.
+// Gather runs f(0) to f(n-1) as concurrent harness tasks (see [World.Go]), and blocks until all of them have returned.
+// The caller must be a harness task too.
 func (w *World) Gather(n int, f func(i int)) {
 	w.inHarness("World.Gather")
 	w.gather(nil, n, func(i int) error {

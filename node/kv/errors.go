@@ -24,15 +24,15 @@ var (
 	ErrNoNode = errors.New("no such virtual node on this server")
 	// ErrNotOwner means that the node does not own the key; see NotOwnerError. Nothing was applied.
 	ErrNotOwner = errors.New("not the owner of the key")
-	// ErrSuperseded means that a newer election has started for the key range, so the previous owner's ballot is outdated;
-	// see SupersededError. Nothing was applied. Retry once the election has finished.
+	// ErrSuperseded means that a key range is changing its owner. A newer election has started, so replicas reject the
+	// requests of the previous owner; see SupersededError. Nothing was applied. Retry once the election has finished.
 	ErrSuperseded = errors.New("ownership of the key is changing")
 	// ErrNotFilled means that a replica has rejected an RPC because the replica's data is not yet in sync with the
 	// owner's. The owner must first send its records to the replica. Nothing was applied.
 	ErrNotFilled = errors.New("replica has not caught up with the owner yet")
-	// ErrAnother means that an RPC reached the wrong replica. This happens if a different server now runs at the address.
-	// It also happens if the same server has lost records or election state, because the server then counts as a new
-	// replica. Nothing was applied.
+	// ErrAnother means that an RPC reached a different replica than the caller intended. This happens if a different
+	// server now runs at the address. It also happens if the same server has lost records or election state, because
+	// the server then counts as a new replica. Nothing was applied.
 	ErrAnother = errors.New("a different replica is at this address")
 	// ErrNoRoute means that the lookup did not reach the key's owner within the hop limit or the deadline. Nothing was
 	// applied. Retry later.
@@ -68,9 +68,10 @@ var (
 	// ErrCondition means that the key does not satisfy the operation's condition; see ConditionError. Nothing was
 	// applied. Read the key's current state before you decide whether to retry.
 	ErrCondition = errors.New("condition not met")
-	// ErrApart means that the ring does not support multi-key transactions. There are two possible causes. The ring may
-	// place keys by the SHA-256 hash of the whole key, which ignores {hash tags}. Or some of the ring's servers may run a
-	// release without transactions. Nothing was applied. Write the keys one at a time if atomicity is not required.
+	// ErrApart means that the ring does not support multi-key transactions. There are two possible causes. One is that
+	// the ring ignores {hash tags}, because it places each key by the SHA-256 hash of the whole key. The other is that
+	// some servers run an older release without transactions. Nothing was applied. Write the keys one at a time if
+	// atomicity is not required.
 	ErrApart = errors.New("this ring does not support multi-key transactions")
 	// ErrInvalid means that the request is malformed or exceeds a limit, such as the key or value size. Nothing was
 	// applied, and retrying does not help.
@@ -90,14 +91,16 @@ var (
 	// ErrCorrupt means that a stored record fails its checksum. The record is never served, and repair replaces it from
 	// another replica.
 	ErrCorrupt = errors.New("stored record is corrupt")
-	// ErrStale is never returned. Earlier releases used it for a server that had been down for too long.
+	// ErrStale is kept for compatibility and is never returned. In earlier releases, it meant that a server had been
+	// down for too long.
 	ErrStale = errors.New("server was disconnected for too long")
 	// ErrStore means that the store has failed for a reason other than ErrStoreFull or ErrCorrupt. The error text gives
 	// the reason.
 	ErrStore = errors.New("storage error")
 )
 
-// NotOwnerError is an ErrNotOwner that names the node to ask instead, if the responding node knows it.
+// NotOwnerError is the detailed form of ErrNotOwner. It names the node that the caller should ask instead, if the
+// responding node knows one.
 type NotOwnerError struct {
 	Hint ring.Ref // zero if unknown
 }
@@ -112,7 +115,7 @@ func (e *NotOwnerError) Error() string {
 // Is reports whether target is ErrNotOwner.
 func (e *NotOwnerError) Is(target error) bool { return target == ErrNotOwner }
 
-// TakenError is an ErrTaken that carries the address of the other server.
+// TakenError is the detailed form of ErrTaken. It carries the address of the server that already has the same identity.
 type TakenError struct{ Addr string }
 
 func (e *TakenError) Error() string {
@@ -122,10 +125,11 @@ func (e *TakenError) Error() string {
 // Is reports whether target is ErrTaken.
 func (e *TakenError) Is(target error) bool { return target == ErrTaken }
 
-// SupersededError is an ErrSuperseded that carries the newer ballot.
+// SupersededError is the detailed form of ErrSuperseded. It identifies the newer election that has started for the key
+// range.
 type SupersededError struct {
-	// Epoch is the newer ballot's epoch. It is 0 if the newer election is one in which the responding node is about to be
-	// re-elected.
+	// Epoch is the number of the newer election. It is 0 if the responding node is itself still being elected as the
+	// owner of the key.
 	Epoch uint64
 	// Owner is the candidate in the newer election.
 	Owner ring.ID
@@ -156,8 +160,8 @@ const (
 	WrongForm                     // the value is a collection, and the operation needs a plain value
 )
 
-// ConditionError is an ErrCondition that describes the key's actual state. The version that the error reports is
-// already stored on a read quorum of replicas.
+// ConditionError is the detailed form of ErrCondition. It describes the key's actual state, which did not satisfy the
+// condition. The reported version of the key is already stored on a read quorum of replicas.
 type ConditionError struct {
 	Conflict Conflict
 	Found    bool    // the key exists

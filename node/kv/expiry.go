@@ -8,8 +8,8 @@ import (
 // A record that expires is a tombstone from then on, with the same version: reads and conditions on every member treat
 // it as one. Each process takes the value out of its store later, on its own. See docs/decisions/0011-expiry.md.
 
-// Forever is a special value for Op.TTL that clears a key's expiry. Use it with operations that keep the existing
-// expiry by default, such as an increment.
+// Forever is a special value for Op.TTL that clears a key's expiry. It is needed only for operations that would
+// otherwise keep the key's existing expiry, such as an increment.
 const Forever time.Duration = -1
 
 // MaxTTL is the longest finite TTL.
@@ -18,8 +18,8 @@ const MaxTTL = 100 * 365 * 24 * time.Hour
 // Expiring reports whether the operation sets an expiry, that is, whether o.TTL or o.Expires is not zero.
 func (o *Op) Expiring() bool { return o.TTL != 0 || o.Expires != 0 }
 
-// KeepsExpiry reports whether the new value inherits the old value's expiry. It is always false for OpManifest, even
-// with IfVersion, because large values never expire.
+// KeepsExpiry reports whether the value that the operation writes inherits the expiry of the key's old value. A large
+// value that is split into blocks never expires, so KeepsExpiry is always false for OpManifest.
 func (o *Op) KeepsExpiry() bool {
 	return !o.Expiring() && o.Kind != OpManifest && (o.Kind > OpDelete || o.If == IfVersion)
 }

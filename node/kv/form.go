@@ -37,15 +37,16 @@ func ParseForm(s string) (Form, error) {
 // are stored under other keys, called pages. A client that overwrites a paged collection receives the old value in
 // Result.Replaced, and must delete the pages.
 const (
-	// Paged is the marker byte that starts the value of a paged collection.
+	// Paged is a marker byte for large collections. A large collection stores its elements under other keys, called
+	// pages. The value of the collection's own key then starts with this byte.
 	Paged = 2
-	// PagedID is the length in bytes of the identifier that follows the Paged marker. The identifier names the
-	// collection's pages.
+	// PagedID is the length in bytes of a large collection's page ID, which identifies the keys that hold the
+	// collection's elements. In the collection's value, the page ID follows the marker byte Paged.
 	PagedID = 8
 )
 
-// Pages returns the identifier of the pages that hold a paged collection's elements; see Paged. If the record's value
-// is not a paged collection, ok is false.
+// Pages returns the page ID of a large collection. A large collection stores its elements under other keys, called
+// pages, and the page ID identifies those keys. If the record does not hold such a collection, ok is false.
 func (r *Record) Pages() (name uint64, ok bool) {
 	if !paged(r.Form, r.Value) {
 		return 0, false
@@ -57,9 +58,9 @@ func paged(form Form, value []byte) bool {
 	return form != Plain && len(value) > PagedID && value[0] == Paged
 }
 
-// Frees reports whether overwriting r with the given record leaves unreferenced data behind: the blocks of a large
-// value, or the pages of a collection. Frees returns false if both records refer to the same blocks, which can happen
-// when a client imports data.
+// Frees reports whether overwriting r with the given record leaves data behind that must be deleted. Such data is
+// either the blocks of a large value or the pages of a large collection. Frees returns false if both records refer to
+// the same blocks, which can happen when a client imports data.
 func (r *Record) Frees(next *Record) bool {
 	if r.Manifest {
 		return !next.Manifest || !bytes.Equal(r.Value, next.Value)

@@ -9,8 +9,8 @@ import (
 // answers a retried request with the original outcome instead of executing the request again. The history is stored and
 // replicated as part of the record, so deduplication also works after the owner has changed.
 //
-// A key's history is empty until the key's first conditional operation. The first entry is the last write before that
-// conditional operation.
+// A key's history is empty until the key's first conditional operation. At that point, the history is initialized with
+// the write that preceded the conditional operation.
 //
 // The encoding is the same in memory, on disk and on the wire. It starts with one flag byte, whose lowest bit is set if
 // older outcomes were discarded. The outcomes follow, oldest first, with big-endian integers:
@@ -22,8 +22,8 @@ type History string
 type Outcome struct {
 	Request RequestID
 	Version Version // the version assigned to the write
-	Number  int64   // the Result.Number of the write
-	Existed bool    // the Result.Found of the write
+	Number  int64   // the new value after an increment, or the new length after an append or prepend
+	Existed bool    // true if the key existed before the write
 }
 
 // MaxOutcomes is the number of outcomes that a History keeps.
@@ -83,17 +83,18 @@ func (h History) outcome(at int) Outcome {
 	}
 }
 
-// Follows reports whether the history starts after version v and contains every write that was made since v. The caller
-// must not pass a version that is itself in the history.
+// Follows reports whether the history contains every write that was made after version v. The version v itself must not
+// be in the history.
 //
-// Follows returns false if the history is empty or has discarded outcomes. It also returns false if v is newer than the
-// oldest outcome. Such a version is missing from the history because it was assigned by an owner that had already been
-// replaced, and no client has seen it.
+// Follows returns false if the history is empty or has discarded old outcomes.
+//
+// Follows also returns false if v is newer than the oldest outcome in the history. In that case, v was assigned by an
+// owner that had already been replaced, so v never entered the history and no client has seen it.
 func (h History) Follows(v Version) bool {
 	return len(h) > 1 && !h.Lost() && !v.Newer(h.outcome(1).Version)
 }
 
-// With returns the history with o appended. If the history is full, the oldest outcome is discarded.
+// With returns the history with the given outcome appended. If the history is full, the oldest outcome is discarded.
 func (h History) With(o Outcome) History {
 	if h == "" {
 		h = "\x00"

@@ -13,8 +13,8 @@ import (
 // Lookup is the result of finding the virtual node that owns a ring position.
 type Lookup struct {
 	ID ring.ID
-	// Owner is the owning node's view of its neighbors. The view determines the node's key range, and Owner.Group returns
-	// the range's replica set.
+	// Owner describes the node that owns the position, together with that node's predecessor and successors. These
+	// neighbors determine the node's key range. Owner.Group returns the replica set of that range.
 	Owner ring.View
 	Hops  []Hop // every RPC of the lookup, in order
 }
@@ -22,11 +22,11 @@ type Lookup struct {
 // Hop is one RPC of a lookup.
 type Hop struct {
 	Node ring.Ref
-	// Covered is true if the node owns the position being looked up, or if the position lies within the node's successor
-	// list.
+	// Covered is true if the called node knew the owner of the position being looked up. That is the case if the node
+	// is the owner itself, or if the owner is in the node's successor list.
 	Covered bool
-	// RTT is the round-trip time of the RPC. In a recursive lookup, other nodes make RPCs on this server's behalf. If such
-	// an RPC succeeds, its RTT is 0. If it fails, its RTT is the time that the calling node waited.
+	// RTT is the round-trip time of the RPC. In a recursive lookup, some RPCs are made by other nodes. For those RPCs,
+	// RTT is 0 after a success, and after a failure it is the time that the calling node waited.
 	RTT time.Duration
 	Err error // why the node did not respond
 }
@@ -47,12 +47,13 @@ func ParseStyle(s string) (Style, error) {
 	return Style(i), nil
 }
 
-// Query is the request message of a recursive lookup (find_successor in [ToN] Fig. 5). Each node forwards the query
-// until the query reaches the owner. The owner responds directly to the server that started the lookup. A path of k
-// nodes therefore takes k+1 one-way delays, whereas an iterative lookup takes k round trips.
+// Query is the request message of a recursive lookup, which is the find_successor procedure in Fig. 5 of the Chord
+// paper. Each node forwards the query until the query reaches the owner. The owner responds directly to the server that
+// started the lookup. A path of k nodes therefore takes k+1 one-way delays, whereas an iterative lookup takes k round
+// trips.
 //
-// Deviation: in [ToN], the response travels back along the query's path. A node failure on that path can then lose the
-// response as well as the query.
+// Deviation: in the paper, the response travels back along the query's path. A direct response is safer, because it
+// cannot be lost when a node on that path fails.
 type Query struct {
 	// Number is the query's ID, which the response repeats. The originating server chooses the ID at random, so only
 	// servers that have seen the query can respond.
@@ -63,15 +64,15 @@ type Query struct {
 	Hops   []Hop  // the RPCs so far; RTT is set only for failed RPCs
 }
 
-// Arrival is the response to a Query.
+// Arrival is the response to a recursive lookup; see Query.
 type Arrival struct {
 	Number uint64
-	Owner  ring.View // the owner's view; zero if the query reached a node that had no route
+	Owner  ring.View // the owner and its neighbors; zero if the query reached a node that had no route
 	Hops   []Hop     // the query's hops, including the RPC to the owner
 }
 
-// ErrPassedOver is the Hop.Err of a node that a recursive lookup skipped because the node did not respond. Only the
-// previous node on the path knows the exact cause.
+// ErrPassedOver means that a recursive lookup skipped a node because the node did not respond. It appears in Hop.Err in
+// place of the exact cause, which only the previous node on the path knows.
 var ErrPassedOver = fmt.Errorf("%w: the lookup could not be forwarded to this virtual node, so the node was skipped", ErrUnreachable)
 
 // Avoid returns the nodes that failed to accept the query.
@@ -84,12 +85,12 @@ func (q *Query) Avoid() (ids []ring.ID) {
 	return ids
 }
 
-// Back measures how far the query has backtracked in search of the owner. A query is first sent to the presumed owner
-// according to a successor list. If that node is not the owner, the node passes the query back to its predecessor,
-// which becomes the presumed owner.
+// Back returns the number of hops that the query has spent backtracking in search of the owner.
 //
-// Back counts hops backward from the end of the query's path, as long as each hop either went to a presumed owner or
-// failed.
+// Backtracking happens when a successor list is out of date. The query is sent to the node that the list names as the
+// owner. If that node is not the owner, it passes the query back to its predecessor, which is the next presumed owner.
+//
+// Back counts the consecutive hops at the end of the query's path that either went to a presumed owner or failed.
 func (q *Query) Back() (n int) {
 	for i := len(q.Hops) - 1; i >= 0 && (q.Hops[i].Covered || q.Hops[i].Err != nil); i-- {
 		n++
@@ -100,9 +101,9 @@ func (q *Query) Back() (n int) {
 // Coordinate is a server's position in a network coordinate system. Peers use coordinates to estimate round-trip times.
 type Coordinate = vivaldi.Coordinate
 
-// Sighting is a server's network coordinate in the form in which it is gossiped: the Coordinate packed together with a
-// 24-bit hash of the server's address. Sightings let a server estimate the latency to most peers without having called
-// them. The estimates affect only which peer is asked first, never the result of a request.
+// Sighting is the compact form in which a server's network coordinate is gossiped. It packs the Coordinate together
+// with a 24-bit hash of the server's address. Gossiped coordinates let a server estimate its latency to most peers
+// without having called them. The estimates affect only which peer is asked first, never the result of a request.
 type Sighting uint64
 
 // NewSighting packs a server's address and network coordinate into a Sighting.

@@ -85,9 +85,9 @@ func (o *Op) Again(since time.Duration) {
 	o.Retry, o.Age = true, max(since, 1)
 }
 
-// Elapsed returns the time that has passed between the parameters since and now, where since is the start. Pass the
-// result to Op.Again when retrying a write. Both times must have a wall-clock and a monotonic reading, as the results
-// of time.Now do.
+// Elapsed returns the time between its first argument (the start) and its second argument (the current time). When you
+// retry a write, use Elapsed to calculate the write's age for Op.Again. Both times must have a wall-clock and a
+// monotonic reading, as the results of time.Now do.
 //
 // Elapsed measures the interval on both clocks and returns the larger result. Either clock can measure too little: the
 // wall clock can be set back, and the monotonic clock stops while the machine is suspended. Underestimating a write's
@@ -115,9 +115,9 @@ type Op struct {
 	// Strict makes an increment reject a stored number that is not in canonical form, such as "+5" or "007".
 	Strict bool
 
-	// Shrinks marks a put or transaction that reduces the amount of stored data, for example by popping an element from a
-	// collection. A store that is too full for other writes treats such a write like a delete: the store accepts the write
-	// until its emergency reserve is used up too.
+	// Shrinks marks a put or transaction that reduces the amount of stored data, for example by popping an element from
+	// a collection. A full store treats such a write like a delete. It keeps accepting the write for as long as it has
+	// space left in its emergency reserve.
 	Shrinks bool
 
 	If      Condition // precondition of a write
@@ -127,9 +127,9 @@ type Op struct {
 
 	// TTL makes the written value expire after a duration. At most one of TTL and Expires may be set.
 	//
-	// If neither is set, the expiry depends on the operation. An increment, append, prepend, or put with IfVersion keeps
-	// the key's existing expiry. Any other put clears the expiry. To clear the expiry in an operation that would keep it,
-	// set TTL to Forever.
+	// If neither is set, the expiry depends on the operation. Increments, appends and prepends keep the key's existing
+	// expiry. A put also keeps the expiry if its condition is IfVersion. Any other put clears the expiry. To clear the
+	// expiry in an operation that would keep it, set TTL to Forever.
 	TTL time.Duration
 	// Expires makes the written value expire at an absolute time, in Unix milliseconds. See TTL.
 	Expires int64
@@ -143,16 +143,17 @@ func (o *Op) Conditional() bool { return o.Kind > OpDelete || o.If != Always || 
 
 // Result is the outcome of a successful Op.
 type Result struct {
-	// Found is true after a get if the key exists. After a write, Found reports whether the key existed before the write,
-	// as far as the owner knew.
+	// Found reports whether the key exists. After a write, it reports whether the key existed before the write, as far
+	// as the key's owner knew.
 	Found  bool
 	Value  []byte // for get, the value; omitted if Op.Bare is set
 	Number int64  // for increment, the new value; for append and prepend, the new length in bytes
-	// Version is the version that a get has read or that a write was assigned. If a get finds that the key was deleted,
-	// Version is the version of the tombstone.
+	// Version is the version that a get has read, or the new version that a write has created. If a get finds that the
+	// key was deleted, Version is the version of the key's tombstone.
 	Version Version
-	// Expires is the value's expiry time in Unix milliseconds, or 0 if the value never expires. A get also sets Expires if
-	// the key's last value has already expired; see Expired. A write sets Expires if Op.TTL or Op.Expires was set.
+	// Expires is the value's expiry time in Unix milliseconds, or 0 if the value never expires. A get sets this field
+	// even if the value has already expired; see Result.Expired. A write sets this field if the write specified Op.TTL
+	// or Op.Expires.
 	Expires int64
 	Left    time.Duration // for get, the remaining TTL
 	Acks    int           // number of replicas, the owner included, that responded to the read or stored the write
@@ -161,14 +162,15 @@ type Result struct {
 	Form     Form   // for get, the value's data type
 	Size     int    // for get, the value's length in bytes, even with Op.Bare
 	Manifest bool   // for get, true if the value is the manifest of a large value
-	// Undone is set only in the results of a watch. It is true if the key's version is now older than the version that the
-	// watch last reported. The usual cause is that the ring was restored from a backup. If Version is zero, the cause may
-	// instead be that the key was deleted and its tombstone has since been purged.
+	// Undone tells a watcher that the key's version has gone backward, so that it is older than the version that the
+	// watch last reported. The usual cause is that the ring was restored from a backup. If Version is zero, the cause
+	// may instead be that the key was deleted and its tombstone has since been purged. Only watches set this field.
 	Undone bool
 	// Fresh is true if this attempt applied the write, and false if an earlier attempt had already applied it.
 	Fresh bool
-	// Replaced is the value that the write overwrote. It is set only if Fresh is true and the old value referred to the
-	// blocks of a large value or the pages of a collection.
+	// Replaced is the value that the write overwrote. It is set only if the old value referred to data under other
+	// keys, namely the blocks of a large value or the pages of a large collection. It is not set for a retry of a write
+	// that had already been applied.
 	Replaced []byte
 
 	// Owner is the virtual node that served the operation, and Arc is that node's key range. A client can cache both to
@@ -213,13 +215,13 @@ type PartAnswer struct {
 }
 
 // Exchanger is an optional extension of Peers that sends a batch of read and write requests to a replica in one
-// message. Each request is a Part and has its own ballot. Operations with the same replica set can therefore share
-// RPCs, even if their key ranges have different ballots.
+// message. Each request (a Part) carries its own ballot, which identifies the election that chose the owner of its
+// keys. One RPC can therefore serve several key ranges that have the same replica set.
 type Exchanger interface {
 	Peers
-	// Exchange sends the requests to a replica and returns one response per request. The replica handles a write request
-	// in the same way as a normal write in Peers.Apply, and handles a read request in the same way as Peers.Fetch. If the
-	// replica rejects the ballot of one request, it still executes the other requests.
+	// Exchange sends the requests to a replica and returns one response per request. The replica handles writes as
+	// described at Peers.Apply, and reads as described at Peers.Fetch. If the replica rejects one request because its
+	// ballot is outdated, it still executes the other requests.
 	Exchange(ctx context.Context, to Member, parts []Part) []PartAnswer
 }
 
@@ -229,24 +231,26 @@ type OwnedRange struct {
 	Arc ring.Arc
 }
 
-// Confirmer is an optional extension of Peers. It lets an owner ask a replica whether the owner's ballot is still
-// current. After this check, the owner can serve a read from its local store without fetching the record from other
-// replicas.
+// Confirmer is an optional extension of Peers. It lets the owner of a key range confirm with a replica that no newer
+// owner has been elected, much like ReadIndex in Raft. After this check, the owner can serve a read from its local
+// store without fetching the record from other replicas.
 type Confirmer interface {
 	Peers
-	// Confirm asks a replica whether the replica still accepts the owner's ballot for each of the given key ranges. In the
-	// result, refused[i] is true if the replica has promised a different ballot for ranges[i]. If the replica accepts all
-	// ballots, refused is nil.
+	// Confirm asks a replica whether it still recognizes the caller as the owner of the given key ranges. Each range
+	// comes with the ballot (election number) with which the caller was elected. In the result, refused[i] is true if
+	// the replica has promised a different ballot for ranges[i]. If the replica accepts all ballots, refused is nil.
 	//
 	// The error is ErrAnother, ErrNotReady or ErrInvalid. ErrInvalid means that the replica runs a release without this
 	// RPC.
 	Confirm(ctx context.Context, to Member, ranges []OwnedRange) (refused []bool, err error)
 }
 
-// PartBy helps to build a batch that has one Part per ballot. It returns the Part to which the caller should add the
-// records or keys for the given ballot. If the last Part in the slice already has that ballot, PartBy returns that
-// Part. Otherwise PartBy appends a new Part and returns it. PartBy looks only at the last Part, so finish adding
-// everything for one ballot before you start on the next ballot.
+// PartBy helps to build a batch of requests that is grouped by ballot, with one Part for each ballot. It returns the
+// Part to which the caller should add the records or keys for the given ballot.
+//
+// If the last Part in the slice already has that ballot, PartBy returns that Part. Otherwise PartBy appends a new Part
+// and returns it. Because PartBy looks only at the last Part, add everything for one ballot before you start on the
+// next ballot.
 func PartBy(parts *[]Part, ballot Ballot) *Part {
 	if last := len(*parts) - 1; last < 0 || (*parts)[last].By != ballot {
 		*parts = append(*parts, Part{By: ballot})

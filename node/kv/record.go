@@ -98,19 +98,19 @@ type Entry struct {
 	Hash    uint64 // the record's contribution to Summary.Hash; set only by Store.List
 }
 
-// Want is a request to read one key from a replica.
+// Want is a request to read one key from a replica; see Peers.Fetch.
 type Want struct {
 	Key []byte
 	// Have is the version that the caller already has. If the replica has the same version, the response omits the record.
 	Have Version
-	// Bare asks for the version only, so the response omits the record.
+	// Bare asks the replica to return only the key's version, without the record.
 	Bare bool
-	// Request is the request ID of a write that is being retried, or zero. If it is set, the replica also reports whether
-	// it remembers that write; see Found.Given.
+	// Request is set if the caller is retrying a write, and holds that write's request ID. The replica then also
+	// reports whether it remembers the write; see Found.Given.
 	Request RequestID
 	Age     time.Duration // time since the first attempt of the retried write; see Op.Age
-	// Clock is the time that the owner uses to decide whether the record has expired, in the format of Version.Time. It is
-	// 0 if the owner knows of no expiry for the record.
+	// Clock is the time against which the owner checks whether the record has expired. It has the format of
+	// Version.Time. Clock is 0 if the record has no expiry as far as the owner knows.
 	Clock uint64
 }
 
@@ -119,21 +119,22 @@ type Want struct {
 type Found struct {
 	Version Version
 	Record  Record
-	// Given is set if the caller asked about an earlier write in Want.Request, and the replica remembers that write. It is
-	// the version that was assigned to the write.
+	// Given is the version that was assigned to an earlier write. It is set only if the caller asked about that write
+	// (see Want.Request) and the replica remembers the write.
 	Given Version
-	// Title is set only in the response to a Fetch that carried no ballot. If the replica's data is in sync with an
-	// owner's data, Title is that owner's ballot. (Title is the former name of Ballot.)
+	// Title tells a caller that reads directly from a replica whether it may use the response. The field is set only if
+	// the Peers.Fetch request carried no ballot. It holds the ballot of the owner with which the replica's data is in
+	// sync. (Title is the former name of Ballot.)
 	//
-	// If Title is zero in such a response, the caller must send the read to the owner instead. The replica returns a zero
-	// Title if it has voted in a newer election, or if a membership change or a transaction may be in progress. It also
-	// returns a zero Title if the record may have expired or is not durable yet.
+	// If the field is zero, the caller must send the read to the owner instead. The replica returns zero if it has
+	// voted in a newer election, or if a membership change or a transaction may be in progress. It also returns zero if
+	// the record may have expired or is not durable yet.
 	Title Ballot
-	// Members is the size of the replica set. It is set only if Title is set.
+	// Members is the size of the replica set. It is set only if the Title field is not zero.
 	Members int
-	// Young is true if the replica may be too new to know the write that Want.Request identifies, because the replica may
-	// have joined after the write's first attempt. In that case, the write may have been applied even if the Given field
-	// is zero.
+	// Young matters only when the caller asks about an earlier write; see Want.Request. It is true if the replica may
+	// have joined after that write's first attempt, and so may never have seen the write. The write may then have been
+	// applied even though the replica does not remember it.
 	Young bool
 	// Busy is true if the replica is serving clients, so bulk transfers should slow down. If a response covers several
 	// keys, Busy is set only in the result for the first key.
@@ -152,8 +153,8 @@ type Summary struct {
 // Outline is a list of hashes that describes a server's records in a key range. Two replicas compare outlines to find
 // where they differ, without transferring keys.
 //
-// For a range with at most Detail.Records records, the outline has one hash per record, in ring order. A larger range
-// is split into subranges, and the outline has one Summary.Hash per subrange.
+// If the range holds few records (no more than the limit in Detail.Records), the outline has one hash per record, in
+// ring order. Otherwise the range is split into subranges, and the outline has one hash per subrange.
 type Outline struct {
 	// Split is true if Hashes has one hash per subrange, and false if it has one hash per record. The subranges are those
 	// that ring.Arc.Split returns.
@@ -161,14 +162,15 @@ type Outline struct {
 	Hashes []uint64
 }
 
-// Detail sets the resolution of an Outline.
+// Detail specifies how fine-grained the hashes in an Outline are. Replicas compare those hashes to find the records in
+// which they differ.
 type Detail struct {
 	Bits    int // a key range is split into 2^Bits subranges; Bits must be 2 or 4
 	Records int // a key range with at most this many records gets one hash per record
 }
 
-// Unnamed holds the hashes of some records that a peer stores in one key range. A caller passes the hashes to
-// Peers.Name to learn the keys of those records.
+// Unnamed lists records whose hashes the caller knows, but whose keys it does not know yet. The records belong to one
+// key range on a peer. Pass the list to Peers.Name to get their keys.
 type Unnamed struct {
 	Arc    ring.Arc
 	Hashes []uint64
@@ -186,8 +188,10 @@ func (e *Entry) Cursor() Cursor { return Cursor{Place: e.Place, Key: e.Key} }
 
 // The size limits of Peers.Outline.
 const (
-	// OutlineArcs is the maximum number of key ranges in one Peers.Outline request.
+	// OutlineArcs is the maximum number of key ranges in one call of Peers.Outline. Replicas use that RPC to compare
+	// hashes of their records.
 	OutlineArcs = 1024
-	// OutlineHashes is the maximum number of hashes in one Peers.Outline response.
+	// OutlineHashes is the maximum number of hashes in one response of Peers.Outline. Replicas use that RPC to compare
+	// hashes of their records.
 	OutlineHashes = 2048
 )

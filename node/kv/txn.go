@@ -18,11 +18,12 @@ const journals = "\x00chord.journal\x00"
 // Txn returns a transaction: one operation that applies all the given operations atomically. All keys must have the
 // same {tag}.
 //
-// A transaction may contain puts, deletes, touches and gets, each with an optional condition. A get returns no value,
-// and serves only to add its condition to the transaction.
+// A transaction may contain puts, deletes, touches and gets, each with an optional condition. Inside a transaction, a
+// get does not return a value. Use a get to make the transaction depend on a condition on a key that the transaction
+// does not write.
 //
-// If Op.Shrinks is true for every put, Txn also sets Op.Shrinks in the transaction. If the operations do not form a
-// valid transaction, the error wraps ErrInvalid.
+// If every put is marked as reducing the amount of stored data (Op.Shrinks), Txn marks the whole transaction in the
+// same way. If the operations do not form a valid transaction, the error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) {
 	if len(parts) == 0 {
 		return Op{}, fmt.Errorf("%w: the transaction has no operations", ErrInvalid)
@@ -36,9 +37,9 @@ func Txn(parts []Op) (Op, error) {
 // Config.MaxValueBytes.
 func MaxTxnBytes(maxValueBytes int) int { return 2 * maxValueBytes }
 
-// JournalOf returns the key of the journal that is used by transactions on the given key. All keys with the same {tag}
-// share one journal. A journal is an internal record that holds a transaction's writes until all of them are applied.
-// JournalOf returns nil for a key without a tag, because such a key cannot be part of a transaction.
+// JournalOf takes a user's key and returns the key of its transaction journal. A journal is an internal record that
+// holds a transaction's writes until all of them are applied. All keys with the same {tag} share one journal. JournalOf
+// returns nil for a key without a tag, because such a key cannot be part of a transaction.
 func JournalOf(key []byte) []byte {
 	if tag := ring.Tag(key); len(tag) < len(key) {
 		return append(append(append(make([]byte, 0, len(journals)+len(tag)+2), journals...), '{'), append(tag[:len(tag):len(tag)], '}')...)

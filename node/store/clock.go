@@ -136,20 +136,20 @@ func decodeClock(line []byte) (upTo time.Time, ok bool) {
 	return upTo, err == nil && string(encodeClock(upTo)) == string(line)
 }
 
-// Clock returns the saved upper bound on the timestamps of the versions that the server has assigned; see NoteClock and
-// EndClock. It returns the zero time if no bound has been saved.
+// Clock returns the saved high-water mark of the server's clock. No version that the server has assigned has a later
+// timestamp. Clock returns the zero time if no mark has been saved. See NoteClock and EndClock.
 func (d *Dir) Clock() time.Time {
 	d.clock.mu.Lock()
 	defer d.clock.mu.Unlock()
 	return d.clock.upTo
 }
 
-// NoteClock durably saves the given time as an upper bound on the timestamps of the versions that the server assigns.
-// Saving costs one disk sync. If the given time is not later than the bound that is already saved, NoteClock does
-// nothing. Errors wrap kv.ErrStore, kv.ErrStoreFull or kv.ErrClockSkew.
+// NoteClock durably saves a new high-water mark for the server's clock. The mark is an upper bound on the timestamps of
+// the versions that the server assigns. Saving costs one disk sync. If the given time is not later than the saved mark,
+// NoteClock does nothing. Errors wrap kv.ErrStore, kv.ErrStoreFull or kv.ErrClockSkew.
 func (d *Dir) NoteClock(upTo time.Time) error { return d.clock.note(upTo) }
 
-// EndClock replaces the upper bound that NoteClock has saved with the given time, but only if the given time is
-// earlier. Call EndClock at shutdown, once the server has stopped assigning versions. Without EndClock, the restarted
-// server would have to wait until its clock has passed the old bound.
+// EndClock lowers the saved high-water mark of the server's clock (see NoteClock) to the given time. It never raises
+// the mark. Call EndClock at shutdown, once the server has stopped assigning versions. A restarted server has to wait
+// until its clock has passed the mark, so a lower mark shortens that wait.
 func (d *Dir) EndClock(upTo time.Time) error { return d.clock.end(upTo) }

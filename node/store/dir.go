@@ -243,7 +243,7 @@ func (d *Dir) Cluster() ([16]byte, bool) {
 	return [16]byte(d.id.Cluster), d.id.Cluster != hexID{}
 }
 
-// Placement returns the cluster's key placement.
+// Placement returns the rule by which the cluster maps keys to ring positions.
 func (d *Dir) Placement() ring.Placement {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -253,7 +253,7 @@ func (d *Dir) Placement() ring.Placement {
 // SetCluster permanently stores the server's cluster ID. It is equivalent to SetRing(cluster, ring.BySHA256).
 func (d *Dir) SetCluster(cluster [16]byte) error { return d.SetRing(cluster, ring.BySHA256) }
 
-// SetRing permanently stores the server's cluster ID and key placement.
+// SetRing permanently stores the server's cluster ID, and the rule by which the cluster maps keys to ring positions.
 func (d *Dir) SetRing(cluster [16]byte, placement ring.Placement) error {
 	was, ok := d.Cluster()
 	if ok && was == cluster {
@@ -280,13 +280,13 @@ func (d *Dir) SetPeers(addrs []string) error {
 	return d.update(func(id *identity) { id.Peers = slices.Clone(addrs) })
 }
 
-// LastAlive returns the last time at which the server was known to be alive before the current start, as saved by
-// [Dir.Touch]. The time shows how long the server was down. It is zero for a new directory.
+// LastAlive returns the last time at which the server was known to be running before its current start. Use it to find
+// out how long the server was down. [Dir.Touch] saves this time. It is zero for a new directory.
 func (d *Dir) LastAlive() time.Time { return d.alive }
 
-// Contact returns LastAlive as a kv.Contact.
+// Contact returns the same time as [Dir.LastAlive], wrapped in a kv.Contact.
 //
-// Deprecated: a server may be down for any length of time.
+// Deprecated: a server may be down for any length of time, so it no longer needs this information to rejoin its ring.
 func (d *Dir) Contact() kv.Contact { return kv.Contact{Until: d.alive} }
 
 // Touch saves the given time as the last time at which the server was alive; see [Dir.LastAlive]. This costs two disk

@@ -71,12 +71,12 @@ func (p *Pebble) disown() error {
 	return nil
 }
 
-// WasAt returns the address that the given server had when this store was copied from it, for example by a backup. It
-// returns "" if the address is unknown.
+// WasAt returns a server's former address. Use it when this store is a copy of that server's store, such as a backup,
+// to learn the address that the server had when the copy was made. It returns "" if the address is unknown.
 //
 // WasAt finds the address in the replica sets that are part of the stored election state. If several replica sets
-// include the server, WasAt uses the one from the most recent election. That one is the most up to date, because a new
-// address is first recorded for the key ranges that the server owns.
+// include the server, WasAt uses the one from the most recent election. That replica set has the most recent address,
+// because a server's new address is recorded first in the key ranges that the server owns.
 func (p *Pebble) WasAt(id kv.Identity) (addr string) {
 	if p.Birth() != 0 {
 		return ""
@@ -189,9 +189,12 @@ func (p *Pebble) Deeds() ([]kv.Promise, error) {
 
 func byThrough(a, b kv.Promise) int { return a.Arc.Through.Compare(b.Arc.Through) }
 
-// SetDeeds updates the stored election state atomically. It deletes the promises whose key ranges end at the positions
-// listed in gone, and then stores each entry of the parameter promises. SetDeeds implements kv.Store. It works
-// even when the disk is too full for Apply, as long as the write-ahead log has space.
+// SetDeeds updates the stored election state atomically. The state consists of one kv.Promise per key range. SetDeeds
+// first deletes the promises whose key ranges end at the positions in the first argument. It then stores the promises
+// in the second argument.
+//
+// SetDeeds implements kv.Store. It works even when the disk is too full for Apply, as long as the write-ahead log has
+// space.
 func (p *Pebble) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	if err := p.usable(); err != nil {
 		return err

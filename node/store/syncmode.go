@@ -9,8 +9,8 @@ const (
 	// SyncAlways syncs before a write is acknowledged. Concurrent writes share a sync.
 	SyncAlways SyncMode = iota
 	// SyncInterval acknowledges writes immediately and syncs periodically, at the interval PebbleOptions.SyncEvery. A
-	// power loss or server crash can lose the writes that were acknowledged after the last completed sync began. That
-	// window is one interval plus the duration of a sync.
+	// power loss or server crash can therefore lose the most recent acknowledged writes. The window of loss is one
+	// interval plus the duration of a sync.
 	SyncInterval
 	// SyncNever leaves syncing to the operating system and to Pebble, which syncs a log file when it is full. Even a
 	// server crash can lose the last 32 KiB of writes, because Pebble passes its log to the operating system in blocks

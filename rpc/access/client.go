@@ -24,8 +24,9 @@ func RingOf(cert *x509.Certificate) string {
 // membership. When one of them is returned, the client has sent only the start of a TLS handshake, and no token or
 // data.
 var (
-	// ErrStranger means that the server is not a member of the ring that the client expects. Check the address and the
-	// token. [ErrPlaintext] and [OtherRingError] both match ErrStranger.
+	// ErrStranger means that the client could not verify the server's identity: the server is not a member of the ring
+	// that the client expects. Check the address and the token. [ErrPlaintext] and [OtherRingError] both match
+	// ErrStranger.
 	ErrStranger = errors.New("the server does not belong to this ring")
 	// ErrPlaintext means that the server does not use TLS. It matches ErrStranger.
 	ErrPlaintext error = plaintextError{}

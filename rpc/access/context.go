@@ -49,8 +49,8 @@ func Load(credential string) (*Pass, error) {
 
 // Choose is like [Load], but returns the whole [Context], including the server addresses.
 //
-// If credential and both environment variables are empty, Choose first looks for a saved context that lists one of the
-// given servers. If there is no such context, Choose returns the current context.
+// If no credential is given, either as an argument or in CHORD_CONTEXT or CHORD_TOKEN, Choose first looks for a saved
+// context that lists one of the given servers. If there is no such context, Choose returns the current context.
 func Choose(credential string, servers ...string) (*Context, error) {
 	if credential == "" {
 		credential = os.Getenv(ContextVariable)

@@ -232,8 +232,8 @@ func (c Contexts) save(s *Context) error {
 	return c.write(c.file(s.Name), append(text, '\n'))
 }
 
-// Learn replaces the server addresses in the file from which s was read. It changes nothing if that file has since been
-// removed, or now holds a different token.
+// Learn updates the server addresses of a saved context, by rewriting the file from which the context was read. It
+// changes nothing if that file has since been removed, or now holds a different token.
 func (c Contexts) Learn(s *Context, servers []string) error {
 	now, err := c.read(s.Name)
 	if err != nil || now.Token.Text() != s.Token.Text() {

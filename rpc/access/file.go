@@ -18,13 +18,13 @@ const FileName = "access.json"
 
 // File is the access control state that a server stores in its data directory. See [FileName].
 type File struct {
-	// Secrets holds the ring's secrets, starting with the one that signs and encrypts. It is empty if the server reads the
-	// secrets from a separate secret file.
+	// Secrets holds the ring's secrets. The first secret is the active one, which is used to sign and encrypt. The list
+	// is empty if the server reads its secrets from a separate secret file.
 	Secrets []Secret
 	// Names identifies the secrets that the server last used. See [Secret.Name].
 	Names []string
-	// Replaced is when the server last stopped accepting one of its secrets, in whole seconds. It is zero if that has
-	// never happened.
+	// Replaced is the time at which the server last retired a secret and stopped accepting it. The time is in whole
+	// seconds. It is zero if the server has never retired a secret.
 	Replaced time.Time
 	Revoked  []Revocation // revocations known to the server
 	Listen   string       // the server's last listen address, as HOST:PORT

@@ -16,8 +16,8 @@ type Role uint8
 const (
 	Nobody Role = iota // no access
 	Client             // reads and writes the keys that its grant covers
-	// Operator may use all keys and all administrative commands, but may not call the RPCs that servers send to each
-	// other.
+	// Operator is the role of an administrator. An operator may access all keys and run all administrative commands,
+	// but may not call the RPCs that servers send to each other.
 	Operator
 	Process // a server of the ring; a token with this role lets a server join
 )
@@ -39,7 +39,7 @@ type Grant struct {
 	All   Reach    // access to all keys, regardless of prefix
 }
 
-// Reach is a client's level of access to all keys, regardless of prefix.
+// Reach is the access that a client has to all keys, as opposed to the access that it is granted for specific prefixes.
 type Reach uint8
 
 // The levels of access to all keys. WriteAll includes read access.

@@ -14,8 +14,8 @@ import (
 // with any of the secrets.
 //
 // A packet consists of the byte 0xe1, the low byte of the day number, a random 12-byte nonce and the AES-256-GCM
-// ciphertext. The packet's first two bytes are authenticated as additional data, and so is the label that is passed to
-// Seal and Open, which identifies the ring.
+// ciphertext. The additional authenticated data consists of the packet's first two bytes and a label that identifies
+// the ring. The caller passes that label to Seal and Open.
 type Packets struct {
 	secrets []Secret
 	now     func() time.Time

@@ -15,7 +15,8 @@ type Revocation struct {
 	Before time.Time `json:"before"`
 }
 
-// CheckID returns an error if id is not a valid Revocation.Name.
+// CheckID validates the ID of a token holder, such as "client:web", for use in Revocation.Name. It returns an error if
+// the ID is invalid.
 func CheckID(id string) error {
 	role, name, _ := strings.Cut(id, ":")
 	if id == "" || (role == Client.String() || role == Operator.String()) && checkName(name) == nil {
@@ -57,8 +58,8 @@ func MergeRevocations(a, b []Revocation) []Revocation {
 	return slices.CompactFunc(all, func(a, b Revocation) bool { return a.Name == b.Name })
 }
 
-// Recall restores the revocations that were saved before a restart, and registers the callback save. Whenever the list
-// of revocations changes, the Guard passes the complete list to the callback, which should store it.
+// Recall restores the revocations that were saved before a restart, and registers a callback for saving them. Whenever
+// the list of revocations changes, the Guard passes the complete list to the callback, which should store it.
 func (g *Guard) Recall(revoked []Revocation, save func([]Revocation)) {
 	g.Revoke(revoked)
 	g.saving.Lock()

@@ -55,8 +55,9 @@ func (s Secret) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "secret %s",
 // Name returns 8 hexadecimal digits that identify the secret without revealing it.
 func (s Secret) Name() string { return hex.EncodeToString(s.derive("chord name")[:4]) }
 
-// ForNotes derives the secret hashing key for the self-check, a feature with which servers check their own responses
-// for consistency. The self-check's records, called notes, contain keyed hashes instead of the users' keys and values.
+// ForNotes derives the hashing key for the self-check, a feature with which servers check their own responses for
+// consistency. The self-check records keyed hashes of user keys and values, so that its records (called notes) do not
+// reveal user data.
 func (s Secret) ForNotes() []byte { return s.derive("chord notes") }
 
 // derive returns 32 bytes for one purpose.

@@ -24,8 +24,8 @@ func pagesOf(ctx context.Context, ring Ring) collection.Ring {
 // elements in a single value, encoded like a small collection. If r is not a large collection, Whole returns r
 // unchanged.
 //
-// The result is normally a consistent snapshot. If the collection has changed since r was read, the snapshot is newer
-// than r.
+// The result is normally a consistent snapshot. If the collection has changed since r was read, the snapshot shows the
+// newer state.
 //
 // If a hash, set or sorted set changes faster than Whole can read it, the result is not a snapshot. Each returned value
 // was current at some time, but the values of different elements may be from different times.
@@ -102,9 +102,9 @@ func inPieces(ask collection.Ring, key []byte, first node.Result) (node.Result, 
 // maxWhole is how many bytes of elements are in memory at most, as with collection.Whole.
 const maxWhole = 256 << 20
 
-// Spread splits a large collection into pages. If op is a put of a large collection, Spread stores the elements in
-// pages under separate keys, and returns a replacement for op: a put whose value only refers to the pages. The caller
-// must execute that put. For any other operation, Spread returns op unchanged.
+// Spread splits a large collection into pages. If op is a put of a large collection, Spread stores the elements under
+// separate keys, called pages. It then returns a new put, whose value contains only a reference to those pages. The
+// caller must execute the new put instead of op. For any other operation, Spread returns op unchanged.
 func Spread(ctx context.Context, ring Ring, op node.Op) (node.Op, error) {
 	if op.Kind != node.OpPut || op.Form == node.Plain || collection.Large(op.Value) {
 		return op, nil

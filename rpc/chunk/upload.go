@@ -20,8 +20,8 @@ import (
 // Uploaded is the result of an upload.
 type Uploaded struct {
 	Manifest *Manifest
-	// Result is the result of the final write, which stores the manifest under the user's key. Result.Replaced is set if
-	// some blocks of the key's previous value may not have been deleted.
+	// Result is the result of the upload's final write, which stores the list of blocks (the manifest) under the user's
+	// key. Result.Replaced is set if the upload may have failed to delete some blocks of the key's previous value.
 	Result node.Result
 	Known  int64 // bytes that an earlier, interrupted upload had already stored
 }

@@ -29,9 +29,11 @@ type Config struct {
 	ProbeInterval time.Duration
 	// ProbeTimeout is how long to wait for a direct probe before asking other members to probe indirectly.
 	ProbeTimeout time.Duration
-	// Suspicion is the multiplier for the suspicion timeout, which is the time that a suspected member has to prove
-	// that it is alive. The timeout is Suspicion × log10(members) probe intervals. If Suspicion is 3 or more, the timeout
-	// starts at six times that length, and is shortened once a second member also suspects the same member.
+	// Suspicion is the multiplier for the suspicion timeout. When a member is suspected of having failed, it has this
+	// much time to prove that it is alive. The timeout is Suspicion × log10(members) probe intervals.
+	//
+	// If Suspicion is 3 or more, the timeout is initially six times as long. It drops to the normal length once a
+	// second member confirms the suspicion.
 	Suspicion int
 	// SpreadInterval is the time between gossip messages. Nothing is sent while there are no updates.
 	SpreadInterval time.Duration
@@ -65,8 +67,8 @@ func DefaultConfig() Config { return PacedConfig(DefaultPace) }
 // PacedConfig returns a Config with the given probe interval, and with the other intervals scaled to match. The times
 // to detect a failure, to spread an update and to exchange full state are all proportional to the probe interval.
 //
-// A longer probe interval also lowers Retransmit, which controls how many times an update is resent, so an update is
-// more likely to miss a member:
+// The Retransmit setting controls how many times an update is resent. It is lower for longer probe intervals, which
+// makes an update more likely to miss a member:
 //   - Below 2 seconds, Retransmit is 4, as memberlist suggests.
 //   - From 2 seconds, Retransmit is 2. An update misses about 1 in 3,000 members in a cluster of 1,000, and 1 in 50 in
 //     a cluster of 20.
@@ -125,16 +127,16 @@ func (c Config) Validate() error {
 
 // Events holds the callbacks of a Gossip. Any field may be nil.
 //
-// Alive, Dead and Left run on their own goroutines and may block. Their context ends when the Gossip is closed. For
-// each member, only one of these callbacks runs at a time. If a member changes several times while a callback is
-// running, only the latest change is reported.
+// The callbacks named Alive, Dead and Left run on their own goroutines and may block. Their context ends when the
+// Gossip is closed. For each member, only one of these callbacks runs at a time. If a member changes several times
+// while a callback is running, only the latest change is reported.
 type Events struct {
 	// Alive is called when a member is discovered, comes back up, or changes its metadata.
 	Alive func(ctx context.Context, m Member)
 	// Dead is called when a member has stopped responding.
 	Dead func(ctx context.Context, m Member)
-	// Left is called when a member announces its shutdown. The field m.Stops is always true. If the member has left the
-	// ring permanently, m.Left is true as well.
+	// Left is called when a member announces its shutdown. In the argument, the field Member.Stops is always true. If
+	// the member has left the ring permanently, the field Member.Left is true as well.
 	Left func(ctx context.Context, m Member)
 	// Probed is called when a member responds to a probe. It receives the round-trip time and the member's network
 	// coordinate, which is used to estimate latencies between servers. The coordinate is zero if the member did not send
@@ -143,8 +145,8 @@ type Events struct {
 	// Place returns this server's network coordinate, from which other servers estimate their latency to it. The
 	// coordinate is sent in probe responses. Place must not block or call methods of the Gossip.
 	Place func() node.Coordinate
-	// Sightings returns the network coordinates of other servers, which are sent in a full state exchange. The argument
-	// newcomer is true if the exchange is part of a join. Sightings must not block.
+	// Sightings returns the network coordinates of other servers, to be sent to another member in a full state
+	// exchange. The argument is true if the exchange is part of a join. Sightings must not block.
 	Sightings func(newcomer bool) []node.Sighting
 	// Sighted is called with the network coordinates that another member sent in a full state exchange. Sighted must
 	// not block.
@@ -272,9 +274,8 @@ func (g *Gossip) Counts() *Counts { return &g.watch.counts }
 // while the server itself appears to be slow. While the score is 1, the server doubles its probe timeout.
 func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 
-// Leave announces that the server is shutting down, so that other members do not report it as failed. The parameter
-// permanent must be true if the server has left the ring permanently, and false if the server may restart with its
-// data.
+// Leave announces that the server is shutting down, so that other members do not report it as failed. Pass true as the
+// first argument if the server has left the ring permanently. Pass false if the server may restart with its data.
 //
 // Leave sends a shutdown notice directly to every member. It sends the notice three times, because packets can be lost.
 // Leave returns within the given timeout. It returns an error if a notice could not be sent.

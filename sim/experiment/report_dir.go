@@ -12,10 +12,11 @@ import (
 
 // Errors from opening a result directory. In both cases the directory is left unchanged.
 var (
-	// ErrForeign means that the directory contains files that this package did not write. Choose another directory.
+	// ErrForeign means that the output directory contains files that this package did not write. Choose another
+	// directory.
 	ErrForeign = errors.New("not a result directory")
-	// ErrOther means that the directory contains the results of a different run. Choose another directory, or call OpenDir
-	// with fresh set to true to replace the results.
+	// ErrOther means that the output directory already contains the results of a different run. Choose another
+	// directory, or replace those results by passing true as the last argument of OpenDir.
 	ErrOther = errors.New("the directory holds the results of another run")
 )
 
@@ -103,8 +104,8 @@ type Dir struct {
 	Path string
 	// Complete reports whether a run with the same settings and code has finished here.
 	Complete bool
-	// Outdated is set if OpenDir discarded earlier results because the code has changed. It names the commit that produced
-	// the discarded results.
+	// Outdated is set if OpenDir discarded earlier results because the code has changed since they were produced. It
+	// holds the commit that produced those results.
 	Outdated string
 	// Shortfall summarizes the failures in the saved report; see Report.Shortfall.
 	Shortfall string
@@ -113,8 +114,9 @@ type Dir struct {
 	files []string // of the earlier run
 }
 
-// OpenDir creates or reopens a result directory. If fresh is true, OpenDir discards any earlier results. Otherwise
-// OpenDir compares meta, which describes the new run, with the description saved by the earlier run.
+// OpenDir creates or reopens a result directory. The second argument describes the new run. If the last argument is
+// true, OpenDir discards any earlier results. Otherwise OpenDir compares the new run's description with the description
+// that the earlier run saved.
 //
 // If the settings and the code are the same, OpenDir keeps the results, so that an interrupted run can resume. If only
 // the code differs, OpenDir discards the results. If the settings differ, OpenDir returns ErrOther.

@@ -18,8 +18,8 @@ const (
 	settingSeeds    = "seeds"
 )
 
-// Sweep is a parameter sweep. Each axis lists values for one field of the Base scenario. The sweep runs every
-// combination of those values once per seed.
+// Sweep is a parameter sweep, which runs one base scenario with many different settings. Each axis of the sweep lists
+// the values to try for one field of the scenario. The sweep runs every combination of those values once per seed.
 type Sweep struct {
 	Base  sim.Scenario
 	Axes  []Sweeping
@@ -78,8 +78,8 @@ func (s Sweep) settings() int {
 	return n
 }
 
-// Points returns the number of runs in the sweep. Each run is called a point. If the sweep has n seeds, point i uses
-// seed First + i%n and combination number i/n of the axis values.
+// Points returns the number of runs in the sweep. Each run is called a point. Points are numbered so that the seed
+// varies fastest: with n seeds, point i uses the seed s.First + i%n, and combination number i/n of the axis values.
 func (s Sweep) Points() int { return s.settings() * s.seeds() }
 
 // values returns the values of a setting, one for each axis; the last axis changes fastest.
@@ -92,7 +92,8 @@ func (s Sweep) values(setting int) []string {
 	return values
 }
 
-// Scenario returns the scenario of a point. It returns the same errors as sim.ParseScenario.
+// Scenario returns the scenario for the run (point) with the given number. It returns the same errors as
+// sim.ParseScenario.
 func (s Sweep) Scenario(point int) (sim.Scenario, error) {
 	var changes []string
 	for i, v := range s.values(point / s.seeds()) {
@@ -135,7 +136,8 @@ func (s Sweep) checkGrid() error {
 	return nil
 }
 
-// Meta describes the sweep for its result directory. The caller fills in Command, Version, Commit, Go and Shard.
+// Meta returns the description of the sweep that is saved in its result directory. The caller must fill in the fields
+// Command, Version, Commit, Go and Shard.
 func (s Sweep) Meta() Meta {
 	list := []Setting{
 		{Name: settingScenario, Value: string(s.Base.YAML())},

@@ -16,8 +16,8 @@ import (
 // runsTable is the table of a sweep that has all of every run, in the order of the points.
 const runsTable = "runs"
 
-// Open opens the sweep's result directory, as OpenDir does. It also reuses the finished runs of earlier sweeps that
-// have the same scenario and axes and were run by the same build.
+// Open opens the sweep's result directory, as OpenDir does. It also reuses the finished runs of earlier sweeps. An
+// earlier sweep qualifies if it had the same scenario and axes, and was run by the same build.
 //
 // If the result directory already holds such a sweep with fewer seeds, Open extends that sweep. The trailing arguments
 // name other directories from which to reuse runs. Those directories may cover any range of seeds.

@@ -161,11 +161,13 @@ func checkShards(parts []part) (bad partErrors) {
 	return bad
 }
 
-// Merge combines the partial sweeps in the given result directories, and writes the combined result to the directory
-// named by the parameter out. The parameter fresh has the same meaning as in [OpenDir]. The parts are either the shards
-// of one sweep, or sweeps over consecutive seed ranges. The output is byte-identical to that of running the whole sweep
-// at once. Merge returns ErrParts if the parts do not form one complete sweep. It can also return the errors of
-// OpenDir.
+// Merge combines partial sweeps into one result. The first argument is the output directory. If the second argument is
+// true, Merge discards any earlier results in that directory. The remaining arguments are the result directories of the
+// partial sweeps.
+//
+// The partial sweeps must be either the shards of one sweep, or sweeps over consecutive seed ranges. The output is
+// byte-identical to that of running the whole sweep at once. Merge returns ErrParts if the inputs do not form one
+// complete sweep. It can also return the errors of [OpenDir].
 func Merge(out string, fresh bool, paths ...string) (*Dir, *Report, error) {
 	parts, err := readParts(paths)
 	if err != nil {

@@ -13,13 +13,13 @@ import (
 // Outcome is the result of one run (point) of a sweep.
 type Outcome struct {
 	Metrics []Value
-	// Failed describes the check that failed or was never active. It is empty if all checks passed. If a check failed,
-	// Metrics covers the run only up to the failure.
+	// Failed is empty if all checks passed. Otherwise it describes the check that failed or was never active. After a
+	// failed check, the metrics cover the run only up to the failure.
 	Failed   string `json:",omitempty"`
 	Checksum string // hash of all steps
 }
 
-// Value is a metric of an Outcome.
+// Value is the value of one metric in the result of a run; see [Outcome].
 type Value struct {
 	Name   string
 	Unit   string `json:",omitempty"`
@@ -40,13 +40,14 @@ func Values(metrics []Metric) []Value {
 	return out
 }
 
-// Shard is the part of a sweep that one machine runs. The field Of is the total number of shards. A shard contains
-// every run whose index i satisfies i % Of == Index. The zero Shard is the whole sweep.
+// Shard is the part of a sweep that one machine runs. Runs are assigned to shards round-robin: run i belongs to shard s
+// if i % s.Of == s.Index, where s.Of is the total number of shards. The zero Shard is the whole sweep.
 type Shard struct {
 	Index, Of int
 }
 
-// ParseShard parses I/N, with I from 0 to N-1.
+// ParseShard parses a shard in the form "I/N", where N is the number of shards and I is the shard's index, from 0 to
+// N-1.
 func ParseShard(text string) (Shard, error) {
 	i, n, ok := strings.Cut(text, "/")
 	index, err1 := strconv.Atoi(i)
@@ -57,7 +58,7 @@ func ParseShard(text string) (Shard, error) {
 	return Shard{index, of}, nil
 }
 
-// String returns I/N, or "" for the whole sweep.
+// String returns the shard's index and the number of shards in the form "I/N". It returns "" for the whole sweep.
 func (s Shard) String() string {
 	if s.Of == 0 {
 		return ""
@@ -81,8 +82,8 @@ func (s Shard) points(of int) []int {
 const sweepLabel = "point"
 
 // Run executes the sweep, using the given number of parallel workers. It saves each finished run in dir, and skips runs
-// that are already saved there. If ctx ends, Run returns ctx's error, and a later call resumes the sweep. The parameter
-// prepare is an optional function that may modify the simulator's options before each run.
+// that are already saved there. If ctx ends, Run returns ctx's error, and a later call resumes the sweep. The last
+// argument is an optional function that may modify the simulator's options before each run.
 //
 // If dir belongs to a shard, Run executes only that shard's runs and returns a nil report. Use Merge to build the
 // report from all shards.
