@@ -138,8 +138,10 @@ func TestDeadConnectionIsReplaced(t *testing.T) {
 			for err != nil && time.Since(began) < 10*time.Second {
 				err = call()
 			}
-			if took := time.Since(began); err != nil || took > 3*time.Second {
-				t.Errorf("got %v after %v, want success within 3s", err, took)
+			// Detection takes up to 3 s: two checks for silence and the ping's timeout. A client then waits for a random
+			// backoff before it retries.
+			if took := time.Since(began); err != nil || took > 5*time.Second {
+				t.Errorf("got %v after %v, want success within 5s", err, took)
 			}
 			if n := len(lis.frames()); n != 2 {
 				t.Errorf("got %d frames connections, want the dead one and its replacement", n)
