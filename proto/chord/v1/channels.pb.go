@@ -7,11 +7,12 @@
 package chordv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -181,7 +182,8 @@ func (x *RelayResponse) GetReceivers() []uint32 {
 	return nil
 }
 
-// Wants is a change to a server's subscriptions. Channels and pattern prefixes are represented by numbers.
+// Wants describes how a server's set of subscriptions has changed. Each channel or pattern prefix is represented by a
+// number.
 type Wants struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Since         uint64                 `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`            // the version that this change applies to; 0 for the empty set
@@ -472,15 +474,18 @@ func file_chord_v1_channels_proto_rawDescGZIP() []byte {
 	return file_chord_v1_channels_proto_rawDescData
 }
 
-var file_chord_v1_channels_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-var file_chord_v1_channels_proto_goTypes = []any{
-	(*RelayRequest)(nil),          // 0: chord.v1.RelayRequest
-	(*RelayResponse)(nil),         // 1: chord.v1.RelayResponse
-	(*Wants)(nil),                 // 2: chord.v1.Wants
-	(*Publication)(nil),           // 3: chord.v1.Publication
-	(*SubscriptionsRequest)(nil),  // 4: chord.v1.SubscriptionsRequest
-	(*SubscriptionsResponse)(nil), // 5: chord.v1.SubscriptionsResponse
-}
+var (
+	file_chord_v1_channels_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+	file_chord_v1_channels_proto_goTypes  = []any{
+		(*RelayRequest)(nil),          // 0: chord.v1.RelayRequest
+		(*RelayResponse)(nil),         // 1: chord.v1.RelayResponse
+		(*Wants)(nil),                 // 2: chord.v1.Wants
+		(*Publication)(nil),           // 3: chord.v1.Publication
+		(*SubscriptionsRequest)(nil),  // 4: chord.v1.SubscriptionsRequest
+		(*SubscriptionsResponse)(nil), // 5: chord.v1.SubscriptionsResponse
+	}
+)
+
 var file_chord_v1_channels_proto_depIdxs = []int32{
 	2, // 0: chord.v1.RelayRequest.wants:type_name -> chord.v1.Wants
 	3, // 1: chord.v1.RelayRequest.publications:type_name -> chord.v1.Publication

@@ -8,6 +8,7 @@ package chordv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -25,12 +26,14 @@ const (
 
 // ChannelServiceClient is the client API for ChannelService service.
 //
-// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to
+// https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // ChannelService carries pub/sub messages between servers.
 type ChannelServiceClient interface {
-	// Relay sends another server the caller's subscriptions, and the published messages that the other server's clients
-	// have subscribed to. A server has at most one Relay in flight to each other server.
+	// Relay sends pub/sub data to another server. The request carries the caller's subscriptions, and the published
+	// messages to which the other server's clients have subscribed. A server has at most one Relay call in flight to each
+	// other server.
 	Relay(ctx context.Context, in *RelayRequest, opts ...grpc.CallOption) (*RelayResponse, error)
 	// Subscriptions lists the subscriptions of the server's clients.
 	Subscriptions(ctx context.Context, in *SubscriptionsRequest, opts ...grpc.CallOption) (*SubscriptionsResponse, error)
@@ -70,8 +73,9 @@ func (c *channelServiceClient) Subscriptions(ctx context.Context, in *Subscripti
 //
 // ChannelService carries pub/sub messages between servers.
 type ChannelServiceServer interface {
-	// Relay sends another server the caller's subscriptions, and the published messages that the other server's clients
-	// have subscribed to. A server has at most one Relay in flight to each other server.
+	// Relay sends pub/sub data to another server. The request carries the caller's subscriptions, and the published
+	// messages to which the other server's clients have subscribed. A server has at most one Relay call in flight to each
+	// other server.
 	Relay(context.Context, *RelayRequest) (*RelayResponse, error)
 	// Subscriptions lists the subscriptions of the server's clients.
 	Subscriptions(context.Context, *SubscriptionsRequest) (*SubscriptionsResponse, error)
@@ -88,6 +92,7 @@ type UnimplementedChannelServiceServer struct{}
 func (UnimplementedChannelServiceServer) Relay(context.Context, *RelayRequest) (*RelayResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Relay not implemented")
 }
+
 func (UnimplementedChannelServiceServer) Subscriptions(context.Context, *SubscriptionsRequest) (*SubscriptionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Subscriptions not implemented")
 }

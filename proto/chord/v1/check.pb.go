@@ -7,11 +7,12 @@
 package chordv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -121,7 +122,7 @@ func (x *TellRequest) GetVersion() string {
 	return ""
 }
 
-// Lot holds the notes for one bucket of keys, numbered 0 to 64.
+// Lot holds the records of responses (notes) for one bucket of keys. The buckets are numbered from 0 to 64.
 type Lot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint32                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -190,8 +191,8 @@ func (x *Lot) GetNotes() []*AnswerNote {
 	return nil
 }
 
-// AnswerNote records one response; see proof.Note. Keys and values appear as hashes that cannot be computed outside the
-// ring.
+// AnswerNote records one response; see proof.Note. Keys and values are replaced by keyed hashes, which only the ring's
+// servers can compute.
 type AnswerNote struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           uint64                 `protobuf:"fixed64,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -400,7 +401,8 @@ func (x *TellResponse) GetFound() uint64 {
 	return 0
 }
 
-// CheckStatus summarizes the responses, its own and other servers', that a server has checked since it started.
+// CheckStatus summarizes the responses that a server has checked since it started. A server checks both its own
+// responses and those of other servers.
 type CheckStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Answers       uint64                 `protobuf:"varint,1,opt,name=answers,proto3" json:"answers,omitempty"`
@@ -621,15 +623,18 @@ func file_chord_v1_check_proto_rawDescGZIP() []byte {
 	return file_chord_v1_check_proto_rawDescData
 }
 
-var file_chord_v1_check_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-var file_chord_v1_check_proto_goTypes = []any{
-	(*TellRequest)(nil),  // 0: chord.v1.TellRequest
-	(*Lot)(nil),          // 1: chord.v1.Lot
-	(*AnswerNote)(nil),   // 2: chord.v1.AnswerNote
-	(*TellResponse)(nil), // 3: chord.v1.TellResponse
-	(*CheckStatus)(nil),  // 4: chord.v1.CheckStatus
-	(*WrongAnswer)(nil),  // 5: chord.v1.WrongAnswer
-}
+var (
+	file_chord_v1_check_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+	file_chord_v1_check_proto_goTypes  = []any{
+		(*TellRequest)(nil),  // 0: chord.v1.TellRequest
+		(*Lot)(nil),          // 1: chord.v1.Lot
+		(*AnswerNote)(nil),   // 2: chord.v1.AnswerNote
+		(*TellResponse)(nil), // 3: chord.v1.TellResponse
+		(*CheckStatus)(nil),  // 4: chord.v1.CheckStatus
+		(*WrongAnswer)(nil),  // 5: chord.v1.WrongAnswer
+	}
+)
+
 var file_chord_v1_check_proto_depIdxs = []int32{
 	1, // 0: chord.v1.TellRequest.lots:type_name -> chord.v1.Lot
 	2, // 1: chord.v1.Lot.notes:type_name -> chord.v1.AnswerNote

@@ -8,6 +8,7 @@ package chordv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -24,12 +25,14 @@ const (
 
 // CheckServiceClient is the client API for CheckService service.
 //
-// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to
+// https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// CheckService supports the ring's self-check. Servers record their responses for a sample of keys, and send the notes
-// for each key to one server, the checker, which looks for contradictions.
+// CheckService supports the self-check, with which a ring verifies its own responses. Each server records its responses
+// for a sample of keys. These records are called notes. All notes for one key are sent to the same server, called the
+// checker, which looks for contradictions between them.
 type CheckServiceClient interface {
-	// Tell delivers notes to the checker.
+	// Tell delivers records of the caller's responses (notes) to the server that checks them.
 	Tell(ctx context.Context, in *TellRequest, opts ...grpc.CallOption) (*TellResponse, error)
 }
 
@@ -55,10 +58,11 @@ func (c *checkServiceClient) Tell(ctx context.Context, in *TellRequest, opts ...
 // All implementations must embed UnimplementedCheckServiceServer
 // for forward compatibility.
 //
-// CheckService supports the ring's self-check. Servers record their responses for a sample of keys, and send the notes
-// for each key to one server, the checker, which looks for contradictions.
+// CheckService supports the self-check, with which a ring verifies its own responses. Each server records its responses
+// for a sample of keys. These records are called notes. All notes for one key are sent to the same server, called the
+// checker, which looks for contradictions between them.
 type CheckServiceServer interface {
-	// Tell delivers notes to the checker.
+	// Tell delivers records of the caller's responses (notes) to the server that checks them.
 	Tell(context.Context, *TellRequest) (*TellResponse, error)
 	mustEmbedUnimplementedCheckServiceServer()
 }

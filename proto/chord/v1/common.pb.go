@@ -14,11 +14,12 @@
 package chordv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -203,10 +204,12 @@ type Record struct {
 	Version   *Version               `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	Tombstone bool                   `protobuf:"varint,4,opt,name=tombstone,proto3" json:"tombstone,omitempty"`
 	Request   []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"` // request ID of the write: 16 bytes or empty
-	// Outcomes of the latest conditional operations on the key, if any; see node.History. A server that does not know
-	// this field drops it, so every server must support it before clients send conditional operations.
+	// The outcomes of the key's latest writes, which are used to deduplicate retries of conditional operations; see
+	// node.History. Older servers drop this field, so all servers must support it before clients send conditional
+	// operations.
 	History []byte `protobuf:"bytes,6,opt,name=history,proto3" json:"history,omitempty"`
-	// Time from which the record counts as a tombstone; 0 for never. Like history, it requires support from every server.
+	// The expiry time, after which the record counts as a tombstone. 0 means that the record never expires. All servers
+	// must support this field before clients set an expiry.
 	Expires       int64  `protobuf:"varint,7,opt,name=expires,proto3" json:"expires,omitempty"`
 	Manifest      bool   `protobuf:"varint,8,opt,name=manifest,proto3" json:"manifest,omitempty"` // the value is the manifest of a large value
 	Flags         uint64 `protobuf:"varint,9,opt,name=flags,proto3" json:"flags,omitempty"`       // opaque flags set by the put
@@ -318,8 +321,9 @@ func (x *Record) GetForm() uint32 {
 // Conflict explains why a conditional operation was not applied.
 type Conflict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 key exists, 2 key is missing, 3 version differs, 4 not an integer, 5 overflow, 6 the condition failed on the
-	// first attempt, 7 the value is stored in blocks, 8 wrong data type.
+	// The reason for the conflict. 1: the key exists. 2: the key is missing. 3: the version differs. 4: the value is not
+	// an integer. 5: the result overflows. 6: the request is a retry whose condition failed on the first attempt. 7: the
+	// value is stored in blocks. 8: the value has the wrong data type.
 	Kind          uint32   `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Found         bool     `protobuf:"varint,2,opt,name=found,proto3" json:"found,omitempty"`    // whether the key exists
 	Version       *Version `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"` // of the value or the deletion; unset if the key was never written
@@ -625,16 +629,19 @@ func file_chord_v1_common_proto_rawDescGZIP() []byte {
 	return file_chord_v1_common_proto_rawDescData
 }
 
-var file_chord_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
-var file_chord_v1_common_proto_goTypes = []any{
-	(*Ref)(nil),       // 0: chord.v1.Ref
-	(*Arc)(nil),       // 1: chord.v1.Arc
-	(*Version)(nil),   // 2: chord.v1.Version
-	(*Record)(nil),    // 3: chord.v1.Record
-	(*Conflict)(nil),  // 4: chord.v1.Conflict
-	(*ClosedArc)(nil), // 5: chord.v1.ClosedArc
-	(*ItemError)(nil), // 6: chord.v1.ItemError
-}
+var (
+	file_chord_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+	file_chord_v1_common_proto_goTypes  = []any{
+		(*Ref)(nil),       // 0: chord.v1.Ref
+		(*Arc)(nil),       // 1: chord.v1.Arc
+		(*Version)(nil),   // 2: chord.v1.Version
+		(*Record)(nil),    // 3: chord.v1.Record
+		(*Conflict)(nil),  // 4: chord.v1.Conflict
+		(*ClosedArc)(nil), // 5: chord.v1.ClosedArc
+		(*ItemError)(nil), // 6: chord.v1.ItemError
+	}
+)
+
 var file_chord_v1_common_proto_depIdxs = []int32{
 	2, // 0: chord.v1.Record.version:type_name -> chord.v1.Version
 	2, // 1: chord.v1.Conflict.version:type_name -> chord.v1.Version

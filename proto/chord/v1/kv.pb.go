@@ -7,11 +7,12 @@
 package chordv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -138,7 +139,8 @@ func (ChangeKind) EnumDescriptor() ([]byte, []int) {
 	return file_chord_v1_kv_proto_rawDescGZIP(), []int{1}
 }
 
-// Condition must hold for a change to apply. Otherwise nothing changes, and the call fails with CONDITION.
+// Condition is a precondition of a change. If the condition does not hold, nothing changes, and the call fails with the
+// reason CONDITION.
 type Condition int32
 
 const (
@@ -358,7 +360,8 @@ func (x *WatchPrefixRequest) GetPrefix() []byte {
 type WatchPrefixResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Entries []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // an entry without a version means that the value has expired
-	// The listing of existing keys is complete. The server lists them at the start, and again if the caller falls behind.
+	// True once the server has listed all existing keys. The server lists the keys when the watch starts, and lists them
+	// again if the caller falls behind.
 	Listed        bool     `protobuf:"varint,2,opt,name=listed,proto3" json:"listed,omitempty"`
 	Around        []string `protobuf:"bytes,3,rep,name=around,proto3" json:"around,omitempty"`   // addresses of this server and its neighbors; sent first and after each change
 	Cluster       []byte   `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"` // 16 bytes, sent with around; it changes when the ring is restored from a backup
@@ -926,7 +929,8 @@ func (x *DeleteResponse) GetFresh() bool {
 	return false
 }
 
-// The fields that a ChangeRequest shares with PutRequest have the same meaning.
+// ChangeRequest is the request of KVService.Change. Fields that also appear in PutRequest have the same meaning as they
+// do there.
 type ChangeRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Key       []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -940,8 +944,9 @@ type ChangeRequest struct {
 	Version   *Version               `protobuf:"bytes,9,opt,name=version,proto3" json:"version,omitempty"`     // for CONDITION_IF_VERSION
 	Add       int64                  `protobuf:"zigzag64,10,opt,name=add,proto3" json:"add,omitempty"`         // for an increment: the amount
 	Initial   int64                  `protobuf:"zigzag64,11,opt,name=initial,proto3" json:"initial,omitempty"` // for an increment: the starting value of a missing key
-	// TTL of the result, or -1 for no expiry. If both ttl_ns and expires are 0, an increment, append, prepend or put with
-	// CONDITION_IF_VERSION keeps the expiry, and any other put clears it.
+	// The key's new TTL in nanoseconds, or -1 for no expiry. If both this field and the "expires" field are 0, the expiry
+	// depends on the operation. Increments, appends and prepends keep the key's existing expiry. A put also keeps the
+	// expiry if its condition is CONDITION_IF_VERSION. Any other put clears the expiry.
 	TtlNs         int64  `protobuf:"zigzag64,12,opt,name=ttl_ns,json=ttlNs,proto3" json:"ttl_ns,omitempty"`
 	Expires       int64  `protobuf:"varint,13,opt,name=expires,proto3" json:"expires,omitempty"` // absolute expiry time; 0 to use ttl_ns
 	Flags         uint64 `protobuf:"varint,14,opt,name=flags,proto3" json:"flags,omitempty"`     // for a put: opaque flags stored with the value
@@ -1209,8 +1214,9 @@ func (x *ChangeResponse) GetFresh() bool {
 	return false
 }
 
-// Served names the key's owner and its key range, so that the client can route later operations directly. Responses to
-// direct operations omit it unless want_served is set.
+// Served names the key's owner and that owner's key range, so that the client can send later operations directly to the
+// owner. If the request set the "direct" field, the response includes this message only if the call also set
+// "want_served".
 type Served struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Owner         *Ref                   `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -1275,8 +1281,9 @@ type OpCall struct {
 	//	*OpCall_Change
 	Op         isOpCall_Op `protobuf_oneof:"op"`
 	WantServed bool        `protobuf:"varint,7,opt,name=want_served,json=wantServed,proto3" json:"want_served,omitempty"` // include served even in the reply to a direct operation, as a forwarding server needs
-	// For a get, put or delete of a block or upload record: the key of the large value that it belongs to. The server
-	// verifies that, and then checks the token's permissions against this key instead. Older servers ignore the field.
+	// Set only for operations on the internal keys of a large value, which hold its blocks and its upload record. The
+	// field holds the user's key under which the large value is stored. The server verifies that the internal key belongs
+	// to the user's key, and then checks the token's permissions against the user's key. Older servers ignore the field.
 	LargeValueKey []byte `protobuf:"bytes,8,opt,name=large_value_key,json=largeValueKey,proto3" json:"large_value_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1803,34 +1810,37 @@ func file_chord_v1_kv_proto_rawDescGZIP() []byte {
 	return file_chord_v1_kv_proto_rawDescData
 }
 
-var file_chord_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_chord_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
-var file_chord_v1_kv_proto_goTypes = []any{
-	(Level)(0),                  // 0: chord.v1.Level
-	(ChangeKind)(0),             // 1: chord.v1.ChangeKind
-	(Condition)(0),              // 2: chord.v1.Condition
-	(*GetRequest)(nil),          // 3: chord.v1.GetRequest
-	(*WatchRequest)(nil),        // 4: chord.v1.WatchRequest
-	(*WatchPrefixRequest)(nil),  // 5: chord.v1.WatchPrefixRequest
-	(*WatchPrefixResponse)(nil), // 6: chord.v1.WatchPrefixResponse
-	(*GetResponse)(nil),         // 7: chord.v1.GetResponse
-	(*PutRequest)(nil),          // 8: chord.v1.PutRequest
-	(*PutResponse)(nil),         // 9: chord.v1.PutResponse
-	(*DeleteRequest)(nil),       // 10: chord.v1.DeleteRequest
-	(*DeleteResponse)(nil),      // 11: chord.v1.DeleteResponse
-	(*ChangeRequest)(nil),       // 12: chord.v1.ChangeRequest
-	(*ChangeResponse)(nil),      // 13: chord.v1.ChangeResponse
-	(*Served)(nil),              // 14: chord.v1.Served
-	(*OpCall)(nil),              // 15: chord.v1.OpCall
-	(*OpReply)(nil),             // 16: chord.v1.OpReply
-	(*OpBatch)(nil),             // 17: chord.v1.OpBatch
-	(*OpBatchReply)(nil),        // 18: chord.v1.OpBatchReply
-	(*Version)(nil),             // 19: chord.v1.Version
-	(*Entry)(nil),               // 20: chord.v1.Entry
-	(*Ref)(nil),                 // 21: chord.v1.Ref
-	(*Arc)(nil),                 // 22: chord.v1.Arc
-	(*ItemError)(nil),           // 23: chord.v1.ItemError
-}
+var (
+	file_chord_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+	file_chord_v1_kv_proto_msgTypes  = make([]protoimpl.MessageInfo, 16)
+	file_chord_v1_kv_proto_goTypes   = []any{
+		Level(0),                    // 0: chord.v1.Level
+		ChangeKind(0),               // 1: chord.v1.ChangeKind
+		Condition(0),                // 2: chord.v1.Condition
+		(*GetRequest)(nil),          // 3: chord.v1.GetRequest
+		(*WatchRequest)(nil),        // 4: chord.v1.WatchRequest
+		(*WatchPrefixRequest)(nil),  // 5: chord.v1.WatchPrefixRequest
+		(*WatchPrefixResponse)(nil), // 6: chord.v1.WatchPrefixResponse
+		(*GetResponse)(nil),         // 7: chord.v1.GetResponse
+		(*PutRequest)(nil),          // 8: chord.v1.PutRequest
+		(*PutResponse)(nil),         // 9: chord.v1.PutResponse
+		(*DeleteRequest)(nil),       // 10: chord.v1.DeleteRequest
+		(*DeleteResponse)(nil),      // 11: chord.v1.DeleteResponse
+		(*ChangeRequest)(nil),       // 12: chord.v1.ChangeRequest
+		(*ChangeResponse)(nil),      // 13: chord.v1.ChangeResponse
+		(*Served)(nil),              // 14: chord.v1.Served
+		(*OpCall)(nil),              // 15: chord.v1.OpCall
+		(*OpReply)(nil),             // 16: chord.v1.OpReply
+		(*OpBatch)(nil),             // 17: chord.v1.OpBatch
+		(*OpBatchReply)(nil),        // 18: chord.v1.OpBatchReply
+		(*Version)(nil),             // 19: chord.v1.Version
+		(*Entry)(nil),               // 20: chord.v1.Entry
+		(*Ref)(nil),                 // 21: chord.v1.Ref
+		(*Arc)(nil),                 // 22: chord.v1.Arc
+		(*ItemError)(nil),           // 23: chord.v1.ItemError
+	}
+)
+
 var file_chord_v1_kv_proto_depIdxs = []int32{
 	0,  // 0: chord.v1.GetRequest.level:type_name -> chord.v1.Level
 	19, // 1: chord.v1.WatchRequest.after:type_name -> chord.v1.Version

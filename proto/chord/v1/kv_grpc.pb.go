@@ -8,6 +8,7 @@ package chordv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -30,10 +31,11 @@ const (
 
 // KVServiceClient is the client API for KVService service.
 //
-// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to
+// https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// KVService reads and writes keys. Any server accepts any key and forwards the operation to the key's owner, unless the
-// request sets direct.
+// KVService reads and writes keys. Any server accepts any key and forwards the operation to the key's owner. To disable
+// forwarding, set the request's field named "direct".
 type KVServiceClient interface {
 	// Get reads a key.
 	Get(ctx context.Context, in *GetRequest, opts ...grpc.CallOption) (*GetResponse, error)
@@ -47,14 +49,15 @@ type KVServiceClient interface {
 	// Batch carries many concurrent operations in few messages. Replies can arrive in any order and are matched by
 	// sequence number.
 	Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[OpBatch, OpBatchReply], error)
-	// Watch streams the results of quorum reads of a key: first the current state, if it is newer than the given version,
-	// and then each change. Changes in quick succession may be coalesced into the last one. The response headers signal
-	// that the watch has started. The stream ends when the caller cancels it, the server stops, or the server does not
-	// own the key (NOT_OWNER).
+	// Watch streams the changes of a key. Each message is the result of a quorum read. The stream starts with the key's
+	// current state, if that state is newer than the version in the request. If the key changes quickly, the stream may
+	// skip all but the latest change. The server sends the response headers as soon as the watch has started. The stream
+	// ends when the caller cancels it, the server stops, or the server does not own the key (NOT_OWNER).
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetResponse], error)
-	// WatchPrefix streams the keys and versions, but not the values, that this server stores under a prefix, whether or
-	// not it owns them. It lists the existing keys and then reports each write. To watch a prefix across the ring, call
-	// WatchPrefix on every server and read each key whose version is new.
+	// WatchPrefix streams the keys with a given prefix that this server stores, including keys that it does not own. The
+	// stream carries keys and versions, but no values. It lists the existing keys and then reports each write. To watch a
+	// prefix across the whole ring, call WatchPrefix on every server, and read a key whenever a new version of it is
+	// reported.
 	WatchPrefix(ctx context.Context, in *WatchPrefixRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchPrefixResponse], error)
 }
 
@@ -116,7 +119,8 @@ func (c *kVServiceClient) Batch(ctx context.Context, opts ...grpc.CallOption) (g
 	return x, nil
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
+// stream type by name.
 type KVService_BatchClient = grpc.BidiStreamingClient[OpBatch, OpBatchReply]
 
 func (c *kVServiceClient) Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetResponse], error) {
@@ -135,7 +139,8 @@ func (c *kVServiceClient) Watch(ctx context.Context, in *WatchRequest, opts ...g
 	return x, nil
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
+// stream type by name.
 type KVService_WatchClient = grpc.ServerStreamingClient[GetResponse]
 
 func (c *kVServiceClient) WatchPrefix(ctx context.Context, in *WatchPrefixRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchPrefixResponse], error) {
@@ -154,15 +159,16 @@ func (c *kVServiceClient) WatchPrefix(ctx context.Context, in *WatchPrefixReques
 	return x, nil
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
+// stream type by name.
 type KVService_WatchPrefixClient = grpc.ServerStreamingClient[WatchPrefixResponse]
 
 // KVServiceServer is the server API for KVService service.
 // All implementations must embed UnimplementedKVServiceServer
 // for forward compatibility.
 //
-// KVService reads and writes keys. Any server accepts any key and forwards the operation to the key's owner, unless the
-// request sets direct.
+// KVService reads and writes keys. Any server accepts any key and forwards the operation to the key's owner. To disable
+// forwarding, set the request's field named "direct".
 type KVServiceServer interface {
 	// Get reads a key.
 	Get(context.Context, *GetRequest) (*GetResponse, error)
@@ -176,14 +182,15 @@ type KVServiceServer interface {
 	// Batch carries many concurrent operations in few messages. Replies can arrive in any order and are matched by
 	// sequence number.
 	Batch(grpc.BidiStreamingServer[OpBatch, OpBatchReply]) error
-	// Watch streams the results of quorum reads of a key: first the current state, if it is newer than the given version,
-	// and then each change. Changes in quick succession may be coalesced into the last one. The response headers signal
-	// that the watch has started. The stream ends when the caller cancels it, the server stops, or the server does not
-	// own the key (NOT_OWNER).
+	// Watch streams the changes of a key. Each message is the result of a quorum read. The stream starts with the key's
+	// current state, if that state is newer than the version in the request. If the key changes quickly, the stream may
+	// skip all but the latest change. The server sends the response headers as soon as the watch has started. The stream
+	// ends when the caller cancels it, the server stops, or the server does not own the key (NOT_OWNER).
 	Watch(*WatchRequest, grpc.ServerStreamingServer[GetResponse]) error
-	// WatchPrefix streams the keys and versions, but not the values, that this server stores under a prefix, whether or
-	// not it owns them. It lists the existing keys and then reports each write. To watch a prefix across the ring, call
-	// WatchPrefix on every server and read each key whose version is new.
+	// WatchPrefix streams the keys with a given prefix that this server stores, including keys that it does not own. The
+	// stream carries keys and versions, but no values. It lists the existing keys and then reports each write. To watch a
+	// prefix across the whole ring, call WatchPrefix on every server, and read a key whenever a new version of it is
+	// reported.
 	WatchPrefix(*WatchPrefixRequest, grpc.ServerStreamingServer[WatchPrefixResponse]) error
 	mustEmbedUnimplementedKVServiceServer()
 }
@@ -198,21 +205,27 @@ type UnimplementedKVServiceServer struct{}
 func (UnimplementedKVServiceServer) Get(context.Context, *GetRequest) (*GetResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Get not implemented")
 }
+
 func (UnimplementedKVServiceServer) Put(context.Context, *PutRequest) (*PutResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Put not implemented")
 }
+
 func (UnimplementedKVServiceServer) Delete(context.Context, *DeleteRequest) (*DeleteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Delete not implemented")
 }
+
 func (UnimplementedKVServiceServer) Change(context.Context, *ChangeRequest) (*ChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Change not implemented")
 }
+
 func (UnimplementedKVServiceServer) Batch(grpc.BidiStreamingServer[OpBatch, OpBatchReply]) error {
 	return status.Error(codes.Unimplemented, "method Batch not implemented")
 }
+
 func (UnimplementedKVServiceServer) Watch(*WatchRequest, grpc.ServerStreamingServer[GetResponse]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
 }
+
 func (UnimplementedKVServiceServer) WatchPrefix(*WatchPrefixRequest, grpc.ServerStreamingServer[WatchPrefixResponse]) error {
 	return status.Error(codes.Unimplemented, "method WatchPrefix not implemented")
 }
@@ -313,7 +326,8 @@ func _KVService_Batch_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(KVServiceServer).Batch(&grpc.GenericServerStream[OpBatch, OpBatchReply]{ServerStream: stream})
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
+// stream type by name.
 type KVService_BatchServer = grpc.BidiStreamingServer[OpBatch, OpBatchReply]
 
 func _KVService_Watch_Handler(srv interface{}, stream grpc.ServerStream) error {
@@ -324,7 +338,8 @@ func _KVService_Watch_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(KVServiceServer).Watch(m, &grpc.GenericServerStream[WatchRequest, GetResponse]{ServerStream: stream})
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
+// stream type by name.
 type KVService_WatchServer = grpc.ServerStreamingServer[GetResponse]
 
 func _KVService_WatchPrefix_Handler(srv interface{}, stream grpc.ServerStream) error {
@@ -335,7 +350,8 @@ func _KVService_WatchPrefix_Handler(srv interface{}, stream grpc.ServerStream) e
 	return srv.(KVServiceServer).WatchPrefix(m, &grpc.GenericServerStream[WatchPrefixRequest, WatchPrefixResponse]{ServerStream: stream})
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
+// stream type by name.
 type KVService_WatchPrefixServer = grpc.ServerStreamingServer[WatchPrefixResponse]
 
 // KVService_ServiceDesc is the grpc.ServiceDesc for KVService service.

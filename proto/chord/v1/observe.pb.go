@@ -7,11 +7,12 @@
 package chordv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -245,7 +246,8 @@ func (x *ObserveResponse) GetKnown() []*Acquaintance {
 	return nil
 }
 
-// Happening is an event on a server, as in the dashboard's API. Which fields are set depends on kind.
+// Happening is an event that occurred on a server. It corresponds to an event in the dashboard's API. The kind of event
+// determines which fields are set.
 type Happening struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
@@ -527,7 +529,8 @@ func (x *Sample) GetFreeBytes() int64 {
 	return 0
 }
 
-// Trouble aggregates a server's failures of one kind with one peer.
+// Trouble summarizes failures that a server has had with one peer. There is one Trouble message for each kind of
+// failure.
 type Trouble struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // kind of the events
@@ -811,16 +814,19 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-var file_chord_v1_observe_proto_goTypes = []any{
-	(*ObserveRequest)(nil),  // 0: chord.v1.ObserveRequest
-	(*ObserveResponse)(nil), // 1: chord.v1.ObserveResponse
-	(*Happening)(nil),       // 2: chord.v1.Happening
-	(*Sample)(nil),          // 3: chord.v1.Sample
-	(*Trouble)(nil),         // 4: chord.v1.Trouble
-	(*Acquaintance)(nil),    // 5: chord.v1.Acquaintance
-	(*StatusResponse)(nil),  // 6: chord.v1.StatusResponse
-}
+var (
+	file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+	file_chord_v1_observe_proto_goTypes  = []any{
+		(*ObserveRequest)(nil),  // 0: chord.v1.ObserveRequest
+		(*ObserveResponse)(nil), // 1: chord.v1.ObserveResponse
+		(*Happening)(nil),       // 2: chord.v1.Happening
+		(*Sample)(nil),          // 3: chord.v1.Sample
+		(*Trouble)(nil),         // 4: chord.v1.Trouble
+		(*Acquaintance)(nil),    // 5: chord.v1.Acquaintance
+		(*StatusResponse)(nil),  // 6: chord.v1.StatusResponse
+	}
+)
+
 var file_chord_v1_observe_proto_depIdxs = []int32{
 	6, // 0: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
 	2, // 1: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening

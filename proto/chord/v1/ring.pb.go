@@ -7,11 +7,12 @@
 package chordv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -220,7 +221,8 @@ type HelloResponse struct {
 	Cluster  []byte                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`    // empty while the server has no cluster
 	Self     *Process               `protobuf:"bytes,3,opt,name=self,proto3" json:"self,omitempty"`
 	Member   bool                   `protobuf:"varint,4,opt,name=member,proto3" json:"member,omitempty"` // the server has joined a ring and is serving
-	// During bootstrap, as in the request. Afterward, a joining server receives the ring's founding servers.
+	// During a bootstrap, the servers that the sender has found so far. After the bootstrap, the servers that created the
+	// ring. That second list is sent only to joining servers.
 	Gathered      []*Process `protobuf:"bytes,5,rep,name=gathered,proto3" json:"gathered,omitempty"`
 	Expect        uint32     `protobuf:"varint,6,opt,name=expect,proto3" json:"expect,omitempty"`
 	Version       string     `protobuf:"bytes,7,opt,name=version,proto3" json:"version,omitempty"`                      // version of the program
@@ -559,7 +561,8 @@ type NotifyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  []byte                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	From  *Ref                   `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	// From is not a predecessor candidate, but the node's presumed successor, whose neighbors have changed.
+	// If false, the node in the "from" field is a possible predecessor of the recipient. If true, that node is the
+	// recipient's presumed successor, and reports that its own neighbors have changed.
 	Changed       bool `protobuf:"varint,3,opt,name=changed,proto3" json:"changed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1188,24 +1191,27 @@ func file_chord_v1_ring_proto_rawDescGZIP() []byte {
 	return file_chord_v1_ring_proto_rawDescData
 }
 
-var file_chord_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
-var file_chord_v1_ring_proto_goTypes = []any{
-	(*Process)(nil),           // 0: chord.v1.Process
-	(*HelloRequest)(nil),      // 1: chord.v1.HelloRequest
-	(*HelloResponse)(nil),     // 2: chord.v1.HelloResponse
-	(*NeighborsRequest)(nil),  // 3: chord.v1.NeighborsRequest
-	(*NeighborsResponse)(nil), // 4: chord.v1.NeighborsResponse
-	(*NotifyRequest)(nil),     // 5: chord.v1.NotifyRequest
-	(*NotifyResponse)(nil),    // 6: chord.v1.NotifyResponse
-	(*RouteRequest)(nil),      // 7: chord.v1.RouteRequest
-	(*RouteResponse)(nil),     // 8: chord.v1.RouteResponse
-	(*PassedHop)(nil),         // 9: chord.v1.PassedHop
-	(*ForwardRequest)(nil),    // 10: chord.v1.ForwardRequest
-	(*ForwardResponse)(nil),   // 11: chord.v1.ForwardResponse
-	(*ArrivedRequest)(nil),    // 12: chord.v1.ArrivedRequest
-	(*ArrivedResponse)(nil),   // 13: chord.v1.ArrivedResponse
-	(*Ref)(nil),               // 14: chord.v1.Ref
-}
+var (
+	file_chord_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+	file_chord_v1_ring_proto_goTypes  = []any{
+		(*Process)(nil),           // 0: chord.v1.Process
+		(*HelloRequest)(nil),      // 1: chord.v1.HelloRequest
+		(*HelloResponse)(nil),     // 2: chord.v1.HelloResponse
+		(*NeighborsRequest)(nil),  // 3: chord.v1.NeighborsRequest
+		(*NeighborsResponse)(nil), // 4: chord.v1.NeighborsResponse
+		(*NotifyRequest)(nil),     // 5: chord.v1.NotifyRequest
+		(*NotifyResponse)(nil),    // 6: chord.v1.NotifyResponse
+		(*RouteRequest)(nil),      // 7: chord.v1.RouteRequest
+		(*RouteResponse)(nil),     // 8: chord.v1.RouteResponse
+		(*PassedHop)(nil),         // 9: chord.v1.PassedHop
+		(*ForwardRequest)(nil),    // 10: chord.v1.ForwardRequest
+		(*ForwardResponse)(nil),   // 11: chord.v1.ForwardResponse
+		(*ArrivedRequest)(nil),    // 12: chord.v1.ArrivedRequest
+		(*ArrivedResponse)(nil),   // 13: chord.v1.ArrivedResponse
+		(*Ref)(nil),               // 14: chord.v1.Ref
+	}
+)
+
 var file_chord_v1_ring_proto_depIdxs = []int32{
 	0,  // 0: chord.v1.HelloRequest.self:type_name -> chord.v1.Process
 	0,  // 1: chord.v1.HelloRequest.gathered:type_name -> chord.v1.Process

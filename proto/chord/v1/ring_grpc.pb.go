@@ -8,6 +8,7 @@ package chordv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -29,9 +30,10 @@ const (
 
 // RingServiceClient is the client API for RingService service.
 //
-// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to
+// https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RingService maintains the ring and routes lookups. No method waits for a third server.
+// RingService maintains the ring and routes lookups. A server answers these calls without waiting for any other server.
 type RingServiceClient interface {
 	// Hello exchanges the protocol version, cluster ID, virtual nodes and limits. During bootstrap it also exchanges the
 	// servers found so far.
@@ -120,7 +122,7 @@ func (c *ringServiceClient) Arrived(ctx context.Context, in *ArrivedRequest, opt
 // All implementations must embed UnimplementedRingServiceServer
 // for forward compatibility.
 //
-// RingService maintains the ring and routes lookups. No method waits for a third server.
+// RingService maintains the ring and routes lookups. A server answers these calls without waiting for any other server.
 type RingServiceServer interface {
 	// Hello exchanges the protocol version, cluster ID, virtual nodes and limits. During bootstrap it also exchanges the
 	// servers found so far.
@@ -148,18 +150,23 @@ type UnimplementedRingServiceServer struct{}
 func (UnimplementedRingServiceServer) Hello(context.Context, *HelloRequest) (*HelloResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Hello not implemented")
 }
+
 func (UnimplementedRingServiceServer) Neighbors(context.Context, *NeighborsRequest) (*NeighborsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Neighbors not implemented")
 }
+
 func (UnimplementedRingServiceServer) Notify(context.Context, *NotifyRequest) (*NotifyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Notify not implemented")
 }
+
 func (UnimplementedRingServiceServer) Route(context.Context, *RouteRequest) (*RouteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Route not implemented")
 }
+
 func (UnimplementedRingServiceServer) Forward(context.Context, *ForwardRequest) (*ForwardResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Forward not implemented")
 }
+
 func (UnimplementedRingServiceServer) Arrived(context.Context, *ArrivedRequest) (*ArrivedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Arrived not implemented")
 }
