@@ -8,7 +8,6 @@ package chordv1
 
 import (
 	context "context"
-
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -26,8 +25,7 @@ const (
 
 // ChannelServiceClient is the client API for ChannelService service.
 //
-// For semantics around ctx use and closing/ending streaming RPCs, please refer to
-// https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // ChannelService carries pub/sub messages between servers.
 type ChannelServiceClient interface {
@@ -92,7 +90,6 @@ type UnimplementedChannelServiceServer struct{}
 func (UnimplementedChannelServiceServer) Relay(context.Context, *RelayRequest) (*RelayResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Relay not implemented")
 }
-
 func (UnimplementedChannelServiceServer) Subscriptions(context.Context, *SubscriptionsRequest) (*SubscriptionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Subscriptions not implemented")
 }

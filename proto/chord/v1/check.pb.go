@@ -7,12 +7,11 @@
 package chordv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -623,18 +622,15 @@ func file_chord_v1_check_proto_rawDescGZIP() []byte {
 	return file_chord_v1_check_proto_rawDescData
 }
 
-var (
-	file_chord_v1_check_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-	file_chord_v1_check_proto_goTypes  = []any{
-		(*TellRequest)(nil),  // 0: chord.v1.TellRequest
-		(*Lot)(nil),          // 1: chord.v1.Lot
-		(*AnswerNote)(nil),   // 2: chord.v1.AnswerNote
-		(*TellResponse)(nil), // 3: chord.v1.TellResponse
-		(*CheckStatus)(nil),  // 4: chord.v1.CheckStatus
-		(*WrongAnswer)(nil),  // 5: chord.v1.WrongAnswer
-	}
-)
-
+var file_chord_v1_check_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chord_v1_check_proto_goTypes = []any{
+	(*TellRequest)(nil),  // 0: chord.v1.TellRequest
+	(*Lot)(nil),          // 1: chord.v1.Lot
+	(*AnswerNote)(nil),   // 2: chord.v1.AnswerNote
+	(*TellResponse)(nil), // 3: chord.v1.TellResponse
+	(*CheckStatus)(nil),  // 4: chord.v1.CheckStatus
+	(*WrongAnswer)(nil),  // 5: chord.v1.WrongAnswer
+}
 var file_chord_v1_check_proto_depIdxs = []int32{
 	1, // 0: chord.v1.TellRequest.lots:type_name -> chord.v1.Lot
 	2, // 1: chord.v1.Lot.notes:type_name -> chord.v1.AnswerNote

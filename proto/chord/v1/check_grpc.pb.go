@@ -8,7 +8,6 @@ package chordv1
 
 import (
 	context "context"
-
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -25,8 +24,7 @@ const (
 
 // CheckServiceClient is the client API for CheckService service.
 //
-// For semantics around ctx use and closing/ending streaming RPCs, please refer to
-// https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // CheckService supports the self-check, with which a ring verifies its own responses. Each server records its responses
 // for a sample of keys. These records are called notes. All notes for one key are sent to the same server, called the

@@ -14,12 +14,11 @@
 package chordv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -629,19 +628,16 @@ func file_chord_v1_common_proto_rawDescGZIP() []byte {
 	return file_chord_v1_common_proto_rawDescData
 }
 
-var (
-	file_chord_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
-	file_chord_v1_common_proto_goTypes  = []any{
-		(*Ref)(nil),       // 0: chord.v1.Ref
-		(*Arc)(nil),       // 1: chord.v1.Arc
-		(*Version)(nil),   // 2: chord.v1.Version
-		(*Record)(nil),    // 3: chord.v1.Record
-		(*Conflict)(nil),  // 4: chord.v1.Conflict
-		(*ClosedArc)(nil), // 5: chord.v1.ClosedArc
-		(*ItemError)(nil), // 6: chord.v1.ItemError
-	}
-)
-
+var file_chord_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_chord_v1_common_proto_goTypes = []any{
+	(*Ref)(nil),       // 0: chord.v1.Ref
+	(*Arc)(nil),       // 1: chord.v1.Arc
+	(*Version)(nil),   // 2: chord.v1.Version
+	(*Record)(nil),    // 3: chord.v1.Record
+	(*Conflict)(nil),  // 4: chord.v1.Conflict
+	(*ClosedArc)(nil), // 5: chord.v1.ClosedArc
+	(*ItemError)(nil), // 6: chord.v1.ItemError
+}
 var file_chord_v1_common_proto_depIdxs = []int32{
 	2, // 0: chord.v1.Record.version:type_name -> chord.v1.Version
 	2, // 1: chord.v1.Conflict.version:type_name -> chord.v1.Version

@@ -7,12 +7,11 @@
 package chordv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1810,37 +1809,34 @@ func file_chord_v1_kv_proto_rawDescGZIP() []byte {
 	return file_chord_v1_kv_proto_rawDescData
 }
 
-var (
-	file_chord_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-	file_chord_v1_kv_proto_msgTypes  = make([]protoimpl.MessageInfo, 16)
-	file_chord_v1_kv_proto_goTypes   = []any{
-		Level(0),                    // 0: chord.v1.Level
-		ChangeKind(0),               // 1: chord.v1.ChangeKind
-		Condition(0),                // 2: chord.v1.Condition
-		(*GetRequest)(nil),          // 3: chord.v1.GetRequest
-		(*WatchRequest)(nil),        // 4: chord.v1.WatchRequest
-		(*WatchPrefixRequest)(nil),  // 5: chord.v1.WatchPrefixRequest
-		(*WatchPrefixResponse)(nil), // 6: chord.v1.WatchPrefixResponse
-		(*GetResponse)(nil),         // 7: chord.v1.GetResponse
-		(*PutRequest)(nil),          // 8: chord.v1.PutRequest
-		(*PutResponse)(nil),         // 9: chord.v1.PutResponse
-		(*DeleteRequest)(nil),       // 10: chord.v1.DeleteRequest
-		(*DeleteResponse)(nil),      // 11: chord.v1.DeleteResponse
-		(*ChangeRequest)(nil),       // 12: chord.v1.ChangeRequest
-		(*ChangeResponse)(nil),      // 13: chord.v1.ChangeResponse
-		(*Served)(nil),              // 14: chord.v1.Served
-		(*OpCall)(nil),              // 15: chord.v1.OpCall
-		(*OpReply)(nil),             // 16: chord.v1.OpReply
-		(*OpBatch)(nil),             // 17: chord.v1.OpBatch
-		(*OpBatchReply)(nil),        // 18: chord.v1.OpBatchReply
-		(*Version)(nil),             // 19: chord.v1.Version
-		(*Entry)(nil),               // 20: chord.v1.Entry
-		(*Ref)(nil),                 // 21: chord.v1.Ref
-		(*Arc)(nil),                 // 22: chord.v1.Arc
-		(*ItemError)(nil),           // 23: chord.v1.ItemError
-	}
-)
-
+var file_chord_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_chord_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_chord_v1_kv_proto_goTypes = []any{
+	(Level)(0),                  // 0: chord.v1.Level
+	(ChangeKind)(0),             // 1: chord.v1.ChangeKind
+	(Condition)(0),              // 2: chord.v1.Condition
+	(*GetRequest)(nil),          // 3: chord.v1.GetRequest
+	(*WatchRequest)(nil),        // 4: chord.v1.WatchRequest
+	(*WatchPrefixRequest)(nil),  // 5: chord.v1.WatchPrefixRequest
+	(*WatchPrefixResponse)(nil), // 6: chord.v1.WatchPrefixResponse
+	(*GetResponse)(nil),         // 7: chord.v1.GetResponse
+	(*PutRequest)(nil),          // 8: chord.v1.PutRequest
+	(*PutResponse)(nil),         // 9: chord.v1.PutResponse
+	(*DeleteRequest)(nil),       // 10: chord.v1.DeleteRequest
+	(*DeleteResponse)(nil),      // 11: chord.v1.DeleteResponse
+	(*ChangeRequest)(nil),       // 12: chord.v1.ChangeRequest
+	(*ChangeResponse)(nil),      // 13: chord.v1.ChangeResponse
+	(*Served)(nil),              // 14: chord.v1.Served
+	(*OpCall)(nil),              // 15: chord.v1.OpCall
+	(*OpReply)(nil),             // 16: chord.v1.OpReply
+	(*OpBatch)(nil),             // 17: chord.v1.OpBatch
+	(*OpBatchReply)(nil),        // 18: chord.v1.OpBatchReply
+	(*Version)(nil),             // 19: chord.v1.Version
+	(*Entry)(nil),               // 20: chord.v1.Entry
+	(*Ref)(nil),                 // 21: chord.v1.Ref
+	(*Arc)(nil),                 // 22: chord.v1.Arc
+	(*ItemError)(nil),           // 23: chord.v1.ItemError
+}
 var file_chord_v1_kv_proto_depIdxs = []int32{
 	0,  // 0: chord.v1.GetRequest.level:type_name -> chord.v1.Level
 	19, // 1: chord.v1.WatchRequest.after:type_name -> chord.v1.Version

@@ -8,7 +8,6 @@ package chordv1
 
 import (
 	context "context"
-
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -31,8 +30,7 @@ const (
 
 // KVServiceClient is the client API for KVService service.
 //
-// For semantics around ctx use and closing/ending streaming RPCs, please refer to
-// https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // KVService reads and writes keys. Any server accepts any key and forwards the operation to the key's owner. To disable
 // forwarding, set the request's field named "direct".
@@ -119,8 +117,7 @@ func (c *kVServiceClient) Batch(ctx context.Context, opts ...grpc.CallOption) (g
 	return x, nil
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
-// stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type KVService_BatchClient = grpc.BidiStreamingClient[OpBatch, OpBatchReply]
 
 func (c *kVServiceClient) Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GetResponse], error) {
@@ -139,8 +136,7 @@ func (c *kVServiceClient) Watch(ctx context.Context, in *WatchRequest, opts ...g
 	return x, nil
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
-// stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type KVService_WatchClient = grpc.ServerStreamingClient[GetResponse]
 
 func (c *kVServiceClient) WatchPrefix(ctx context.Context, in *WatchPrefixRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchPrefixResponse], error) {
@@ -159,8 +155,7 @@ func (c *kVServiceClient) WatchPrefix(ctx context.Context, in *WatchPrefixReques
 	return x, nil
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
-// stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type KVService_WatchPrefixClient = grpc.ServerStreamingClient[WatchPrefixResponse]
 
 // KVServiceServer is the server API for KVService service.
@@ -205,27 +200,21 @@ type UnimplementedKVServiceServer struct{}
 func (UnimplementedKVServiceServer) Get(context.Context, *GetRequest) (*GetResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Get not implemented")
 }
-
 func (UnimplementedKVServiceServer) Put(context.Context, *PutRequest) (*PutResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Put not implemented")
 }
-
 func (UnimplementedKVServiceServer) Delete(context.Context, *DeleteRequest) (*DeleteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Delete not implemented")
 }
-
 func (UnimplementedKVServiceServer) Change(context.Context, *ChangeRequest) (*ChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Change not implemented")
 }
-
 func (UnimplementedKVServiceServer) Batch(grpc.BidiStreamingServer[OpBatch, OpBatchReply]) error {
 	return status.Error(codes.Unimplemented, "method Batch not implemented")
 }
-
 func (UnimplementedKVServiceServer) Watch(*WatchRequest, grpc.ServerStreamingServer[GetResponse]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
 }
-
 func (UnimplementedKVServiceServer) WatchPrefix(*WatchPrefixRequest, grpc.ServerStreamingServer[WatchPrefixResponse]) error {
 	return status.Error(codes.Unimplemented, "method WatchPrefix not implemented")
 }
@@ -326,8 +315,7 @@ func _KVService_Batch_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(KVServiceServer).Batch(&grpc.GenericServerStream[OpBatch, OpBatchReply]{ServerStream: stream})
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
-// stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type KVService_BatchServer = grpc.BidiStreamingServer[OpBatch, OpBatchReply]
 
 func _KVService_Watch_Handler(srv interface{}, stream grpc.ServerStream) error {
@@ -338,8 +326,7 @@ func _KVService_Watch_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(KVServiceServer).Watch(m, &grpc.GenericServerStream[WatchRequest, GetResponse]{ServerStream: stream})
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
-// stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type KVService_WatchServer = grpc.ServerStreamingServer[GetResponse]
 
 func _KVService_WatchPrefix_Handler(srv interface{}, stream grpc.ServerStream) error {
@@ -350,8 +337,7 @@ func _KVService_WatchPrefix_Handler(srv interface{}, stream grpc.ServerStream) e
 	return srv.(KVServiceServer).WatchPrefix(m, &grpc.GenericServerStream[WatchPrefixRequest, WatchPrefixResponse]{ServerStream: stream})
 }
 
-// This type alias is provided for backwards compatibility with existing code that references the prior non-generic
-// stream type by name.
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type KVService_WatchPrefixServer = grpc.ServerStreamingServer[WatchPrefixResponse]
 
 // KVService_ServiceDesc is the grpc.ServiceDesc for KVService service.

@@ -7,12 +7,11 @@
 package chordv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -814,19 +813,16 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var (
-	file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-	file_chord_v1_observe_proto_goTypes  = []any{
-		(*ObserveRequest)(nil),  // 0: chord.v1.ObserveRequest
-		(*ObserveResponse)(nil), // 1: chord.v1.ObserveResponse
-		(*Happening)(nil),       // 2: chord.v1.Happening
-		(*Sample)(nil),          // 3: chord.v1.Sample
-		(*Trouble)(nil),         // 4: chord.v1.Trouble
-		(*Acquaintance)(nil),    // 5: chord.v1.Acquaintance
-		(*StatusResponse)(nil),  // 6: chord.v1.StatusResponse
-	}
-)
-
+var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chord_v1_observe_proto_goTypes = []any{
+	(*ObserveRequest)(nil),  // 0: chord.v1.ObserveRequest
+	(*ObserveResponse)(nil), // 1: chord.v1.ObserveResponse
+	(*Happening)(nil),       // 2: chord.v1.Happening
+	(*Sample)(nil),          // 3: chord.v1.Sample
+	(*Trouble)(nil),         // 4: chord.v1.Trouble
+	(*Acquaintance)(nil),    // 5: chord.v1.Acquaintance
+	(*StatusResponse)(nil),  // 6: chord.v1.StatusResponse
+}
 var file_chord_v1_observe_proto_depIdxs = []int32{
 	6, // 0: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
 	2, // 1: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening

@@ -7,12 +7,11 @@
 package chordv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1191,27 +1190,24 @@ func file_chord_v1_ring_proto_rawDescGZIP() []byte {
 	return file_chord_v1_ring_proto_rawDescData
 }
 
-var (
-	file_chord_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
-	file_chord_v1_ring_proto_goTypes  = []any{
-		(*Process)(nil),           // 0: chord.v1.Process
-		(*HelloRequest)(nil),      // 1: chord.v1.HelloRequest
-		(*HelloResponse)(nil),     // 2: chord.v1.HelloResponse
-		(*NeighborsRequest)(nil),  // 3: chord.v1.NeighborsRequest
-		(*NeighborsResponse)(nil), // 4: chord.v1.NeighborsResponse
-		(*NotifyRequest)(nil),     // 5: chord.v1.NotifyRequest
-		(*NotifyResponse)(nil),    // 6: chord.v1.NotifyResponse
-		(*RouteRequest)(nil),      // 7: chord.v1.RouteRequest
-		(*RouteResponse)(nil),     // 8: chord.v1.RouteResponse
-		(*PassedHop)(nil),         // 9: chord.v1.PassedHop
-		(*ForwardRequest)(nil),    // 10: chord.v1.ForwardRequest
-		(*ForwardResponse)(nil),   // 11: chord.v1.ForwardResponse
-		(*ArrivedRequest)(nil),    // 12: chord.v1.ArrivedRequest
-		(*ArrivedResponse)(nil),   // 13: chord.v1.ArrivedResponse
-		(*Ref)(nil),               // 14: chord.v1.Ref
-	}
-)
-
+var file_chord_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_chord_v1_ring_proto_goTypes = []any{
+	(*Process)(nil),           // 0: chord.v1.Process
+	(*HelloRequest)(nil),      // 1: chord.v1.HelloRequest
+	(*HelloResponse)(nil),     // 2: chord.v1.HelloResponse
+	(*NeighborsRequest)(nil),  // 3: chord.v1.NeighborsRequest
+	(*NeighborsResponse)(nil), // 4: chord.v1.NeighborsResponse
+	(*NotifyRequest)(nil),     // 5: chord.v1.NotifyRequest
+	(*NotifyResponse)(nil),    // 6: chord.v1.NotifyResponse
+	(*RouteRequest)(nil),      // 7: chord.v1.RouteRequest
+	(*RouteResponse)(nil),     // 8: chord.v1.RouteResponse
+	(*PassedHop)(nil),         // 9: chord.v1.PassedHop
+	(*ForwardRequest)(nil),    // 10: chord.v1.ForwardRequest
+	(*ForwardResponse)(nil),   // 11: chord.v1.ForwardResponse
+	(*ArrivedRequest)(nil),    // 12: chord.v1.ArrivedRequest
+	(*ArrivedResponse)(nil),   // 13: chord.v1.ArrivedResponse
+	(*Ref)(nil),               // 14: chord.v1.Ref
+}
 var file_chord_v1_ring_proto_depIdxs = []int32{
 	0,  // 0: chord.v1.HelloRequest.self:type_name -> chord.v1.Process
 	0,  // 1: chord.v1.HelloRequest.gathered:type_name -> chord.v1.Process

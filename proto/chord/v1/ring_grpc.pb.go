@@ -8,7 +8,6 @@ package chordv1
 
 import (
 	context "context"
-
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -30,8 +29,7 @@ const (
 
 // RingServiceClient is the client API for RingService service.
 //
-// For semantics around ctx use and closing/ending streaming RPCs, please refer to
-// https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // RingService maintains the ring and routes lookups. A server answers these calls without waiting for any other server.
 type RingServiceClient interface {
@@ -150,23 +148,18 @@ type UnimplementedRingServiceServer struct{}
 func (UnimplementedRingServiceServer) Hello(context.Context, *HelloRequest) (*HelloResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Hello not implemented")
 }
-
 func (UnimplementedRingServiceServer) Neighbors(context.Context, *NeighborsRequest) (*NeighborsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Neighbors not implemented")
 }
-
 func (UnimplementedRingServiceServer) Notify(context.Context, *NotifyRequest) (*NotifyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Notify not implemented")
 }
-
 func (UnimplementedRingServiceServer) Route(context.Context, *RouteRequest) (*RouteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Route not implemented")
 }
-
 func (UnimplementedRingServiceServer) Forward(context.Context, *ForwardRequest) (*ForwardResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Forward not implemented")
 }
-
 func (UnimplementedRingServiceServer) Arrived(context.Context, *ArrivedRequest) (*ArrivedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Arrived not implemented")
 }
