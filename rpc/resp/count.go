@@ -12,36 +12,69 @@ import (
 )
 
 // count returns the number of wanted keys in each database. It is exact up to limit keys. Beyond that, it extrapolates
-// in each part of the ring from the keys that it has seen there.
+// in each part of the ring from the keys that it has seen there. Such a sample misses a large tag, or gives it too much
+// weight, so large tags are estimated separately.
 func (d *Door) count(ctx context.Context, limit int, wanted func([]byte) bool) (all [databases]size, err error) {
-	var seen atomic.Int64
-	var counters [parts]partCounter
-	err = eachPart(ctx, func(ctx context.Context, part int, arc ring.Arc) error {
-		c := &counters[part]
-		for {
-			c.skipTag = false
-			err := d.walk(ctx, arc, 0, wanted, func(r node.Record) error {
-				if seen.Add(1) > int64(limit) && c.extrapolate(r.Place, limit/parts) {
-					return errEnough
-				}
-				c.add(&r)
-				return nil
-			})
-			if arc.After = c.tagEnd; err != nil || !c.skipTag || arc.After == arc.Through {
-				return err
+	total, exact, err := d.countOutside(ctx, nil, limit, wanted)
+	if err == nil && !exact {
+		if dense := d.denseRanges(ctx); len(dense) > 0 {
+			if total, _, err = d.countOutside(ctx, dense, limit, wanted); err == nil {
+				err = d.countDense(ctx, dense, limit, wanted, &total)
 			}
 		}
-	})
-	var total tally
-	for i := range counters {
-		total.add(&counters[i].tag, 1)
-		total.add(&counters[i].spread, 1)
-		total.add(&counters[i].large, 1)
 	}
 	for db, n := range total {
 		all[db] = size{int64(math.Round(n.keys)), int64(math.Round(n.expires))}
 	}
 	return all, err
+}
+
+// countOutside counts or estimates the wanted keys that are not in the skipped key ranges.
+func (d *Door) countOutside(ctx context.Context, skip []ring.Arc, limit int, wanted func([]byte) bool) (total tally, exact bool, err error) {
+	var seen atomic.Int64
+	var counters [parts]partCounter
+	err = eachPart(ctx, func(ctx context.Context, part int, whole ring.Arc) error {
+		c := &counters[part]
+		for _, arc := range without(whole, skip) {
+			for more := true; more; more = c.skipTag && arc.After != arc.Through {
+				c.skipTag = false
+				err := d.walk(ctx, arc, 0, wanted, func(r node.Record) error {
+					if seen.Add(1) > int64(limit) && c.extrapolate(r.Place, limit/parts) {
+						return errEnough
+					}
+					c.add(&r)
+					return nil
+				})
+				if arc.After = c.tagEnd; err != nil || c.done {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	for i := range counters {
+		counters[i].addTo(&total)
+	}
+	return total, seen.Load() <= int64(limit), err
+}
+
+// without returns what is left of a part of the ring without the holes, which are in ring order. No hole may extend
+// over two parts.
+func without(part ring.Arc, holes []ring.Arc) (rest []ring.Arc) {
+	after := part.After
+	for _, hole := range holes {
+		if !part.Contains(hole.Through) {
+			continue
+		}
+		if hole.After != after {
+			rest = append(rest, ring.Arc{After: after, Through: hole.After})
+		}
+		after = hole.Through
+	}
+	if after != part.Through {
+		rest = append(rest, ring.Arc{After: after, Through: part.Through})
+	}
+	return rest
 }
 
 // tally is a count or an estimate for each database.
@@ -75,6 +108,13 @@ type partCounter struct {
 	spreadKeys int
 	large      tally // the estimates for large tags
 	largeTags  int
+	done       bool // the rest of the part has been estimated
+}
+
+func (c *partCounter) addTo(total *tally) {
+	total.add(&c.tag, 1)
+	total.add(&c.spread, 1)
+	total.add(&c.large, 1)
 }
 
 // enter ends the current tag if the position belongs to another, and reports whether it does.
@@ -104,10 +144,7 @@ func (c *partCounter) add(r *node.Record) {
 // and reports false while there are fewer of them than sample.
 func (c *partCounter) extrapolate(at ring.ID, sample int) bool {
 	if newTag := c.enter(at); !newTag && c.tagKeys >= sample {
-		done := (float64(binary.BigEndian.Uint64(at[tagBytes:])) + 1) / (1 << 64)
-		c.large.add(&c.tag, 1/done)
-		c.tag, c.tagKeys, c.skipTag = tally{}, 0, true
-		c.largeTags++
+		c.extrapolateTag(at)
 		return true
 	} else if !newTag || c.spreadKeys < sample && c.largeTags < maxLargeTags {
 		return false
@@ -118,5 +155,14 @@ func (c *partCounter) extrapolate(at ring.ID, sample int) bool {
 	if c.largeTags >= maxLargeTags {
 		c.large.add(&c.large, rest)
 	}
+	c.done = true
 	return true
+}
+
+// extrapolateTag estimates the whole current tag from its keys before a position.
+func (c *partCounter) extrapolateTag(at ring.ID) {
+	done := (float64(binary.BigEndian.Uint64(at[tagBytes:])) + 1) / (1 << 64)
+	c.large.add(&c.tag, 1/done)
+	c.tag, c.tagKeys, c.skipTag = tally{}, 0, true
+	c.largeTags++
 }

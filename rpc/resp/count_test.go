@@ -3,6 +3,9 @@ package resp
 import (
 	"fmt"
 	"testing"
+
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 // Counts are exact up to the limit, and reasonable estimates above it, however the keys are tagged.
@@ -30,4 +33,32 @@ func TestCountWithTags(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An estimate includes a large tag wherever that is in the ring, and does not take the pages of a collection for keys.
+func TestCountWithLargeTags(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := New(Config{Keys: door.NewKeys(startRing(t, 2)[0]), MaxValue: 1 << 20})
+		d.collections.Small, d.collections.Page, d.collections.Most = 300, 128, 8192
+		c, mset := d.talk(t), []string{"mset"}
+		for i := range 2000 {
+			mset = append(mset, fmt.Sprint("plain:", i), "v")
+		}
+		// The samples are at the start of each part of the ring, and these tags are near the end of one.
+		for tag, found := 0, 0; found < 2; tag++ {
+			if ring.Slot(fmt.Append(nil, tag))%(ring.Slots/parts) > ring.Slots/parts*9/10 {
+				for i := range 1500 {
+					mset = append(mset, fmt.Sprintf("{%d}:%d", tag, i), "v")
+				}
+				found++
+			}
+		}
+		c.ask(mset...)
+		c.pushMany("list")
+		const keys = 5001
+		all, err := d.count(t.Context(), 500, func(key []byte) bool { return door.DatabaseOf(key) == 0 })
+		if got := all[0].keys; err != nil || got < keys*85/100 || got > keys*115/100 {
+			t.Errorf("got %d, %v, want %d ± 15%%", got, err, keys)
+		}
+	})
 }
