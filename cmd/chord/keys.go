@@ -93,16 +93,17 @@ func (a *app) keys(ctx context.Context, l listing) error {
 		if l.limit > 0 && listed == l.limit {
 			return errEnoughKeys
 		}
+		size := int64(unknownSize)
 		if l.long {
-			// An oversized or corrupt collection is listed without a size.
-			there, err := wholeRecord(ctx, c, &r)
-			if !there && !errors.Is(err, collection.ErrTooMuch) && !errors.Is(err, node.ErrCorrupt) {
+			var there bool
+			var err error
+			if size, there, err = sizeOfRecord(ctx, c, &r); !there {
 				return err
 			}
 		}
 		listed++
 		last = append(last[:0], r.Key...)
-		return a.printKey(&r, l.long)
+		return a.printKey(&r, size, l.long)
 	})
 	if errors.Is(err, errEnoughKeys) {
 		a.Note("There are more keys. Continue with --after %s, or list all with --limit 0.", shell.Quote(string(format.AppendEscaped(nil, last))))
@@ -125,12 +126,30 @@ func wholeRecord(ctx context.Context, c client, r *node.Record) (there bool, err
 	return found.Found, nil
 }
 
-func (a *app) printKey(r *node.Record, long bool) error {
-	size := int64(len(r.Value))
-	if m, err := chunk.ParseManifest(r.Value); r.Manifest && err == nil {
-		size = m.Size
+const unknownSize = -1
+
+// sizeOfRecord returns the size of a scanned key's whole value. The size is an estimate if a collection is too large to
+// be read at once, and unknownSize if a collection is corrupt. It reports false if the key has been deleted meanwhile.
+func sizeOfRecord(ctx context.Context, c client, r *node.Record) (size int64, there bool, err error) {
+	there, err = wholeRecord(ctx, c, r)
+	switch {
+	case errors.Is(err, collection.ErrTooMuch):
+		do := func(ops []node.Op) []node.Answer { return rpc.DoAll(ctx, c.Do, ops) }
+		if n, err := collection.EstimateSize(do, r.Key, node.Result{Found: true, Form: r.Form, Value: r.Value}); err == nil {
+			return int64(n), true, nil
+		}
+		return unknownSize, true, nil
+	case errors.Is(err, node.ErrCorrupt):
+		return unknownSize, true, nil
 	}
-	known := r.Form == node.Plain || !collection.Large(r.Value)
+	if m, err := chunk.ParseManifest(r.Value); r.Manifest && err == nil {
+		return m.Size, there, nil
+	}
+	return int64(len(r.Value)), there, err
+}
+
+func (a *app) printKey(r *node.Record, size int64, long bool) error {
+	known := size != unknownSize
 	if a.JSON() {
 		var out keyJSON
 		if out.Key, out.KeyBase64 = format.TextOrBase64(r.Key); long {

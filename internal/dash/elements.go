@@ -10,7 +10,7 @@ import (
 type elements struct {
 	Count int      `json:"count"`
 	First [][]part `json:"first"` // each a field and its value, a member and its score, or just an element
-	Large bool     `json:"large"` // the elements are in other records, and neither counted nor shown
+	Large bool     `json:"large"` // the elements are in other records, and are not shown
 }
 
 // part is a text of an element.
@@ -33,7 +33,12 @@ func elementsOf(form node.Form, value []byte) *elements {
 		return nil
 	}
 	if value[0] == large {
-		return &elements{First: [][]part{}, Large: true}
+		e := &elements{First: [][]part{}, Large: true}
+		noPages := func([]node.Op) []node.Answer { panic("dash: counting elements must not read pages") }
+		if c, ok := collection.Open(form, nil, value, noPages, collection.Sizes{}); ok {
+			e.Count = c.Len()
+		}
+		return e
 	}
 	items, ok := collection.Parse(value)
 	each := 1

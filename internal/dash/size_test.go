@@ -35,12 +35,12 @@ func (m *mapRing) Do(_ context.Context, op node.Op) (node.Result, error) {
 	return r, nil
 }
 
-// The size of a large collection includes its pages, unless reading them would exceed the request's limit.
+// The size of a large collection includes its pages, even if reading them would exceed the request's limit.
 func TestSizeOfCollection(t *testing.T) {
 	for _, c := range []struct {
 		elements int
-		known    bool
-	}{{3, true}, {5000, true}, {2 * measureBytes / 100, false}} {
+		percent  int64 // by which the size may be wrong
+	}{{3, 0}, {5000, 0}, {2 * measureBytes / 100, 1}} {
 		ctx, ring, key := t.Context(), &mapRing{records: map[string]node.Result{}}, []byte("list")
 		items := make([][]byte, c.elements)
 		for i := range items {
@@ -52,13 +52,13 @@ func TestSizeOfCollection(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, _ = ring.Do(ctx, put) // never fails
-		want := int64(unknownSize)
-		if c.known {
-			want = int64(len(value))
+		want := int64(len(value))
+		if e := elementsOf(put.Form, put.Value); e.Count != c.elements {
+			t.Errorf("got %d elements, want %d", e.Count, c.elements)
 		}
 		for _, bare := range []bool{false, true} {
 			r, _ := ring.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: bare})
-			if got := (&measurer{Ring: ring}).size(ctx, key, r); got != want {
+			if got := (&measurer{Ring: ring}).size(ctx, key, r); max(got-want, want-got) > want*c.percent/100 {
 				t.Errorf("%d elements, bare %v: got size %d, want %d", c.elements, bare, got, want)
 			}
 		}
