@@ -73,9 +73,10 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	tasks.Go(func() { p.watchMemory(life) })
 	tasks.Go(func() { p.admin.witness.Run(life) })
 	tasks.Go(func() { p.selfCheck.Run(life) })
+	tasks.Go(func() { p.sweepPages(life) })
 	tasks.Go(func() {
 		p.orphans.Run(life, p.localClient.client, p.core.Placement, func(err error) {
-			p.log.Warn().Err(err).Msg(`could not delete all pages of an expired collection; run "chord gc-chunks" to free them`)
+			p.log.Warn().Err(err).Msg("could not delete all pages of an expired collection; a later sweep will free them")
 		})
 	})
 

@@ -54,7 +54,7 @@ var ours = []struct {
 	{"internal/selfcheck", []string{"ring", "node", "proto", "internal/journal", "internal/outfile", "internal/proof"}},
 	{"internal/journal", []string{"ring", "node"}},
 	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/dash", "internal/doctor", "internal/journal", "internal/redis", "internal/redisfloat"}},
-	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/selfcheck", "internal/typed"}},
+	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed"}},
 	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd"}},
 	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal"}},
 }

@@ -1,7 +1,6 @@
 package chunk
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -23,29 +22,29 @@ type Scanner interface {
 var _ Scanner = (*rpc.Client)(nil)
 
 // Leftover describes garbage: stored data that no key refers to any longer. The data is either the blocks of one large
-// value or the pages of one large collection. Blocks are left behind when an upload is interrupted, or when a client
-// replaces a value and cannot delete all of the old blocks.
+// value or the obsolete pages of one large collection. Blocks are left behind when an upload is interrupted, or when a
+// client replaces a value and cannot delete all of the old blocks.
 type Leftover struct {
 	Key    []byte // the user's key; nil if it is no longer known
 	Upload UploadID
 	Blocks int64     // number of blocks or pages still stored
 	Last   time.Time // time of the latest write
 
-	id   ring.ID
-	page []byte // of a collection: the key of one
+	id      ring.ID
+	deletes []node.Op // of obsolete pages; nil for an upload
 }
 
 // uploadRef identifies an upload. The ID alone is not enough: a client that may write only some keys chooses the IDs of
 // its uploads, and could reuse that of another key's value to have its blocks collected.
 type uploadRef struct {
-	key    ring.ID // hash of the user's key; zero for the pages of a collection
+	key    ring.ID // hash of the user's key
 	upload UploadID
 }
 
 // CollectOptions configures Leftovers and Collect.
 type CollectOptions struct {
 	// OlderThan protects uploads that may still be running. An upload counts as garbage only if its last write is at
-	// least this old.
+	// least this old. Pages that are certain to be obsolete count as garbage at any age.
 	OlderThan time.Duration
 	// Progress, if not nil, is called during a scan. It receives the fraction of the ring scanned so far, and the number
 	// of internal keys, such as blocks and pages, found so far.
@@ -53,7 +52,7 @@ type CollectOptions struct {
 }
 
 // Leftovers finds the blocks and pages that no key refers to, grouped by the upload that wrote them. It lists every key
-// in the ring, but does not read any blocks.
+// in the ring and reads the inner pages of collections, but does not read any blocks.
 //
 // To decide whether an upload is in use, Leftovers reads two records. The first is the user's key, which holds the
 // manifest (the block list) of the current value. The second is the key's upload record, which tracks an upload in
@@ -73,14 +72,12 @@ func Leftovers(ctx context.Context, scanner Scanner, opts CollectOptions) ([]Lef
 		return l
 	}
 	c := caller{ring: scanner, opts: Options{Level: node.LevelAll}.withDefaults()}
+	pages := make(collection.PageSets)
 	err := scan(ctx, scanner, opts, func(key []byte, version node.Version) error {
 		if id, u, ok := parseBlockKey(key); ok {
 			note(id, u, version).Blocks++
-		} else if u, ok := uploadOfPage(key); ok {
-			l := note(ring.ID{}, u, version)
-			if l.Blocks++; l.page == nil {
-				l.page = slices.Clone(key)
-			}
+		} else if pages.Add(key) != nil {
+			return nil
 		} else if id, ok := parseUploadKey(key); ok {
 			r, err := c.get(ctx, key)
 			if err != nil || !r.Found {
@@ -95,7 +92,10 @@ func Leftovers(ctx context.Context, scanner Scanner, opts CollectOptions) ([]Lef
 	if err != nil {
 		return nil, err
 	}
-	var left []Leftover
+	left, err := leftoverPages(ctx, &c, pages, time.Now().Add(-opts.OlderThan))
+	if err != nil {
+		return nil, err
+	}
 	for _, l := range found {
 		if time.Since(l.Last) < opts.OlderThan {
 			continue
@@ -112,39 +112,10 @@ func Leftovers(ctx context.Context, scanner Scanner, opts CollectOptions) ([]Lef
 	return left, nil
 }
 
-// uploadOfPage returns what stands for an upload at the page of a collection.
-func uploadOfPage(key []byte) (u UploadID, ok bool) {
-	id, ok := collection.OfPage(key)
-	copy(u[:], id[:])
-	return u, ok
-}
-
-// paged is used for a collection.
-func (l *Leftover) paged(ctx context.Context, c *caller) (bool, error) {
-	page, err := c.get(ctx, l.page)
-	if err != nil || !page.Found {
-		return true, err // somebody works on it
-	}
-	key, ok := collection.UserKey(page.Value)
-	if !ok {
-		return true, nil
-	}
-	l.Key = key
-	now, err := c.get(ctx, key)
-	if err != nil || !now.Found || now.Form == node.Plain {
-		return false, err
-	}
-	id, ok := collection.OfValue(now.Value)
-	return ok && bytes.HasPrefix(l.Upload[:], id[:]), nil
-}
-
 // used reports whether the key's value may consist of this upload, and fills in the key. An upload record or manifest
 // that cannot be parsed counts as a use, not as an error: any client that may write one key can store such a record,
 // and must not be able to stop the collection of all others.
 func (l *Leftover) used(ctx context.Context, c *caller) (bool, error) {
-	if l.page != nil {
-		return l.paged(ctx, c)
-	}
 	r, err := c.get(ctx, uploadKey(l.id))
 	if err != nil || !r.Found {
 		return false, err // without the record there is no value: it is the last to be deleted
@@ -165,26 +136,34 @@ func (l *Leftover) used(ctx context.Context, c *caller) (bool, error) {
 	return err != nil || m.Upload == l.Upload, nil
 }
 
-// Collect deletes the given leftovers and returns the number of blocks deleted. It first checks each leftover again,
-// and skips any that is now in use.
+// Collect deletes the given leftovers and returns the number of blocks deleted. It skips any block or page that has
+// come into use since [Leftovers] found it.
 func Collect(ctx context.Context, scanner Scanner, leftovers []Leftover, opts CollectOptions) (blocks int64, err error) {
 	c := caller{ring: scanner, opts: Options{Level: node.LevelAll}.withDefaults()}
 	unused := make(map[uploadRef]bool)
 	for i := range leftovers {
 		l := &leftovers[i]
+		if l.deletes != nil {
+			n, err := deletePages(ctx, &c, l.deletes)
+			if blocks += n; err != nil {
+				return blocks, err
+			}
+			continue
+		}
 		used, err := l.used(ctx, &c)
 		if err != nil {
-			return 0, err
+			return blocks, err
 		}
 		if used {
 			continue
 		}
-		if l.page == nil {
-			if err := c.forget(ctx, l.id, l.Upload); err != nil {
-				return 0, err
-			}
+		if err := c.forget(ctx, l.id, l.Upload); err != nil {
+			return blocks, err
 		}
 		unused[uploadRef{l.id, l.Upload}] = true
+	}
+	if len(unused) == 0 {
+		return blocks, nil
 	}
 	c.opts.Level = node.LevelQuorum
 	var page [][]byte
@@ -198,9 +177,6 @@ func Collect(ctx context.Context, scanner Scanner, leftovers []Leftover, opts Co
 	}
 	err = scan(ctx, scanner, opts, func(key []byte, _ node.Version) error {
 		id, u, ok := parseBlockKey(key)
-		if !ok {
-			u, ok = uploadOfPage(key)
-		}
 		if !ok || !unused[uploadRef{id, u}] {
 			return nil
 		}

@@ -22,15 +22,15 @@ type orphan struct {
 	pages collection.ID
 }
 
-// maxOrphans is how many wait. What comes then is left to "chord gc-chunks".
+// maxOrphans is the capacity of the queue.
 const maxOrphans = 4096
 
 // NewOrphans returns an Orphans with an empty queue.
 func NewOrphans() *Orphans { return &Orphans{make(chan orphan, maxOrphans)} }
 
 // Add queues the pages of an expired collection for deletion. The arguments are the collection's key and the ID of its
-// pages. Add does not block. If the queue is full, the pages remain stored until "chord gc-chunks" deletes them. See
-// node.Events.Orphaned.
+// pages. Add does not block. If the queue is full, the pages remain stored until a server's next sweep or "chord
+// gc-chunks" deletes them. See node.Events.Orphaned.
 func (o *Orphans) Add(key []byte, pages uint64) {
 	one := orphan{key: bytes.Clone(key)}
 	binary.BigEndian.PutUint64(one.pages[:], pages)
@@ -61,8 +61,8 @@ func (o *Orphans) Run(ctx context.Context, newClient func() (*rpc.Client, error)
 	}
 }
 
-// free deletes the pages, which are where the keys with the tag of this one are. In a ring that has them anywhere,
-// "chord gc-chunks" finds them.
+// free deletes the pages, which are in the key range of the key's hash tag. With SHA-256 placement there is no such
+// range, so the pages are left to the servers' sweeps.
 func (o *orphan) free(ctx context.Context, ringOf Scanner, rule ring.Placement) error {
 	arc, ok := rule.TagArc(o.key)
 	if !ok {

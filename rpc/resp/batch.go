@@ -54,7 +54,9 @@ func (b *writeBatch) write(ctx context.Context, d *Door) {
 			} // otherwise start again without the member that failed
 		}
 	})
-	if err != nil && !errors.Is(err, node.ErrUnknown) {
+	if err == nil {
+		d.commit(ctx, &v)
+	} else if !errors.Is(err, node.ErrUnknown) {
 		d.discard(ctx, &v)
 	}
 	if len(b.members) > 1 && mayFitAlone(err) {

@@ -73,7 +73,9 @@ func (s *session) copyValue(ctx context.Context, args [][]byte, store func(key [
 		if err == nil {
 			err = store(key, *put)
 		}
-		if err != nil && !errors.Is(err, node.ErrUnknown) {
+		if err == nil {
+			s.door.commit(ctx, to)
+		} else if !errors.Is(err, node.ErrUnknown) {
 			s.door.discard(ctx, to)
 		}
 		return err

@@ -36,6 +36,7 @@ type Door struct {
 	sizes    sizes
 
 	collections collection.Sizes
+	cleanups    chan struct{} // semaphore for the deletion of obsolete pages
 
 	waitQueues waitQueues
 	batches    batchQueues
@@ -57,6 +58,7 @@ func New(cfg Config) *Door {
 	}
 	return &Door{
 		cfg: cfg, keys: cfg.Keys, collections: collection.SizesFor(cfg.MaxValue), commands: newCommands(tables, cfg.Metrics), waitQueues: waitQueues{keys: cfg.Keys}, batches: batchQueues{queues: make(map[queueKey][]*keySteps)}, scripts: lua.New(), started: time.Now(),
+		cleanups: make(chan struct{}, maxCleanups),
 	}
 }
 

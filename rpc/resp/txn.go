@@ -56,7 +56,11 @@ func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*re
 			return ops[0], nil
 		})
 	}
-	if err != nil && !errors.Is(err, node.ErrUnknown) {
+	if err == nil {
+		for _, v := range values {
+			d.commit(ctx, v)
+		}
+	} else if !errors.Is(err, node.ErrUnknown) {
 		giveUp()
 	}
 	return r, err

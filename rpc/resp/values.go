@@ -50,6 +50,32 @@ func (d *Door) discard(ctx context.Context, v *redis.Value) {
 	}
 }
 
+const (
+	maxCleanups    = 16 // that run at the same time
+	cleanupTimeout = 30 * time.Second
+)
+
+// commit frees the pages that a successful change has made obsolete. Most of that happens in the background.
+func (d *Door) commit(ctx context.Context, v *redis.Value) {
+	if !v.HasCollection() {
+		return
+	}
+	cleanup := v.Commit(d.backing(ctx, nil).Ring)
+	if cleanup == nil {
+		return
+	}
+	time.AfterFunc(cleanup.Delay, func() {
+		ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
+		defer cancel()
+		select {
+		case d.cleanups <- struct{}{}:
+			cleanup.Run(d.backing(ctx, nil).Ring)
+			<-d.cleanups
+		case <-ctx.Done(): // the owner of the pages finds them in its next sweep
+		}
+	})
+}
+
 // gets returns the operations that read keys of the selected database.
 func (s *session) gets(keys [][]byte) ([]node.Op, error) {
 	ops := make([]node.Op, len(keys))

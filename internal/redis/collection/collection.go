@@ -249,5 +249,6 @@ func (c *Collection) GiveUp(ring Ring) {
 	if c.pages != nil {
 		c.pages.ring = ring
 		c.pages.remove(c.pages.anew)
+		c.pages.do(c.pages.after.abort)
 	}
 }

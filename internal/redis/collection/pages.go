@@ -58,6 +58,8 @@ type pages struct {
 
 	shrinks bool // the update only removes elements, so a full store must admit its writes
 
+	after followUp
+
 	bytes int // that were read
 	err   error
 }
@@ -77,7 +79,7 @@ var randomID = rand.Uint64
 
 // newID names a page that is made.
 func (p *pages) newID() uint64 {
-	id := randomID()
+	id := randomID() &^ pairedBit
 	p.made[id] = true
 	return id
 }

@@ -2,30 +2,21 @@ package collection
 
 import (
 	"errors"
-	"maps"
-	"math"
 	"slices"
 
 	"github.com/chordkv/chord/node"
 )
 
-// This file writes the pages of a collection, and deletes those that nobody needs.
+// This file writes the pages of a collection.
 
-const (
-	maxBatch = 4 << 20 // bytes of pages that are written together
-	maxGone  = 64      // pages that wait to be deleted
-	deleted  = 512     // how many of them a change deletes, besides as many as it adds
-)
+// maxBatch is how many bytes of pages are written together.
+const maxBatch = 4 << 20
 
 // save makes the value of a collection with these trees.
 func (p *pages) save(trees []*tree) ([]byte, error) {
 	changed, size := changedBelow(trees)
 	if size > p.sizes.Most/4 {
-		var ops []node.Op
-		for _, t := range trees {
-			ops = p.writeAnew(t.root, ops)
-		}
-		p.write(ops)
+		p.relocate(trees)
 		changed, size = nil, 0
 	}
 	for _, r := range changed {
@@ -36,6 +27,7 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 		p.kept[r.id] = k
 	}
 	p.writeBack(changed, size)
+	dropped := slices.Clone(p.gone[p.older:])
 	p.deleteGone()
 	if p.err != nil {
 		return nil, p.err
@@ -45,6 +37,8 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 	if len(value) > p.sizes.Most {
 		return nil, ErrTooMuch
 	}
+	p.after.dropped = dropped
+	p.after.shrunk = trees[0].size <= -4*p.sizes.Page && slices.ContainsFunc(changed, func(r *ref) bool { return r.page.level == 0 })
 	return value, nil
 }
 
@@ -68,48 +62,52 @@ func changedBelow(trees []*tree) (changed []*ref, size int) {
 	return changed, size
 }
 
-// writeAnew appends puts that store the modified pages below of under new keys. No reader knows those keys yet, so an
-// update can write more pages this way than fit in a head.
-func (p *pages) writeAnew(of *page, ops []node.Op) []node.Op {
-	for i := range of.below {
-		r := &of.below[i]
-		if r.page == nil {
-			continue
-		}
-		if ops = p.writeAnew(r.page, ops); !r.page.changed {
-			continue
-		}
-		if !p.made[r.id] {
-			p.drop(r.id)
-			r.id, of.changed = p.newID(), true
-		}
-		p.anew = append(p.anew, r.id)
-		ops = append(ops, node.Op{Kind: node.OpPut, Key: p.keyOf(r.id), Value: p.encodeStored(p.generation+1, r.page.encode()), If: node.IfAbsent, Shrinks: p.shrinks})
+// put returns an operation that stores a page for a head of that generation. It applies only if the page's key still
+// has the given version, or is absent if the version is zero.
+func (p *pages) put(id, generation uint64, body []byte, version node.Version) node.Op {
+	op := node.Op{Kind: node.OpPut, Key: p.keyOf(id), Value: p.encodeStored(generation, body), If: node.IfVersion, Version: version, Shrinks: p.shrinks}
+	if version.IsZero() {
+		op.If = node.IfAbsent
 	}
-	return ops
+	return op
 }
 
-// write carries out writes, some at a time.
-func (p *pages) write(ops []node.Op) {
-	tries := 10 // that may be in vain
-	for len(ops) > 0 && p.err == nil {
+// doInBatches is like do, but limits the bytes that are in flight. After a batch has failed, the remaining operations
+// get the same error.
+func (p *pages) doInBatches(ops []node.Op) (answers []node.Answer) {
+	failed := func(a node.Answer) bool {
+		return a.Err != nil && !errors.Is(a.Err, node.ErrCondition) && !errors.Is(a.Err, node.ErrUnknown)
+	}
+	for len(ops) > 0 {
 		n, size := 0, 0
 		for n < len(ops) && size < maxBatch {
 			size += len(ops[n].Value)
 			n++
 		}
-		some := slices.Clone(ops[:n])
-		ops = ops[n:]
-		for i, a := range p.do(some) {
+		batch := p.do(slices.Clone(ops[:n]))
+		answers, ops = append(answers, batch...), ops[n:]
+		if i := slices.IndexFunc(batch, failed); i >= 0 {
+			return append(answers, slices.Repeat(batch[i:i+1], len(ops))...)
+		}
+	}
+	return answers
+}
+
+// create stores pages under keys that no other update uses.
+func (p *pages) create(ops []node.Op) {
+	for retries := 10; len(ops) > 0 && p.err == nil; {
+		var unknown []node.Op
+		for i, a := range p.doInBatches(ops) {
 			switch {
-			case errors.Is(a.Err, node.ErrUnknown) && tries > 0:
-				tries--
-				ops = append(ops, some[i])
-			case errors.Is(a.Err, node.ErrCondition): // a try before has taken effect
+			case errors.Is(a.Err, node.ErrUnknown) && retries > 0:
+				retries--
+				unknown = append(unknown, ops[i])
+			case errors.Is(a.Err, node.ErrCondition): // an earlier attempt has taken effect
 			case a.Err != nil:
 				p.fail(a.Err)
 			}
 		}
+		ops = unknown
 	}
 }
 
@@ -134,10 +132,7 @@ func (p *pages) writeBack(changed []*ref, size int) {
 		ops := make([]node.Op, len(ids))
 		for i, id := range ids {
 			k := p.kept[id]
-			ops[i] = node.Op{Kind: node.OpPut, Key: p.keyOf(id), Value: p.encodeStored(p.generation, k.body), If: node.IfVersion, Version: k.version, Shrinks: p.shrinks}
-			if k.version.IsZero() {
-				ops[i].If = node.IfAbsent
-			}
+			ops[i] = p.put(id, p.generation, k.body, k.version)
 		}
 		var others []uint64 // pages whose stored version is not the known one, or may not be
 		for i, a := range p.do(ops) {
@@ -185,69 +180,4 @@ func (p *pages) lookAgain(ids []uint64) (still []uint64) {
 		}
 	}
 	return still
-}
-
-// deleteGone deletes some of the pages that the head has as gone, if there are many. What cannot be deleted now stays
-// for the next change.
-func (p *pages) deleteGone() {
-	if p.older <= maxGone || p.err != nil {
-		return
-	}
-	n := min(p.older, deleted+2*len(p.anew))
-	p.gone = append(p.remove(p.gone[:n]), p.gone[n:]...)
-}
-
-// remove deletes pages, and returns those that it could not delete.
-func (p *pages) remove(ids []uint64) (left []uint64) {
-	ops := make([]node.Op, len(ids))
-	for i, id := range ids {
-		ops[i] = node.Op{Kind: node.OpDelete, Key: p.keyOf(id)}
-	}
-	for i, a := range p.do(ops) {
-		if a.Err != nil {
-			left = append(left, ids[i])
-		}
-	}
-	return left
-}
-
-// Free deletes the pages of a collection after its head, value, has been overwritten or deleted.
-func Free(key, value []byte, ring Ring) error {
-	p := newPages(key, ring, SizesFor(math.MaxInt))
-	roots := p.decode(value)
-	if roots == nil {
-		return errCorrupt
-	}
-	p.generation = math.MaxUint64 // whatever is there is to go
-	for _, root := range roots {
-		p.free(root)
-	}
-	if left := p.remove(append(slices.Collect(maps.Keys(p.kept)), p.gone...)); p.err == nil && len(left) > 0 {
-		p.err = errLeft
-	}
-	return p.err
-}
-
-var errLeft = errors.New("some pages could not be deleted")
-
-// free deletes all below a page. What is missing was deleted before.
-func (p *pages) free(of *page) {
-	refs, ids := make([]*ref, len(of.below)), make([]uint64, len(of.below))
-	for i := range of.below {
-		refs[i], ids[i] = &of.below[i], of.below[i].id
-	}
-	if of.level > 1 {
-		p.read(refs)
-		if p.bytes = 0; errors.Is(p.err, ErrStale) {
-			p.err = nil
-		}
-		for _, r := range refs {
-			if r.page != nil {
-				p.free(r.page)
-			}
-		}
-	}
-	if p.err == nil && len(p.remove(ids)) > 0 {
-		p.err = errLeft
-	}
 }

@@ -23,11 +23,12 @@ type world struct {
 	sizes collection.Sizes
 	bad   int // one of so many writes has no answer, and one of ten times as many operations is the client's last; 0: none
 
-	pages fakeRing
-	heads []head // all values that the key has had
-	late  []func()
-	had   map[string]bool // keys of pages that there were
-	back  bool            // a write that came late has brought back a page that was deleted
+	pages    fakeRing
+	heads    []head // all values that the key has had
+	late     []func()
+	cleanups []*collection.Cleanup // that have not started
+	had      map[string]bool       // keys of pages that there were
+	back     bool                  // a write that came late has brought back a page that was deleted
 }
 
 // head is a value of the key, and the elements that it stands for.
@@ -54,6 +55,10 @@ func (c *client) do(ops []node.Op) []node.Answer {
 		answers[i] = c.one(ops[i].Reads(), func() node.Answer {
 			there := c.pages.records[key].Found
 			a := c.pages.one(ops[i])
+			if _, page := collection.OfPage(ops[i].Key); !page {
+				a.Result = c.latest().Result
+				a.Result.Found, a.Result.Form = a.Result.Value != nil, c.form
+			}
 			if now := c.pages.records[key].Found; now && !there {
 				c.back = c.back || c.had[key]
 				c.had[key] = true
@@ -147,6 +152,18 @@ func (c *client) read() {
 	c.compare(&h, items, h.items)
 }
 
+// tidy runs a pending cleanup, or else a sweep.
+func (c *client) tidy() {
+	if n := len(c.cleanups); n > 0 && c.rng.IntN(2) == 0 {
+		i := c.rng.IntN(n)
+		cleanup := c.cleanups[i]
+		c.cleanups = slices.Delete(c.cleanups, i, i+1)
+		cleanup.Run(c.do)
+		return
+	}
+	c.pages.sweep(c.t, c.do, c.pages.do, false)
+}
+
 // change makes a change, as often as others are faster.
 func (c *client) change() {
 	do, remove := c.anything(), c.rng.IntN(60) == 0
@@ -168,6 +185,11 @@ func (c *client) change() {
 		if err != nil {
 			c.failed(&h, err)
 		} else if err = c.write(&h, value, want.All()); err == nil || errors.Is(err, node.ErrUnknown) {
+			if err == nil && value != nil {
+				if cleanup := now.Commit(c.do); cleanup != nil {
+					c.cleanups = append(c.cleanups, cleanup)
+				}
+			}
 			return
 		}
 		now.GiveUp(c.do)
@@ -222,6 +244,8 @@ func (w *world) run(clients, operations int) {
 			do := (*client).change
 			if i%3 == 2 {
 				do = (*client).read
+			} else if i == 3 {
+				do = (*client).tidy
 			}
 			next, stop := iter.Pull(func(yield func(struct{}) bool) {
 				defer func() {

@@ -1,0 +1,171 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+)
+
+const (
+	firstSweep    = 3 * time.Second  // after the server has started
+	minSweepPause = 10 * time.Second // between two sweeps
+	// sweepRest is how many times longer the pause after a sweep is than the sweep's work, so sweeping takes about 1% of a
+	// core however large the store is.
+	sweepRest = 100
+	// sweepReadCost is the work that a read from the ring counts for. Its duration would mostly measure waiting.
+	sweepReadCost = 50 * time.Microsecond
+
+	sweepBatch    = 1024    // keys that are listed, or pages that are written, at a time
+	maxSweptPages = 1 << 20 // page IDs that are held in memory
+	sweepTimeout  = time.Minute
+)
+
+// pageSweeper deletes the obsolete pages of large collections in the key ranges that this server owns. Writers normally
+// delete such pages themselves. The sweeper finishes the work of writers that crashed or ran an older version.
+type pageSweeper struct {
+	*process
+	clean map[string]cleanSet // by PageSet.Prefix: what the latest sweep found nothing to do for
+	work  time.Duration       // of the current sweep
+}
+
+// cleanSet describes the pages of a collection when none of them was obsolete. They need no examination until the pages
+// or the collection's key change.
+type cleanSet struct {
+	hash uint64 // sum of the pages' Entry.Hash
+	key  []byte
+	head node.Version
+}
+
+// sweepPages sweeps repeatedly until ctx ends.
+func (p *process) sweepPages(ctx context.Context) {
+	s := pageSweeper{process: p}
+	for pause := firstSweep; sleepFor(ctx, pause); pause = max(minSweepPause, sweepRest*s.work) {
+		if err := s.sweep(ctx); err != nil && ctx.Err() == nil {
+			p.log.Debug().Err(err).Msg("could not delete all obsolete collection pages; the next sweep will retry")
+		}
+	}
+}
+
+// sleepFor waits for d, and reports false if ctx ends first.
+func sleepFor(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// sweep examines each owned key range once. It continues after an error, and returns the first one.
+func (s *pageSweeper) sweep(ctx context.Context) (err error) {
+	before := s.clean
+	s.clean, s.work = make(map[string]cleanSet), 0
+	status := s.core.Status()
+	if !status.Ready {
+		return nil
+	}
+	cutoff := time.Now().Add(-status.ClockOff - collection.AbandonedAfter).UnixMilli()
+	abandoned := func(v node.Version) bool { return status.ClockError == nil && v.Millis() < cutoff }
+	for _, n := range status.Nodes {
+		// Bound: each round continues after the previous one, until the key range ends.
+		for cursor, more := (node.Cursor{}), n.Serving; more && ctx.Err() == nil; {
+			sets, hashes, next, failed := s.list(ctx, n.View.Arc(), cursor)
+			err, cursor, more = cmp.Or(err, failed), next, next.Key != nil
+			for prefix, set := range sets {
+				err = cmp.Or(err, s.sweepSet(ctx, set, hashes[set], before[prefix], abandoned))
+			}
+		}
+	}
+	return err
+}
+
+// list returns the pages in the local store after a cursor, and a hash of each set. If it stops at maxSweptPages, it
+// also returns the cursor at which to continue.
+func (s *pageSweeper) list(ctx context.Context, arc ring.Arc, from node.Cursor) (sets collection.PageSets, hashes map[*collection.PageSet]uint64, next node.Cursor, err error) {
+	sets, hashes = make(collection.PageSets), make(map[*collection.PageSet]uint64)
+	for pages := 0; pages < maxSweptPages; {
+		began := time.Now()
+		entries, err := s.core.List(ctx, arc, from, sweepBatch)
+		for _, e := range entries {
+			if set := sets.Add(e.Key); set != nil {
+				hashes[set] += e.Hash
+				pages++
+			}
+		}
+		took := time.Since(began)
+		s.work += took
+		if err != nil || len(entries) < sweepBatch || !sleepFor(ctx, took) { // leave time for clients
+			return sets, hashes, node.Cursor{}, err
+		}
+		from = node.Cursor{Key: entries[len(entries)-1].Key}
+	}
+	return sets, hashes, from, nil
+}
+
+// sweepSet frees the obsolete pages of one collection.
+func (s *pageSweeper) sweepSet(ctx context.Context, set *collection.PageSet, hash uint64, was cleanSet, abandoned func(node.Version) bool) error {
+	do := func(ops []node.Op) []node.Answer { return s.do(ctx, ops) }
+	if was.key != nil && was.hash == hash {
+		if a := do([]node.Op{{Kind: node.OpGet, Key: was.key, Bare: true}})[0]; a.Err != nil || a.Result.Found && a.Result.Version == was.head {
+			s.clean[set.Prefix] = was
+			return a.Err
+		}
+	}
+	f, err := collection.Sweep{Ring: do, Peek: s.peek, Abandoned: abandoned}.Examine(*set)
+	if err != nil {
+		return err
+	}
+	writes := append(f.Shrinks, f.Deletes...)
+	if len(writes) == 0 && !f.Undecided {
+		s.clean[set.Prefix] = cleanSet{hash, f.Key, f.Head}
+	}
+	for ; len(writes) > 0; writes = writes[min(sweepBatch, len(writes)):] {
+		for _, a := range do(writes[:min(sweepBatch, len(writes))]) {
+			if a.Err != nil && !errors.Is(a.Err, node.ErrCondition) {
+				return a.Err
+			}
+		}
+	}
+	return nil
+}
+
+// do executes operations on the ring. Where quorums are smaller than a majority, a deletion of a collection could still
+// be lost after a quorum has reported it, so reads then ask all replicas.
+func (s *pageSweeper) do(ctx context.Context, ops []node.Op) []node.Answer {
+	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
+	defer cancel()
+	minority := func(quorum int) bool { return quorum > 0 && 2*quorum <= s.cfg.Replicas }
+	for i := range ops {
+		if !ops[i].Reads() {
+			continue
+		}
+		if s.work += sweepReadCost; minority(s.cfg.ReadQuorum) || minority(s.cfg.WriteQuorum) {
+			ops[i].Level = node.LevelAll
+		}
+	}
+	return rpc.DoAll(ctx, s.localClient.Do, ops)
+}
+
+// peek answers gets from the local store. That matters for a busy queue, most of whose page keys are tombstones.
+func (s *pageSweeper) peek(gets []node.Op) []node.Answer {
+	began, answers := time.Now(), make([]node.Answer, len(gets))
+	rule := s.core.Placement()
+	for i, op := range gets {
+		if rule == ring.Unplaced {
+			answers[i].Err = node.ErrNotReady
+			continue
+		}
+		r, ok, err := s.data.records.GetAt(rule.Of(op.Key), op.Key)
+		if answers[i].Err = err; ok && !r.Tombstone {
+			answers[i].Result = node.Result{Found: true, Value: r.Value, Version: r.Version}
+		}
+	}
+	s.work += time.Since(began)
+	return answers
+}

@@ -1,0 +1,82 @@
+package host
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+)
+
+// Servers free the pages that a crashed writer has left, even if an earlier sweep found nothing to do for them.
+func TestSweepPages(t *testing.T) {
+	t.Parallel()
+	r := startDoors(t, 3)
+	client, err := r[0].localClient.client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	do := func(ops []node.Op) []node.Answer { return client.DoAll(t.Context(), ops) }
+	must := func(op node.Op) node.Result {
+		t.Helper()
+		result, err := client.Do(t.Context(), op)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return result
+	}
+	// update changes a list, and crashes before it has freed anything.
+	update := func(key string, change func(c *collection.Collection)) {
+		t.Helper()
+		old := must(node.Op{Kind: node.OpGet, Key: []byte(key)})
+		c, _ := collection.Open(node.List, []byte(key), old.Value, do, collection.SizesFor(256<<10))
+		change(c)
+		head, err := c.Value()
+		if err != nil {
+			t.Fatal(err)
+		}
+		must(node.Op{Kind: node.OpPut, Key: []byte(key), Value: head, Form: node.List})
+	}
+	var sweepers []*pageSweeper
+	for _, server := range r {
+		sweepers = append(sweepers, &pageSweeper{process: server})
+	}
+	sweepUntil := func(want int) {
+		t.Helper()
+		for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+			for _, s := range sweepers {
+				_ = s.sweep(t.Context()) // the next round retries
+			}
+			got := 0
+			err := client.Scan(t.Context(), ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Bare: true}, func(r node.Record) error {
+				if _, ok := collection.OfPage(r.Key); ok {
+					got++
+				}
+				return nil
+			})
+			if err == nil && got == want {
+				return
+			}
+			if time.Since(began) > testTimeout {
+				t.Fatalf("got %d pages, %v, want %d", got, err, want)
+			}
+		}
+	}
+
+	elements := slices.Repeat([][]byte{make([]byte, 3000)}, 30) // one for each page
+	for _, key := range []string{"trimmed", "trimmed", "deleted", "deleted"} {
+		update(key, func(c *collection.Collection) { c.Insert(c.Len(), elements) })
+	}
+	sweepUntil(2 * (60 + 1)) // the second update of each list has rewritten one page, which now has a spare
+	update("trimmed", func(c *collection.Collection) { c.Cut(0, 50) })
+	must(node.Op{Kind: node.OpDelete, Key: []byte("deleted")})
+	sweepUntil(10)
+	key := []byte("trimmed")
+	if whole, err := collection.Whole(do, key, must(node.Op{Kind: node.OpGet, Key: key})); err != nil || !slices.Equal(whole.Value, collection.Append(nil, elements[:10])) {
+		t.Errorf("got %d bytes, %v, want 10 elements", len(whole.Value), err)
+	}
+}
