@@ -27,20 +27,20 @@ func TestCheck(t *testing.T) {
 		want  string
 	}{
 		{"too long", func(s *State) { s.succs = points(101, 110, 120, 130) }, "4 successors, but at most 3"},
-		{"disordered", func(s *State) { s.succs = points(110, 101) }, "successor 1"},
-		{"duplicate", func(s *State) { s.succs = points(101, 101) }, "successor 1"},
-		{"self", func(s *State) { s.succs = points(100) }, "successor 0"},
-		{"self at the end", func(s *State) { s.succs = points(101, 100) }, "successor 1"},
-		{"past self", func(s *State) { s.succs = points(10, 50, 101) }, "successor 2"},
+		{"disordered", func(s *State) { s.succs = points(110, 101) }, "successor list of 64000000@n100 is not in clockwise order at entry 1"},
+		{"duplicate", func(s *State) { s.succs = points(101, 101) }, "successor list of 64000000@n100 is not in clockwise order at entry 1"},
+		{"self", func(s *State) { s.succs = points(100) }, "successor list of 64000000@n100 is not in clockwise order at entry 0"},
+		{"self at the end", func(s *State) { s.succs = points(101, 100) }, "successor list of 64000000@n100 is not in clockwise order at entry 1"},
+		{"past self", func(s *State) { s.succs = points(10, 50, 101) }, "successor list of 64000000@n100 is not in clockwise order at entry 2"},
 		{"no predecessor", func(s *State) { s.pred = Ref{} }, "no predecessor"},
 		{"own predecessor", func(s *State) { s.pred = s.self }, "own predecessor"},
-		{"finger in the list", func(s *State) { s.fingers = points(120, 150) }, "finger 0"},
-		{"finger within the list", func(s *State) { s.fingers = points(105, 150) }, "finger 0"},
-		{"fingers disordered", func(s *State) { s.fingers = points(200, 150) }, "finger 1"},
-		{"fingers duplicate", func(s *State) { s.fingers = points(150, 150) }, "finger 1"},
-		{"self a finger", func(s *State) { s.fingers = points(150, 100) }, "finger 1"},
-		{"self the first finger", func(s *State) { s.fingers = points(100) }, "finger 0"},
-		{"self a finger, no list", func(s *State) { s.succs, s.fingers = nil, points(100) }, "finger 0"},
+		{"finger in the list", func(s *State) { s.fingers = points(120, 150) }, "finger table of 64000000@n100 is not in clockwise order at entry 0"},
+		{"finger within the list", func(s *State) { s.fingers = points(105, 150) }, "finger table of 64000000@n100 is not in clockwise order at entry 0"},
+		{"fingers disordered", func(s *State) { s.fingers = points(200, 150) }, "finger table of 64000000@n100 is not in clockwise order at entry 1"},
+		{"fingers duplicate", func(s *State) { s.fingers = points(150, 150) }, "finger table of 64000000@n100 is not in clockwise order at entry 1"},
+		{"self a finger", func(s *State) { s.fingers = points(150, 100) }, "finger table of 64000000@n100 is not in clockwise order at entry 1"},
+		{"self the first finger", func(s *State) { s.fingers = points(100) }, "finger table of 64000000@n100 is not in clockwise order at entry 0"},
+		{"self a finger, no list", func(s *State) { s.succs, s.fingers = nil, points(100) }, "finger table of 64000000@n100 is not in clockwise order at entry 0"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := good()

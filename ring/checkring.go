@@ -337,7 +337,7 @@ func (s *snapshot) rings() []Broken {
 	var broken []Broken
 	first := int32(slices.Index(s.ring, true))
 	if first == none {
-		return []Broken{{AtLeastOneRing, fmt.Sprintf("no cycle among %d members", len(s.ids))}}
+		return []Broken{{AtLeastOneRing, fmt.Sprintf("the successor pointers of the %d members form no cycle", len(s.ids))}}
 	}
 	for p, in := range s.ring {
 		if in && s.fate[p] != s.fate[first] {
@@ -364,7 +364,7 @@ func (s *snapshot) rings() []Broken {
 func (s *snapshot) principalsInRing() []Broken {
 	for p, k := range s.skips {
 		if k == 0 && !s.ring[p] {
-			return []Broken{{PrincipalsInRing, fmt.Sprintf("no list skips %s, but it is not on a ring", s.at(p).Self)}}
+			return []Broken{{PrincipalsInRing, fmt.Sprintf("no successor list skips %s, but it is not on a ring", s.at(p).Self)}}
 		}
 	}
 	return nil

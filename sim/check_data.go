@@ -152,7 +152,7 @@ func (c *Checker) checkLookup(op *Operation) {
 		return
 	}
 	if errors.Is(op.Err, node.ErrNoRoute) {
-		c.report(CheckLookup, fmt.Sprintf("%s found no route to %s: %v", addrOf(op.From), op.ID.Short(), op.Err), op.From)
+		c.report(CheckLookup, fmt.Sprintf("%s found no route to ring position %s: %v", addrOf(op.From), op.ID.Short(), op.Err), op.From)
 	}
 	if op.Outcome == Wrong {
 		want, _ := c.oracle.Owner(op.ID)
@@ -186,7 +186,7 @@ func (c *Checker) checkWrite(k *keyHistory, op *Operation, b *begun) {
 		}
 	}
 	if level != node.LevelOne && b.kept && c.kept() && c.armedFrom == b.from && b.exact.version.Newer(v) {
-		c.report(CheckOrder, fmt.Sprintf("%s of %q was acknowledged with version %v, but the newer %v was acknowledged at %v, before this write started", op.Kind, op.Key, v,
+		c.report(CheckOrder, fmt.Sprintf("the %s of %q was acknowledged with version %v, but the newer version %v had been acknowledged at %v, before this write started", op.Kind, op.Key, v,
 			b.exact.version, b.exact.end), append(c.groupHosts(k), op.From)...)
 		return
 	}
@@ -197,7 +197,7 @@ func (c *Checker) checkWrite(k *keyHistory, op *Operation, b *begun) {
 		// confirmed theirs.
 		swept := len(holders) >= c.cfg.Replicas
 		if len(holders) < need || ok && !swept && indexOf(holders, owner) < 0 {
-			c.report(CheckAck, fmt.Sprintf("%s of %q with version %v was acknowledged by %v with %d acks at level %v, but it is only on %s",
+			c.report(CheckAck, fmt.Sprintf("the %s of %q (version %v) was acknowledged by %v with %d acks at consistency level %v, but is stored only on %s",
 				op.Kind, op.Key, v, op.Result.Owner, op.Result.Acks, level, addrsOf(holders)), owner)
 			return
 		}
@@ -224,7 +224,7 @@ func (c *Checker) checkOnce(w *written, op *Operation) bool {
 		w.version = v
 	}
 	if v != w.version && c.armed && c.armedFrom <= w.begin {
-		c.report(CheckOnce, fmt.Sprintf("%s of %q shows version %v for a write that already had version %v", op.Kind, op.Key, v, w.version), op.From)
+		c.report(CheckOnce, fmt.Sprintf("the %s of %q reports version %v for a write that already had version %v", op.Kind, op.Key, v, w.version), op.From)
 		return false
 	}
 	return true
@@ -238,7 +238,7 @@ func (c *Checker) checkClock(op *Operation) bool {
 	case v.Newer(latest.version):
 		c.latest[v.Origin] = acked{version: v, begin: op.Begin, end: c.w.Now()}
 	case latest.end < op.Begin:
-		c.report(CheckClock, fmt.Sprintf("%s of %q was acknowledged with version %v, but the same server had assigned %v to a write that was acknowledged at %v, before this write started", op.Kind, op.Key, v,
+		c.report(CheckClock, fmt.Sprintf("the %s of %q was acknowledged with version %v, but the same server had assigned version %v to an earlier write, which was acknowledged at %v", op.Kind, op.Key, v,
 			latest.version, latest.end), op.From)
 		return false
 	}
@@ -271,15 +271,15 @@ func (c *Checker) checkRead(k *keyHistory, op *Operation, b *begun) {
 	if r.Found {
 		w := k.writes[hashOf(r.Value)]
 		if w == nil {
-			c.report(CheckValue, fmt.Sprintf("get of %q returned a value that was never written: %.40q", op.Key, r.Value), op.From)
+			c.report(CheckValue, fmt.Sprintf("a get of %q returned a value that was never written: %.40q", op.Key, r.Value), op.From)
 			return
 		}
 		if other, ok := k.versions[r.Version]; ok && other != w {
-			c.report(CheckValue, fmt.Sprintf("get of %q returned version %v with the value of a different write", op.Key, r.Version), op.From)
+			c.report(CheckValue, fmt.Sprintf("a get of %q returned version %v with the value of a different write", op.Key, r.Version), op.From)
 			return
 		}
 		if w.refused {
-			c.report(CheckRefused, fmt.Sprintf("get of %q returned a value whose put was reported as not applied, version %v", op.Key, r.Version), op.From)
+			c.report(CheckRefused, fmt.Sprintf("a get of %q returned the value of a put that was reported as not applied (version %v)", op.Key, r.Version), op.From)
 			return
 		}
 		if !k.lives.touched && !c.checkOnce(w, op) {
@@ -302,13 +302,13 @@ func (c *Checker) checkRead(k *keyHistory, op *Operation, b *begun) {
 			k.seen = acked{version: r.Version, deleted: !r.Found, begin: op.Begin, end: c.w.Now()}
 		}
 		if n := c.spread(k, r.Version); n <= c.cfg.Replicas-c.cfg.ReadQuorum && (r.Found || !b.forgets && !c.forgets(k)) {
-			c.report(CheckSpread, fmt.Sprintf("get of %q returned version %v, which is on the disks of only %d replicas", op.Key, r.Version, n), c.groupHosts(k)...)
+			c.report(CheckSpread, fmt.Sprintf("a get of %q returned version %v, which is on the disks of only %d replicas", op.Key, r.Version, n), c.groupHosts(k)...)
 			return
 		}
 	}
 	kept := b.kept && c.kept() && c.armedFrom == b.from || b.gathering && c.gathering
 	if kept && b.exact.version.Newer(r.Version) && !r.Found && !b.exact.deleted && !b.forgets && !c.forgets(k) {
-		c.report(CheckDenied, fmt.Sprintf("get of %q returned \"not found\", version %v, although %v was acknowledged at %v", op.Key, r.Version,
+		c.report(CheckDenied, fmt.Sprintf(`a get of %q returned "not found" (version %v), although a write with version %v was acknowledged at %v`, op.Key, r.Version,
 			b.exact.version, b.exact.end), append(c.groupHosts(k), op.From)...)
 	}
 }
@@ -342,8 +342,7 @@ func (c *Checker) stale(op *Operation, least acked) {
 		check = CheckDeleted
 	}
 	k := c.history(op.Key)
-	c.report(check, fmt.Sprintf("get of %q, started at %v in a ring stable since %v, returned version %v, but %v has been visible since %v and is now on %s",
-		op.Key, op.Begin, c.since, op.Result.Version, least.version, least.end, addrsOf(c.holders(k, least.version))), append(c.groupHosts(k), op.From)...)
+	c.report(check, fmt.Sprintf("a get of %q returned version %v, although the newer version %v has been visible since %v and is stored on %s; the get started at %v, and the ring has been stable since %v", op.Key, op.Result.Version, least.version, least.end, addrsOf(c.holders(k, least.version)), op.Begin, c.since), append(c.groupHosts(k), op.From)...)
 }
 
 func (c *Checker) groupHosts(k *keyHistory) []int {

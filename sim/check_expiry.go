@@ -82,7 +82,7 @@ func (c *Checker) checkLife(k *keyHistory, op *Operation) bool {
 			}
 		}
 		if late := millis(op.Begin) - r.Expires; r.Expires != 0 && late > bound {
-			c.report(CheckExpiry, fmt.Sprintf("get of %q started at %v and returned version %v, which had expired %d ms earlier", op.Key, op.Begin, r.Version, late),
+			c.report(CheckExpiry, fmt.Sprintf("a get of %q started at %v and returned version %v, which had expired %d ms earlier", op.Key, op.Begin, r.Version, late),
 				append(c.groupHosts(k), op.From)...)
 			return false
 		}
@@ -90,7 +90,7 @@ func (c *Checker) checkLife(k *keyHistory, op *Operation) bool {
 	}
 	end, ok := k.lives.ends[r.Version]
 	if early := end - millis(op.End); ok && (end == 0 || early > bound) {
-		c.report(CheckExpiry, fmt.Sprintf("get of %q ended at %v and returned \"not found\" for version %v, whose expiry is %d, %d ms later", op.Key, op.End, r.Version, end, early),
+		c.report(CheckExpiry, fmt.Sprintf(`a get of %q ended at %v and returned "not found", although version %v does not expire until %d, which is %d ms later`, op.Key, op.End, r.Version, end, early),
 			append(c.groupHosts(k), op.From)...)
 		return false
 	}

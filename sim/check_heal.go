@@ -25,7 +25,7 @@ func (c *Checker) Heal(timeout time.Duration) time.Duration {
 	healed := c.w.WaitFor(over, time.Second, min(timeout, opensWithin))
 	if !healed && timeout > opensWithin {
 		if err := c.closed(); err != nil {
-			c.report(CheckHeal, fmt.Sprintf("%v after the faults ended: %v", opensWithin, err), c.someRunning()...)
+			c.report(CheckHeal, fmt.Sprintf("the ring had not recovered %v after the faults ended: %v", opensWithin, err), c.someRunning()...)
 		}
 		healed = c.w.WaitFor(over, time.Second, timeout-opensWithin)
 	}
@@ -34,7 +34,7 @@ func (c *Checker) Heal(timeout time.Duration) time.Duration {
 		return took
 	}
 	if err := c.healed(); err != nil && !healed {
-		c.report(CheckHeal, fmt.Sprintf("%v after the faults ended: %v", timeout, err), c.concerned(err)...)
+		c.report(CheckHeal, fmt.Sprintf("the ring had not recovered %v after the faults ended: %v", timeout, err), c.concerned(err)...)
 		return took
 	}
 	if c.checks.Data {
@@ -157,7 +157,7 @@ func (c *Checker) placed() error {
 			continue
 		}
 		if got != nil && k.acked.deleted && k.acked.version.Newer(got.version) {
-			return fmt.Errorf("%q, deleted at %v with version %v, has reappeared: %s have version %v", k.key, k.acked.end, k.acked.version, addrsOf(got.hosts), got.version)
+			return fmt.Errorf("the key %q was deleted at %v (version %v), but has reappeared on %s with version %v", k.key, k.acked.end, k.acked.version, addrsOf(got.hosts), got.version)
 		}
 		if got == nil || k.acked.version.Newer(got.version) {
 			return fmt.Errorf("version %v of %q, acknowledged at %v, is on no running server", k.acked.version, k.key, k.acked.end)
@@ -199,23 +199,23 @@ func (c *Checker) readOne(k *keyHistory, from *Host) {
 	surely, maybe := c.gone(&k.acked)
 	switch err = errors.Join(ended, err); {
 	case err != nil:
-		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing: %v", k.key, from.Addr(), err), append(c.groupHosts(k), from.Number())...)
+		c.report(CheckReadBack, fmt.Sprintf("after the ring had recovered, a get of %q from %s failed: %v", k.key, from.Addr(), err), append(c.groupHosts(k), from.Number())...)
 	case !r.Found && c.forgets(k):
 	case k.acked.version.Newer(r.Version) && !k.lost && r.Found && k.acked.deleted:
-		c.report(CheckDeleted, fmt.Sprintf("get of %q from %s after healing returned version %v, but the key was deleted at %v, version %v", k.key, from.Addr(),
+		c.report(CheckDeleted, fmt.Sprintf("after the ring had recovered, a get of %q from %s returned version %v, although the key was deleted at %v (version %v)", k.key, from.Addr(),
 			r.Version, k.acked.end, k.acked.version), append(c.groupHosts(k), from.Number())...)
 	case k.acked.version.Newer(r.Version) && !k.lost:
-		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing returned version %v, but %v was acknowledged at %v", k.key, from.Addr(),
+		c.report(CheckReadBack, fmt.Sprintf("after the ring had recovered, a get of %q from %s returned version %v, although the newer version %v was acknowledged at %v", k.key, from.Addr(),
 			r.Version, k.acked.version, k.acked.end), append(c.groupHosts(k), from.Number())...)
 	case r.Version == k.acked.version && !r.Version.IsZero() && (r.Found && surely || !r.Found && !maybe):
-		c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing returned found=%v, which contradicts the acknowledged write (deleted=%v, version %v)", k.key, from.Addr(), r.Found,
+		c.report(CheckReadBack, fmt.Sprintf("after the ring had recovered, a get of %q from %s returned found=%v, which contradicts the acknowledged write (deleted=%v, version %v)", k.key, from.Addr(), r.Found,
 			k.acked.deleted, r.Version), append(c.groupHosts(k), from.Number())...)
 	case r.Found && k.counter.begun > 0:
 		c.checkTotal(k, r.Value, from)
 	case r.Found:
 		w := k.writes[hashOf(r.Value)]
 		if w == nil || w.refused {
-			c.report(CheckReadBack, fmt.Sprintf("get of %q from %s after healing returned a value whose write never happened or was refused: %.40q",
+			c.report(CheckReadBack, fmt.Sprintf("after the ring had recovered, a get of %q from %s returned a value that no successful write stored: %.40q",
 				k.key, from.Addr(), r.Value), from.Number())
 		}
 	}

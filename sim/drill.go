@@ -326,7 +326,7 @@ func (x *drilled) finish() error {
 	err := x.w.Run(x.began + drillRest)
 	if err == nil {
 		open := x.open()
-		x.checker.report(CheckHeal, fmt.Sprintf("%v after the start: %v", drillRest, open), x.checker.concerned(open)...)
+		x.checker.report(CheckHeal, fmt.Sprintf("the ring had not recovered %v after the drill started: %v", drillRest, open), x.checker.concerned(open)...)
 		err = x.w.err
 	}
 	if err == errFinished {

@@ -393,7 +393,7 @@ func TestRunRefuses(t *testing.T) {
 		change func(s *sim.Scenario)
 		want   string
 	}{
-		{func(s *sim.Scenario) { s.Nodes = -1 }, "nodes: -1"},
+		{func(s *sim.Scenario) { s.Nodes = -1 }, "nodes: the value must be between 1 and 10000000, but is -1"},
 		{func(s *sim.Scenario) { s.Nodes, s.Memory = 1000, 1000 }, "nodes: 1000 servers"},
 		{func(s *sim.Scenario) { s.Network.Latency = sim.LatencySpec{Model: "matrix", File: "none.txt"} }, "no such file"},
 	} {

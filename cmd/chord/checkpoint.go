@@ -92,7 +92,7 @@ func loadCheckpoint(path string, checkpoint any) error {
 		return fmt.Errorf("checkpoint: %w", err)
 	}
 	if err := json.Unmarshal(data, checkpoint); err != nil {
-		return cli.Usagef("checkpoint %s: %v", path, err).WithHint("Delete the checkpoint file and start from the beginning.")
+		return cli.Usagef("the checkpoint file %s is invalid: %v", path, err).WithHint("Delete the checkpoint file and start from the beginning.")
 	}
 	return nil
 }

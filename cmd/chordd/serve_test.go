@@ -293,7 +293,7 @@ func TestOtherQuorums(t *testing.T) {
 	t.Parallel()
 	first := startHere(t, inMemory()...).ready(t)
 	d := startHere(t, inMemory("--replicas", "5", "--write-quorum", "3", "--join", first["advertise"])...)
-	d.await(t, "--replicas, --write-quorum or --read-quorum differs from another server's setting; the ring only has the guarantees of the weaker settings")
+	d.await(t, "this server and another member have different values of --replicas, --write-quorum or --read-quorum; the ring gives only the guarantees of the weaker settings")
 	d.ready(t)
 }
 

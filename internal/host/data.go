@@ -43,7 +43,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 		if err != nil {
 			return node.Identity{}, fmt.Errorf("move the old records aside: %w", err)
 		}
-		e.log.Warn().Str("records", path).Msg("starting with an empty store, which the other servers will refill; the old records were moved aside and can be deleted")
+		e.log.Warn().Str("records", path).Msg("starting with an empty store, which the other servers will refill; the old records were moved to a separate directory, which can be deleted")
 	}
 	opts := store.DefaultPebbleOptions()
 	opts.ScrubInterval, opts.CacheBytes = e.cfg.ScrubEvery, int64(e.cfg.CacheBytes)

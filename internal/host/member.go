@@ -107,7 +107,7 @@ func (m *member) report(events *node.Events) {
 			write, read := m.local.Config.Quorums()
 			m.log.Error().Str("member", other.Addr).Ints("theirs", []int{other.Replicas, other.WriteQuorum, other.ReadQuorum}).
 				Ints("ours", []int{m.cfg.Replicas, write, read}).
-				Msg("--replicas, --write-quorum or --read-quorum differs from another server's setting; the ring only has the guarantees of the weaker settings")
+				Msg("this server and another member have different values of --replicas, --write-quorum or --read-quorum; the ring gives only the guarantees of the weaker settings")
 		})
 	}
 	events.Outside = func(tried []string, err error) {

@@ -179,7 +179,7 @@ func (e *ConditionError) Error() string {
 	case NotNumber:
 		return fmt.Sprintf("%v: the value (version %v) is not a 64-bit integer", ErrCondition, e.Version)
 	case Overflow:
-		return fmt.Sprintf("%v: the sum overflows a 64-bit integer; the value has version %v", ErrCondition, e.Version)
+		return fmt.Sprintf("%v: the result would overflow a 64-bit integer (the value has version %v)", ErrCondition, e.Version)
 	case Chunked:
 		return fmt.Sprintf("%v: the value (version %v) is a large value that is stored in blocks", ErrCondition, e.Version)
 	case WrongForm:

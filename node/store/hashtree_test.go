@@ -191,7 +191,7 @@ func TestTreeSurvivesRestart(t *testing.T) {
 		{"of format 1", func(s *store.Pebble) error { return errors.Join(s.MakeOld(), s.Abandon()) }, "built the missing hash tree"},
 		{"damaged page", func(s *store.Pebble) error {
 			return errors.Join(s.Checkpoint(), s.SpoilTree('t'), s.Abandon())
-		}, "wrong checksum"},
+		}, "its checksum does not match"},
 		{"damaged checkpoint", func(s *store.Pebble) error { return errors.Join(s.SpoilTree('c'), s.Abandon()) }, "is corrupt"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -59,13 +59,13 @@ func (p *Pebble) openLost() error {
 	err := p.eachMeta(lostKey, []byte{metaSpace, lostKey[1] + 1}, func(key, _ []byte) error {
 		key = bytes.TrimPrefix(key, lostKey)
 		if len(key) != 2*len(ring.ID{}) {
-			return fmt.Errorf("%w: an entry in the list of lost key ranges has the invalid size %d", kv.ErrCorrupt, len(key))
+			return fmt.Errorf("%w: an entry in the list of key ranges that await repair has the invalid size %d", kv.ErrCorrupt, len(key))
 		}
 		spans = append(spans, span{ring.ID(key[:len(ring.ID{})]), ring.ID(key[len(ring.ID{}):])})
 		return nil
 	})
 	if isCorrupt(err) {
-		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the list of lost key ranges is corrupt; comparing all data with other replicas")
+		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the list of key ranges that await repair is corrupt; comparing all data with other replicas")
 		spans, err = []span{{last: ring.ID{}.Prev()}}, nil
 	}
 	if len(spans) > 0 {
@@ -118,7 +118,7 @@ func (p *Pebble) missed(d damage) {
 		return
 	}
 	if err := p.lose(s); err != nil {
-		p.corruptLog.Error().Err(err).Msg("cannot save the list of lost key ranges")
+		p.corruptLog.Error().Err(err).Msg("cannot save the list of key ranges that await repair")
 	}
 }
 

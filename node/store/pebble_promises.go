@@ -51,10 +51,10 @@ func (p *Pebble) openPromises() error {
 	switch {
 	case err != nil:
 		p.tree.askSalvage(ownDamage)
-		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the stored election state is corrupt; the server rejoins as a new replica")
+		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the stored election state is corrupt, so the server rejoins the ring as a new replica")
 		return p.SetBirth(0)
 	case copied == nil:
-		p.opts.Log.Info().Str("dir", p.dir).Msg("the data directory is a copy; the server rejoins as a new replica")
+		p.opts.Log.Info().Str("dir", p.dir).Msg("the data directory was copied or restored from a backup, so the server rejoins the ring as a new replica")
 		return errors.Join(p.disown(), p.fs.Remove(p.copiedPath()), syncFS(p.fs, p.dir))
 	case !errors.Is(copied, fs.ErrNotExist):
 		return copied

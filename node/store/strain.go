@@ -115,7 +115,7 @@ func (p *Pebble) probeDisk(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-p.syncs.slowed:
-			p.opts.Log.Warn().Str("dir", p.dir).Dur("sync", p.syncs.slow()).Msg("slow disk: other servers should take over this server's key ranges")
+			p.opts.Log.Warn().Str("dir", p.dir).Dur("sync", p.syncs.slow()).Msg("the disk is slow, so this server will offer its key ranges to other servers")
 		}
 		for quick := 0; quick < quickProbes; {
 			select {

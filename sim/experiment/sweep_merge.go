@@ -188,7 +188,7 @@ func Merge(out string, fresh bool, paths ...string) (*Dir, *Report, error) {
 		}
 		for _, i := range p.shard.points(len(finished)) {
 			if finished[i] == nil {
-				return nil, nil, fmt.Errorf("%w: %s has no intact %s", ErrParts, p.path, pointName(sweepLabel, i))
+				return nil, nil, fmt.Errorf("%w: in %s, the file %s is missing or corrupt", ErrParts, p.path, pointName(sweepLabel, i))
 			}
 			at, _ := s.pointOf(p.sweep, i)
 			results[at] = finished[i]

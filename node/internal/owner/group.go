@@ -44,7 +44,7 @@ func (n *Node) regroup(ctx context.Context, s *overlay.Snapshot, owned []*Range,
 }
 
 // errRenewed: the node has been elected anew, and the next repair follows at once.
-var errRenewed = errors.New("the owner of the key range has just been re-elected")
+var errRenewed = errors.New("the repair was interrupted because the key range's owner was re-elected")
 
 // target returns the group that the arc is to have next: the processes that the ring wants, less newcomers for which
 // there is no room because an absent member may come back, for left at most. No death makes a group smaller, nor does

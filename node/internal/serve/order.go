@@ -263,7 +263,7 @@ func (b *batch) answerUnchanged(w *write, read kv.Version, err error) (again boo
 	case newest != read:
 		return true
 	case err != nil && !w.refuse():
-		b.end(w, fmt.Errorf("%w: another attempt of this request may still be applied", kv.ErrUnknown))
+		b.end(w, fmt.Errorf("%w: an earlier attempt of this request may still take effect", kv.ErrUnknown))
 	case err != nil:
 		b.end(w, err)
 	default: // members that have answered show the record, but may not have synced it yet

@@ -125,9 +125,9 @@ func (c *redisCommands) end() error {
 
 // missing is about a key that has to be there, and that nothing in the file has made.
 func (c *redisCommands) missing(name string, key []byte) error {
-	err := fmt.Errorf("%s %s: no earlier command creates this key", name, QuoteKey(key))
+	err := fmt.Errorf("%s %s: no earlier command in the file creates this key", name, QuoteKey(key))
 	if c.log {
-		err = fmt.Errorf("%w, so this is only the tail of an append-only file: %s", err, wholeLog)
+		err = fmt.Errorf("%w, so the file is only the tail of an append-only file; %s", err, wholeLog)
 	}
 	return err
 }
