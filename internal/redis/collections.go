@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"cmp"
+
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
@@ -25,6 +27,11 @@ func (v *Value) collection(form node.Form) (*collection.Collection, error) {
 	if !ok || v.found && len(bytes) == 0 {
 		return nil, ErrWrongType
 	}
+	if v.found && !c.Large() {
+		if err := v.charge(2 * sliceBytes * c.Len()); err != nil {
+			return nil, err
+		}
+	}
 	if v.found {
 		v.elements = c
 		v.track(c)
@@ -42,13 +49,17 @@ func (v *Value) commit(form node.Form, c *collection.Collection) {
 	v.form, v.elements = form, c
 }
 
-// allItems returns all items of the collection.
+// allItems returns all items of the collection, for a caller that combines them with those of other collections.
 func (v *Value) allItems(form node.Form) (items, error) {
 	c, err := v.collection(form)
 	if err != nil {
 		return nil, err
 	}
-	return c.All(), c.Err()
+	all := c.All()
+	if err := cmp.Or(c.Err(), v.charge(copyCost(all, 1))); err != nil {
+		return nil, err
+	}
+	return all, nil
 }
 
 // Preload reads all pages of the value, if it is a large collection, so that later commands need no I/O.
@@ -56,10 +67,10 @@ func (v *Value) Preload() error {
 	if v.form == node.Plain {
 		return nil
 	}
-	if _, err := v.allItems(v.form); err != error(ErrWrongType) { // a Go program may have stored its own encoding
-		return err
+	if c, err := v.collection(v.form); err == nil { // a Go program may have stored its own encoding
+		c.All()
 	}
-	return nil
+	return v.Err()
 }
 
 // readCollection returns a change that only reads a collection.

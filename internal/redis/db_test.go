@@ -80,7 +80,7 @@ func (d *db) run(words ...string) (string, error) {
 	load := func(keys ...[]byte) (values []*Value) {
 		for _, key := range keys {
 			if loaded[string(key)] == nil {
-				loaded[string(key)] = NewValue(Backing{key, d.ring, d.sizes}, new(d.records[string(key)]), 0)
+				loaded[string(key)] = NewValue(Backing{Key: key, Ring: d.ring, Sizes: d.sizes}, new(d.records[string(key)]), 0)
 			}
 			values = append(values, loaded[string(key)])
 		}

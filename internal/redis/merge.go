@@ -62,7 +62,11 @@ func (m *Merger) Add(w *Reply, at int) {
 		if m.setBytes += len(line); m.setBytes > MaxReply {
 			m.fail(ErrReplyTooLarge)
 		} else {
-			m.sets.take(decodeBulks(w.Out[at:]))
+			members, before := decodeBulks(w.Out[at:]), len(m.sets.members)
+			m.sets.take(members)
+			if added := len(m.sets.members) - before; added > 0 { // listMembers has checked that the copies fit
+				w.Memory.Force(copyCost(members, 1) / len(members) * added)
+			}
 		}
 	case ':':
 		n, _ := ParseInt(bytes.TrimSpace(line))

@@ -96,7 +96,7 @@ func TestEveryCollectionCommandHasAnExample(t *testing.T) {
 func TestReadErrorIsSticky(t *testing.T) {
 	d := withLargeCollections(t)
 	d.pageReads, d.failRead = 0, 1
-	v := NewValue(Backing{[]byte("l"), d.ring, d.sizes}, new(d.records["l"]), 0)
+	v := NewValue(Backing{Key: []byte("l"), Ring: d.ring, Sizes: d.sizes}, new(d.records["l"]), 0)
 	before := v.Snapshot()
 	_ = v.Preload()
 	del(v, new(Reply))

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strconv"
 	"strings"
+
+	"github.com/chordkv/chord/internal/redis/quota"
 )
 
 // Reply appends replies to a buffer, in RESP2 or RESP3.
@@ -11,8 +13,13 @@ type Reply struct {
 	Out   []byte
 	RESP3 bool
 
-	incomplete bool // Bulk has dropped a string
-	unlimited  bool // MaxReply does not apply, because the data is in memory anyway
+	// Memory is charged for a large buffer. If it is nil, only MaxReply applies.
+	Memory *quota.Scope
+
+	reserved   int   // bytes that Memory has been charged
+	err        error // see Err
+	incomplete bool  // Bulk has dropped a string
+	unlimited  bool  // MaxReply does not apply, because the data is in memory anyway
 }
 
 // MaxReply is the size at which a [Reply] stops accepting bulk strings. A short command can name a large value any
@@ -20,15 +27,23 @@ type Reply struct {
 const MaxReply = 64 << 20
 
 // Finish ends the reply that starts at offset from. If the buffer reached [MaxReply] before that reply was complete,
-// Finish replaces it with [ErrReplyTooLarge] and reports false. The caller must then drop the command's changes.
+// or memory was refused, Finish replaces the reply with an error and reports false. The caller must then drop the
+// command's changes.
 func (w *Reply) Finish(from int) bool {
 	if !w.incomplete {
 		return true
 	}
-	w.Out, w.incomplete = w.Out[:from], false
-	w.Fail(ErrReplyTooLarge)
+	failure := ErrReplyTooLarge
+	if w.err != nil {
+		failure = MemoryError(w.err)
+	}
+	w.Truncate(from)
+	w.Fail(failure)
 	return false
 }
+
+// Truncate drops the replies from an offset on, and forgets that they were incomplete.
+func (w *Reply) Truncate(from int) { w.Out, w.incomplete, w.err = w.Out[:from], false, nil }
 
 func (w *Reply) header(kind byte, n int64) {
 	w.Out = append(strconv.AppendInt(append(w.Out, kind), n, 10), '\r', '\n')
@@ -68,6 +83,9 @@ func (w *Reply) Bulk(b []byte) {
 		w.incomplete = true
 		return
 	}
+	if !w.Reserve(len(b)) {
+		return
+	}
 	w.header('$', int64(len(b)))
 	w.Out = append(append(w.Out, b...), '\r', '\n')
 }
@@ -102,6 +120,7 @@ func (w *Reply) Array(n int) { w.header('*', int64(n)) }
 // Bulks writes an array of bulk strings.
 func (w *Reply) Bulks(list [][]byte) {
 	w.Array(len(list))
+	w.reserveBulks(list)
 	for _, b := range list {
 		w.Bulk(b)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
 
@@ -14,8 +13,18 @@ func setsCommand(name string, how mergeKind) Command {
 	return Command{
 		Name: name, Syntax: "key [key ...]", Arity: -2, Flags: ReadOnly, Keys: allKeys, Group: "set", Since: "1.0.0",
 		Differs:  oneByOne,
-		ParseKey: always(readCollection(node.Set, func(set *collection.Collection, w *Reply) { w.Bulks(set.All()) })), merge: how,
+		ParseKey: always(listMembers), merge: how,
 	}
+}
+
+// listMembers replies with the members of a set, for a [Merger].
+func listMembers(v *Value, w *Reply) {
+	members, err := v.allItems(node.Set)
+	if err != nil {
+		w.Fail(err)
+		return
+	}
+	w.Bulks(members)
 }
 
 // setOperation computes the intersection, union or difference of sets that are added one at a time.

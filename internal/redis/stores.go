@@ -102,6 +102,9 @@ func (v *Value) store(args [][]byte, sets []*Value) (count int, err error) {
 
 // replace replaces the value, whatever its type, with a collection that does not expire.
 func (v *Value) replace(form node.Form, elements items) {
+	if v.charge(copyCost(elements, 2)) != nil { // the pages are encoded, and then copied into operations
+		return
+	}
 	v.remove()
 	v.commit(form, collection.Of(form, v.backing.Key, elements, v.backing.Ring, v.backing.Sizes))
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 )
 
@@ -14,6 +15,8 @@ type Backing struct {
 	Key   []byte          // the key in the ring, including its database prefix
 	Ring  collection.Ring // reads and writes pages; nil keeps the whole collection in memory
 	Sizes collection.Sizes
+
+	Memory *quota.Scope // is charged for decoded and copied elements; may be nil
 }
 
 // Value is the state of one key while commands run on it. The caller loads it from the result of a get, applies any

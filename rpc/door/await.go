@@ -14,7 +14,7 @@ const maxReadAhead = 1 << 20
 // disconnects. If the client sends more than maxReadAhead bytes, a disconnect is only noticed when the reply is
 // written. await reports whether the connection stays open.
 func (c *conn) await(wait func(ctx context.Context) (reply []byte)) bool {
-	ctx, gone := context.WithCancel(c.server.life)
+	ctx, gone := context.WithCancel(c.account.Attach(c.server.life))
 	defer gone()
 	var reader sync.WaitGroup
 	defer func() {
@@ -31,6 +31,6 @@ func (c *conn) await(wait func(ctx context.Context) (reply []byte)) bool {
 		}
 	})
 	reply := wait(ctx)
-	c.replies.send(&buffer{bytes: reply})
+	c.replies.send(&buffer{bytes: reply, ended: c.account.Settle(cap(reply))})
 	return ctx.Err() == nil
 }

@@ -32,6 +32,7 @@ type Batcher struct {
 // request is the set of operations that one connection is waiting for.
 type request struct {
 	ops      []node.Op
+	ctx      context.Context // of the caller, while it waits
 	deadline time.Time
 
 	mu        sync.Mutex
@@ -59,6 +60,7 @@ func (b *Batcher) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	a := b.wait(ctx, r)[0]
 	if r.pending == 0 { // otherwise a late response could reach the request's next user
 		r.ops[0], r.answers[0], r.answered[0], r.pending, r.abandoned = node.Op{}, node.Answer{}, false, 1, false
+		r.ctx = nil
 		b.singles.Put(r)
 	}
 	return a.Result, a.Err
@@ -74,6 +76,7 @@ func (b *Batcher) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
 
 // wait submits a request and returns its responses.
 func (b *Batcher) wait(ctx context.Context, r *request) []node.Answer {
+	r.ctx = ctx
 	r.deadline, _ = ctx.Deadline()
 	if b.enqueue(r) {
 		// Other connections are likely to submit now, especially those whose responses arrived in the same message as
@@ -146,6 +149,10 @@ func (r *request) deliver(i int, result node.Result, err error) {
 	defer r.mu.Unlock()
 	if r.abandoned {
 		return
+	}
+	// The value is charged here, and dropped if refused, because the caller may not be scheduled for a long time.
+	if err == nil {
+		err = chargeValue(r.ctx, &r.ops[i], &result)
 	}
 	r.answers[i], r.answered[i] = node.Answer{Index: i, Result: result, Err: err}, true
 	if r.pending--; r.pending == 0 {

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/chordkv/chord/internal/redis/quota"
 )
 
 const (
@@ -33,22 +35,22 @@ type conn struct {
 	server  *Server
 	session Session
 	replies replies
-	began   time.Time // start of the latest run
+	account *quota.Account // in the budget for reads
+	began   time.Time      // start of the latest run
 	stop    atomic.Bool
 
 	readNow func(fd uintptr) bool
 	readErr error
 
-	in         *buffer // unconsumed input; nil if there is none
-	held       int     // bytes reserved in Memory for the first command
-	need       int     // the session is not called until this much input is buffered
-	reads      int     // values that the next run may read
-	replyBytes int     // expected size of the next run's replies
-	skip       int64   // bytes of future input to discard
+	in    *buffer // unconsumed input; nil if there is none
+	held  int     // bytes reserved in Memory for the first command
+	need  int     // the session is not called until this much input is buffered
+	reads int     // values that the next run may read
+	skip  int64   // bytes of future input to discard
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{server: s, reads: minReads, replyBytes: firstRunReplies}
+	c := &conn{server: s, reads: minReads, account: s.cfg.Memory.reads.NewAccount()}
 	c.socket.init(nc)
 	c.readNow = c.read
 	c.replies.init(&c.socket, s.cfg.Memory, s.cfg.Metrics)
@@ -80,6 +82,7 @@ func (c *conn) serve() {
 		}
 	}()
 	defer func() { c.drop(len(c.waiting())) }()
+	defer c.account.Settle(0) // after a panic
 	c.session = c.server.cfg.Open(c)
 	defer c.session.Close()
 	for {
@@ -235,7 +238,7 @@ func (c *conn) grow() error {
 // begin returns the context of a run that starts now.
 func (c *conn) begin() (context.Context, context.CancelFunc) {
 	c.began = time.Now()
-	return context.WithDeadline(context.Background(), c.began.Add(c.server.cfg.Timeout))
+	return context.WithDeadline(c.account.Context(), c.began.Add(c.server.cfg.Timeout))
 }
 
 // work executes the buffered commands. It reports whether the connection must be closed.
@@ -259,16 +262,14 @@ func (c *conn) work() (closes bool) {
 			cancel()
 			ctx, cancel = c.begin()
 		}
-		ended := c.server.cfg.Memory.makeReplies(ctx, c.replyBytes)
 		out := getBuffer()
-		out.ended = ended
 		run := Run{Out: out.bytes, reads: c.reads, began: c.began, slow: c.server.cfg.Timeout / slowRun}
 		taken := c.session.Serve(ctx, in, &run)
 		// Each run has its own deadline until one times out. The rest of the input then fails, because the client may
 		// have given up and sent it again. Commands with their own timeout are expected to take longer.
 		renew = !Expired(ctx) || run.Wait != nil || run.OwnTimeout && !c.stop.Load()
 		c.need, c.skip, out.bytes, c.reads = run.Need, run.Skip, run.Out, run.nextReads()
-		c.replyBytes = max(len(run.Out), c.replyBytes/4)
+		out.ended = c.account.Settle(cap(run.Out))
 		c.drop(taken)
 		c.replies.send(out)
 		if run.Close || run.Wait != nil && !c.await(run.Wait) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -31,7 +32,7 @@ const (
 	Overflow                       // the result does not fit in 64 bits
 	Refused                        // a condition of the command failed, for a reason not listed above
 	Denied                         // the client lacks permission; the error lists the client's permissions
-	TooMuch                        // the values that the command reads exceed the reply size limit
+	TooMuch                        // the values that the command reads exceed the reply size limit or the available memory
 	Broken                         // a replica's store failed
 	Closed                         // the key has lost quorum; the error names the missing servers
 )
@@ -56,6 +57,8 @@ var failures = []struct {
 	{access.ErrLogin, Denied},
 	{ErrTooMuch, TooMuch},
 	{collection.ErrTooMuch, TooMuch},
+	{quota.ErrTooLarge, TooMuch},
+	{quota.ErrExhausted, TooMuch},
 	{node.ErrKeysClosed, Closed},
 	{node.ErrMinority, Minority},
 	{node.ErrStoreFull, Full},

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
@@ -79,6 +80,10 @@ func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Re
 				k.free(ctx, op, r)
 			}
 			return r, nil
+		case quota.Refused(err): // only the value of a get is refused
+			if !quota.Await(ctx, err) {
+				return r, err
+			}
 		case certain(err):
 			return r, err
 		case errors.Is(err, node.ErrForgotten), !maybe && permanent(ctx, err, try), client.Pause(ctx, wait) != nil:
@@ -122,18 +127,20 @@ func (k *Keys) doMany(ctx context.Context, ops []node.Op) []node.Answer {
 	if part(ops, most) == len(ops) {
 		return k.doAll(ctx, ops)
 	}
-	answers := make([]node.Answer, 0, len(ops))
+	answers, tooMuch := make([]node.Answer, 0, len(ops)), ErrTooMuch
 	for size := 0; len(ops) > 0; {
 		reads := most
 		if size > enough {
 			reads = 0
 		}
-		some := []node.Answer{{Err: ErrTooMuch}}
+		some := []node.Answer{{Err: tooMuch}}
 		if n := part(ops, reads); n > 0 {
 			some = k.doAll(ctx, ops[:n])
 		}
 		for _, a := range some {
-			size += len(a.Result.Value)
+			if size += len(a.Result.Value); quota.Refused(a.Err) { // the remaining values would be read in vain
+				size, tooMuch = enough+1, a.Err
+			}
 			a.Index = len(answers)
 			answers = append(answers, a)
 		}

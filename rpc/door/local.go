@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )
@@ -52,7 +53,31 @@ func (l *localRing) DoAll(ctx context.Context, ops []node.Op) []node.Answer {
 
 func (l *localRing) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
 	if slices.ContainsFunc(ops, isLarge) {
-		return rpc.DoAll(ctx, l.server.Do, ops)
+		return rpc.DoAll(ctx, l.doUnbatched, ops)
 	}
 	return l.batcher.DoBatch(ctx, ops)
+}
+
+// doUnbatched executes an operation without the Batcher.
+func (l *localRing) doUnbatched(ctx context.Context, op node.Op) (node.Result, error) {
+	r, err := l.server.Do(ctx, op)
+	if err == nil {
+		err = chargeValue(ctx, &op, &r)
+	}
+	return r, err
+}
+
+// freeValue is the size up to which a value is not charged. Such a value is smaller than the bookkeeping of its key.
+const freeValue = 512
+
+// chargeValue charges the result of a get to the quota in ctx. If the memory is refused, it clears the result.
+func chargeValue(ctx context.Context, op *node.Op, r *node.Result) error {
+	if len(r.Value) <= freeValue || op.Kind != node.OpGet {
+		return nil
+	}
+	err := quota.From(ctx).Take(len(r.Value))
+	if err != nil {
+		*r = node.Result{}
+	}
+	return err
 }

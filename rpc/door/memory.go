@@ -1,43 +1,52 @@
 package door
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/chordkv/chord/internal/redis/quota"
 )
 
-// slowReader is how long a reply may stay unread before it no longer counts as under construction.
-const slowReader = time.Second
-
-// defaultMemory is the default size of each budget.
+// defaultMemory is the default limit of NewMemory.
 const defaultMemory = 256 << 20
 
-// Memory limits the memory that client connections use for buffering. It has three budgets of equal size, which are
-// separate so that connections cannot deadlock. There is one budget for each of the following:
-//   - Replies that clients have not read yet.
-//   - Large commands. A command uses this budget from when its length is known until it has been executed.
-//   - Replies that are being built.
-//
-// For unread replies, a connection may use at most half of what the other connections have left free. A client that
-// stops reading therefore blocks only itself, and part of the budget always remains for other clients. When the budget
-// for large commands or for replies being built is exhausted, connections wait in a queue.
+// Memory limits the memory that client connections use. It has three budgets, which are separate so that connections
+// cannot deadlock:
+//   - Large commands. A command uses this budget from when its length is known until it has been executed. When the
+//     budget is exhausted, connections wait in a queue.
+//   - Reads. This budget covers the values and pages that commands read, scripts, and large replies until they are
+//     written. When the budget is exhausted, a command waits until its deadline. A command that would need more than
+//     five eighths of the budget is refused.
+//   - The backlog of replies that clients have not read yet. A connection stops executing commands while it uses more
+//     than half of what the other connections have left free. A client that stops reading therefore blocks only itself.
 type Memory struct {
 	most   int64
 	unread atomic.Int64
 
-	commands, making *semaphore.Weighted
-	waiting          atomic.Int32 // connections waiting for memory for a command
+	reads *quota.Pool
+
+	commands *semaphore.Weighted
+	waiting  atomic.Int32 // connections waiting for memory for a command
 }
 
-// NewMemory returns a Memory. The limit is the size in bytes of each of the Memory's three budgets. A limit of 0 means
-// 256 MiB.
+// readsPerBuffer is the default ratio of the budget for reads to each of the other budgets.
+const readsPerBuffer = 16
+
+// NewMemory returns a Memory. The limit is the size in bytes of the budgets for large commands and for the backlog. A
+// limit of 0 means 256 MiB. The budget for reads is 16 times the limit.
 func NewMemory(limit int64) *Memory {
-	if limit == 0 {
-		limit = defaultMemory
-	}
-	return &Memory{most: limit, commands: semaphore.NewWeighted(limit), making: semaphore.NewWeighted(limit)}
+	limit = cmp.Or(limit, defaultMemory)
+	return NewMemoryWithReads(limit, min(limit, math.MaxInt/readsPerBuffer)*readsPerBuffer)
+}
+
+// NewMemoryWithReads is like [NewMemory], but also sets the size in bytes of the budget for reads. Both sizes must be
+// positive.
+func NewMemoryWithReads(limit, reads int64) *Memory {
+	return &Memory{most: limit, commands: semaphore.NewWeighted(limit), reads: quota.NewPool(int(reads))}
 }
 
 // hold adds bytes, which may be negative, to the unread replies.
@@ -59,19 +68,19 @@ func (m *Memory) takeCommand(ctx context.Context, has, more int) bool {
 	return m.commands.Acquire(ctx, int64(more)) == nil
 }
 
-// makeReplies reserves memory for replies of about the given size, and returns a function to call when they are
-// written. The reservation also ends after slowReader, and the replies then count only as unread. If ctx ends while
-// waiting, the commands fail with the same error.
-func (m *Memory) makeReplies(ctx context.Context, bytes int) (written func()) {
-	n := min(int64(bytes), m.most)
-	if bytes <= keptBuffer || m.making.Acquire(ctx, n) != nil {
+const (
+	// keyBytes is the memory that a command needs for each of its keys: the parsed step, its operation and its result.
+	keyBytes = 1 << 10
+	// freeKeys is how many keys a command may have without being charged for them.
+	freeKeys = 32
+)
+
+// AdmitKeys waits until the budget for reads has room for a command with n keys. A key can take a hundred times as much
+// memory during execution as in the request. ctx must be the context of [Session.Serve]. If AdmitKeys returns an error,
+// the session must reject the command.
+func AdmitKeys(ctx context.Context, n int) error {
+	if n <= freeKeys {
 		return nil
 	}
-	release := func() { m.making.Release(n) }
-	slow := time.AfterFunc(slowReader, release)
-	return func() {
-		if slow.Stop() {
-			release()
-		}
-	}
+	return quota.Acquire(ctx, n*keyBytes)
 }

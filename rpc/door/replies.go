@@ -12,6 +12,9 @@ const (
 	maxUnread = 32 << 20
 	// piece is how many bytes are written under one deadline, so that a slow reader is not mistaken for a stalled one.
 	piece = 256 << 10
+	// starvedTimeout replaces stallTimeout while other clients are waiting for the memory that unread replies hold. It
+	// is shorter than the default timeout of a Redis command, so that the waiting commands can still succeed.
+	starvedTimeout = 2 * time.Second
 )
 
 // replies queues the replies that a client has not read yet. Clients write a whole pipeline before they read, so the
@@ -29,6 +32,10 @@ type replies struct {
 	err          error         // nothing can be written any more
 	cut          bool          // because the client has not read for too long
 	writeTimeout time.Duration // with a client that reads nothing
+
+	large    int       // buffers in the queue that count against the budget for reads
+	watching bool      // a call of watch is scheduled
+	progress time.Time // when the current piece began to be written
 }
 
 func (r *replies) init(s *socket, m *Memory, metrics *Metrics) {
@@ -62,15 +69,41 @@ func (r *replies) put(b *buffer, written int) {
 	} else {
 		r.memory.hold(b.size())
 	}
+	if b.ended != nil {
+		if r.large++; !r.watching {
+			r.watching = true
+			time.AfterFunc(starvedTimeout/4, r.watch)
+		}
+	}
 	if !r.writing {
-		r.writing = true
+		r.writing, r.progress = true, time.Now()
 		go r.write(written)
+	}
+}
+
+// watch disconnects a client that has stopped reading, if other clients need the memory of its replies. It cannot use
+// the write deadline instead, because a TLS connection does not survive a write that times out.
+func (r *replies) watch() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.large == 0 || r.err != nil:
+		r.watching = false
+	case time.Since(r.progress) >= starvedTimeout && r.memory.reads.Starved():
+		r.watching, r.cut = false, true
+		r.metrics.cut()
+		_ = r.socket.Close() // write fails, and drops the queue
+	default:
+		time.AfterFunc(starvedTimeout/4, r.watch)
 	}
 }
 
 // drop lets go of a buffer. The caller holds the lock.
 func (r *replies) drop(b *buffer) {
 	r.bytes -= b.size()
+	if b.ended != nil {
+		r.large--
+	}
 	if b.notice != nil && b.notice.waiting.Add(-1) > 0 {
 		r.memory.hold(-perNotice)
 	} else {
@@ -119,7 +152,8 @@ func (r *replies) write(done int) {
 func (r *replies) writeAll(b []byte) error {
 	for len(b) > 0 {
 		r.mu.Lock()
-		_ = r.socket.SetWriteDeadline(time.Now().Add(r.writeTimeout))
+		r.progress = time.Now()
+		_ = r.socket.SetWriteDeadline(r.progress.Add(r.writeTimeout))
 		r.mu.Unlock()
 		n, err := r.socket.Write(b[:min(piece, len(b))])
 		if err != nil {

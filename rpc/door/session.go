@@ -61,8 +61,6 @@ const (
 	maxReads      = 32      // more values of 1 MiB would exceed the reply size limit
 	minReads      = 1       // until the size of the client's values is known
 	maxRunReplies = 1 << 20 // bytes of replies to one run, roughly
-
-	firstRunReplies = 256 << 10 // expected size of a client's first replies
 )
 
 // Enough reports whether Session.Serve should return now, so that its replies are sent before it executes another

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/client"
 )
@@ -26,7 +27,16 @@ var errUnconfirmed = fmt.Errorf("%w: the owner did not confirm that the keys are
 //
 // The writes are applied only if none of the keys has changed since it was read. The values that the callback received
 // are therefore a consistent snapshot. UpdateTxn returns node.ErrApart if the ring does not support transactions.
-func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (node.Result, error) {
+func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (r node.Result, err error) {
+	err = quota.Do(ctx, func(ctx context.Context) (err error) {
+		r, err = k.updateTxn(ctx, keys, change)
+		return err
+	})
+	return r, err
+}
+
+// updateTxn is one attempt of UpdateTxn. It holds the keys' locks, and so does not wait for memory.
+func (k *Keys) updateTxn(ctx context.Context, keys [][]byte, change TxnChange) (node.Result, error) {
 	leave, err := k.lockKeys(ctx, keys)
 	defer leave()
 	if err != nil {
@@ -38,6 +48,7 @@ func (k *Keys) UpdateTxn(ctx context.Context, keys [][]byte, change TxnChange) (
 	}
 	var stale Staleness
 	for again := minBackoff; ; again = min(2*again, maxBackoff) {
+		quota.From(ctx).Release() // the values of the previous round
 		old := make([]node.Result, len(keys))
 		for i, a := range k.DoAll(ctx, gets) {
 			if a.Err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/client"
 )
@@ -40,7 +41,16 @@ const (
 //
 // Update returns the result of the write. If there was nothing to write, it returns the result of the read. If Update
 // fails, it returns [ErrBusy], an error from [Keys.Do], or the callback's own error, unwrapped.
-func (k *Keys) Update(ctx context.Context, key []byte, change Change) (node.Result, error) {
+func (k *Keys) Update(ctx context.Context, key []byte, change Change) (r node.Result, err error) {
+	err = quota.Do(ctx, func(ctx context.Context) (err error) {
+		r, err = k.update(ctx, key, change)
+		return err
+	})
+	return r, err
+}
+
+// update is one attempt of Update. It holds the key's lock, and so does not wait for memory.
+func (k *Keys) update(ctx context.Context, key []byte, change Change) (node.Result, error) {
 	done, err := k.locks.lock(ctx, string(key))
 	if err != nil {
 		return node.Result{}, err
@@ -48,6 +58,7 @@ func (k *Keys) Update(ctx context.Context, key []byte, change Change) (node.Resu
 	defer done()
 	var stale Staleness
 	for again := minBackoff; ; again = min(2*again, maxBackoff) {
+		quota.From(ctx).Release()                                  // the value of the previous round
 		old, err := k.Do(ctx, node.Op{Kind: node.OpGet, Key: key}) // by quorum: with an old copy each round conflicts
 		if err != nil {
 			return node.Result{}, err

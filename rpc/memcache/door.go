@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -88,6 +89,9 @@ func (d *Door) update(ctx context.Context, q *request) {
 	})
 	if writes {
 		now.Version = r.Version
+	}
+	if !q.quiet {
+		quota.From(ctx).Force(len(now.Value)) // Update has admitted the value, and the reply still needs it
 	}
 	q.result, q.err = now, err
 }

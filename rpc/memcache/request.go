@@ -76,7 +76,7 @@ func (q *request) trouble() string {
 	case door.TooFew:
 		return "SERVER_ERROR too few replicas responded"
 	case door.TooMuch:
-		return "SERVER_ERROR out of memory writing get response"
+		return noReplyMemory
 	case door.Full:
 		return "SERVER_ERROR out of memory storing object"
 	case door.Invalid:

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -32,7 +33,8 @@ func (s *session) execute(ctx context.Context, requests []request) {
 		s.ask(ctx, s.batch)
 		return
 	}
-	patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), noreplyTimeout)
+	detached, done := quota.Detach(context.WithoutCancel(ctx))
+	patient, cancel := context.WithTimeout(detached, noreplyTimeout)
 	var answered, all sync.WaitGroup
 	var batch, quiet []*turn
 	for _, t := range s.turns(requests) {
@@ -57,6 +59,7 @@ func (s *session) execute(ctx context.Context, requests []request) {
 	s.unawaited.tasks.Go(func() {
 		all.Wait()
 		cancel()
+		done()
 	})
 	s.executeBatch(ctx, batch)
 	answered.Wait()

@@ -3,10 +3,12 @@ package memcache
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -33,6 +35,7 @@ type session struct {
 
 // run is what a session has read and not answered.
 type run struct {
+	ctx      context.Context
 	next     request // that is being read
 	requests []request
 	batch    []*request // those of them that one call of the ring has
@@ -51,6 +54,7 @@ var _ door.Session = (*session)(nil)
 func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int) {
 	s.unawaited.limit()
 	s.run = runs.Get().(*run)
+	s.ctx = ctx
 	began := time.Now()
 	s.latest.Store(began.UnixNano())
 	if s.read == nil && len(in) > 0 {
@@ -79,6 +83,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 		}
 		r.OwnTimeout = !late && door.Expired(ctx)
 	}
+	s.reserve(ctx, r)
 	if s.reply(r, time.Since(began)); !s.inUse() {
 		s.run.reset()
 		runs.Put(s.run)
@@ -90,6 +95,42 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 // full reports whether the replies to what the run has are to go out before more is read.
 func (s *session) full(r *door.Run) bool {
 	return len(s.requests) >= maxRequests || s.argument >= maxArgument || r.Enough(s.reads, 0)
+}
+
+const (
+	// freeValues is the total size up to which the values of a run are not charged again for their reply.
+	freeValues = 16 << 10
+	// replyOverhead estimates the bytes of a reply other than its key and value.
+	replyOverhead = 64
+)
+
+// reserve waits for the memory of the run's replies, and allocates it at once. If the memory is refused, the plain
+// reads fail. The other requests have taken effect, and so keep their replies.
+func (s *session) reserve(ctx context.Context, r *door.Run) {
+	size := s.replyBytes()
+	if size <= freeValues {
+		return
+	}
+	if err := quota.Acquire(ctx, size); err != nil {
+		for i := range s.requests {
+			if q := &s.requests[i]; !q.quiet && q.edit == nil && q.op.Kind == node.OpGet && len(q.result.Value) > 0 {
+				q.result, q.err = node.Result{}, err
+			}
+		}
+		size = s.replyBytes()
+		quota.From(ctx).Force(size)
+	}
+	r.Out = slices.Grow(r.Out, size)
+}
+
+// replyBytes estimates the size of the replies that contain values.
+func (s *session) replyBytes() (size int) {
+	for i := range s.requests {
+		if q := &s.requests[i]; !q.quiet && len(q.result.Value) > 0 {
+			size += len(q.op.Key) + len(q.result.Value) + replyOverhead
+		}
+	}
+	return size
 }
 
 // reply writes what the requests of a run have to say.

@@ -17,6 +17,7 @@ const (
 	badData        = "CLIENT_ERROR bad data chunk"
 	notNumeric     = "CLIENT_ERROR cannot increment or decrement non-numeric value"
 	tooLarge       = "SERVER_ERROR object too large for cache"
+	noReplyMemory  = "SERVER_ERROR out of memory writing get response"
 )
 
 const (
@@ -66,6 +67,9 @@ func readText(s *session, in []byte, r *door.Run) int {
 		return end
 	case len(args) < c.min || len(args) > most:
 		s.say(unknownCommand)
+		return end
+	case door.AdmitKeys(s.ctx, len(args)) != nil:
+		s.say(noReplyMemory)
 		return end
 	}
 	q := &s.next

@@ -46,6 +46,7 @@ func (b *writeBatch) write(ctx context.Context, d *Door) {
 	r, err := d.keys.Update(ctx, backing.Key, func(old *node.Result) (*node.Op, error) {
 		for {
 			d.discard(ctx, &v) // in case an earlier attempt wrote pages
+			backing.Memory.Release()
 			v.Load(backing, old, time.Now().UnixMilli())
 			if whole, err := b.apply(&v, old); err != nil {
 				return nil, err

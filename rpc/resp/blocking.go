@@ -41,7 +41,7 @@ func (s *session) wait(cmd *command, args [][]byte) {
 		cmd.count(c.busy, c.failed, s.Out)
 		s.suppress(0)
 		reply := s.Out
-		s.Out = nil
+		s.Reply = s.newReply()
 		return reply
 	}
 }
@@ -71,6 +71,7 @@ func (s *session) await(ctx context.Context, c *blockedCommand) {
 	w, err := queues.join(names, c.Form)
 	defer queues.leave(w)
 	for err == nil {
+		s.releaseMemory()
 		select {
 		case <-ctx.Done():
 			return
@@ -128,7 +129,7 @@ func (s *session) tryKey(ctx context.Context, c *blockedCommand, key string, tak
 			take(v, w)
 		}
 	}
-	g := keySteps{key: []byte(key), steps: []*step{{do: still}}, reply: redis.Reply{RESP3: s.RESP3}, blocking: true}
+	g := keySteps{key: []byte(key), steps: []*step{{do: still}}, reply: s.newReply(), blocking: true}
 	g.run(ctx, s.door, new(atomic.Int64))
 	c.busy += time.Since(began)
 	if g.err != nil {
@@ -136,7 +137,7 @@ func (s *session) tryKey(ctx context.Context, c *blockedCommand, key string, tak
 		s.Fail(failureOf(g.err))
 		return true
 	}
-	s.Out = append(s.Out, g.reply.Out...)
+	s.Append(g.reply.Out)
 	return len(g.reply.Out) > 0
 }
 
@@ -159,6 +160,6 @@ func (s *session) tryMove(ctx, client context.Context, c *blockedCommand, from s
 		s.Fail(failureOf(err))
 		return true
 	}
-	s.Out = append(s.Out, w.Out...)
+	s.Append(w.Out)
 	return len(w.Out) > 0
 }

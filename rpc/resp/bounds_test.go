@@ -22,7 +22,7 @@ func TestIdleKeepsLittle(t *testing.T) {
 				t.Errorf("%q is still in memory, with all that came together with it", arg)
 			}
 		}
-		if size := unsafe.Sizeof(*c.s) + unsafe.Sizeof(*c.s.client) + unsafe.Sizeof(*c.s.visitor); size > 512 {
+		if size := unsafe.Sizeof(*c.s) + unsafe.Sizeof(*c.s.client) + unsafe.Sizeof(*c.s.visitor); size > 576 {
 			t.Errorf("it takes %d bytes", size)
 		}
 	})

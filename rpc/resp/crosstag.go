@@ -65,7 +65,9 @@ func (s *session) copyValue(ctx context.Context, args [][]byte, store func(key [
 		case found.Manifest:
 			return redis.ErrChunked
 		}
-		to := redis.NewValue(s.door.backing(ctx, key), new(node.Result), 0)
+		backing := s.door.backing(ctx, key)
+		backing.Memory = v.Memory() // the copy is released together with the source
+		to := redis.NewValue(backing, new(node.Result), 0)
 		if to.CopyFrom(v); v.Err() != nil {
 			return v.Err()
 		}
@@ -112,9 +114,9 @@ func storeAcrossTags(ctx context.Context, s *session, args [][]byte) {
 			}
 			do(values, w)
 		}
-		g := keySteps{key: append([]byte(s.prefix()), keys[0]...), steps: []*step{{do: store}}, reply: redis.Reply{RESP3: s.RESP3}}
+		g := keySteps{key: append([]byte(s.prefix()), keys[0]...), steps: []*step{{do: store}}, reply: s.newReply()}
 		if g.run(ctx, s.door, new(atomic.Int64)); g.err == nil { // the reply is computed before the write can fail
-			s.Out = append(s.Out, g.reply.Out...)
+			s.Append(g.reply.Out)
 		}
 		return g.err
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -41,6 +42,9 @@ func failureOf(err error) redis.Error {
 	}
 	if errors.Is(err, collection.ErrTooMuch) {
 		return errTooMuch
+	}
+	if quota.Refused(err) {
+		return redis.MemoryError(err)
 	}
 	is := door.FailureOf(err)
 	if is != door.Unknown && errors.Is(err, node.ErrApart) {

@@ -1,10 +1,12 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -35,21 +37,37 @@ const errSlow redis.Error = "ERR the commands took too long and nothing was appl
 
 // run reads the key, applies the steps and writes the result. It sets g.err and g.result.
 func (g *keySteps) run(ctx context.Context, d *Door, replyBytes *atomic.Int64) {
-	g.ctx, g.replyBytes = ctx, replyBytes
-	if !d.keys.Changes(ctx, g.key) { // a shared write would give it the permissions of other clients
-		alone := writeBatch{members: []*keySteps{g}}
-		alone.write(ctx, d)
-		return
-	}
+	g.replyBytes = replyBytes
+	mayShare := d.keys.Changes(ctx, g.key) // otherwise a shared write would give it the permissions of other clients
+	g.err = quota.Do(ctx, func(ctx context.Context) error {
+		g.ctx, g.err = ctx, nil
+		// A batch charges its pages to one member, so a refusal need not apply to the others.
+		if !mayShare || g.share(d) && quota.Refused(g.err) {
+			g.err = nil
+			alone := writeBatch{members: []*keySteps{g}}
+			alone.write(ctx, d)
+		}
+		if quota.Refused(g.err) {
+			mayShare = false
+			g.replyBytes.Add(-int64(len(g.reply.Out)))
+			g.reply.Free()
+		}
+		return g.err
+	})
+}
+
+// share runs the steps in the next batch of their key. It reports whether that batch had other members.
+func (g *keySteps) share(d *Door) bool {
 	c, err := d.batches.enter(g)
 	if err != nil {
 		g.err = err
-		return
+		return false
 	}
 	if c.members[0] == g {
 		c.lead(d)
 	}
 	c.panics.Check()
+	return len(c.members) > 1
 }
 
 // runSeparately runs each step as its own write, after a full store has refused the steps together. The store may admit
@@ -60,7 +78,7 @@ func (g *keySteps) runSeparately(ctx context.Context, s *session) {
 	}
 	g.replyBytes.Add(-int64(len(g.reply.Out)))
 	for _, st := range g.steps {
-		st.group = &keySteps{key: g.key, steps: []*step{st}, reply: redis.Reply{RESP3: s.RESP3}}
+		st.group = &keySteps{key: g.key, steps: []*step{st}, reply: s.newReply()}
 		if st.group.run(ctx, s.door, g.replyBytes); st.group.err == nil {
 			s.replicas = int16(st.group.result.Acks - 1)
 		}
@@ -76,8 +94,10 @@ func (g *keySteps) apply(v *redis.Value) error {
 			return errSlow
 		}
 		from := len(g.reply.Out)
-		if st.do(v, &g.reply); v.Err() != nil {
-			return v.Err()
+		st.do(v, &g.reply)
+		if err := cmp.Or(v.Err(), g.reply.Err()); err != nil {
+			g.reply.Truncate(from)
+			return err
 		}
 		st.end = len(g.reply.Out)
 		if g.replyBytes.Add(int64(st.end-from)) > maxReplyBytes {

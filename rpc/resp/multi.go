@@ -38,7 +38,7 @@ var transactionCommands = []command{
 // Limits on the bytes of commands that MULTI queues.
 const (
 	maxQueued    = 32 << 20
-	maxAllQueued = 256 << 20 // of all clients
+	maxAllQueued = 256 << 20 // of all clients; at most a quarter of the budget for reads
 )
 
 const (
@@ -51,6 +51,7 @@ type transaction struct {
 	broken bool // a command was refused, so EXEC will be too
 	queue  [][][]byte
 	size   int
+	keys   int // an upper bound on the keys in queue
 	watch  []*watched
 }
 
@@ -65,16 +66,16 @@ type watched struct {
 func (w *watched) same(r *node.Result) bool { return w.found == r.Found && w.version == r.Version }
 
 // add queues a command until EXEC.
-func (t *transaction) add(d *Door, args [][]byte) error {
-	size := 0
+func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
+	d, size := s.door, 0
 	for _, a := range args {
 		size += len(a) + 32 // with the slice that holds it
 	}
-	if t.size+size > maxQueued || d.queued.Load()+int64(size) > maxAllQueued {
+	if t.size+size > maxQueued || d.queued.Load()+int64(size) > int64(min(maxAllQueued, s.Memory.PoolSize()/4)) {
 		return redis.Error("ERR the commands queued since MULTI exceed the size limit")
 	}
 	d.queued.Add(int64(size))
-	t.size += size
+	t.size, t.keys = t.size+size, t.keys+keyCount(cmd, args)
 	own, all := make([][]byte, len(args)), make([]byte, 0, size)
 	for i, a := range args {
 		all = append(all, a...)
@@ -164,6 +165,10 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 		return
 	case tx.watch != nil && !s.sharesWatchedTag(tx.watch, tx.queue):
 		s.Fail(redis.ErrCrossSlot)
+		return
+	}
+	if err := admitKeys(ctx, tx.keys); err != nil {
+		s.Fail(redis.Error("EXECABORT Transaction discarded because of: " + err.Error()))
 		return
 	}
 	from, silent, db, level := len(s.Out), s.silent, s.db, s.level

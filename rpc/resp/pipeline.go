@@ -1,12 +1,14 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -191,9 +193,10 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 		answers = s.door.keys.DoAll(ctx, ops)
 	}
 	updates.Wait()
+	known := p.buffered
 	for _, g := range groups {
 		if g.err == nil {
-			s.replicas = int16(g.result.Acks - 1)
+			s.replicas, known = int16(g.result.Acks-1), known+len(g.reply.Out)
 		} else if !p.atomic && door.FailureOf(g.err) == door.Full {
 			g.runSeparately(ctx, s)
 		}
@@ -202,7 +205,11 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 		p.exec.addSteps(p, answers)
 	}
 	p.publish(s.door.cfg.Channels)
+	s.MustReserve(known)
 	p.reply(ctx, s, answers, began)
+	for _, g := range groups {
+		g.reply.Free()
+	}
 	s.door.stats.add(p)
 	p.reset()
 }
@@ -235,7 +242,7 @@ func (p *pipeline) groupByKey(s *session) map[string]*keySteps {
 			groups = make(map[string]*keySteps)
 		}
 		if groups[string(key)] == nil {
-			groups[string(key)] = &keySteps{key: key, reply: redis.Reply{RESP3: s.RESP3}}
+			groups[string(key)] = &keySteps{key: key, reply: s.newReply()}
 		}
 	}
 	var seen map[string]bool
@@ -292,7 +299,7 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 		case c.err != nil:
 			w.Fail(c.err)
 		case c.reply != nil:
-			w.Out = append(w.Out, c.reply...)
+			w.Append(c.reply)
 		default:
 			merger := c.cmd.Merger(w, c.steps)
 			for i := range steps[:c.steps] {
@@ -324,7 +331,7 @@ func (p *pipeline) next(w *redis.Reply, st *step) {
 		p.fail(w, g.err)
 		return
 	}
-	w.Out = append(w.Out, g.reply.Out[g.sent:st.end]...)
+	w.Append(g.reply.Out[g.sent:st.end])
 	g.sent = st.end
 }
 
@@ -341,14 +348,10 @@ func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte,
 	w := &s.Reply
 	switch {
 	case a.Err == nil && st.answer == nil:
-		var backing redis.Backing
-		if a.Result.Form != node.Plain { // it allocates, and a string does not need it
-			backing = s.door.backing(ctx, key)
-		}
-		from := len(w.Out)
-		p.v.Load(backing, &a.Result, now)
-		if st.do(&p.v, w); p.v.Err() != nil {
-			w.Out = w.Out[:from]
+		if err := p.read(ctx, s, st, key, &a.Result, now); quota.Refused(err) {
+			p.fail(w, err)
+			return
+		} else if err != nil {
 			p.readAgain(ctx, s, st, key)
 			return
 		}
@@ -367,15 +370,36 @@ func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte,
 	}
 }
 
+// read runs a read-only step on the result of its get, and waits for memory if necessary. If read returns an error, it
+// has written no reply.
+func (p *pipeline) read(ctx context.Context, s *session, st *step, key []byte, r *node.Result, now int64) error {
+	from := len(s.Out)
+	run := func(backing redis.Backing) error {
+		p.v.Load(backing, r, now)
+		st.do(&p.v, &s.Reply)
+		err := cmp.Or(p.v.Err(), s.Err())
+		if p.v = (redis.Value{}); err != nil {
+			s.Truncate(from)
+		}
+		return err
+	}
+	if r.Form == node.Plain { // a scope and a backing allocate, and a string rarely needs them
+		if err := run(redis.Backing{}); err == nil {
+			return nil
+		}
+	}
+	return quota.Do(ctx, func(ctx context.Context) error { return run(s.door.backing(ctx, key)) })
+}
+
 // readAgain retries a read-only step whose collection could not be read completely.
 func (p *pipeline) readAgain(ctx context.Context, s *session, st *step, key []byte) {
-	p.v = redis.Value{}
-	g := keySteps{key: key, steps: []*step{st}, reply: redis.Reply{RESP3: s.RESP3}}
+	g := keySteps{key: key, steps: []*step{st}, reply: s.newReply()}
 	if g.run(ctx, s.door, new(atomic.Int64)); g.err != nil {
 		p.fail(&s.Reply, g.err)
 		return
 	}
-	s.Out = append(s.Out, g.reply.Out...)
+	s.Append(g.reply.Out)
+	g.reply.Free()
 }
 
 // maxKept is the largest capacity, in commands, that a pipeline keeps for reuse.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -175,7 +176,7 @@ func scan(ctx context.Context, s *session, args [][]byte) {
 	}
 	s.Array(2)
 	s.Text(strconv.FormatUint(next, 10))
-	s.Bulks(names)
+	s.bulks(ctx, names)
 }
 
 // page scans from a cursor until count keys match like. It returns the names of those that have the given type, and the
@@ -197,6 +198,7 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 		read++
 		if last = at; ok && (form == "" || form == redis.TypeName(r.Form)) {
 			names = append(names, r.Key[len(s.prefix()):])
+			return quota.Acquire(ctx, len(r.Key)+redis.ItemBytes)
 		}
 		return nil
 	})
@@ -209,7 +211,7 @@ func allNames(ctx context.Context, s *session, args [][]byte) {
 		s.Fail(failureOf(err))
 		return
 	}
-	s.Bulks(names)
+	s.bulks(ctx, names)
 }
 
 // names returns the names of all keys in the selected database that match like.
@@ -226,7 +228,7 @@ func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, 
 		if size.Add(int64(len(r.Key))) > maxNames {
 			return redis.Error("ERR too many keys for one reply; use SCAN")
 		}
-		return nil
+		return quota.Acquire(ctx, len(r.Key)+redis.ItemBytes)
 	})
 	return slices.Concat(names[:]...), err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -153,11 +154,16 @@ func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lu
 		s.pipeline.addChange(s, cmd, r.names[0], func(v *redis.Value, w *redis.Reply) { runWithGivenKeys(r.change, []*redis.Value{v}, w) }, &r.out)
 		return
 	case len(keys) == 0:
-		w := redis.Reply{RESP3: s.RESP3}
-		if r.change(nil, &w); len(r.names) == 0 {
+		w := s.newReply()
+		if err := quota.Do(ctx, func(ctx context.Context) error { return r.runWithoutKeys(ctx, &w) }); err != nil {
+			s.pipeline.addError(failureOf(err))
+			return
+		}
+		if len(r.names) == 0 {
 			s.pipeline.addReply(w.Out, &r.out)
 			return
 		}
+		w.Free()
 		r.given = len(r.names)
 	}
 	s.pipeline.addTxnChange(ctx, s, cmd, r.names, r.change, &r.out)
@@ -215,9 +221,24 @@ type scriptRun struct {
 	published int      // bytes of all runs
 }
 
+// runWithoutKeys runs a script that was given no keys. It returns an error if memory was refused.
+func (r *scriptRun) runWithoutKeys(ctx context.Context, w *redis.Reply) error {
+	r.run(nil, w, quota.From(ctx))
+	err := w.Err()
+	if err != nil {
+		w.Free()
+	}
+	return err
+}
+
 // change implements [redis.Txn]. As in Redis, a script that raises an error keeps its writes. The writes are undone if
 // the script exceeds a limit, or uses keys that have not been read yet.
 func (r *scriptRun) change(values []*redis.Value, w *redis.Reply) {
+	r.run(values, w, values[0].Memory())
+}
+
+// run is change for any number of values. It charges the script to memory, and aborts w if that fails.
+func (r *scriptRun) run(values []*redis.Value, w *redis.Reply, memory *quota.Scope) {
 	r.names, r.values, r.out.messages = r.names[:r.given:r.given], slices.Clone(values), nil
 	for _, v := range values[r.given:] {
 		r.names = append(r.names, v.Key()[len(r.prefix):])
@@ -226,12 +247,22 @@ func (r *scriptRun) change(values []*redis.Value, w *redis.Reply) {
 	for i, v := range values {
 		before[i] = v.Snapshot()
 	}
+	call.Reserve = func(bytes int) error {
+		if err := memory.Take(bytes); err != nil {
+			w.Abort(err)
+		}
+		return w.Err()
+	}
+	inner := redis.Reply{Memory: memory}
 	call.Command = func(out []byte, resp int, args [][]byte) []byte {
-		inner := redis.Reply{Out: out, RESP3: resp == 3}
+		inner.Out, inner.RESP3 = out, resp == 3
 		if err := r.command(&inner, args); err != nil {
 			inner.Fail(err)
 		}
-		if !inner.Finish(len(out)) && r.door.commands.find(args[0]).Flags&redis.Write != 0 {
+		if inner.Err() != nil {
+			w.Abort(inner.Err())
+		}
+		if !inner.Finish(len(out)) && w.Err() == nil && r.door.commands.find(args[0]).Flags&redis.Write != 0 {
 			r.values[0].SetErr(collection.ErrTooMuch) // the command cannot be undone by itself, so drop the whole script
 		}
 		return inner.Out
@@ -239,7 +270,7 @@ func (r *scriptRun) change(values []*redis.Value, w *redis.Reply) {
 	var ended bool
 	w.Out, ended = r.door.scripts.Run(r.ctx, w.Out, r.program, call)
 	more := r.names[len(values):]
-	if !ended || len(more) > 0 {
+	if !w.Reserve(0) || !ended || len(more) > 0 {
 		for i, v := range values {
 			v.Restore(before[i])
 		}

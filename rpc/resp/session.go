@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -51,7 +52,7 @@ const (
 
 // Serve implements door.Session.
 func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int) {
-	s.Out, s.pipeline = r.Out, pipelines.Get().(*pipeline)
+	s.Out, s.Memory, s.pipeline = r.Out, quota.From(ctx), pipelines.Get().(*pipeline)
 	s.client.active.Store(time.Now().UnixMilli())
 	if s.cluster {
 		s.slots = s.door.slots()
@@ -80,7 +81,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	pipelines.Put(s.pipeline) // but not after a panic
 	s.pipeline = nil
 	s.parser.release()
-	r.Out, r.Close, r.Wait, s.Out, s.waits = s.Out, s.closes, s.waits, nil, nil
+	r.Out, r.Close, r.Wait, s.Reply, s.waits = s.Out, s.closes, s.waits, s.newReply(), nil
 	r.OwnTimeout, s.ownTimeout = s.ownTimeout, false
 	return taken
 }
@@ -117,7 +118,9 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	}
 	put := err == nil && s.tx.open && cmd.mode&immediate == 0
 	if put {
-		err = s.tx.add(s.door, args)
+		err = s.tx.add(s, cmd, args)
+	} else if err == nil && s.pipeline.exec == nil {
+		err = admitKeys(ctx, keyCount(cmd, args))
 	}
 	switch {
 	case err != nil:
@@ -139,7 +142,11 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	case cmd.mode&stateless != 0:
 		s.client.cmd.Store(cmd)
 		from := s.serve(ctx, cmd, args)
-		s.pipeline.addReply(bytes.Clone(s.Out[from:]), nil)
+		if err := quota.Acquire(ctx, len(s.Out)-from); err != nil {
+			s.pipeline.addError(failureOf(err))
+		} else {
+			s.pipeline.addReply(bytes.Clone(s.Out[from:]), nil)
+		}
 		s.Out = s.Out[:from]
 	default:
 		s.client.cmd.Store(cmd)

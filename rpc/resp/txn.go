@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
@@ -16,7 +17,16 @@ import (
 
 // transact reads keys that share a hash tag, lets do modify the values, and writes all of them atomically if no key has
 // changed meanwhile. Otherwise it calls do again.
-func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*redis.Value) error) (node.Result, error) {
+func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*redis.Value) error) (r node.Result, err error) {
+	err = quota.Do(ctx, func(ctx context.Context) (err error) {
+		r, err = d.tryTransact(ctx, keys, do)
+		return err
+	})
+	return r, err
+}
+
+// tryTransact is transact, except that it does not wait for memory.
+func (d *Door) tryTransact(ctx context.Context, keys [][]byte, do func(values []*redis.Value) error) (node.Result, error) {
 	values := make([]*redis.Value, len(keys))
 	giveUp := func() {
 		for _, v := range values {
@@ -27,6 +37,7 @@ func (d *Door) transact(ctx context.Context, keys [][]byte, do func(values []*re
 	}
 	change := func(old []node.Result) ([]*node.Op, error) {
 		giveUp() // in case an earlier attempt wrote pages
+		quota.From(ctx).Release()
 		now, budget := time.Now().UnixMilli(), new(readBudget)
 		for i := range old {
 			values[i] = redis.NewValue(budget.backing(ctx, d, keys[i]), &old[i], now)
@@ -145,7 +156,9 @@ func (p *pipeline) planTxns(ctx context.Context, d *Door) []*txn {
 func (t *txn) run(ctx context.Context, d *Door, groups map[string]*keySteps, replyBytes *atomic.Int64) {
 	var size int64
 	do := func(values []*redis.Value) (err error) {
-		size, err = t.apply(ctx, values, maxReplyBytes-replyBytes.Load())
+		if size, err = t.apply(ctx, values, maxReplyBytes-replyBytes.Load()); err != nil {
+			t.freeReplies()
+		}
 		return err
 	}
 	r, err := d.transact(ctx, t.keys, do)
@@ -153,9 +166,7 @@ func (t *txn) run(ctx context.Context, d *Door, groups map[string]*keySteps, rep
 		t.keys = append(t.keys, more...)
 	}
 	if errors.Is(err, node.ErrApart) && t.watch == nil && !t.multiKey {
-		for _, st := range t.steps {
-			st.group.reply.Out = nil
-		}
+		t.freeReplies()
 		return
 	}
 	replyBytes.Add(size)
@@ -163,6 +174,13 @@ func (t *txn) run(ctx context.Context, d *Door, groups map[string]*keySteps, rep
 		if g := groups[string(key)]; g != nil {
 			g.result, g.err, g.done = r, err, true
 		}
+	}
+}
+
+// freeReplies drops the replies of an attempt that has failed.
+func (t *txn) freeReplies() {
+	for _, st := range t.steps {
+		st.group.reply.Free()
 	}
 }
 
@@ -197,6 +215,9 @@ func (t *txn) apply(ctx context.Context, values []*redis.Value, limit int64) (si
 				its = append(its, slices.DeleteFunc(slices.Clone(values), func(v *redis.Value) bool { return slices.Contains(its, v) })...)
 			}
 			st.txn(its, w)
+		}
+		if err := w.Err(); err != nil {
+			return 0, err
 		}
 		st.end = len(w.Out)
 		if size += int64(st.end - from); size > limit {

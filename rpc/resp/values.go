@@ -9,14 +9,24 @@ import (
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
 
 // backing returns what a value needs to read and write the pages of the collection at key.
 func (d *Door) backing(ctx context.Context, key []byte) redis.Backing {
-	ring := func(ops []node.Op) []node.Answer { return d.keys.DoAll(door.Own(ctx), ops) }
-	return redis.Backing{Key: key, Ring: ring, Sizes: d.collections}
+	memory := quota.From(ctx)
+	ring := func(ops []node.Op) []node.Answer {
+		answers := d.keys.DoAll(door.Own(ctx), ops) // charges the bytes of the pages
+		for i := range answers {
+			if a := &answers[i]; a.Err == nil && ops[i].Kind == node.OpGet {
+				a.Err = memory.Take(redis.ItemBytes * collection.ItemsIn(a.Result.Value))
+			}
+		}
+		return answers
+	}
+	return redis.Backing{Key: key, Ring: ring, Sizes: d.collections, Memory: memory}
 }
 
 // readBudget limits the pages that are read for values which are in memory at the same time. Each collection has its
@@ -89,10 +99,16 @@ func (s *session) gets(keys [][]byte) ([]node.Op, error) {
 }
 
 // readAll reads several keys and passes their values to do. It starts again if a collection changes before do has read
-// all the pages that it needs.
+// all the pages that it needs, or after waiting for memory.
 func (d *Door) readAll(ctx context.Context, gets []node.Op, do func(values []*redis.Value) error) error {
+	return quota.Do(ctx, func(ctx context.Context) error { return d.tryReadAll(ctx, gets, do) })
+}
+
+// tryReadAll is readAll, except that it does not wait for memory.
+func (d *Door) tryReadAll(ctx context.Context, gets []node.Op, do func(values []*redis.Value) error) error {
 	var stale door.Staleness
 	for {
+		quota.From(ctx).Release() // the values of the previous round
 		values, old, now := make([]*redis.Value, len(gets)), make([]node.Result, len(gets)), time.Now().UnixMilli()
 		var budget readBudget
 		for i, a := range d.keys.DoAll(ctx, gets) {
@@ -122,12 +138,13 @@ func serveQuery(ctx context.Context, s *session, args [][]byte) {
 	from := len(s.Out)
 	if err == nil {
 		err = s.door.readAll(ctx, gets, func(values []*redis.Value) error {
-			s.Out = s.Out[:from]
-			return query(values, &s.Reply)
+			s.Truncate(from)
+			err := query(values, &s.Reply)
+			return cmp.Or(err, s.Err())
 		})
 	}
 	if err != nil {
-		s.Out = s.Out[:from]
+		s.Truncate(from)
 		s.Fail(failureOf(err))
 	}
 }

@@ -26,6 +26,9 @@ type run struct {
 	steps, bytes int   // that are left
 	stopped      error // why nothing goes on: whatever pcall catches, the next step fails too
 
+	reserve  func(bytes int) error // see Call.Reserve
+	reserved int                   // bytes that reserve has granted and that are not taken yet
+
 	machine *machine
 	command Command
 	resp    int    // the version of the protocol in which commands answer
@@ -80,7 +83,7 @@ func (r *run) work(L *lua.LState, steps int) {
 
 // take counts memory that is about to be taken.
 func (r *run) take(L *lua.LState, bytes int) {
-	if bytes < 0 || bytes > r.bytes {
+	if bytes < 0 || bytes > r.bytes || !r.draw(bytes) {
 		r.steps, r.stopped = 0, errMemory
 		fail(L, "%s", errMemory.Error())
 	}
@@ -88,4 +91,17 @@ func (r *run) take(L *lua.LState, bytes int) {
 	if bytes > 1024 {
 		r.work(L, bytes/1024)
 	}
+}
+
+// reserveStep is how many bytes a run reserves in advance, so that few allocations need to ask.
+const reserveStep = 4 << 10
+
+// draw deducts bytes from the reserved memory, and reports false if it cannot reserve enough.
+func (r *run) draw(bytes int) bool {
+	if r.reserved -= bytes; r.reserved >= 0 || r.reserve == nil {
+		return true
+	}
+	more := reserveStep - r.reserved
+	r.reserved += more
+	return r.reserve(more) == nil
 }

@@ -117,8 +117,9 @@ type Command func(out []byte, resp int, args [][]byte) []byte
 type Call struct {
 	Keys, Args [][]byte
 	Command    Command
-	RESP       int    // the client's protocol version, 2 or 3
-	Seed       uint32 // seeds math.random; a retry must use the same seed
+	Reserve    func(bytes int) error // if not nil, is asked before the script uses more memory; an error stops the script
+	RESP       int                   // the client's protocol version, 2 or 3
+	Seed       uint32                // seeds math.random; a retry must use the same seed
 }
 
 // Run executes a program and appends its reply, which may be an error, to out. It waits while all interpreters are
@@ -134,7 +135,7 @@ func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (repl
 	if m == nil {
 		m = newMachine()
 	}
-	r := &run{Context: ctx, steps: s.steps, bytes: s.bytes, command: c.Command, resp: 2, random: seeded(c.Seed)}
+	r := &run{Context: ctx, steps: s.steps, bytes: s.bytes, command: c.Command, reserve: c.Reserve, resp: 2, random: seeded(c.Seed)}
 	out = m.run(r, p, c, out)
 	if r.unsound {
 		m = nil

@@ -67,6 +67,7 @@ type owned struct {
 	began  uint64 // see Env.Turn
 	open   bool   // of a write: it is counted as under way
 
+	heldBytes    int  // of its value, in Server.largeReads
 	holdsRequest bool // other messages of its request wait for it
 
 	latch *tagLatch  // of its key's tag, which it has entered; nil: the key has none
@@ -87,6 +88,24 @@ func (o *owned) settle() {
 		o.server.replica.Requests().Leave(o.Request)
 		o.holdsRequest = false
 	}
+	if o.heldBytes > 0 {
+		for _, b := range o.server.largeReads.release(o.heldBytes) {
+			o.server.Runtime.Go(b.read)
+		}
+		o.heldBytes = 0
+	}
+}
+
+// mayHold reports whether a read may keep a value that it has read from the local store. If not, the caller must drop
+// both the value and the read, which runs again in a batch of its own when there is room.
+func (b *batch) mayHold(o *owned, value []byte) bool {
+	if len(value) < largeValue || o.heldBytes > 0 {
+		return true
+	}
+	o.heldBytes = len(value)
+	return b.server.largeReads.hold(o.heldBytes, func() *batch {
+		return &batch{server: b.server, e: o.e, ops: []owned{*o}, deliver: b.deliver}
+	})
 }
 
 // suits reports whether the batch can take in one more operation. exchanges says that a message may carry records of

@@ -26,13 +26,14 @@ func (b *batch) read() {
 	reads := make([]seen, 0, len(b.ops))
 	var rest []owned
 	for i := range b.ops {
-		if read, ok := b.ops[i].look(); ok {
-			reads = append(reads, read)
-		} else {
+		if read, ok := b.ops[i].look(); !ok {
 			rest = append(rest, b.ops[i])
+		} else if b.mayHold(read.owned, read.Value) {
+			reads = append(reads, read)
 		}
 	}
 	if len(reads) == 0 {
+		b.ops = rest
 		b.gather(need)
 		return
 	}
@@ -56,15 +57,20 @@ func (b *batch) apart(reads []owned) {
 // The reads of a batch first ask just as many members as they need, together, which is nearly always enough. A read
 // that needs more goes on by itself and holds up no other.
 func (b *batch) gather(need int) {
-	reads := make([]quorumRead, len(b.ops))
+	reads, n := make([]quorumRead, len(b.ops)), 0
 	asking := make([]*quorumRead, 0, len(b.ops))
-	for i := range reads {
-		q := &reads[i]
-		if q.begin(&b.ops[i]); len(q.answers) < need {
+	for i := range b.ops {
+		q := &reads[n]
+		if q.begin(&b.ops[i]); !b.mayHold(q.owned, q.newest.Value) {
+			*q = quorumRead{}
+			continue
+		}
+		if n++; len(q.answers) < need {
 			asking = append(asking, q)
 		}
 	}
-	finish := func() { b.finish(reads, need) }
+	held := reads[:n]
+	finish := func() { b.finish(held, need) }
 	if len(asking) == 0 {
 		finish()
 		return

@@ -1,0 +1,43 @@
+package resp
+
+import (
+	"context"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// newReply returns an empty reply that uses the session's protocol and is charged to the session.
+func (s *session) newReply() redis.Reply { return redis.Reply{RESP3: s.RESP3, Memory: s.Memory} }
+
+// releaseMemory gives back what earlier attempts of a blocking command have reserved, before the command waits.
+func (s *session) releaseMemory() {
+	if s.Memory != nil {
+		s.Memory.Account().Settle(0)
+	}
+}
+
+// bulks is like Reply.Bulks, but waits for memory.
+func (s *session) bulks(ctx context.Context, list [][]byte) {
+	from := len(s.Out)
+	for s.Bulks(list); quota.Await(ctx, s.Err()); s.Bulks(list) {
+		s.Truncate(from)
+	}
+}
+
+// keyCount returns an upper bound on the number of keys in a command. It counts a script as one key.
+func keyCount(cmd *command, args [][]byte) int {
+	if cmd.Keys.Last >= 0 && (cmd.Flags&redis.MovableKeys == 0 || cmd.plan != nil) {
+		return 1
+	}
+	return len(args) / max(cmd.Keys.Step, 1)
+}
+
+// admitKeys waits for the memory that the operations on n keys need.
+func admitKeys(ctx context.Context, n int) error {
+	if err := door.AdmitKeys(ctx, n); err != nil {
+		return failureOf(err)
+	}
+	return nil
+}

@@ -1,0 +1,198 @@
+package resp
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// Sizes for the tests of the budget for reads. Each collection and the strings together hold largeItems items of
+// itemSize bytes, which is more than a quarter of the budget when they are read.
+const (
+	testBudget = 2 << 20
+	itemSize   = 10_000
+	largeItems = 20
+)
+
+// largeReads are commands of every kind whose replies, or whose work, need a large part of testBudget.
+var largeReads = []string{
+	"hgetall {t}h", "lrange {t}l 0 -1", "smembers {t}s", "zrange {t}z 0 -1 withscores", "hrandfield {t}h -40 withvalues",
+	"hscan {t}h 0 count 1000", "sunion {t}s {t}none", "zunion 1 {t}z", "sintercard 1 {t}s", "get big",
+	"mget" + numbered(" k%d"), "mget" + strings.Repeat(" k1", 2*largeItems), "hmget {t}h" + strings.Repeat(" f1", 2*largeItems),
+	strings.TrimSpace(numbered("get k%d\r\n")), "hgetall {t}h\r\nhlen {t}h", "exists" + strings.Repeat(" x", 400),
+	"multi\r\nhgetall {t}h\r\nhset {t}h f1 " + strings.Repeat("v", itemSize) + "\r\nexists {t}l\r\nexec",
+	`eval "return redis.call('lrange', KEYS[1], 0, 9)" 1 {t}l`, `eval "return string.rep('x', 2e5)" 0`,
+	"zrangestore {t}copy {t}z 0 9", "zrangestore copy {t}z 0 9",
+}
+
+// numbered repeats a format for each of largeItems numbers.
+func numbered(format string) (all string) {
+	for i := range largeItems {
+		all += fmt.Sprintf(format, i)
+	}
+	return all
+}
+
+// withLargeData returns a frontend that charges what it reads, with the keys for largeReads.
+func withLargeData(t *testing.T) *Door {
+	p := doortest.New(t)
+	d := New(Config{Keys: door.NewLocalKeys(p, p.Core), MaxValue: 1 << 20})
+	c := d.talk(t)
+	c.ask("set", "big", strings.Repeat("v", largeItems*itemSize))
+	for i := range largeItems {
+		n := strconv.Itoa(i)
+		item := fmt.Sprintf("%s%*s", n, itemSize-len(n), "")
+		c.ask("set", "k"+n, item)
+		c.ask("hset", "{t}h", "f"+n, item)
+		c.ask("rpush", "{t}l", item)
+		c.ask("sadd", "{t}s", item)
+		c.ask("zadd", "{t}z", n, item)
+	}
+	return d
+}
+
+// sendCharged is like send, but charges the commands to a new account of the pool.
+func (c talk) sendCharged(pool *quota.Pool, in string) (out string) {
+	account := pool.NewAccount()
+	for rest := []byte(in + "\r\n"); len(rest) > 0; {
+		var r door.Run
+		ctx, cancel := context.WithTimeout(account.Context(), time.Minute)
+		rest = rest[c.s.Serve(ctx, rest, &r):]
+		cancel()
+		account.Settle(0)
+		out += string(r.Out)
+	}
+	return out
+}
+
+func hasError(replies string) bool {
+	return strings.HasPrefix(replies, "-") || strings.Contains(replies, "\r\n-")
+}
+
+// Every kind of large read draws on the budget. It is refused if the budget is too small, and waits while the budget is
+// in use. All waiting reads then succeed, and small commands on the same keys succeed in the meantime.
+func TestLargeReadsShareOneBudget(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := withLargeData(t)
+		tooLarge, exhausted := string(redis.MemoryError(quota.ErrTooLarge)), string(redis.MemoryError(quota.ErrExhausted))
+		pool := quota.NewPool(testBudget)
+		unread := pool.NewAccount()
+		quota.From(unread.Context()).Force(testBudget)
+		read := unread.Settle(testBudget + quota.Allowance)
+		for _, request := range largeReads {
+			if got := d.talk(t).sendCharged(quota.NewPool(quota.Allowance), request); !strings.Contains(got, tooLarge) {
+				t.Errorf("%.30q without a budget: got %.80q, want %s", request, got, tooLarge)
+			}
+			if got := d.talk(t).sendCharged(pool, request); !strings.Contains(got, exhausted) {
+				t.Errorf("%.30q with an exhausted budget: got %.80q, want %s", request, got, exhausted)
+			}
+		}
+
+		var clients sync.WaitGroup
+		for _, request := range append(largeReads, largeReads...) {
+			c := d.talk(t)
+			clients.Go(func() {
+				if got := c.sendCharged(pool, request); hasError(got) {
+					t.Errorf("%.30q after waiting: got %.200q", request, got[strings.Index(got, "-"):])
+				}
+			})
+		}
+		synctest.Wait()
+		for _, request := range []string{"set k v", "get k", "get k1", "hlen {t}h", "hsetnx {t}h f1 v", "lrange {t}l 0 0"} {
+			if got := d.talk(t).sendCharged(pool, request); hasError(got) {
+				t.Errorf("%s while others wait: got %.80q", request, got)
+			}
+		}
+		read()
+		clients.Wait()
+		if used := pool.Used(); used != 0 {
+			t.Errorf("%d bytes are still held", used)
+		}
+	})
+}
+
+// A write whose reply or work does not fit into the budget changes nothing.
+func TestRefusedForMemoryChangesNothing(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := withLargeData(t).talk(t)
+		for _, request := range []string{
+			"lpop {t}l 20", "spop {t}s 20", "getdel big", "rename {t}l {t}new", "rename {t}l new", "sunionstore {t}new {t}s",
+			"multi\r\nset {t}new v\r\nlrange {t}l 0 -1\r\nexec",
+			`eval "redis.call('set', KEYS[1], 'v') pcall(string.rep, 'x', 1e6) return 1" 1 {t}new`,
+		} {
+			if got := c.sendCharged(quota.NewPool(quota.Allowance), request); !hasError(got) {
+				t.Errorf("%.30q: got %.80q, want an error", request, got)
+			}
+			if got := c.say("llen {t}l\r\nscard {t}s\r\nexists big\r\nexists {t}new new\r\n"); got != ":20 :20 :1 :0" {
+				t.Fatalf("after %.30q: got %s", request, got)
+			}
+		}
+	})
+}
+
+// A client that does not read keeps its large reply until another client needs the memory. A blocked client holds none.
+func TestStalledReaderYieldsMemory(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		server := door.NewServer(door.Config{
+			Open: withLargeData(t).Session, Timeout: 10 * time.Second, Memory: door.NewMemoryWithReads(1<<20, testBudget),
+		})
+		l := bufconn.Listen(1 << 10)
+		go server.Serve(l)
+		defer server.Stop(t.Context())
+		send := func(request string) net.Conn {
+			c, err := l.Dial()
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = c.Close() })
+			_ = c.SetReadDeadline(time.Now().Add(time.Minute))
+			if _, err := io.WriteString(c, request+"\r\n"); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			return c
+		}
+		const fields = 90 // two such replies do not fit into the budget
+		request := fmt.Sprintf("hrandfield {t}h -%d withvalues", fields)
+		readAll := func(c net.Conn) error {
+			in := bufio.NewReader(c)
+			if line, err := in.ReadString('\n'); err != nil || line[0] != '*' {
+				return fmt.Errorf("got %q, %v", line, err)
+			}
+			_, err := in.Discard(fields * itemSize)
+			go io.Copy(io.Discard, in) // the names and headers
+			return err
+		}
+
+		send("blpop none 0")
+		paused := send(request)
+		time.Sleep(15 * time.Second)
+		if err := readAll(paused); err != nil {
+			t.Errorf("a client that paused while nobody waited: %v", err)
+		}
+		synctest.Wait()
+		stalled := send(request)
+		if err := readAll(send(request)); err != nil {
+			t.Errorf("the client after a stalled one: %v", err)
+		}
+		if err := readAll(stalled); !errors.Is(err, io.EOF) {
+			t.Errorf("the stalled client: got %v, want it disconnected", err)
+		}
+	})
+}
