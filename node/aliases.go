@@ -261,6 +261,10 @@ const (
 	LongestKey = kv.LongestKey
 	// LongestValue is the highest value to which Config.MaxValueBytes can be set.
 	LongestValue = kv.LongestValue
+	// FormerTombstoneGrace is the default of Config.TombstoneGrace in earlier releases.
+	FormerTombstoneGrace = kv.FormerTombstoneGrace
+	// KeptForever is the value of Granted.TombstoneGrace for a server that never purges tombstones.
+	KeptForever = kv.KeptForever
 	// OutlineArcs is the maximum number of key ranges in one Peers.Outline request.
 	OutlineArcs = kv.OutlineArcs
 	// OutlineHashes is the maximum number of hashes in one Peers.Outline response.

@@ -42,7 +42,8 @@ type cluster struct {
 	notes   *node.Notes                    // that processes take
 	gone    func(key string, expired bool) // called when an owner tells that a key is gone; nil: nobody wants to know
 
-	orphaned func(key string, pages uint64) // called when an owner tells that the pages of a key are useless; may be nil
+	orphaned func(key string, pages uint64)    // called when an owner tells that the pages of a key are useless; may be nil
+	retain   func(place ring.ID) time.Duration // Events.Retain of the servers; may be nil
 }
 
 type process struct {
@@ -155,6 +156,7 @@ func (c *cluster) restart(id node.Identity, addr string, st node.Store) *process
 		Opened:      func(ring.Ref, ring.Arc, time.Duration) { p.taken.Add(1) },
 		Violation:   func(n ring.Ref, err error) { c.t.Errorf("violation at %v: %v", n, err) },
 		Notes:       c.notes,
+		Retain:      c.retain,
 		Gone:        func(key []byte, expired bool) { c.gone(string(key), expired) },
 		GoneMatters: func() bool { return c.gone != nil },
 		Orphaned: func(key []byte, pages uint64) {

@@ -123,7 +123,7 @@ func (p *Process) begin() {
 	p.env.Phase.Store(env.Joined)
 	if p.replica != nil {
 		if p.env.Config.TombstoneGrace > 0 {
-			p.env.Every(min(p.env.Config.RepairInterval, p.env.Config.TombstoneGrace/4), p.owner.Collect)
+			p.env.Every(p.owner.CollectInterval(), p.owner.Collect)
 		}
 		p.env.Every(p.env.Config.SweepInterval, p.owner.Sweep)
 		if _, tells := p.replica.Store.(Strainer); tells {

@@ -26,6 +26,9 @@ type Status struct {
 	// ClockOff is the error of the system clock: the system time minus the corrected time (see Timekeeper). It is 0 if the
 	// system clock is correct.
 	ClockOff time.Duration
+	// TombstoneGrace is the grace period that is in effect, which can be longer than Config.TombstoneGrace. It is 0 if
+	// tombstones are kept forever.
+	TombstoneGrace time.Duration
 
 	Standing Standing // Deprecated: see NodeStatus.Closed
 	Contact  Contact  // Deprecated: see Contact
@@ -66,6 +69,7 @@ func (p *Process) Status() Status {
 	}
 	st.Watches, st.ClockError = p.replica.Watched.Load().Count(), p.replica.Clock.Trusted(p.replica.Clock.Read())
 	st.Store, st.StoreError, st.Strain = p.replica.Store.Stats(), p.replica.Store.Writable(), p.replica.Strained()
+	st.TombstoneGrace = p.owner.TombstoneGrace()
 	for i, n := range p.owner.Nodes {
 		settled, _ := n.Settled()
 		st.Nodes[i].Settled = settled && len(p.owner.Ranges.Unowned(n, arcs[i])) == 0

@@ -118,6 +118,9 @@ func (a *app) printStatus(s *chordv1.StatusResponse) {
 	row("health", "%s", healthText(st, unhealthy(s)))
 	row("replicas", "%s", replicationText(s))
 	row("store", "%s", storeText(s))
+	if s.GetTombstones().GetCount() > 0 {
+		row("tombstones", "%s", tombstoneText(s))
+	}
 	if off := time.Duration(s.GetClockOffMs()) * time.Millisecond; off != 0 {
 		row("clock", "%s", st.Red(fmt.Sprintf("off by %v, so the server uses its peers' time; synchronize it with NTP", off)))
 	}
@@ -176,6 +179,23 @@ func storeText(s *chordv1.StatusResponse) string {
 		parts = append(parts, bytesText(s.GetMemoryBytes())+" of "+bytesText(s.GetMemoryLimit()))
 	}
 	return strings.Join(parts, ", ")
+}
+
+// tombstoneText says how much space the tombstones take, and how long the server keeps them.
+func tombstoneText(s *chordv1.StatusResponse) string {
+	t := s.GetTombstones()
+	size, kept := bytesText(t.GetBytes()), "forever"
+	if s.GetMemoryLimit() == 0 {
+		size = "about " + size + " before compression"
+	}
+	if t.GetGraceMs() > 0 {
+		kept = "for " + (time.Duration(t.GetGraceMs()) * time.Millisecond).String()
+	}
+	text := fmt.Sprintf("%s (%s), kept %s", cli.Plural(t.GetCount(), "record"), size, kept)
+	if t.GetGraceMs() != t.GetConfiguredGraceMs() {
+		text += " because another server runs an earlier release or has a longer --tombstone-grace"
+	}
+	return text
 }
 
 // gossipText says how many processes are alive, by zone if there are any.
@@ -272,8 +292,15 @@ type statusJSON struct {
 	WriteQuorum uint32           `json:"write_quorum"`
 	ReadQuorum  uint32           `json:"read_quorum"`
 	Repair      repairJSON       `json:"repair"`
-	Gossip      *gossipJSON      `json:"gossip"`          // null without gossip
-	Check       *checkJSON       `json:"check,omitempty"` // earlier versions have none
+	Gossip      *gossipJSON      `json:"gossip"`               // null without gossip
+	Check       *checkJSON       `json:"check,omitempty"`      // earlier versions have none
+	Tombstones  *tombstonesJSON  `json:"tombstones,omitempty"` // earlier versions have none
+}
+
+type tombstonesJSON struct {
+	Count   int64 `json:"count"`
+	Bytes   int64 `json:"bytes"`    // on disk, an estimate before compression
+	GraceMS int64 `json:"grace_ms"` // in effect; 0 if tombstones are kept forever
 }
 
 type closedJSON struct {
@@ -328,6 +355,9 @@ func statusResult(s *chordv1.StatusResponse) statusJSON {
 		MemoryBytes: s.GetMemoryBytes(), MemoryLimit: s.GetMemoryLimit(),
 		Alone: s.GetAlone(), Replicas: s.GetReplicas(), WriteQuorum: s.GetWriteQuorum(), ReadQuorum: s.GetReadQuorum(), Gossip: gossipResult(s.GetGossip()),
 		Repair: repairResult(s.GetRepair()), Closed: closedResult(s.GetClosed()), Check: checkResult(s.GetCheck()),
+	}
+	if t := s.GetTombstones(); t != nil {
+		out.Tombstones = &tombstonesJSON{Count: t.GetCount(), Bytes: t.GetBytes(), GraceMS: t.GetGraceMs()}
 	}
 	for _, n := range s.GetNodes() {
 		out.Nodes = append(out.Nodes, statusNodeJSON{

@@ -204,3 +204,31 @@ func TestCompletion(t *testing.T) {
 		t.Errorf("no bash completion: exit %d", code)
 	}
 }
+
+// A tombstone grace period from any source is used as it is, even if it equals the default.
+func TestExplicitTombstoneGraceIsFixed(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("chord.yaml", []byte("tombstone-grace: 5m\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		args, environ []string
+		want          bool
+	}{
+		{want: false},
+		{args: []string{"--tombstone-grace", "5m"}, want: true},
+		{args: []string{"--config", "chord.yaml"}, want: true},
+		{environ: []string{"CHORDD_TOMBSTONE_GRACE=5m"}, want: true},
+	} {
+		s := newSettings()
+		if err := s.flags.Parse(c.args); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.load(c.environ); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.cfg.FixedTombstoneGrace; got != c.want {
+			t.Errorf("%v %v: fixed = %v, want %v", c.args, c.environ, got, c.want)
+		}
+	}
+}

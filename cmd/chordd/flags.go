@@ -76,7 +76,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	for _, name := range obsoleteFlags {
 		f.Lookup(name).Hidden = true
 	}
-	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "minimum time to keep the tombstone of a deleted key. This time must be longer than any request can spend in the network or in client retries; 0 keeps tombstones forever. Use the same value on every server")
+	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "minimum time to keep the tombstone of a deleted key. This time must be longer than any request can spend in the network or in client retries; 0 keeps tombstones forever. If it is not set, tombstones are kept for an hour until all servers are upgraded from earlier releases. Use the same value on every server")
 	f.StringVar(&cfg.Zone, "zone", d.Zone, "`NAME` of this server's failure domain, such as a rack. The replicas of a key are spread across zones")
 
 	f.StringVar(&cfg.Data, flagData, d.Data, "`DIR` that holds this server's data and identity; created if missing")

@@ -54,6 +54,7 @@ func (s *settings) load(environ []string) error {
 		problems = append(problems, s.loadFile()...)
 	}
 	s.cfg.Tidy()
+	_, s.cfg.FixedTombstoneGrace = s.origins[flagTombstone]
 	s.adjustForDev()
 	s.listenAsBefore()
 	for _, name := range obsoleteFlags {

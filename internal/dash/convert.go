@@ -59,6 +59,8 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	p.ClockError, p.ClockOffMS = s.GetClockError(), s.GetClockOffMs()
 	p.Records, p.DiskBytes, p.FreeBytes, p.FreeBytesHourAgo = s.GetRecords(), s.GetDiskBytes(), s.GetFreeBytes(), m.GetFreeBytesHourAgo()
 	p.MemoryBytes, p.MemoryLimit = s.GetMemoryBytes(), s.GetMemoryLimit()
+	t := s.GetTombstones()
+	p.Tombstones = doctor.Tombstones{Count: t.GetCount(), Bytes: t.GetBytes(), GraceMS: t.GetGraceMs(), ConfiguredGraceMS: t.GetConfiguredGraceMs()}
 	p.Group = int(m.GetGroup())
 	p.Gossip = nil
 	if g := s.GetGossip(); g != nil {

@@ -38,12 +38,9 @@ func storeRefuses(x *exam) []Finding {
 		}
 	}
 	return x.each(func(p *Process) (Finding, bool) {
-		f := p.found("is rejecting writes", p.StoreError, p.addCapacity())
+		f := x.lacksSpace(p, "is rejecting writes", p.StoreError)
 		if full <= p.Replicas-p.WriteQuorum && len(x.members)-full >= p.WriteQuorum { // every key has a writable quorum
-			f = p.found("is out of space", p.StoreError+"; other servers handle its writes while they have space", p.addCapacity())
-		}
-		if p.MemoryLimit > 0 {
-			f.Doc = fullMemory
+			f = x.lacksSpace(p, "is out of space", p.StoreError+"; other servers handle its writes while they have space")
 		}
 		return f, p.StoreError != ""
 	})
@@ -58,13 +55,6 @@ func slowStore(x *exam) []Finding {
 
 // fullMemory is the section about servers that store their records in memory.
 const fullMemory = "operations.md#full-memory"
-
-func (p *Process) addCapacity() Step {
-	if p.MemoryLimit > 0 {
-		return Step{Text: "delete keys, or add a server on another machine"}
-	}
-	return Step{On: p.machine(), Text: "free up space on the data disk, or add a server on another machine"}
-}
 
 func notJoined(x *exam) []Finding {
 	patience := time.Minute // joining a ring that already serves can take this long
@@ -250,8 +240,7 @@ func space(x *exam) []Finding {
 			return Finding{}, false // the rule "store-refuses" reports this server
 		}
 		if p.MemoryLimit > 0 {
-			f := p.found("is close to its memory limit", fmt.Sprintf("records use %s of %s", size(p.MemoryBytes), size(p.MemoryLimit)), p.addCapacity())
-			f.Doc = fullMemory
+			f := x.lacksSpace(p, "is close to its memory limit", fmt.Sprintf("records use %s of %s", size(p.MemoryBytes), size(p.MemoryLimit)))
 			return f, p.MemoryBytes > p.MemoryLimit/10*9
 		}
 		why := size(p.FreeBytes) + " free"
@@ -264,7 +253,7 @@ func space(x *exam) []Finding {
 		if !full {
 			what = "will run out of disk space within a day at the current rate"
 		}
-		return p.found(what, why, p.addCapacity()), p.DiskBytes > 0 && (soon || full)
+		return x.lacksSpace(p, what, why), p.DiskBytes > 0 && (soon || full)
 	})
 }
 

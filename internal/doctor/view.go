@@ -76,6 +76,8 @@ type Process struct {
 	MemoryBytes      int64  `json:"memory_bytes,string"`
 	MemoryLimit      int64  `json:"memory_limit,string"` // 0 on disk
 
+	Tombstones Tombstones `json:"tombstones,omitzero"` // zero for an earlier version
+
 	Group    int       `json:"group"`  // processes known for each of its keys, at least
 	Closed   []Closed  `json:"closed"` // stretches of its nodes' arcs whose keys nobody can serve by quorum
 	Gossip   *Gossip   `json:"gossip"` // nil without
@@ -85,6 +87,14 @@ type Process struct {
 	Counts   Counts    `json:"counts"`         // since it was started
 	Troubles []Trouble `json:"troubles"`       // of the last ten minutes, the newest first
 	Nodes    []Node    `json:"nodes,omitzero"` // in the order of the ring
+}
+
+// Tombstones describes the tombstones that deleted and expired keys have left in a server's store.
+type Tombstones struct {
+	Count             int64 `json:"count,string"`
+	Bytes             int64 `json:"bytes,string"`        // their part of MemoryBytes; on disk, an estimate before compression
+	GraceMS           int64 `json:"grace_ms"`            // in effect; 0 if tombstones are kept forever
+	ConfiguredGraceMS int64 `json:"configured_grace_ms"` // differs from GraceMS while a peer uses a longer period
 }
 
 // Run is how a process is started again on its machine, as it has told the others.

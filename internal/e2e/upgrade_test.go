@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -55,7 +56,8 @@ func sourceOf(t *testing.T, commit string) string {
 }
 
 // TestUpgradeAndBack upgrades a ring of each release that shares today's protocol, one server at a time, and then
-// downgrades it. Clients read and write throughout: no response may be wrong, and no write may be lost.
+// downgrades it. Clients read and write throughout: no response may be wrong, and no write may be lost. The
+// default tombstone grace period is short only while all servers are upgraded.
 func TestUpgradeAndBack(t *testing.T) {
 	fullTier(t)
 	for _, commit := range []string{"8c8b22b", "a0ab3395"} {
@@ -70,13 +72,15 @@ func TestUpgradeAndBack(t *testing.T) {
 func upgradeAndBack(t *testing.T, was string) {
 	ring := make([]*chordd, 3)
 	for i := range ring {
-		ring[i] = newChordd(t, []string{"first", "second", "third"}[i], "--vnodes", "4")
+		ring[i] = newChordd(t, []string{"first", "second", "third"}[i], "--vnodes", "4", "--repair-interval", "2s")
 		ring[i].program = was
 	}
 	startAll(t, ring)
 	work := startWorkload(t, 1, ring, nil)
 	work.fill(t, 2000)
 	waitSettled(t, ring...)
+	mustChord(t, "put", "deleted", "value", "--server", ring[0].listen)
+	mustChord(t, "del", "deleted", "--server", ring[0].listen)
 	for _, program := range []string{"", was} {
 		for i, d := range ring {
 			if code := d.terminate(20 * time.Second); code != 0 {
@@ -86,7 +90,34 @@ func upgradeAndBack(t *testing.T, was string) {
 			d.start("--join", ring[(i+1)%len(ring)].listen)
 			waitReady(t, ring...)
 			waitSettled(t, ring...)
+			switch {
+			case program == "" && i == len(ring)-1:
+				waitTombstoneGrace(t, ring[0], 5*time.Minute)
+			case program == "" && i == 0:
+				waitTombstoneGrace(t, ring[0], time.Hour)
+			case program == was && i == 0:
+				waitTombstoneGrace(t, ring[1], time.Hour)
+			}
 		}
 	}
 	work.end(t, true)
+}
+
+// waitTombstoneGrace waits until a server reports that the given grace period is in effect.
+func waitTombstoneGrace(t *testing.T, d *chordd, want time.Duration) {
+	t.Helper()
+	eventually(t, time.Minute, fmt.Sprint(d.name, " keeps tombstones for ", want), func() error {
+		var status struct {
+			Tombstones struct {
+				GraceMS int64 `json:"grace_ms"`
+			}
+		}
+		if err := json.Unmarshal([]byte(mustChord(t, "status", "-o", "json", "--server", d.listen)), &status); err != nil {
+			return err
+		}
+		if got := status.Tombstones.GraceMS; got != want.Milliseconds() {
+			return fmt.Errorf("it keeps them for %d ms", got)
+		}
+		return nil
+	})
 }

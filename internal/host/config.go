@@ -43,6 +43,8 @@ type Config struct {
 	CatchUp          int           // records that the process may lack when it joins
 	TombstoneGrace   time.Duration // how long a delete is remembered at least
 
+	FixedTombstoneGrace bool // TombstoneGrace was set explicitly; see node.Config
+
 	Data       string // directory
 	Store      string // pebble or memory
 	Sync       string // always, interval or never
@@ -123,6 +125,7 @@ func (c Config) nodeConfig() node.Config {
 	n.RepairInterval, n.RepairRate = c.RepairEvery, c.RepairRate
 	n.FingerBase, n.FingerCandidates = c.FingerBase, c.FingerCandidates
 	n.ForgetDead, n.Grace, n.TombstoneGrace, n.CatchUp = c.ForgetDead, c.Grace, c.TombstoneGrace, c.CatchUp
+	n.FixedTombstoneGrace = c.FixedTombstoneGrace
 	return n
 }
 

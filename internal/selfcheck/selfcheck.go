@@ -40,11 +40,30 @@ type Check struct {
 	*Checker
 	peers Peers
 	off   string // why the process notes nothing of its own; empty: it does
+
+	retains bool // sampled keys keep their tombstones for longer than the grace period
+}
+
+// retention is how long sampled keys keep their tombstones by default. A checker can tell a lost key from a deleted one
+// only while the tombstone would still exist. Checkers of earlier releases rely on this value too.
+const retention = node.FormerTombstoneGrace
+
+// retain implements node.Events.Retain.
+func retain(place ring.ID) time.Duration {
+	if chosen(place) < numbers {
+		return retention
+	}
+	return 0
 }
 
 // New returns a Check that is not running yet.
 func New(s Setup) *Check {
-	c := &Check{Checker: NewChecker(s.Dir, s.Processes, s.Config.TombstoneGrace), peers: s.Peers}
+	c := &Check{peers: s.Peers}
+	remember := s.Config.TombstoneGrace
+	if s.Config.AdaptsTombstoneGrace() && !s.All { // retaining all keys would undo the short grace period
+		c.retains, remember = true, retention
+	}
+	c.Checker = NewChecker(s.Dir, s.Processes, remember)
 	c.Teller = NewTeller(Options{
 		Addr: s.Addr, Version: s.Version, Origin: s.Origin, All: s.All, Secret: s.Secret, Processes: s.Processes,
 		Newest: func() uint64 { return s.Process().Newest() },
@@ -71,8 +90,11 @@ func New(s Setup) *Check {
 	return c
 }
 
-// Watch has the process note its answers.
+// Watch makes the server trace its responses and retain the tombstones of the sampled keys.
 func (c *Check) Watch(events *node.Events) {
+	if c.retains { // even if this server traces nothing, because other servers may trace the keys that it owns
+		events.Retain = retain
+	}
 	if c.off == "" {
 		events.Notes = c.Notes()
 	}

@@ -49,8 +49,14 @@ type Config struct {
 	Grace time.Duration
 
 	// TombstoneGrace is the minimum time that a tombstone is kept. It must exceed the longest time that a message can
-	// be in flight. With 0, tombstones are kept forever.
+	// be in flight or a write can be retried. With 0, tombstones are kept forever.
+	//
+	// The default of five minutes adapts to the ring: while a replica or a ring neighbor uses a longer period, the server
+	// uses that period too. Servers of earlier releases do not report their period and count as FormerTombstoneGrace. Any
+	// value other than the default is used as it is.
 	TombstoneGrace time.Duration
+	// FixedTombstoneGrace makes the server use TombstoneGrace as it is, even if the value equals the default.
+	FixedTombstoneGrace bool
 
 	MaxKeyBytes   int // largest key, at most LongestKey
 	MaxValueBytes int // largest value, at most LongestValue
@@ -127,10 +133,16 @@ const (
 	LongestValue = 32 << 20
 )
 
+const (
+	defaultTombstoneGrace = 5 * time.Minute
+	// FormerTombstoneGrace is the default of Config.TombstoneGrace in earlier releases.
+	FormerTombstoneGrace = time.Hour
+)
+
 // DefaultConfig returns the settings for a production server.
 func DefaultConfig() Config {
 	return Config{
-		Successors: 16, Replicas: 3, FingerCandidates: 16, FingerBase: 2, RoutingPeers: 4096, TombstoneGrace: time.Hour,
+		Successors: 16, Replicas: 3, FingerCandidates: 16, FingerBase: 2, RoutingPeers: 4096, TombstoneGrace: defaultTombstoneGrace,
 		MaxKeyBytes: 1 << 10, MaxValueBytes: 1 << 20,
 		StabilizeInterval: time.Second, StabilizeQuiet: 30 * time.Second, FixFingersInterval: time.Second,
 		RepairInterval: time.Minute, RepairArcs: 2, SweepInterval: 4 * time.Second, SettleDelay: 500 * time.Millisecond, HealInterval: 10 * time.Second,
@@ -146,6 +158,11 @@ func DefaultConfig() Config {
 func (c *Config) Quorums() (write, read int) {
 	most := c.Replicas/2 + 1
 	return cmp.Or(c.WriteQuorum, most), cmp.Or(c.ReadQuorum, most)
+}
+
+// AdaptsTombstoneGrace reports whether TombstoneGrace was left at its default, which adapts to the other servers.
+func (c *Config) AdaptsTombstoneGrace() bool {
+	return c.TombstoneGrace == defaultTombstoneGrace && !c.FixedTombstoneGrace
 }
 
 // Validate returns an error that lists every invalid setting, or nil if all are valid.

@@ -2,7 +2,9 @@ package kv
 
 import (
 	"fmt"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/ring"
 )
@@ -97,7 +99,13 @@ type Granted struct {
 	Strained bool
 	// Holdings describes the replica's state for the requested key ranges.
 	Holdings []Holding
+	// TombstoneGrace is the replica's Config.TombstoneGrace, or KeptForever if that setting is 0. It is set only in the
+	// response to a request without key ranges. Servers of earlier releases leave it 0.
+	TombstoneGrace time.Duration
 }
+
+// KeptForever is the value of Granted.TombstoneGrace for a server that never purges tombstones.
+const KeptForever time.Duration = math.MaxInt64
 
 // Holding is one part of a replica's response to Peers.Grant. The replica divides the requested key ranges into
 // subranges, and each Holding contains the election state and the data digest of one subrange.

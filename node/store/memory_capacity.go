@@ -15,6 +15,8 @@ type Capacity struct {
 	limit int64
 	used  atomic.Int64
 	short atomic.Bool
+
+	tombstones atomic.Int64 // the part of used that tombstones take
 }
 
 // The thresholds, in eighths of the limit, at which records are rejected. Records that an owner has already accepted
@@ -85,4 +87,10 @@ func (it *item) weight() int64 {
 		n += timeBytes
 	}
 	return n
+}
+
+// weighTombstones adds to the memory that tombstones take. The store must have a Capacity.
+func (m *Memory) weighTombstones(bytes int64) {
+	m.tombstoneWeight.Add(bytes)
+	m.capacity.tombstones.Add(bytes)
 }

@@ -52,12 +52,13 @@ type unsynced struct {
 
 // counts are what StoreStats and Metrics tell.
 type counts struct {
-	deleted    atomic.Int64 // tombstones
-	leased     atomic.Int64 // records that expire
-	corrupt    atomic.Int64
-	treeErrors atomic.Int64
-	slowWrites atomic.Int64
-	stalls     atomic.Int64
+	deleted      atomic.Int64 // tombstones
+	deletedBytes atomic.Int64 // estimated size of the tombstones
+	leased       atomic.Int64 // records that expire
+	corrupt      atomic.Int64
+	treeErrors   atomic.Int64
+	slowWrites   atomic.Int64
+	stalls       atomic.Int64
 }
 
 // logs are for what may happen very often.
@@ -218,6 +219,7 @@ func (p *Pebble) Stats() kv.StoreStats {
 	return kv.StoreStats{
 		Records: p.tree.root.count.Load(), Tombstones: max(p.deleted.Load(), 0), Expiring: max(p.leased.Load(), 0),
 		DiskBytes: int64(p.db.Metrics().DiskSpaceUsage()), FreeBytes: p.space.freeBytes(),
+		TombstoneBytes: max(p.deletedBytes.Load(), 0),
 	}
 }
 

@@ -66,6 +66,9 @@ func (c *change) counted(entry []byte, n int64) {
 		c.leases += n
 	} else {
 		c.tombstones += n
+		// The estimate uses only the index entry, so that opening a store need not read the tombstones. The key is stored
+		// twice: in the entry and in the record.
+		c.tombstoneBytes += n * int64(2*len(entry)-indexOverhead+recordOverhead)
 	}
 }
 
@@ -126,6 +129,7 @@ func (p *Pebble) forgetEntry(entry []byte) error {
 	}
 	c.counted(entry, -1)
 	p.deleted.Add(c.tombstones)
+	p.deletedBytes.Add(c.tombstoneBytes)
 	p.leased.Add(c.leases)
 	return p.db.Delete(entry, pebble.NoSync)
 }
@@ -169,6 +173,7 @@ func (p *Pebble) countIndex() error {
 		return nil
 	})
 	p.deleted.Store(c.tombstones)
+	p.deletedBytes.Store(c.tombstoneBytes)
 	p.leased.Store(c.leases)
 	return errors.Join(err, closer.Close())
 }
@@ -209,6 +214,7 @@ func (p *Pebble) buildIndex() error {
 		return fmt.Errorf("build the time index: %w", err)
 	}
 	p.deleted.Store(found.tombstones)
+	p.deletedBytes.Store(found.tombstoneBytes)
 	p.leased.Store(found.leases)
 	if found.tombstones+found.leases > 0 {
 		p.opts.Log.Info().Int64("tombstones", found.tombstones).Int64("expiring", found.leases).Dur("took", time.Since(began)).Str("dir", p.dir).

@@ -64,7 +64,7 @@ type change struct {
 	deltas  []delta // of the hash tree
 	waits   bool    // it is committed, and its sync to be waited for
 
-	tombstones, leases int64 // more than before
+	tombstones, tombstoneBytes, leases int64 // more than before
 }
 
 // commit makes the batch visible and gives it its place in the log. The stripes are locked before, and not any more
@@ -89,6 +89,9 @@ func (p *Pebble) commit(c *change) error {
 		p.space.left()
 	}
 	p.deleted.Add(c.tombstones)
+	if c.tombstoneBytes != 0 {
+		p.deletedBytes.Add(c.tombstoneBytes)
+	}
 	p.leased.Add(c.leases)
 	return nil
 }

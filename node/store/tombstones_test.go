@@ -54,6 +54,16 @@ func indexError(s kv.Store) error {
 	if n := s.Stats().Tombstones; n != int64(len(want)) {
 		return fmt.Errorf("%d tombstones by the statistics, %d in the store", n, len(want))
 	}
+	if _, onDisk := s.(*store.Pebble); onDisk {
+		const overhead = 10 + 2*21 + 38 // index prefix, two disk key prefixes, record header and checksum
+		size := 0
+		for _, e := range want {
+			size += 2*len(e.Key) + overhead
+		}
+		if n := s.Stats().TombstoneBytes; n != int64(size) {
+			return fmt.Errorf("tombstones take %d bytes by the statistics, want %d", n, size)
+		}
+	}
 	if n := s.Stats().Expiring; n != expiring {
 		return fmt.Errorf("%d records expire by the statistics, %d in the store", n, expiring)
 	}

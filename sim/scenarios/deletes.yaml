@@ -1,4 +1,4 @@
-# Tombstones are purged after eight minutes. Meanwhile, servers are down or partitioned for two to seven minutes, and
+# Tombstones are purged after five minutes. Meanwhile, servers are down or partitioned for two to seven minutes, and
 # return with their old data, which includes keys that have since been deleted. No deleted key may reappear, and no
 # tombstone may remain at the end.
 name: deletes
@@ -6,7 +6,7 @@ description: Tombstones are purged while servers are down for short and long per
 nodes: 16
 duration: 45m
 heal: 25m
-node: {successors: 8, tombstone-grace: 8m, repair-interval: 30s}
+node: {successors: 8, repair-interval: 30s}
 gossip: {on: true}
 workload:
   - {op: put, rate: 0.5, keys: 200, preload: 30s}

@@ -2,43 +2,82 @@ package owner
 
 import (
 	"context"
+	"math"
+	"slices"
 	"time"
 
+	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 )
 
-// Collection forgets deletes. A tombstone keeps a member that has missed the delete from showing the value. When all
-// members have it, and it is Config.TombstoneGrace old, so that no message about the value can be on its way any
-// more, the owner of the range drops it, and has the other members drop it. A member that comes back later is made
-// equal to the owner.
+// This file purges tombstones. The owner of a key range purges a tombstone from all replicas once three conditions
+// hold:
+//
+//   - Every replica has stored the tombstone. A replica that is down therefore delays the purge for as long as it stays
+//     in the replica set. A replica that was replaced discards its old records before it counts again.
+//   - The tombstone is older than the grace period, so no retry of an earlier write is accepted any more.
+//   - Every replica has also responded in the previous round. A server that was paused for longer than the grace period
+//     may still have an earlier write in its buffers. The tombstone must outlive that write.
 
-// Collect has all tombstones dropped that are old enough and lie in ranges of this process. It returns when to run
-// next.
+// Collect purges the tombstones in this server's key ranges that are no longer needed. It returns when to run next.
 func (o *Owner) Collect(ctx context.Context) time.Duration {
-	now := o.Runtime.Now()
-	old := uint64(now.Add(-o.Config.TombstoneGrace).UnixMilli()) << 16
+	interval, now := o.CollectInterval(), o.Runtime.Now()
+	if first, err := o.replica.Store.Tombstones(math.MaxUint64, kv.Entry{}, 1); err != nil || len(first) == 0 || !o.Ready() {
+		o.polled.Store(nil)
+		return interval
+	}
+	previous, latest := o.polled.Load(), o.pollGrace(ctx)
 	// Bound: the old tombstones of the store; each turn moves on past a page of them.
-	for behind := (kv.Entry{}); o.Ready() && ctx.Err() == nil && o.replica.Clock.Known(now) == nil; {
-		page, err := o.replica.Store.Tombstones(old, behind, o.Config.BatchRecords)
+	for after := (kv.Entry{}); o.Ready() && ctx.Err() == nil && o.replica.Clock.Known(now) == nil; {
+		if kv.Elapsed(latest.ended, o.Runtime.Now()) >= interval { // a long round must not look like a pause to the next one
+			previous, latest = latest, o.pollGrace(ctx)
+		}
+		if previous == nil || kv.Elapsed(previous.ended, latest.began) > 3*interval {
+			break // this server may itself have been paused
+		}
+		ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(e *Range) bool { return !previous.reached(e) || !latest.reached(e) })
+		grace := max(previous.grace, latest.grace) // one lost response must not shorten the period
+		if len(ranges) == 0 || grace == kv.KeptForever {
+			break
+		}
+		// Each batch costs disk syncs, so a page should fill a batch for every range.
+		page, err := o.replica.Store.Tombstones(hlc.WallOf(now.Add(-grace)), after, o.Config.BatchRecords*min(len(ranges), maxPageBatches))
 		if err != nil || len(page) == 0 {
 			break
 		}
-		for _, e := range o.Ranges.All() {
+		after = page[len(page)-1]
+		page = slices.DeleteFunc(page, func(t kv.Entry) bool { return o.retains(t, now) })
+		for _, e := range ranges {
 			e.collect(page)
 		}
-		behind = page[len(page)-1]
 	}
+	return interval
+}
+
+// maxPageBatches limits the memory that a page of tombstones takes, in units of Config.BatchRecords.
+const maxPageBatches = 16
+
+// CollectInterval returns the time between two calls of Collect.
+func (o *Owner) CollectInterval() time.Duration {
 	return min(o.Config.RepairInterval, o.Config.TombstoneGrace/4)
 }
 
-// collect has those tombstones of a page dropped that lie in the range, if all members of the group have them, and
-// nothing newer. What fails is tried again next time.
+// retains reports whether Events.Retain still needs a tombstone.
+func (o *Owner) retains(t kv.Entry, now time.Time) bool {
+	return o.Events.Retain != nil && t.Version.Time >= hlc.WallOf(now.Add(-o.Events.Retain(t.Place)))
+}
+
+// collect purges the tombstones of a page that lie in the range, if all replicas have them and nothing newer. The next
+// round retries what fails.
 func (e *Range) collect(page []kv.Entry) {
 	o := e.Node.owner
 	var records []kv.Record
 	for _, t := range page {
-		if r, ok, err := o.replica.Store.GetAt(t.Place, t.Key); err == nil && ok && r.Version == t.Version && !o.replica.Early(&r) && e.Arc.Contains(t.Place) {
+		if !e.Arc.Contains(t.Place) {
+			continue
+		}
+		if r, ok, err := o.replica.Store.GetAt(t.Place, t.Key); err == nil && ok && r.Version == t.Version && !o.replica.Early(&r) {
 			records = append(records, r)
 		}
 	}
@@ -78,7 +117,7 @@ func (e *Range) forget(entries []kv.Entry) bool {
 // batch returns how many of the records fit into a message.
 func (o *Owner) batch(records []kv.Record) int {
 	count, size := 0, 0
-	for count < len(records) && (count == 0 || size < o.Config.BatchBytes) {
+	for count < min(len(records), o.Config.BatchRecords) && (count == 0 || size < o.Config.BatchBytes) {
 		size += records[count].Size()
 		count++
 	}

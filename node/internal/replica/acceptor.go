@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -59,6 +60,10 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 	}
 	phase := r.Phase.Load()
 	g := kv.Granted{Member: r.Self(), Last: r.Clock.Last.Load(), Joining: r.Overseer.Joining(), Leaving: phase == env.Closing, Strained: r.Strained() != nil}
+	if len(arcs) == 0 {
+		g.TombstoneGrace = cmp.Or(r.Config.TombstoneGrace, kv.KeptForever)
+		return g, nil
+	}
 	var parts []ring.Arc
 	for _, arc := range arcs {
 		for _, d := range r.Promises.Within(arc) {

@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/overlay"
 	"github.com/chordkv/chord/node/internal/owner"
+	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -188,7 +189,7 @@ func (s *Server) validate(op *kv.Op) error {
 		return fmt.Errorf("%w: unknown data type %d", kv.ErrInvalid, op.Form)
 	case (op.Flags != 0 || op.Form != kv.Plain) && op.Kind != kv.OpPut && op.Kind != kv.OpManifest:
 		return fmt.Errorf("%w: %v does not accept flags or a data type", kv.ErrInvalid, op.Kind)
-	case op.Retry && s.Config.TombstoneGrace > 0 && op.Age >= s.Config.TombstoneGrace: // even a delete that it made may be forgotten
+	case op.Retry && s.tooLate(op.Age):
 		return fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
 	case len(op.Key) == 0:
 		return fmt.Errorf("%w: the key is empty", kv.ErrInvalid)
@@ -209,6 +210,13 @@ func (s *Server) validate(op *kv.Op) error {
 		}
 	}
 	return nil
+}
+
+// tooLate reports whether a retry is so old that the tombstone that proves its first attempt may have been purged. The
+// margin covers clock skew and the time that the retry has spent in flight, which its age does not include.
+func (s *Server) tooLate(age time.Duration) bool {
+	grace := s.Config.TombstoneGrace
+	return grace > 0 && age >= grace-min(grace/4, replica.RequestMemory)
 }
 
 // validateParts is validate for the operations that an OpTxn carries out.

@@ -233,6 +233,7 @@ type StatusResponse struct {
 	SlowStore     string                 `protobuf:"bytes,27,opt,name=slow_store,json=slowStore,proto3" json:"slow_store,omitempty"`        // describes a disk so slow that other servers should take over ownership
 	Check         *CheckStatus           `protobuf:"bytes,28,opt,name=check,proto3" json:"check,omitempty"`                                 // self-check results; unset for older versions
 	ClockOffMs    int64                  `protobuf:"varint,26,opt,name=clock_off_ms,json=clockOffMs,proto3" json:"clock_off_ms,omitempty"`  // how far the system clock is ahead of the ring's time; 0 if it is correct
+	Tombstones    *TombstoneStatus       `protobuf:"bytes,29,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                       // unset for older versions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -463,6 +464,82 @@ func (x *StatusResponse) GetClockOffMs() int64 {
 	return 0
 }
 
+func (x *StatusResponse) GetTombstones() *TombstoneStatus {
+	if x != nil {
+		return x.Tombstones
+	}
+	return nil
+}
+
+// TombstoneStatus describes the tombstones that deleted and expired keys have left in a server's store.
+type TombstoneStatus struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Count             int64                  `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`                                                    // included in StatusResponse.records
+	Bytes             int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`                                                    // their part of StatusResponse.memory_bytes; for a disk store, an estimate before compression
+	GraceMs           int64                  `protobuf:"varint,3,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`                                 // grace period in effect; 0 if tombstones are kept forever
+	ConfiguredGraceMs int64                  `protobuf:"varint,4,opt,name=configured_grace_ms,json=configuredGraceMs,proto3" json:"configured_grace_ms,omitempty"` // the server's own setting; differs from grace_ms while a peer uses a longer period
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *TombstoneStatus) Reset() {
+	*x = TombstoneStatus{}
+	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TombstoneStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TombstoneStatus) ProtoMessage() {}
+
+func (x *TombstoneStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TombstoneStatus.ProtoReflect.Descriptor instead.
+func (*TombstoneStatus) Descriptor() ([]byte, []int) {
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *TombstoneStatus) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *TombstoneStatus) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *TombstoneStatus) GetGraceMs() int64 {
+	if x != nil {
+		return x.GraceMs
+	}
+	return 0
+}
+
+func (x *TombstoneStatus) GetConfiguredGraceMs() int64 {
+	if x != nil {
+		return x.ConfiguredGraceMs
+	}
+	return 0
+}
+
 // RepairStatus is the progress of replica repair.
 type RepairStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -481,7 +558,7 @@ type RepairStatus struct {
 
 func (x *RepairStatus) Reset() {
 	*x = RepairStatus{}
-	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	mi := &file_chord_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -493,7 +570,7 @@ func (x *RepairStatus) String() string {
 func (*RepairStatus) ProtoMessage() {}
 
 func (x *RepairStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[3]
+	mi := &file_chord_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -506,7 +583,7 @@ func (x *RepairStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairStatus.ProtoReflect.Descriptor instead.
 func (*RepairStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RepairStatus) GetBehind() uint32 {
@@ -586,7 +663,7 @@ type GossipStatus struct {
 
 func (x *GossipStatus) Reset() {
 	*x = GossipStatus{}
-	mi := &file_chord_v1_admin_proto_msgTypes[4]
+	mi := &file_chord_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -598,7 +675,7 @@ func (x *GossipStatus) String() string {
 func (*GossipStatus) ProtoMessage() {}
 
 func (x *GossipStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[4]
+	mi := &file_chord_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -611,7 +688,7 @@ func (x *GossipStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipStatus.ProtoReflect.Descriptor instead.
 func (*GossipStatus) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GossipStatus) GetAddr() string {
@@ -659,7 +736,7 @@ type ZoneCount struct {
 
 func (x *ZoneCount) Reset() {
 	*x = ZoneCount{}
-	mi := &file_chord_v1_admin_proto_msgTypes[5]
+	mi := &file_chord_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +748,7 @@ func (x *ZoneCount) String() string {
 func (*ZoneCount) ProtoMessage() {}
 
 func (x *ZoneCount) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[5]
+	mi := &file_chord_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +761,7 @@ func (x *ZoneCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneCount.ProtoReflect.Descriptor instead.
 func (*ZoneCount) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ZoneCount) GetZone() string {
@@ -709,7 +786,7 @@ type RingRequest struct {
 
 func (x *RingRequest) Reset() {
 	*x = RingRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[6]
+	mi := &file_chord_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +798,7 @@ func (x *RingRequest) String() string {
 func (*RingRequest) ProtoMessage() {}
 
 func (x *RingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[6]
+	mi := &file_chord_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +811,7 @@ func (x *RingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingRequest.ProtoReflect.Descriptor instead.
 func (*RingRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 type RingMember struct {
@@ -749,7 +826,7 @@ type RingMember struct {
 
 func (x *RingMember) Reset() {
 	*x = RingMember{}
-	mi := &file_chord_v1_admin_proto_msgTypes[7]
+	mi := &file_chord_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +838,7 @@ func (x *RingMember) String() string {
 func (*RingMember) ProtoMessage() {}
 
 func (x *RingMember) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[7]
+	mi := &file_chord_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +851,7 @@ func (x *RingMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingMember.ProtoReflect.Descriptor instead.
 func (*RingMember) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RingMember) GetSelf() *Ref {
@@ -815,7 +892,7 @@ type RingResponse struct {
 
 func (x *RingResponse) Reset() {
 	*x = RingResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[8]
+	mi := &file_chord_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +904,7 @@ func (x *RingResponse) String() string {
 func (*RingResponse) ProtoMessage() {}
 
 func (x *RingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[8]
+	mi := &file_chord_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +917,7 @@ func (x *RingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingResponse.ProtoReflect.Descriptor instead.
 func (*RingResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RingResponse) GetMembers() []*RingMember {
@@ -867,7 +944,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[9]
+	mi := &file_chord_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +956,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[9]
+	mi := &file_chord_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +969,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TraceRequest) GetKey() []byte {
@@ -922,7 +999,7 @@ type Hop struct {
 
 func (x *Hop) Reset() {
 	*x = Hop{}
-	mi := &file_chord_v1_admin_proto_msgTypes[10]
+	mi := &file_chord_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +1011,7 @@ func (x *Hop) String() string {
 func (*Hop) ProtoMessage() {}
 
 func (x *Hop) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[10]
+	mi := &file_chord_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1024,7 @@ func (x *Hop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hop.ProtoReflect.Descriptor instead.
 func (*Hop) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Hop) GetNode() *Ref {
@@ -1001,7 +1078,7 @@ type TraceResponse struct {
 
 func (x *TraceResponse) Reset() {
 	*x = TraceResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[11]
+	mi := &file_chord_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1013,7 +1090,7 @@ func (x *TraceResponse) String() string {
 func (*TraceResponse) ProtoMessage() {}
 
 func (x *TraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[11]
+	mi := &file_chord_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1026,7 +1103,7 @@ func (x *TraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResponse.ProtoReflect.Descriptor instead.
 func (*TraceResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TraceResponse) GetId() []byte {
@@ -1087,7 +1164,7 @@ type RepairRequest struct {
 
 func (x *RepairRequest) Reset() {
 	*x = RepairRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[12]
+	mi := &file_chord_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1099,7 +1176,7 @@ func (x *RepairRequest) String() string {
 func (*RepairRequest) ProtoMessage() {}
 
 func (x *RepairRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[12]
+	mi := &file_chord_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,7 +1189,7 @@ func (x *RepairRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairRequest.ProtoReflect.Descriptor instead.
 func (*RepairRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RepairRequest) GetWithin() *Arc {
@@ -1132,7 +1209,7 @@ type RepairProgress struct {
 
 func (x *RepairProgress) Reset() {
 	*x = RepairProgress{}
-	mi := &file_chord_v1_admin_proto_msgTypes[13]
+	mi := &file_chord_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1144,7 +1221,7 @@ func (x *RepairProgress) String() string {
 func (*RepairProgress) ProtoMessage() {}
 
 func (x *RepairProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[13]
+	mi := &file_chord_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1157,7 +1234,7 @@ func (x *RepairProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairProgress.ProtoReflect.Descriptor instead.
 func (*RepairProgress) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RepairProgress) GetRepaired() *RepairedArc {
@@ -1189,7 +1266,7 @@ type RepairedArc struct {
 
 func (x *RepairedArc) Reset() {
 	*x = RepairedArc{}
-	mi := &file_chord_v1_admin_proto_msgTypes[14]
+	mi := &file_chord_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1278,7 @@ func (x *RepairedArc) String() string {
 func (*RepairedArc) ProtoMessage() {}
 
 func (x *RepairedArc) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[14]
+	mi := &file_chord_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1291,7 @@ func (x *RepairedArc) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairedArc.ProtoReflect.Descriptor instead.
 func (*RepairedArc) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RepairedArc) GetNode() *Ref {
@@ -1268,7 +1345,7 @@ type RecoverRequest struct {
 
 func (x *RecoverRequest) Reset() {
 	*x = RecoverRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[15]
+	mi := &file_chord_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1357,7 @@ func (x *RecoverRequest) String() string {
 func (*RecoverRequest) ProtoMessage() {}
 
 func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[15]
+	mi := &file_chord_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1370,7 @@ func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverRequest.ProtoReflect.Descriptor instead.
 func (*RecoverRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RecoverRequest) GetWithin() *Arc {
@@ -1311,7 +1388,7 @@ type RecoverResponse struct {
 
 func (x *RecoverResponse) Reset() {
 	*x = RecoverResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[16]
+	mi := &file_chord_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1323,7 +1400,7 @@ func (x *RecoverResponse) String() string {
 func (*RecoverResponse) ProtoMessage() {}
 
 func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[16]
+	mi := &file_chord_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1336,7 +1413,7 @@ func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
 func (*RecoverResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 type BackupRequest struct {
@@ -1348,7 +1425,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[17]
+	mi := &file_chord_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1437,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[17]
+	mi := &file_chord_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1450,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BackupRequest) GetDir() string {
@@ -1392,7 +1469,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[18]
+	mi := &file_chord_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1404,7 +1481,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[18]
+	mi := &file_chord_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1417,7 +1494,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BackupResponse) GetRecords() int64 {
@@ -1435,7 +1512,7 @@ type DashboardRequest struct {
 
 func (x *DashboardRequest) Reset() {
 	*x = DashboardRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[19]
+	mi := &file_chord_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1447,7 +1524,7 @@ func (x *DashboardRequest) String() string {
 func (*DashboardRequest) ProtoMessage() {}
 
 func (x *DashboardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[19]
+	mi := &file_chord_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1460,7 +1537,7 @@ func (x *DashboardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DashboardRequest.ProtoReflect.Descriptor instead.
 func (*DashboardRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 type DashboardResponse struct {
@@ -1472,7 +1549,7 @@ type DashboardResponse struct {
 
 func (x *DashboardResponse) Reset() {
 	*x = DashboardResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[20]
+	mi := &file_chord_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1561,7 @@ func (x *DashboardResponse) String() string {
 func (*DashboardResponse) ProtoMessage() {}
 
 func (x *DashboardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[20]
+	mi := &file_chord_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1574,7 @@ func (x *DashboardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DashboardResponse.ProtoReflect.Descriptor instead.
 func (*DashboardResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DashboardResponse) GetUrl() string {
@@ -1518,7 +1595,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[21]
+	mi := &file_chord_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1530,7 +1607,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[21]
+	mi := &file_chord_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1543,7 +1620,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LeaveRequest) GetUndo() bool {
@@ -1561,7 +1638,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[22]
+	mi := &file_chord_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1650,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[22]
+	mi := &file_chord_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1663,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 type DrainRequest struct {
@@ -1598,7 +1675,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_chord_v1_admin_proto_msgTypes[23]
+	mi := &file_chord_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1610,7 +1687,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[23]
+	mi := &file_chord_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1623,7 +1700,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DrainRequest) GetUndo() bool {
@@ -1641,7 +1718,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_chord_v1_admin_proto_msgTypes[24]
+	mi := &file_chord_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1653,7 +1730,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_admin_proto_msgTypes[24]
+	mi := &file_chord_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1666,7 +1743,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_chord_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_chord_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 var File_chord_v1_admin_proto protoreflect.FileDescriptor
@@ -1686,7 +1763,7 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\aserving\x18\x05 \x01(\bR\aserving\x12\x18\n" +
 	"\asettled\x18\x06 \x01(\bR\asettled\x12#\n" +
 	"\x05group\x18\a \x03(\v2\r.chord.v1.RefR\x05group\x12\x14\n" +
-	"\x05share\x18\b \x01(\x01R\x05share\"\x92\a\n" +
+	"\x05share\x18\b \x01(\x01R\x05share\"\xcd\a\n" +
 	"\x0eStatusResponse\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12\x12\n" +
@@ -1724,7 +1801,15 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"slow_store\x18\x1b \x01(\tR\tslowStore\x12+\n" +
 	"\x05check\x18\x1c \x01(\v2\x15.chord.v1.CheckStatusR\x05check\x12 \n" +
 	"\fclock_off_ms\x18\x1a \x01(\x03R\n" +
-	"clockOffMs\"\xe4\x01\n" +
+	"clockOffMs\x129\n" +
+	"\n" +
+	"tombstones\x18\x1d \x01(\v2\x19.chord.v1.TombstoneStatusR\n" +
+	"tombstones\"\x88\x01\n" +
+	"\x0fTombstoneStatus\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x19\n" +
+	"\bgrace_ms\x18\x03 \x01(\x03R\agraceMs\x12.\n" +
+	"\x13configured_grace_ms\x18\x04 \x01(\x03R\x11configuredGraceMs\"\xe4\x01\n" +
 	"\fRepairStatus\x12\x16\n" +
 	"\x06behind\x18\x01 \x01(\rR\x06behind\x12\x1c\n" +
 	"\tcomparing\x18\x02 \x01(\rR\tcomparing\x12\x18\n" +
@@ -1829,92 +1914,94 @@ func file_chord_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_chord_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chord_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_chord_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_chord_v1_admin_proto_goTypes = []any{
 	(LookupStyle)(0),          // 0: chord.v1.LookupStyle
 	(*StatusRequest)(nil),     // 1: chord.v1.StatusRequest
 	(*NodeStatus)(nil),        // 2: chord.v1.NodeStatus
 	(*StatusResponse)(nil),    // 3: chord.v1.StatusResponse
-	(*RepairStatus)(nil),      // 4: chord.v1.RepairStatus
-	(*GossipStatus)(nil),      // 5: chord.v1.GossipStatus
-	(*ZoneCount)(nil),         // 6: chord.v1.ZoneCount
-	(*RingRequest)(nil),       // 7: chord.v1.RingRequest
-	(*RingMember)(nil),        // 8: chord.v1.RingMember
-	(*RingResponse)(nil),      // 9: chord.v1.RingResponse
-	(*TraceRequest)(nil),      // 10: chord.v1.TraceRequest
-	(*Hop)(nil),               // 11: chord.v1.Hop
-	(*TraceResponse)(nil),     // 12: chord.v1.TraceResponse
-	(*RepairRequest)(nil),     // 13: chord.v1.RepairRequest
-	(*RepairProgress)(nil),    // 14: chord.v1.RepairProgress
-	(*RepairedArc)(nil),       // 15: chord.v1.RepairedArc
-	(*RecoverRequest)(nil),    // 16: chord.v1.RecoverRequest
-	(*RecoverResponse)(nil),   // 17: chord.v1.RecoverResponse
-	(*BackupRequest)(nil),     // 18: chord.v1.BackupRequest
-	(*BackupResponse)(nil),    // 19: chord.v1.BackupResponse
-	(*DashboardRequest)(nil),  // 20: chord.v1.DashboardRequest
-	(*DashboardResponse)(nil), // 21: chord.v1.DashboardResponse
-	(*LeaveRequest)(nil),      // 22: chord.v1.LeaveRequest
-	(*LeaveResponse)(nil),     // 23: chord.v1.LeaveResponse
-	(*DrainRequest)(nil),      // 24: chord.v1.DrainRequest
-	(*DrainResponse)(nil),     // 25: chord.v1.DrainResponse
-	(*Ref)(nil),               // 26: chord.v1.Ref
-	(*ClosedArc)(nil),         // 27: chord.v1.ClosedArc
-	(*CheckStatus)(nil),       // 28: chord.v1.CheckStatus
-	(*Arc)(nil),               // 29: chord.v1.Arc
+	(*TombstoneStatus)(nil),   // 4: chord.v1.TombstoneStatus
+	(*RepairStatus)(nil),      // 5: chord.v1.RepairStatus
+	(*GossipStatus)(nil),      // 6: chord.v1.GossipStatus
+	(*ZoneCount)(nil),         // 7: chord.v1.ZoneCount
+	(*RingRequest)(nil),       // 8: chord.v1.RingRequest
+	(*RingMember)(nil),        // 9: chord.v1.RingMember
+	(*RingResponse)(nil),      // 10: chord.v1.RingResponse
+	(*TraceRequest)(nil),      // 11: chord.v1.TraceRequest
+	(*Hop)(nil),               // 12: chord.v1.Hop
+	(*TraceResponse)(nil),     // 13: chord.v1.TraceResponse
+	(*RepairRequest)(nil),     // 14: chord.v1.RepairRequest
+	(*RepairProgress)(nil),    // 15: chord.v1.RepairProgress
+	(*RepairedArc)(nil),       // 16: chord.v1.RepairedArc
+	(*RecoverRequest)(nil),    // 17: chord.v1.RecoverRequest
+	(*RecoverResponse)(nil),   // 18: chord.v1.RecoverResponse
+	(*BackupRequest)(nil),     // 19: chord.v1.BackupRequest
+	(*BackupResponse)(nil),    // 20: chord.v1.BackupResponse
+	(*DashboardRequest)(nil),  // 21: chord.v1.DashboardRequest
+	(*DashboardResponse)(nil), // 22: chord.v1.DashboardResponse
+	(*LeaveRequest)(nil),      // 23: chord.v1.LeaveRequest
+	(*LeaveResponse)(nil),     // 24: chord.v1.LeaveResponse
+	(*DrainRequest)(nil),      // 25: chord.v1.DrainRequest
+	(*DrainResponse)(nil),     // 26: chord.v1.DrainResponse
+	(*Ref)(nil),               // 27: chord.v1.Ref
+	(*ClosedArc)(nil),         // 28: chord.v1.ClosedArc
+	(*CheckStatus)(nil),       // 29: chord.v1.CheckStatus
+	(*Arc)(nil),               // 30: chord.v1.Arc
 }
 var file_chord_v1_admin_proto_depIdxs = []int32{
-	26, // 0: chord.v1.NodeStatus.self:type_name -> chord.v1.Ref
-	26, // 1: chord.v1.NodeStatus.predecessor:type_name -> chord.v1.Ref
-	26, // 2: chord.v1.NodeStatus.successors:type_name -> chord.v1.Ref
-	26, // 3: chord.v1.NodeStatus.fingers:type_name -> chord.v1.Ref
-	26, // 4: chord.v1.NodeStatus.group:type_name -> chord.v1.Ref
+	27, // 0: chord.v1.NodeStatus.self:type_name -> chord.v1.Ref
+	27, // 1: chord.v1.NodeStatus.predecessor:type_name -> chord.v1.Ref
+	27, // 2: chord.v1.NodeStatus.successors:type_name -> chord.v1.Ref
+	27, // 3: chord.v1.NodeStatus.fingers:type_name -> chord.v1.Ref
+	27, // 4: chord.v1.NodeStatus.group:type_name -> chord.v1.Ref
 	2,  // 5: chord.v1.StatusResponse.nodes:type_name -> chord.v1.NodeStatus
-	5,  // 6: chord.v1.StatusResponse.gossip:type_name -> chord.v1.GossipStatus
-	4,  // 7: chord.v1.StatusResponse.repair:type_name -> chord.v1.RepairStatus
-	27, // 8: chord.v1.StatusResponse.closed:type_name -> chord.v1.ClosedArc
-	28, // 9: chord.v1.StatusResponse.check:type_name -> chord.v1.CheckStatus
-	6,  // 10: chord.v1.GossipStatus.zones:type_name -> chord.v1.ZoneCount
-	26, // 11: chord.v1.RingMember.self:type_name -> chord.v1.Ref
-	26, // 12: chord.v1.RingMember.predecessor:type_name -> chord.v1.Ref
-	26, // 13: chord.v1.RingMember.successors:type_name -> chord.v1.Ref
-	8,  // 14: chord.v1.RingResponse.members:type_name -> chord.v1.RingMember
-	0,  // 15: chord.v1.TraceRequest.style:type_name -> chord.v1.LookupStyle
-	26, // 16: chord.v1.Hop.node:type_name -> chord.v1.Ref
-	29, // 17: chord.v1.Hop.arc:type_name -> chord.v1.Arc
-	26, // 18: chord.v1.TraceResponse.owner:type_name -> chord.v1.Ref
-	29, // 19: chord.v1.TraceResponse.arc:type_name -> chord.v1.Arc
-	26, // 20: chord.v1.TraceResponse.group:type_name -> chord.v1.Ref
-	11, // 21: chord.v1.TraceResponse.hops:type_name -> chord.v1.Hop
-	29, // 22: chord.v1.RepairRequest.within:type_name -> chord.v1.Arc
-	15, // 23: chord.v1.RepairProgress.repaired:type_name -> chord.v1.RepairedArc
-	4,  // 24: chord.v1.RepairProgress.status:type_name -> chord.v1.RepairStatus
-	26, // 25: chord.v1.RepairedArc.node:type_name -> chord.v1.Ref
-	26, // 26: chord.v1.RepairedArc.peer:type_name -> chord.v1.Ref
-	29, // 27: chord.v1.RepairedArc.arc:type_name -> chord.v1.Arc
-	29, // 28: chord.v1.RecoverRequest.within:type_name -> chord.v1.Arc
-	1,  // 29: chord.v1.AdminService.Status:input_type -> chord.v1.StatusRequest
-	7,  // 30: chord.v1.AdminService.Ring:input_type -> chord.v1.RingRequest
-	10, // 31: chord.v1.AdminService.Trace:input_type -> chord.v1.TraceRequest
-	13, // 32: chord.v1.AdminService.Repair:input_type -> chord.v1.RepairRequest
-	16, // 33: chord.v1.AdminService.Recover:input_type -> chord.v1.RecoverRequest
-	18, // 34: chord.v1.AdminService.Backup:input_type -> chord.v1.BackupRequest
-	20, // 35: chord.v1.AdminService.Dashboard:input_type -> chord.v1.DashboardRequest
-	22, // 36: chord.v1.AdminService.Leave:input_type -> chord.v1.LeaveRequest
-	24, // 37: chord.v1.AdminService.Drain:input_type -> chord.v1.DrainRequest
-	3,  // 38: chord.v1.AdminService.Status:output_type -> chord.v1.StatusResponse
-	9,  // 39: chord.v1.AdminService.Ring:output_type -> chord.v1.RingResponse
-	12, // 40: chord.v1.AdminService.Trace:output_type -> chord.v1.TraceResponse
-	14, // 41: chord.v1.AdminService.Repair:output_type -> chord.v1.RepairProgress
-	17, // 42: chord.v1.AdminService.Recover:output_type -> chord.v1.RecoverResponse
-	19, // 43: chord.v1.AdminService.Backup:output_type -> chord.v1.BackupResponse
-	21, // 44: chord.v1.AdminService.Dashboard:output_type -> chord.v1.DashboardResponse
-	23, // 45: chord.v1.AdminService.Leave:output_type -> chord.v1.LeaveResponse
-	25, // 46: chord.v1.AdminService.Drain:output_type -> chord.v1.DrainResponse
-	38, // [38:47] is the sub-list for method output_type
-	29, // [29:38] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	6,  // 6: chord.v1.StatusResponse.gossip:type_name -> chord.v1.GossipStatus
+	5,  // 7: chord.v1.StatusResponse.repair:type_name -> chord.v1.RepairStatus
+	28, // 8: chord.v1.StatusResponse.closed:type_name -> chord.v1.ClosedArc
+	29, // 9: chord.v1.StatusResponse.check:type_name -> chord.v1.CheckStatus
+	4,  // 10: chord.v1.StatusResponse.tombstones:type_name -> chord.v1.TombstoneStatus
+	7,  // 11: chord.v1.GossipStatus.zones:type_name -> chord.v1.ZoneCount
+	27, // 12: chord.v1.RingMember.self:type_name -> chord.v1.Ref
+	27, // 13: chord.v1.RingMember.predecessor:type_name -> chord.v1.Ref
+	27, // 14: chord.v1.RingMember.successors:type_name -> chord.v1.Ref
+	9,  // 15: chord.v1.RingResponse.members:type_name -> chord.v1.RingMember
+	0,  // 16: chord.v1.TraceRequest.style:type_name -> chord.v1.LookupStyle
+	27, // 17: chord.v1.Hop.node:type_name -> chord.v1.Ref
+	30, // 18: chord.v1.Hop.arc:type_name -> chord.v1.Arc
+	27, // 19: chord.v1.TraceResponse.owner:type_name -> chord.v1.Ref
+	30, // 20: chord.v1.TraceResponse.arc:type_name -> chord.v1.Arc
+	27, // 21: chord.v1.TraceResponse.group:type_name -> chord.v1.Ref
+	12, // 22: chord.v1.TraceResponse.hops:type_name -> chord.v1.Hop
+	30, // 23: chord.v1.RepairRequest.within:type_name -> chord.v1.Arc
+	16, // 24: chord.v1.RepairProgress.repaired:type_name -> chord.v1.RepairedArc
+	5,  // 25: chord.v1.RepairProgress.status:type_name -> chord.v1.RepairStatus
+	27, // 26: chord.v1.RepairedArc.node:type_name -> chord.v1.Ref
+	27, // 27: chord.v1.RepairedArc.peer:type_name -> chord.v1.Ref
+	30, // 28: chord.v1.RepairedArc.arc:type_name -> chord.v1.Arc
+	30, // 29: chord.v1.RecoverRequest.within:type_name -> chord.v1.Arc
+	1,  // 30: chord.v1.AdminService.Status:input_type -> chord.v1.StatusRequest
+	8,  // 31: chord.v1.AdminService.Ring:input_type -> chord.v1.RingRequest
+	11, // 32: chord.v1.AdminService.Trace:input_type -> chord.v1.TraceRequest
+	14, // 33: chord.v1.AdminService.Repair:input_type -> chord.v1.RepairRequest
+	17, // 34: chord.v1.AdminService.Recover:input_type -> chord.v1.RecoverRequest
+	19, // 35: chord.v1.AdminService.Backup:input_type -> chord.v1.BackupRequest
+	21, // 36: chord.v1.AdminService.Dashboard:input_type -> chord.v1.DashboardRequest
+	23, // 37: chord.v1.AdminService.Leave:input_type -> chord.v1.LeaveRequest
+	25, // 38: chord.v1.AdminService.Drain:input_type -> chord.v1.DrainRequest
+	3,  // 39: chord.v1.AdminService.Status:output_type -> chord.v1.StatusResponse
+	10, // 40: chord.v1.AdminService.Ring:output_type -> chord.v1.RingResponse
+	13, // 41: chord.v1.AdminService.Trace:output_type -> chord.v1.TraceResponse
+	15, // 42: chord.v1.AdminService.Repair:output_type -> chord.v1.RepairProgress
+	18, // 43: chord.v1.AdminService.Recover:output_type -> chord.v1.RecoverResponse
+	20, // 44: chord.v1.AdminService.Backup:output_type -> chord.v1.BackupResponse
+	22, // 45: chord.v1.AdminService.Dashboard:output_type -> chord.v1.DashboardResponse
+	24, // 46: chord.v1.AdminService.Leave:output_type -> chord.v1.LeaveResponse
+	26, // 47: chord.v1.AdminService.Drain:output_type -> chord.v1.DrainResponse
+	39, // [39:48] is the sub-list for method output_type
+	30, // [30:39] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_admin_proto_init() }
@@ -1930,7 +2017,7 @@ func file_chord_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_admin_proto_rawDesc), len(file_chord_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -333,15 +333,18 @@ func (x *Holding) GetSummary() *Summary {
 }
 
 type GrantResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Member        *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"` // the responding replica
-	Last          uint64                 `protobuf:"fixed64,2,opt,name=last,proto3" json:"last,omitempty"`   // time of the newest version that it has assigned or seen
-	Holdings      []*Holding             `protobuf:"bytes,3,rep,name=holdings,proto3" json:"holdings,omitempty"`
-	Leaving       bool                   `protobuf:"varint,4,opt,name=leaving,proto3" json:"leaving,omitempty"`   // it is waiting for other servers to take over its data
-	Joining       bool                   `protobuf:"varint,5,opt,name=joining,proto3" json:"joining,omitempty"`   // it is still joining the ring
-	Strained      bool                   `protobuf:"varint,6,opt,name=strained,proto3" json:"strained,omitempty"` // its store is full or slow
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Member   *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"` // the responding replica
+	Last     uint64                 `protobuf:"fixed64,2,opt,name=last,proto3" json:"last,omitempty"`   // time of the newest version that it has assigned or seen
+	Holdings []*Holding             `protobuf:"bytes,3,rep,name=holdings,proto3" json:"holdings,omitempty"`
+	Leaving  bool                   `protobuf:"varint,4,opt,name=leaving,proto3" json:"leaving,omitempty"`   // it is waiting for other servers to take over its data
+	Joining  bool                   `protobuf:"varint,5,opt,name=joining,proto3" json:"joining,omitempty"`   // it is still joining the ring
+	Strained bool                   `protobuf:"varint,6,opt,name=strained,proto3" json:"strained,omitempty"` // its store is full or slow
+	// How long it keeps tombstones; the highest int64 means forever. Set only if the request has no key ranges, and never
+	// by older versions.
+	TombstoneGraceNs int64 `protobuf:"varint,7,opt,name=tombstone_grace_ns,json=tombstoneGraceNs,proto3" json:"tombstone_grace_ns,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GrantResponse) Reset() {
@@ -414,6 +417,13 @@ func (x *GrantResponse) GetStrained() bool {
 		return x.Strained
 	}
 	return false
+}
+
+func (x *GrantResponse) GetTombstoneGraceNs() int64 {
+	if x != nil {
+		return x.TombstoneGraceNs
+	}
+	return 0
 }
 
 type SettleRequest struct {
@@ -1513,14 +1523,15 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x04arcs\x18\x03 \x03(\v2\r.chord.v1.ArcR\x04arcs\"Z\n" +
 	"\aHolding\x12\"\n" +
 	"\x04deed\x18\x01 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12+\n" +
-	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xcc\x01\n" +
+	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xfa\x01\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +
 	"\bholdings\x18\x03 \x03(\v2\x11.chord.v1.HoldingR\bholdings\x12\x18\n" +
 	"\aleaving\x18\x04 \x01(\bR\aleaving\x12\x18\n" +
 	"\ajoining\x18\x05 \x01(\bR\ajoining\x12\x1a\n" +
-	"\bstrained\x18\x06 \x01(\bR\bstrained\"W\n" +
+	"\bstrained\x18\x06 \x01(\bR\bstrained\x12,\n" +
+	"\x12tombstone_grace_ns\x18\a \x01(\x03R\x10tombstoneGraceNs\"W\n" +
 	"\rSettleRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12$\n" +
 	"\x05deeds\x18\x02 \x03(\v2\x0e.chord.v1.DeedR\x05deeds\"\x10\n" +

@@ -363,6 +363,11 @@ func (m *GrantResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TombstoneGraceNs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TombstoneGraceNs))
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.Strained {
 		i--
 		if m.Strained {
@@ -1669,6 +1674,9 @@ func (m *GrantResponse) SizeVT() (n int) {
 	}
 	if m.Strained {
 		n += 2
+	}
+	if m.TombstoneGraceNs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TombstoneGraceNs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3018,6 +3026,25 @@ func (m *GrantResponse) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Strained = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field TombstoneGraceNs", wireType)
+			}
+			m.TombstoneGraceNs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.TombstoneGraceNs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

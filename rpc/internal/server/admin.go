@@ -91,6 +91,10 @@ func (a adminService) Status(ctx context.Context, _ *chordv1.StatusRequest) (*ch
 	m.Alone, m.ClockOffMs = st.Alone, st.ClockOff.Milliseconds()
 	m.Ready, m.Records, m.DiskBytes, m.FreeBytes = st.Ready, st.Store.Records, st.Store.DiskBytes, st.Store.FreeBytes
 	m.MemoryBytes, m.MemoryLimit = st.Store.MemoryBytes, st.Store.MemoryLimit
+	m.Tombstones = &chordv1.TombstoneStatus{
+		Count: st.Store.Tombstones, Bytes: st.Store.TombstoneBytes,
+		GraceMs: st.TombstoneGrace.Milliseconds(), ConfiguredGraceMs: a.s.local.Config.TombstoneGrace.Milliseconds(),
+	}
 	m.Repair = repairToProto(st.Repair)
 	switch {
 	case st.StoreError != nil:

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -214,6 +215,7 @@ func GrantRequestFromProto(m *chordv1.GrantRequest) (to node.Member, ballot node
 func GrantedToProto(g node.Granted) *chordv1.GrantResponse {
 	g.Member.Addr = ""
 	m := &chordv1.GrantResponse{Member: MemberToProto(g.Member), Last: g.Last, Leaving: g.Leaving, Joining: g.Joining, Strained: g.Strained, Holdings: make([]*chordv1.Holding, len(g.Holdings))}
+	m.TombstoneGraceNs = int64(g.TombstoneGrace)
 	for i := range g.Holdings {
 		h := &g.Holdings[i]
 		m.Holdings[i] = &chordv1.Holding{Deed: PromiseToProto(&h.Deed), Summary: &chordv1.Summary{Count: h.Summary.Count, Hash: h.Summary.Hash}}
@@ -230,6 +232,7 @@ func GrantedFromProto(addr string, m *chordv1.GrantResponse) (g node.Granted, er
 		return g, BadField("member", "missing")
 	}
 	g.Member.Addr, g.Last, g.Leaving, g.Joining, g.Strained = addr, m.GetLast(), m.GetLeaving(), m.GetJoining(), m.GetStrained()
+	g.TombstoneGrace = time.Duration(m.GetTombstoneGraceNs())
 	if err := checkCount("holdings", len(m.GetHoldings()), MaxItems); err != nil {
 		return g, err
 	}

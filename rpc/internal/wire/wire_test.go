@@ -132,7 +132,7 @@ func TestWireOfReplicas(t *testing.T) {
 		c.message("settle request", size, err, &chordv1.SettleRequest{To: MemberToProto(to), Deeds: PromisesToProto(promises)})
 		c.value("settle request", []any{gotTo, gotPromises}, []any{to, promises})
 
-		granted := node.Granted{Member: to, Last: g.Uint64(), Leaving: true, Holdings: []node.Holding{{Deed: g.promise(), Summary: node.Summary{Count: 5, Hash: 6}}}}
+		granted := node.Granted{Member: to, Last: g.Uint64(), Leaving: true, TombstoneGrace: node.KeptForever, Holdings: []node.Holding{{Deed: g.promise(), Summary: node.Summary{Count: 5, Hash: 6}}}}
 		gotGranted, size, err := w.GrantResponse(to.Addr, granted)
 		c.message("grant response", size, err, GrantedToProto(granted))
 		c.value("grant response", gotGranted, granted)

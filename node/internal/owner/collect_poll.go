@@ -1,0 +1,74 @@
+package owner
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/node/kv"
+)
+
+// gracePoll is the result of asking other servers for their tombstone grace periods. It is immutable.
+type gracePoll struct {
+	grace        time.Duration // in effect on this server, or kv.KeptForever
+	responded    []kv.Member
+	began, ended time.Time
+}
+
+// reached reports whether all other replicas of a range have responded.
+func (p *gracePoll) reached(e *Range) bool {
+	return !slices.ContainsFunc(e.Group[1:], func(m kv.Member) bool { return !kv.Has(p.responded, m) })
+}
+
+// pollGrace finds out which replicas of this server's key ranges respond, and which grace period is in effect.
+//
+// A server with the default grace period adopts the longest period among its replicas and ring neighbors. Any of those
+// servers may become the owner of a key, and then accepts retries for as long as it expects tombstones to be kept.
+func (o *Owner) pollGrace(ctx context.Context) *gracePoll {
+	var addrs []string
+	for _, e := range o.Ranges.All() {
+		for _, m := range e.Group {
+			addrs = append(addrs, m.Addr)
+		}
+	}
+	adapts := o.Config.AdaptsTombstoneGrace()
+	if adapts {
+		for _, n := range o.Nodes {
+			for _, r := range n.Snap.Load().Neighbors() {
+				addrs = append(addrs, r.Addr)
+			}
+		}
+	}
+	slices.Sort(addrs)
+	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == "" || addr == o.Address })
+
+	p, responses := &gracePoll{grace: o.Config.TombstoneGrace, began: o.Runtime.Now()}, make([]kv.Granted, len(addrs))
+	o.Runtime.Gather(len(addrs), func(i int) (err error) {
+		responses[i], err = o.replica.CallGrant(ctx, kv.Member{Addr: addrs[i]}, kv.Ballot{}, nil)
+		return err
+	}, nil, func(i int, err error) (enough bool) {
+		if err == nil {
+			p.responded = append(p.responded, responses[i].Member)
+			if adapts {
+				p.grace = max(p.grace, cmp.Or(responses[i].TombstoneGrace, kv.FormerTombstoneGrace))
+			}
+		}
+		return false
+	})
+	p.ended = o.Runtime.Now()
+	o.polled.Store(p)
+	return p
+}
+
+// TombstoneGrace returns the grace period that is in effect, or 0 if tombstones are kept forever.
+func (o *Owner) TombstoneGrace() time.Duration {
+	switch p := o.polled.Load(); {
+	case p == nil:
+		return o.Config.TombstoneGrace
+	case p.grace == kv.KeptForever:
+		return 0
+	default:
+		return p.grace
+	}
+}
