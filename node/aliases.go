@@ -187,7 +187,8 @@ const (
 	OpAppend = kv.OpAppend
 	// OpPrepend prepends Op.Value to a key's value.
 	OpPrepend = kv.OpPrepend
-	// OpManifest stores the manifest of a large value, which lists the value's blocks.
+	// OpManifest is the last step of writing a large value that has been split into blocks. It stores the list of those
+	// blocks (the manifest) under the value's key.
 	OpManifest = kv.OpManifest
 	// OpTouch changes the expiry of an existing key.
 	OpTouch = kv.OpTouch
@@ -201,53 +202,56 @@ const (
 	IfPresent = kv.IfPresent
 	// IfVersion requires that the key exists and has the version Op.Version.
 	IfVersion = kv.IfVersion
-	// LevelQuorum waits for the configured read or write quorum. It is the default.
+	// LevelQuorum is the default consistency level. An operation waits for the configured read or write quorum of
+	// replicas.
 	LevelQuorum = kv.LevelQuorum
-	// LevelOne waits for one replica.
+	// LevelOne is the consistency level at which an operation waits for only one replica.
 	LevelOne = kv.LevelOne
-	// LevelAll waits for all replicas.
+	// LevelAll is the consistency level at which an operation waits for all replicas.
 	LevelAll = kv.LevelAll
 )
 
 // The data types of values.
 const (
-	// Plain is a byte string.
+	// Plain is the data type of an ordinary value, which is a byte string.
 	Plain = kv.Plain
-	// Hash is a map from fields to values.
+	// Hash is the data type of a Redis hash, which maps fields to values.
 	Hash = kv.Hash
-	// List is a sequence of elements.
+	// List is the data type of a Redis list.
 	List = kv.List
-	// Set is a set of elements.
+	// Set is the data type of a Redis set.
 	Set = kv.Set
-	// SortedSet is a set of elements with scores.
+	// SortedSet is the data type of a Redis sorted set.
 	SortedSet = kv.SortedSet
 
-	// Paged is the marker byte that starts the value of a paged collection. A paged collection is a large collection that
-	// stores its elements under other keys, called pages.
+	// Paged is a marker byte for large collections (hashes, lists, sets and sorted sets). A large collection stores its
+	// elements under other keys, called pages. The value of the collection's own key then starts with this byte.
 	Paged = kv.Paged
-	// PagedID is the length in bytes of the identifier that follows the Paged marker. The identifier names the keys that
-	// hold the collection's elements.
+	// PagedID is the length in bytes of a large collection's page ID. A large collection stores its elements under
+	// other keys, called pages, and the page ID identifies those keys. In the collection's value, the page ID follows
+	// the marker byte Paged.
 	PagedID = kv.PagedID
 )
 
 // The reasons why a conditional operation can be rejected.
 const (
-	// Exists means that the key exists, but the condition requires it to be absent.
+	// Exists means that a write was rejected because its condition requires the key to be absent, but the key exists.
 	Exists = kv.Exists
-	// Missing means that the key does not exist, but the operation requires it to exist.
+	// Missing means that an operation was rejected because it requires the key to exist, but the key is absent.
 	Missing = kv.Missing
-	// Changed means that the key's version differs from Op.Version.
+	// Changed means that a conditional write was rejected because the key's version differs from Op.Version.
 	Changed = kv.Changed
-	// Earlier means that the request is a retry, and that the request's condition failed on the first attempt.
+	// Earlier means that a retry was rejected because the write's condition had already failed on the first attempt.
 	Earlier = kv.Earlier
-	// NotNumber means that the value is not a 64-bit decimal integer.
+	// NotNumber means that an increment was rejected because the key's value is not a 64-bit decimal integer.
 	NotNumber = kv.NotNumber
 	// Overflow means that the result of an increment does not fit in a 64-bit integer.
 	Overflow = kv.Overflow
 	// Chunked means that the key holds a large value that is split into blocks. Increment, append, prepend and touch do
 	// not work on such a value.
 	Chunked = kv.Chunked
-	// WrongForm means that the value is a collection, but the operation needs a plain value.
+	// WrongForm means that the key has the wrong data type. The operation needs a string, but the key holds a hash,
+	// list, set or sorted set.
 	WrongForm = kv.WrongForm
 )
 
@@ -265,30 +269,35 @@ const (
 	FormerTombstoneGrace = kv.FormerTombstoneGrace
 	// KeptForever is the value of Granted.TombstoneGrace for a server that never purges tombstones.
 	KeptForever = kv.KeptForever
-	// OutlineArcs is the maximum number of key ranges in one Peers.Outline request.
+	// OutlineArcs is the maximum number of key ranges in one call of Peers.Outline. Replicas use that RPC to compare
+	// hashes of their records.
 	OutlineArcs = kv.OutlineArcs
-	// OutlineHashes is the maximum number of hashes in one Peers.Outline response.
+	// OutlineHashes is the maximum number of hashes in one response of Peers.Outline. Replicas use that RPC to compare
+	// hashes of their records.
 	OutlineHashes = kv.OutlineHashes
 )
 
-// Lookup styles and note kinds.
+// Lookup styles, and the kinds of trace event (see Note).
 const (
-	// Iterative is the lookup style in which the originating server calls each node in turn.
+	// Iterative is the lookup style in which the server that started the lookup contacts every node on the route
+	// itself.
 	Iterative = kv.Iterative
 	// Recursive is the lookup style in which each node forwards the query to the next node.
 	Recursive = kv.Recursive
-	// NoteSeen marks a trace event in which a response revealed a version to a client.
+	// NoteSeen is the kind of trace event that records which version of a key a client received in a response.
 	NoteSeen = kv.NoteSeen
-	// NoteGiven marks the trace event in which an owner assigns a version to a blind write, such as an unconditional put.
+	// NoteGiven is the kind of trace event that records the version assigned to a blind write, such as an unconditional
+	// put.
 	NoteGiven = kv.NoteGiven
-	// NoteBuilt marks the trace event in which an owner assigns a version to a conditional or read-modify-write operation.
+	// NoteBuilt is the kind of trace event that records the version assigned to a conditional write or a
+	// read-modify-write operation.
 	NoteBuilt = kv.NoteBuilt
 )
 
 // Errors to test for with errors.Is. Package kv documents each of them.
 var (
-	// ErrAnother means that an RPC reached the wrong replica: the server at the address has been replaced or has lost
-	// data.
+	// ErrAnother means that an RPC reached a different replica than the caller intended. Either another server now runs
+	// at the address, or the server has lost data and therefore counts as a new replica.
 	ErrAnother = kv.ErrAnother
 	// ErrApart means that the ring does not support multi-key transactions.
 	ErrApart = kv.ErrApart
@@ -302,13 +311,15 @@ var (
 	ErrCorrupt = kv.ErrCorrupt
 	// ErrEncryption means a TLS mismatch: one server uses TLS and the other uses plaintext.
 	ErrEncryption = kv.ErrEncryption
-	// ErrForgotten means that a retry came too late: no server remembers the outcome of the original request.
+	// ErrForgotten means that a retry came too late to be deduplicated. No server remembers whether the original
+	// request was applied.
 	ErrForgotten = kv.ErrForgotten
 	// ErrInvalid means that the request is malformed or exceeds a limit.
 	ErrInvalid = kv.ErrInvalid
 	// ErrKeysClosed means that the key is unavailable because it has lost its quorum.
 	ErrKeysClosed = kv.ErrKeysClosed
-	// ErrMinority means that most of the cluster appears to have failed. Only earlier releases return it.
+	// ErrMinority means that the server rejected a request because most servers in the cluster appear to have failed.
+	// Only servers that run an earlier release return this error.
 	ErrMinority = kv.ErrMinority
 	// ErrNoNode means that an RPC was addressed to a virtual node that the server does not host.
 	ErrNoNode = kv.ErrNoNode
@@ -328,13 +339,15 @@ var (
 	ErrRingExists = kv.ErrRingExists
 	// ErrSilent means that the key's owner does not respond and has not been replaced yet.
 	ErrSilent = kv.ErrSilent
-	// ErrStale is never returned. Earlier releases used it for a server that had been down for too long.
+	// ErrStale is kept for compatibility and is never returned. In earlier releases, it meant that a server had been
+	// down for too long.
 	ErrStale = kv.ErrStale
 	// ErrStore means that the store has failed for a reason other than ErrStoreFull or ErrCorrupt.
 	ErrStore = kv.ErrStore
 	// ErrStoreFull means that a replica is out of disk space or memory.
 	ErrStoreFull = kv.ErrStoreFull
-	// ErrSuperseded means that a newer election has started for the key range.
+	// ErrSuperseded means that a key range is changing its owner. A newer election has started, so replicas reject the
+	// requests of the previous owner.
 	ErrSuperseded = kv.ErrSuperseded
 	// ErrTaken means that another server in the ring has the same identity.
 	ErrTaken = kv.ErrTaken
@@ -351,9 +364,9 @@ var (
 // DefaultConfig returns the settings for a production server.
 func DefaultConfig() Config { return kv.DefaultConfig() }
 
-// Elapsed returns the time that has passed between the parameters since and now, where since is the start. Pass the
-// result to Op.Again when retrying a write. It measures the interval on both the wall clock and the monotonic clock,
-// and returns the larger result. See [kv.Elapsed].
+// Elapsed returns the time between its first argument (the start) and its second argument (the current time). It
+// measures the interval on both the wall clock and the monotonic clock, and returns the larger result. When you retry a
+// write, use Elapsed to calculate the argument of Op.Again. See [kv.Elapsed].
 func Elapsed(since, now time.Time) time.Duration { return kv.Elapsed(since, now) }
 
 // NewLive returns a Runtime that uses goroutines and the system clock.
@@ -363,11 +376,13 @@ func NewLive() *Live { return kv.NewLive() }
 // identifier.
 func NewMembership(refs []ring.Ref) (Membership, error) { return kv.NewMembership(refs) }
 
-// NewTimekeeper returns a Timekeeper, which reports the system clock's time as long as that clock does not jump. The
-// argument maxSkew is the tolerated difference between two clocks.
+// NewTimekeeper returns a Timekeeper, which is a clock that guards against jumps of the system clock. As long as the
+// system clock does not jump, the Timekeeper reports the system time. The argument maxSkew is the tolerated difference
+// between two clocks.
 //
-// After a jump, the Timekeeper calls onJump repeatedly until Timekeeper.Compare is called. The onJump function should
-// schedule a comparison with the clocks of other servers, and must not block.
+// After the system clock has jumped, the Timekeeper needs a comparison with the clocks of other servers. It requests
+// one by calling onJump, and repeats that call until Timekeeper.Compare is called. The onJump function should only
+// schedule the comparison, and must not block.
 func NewTimekeeper(rt Steadier, maxSkew time.Duration, onJump func()) *Timekeeper {
 	return hlc.NewTimekeeper(rt, maxSkew, onJump)
 }
@@ -375,8 +390,9 @@ func NewTimekeeper(rt Steadier, maxSkew time.Duration, onJump func()) *Timekeepe
 // Txn returns a transaction: one operation that applies all the given operations atomically. No reader sees a partial
 // result. All keys must have the same {tag}.
 //
-// A transaction may contain puts, deletes, touches and gets, each with an optional condition. A get returns no value,
-// and serves only to add its condition to the transaction. If the input is invalid, the error wraps ErrInvalid.
+// A transaction may contain puts, deletes, touches and gets, each with an optional condition. Inside a transaction, a
+// get does not return a value. Use a get to make the transaction depend on a condition on a key that the transaction
+// does not write. If the input is invalid, the error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) { return kv.Txn(parts) }
 
 // MaxTxnBytes returns the limit on the total size of a transaction's keys and values. The argument is the server's

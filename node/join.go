@@ -13,8 +13,10 @@ import (
 
 // Bootstrap starts a new ring that consists of the given virtual nodes, and makes the server a member of that ring. The
 // list must include the server's own virtual nodes, and every server in the ring must be given the same list. All
-// predecessors and successor lists are correct from the start. Pamela Zave's proof that the Chord protocol is correct
-// ([Zave] in package ring) applies to rings that start with at least Config.Successors + 1 nodes.
+// predecessors and successor lists are correct from the start.
+//
+// Start with at least Config.Successors + 1 nodes if you can. Smaller rings work, but the correctness proof of the
+// Chord protocol does not cover them. Package ring cites that proof as [Zave].
 func (p *Process) Bootstrap(members Membership) error {
 	for _, n := range p.ring.Nodes {
 		if !members.Contains(n.Self) {
@@ -45,8 +47,8 @@ func (p *Process) Bootstrap(members Membership) error {
 	return nil
 }
 
-// Create starts a ring that consists of this server alone (the create procedure in Fig. 6 of the Chord paper, [ToN]).
-// Other servers can then join the ring.
+// Create starts a ring that consists of this server alone. Other servers can then join the ring. This is the "create"
+// procedure in Fig. 6 of the Chord paper.
 //
 // If the server belonged to a ring before, it keeps its data. Such a server does not serve a key range until a majority
 // of the range's replicas has elected the server as the owner.

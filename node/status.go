@@ -23,8 +23,8 @@ type Status struct {
 	StoreError error // why the store rejects writes, or nil
 	Strain     error // why the store counts as full or slow, or nil
 	ClockError error // why the clock prevents writes, or nil
-	// ClockOff is the error of the system clock: the system time minus the corrected time (see Timekeeper). It is 0 if the
-	// system clock is correct.
+	// ClockOff is how far the system clock is off. It is the system time minus the corrected time that the server's
+	// Timekeeper reports, so it is 0 if the system clock is correct.
 	ClockOff time.Duration
 	// TombstoneGrace is the grace period that is in effect, which can be longer than Config.TombstoneGrace. It is 0 if
 	// tombstones are kept forever.
@@ -40,8 +40,8 @@ type NodeStatus struct {
 	Fingers []ring.Ref
 	// Serving is true if the node has joined the ring and answers requests for its key range.
 	Serving bool
-	// Settled is true if the node owns its key range and the range's replicas are in sync. Settled remains true while the
-	// server waits for a replica that is briefly down; see RepairStatus.Held.
+	// Settled is true if the node owns its key range and the range's replicas are in sync. The field stays true while
+	// the server waits for a replica that is briefly down; see RepairStatus.Held.
 	Settled bool
 	// Group is the desired replica set of the node's key range, according to the current ring.
 	Group []ring.Ref

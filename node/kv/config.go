@@ -12,8 +12,8 @@ import (
 // Config holds the settings of a server. All servers of a ring should use the same Replicas, WriteQuorum and
 // ReadQuorum. Start from DefaultConfig.
 type Config struct {
-	// Successors is the length of each virtual node's successor list, which Zave's paper on Chord ([Zave]) calls r. The
-	// length must exceed the number of servers that may fail at once.
+	// Successors is the length of each virtual node's successor list. The length must exceed the number of servers that
+	// may fail at once. Papers on Chord call this number r.
 	Successors int
 	// Replicas is the replication factor N: the number of distinct servers that store each key.
 	Replicas int
@@ -22,13 +22,17 @@ type Config struct {
 	// ReadQuorum is R, the number of replicas that must respond to a read. 0 means a majority.
 	ReadQuorum int
 
-	// FingerCandidates is the number of nodes that are considered for each entry of the finger table. The candidate with
-	// the lowest latency becomes the finger. The Chord paper ([ToN] section V-F) calls this number s. A server can find at
-	// most Successors + 1 candidates. If FingerCandidates is 0 or 1, latency is ignored, and each finger is the first node
-	// in the part of the ring that the entry covers.
+	// FingerCandidates is the number of nodes that a server compares when it fills one entry of the finger table. The
+	// server picks the candidate with the lowest latency. It can find at most Successors + 1 candidates for an entry.
+	//
+	// If FingerCandidates is 0 or 1, latency is ignored. Each entry then points to the first node in the part of the
+	// ring that the entry covers.
+	//
+	// Section V-F of the Chord paper calls this number s.
 	FingerCandidates int
-	// FingerBase is the base b of the finger table. Distances on the ring are treated as numbers in base b, and the table
-	// has b-1 fingers for each digit. FingerBase must be a power of two from 2 to ring.MaxFingerBase.
+	// FingerBase sets the size of the finger table. A larger base gives more entries and fewer hops per lookup. With
+	// base b, distances on the ring are written as base-b numbers, and the table has b-1 entries for each digit
+	// position. FingerBase must be a power of two from 2 to ring.MaxFingerBase.
 	FingerBase int
 
 	// RoutingPeers is the capacity of the routing table, counted in servers. The table holds the virtual nodes of the
@@ -36,9 +40,10 @@ type Config struct {
 	// as many virtual nodes as this server. 0 disables the table, so lookups use only fingers and successor lists.
 	RoutingPeers int
 
-	// ForgetDead is how long a key range stays unavailable after losing its quorum. After that time, the range continues
-	// with the surviving replicas, and data can be lost. A record is lost if it is stored only on the missing replicas. If
-	// the missing replicas are still running behind a partition, the writes that they acknowledge are lost too.
+	// ForgetDead is how long a key range stays unavailable after losing its quorum. After that time, the range
+	// continues with the surviving replicas, and data can be lost in two ways. Records that exist only on the missing
+	// replicas are lost. In addition, the missing replicas may still be running on the other side of a network
+	// partition, and any writes that they acknowledge there are lost.
 	//
 	// If ForgetDead is 0, the range stays unavailable until a quorum is back or Process.Recover is called.
 	ForgetDead time.Duration
@@ -66,8 +71,8 @@ type Config struct {
 	// StabilizeQuiet is the longest time between stabilization rounds. While the ring does not change, the time between
 	// rounds backs off from StabilizeInterval to StabilizeQuiet. A value below StabilizeInterval disables the backoff.
 	StabilizeQuiet time.Duration
-	// FixFingersInterval is the time between the steps in which a virtual node refreshes its finger table (fix_fingers).
-	// The interval grows while the fingers do not change.
+	// FixFingersInterval is the time between refreshes of a virtual node's finger table. Each refresh is one step of
+	// the Chord paper's fix_fingers procedure. The interval grows while the table does not change.
 	FixFingersInterval time.Duration
 	// RepairInterval is the time between routine repairs, in which the replicas of a key range are compared. If the
 	// range's bounds or replica set change, the next repair starts after SettleDelay instead.
@@ -83,24 +88,26 @@ type Config struct {
 	// SettleDelay is how long a server waits before it repairs a key range whose bounds or replica set have changed. While
 	// the range is under-replicated, the server waits only a tenth as long.
 	SettleDelay time.Duration
-	// HealInterval is the time between checks for a ring that has split in two. In each check, the server asks a
-	// previously seen peer to look up the server's own ring position. While the server's neighbors do not change, the
-	// interval grows to at most 16 times HealInterval.
+	// HealInterval is the time between checks for a ring that has split in two. In each check, the server sends a
+	// previously seen peer a lookup for the server's own ring position. In an intact ring, that lookup leads back to
+	// the server. While the server's neighbors do not change, the interval grows to at most 16 times HealInterval.
 	HealInterval time.Duration
-	// RingTimeout is the timeout for RPCs that a peer can answer by itself, without calling a third server. If such an RPC
-	// times out, the server suspects that the peer has failed. The other timeouts never cause the server to suspect a
-	// peer.
+	// RingTimeout is the timeout for RPCs that a peer can answer by itself, without calling a third server. If such an
+	// RPC times out, the server suspects that the peer has failed. A timeout of any other kind of RPC does not count as
+	// a sign of failure.
 	RingTimeout time.Duration
-	// MinTimeout is a lower bound for the adaptive timeout of RPCs that a peer can answer by itself; see RingTimeout. The
-	// first attempt of such an RPC times out after the peer's mean round-trip time plus a safety margin. The margin is
-	// four times the mean deviation of the round-trip time, or MinTimeout if that is larger. If MinTimeout equals
+	// MinTimeout is the smallest safety margin in the adaptive RPC timeout. That timeout applies to the same RPCs as
+	// RingTimeout.
+	//
+	// The first attempt of such an RPC times out after the peer's mean round-trip time plus a safety margin. The margin
+	// is four times the mean deviation of the round-trip time, but at least MinTimeout. If MinTimeout equals
 	// RingTimeout, an RPC has only one attempt.
 	MinTimeout time.Duration
 	// ReplicaTimeout is the deadline of an RPC that reads or writes records on a replica.
 	ReplicaTimeout time.Duration
-	// HedgeDelay is a lower bound for the time that a read waits for a slow replica before it also asks another replica (a
-	// hedged read). The read waits for the mean round-trip time plus a safety margin. The margin is three times the mean
-	// deviation of the round-trip time, or HedgeDelay if that is larger.
+	// HedgeDelay is the smallest safety margin for hedged reads. When a replica is slow to respond, a read is hedged,
+	// which means that it is also sent to another replica. This happens after the mean round-trip time plus a safety
+	// margin. The margin is three times the mean deviation of the round-trip time, but at least HedgeDelay.
 	HedgeDelay time.Duration
 	// SuspectTime is how long a server suspects that a peer is down after the peer has failed to respond. During that
 	// time, the server tries all other peers before the suspected peer.
@@ -115,8 +122,8 @@ type Config struct {
 	// BatchBytes is the size limit of one message of a bulk transfer. The limit is soft: a message may exceed it by one
 	// record.
 	BatchBytes int
-	// MaxClockAhead is the tolerated clock skew. A server rejects a version whose timestamp is more than MaxClockAhead
-	// ahead of the server's clock.
+	// MaxClockAhead is the tolerated clock skew. A server rejects a version if the version's timestamp is further in
+	// the future than this duration.
 	MaxClockAhead time.Duration
 
 	PinTime       time.Duration // Deprecated: ignored

@@ -9,8 +9,9 @@ import (
 // Events holds the callbacks through which a server reports events for logs and metrics. Any field may be nil. The
 // server calls the callbacks synchronously, so they must return quickly and must not call the server's methods.
 type Events struct {
-	// Greeted is called after a round of handshakes, with the outcome of each handshake. A server performs such rounds
-	// when it searches for its ring, or for servers that the ring has lost contact with.
+	// Greeted is called after the server has performed handshakes with a list of peers, and receives the outcome of
+	// each handshake. A server performs handshakes when it searches for its ring, and when it searches for servers that
+	// have become disconnected from the ring.
 	Greeted func(answers []Greeting)
 	// Gathering is called to report the progress of a bootstrap. It receives the number of servers discovered so far, and
 	// the number of servers that the bootstrap needs.
@@ -36,8 +37,8 @@ type Events struct {
 	NeighborsChanged func(old, new ring.View)
 	// PeerFailed is called when a ring maintenance RPC has failed and the server treats the peer as failed.
 	PeerFailed func(peer ring.Ref, err error)
-	// Closed is called when part of a virtual node's key range is unavailable, because there is no quorum to elect an
-	// owner. The call is repeated for as long as that part stays unavailable.
+	// Closed reports an outage. It is called when part of a virtual node's key range is unavailable, because there is
+	// no quorum to elect an owner. The call is repeated for as long as that part stays unavailable.
 	Closed func(n ring.Ref, why *ClosedError)
 	// Opened is called when a virtual node has been elected owner of its whole key range, so that the range is available.
 	// The duration argument is the time since the node's first election attempt.
@@ -46,12 +47,12 @@ type Events struct {
 	// other servers. The error describes the store's problem. When the store has recovered, the server takes the ranges
 	// back and calls Relieved with a nil error.
 	Relieved func(why error)
-	// Held is called when the server postpones replacing a replica that is down. The server waits only as long as all
-	// other replicas of the key range are in sync. The duration argument is the remaining wait: if the replica is still
-	// down after that time, it is replaced.
+	// Held is called when a replica is down and the server has decided to wait for it instead of replacing it. The
+	// duration argument is the remaining wait, after which the replica is replaced. The server waits only as long as
+	// all other replicas of the key range are in sync.
 	Held func(n ring.Ref, arc ring.Arc, left time.Duration)
-	// Settled is called when a virtual node's key range or replica set has changed, and all replicas of the range are in
-	// sync again.
+	// Settled is called when all replicas of a virtual node's key range are in sync again after a change to the range
+	// or to its replica set.
 	Settled func(n ring.Ref, arc ring.Arc, group []ring.Ref, took time.Duration)
 	// Reconciled is called when the server has finished repairing a key range with one peer. It receives the numbers of
 	// records sent and received, and the error if the repair failed.
@@ -67,12 +68,12 @@ type Events struct {
 	// Gone is called when one of the keys that the server owns is deleted or expires. If the key's owner changes at the
 	// same time, Gone may be called twice or not at all.
 	Gone func(key []byte, expired bool)
-	// GoneMatters turns the Gone callback on and off: the server reports deleted and expired keys only while GoneMatters
-	// returns true. Set both fields or neither.
+	// GoneMatters enables and disables the Gone callback at run time. The server reports deleted and expired keys to
+	// that callback only while GoneMatters returns true. Set both callbacks or neither.
 	GoneMatters func() bool
-	// Orphaned is called when a large collection has expired and its pages still have to be deleted. Pages are the other
-	// keys under which a large collection stores its elements. Orphaned is called on the server that owns the collection's
-	// key. The parameter pages is the identifier of the pages; see Record.Pages.
+	// Orphaned is called when a large collection has expired and its elements still have to be deleted. A large
+	// collection stores its elements under other keys, called pages. The callback runs on the server that owns the
+	// collection's key. Its second argument is the ID of the pages; see Record.Pages.
 	Orphaned func(key []byte, pages uint64)
 	// Collected is called when tombstones have been purged from all replicas of a virtual node's key range. It receives
 	// the number of tombstones.
@@ -89,9 +90,10 @@ type Events struct {
 	// time to keep the tombstones at a ring position, or 0 if the grace period is enough. Retain may be nil.
 	Retain func(place ring.ID) time.Duration
 
-	// CatchingUp, Suspended, Stale and Standing are never called.
+	// The four callbacks CatchingUp, Suspended, Stale and Standing are never called, and are kept only for
+	// compatibility.
 	//
-	// Deprecated: see Closed.
+	// Deprecated: use the Closed callback, which reports unavailable key ranges.
 	CatchingUp func(records uint64)
 	Suspended  func(n, heir ring.Ref)
 	Stale      func(err error)

@@ -24,52 +24,52 @@ type Peers interface {
 	// Changed asks a node to run a stabilization round, because the neighbors of another node have changed. The first Ref
 	// is the recipient. The second Ref is the node whose neighbors have changed, and may be the recipient's successor.
 	Changed(ctx context.Context, to, from ring.Ref) error
-	// Route asks a node for the next hops toward the given ring position. The parameter avoid lists the nodes that did not
-	// respond to the caller, and the result excludes those nodes.
+	// Route asks a node for the next hops toward the given ring position. The last argument lists the nodes that did
+	// not respond to the caller, and the result excludes those nodes.
 	//
-	// If to.ID is zero, any virtual node of the server at to.Addr responds. This lets a server join a ring when it knows
-	// only an address.
+	// If the recipient's ID is zero, any virtual node of the server at the recipient's address may respond. This lets a
+	// server join a ring when it knows only an address.
 	Route(ctx context.Context, to ring.Ref, id ring.ID, avoid []ring.ID) (ring.Step, error)
 	// Forward passes a recursive query to a node, which acknowledges it immediately.
 	Forward(ctx context.Context, to ring.Ref, q Query) error
-	// Arrived delivers the response to a recursive query to the originating server at to.Addr.
+	// Arrived delivers the response of a recursive lookup to the server that started the lookup.
 	Arrived(ctx context.Context, to ring.Ref, a Arrival) error
 
-	// Grant requests a replica's vote in an election, like the prepare request in Paxos. The replica promises the ballot
-	// for the given key ranges: from then on, the replica rejects older ballots for those ranges. The ranges must not
-	// overlap.
+	// Grant requests a replica's vote in the election of an owner, like the prepare request in Paxos. The ballot
+	// identifies the election. By voting, the replica promises to reject older ballots for the given key ranges from
+	// then on. The ranges must not overlap.
 	//
 	// The replica responds once it has stored every write that it accepted earlier. For each range, in the order
 	// requested, the response contains the replica's promises and a digest of the replica's records.
 	//
-	// If the ballot is zero, Grant only reads the replica's state, and the replica promises nothing. If the Birth field of
-	// the given Member is 0, whichever replica runs at the Member's address may respond.
+	// If the ballot is zero, Grant only reads the replica's state, and the replica promises nothing. If the recipient's
+	// generation ID (Member.Birth) is 0, any replica at the recipient's address may respond.
 	//
 	// If the replica has promised a newer ballot for any part of the ranges, it promises nothing, and Grant returns a
 	// SupersededError. Grant returns ErrAnother if a different replica is at the address.
 	Grant(ctx context.Context, to Member, ballot Ballot, arcs []ring.Arc) (Granted, error)
-	// Settle sends the result of an election to a replica, and returns once the replica has stored the result durably. The
-	// result is a list of Promise values, whose Settled fields must all hold the election's ballot. By storing the result,
-	// the replica also promises that ballot.
+	// Settle sends the result of an election to a replica, and returns once the replica has stored the result durably.
+	// The result consists of one Promise for each key range. The Settled field of every Promise must hold the
+	// election's ballot. By storing the result, the replica also promises to reject older ballots.
 	//
-	// If the Filled field of a Promise is set, the Promise declares that the replica's data is in sync with the owner's.
-	// If the field is zero, the Promise only tells the replica which servers are in the replica set.
+	// A Promise whose Filled field is set declares that the replica's data is in sync with the owner's. A Promise whose
+	// Filled field is zero only tells the replica which servers are in the replica set.
 	//
 	// Settle returns the same errors as Grant.
 	Settle(ctx context.Context, to Member, promises []Promise) error
 
-	// Apply sends records from an owner to a replica. The request carries the owner's ballot, and every record must lie in
-	// a key range for which the owner was elected with that ballot. For each record, Apply returns the version that the
-	// replica holds for the key afterward.
+	// Apply sends records from the owner of a key range to a replica. For each record, it returns the version that the
+	// replica holds for that key afterward. The request carries the ballot with which the owner was elected, and every
+	// record must lie in a key range that the owner won in that election.
 	//
-	// For a normal write, the parameter replaces is nil. The replica durably stores each record that is newer than the
-	// replica's own record for the key. The replica accepts a normal write only if it is in sync with the owner; see
+	// For a normal write, pass nil as the last argument. The replica then durably stores each record that is newer than
+	// its own record for the key. The replica accepts a normal write only if it is in sync with the owner; see
 	// Promise.Filled.
 	//
-	// To bring a replica in sync, the owner passes one expected version per record in the parameter replaces, which makes
-	// each write a compare-and-swap. The replica stores records[i] only if the replica's current version of the key equals
-	// replaces[i]. A zero version means that the replica must have no record for the key. The new record may be older than
-	// the record that it replaces. If records[i] has a key but no Version, the replica removes its record instead.
+	// To bring a replica in sync, pass one expected version per record as the last argument. Each write is then a
+	// compare-and-swap: the replica stores records[i] only if its current version of the key equals replaces[i]. An
+	// expected version of zero means that the replica must have no record for the key. The new record may be older than
+	// the record that it replaces. If records[i] has a key but no version, the replica removes its record instead.
 	//
 	// If the replica rejects the ballot for any record, the error is a SupersededError or ErrNotFilled, and nothing is
 	// stored. The errors ErrAnother and ErrClockSkew also mean that nothing was stored. Apply can also fail with
@@ -79,8 +79,9 @@ type Peers interface {
 	// Config.BatchBytes, it omits the remaining keys, and the caller must request those keys again. The response always
 	// contains at least one result.
 	//
-	// If the ballot is not zero, the replica checks the ballot as it does for a normal write in Apply. The replica then
-	// responds only once the reported versions are durable.
+	// If the ballot is not zero, the replica first checks that the caller is still the owner, as it does for a normal
+	// write in Apply. In that case, the replica also delays its response until the versions that it reports are
+	// durable.
 	Fetch(ctx context.Context, to Member, by Ballot, wants []Want) ([]Found, error)
 	// Digest summarizes the records that the server stores in each key range.
 	Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]Summary, error)
@@ -88,8 +89,9 @@ type Peers interface {
 	// find where the two replicas differ; see the type Outline. One call may ask for at most OutlineArcs ranges, and for
 	// at most OutlineHashes record hashes in total.
 	Outline(ctx context.Context, to ring.Ref, arcs []ring.Arc, detail Detail) ([]Outline, error)
-	// Name takes record hashes that Peers.Outline has returned, and looks up the keys and versions of those records. It
-	// accepts at most OutlineHashes hashes in total. The result omits records that are no longer stored.
+	// Name translates record hashes into the keys and versions of those records. The hashes come from an earlier call
+	// of Peers.Outline. One call accepts at most OutlineHashes hashes in total. The result omits records that are no
+	// longer stored.
 	Name(ctx context.Context, to ring.Ref, unnamed []Unnamed) ([]Entry, error)
 	// List returns one page of the keys and versions in a key range, in ring order, starting after the cursor. The limit
 	// argument is the page size. A shorter page is the last page.
@@ -119,15 +121,15 @@ type Runtime interface {
 	AfterFunc(d time.Duration, f func()) (stop func())
 	// Sleep waits for d. If ctx ends first, it returns ctx's error.
 	Sleep(ctx context.Context, d time.Duration) error
-	// Await blocks until the caller is woken. Await first passes a wake function to the begin callback, which should hand
-	// that function to another task. Await then blocks until the wake function is called. If ctx ends first, Await returns
-	// ctx's error.
+	// Await blocks the calling task until another task wakes it. Before it blocks, Await calls its callback argument
+	// with a wake function. The callback should hand the wake function to the other task, which calls it to end the
+	// wait. If ctx ends first, Await returns ctx's error.
 	Await(ctx context.Context, begin func(wake func())) error
 	// WithTimeout is context.WithTimeout on this runtime's clock.
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
-	// Gather runs call(0) through call(n-1) concurrently and collects their results. Gather passes each result to the done
-	// callback, which runs on the caller's task, for one result at a time. Gather returns as soon as the callback returns
-	// true or all n calls have finished.
+	// Gather runs call(0) through call(n-1) concurrently and collects their results. It passes the results one at a
+	// time to the callback named "done", which runs on the caller's task. Gather returns as soon as that callback
+	// returns true, or when all n calls have finished.
 	//
 	// Calls that are still in flight when Gather returns run to completion, but their results are discarded. The caller
 	// must not read anything that those calls write.
@@ -157,16 +159,16 @@ type Yielder interface {
 // ErrCorrupt or ErrStoreFull. A call that fails with ErrStoreFull has stored nothing.
 //
 // The methods Version, Apply, Replace and List treat a corrupt record as absent, so a write overwrites a corrupt
-// record. The Digest method keeps counting a corrupt record until some call has read the record and detected the
-// corruption.
+// record. The Digest method includes a corrupt record in its summary until another method has read the record and
+// detected the corruption.
 //
 // The caller supplies each key's ring position. If the position is zero, the store uses the SHA-256 hash of the key.
 type Store interface {
-	// GetAt returns the record for a key. The parameter named "at" is the key's ring position. The record is a value or a
-	// tombstone. If the key has no record, ok is false.
+	// GetAt returns the record for a key, given the key and its ring position. The record is a value or a tombstone. If
+	// the key has no record, ok is false.
 	//
-	// The record may not be durable yet, because it may come from an Apply or Replace that is still in progress. After a
-	// disk sync has failed, GetAt and VersionAt must return errors.
+	// The record may not be durable yet, because it may come from a call of Apply or Replace that is still in progress.
+	// After a disk sync has failed, GetAt and VersionAt must return errors.
 	GetAt(at ring.ID, key []byte) (r Record, ok bool, err error)
 	// VersionAt returns the version of a key's record, or zero if there is none.
 	VersionAt(at ring.ID, key []byte) (Version, error)
@@ -184,8 +186,8 @@ type Store interface {
 	// Drop removes the records that the entries identify, and returns the number removed. It skips a record whose version
 	// no longer matches the entry.
 	Drop(entries []Entry) (int, error)
-	// Expire turns expired records into tombstones, and returns their keys. The parameter named "before" is the cutoff
-	// time in Unix milliseconds: a record has expired if Record.Expires is earlier than the cutoff. The tombstone keeps
+	// Expire turns expired records into tombstones, and returns their keys. The first argument is the cutoff time in
+	// Unix milliseconds. A record has expired if Record.Expires is earlier than the cutoff. The tombstone keeps
 	// everything except the value, so the version does not change.
 	//
 	// Expire processes the oldest records first, and stops when it reaches the given limit. If it returns fewer keys than
@@ -203,10 +205,10 @@ type Store interface {
 	List(arc ring.Arc, from Cursor, limit int) ([]Entry, error)
 	// Digest summarizes the records in each key range. All summarized records are durable.
 	Digest(arcs []ring.Arc) ([]Summary, error)
-	// Lost returns the key ranges that may be missing records because of corruption. The methods List, Digest and Version
-	// may omit a corrupt record only after the store has added the record's range to this list. For a key in a lost range,
-	// Get returns ErrCorrupt instead of reporting that the key has no record. A range stays lost until Refilled is called
-	// for it.
+	// Lost returns the key ranges that may be missing records because of corruption. The store must add a corrupt
+	// record's range to this list before the methods List, Digest and Version start to omit that record. For a key in a
+	// lost range, Get returns ErrCorrupt instead of reporting that the key has no record. A range stays in the list
+	// until the Refilled method is called for it.
 	Lost() []ring.Arc
 	// Refilled tells the store that the missing records of a key range have been restored from other replicas. The store
 	// durably removes the range from the list that [Store.Lost] returns. If a record in the range is still unreadable,
@@ -220,18 +222,20 @@ type Store interface {
 	// Birth returns the replica's generation ID, which is the number last passed to SetBirth. The ID distinguishes this
 	// replica from earlier replicas on the same server; see Member.
 	//
-	// Birth returns 0 for a new store. It also returns 0 if the store may have lost election state (see Promise). That
+	// The ID is 0 for a new store. It is also 0 if the store may have lost its election state (see Promise). That
 	// happens when the store is restored from a backup, or when the stored election state is corrupt.
 	Birth() uint64
-	// SetBirth initializes the store as a new replica. It durably stores the generation ID that Birth returns, and drops
-	// all stored promises. From then on, the store must not lose a promise.
+	// SetBirth initializes the store as a new replica. It durably stores the given generation ID, which the Birth
+	// method then returns. It also drops the stored election state (see Promise). From then on, the store must never
+	// lose election state.
 	SetBirth(birth uint64) error
-	// Deeds returns the stored promises, ordered by the end positions of their key ranges. Deed is the former name of
-	// Promise.
+	// Deeds returns the replica's stored election state, which consists of one Promise for each key range. The promises
+	// are ordered by the end positions of their ranges. Deed is the former name of Promise.
 	Deeds() ([]Promise, error)
-	// SetDeeds updates the stored promises atomically. Each promise is identified by the end position of its key range.
-	// The parameter remove lists the end positions of the promises to delete. After deleting those, SetDeeds stores each
-	// entry of the parameter promises, replacing any stored promise with the same end position.
+	// SetDeeds atomically updates the replica's stored election state, which consists of one Promise for each key
+	// range. A promise is identified by the end position of its range. SetDeeds first deletes the promises whose end
+	// positions are listed in the first argument. It then stores the promises in the second argument, each of which
+	// replaces any stored promise with the same end position.
 	//
 	// When SetDeeds returns, the update and all earlier writes are durable, even if the store normally delays its disk
 	// syncs. An in-memory store is exempt: it loses both its promises and its records when the server stops.
@@ -245,9 +249,9 @@ type Store interface {
 // Strainer is a Store with a health check, which reports whether the store is full or slow.
 type Strainer interface {
 	Store
-	// Strained returns an error if the store is full or slow, and nil if the store is healthy. For a full store, the error
-	// wraps ErrStoreFull. For a slow store, the error describes the disk's recent latency. A single slow write or a busy
-	// CPU does not make a store count as slow. Strained never blocks.
+	// Strained is the store's health check. It returns an error if the store is full or slow, and nil if the store is
+	// healthy. For a full store, the error wraps ErrStoreFull. For a slow store, the error describes the disk's recent
+	// latency. A single slow write or a busy CPU does not make a store count as slow. Strained never blocks.
 	Strained() error
 }
 

@@ -13,9 +13,9 @@ import (
 // It then adopts the newest records that they hold, brings them in sync, and gives each a promise that names the new
 // replica set (Peers.Settle). Replicas store their promises durably. See docs/decisions/0020-granted-claims.md.
 
-// Ballot identifies an election, like a ballot number in Paxos or a term in Raft. The elected node sends its ballot
-// with every read and write. Ballots are totally ordered, first by Epoch and then by Owner. The zero Ballot is older
-// than all others.
+// Ballot identifies an election of a key range's owner, like a ballot number in Paxos or a term in Raft. The elected
+// node sends its ballot with every read and write. Ballots are totally ordered, first by Epoch and then by Owner. The
+// zero Ballot is older than all others.
 type Ballot struct {
 	Epoch uint64  // less than 2^63
 	Owner ring.ID // the virtual node that is the candidate in the election
@@ -35,8 +35,9 @@ func (t Ballot) String() string { return fmt.Sprintf("%d by %v", t.Epoch, t.Owne
 // any election state, the server counts as a different replica from then on; see Store.Birth.
 type Member struct {
 	Process ring.ID // the server's lowest virtual node identifier
-	// Birth is the replica's generation ID; see Store.Birth. It is 1 for the servers that bootstrapped the ring, and
-	// random for other servers. It is never 0.
+	// Birth is the replica's generation ID, which changes whenever the server loses data and so becomes a new replica;
+	// see Store.Birth. The ID is 1 for the servers that bootstrapped the ring, and random for other servers. It is
+	// never 0.
 	Birth uint64
 	Addr  string // where to reach the replica; not part of its identity
 }
@@ -58,13 +59,13 @@ type Promise struct {
 	// Settled is the ballot of the newest election whose result the server knows. It is zero if the server knows no
 	// result.
 	Settled Ballot
-	// Group is the key range's replica set, with the owner first. It is the result of the election whose ballot is in the
-	// Settled field.
+	// Group is the key range's replica set, with the owner first. It was chosen in the newest election whose result the
+	// server knows; see the Settled field.
 	Group []Member
-	// Before is the previous replica set while a membership change is in progress. Otherwise it is empty.
+	// Before holds the previous replica set while the set is being changed. At all other times, the field is empty.
 	Before []Member
-	// Filled is the ballot of the owner that last synchronized this server's data, or zero if the data is not in sync with
-	// any owner.
+	// Filled shows whether this server's data is in sync with an owner of the key range. It holds the ballot of the
+	// owner that last synchronized the data, or zero if the data is not in sync with any owner.
 	Filled Ballot
 }
 
@@ -84,11 +85,11 @@ func (d *Promise) Check() error {
 	return nil
 }
 
-// Granted is a replica's response to Peers.Grant.
+// Granted is a replica's response to a request for its vote in an election; see Peers.Grant.
 type Granted struct {
 	// Member identifies the replica that responded.
 	Member Member
-	// Last is the highest Version.Time that the replica has assigned or seen.
+	// Last is the timestamp (Version.Time) of the newest version that the replica has assigned or seen.
 	Last uint64
 	// Joining is true if the replica's server is not in the ring, but may join soon.
 	Joining bool
@@ -107,11 +108,12 @@ type Granted struct {
 // KeptForever is the value of Granted.TombstoneGrace for a server that never purges tombstones.
 const KeptForever time.Duration = math.MaxInt64
 
-// Holding is one part of a replica's response to Peers.Grant. The replica divides the requested key ranges into
-// subranges, and each Holding contains the election state and the data digest of one subrange.
+// Holding describes a replica's state for one key range. It contains the replica's election state and a digest of the
+// replica's records. When a replica responds to Peers.Grant, it divides the requested key ranges into smaller ranges
+// and returns one Holding for each.
 type Holding struct {
-	Deed    Promise // the replica's promise, clipped to the subrange; only Arc is set if there is no promise
-	Summary Summary // digest of the replica's records in the subrange
+	Deed    Promise // the replica's election state for the range; only Arc is set if it has never voted
+	Summary Summary // digest of the replica's records in the range
 }
 
 // Has reports whether the given replica set contains the replica m.
@@ -135,7 +137,8 @@ func SameMembers(a, b []Member, has func([]Member, Member) bool) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(m Member) bool { return !has(b, m) })
 }
 
-// OwnFirst returns the given replica set with the given replica moved to the front. It does not modify its argument.
+// OwnFirst reorders a replica set so that one given replica comes first. It returns the reordered set and does not
+// modify its argument.
 func OwnFirst(group []Member, own Member) []Member {
 	i := slices.IndexFunc(group, own.Is)
 	if i <= 0 {
@@ -166,8 +169,8 @@ func SamePromise(a, b Promise) bool { return a.Arc == b.Arc && a.Alike(&b) }
 // range.
 func (d *Promise) None() bool { return d.Promised.IsZero() }
 
-// Over reports whether the election is complete: the replica set is known (Settled is not zero), and no membership
-// change is in progress (Before is empty).
+// Over reports whether the election is complete. An election is complete when its result is known and no change of the
+// replica set is in progress. In terms of fields, Settled is not zero and Before is empty.
 func (d *Promise) Over() bool { return !d.Settled.IsZero() && len(d.Before) == 0 }
 
 // Alike reports whether two promises are equal apart from their key ranges.
@@ -175,8 +178,8 @@ func (d *Promise) Alike(other *Promise) bool {
 	return d.Promised == other.Promised && d.Settled == other.Settled && d.Filled == other.Filled && slices.Equal(d.Group, other.Group) && slices.Equal(d.Before, other.Before)
 }
 
-// Superseded returns a SupersededError for the given ballot. A replica returns this error to an owner whose ballot is
-// older than the ballot that the replica has promised.
+// Superseded returns a SupersededError for the given ballot. A replica returns this error to an outdated owner, that
+// is, after the replica has voted in a newer election than the one that chose that owner.
 func Superseded(by Ballot) error { return &SupersededError{Epoch: by.Epoch, Owner: by.Owner} }
 
 // NoPromise is the zero Promise. It represents the state of a ring position for which the server has not voted in any

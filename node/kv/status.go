@@ -8,11 +8,11 @@ import (
 
 // RepairStatus reports a server's progress in bringing the replicas of its key ranges in sync.
 type RepairStatus struct {
-	// Behind is the number of key ranges whose replicas are not yet in sync after a change of the range's bounds or
-	// replica set. A range that is only waiting for a replica to come back is counted in Held instead.
+	// Behind is the number of key ranges whose replicas are not yet in sync after a change to the range's bounds or
+	// replica set. It excludes ranges that are only waiting for a replica to come back, which the Held field counts.
 	Behind int
-	// Held is the number of key ranges in which replacing a replica is postponed, because the replica is down and may come
-	// back.
+	// Held is the number of key ranges in which a replica is down and the server is waiting for it to come back instead
+	// of replacing it.
 	Held      int
 	HeldTime  time.Duration // the longest time left until one of the postponed replacements starts
 	Comparing int           // key ranges being repaired
@@ -35,17 +35,18 @@ type Repaired struct {
 	Err            error
 }
 
-// Watches holds the numbers of active watches. Keys counts the running calls of Process.Watch, and Prefixes counts the
-// running calls of Process.WatchPrefix.
+// Watches holds the numbers of active watches. The Keys field counts watches of single keys (Process.Watch), and the
+// Prefixes field counts watches of prefixes (Process.WatchPrefix).
 type Watches struct{ Keys, Prefixes int }
 
-// Stored is one update from a prefix watch on one server. It lists keys that have the prefix and are stored on that
-// server, including keys that the server does not own. Another server may have a newer version of a key, so the client
-// must read each listed key. See docs/decisions/0013-watch-of-a-prefix.md.
+// Stored is one update that a server sends to a client that watches a prefix. The update lists matching keys that are
+// stored on the server, including keys that the server does not own. Another server may have a newer version of a key,
+// so the client must read each listed key. See docs/decisions/0013-watch-of-a-prefix.md.
 type Stored struct {
 	Entries []Entry // an entry without a version means that the key has expired
-	// Listed means that the server has now sent all existing keys that have the prefix. It is set only in the update that
-	// completes a listing. If the server has to list the keys again, it sets Listed again at the end of the new listing.
+	// Listed is true in the update that completes a listing, that is, once the server has sent all existing keys that
+	// have the prefix. If the server later has to list the keys again, the last update of the new listing also sets
+	// this field.
 	Listed bool
 	// Around holds the addresses of the server and its ring neighbors. It is set in the first update, and again whenever
 	// the addresses change.
@@ -55,16 +56,16 @@ type Stored struct {
 // Listing is one page of the keys that a replica stores in a key range, together with the replica's election state.
 //
 // A listing from a single replica may be incomplete. To see every key, merge the listings from a majority of the
-// replica set (Promise.Group). All merged listings must have the same ballot, and the Owned field must be true in at
-// least one of them.
+// replica set. Those listings must all refer to the same election (ballot), and at least one of them must have the
+// Owned field set.
 type Listing struct {
 	Entries []Entry // as returned by Peers.List
 
-	// Deed is the replica's election state at the start of the listed key range. The state applies only to the keys in
-	// Deed.Arc, which may be just a part of the listed range. Deed.Filled is zero if the replica has promised a newer
-	// ballot, or has lost records in Deed.Arc.
+	// Deed is the replica's election state for the first part of the listed key range. Deed.Arc shows which keys the
+	// state applies to. Deed.Filled is zero if the replica's data for those keys may be incomplete, because the replica
+	// has voted in a newer election or has lost records.
 	Deed Promise
-	// Owned is true if the replica knows that the node it last synchronized with was elected owner of the key range.
-	// Deed.Filled holds that node's ballot.
+	// Owned confirms that the replica's data came from an elected owner. The replica was last synchronized by the node
+	// whose ballot is in Deed.Filled. Owned is true if the replica knows that this node won its election.
 	Owned bool
 }

@@ -1586,8 +1586,8 @@ func (x *DashboardResponse) GetUrl() string {
 
 type LeaveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Rejoin the ring. Set it only if StatusResponse.outside shows that the server has left, because older versions
-	// ignore this field and leave.
+	// If true, a server that has left the ring rejoins it. Older servers ignore this field and leave the ring instead, so
+	// set it only if StatusResponse.outside shows that the server has left.
 	Undo          bool `protobuf:"varint,1,opt,name=undo,proto3" json:"undo,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -34,9 +34,9 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// AdminService is for operators. A server offers it on its main port, so that the server's ring address is enough to
-// reach it, and on a separate admin listener. If the metadata key chord-process is set, it must be the server's ID
-// (StatusResponse.process) in hexadecimal, or the RPC is refused.
+// AdminService is for operators. A server offers the service both on its main port and on a separate admin listener. To
+// make sure that an RPC reaches the intended server, set the metadata key "chord-process" to that server's ID
+// (StatusResponse.process) in hexadecimal. Any other server then rejects the RPC.
 type AdminServiceClient interface {
 	// Status describes the server.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
@@ -49,7 +49,7 @@ type AdminServiceClient interface {
 	// several times per second.
 	Repair(ctx context.Context, in *RepairRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[RepairProgress], error)
 	// Recover makes unavailable key ranges (StatusResponse.closed) available again, using the newest surviving records.
-	// Writes that only the missing replicas have are lost.
+	// Any write that is stored only on the missing replicas is lost.
 	Recover(ctx context.Context, in *RecoverRequest, opts ...grpc.CallOption) (*RecoverResponse, error)
 	// Backup writes a point-in-time copy of the data directory to another directory on the same file system of the
 	// server's machine.
@@ -175,9 +175,9 @@ func (c *adminServiceClient) Drain(ctx context.Context, in *DrainRequest, opts .
 // All implementations must embed UnimplementedAdminServiceServer
 // for forward compatibility.
 //
-// AdminService is for operators. A server offers it on its main port, so that the server's ring address is enough to
-// reach it, and on a separate admin listener. If the metadata key chord-process is set, it must be the server's ID
-// (StatusResponse.process) in hexadecimal, or the RPC is refused.
+// AdminService is for operators. A server offers the service both on its main port and on a separate admin listener. To
+// make sure that an RPC reaches the intended server, set the metadata key "chord-process" to that server's ID
+// (StatusResponse.process) in hexadecimal. Any other server then rejects the RPC.
 type AdminServiceServer interface {
 	// Status describes the server.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
@@ -190,7 +190,7 @@ type AdminServiceServer interface {
 	// several times per second.
 	Repair(*RepairRequest, grpc.ServerStreamingServer[RepairProgress]) error
 	// Recover makes unavailable key ranges (StatusResponse.closed) available again, using the newest surviving records.
-	// Writes that only the missing replicas have are lost.
+	// Any write that is stored only on the missing replicas is lost.
 	Recover(context.Context, *RecoverRequest) (*RecoverResponse, error)
 	// Backup writes a point-in-time copy of the data directory to another directory on the same file system of the
 	// server's machine.

@@ -32,12 +32,14 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ReplicaService is called by the owners of key ranges on their replicas. No method waits for a third server.
+// ReplicaService is the interface of a replica. The owner of a key range calls it on the range's replicas. A server
+// answers these calls without waiting for any other server.
 type ReplicaServiceClient interface {
-	// Grant asks a replica to promise to reject older ballots in the given key ranges, and returns its state there. It is
-	// the prepare phase of Paxos.
+	// Grant requests a replica's vote in the election of an owner, like the prepare phase of Paxos. The replica promises
+	// to reject older ballots for the given key ranges, and returns its state for those ranges.
 	Grant(ctx context.Context, in *GrantRequest, opts ...grpc.CallOption) (*GrantResponse, error)
-	// Settle stores an owner's ballot and replica set on a replica.
+	// Settle stores the result of an election on a replica. The result consists of the new owner's ballot and the replica
+	// set.
 	Settle(ctx context.Context, in *SettleRequest, opts ...grpc.CallOption) (*SettleResponse, error)
 	// Digest returns the record count and hash of each key range.
 	Digest(ctx context.Context, in *DigestRequest, opts ...grpc.CallOption) (*DigestResponse, error)
@@ -138,12 +140,14 @@ type ReplicaService_BatchClient = grpc.BidiStreamingClient[ReplicaBatch, Replica
 // All implementations must embed UnimplementedReplicaServiceServer
 // for forward compatibility.
 //
-// ReplicaService is called by the owners of key ranges on their replicas. No method waits for a third server.
+// ReplicaService is the interface of a replica. The owner of a key range calls it on the range's replicas. A server
+// answers these calls without waiting for any other server.
 type ReplicaServiceServer interface {
-	// Grant asks a replica to promise to reject older ballots in the given key ranges, and returns its state there. It is
-	// the prepare phase of Paxos.
+	// Grant requests a replica's vote in the election of an owner, like the prepare phase of Paxos. The replica promises
+	// to reject older ballots for the given key ranges, and returns its state for those ranges.
 	Grant(context.Context, *GrantRequest) (*GrantResponse, error)
-	// Settle stores an owner's ballot and replica set on a replica.
+	// Settle stores the result of an election on a replica. The result consists of the new owner's ballot and the replica
+	// set.
 	Settle(context.Context, *SettleRequest) (*SettleResponse, error)
 	// Digest returns the record count and hash of each key range.
 	Digest(context.Context, *DigestRequest) (*DigestResponse, error)
