@@ -26,8 +26,8 @@ type Status struct {
 	// ClockOff is how far the system clock is off. It is the system time minus the corrected time that the server's
 	// Timekeeper reports, so it is 0 if the system clock is correct.
 	ClockOff time.Duration
-	// TombstoneGrace is the grace period that is in effect, which can be longer than Config.TombstoneGrace. It is 0 if
-	// tombstones are kept forever.
+	// TombstoneGrace is how long the server currently keeps tombstones, or 0 if it keeps them forever. It can be longer
+	// than Config.TombstoneGrace, because the server may have adopted a peer's longer period.
 	TombstoneGrace time.Duration
 
 	Standing Standing // Deprecated: see NodeStatus.Closed

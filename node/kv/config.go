@@ -56,11 +56,12 @@ type Config struct {
 	// TombstoneGrace is the minimum time that a tombstone is kept. It must exceed the longest time that a message can
 	// be in flight or a write can be retried. With 0, tombstones are kept forever.
 	//
-	// The default of five minutes adapts to the ring: while a replica or a ring neighbor uses a longer period, the server
-	// uses that period too. Servers of earlier releases do not report their period and count as FormerTombstoneGrace. Any
-	// value other than the default is used as it is.
+	// The default is five minutes. With the default, the server also checks the periods of its replicas and ring
+	// neighbors, and uses the longest one. A server that runs an earlier release does not report its period, and is
+	// assumed to use one hour (FormerTombstoneGrace). If you set any other value, the server uses exactly that value.
 	TombstoneGrace time.Duration
-	// FixedTombstoneGrace makes the server use TombstoneGrace as it is, even if the value equals the default.
+	// FixedTombstoneGrace keeps the server from adopting a longer tombstone grace period from its peers. It matters
+	// only if TombstoneGrace has its default value, because other values are always fixed.
 	FixedTombstoneGrace bool
 
 	MaxKeyBytes   int // largest key, at most LongestKey
@@ -142,7 +143,7 @@ const (
 
 const (
 	defaultTombstoneGrace = 5 * time.Minute
-	// FormerTombstoneGrace is the default of Config.TombstoneGrace in earlier releases.
+	// FormerTombstoneGrace is how long earlier releases keep tombstones by default; see Config.TombstoneGrace.
 	FormerTombstoneGrace = time.Hour
 )
 
@@ -167,7 +168,8 @@ func (c *Config) Quorums() (write, read int) {
 	return cmp.Or(c.WriteQuorum, most), cmp.Or(c.ReadQuorum, most)
 }
 
-// AdaptsTombstoneGrace reports whether TombstoneGrace was left at its default, which adapts to the other servers.
+// AdaptsTombstoneGrace reports whether the server adopts a longer tombstone grace period from its peers. It does so if
+// TombstoneGrace has its default value and FixedTombstoneGrace is false.
 func (c *Config) AdaptsTombstoneGrace() bool {
 	return c.TombstoneGrace == defaultTombstoneGrace && !c.FixedTombstoneGrace
 }

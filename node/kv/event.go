@@ -86,8 +86,9 @@ type Events struct {
 	// Notes enables tracing for a consistency checker. The trace contains the server's responses and the versions that the
 	// server assigns. Notes may be nil.
 	Notes *Notes
-	// Retain lets a consistency checker keep some tombstones for longer than Config.TombstoneGrace. It returns the minimum
-	// time to keep the tombstones at a ring position, or 0 if the grace period is enough. Retain may be nil.
+	// Retain lets a consistency checker keep some tombstones for longer than Config.TombstoneGrace. The callback
+	// receives a key's ring position, and returns the minimum time to keep that key's tombstone. It returns 0 if the
+	// normal grace period is enough. Retain may be nil.
 	Retain func(place ring.ID) time.Duration
 
 	// The four callbacks CatchingUp, Suspended, Stale and Standing are never called, and are kept only for

@@ -274,7 +274,7 @@ type StoreStats struct {
 	// writes once MemoryBytes reaches MemoryLimit. If several servers in one program share a limit, MemoryBytes includes
 	// the records of all those servers. Both fields are 0 if the store is on disk or has no limit.
 	MemoryBytes, MemoryLimit int64
-	// TombstoneBytes is the part of MemoryBytes that tombstones take. For a store on disk, it is an estimate of the size
-	// of the tombstones before compression.
+	// TombstoneBytes is the space that tombstones occupy. For an in-memory store, this space is included in
+	// MemoryBytes. For a store on disk, the value is an estimate of the size before compression.
 	TombstoneBytes int64
 }

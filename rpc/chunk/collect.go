@@ -44,7 +44,7 @@ type uploadRef struct {
 // CollectOptions configures Leftovers and Collect.
 type CollectOptions struct {
 	// OlderThan protects uploads that may still be running. An upload counts as garbage only if its last write is at
-	// least this old. Pages that are certain to be obsolete count as garbage at any age.
+	// least this old. This limit does not apply to those pages of a collection that can never be used again.
 	OlderThan time.Duration
 	// Progress, if not nil, is called during a scan. It receives the fraction of the ring scanned so far, and the number
 	// of internal keys, such as blocks and pages, found so far.
@@ -52,7 +52,8 @@ type CollectOptions struct {
 }
 
 // Leftovers finds the blocks and pages that no key refers to, grouped by the upload that wrote them. It lists every key
-// in the ring and reads the inner pages of collections, but does not read any blocks.
+// in the ring. To learn which pages a large collection uses, it also reads the inner nodes of the collection's B-tree.
+// It does not read any blocks.
 //
 // To decide whether an upload is in use, Leftovers reads two records. The first is the user's key, which holds the
 // manifest (the block list) of the current value. The second is the key's upload record, which tracks an upload in

@@ -8,7 +8,7 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// RecordCounter is an optional extension of [Ring]. *rpc.Client implements it.
+// RecordCounter is an optional extension of [Ring] that counts the records in key ranges. *rpc.Client implements it.
 type RecordCounter interface {
 	// CountRecords returns the number of records in each key range, including tombstones and internal keys.
 	CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64, error)

@@ -36,8 +36,8 @@ type Memory struct {
 // readsPerBuffer is the default ratio of the budget for reads to each of the other budgets.
 const readsPerBuffer = 16
 
-// NewMemory returns a Memory. The limit is the size in bytes of the budgets for large commands and for the backlog. A
-// limit of 0 means 256 MiB. The budget for reads is 16 times the limit.
+// NewMemory returns a Memory. The limit, in bytes, applies separately to two of the three budgets: large commands and
+// unread replies. The third budget, for reads, is 16 times the limit. A limit of 0 means 256 MiB.
 func NewMemory(limit int64) *Memory {
 	limit = cmp.Or(limit, defaultMemory)
 	return NewMemoryWithReads(limit, min(limit, math.MaxInt/readsPerBuffer)*readsPerBuffer)
@@ -75,9 +75,10 @@ const (
 	freeKeys = 32
 )
 
-// AdmitKeys waits until the budget for reads has room for a command with n keys. A key can take a hundred times as much
-// memory during execution as in the request. ctx must be the context of [Session.Serve]. If AdmitKeys returns an error,
-// the session must reject the command.
+// AdmitKeys reserves memory for a command that has n keys, and waits until that memory is available in the budget for
+// reads (see [Memory]). The reservation is needed because executing a command can take a hundred times as much memory
+// per key as the request itself. Pass the context that [Session.Serve] received. If AdmitKeys returns an error, the
+// session must reject the command.
 func AdmitKeys(ctx context.Context, n int) error {
 	if n <= freeKeys {
 		return nil
