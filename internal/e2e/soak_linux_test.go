@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -271,7 +272,11 @@ func (d *chordd) footprint() (f footprint, err error) {
 	if err != nil {
 		return f, err
 	}
-	f.heap = int(metrics["go_memstats_heap_alloc_bytes"]) >> 20
+	heap := metrics["go_memstats_heap_alloc_bytes"]
+	if !builtWithCgo() { // Pebble then keeps its cache and memtables in Go's heap, and they fill slowly
+		heap -= min(heap-1<<20, metrics["chord_store_memtable_bytes"]+metrics["chord_store_cache_bytes"])
+	}
+	f.heap = int(heap) >> 20
 	if f.goroutines, f.stacks, err = d.goroutines(); err != nil {
 		return f, err
 	}
@@ -292,6 +297,12 @@ func (d *chordd) footprint() (f footprint, err error) {
 	kib, err := strconv.Atoi(string(m[1]))
 	f.memory = kib >> 10
 	return f, err
+}
+
+// builtWithCgo reports whether the tests, and therefore the programs that they build, use cgo.
+func builtWithCgo() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"})
 }
 
 // goroutines counts those that have something to do or wait for something to happen, and returns what most of them do.
