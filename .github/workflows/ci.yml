@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [lint, quick, full, race, packages]
+        stage: [lint, quick, models, full, race, packages]
     steps:
       - uses: actions/checkout@v4
         with:
