@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/node/internal/env"
-	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/internal/replica"
+	"github.com/chordkv/chord/ring"
 )
 
 // A process may have records of a ring, and no promises, because an earlier version has written the records, or they
@@ -34,6 +34,16 @@ type Legacy struct {
 	// Founders lists the servers with which this server has already started to re-create the ring. It is nil if the
 	// re-creation has not started.
 	Founders []Candidate
+	// Followed lists the key ranges in which the store was in sync with an owner of the old ring, each with that owner's
+	// ballot. The owner may be this server itself.
+	Followed []OwnedRange
+	// Linked reports whether a record is valid only together with other records of its key range, as a page of a
+	// collection is. Such records are restored from the backup of the range's owner. All other records get the newest
+	// version that any server has. If Linked is nil, no record is linked.
+	Linked func(*Record) bool
+	// Merged, if not nil, receives the key ranges for which no server had an owner's backup. Their linked records were
+	// merged from several backups, and may not fit together.
+	Merged func([]ring.Arc)
 }
 
 // legacyQuiet is how long no other process must have turned up before the known ones found a ring anew.
@@ -56,7 +66,7 @@ func (j *Joiner) refound(ctx context.Context) error {
 		return j.foundRing(old.Cluster, old.Founders)
 	}
 	h := refounding{j: j, a: NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address, WasAt: old.WasAt}, j.Expect), quiet: p.env.Runtime.Now()}
-	h.a.old, h.a.Placement = old.Cluster, p.env.Placement()
+	h.a.old, h.a.Placement, h.a.followed = old.Cluster, p.env.Placement(), old.Followed
 	h.a.want(old.Peers)
 	j.Around.Announce(h.a)
 	p.replica.Refounds.Store(true)
@@ -152,17 +162,29 @@ func (h *refounding) prepare(ctx context.Context, list []Candidate) error {
 	if err != nil {
 		return err
 	}
-	var peers []string
-	for _, c := range list {
-		if c.Process.Process == p.env.Identity.Process {
-			continue
-		}
-		peers = append(peers, c.Addr)
-		for _, d := range p.owner.KeptIn(members) {
-			r := reconcile.Comparison{Replica: p.replica, Peer: Member{Addr: c.Addr}, Direction: reconcile.TakeNewer, Hurry: true}
-			if err := r.Perform(ctx, d.Arc); err != nil {
+	backups, err := h.backupsOf(ctx, list)
+	if err != nil {
+		return err
+	}
+	var merged []ring.Arc
+	for _, d := range p.owner.KeptIn(members) {
+		for _, arc := range splitByBackups(d.Arc, backups) {
+			owner, err := h.restore(ctx, arc, backups)
+			if err != nil {
 				return err
 			}
+			if !owner {
+				merged = append(merged, arc)
+			}
+		}
+	}
+	if len(merged) > 0 && h.j.Legacy.Merged != nil {
+		h.j.Legacy.Merged(merged)
+	}
+	var peers []string
+	for _, c := range list {
+		if c.Process.Process != p.env.Identity.Process {
+			peers = append(peers, c.Addr)
 		}
 	}
 	// If this process is killed, it must find the others when it starts again: they may have founded the ring.

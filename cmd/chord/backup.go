@@ -31,6 +31,9 @@ the data directory. A server that runs as a system service may be unable to writ
 The snapshot is crash-consistent and contains every write that this server has acknowledged. Copy
 the snapshot to another machine, then delete DIR.
 
+If the server is catching up after a restart or a pause, the command waits for it, for up to a
+minute. After that, it writes the snapshot anyway and prints a warning.
+
 "chordd inspect DIR" verifies a snapshot, and "chordd restore DIR NEW" turns it into a data
 directory. With --all, every server writes a snapshot to DIR/HOST_PORT on its own machine. To
 restore the whole ring, restore every server's snapshot and start all the servers.
@@ -63,6 +66,7 @@ type backupJSON struct {
 	Addr    string `json:"addr"`
 	Dir     string `json:"dir"` // on its machine
 	Records int64  `json:"records"`
+	Warning string `json:"warning,omitempty"`
 }
 
 // backup has the process at --server back itself up.
@@ -77,7 +81,10 @@ func (a *app) backup(ctx context.Context, dir string, wait time.Duration) error 
 			addr = a.globals.admin
 		}
 		if a.JSON() {
-			return a.PrintJSON(backupJSON{addr, dir, done.GetRecords()})
+			return a.PrintJSON(backupJSON{addr, dir, done.GetRecords(), done.GetWarning()})
+		}
+		if warning := done.GetWarning(); warning != "" { // also with --quiet
+			fmt.Fprintf(a.ErrPage(), "Warning: %s: %s. Restoring this backup may corrupt collections, so take another one when the ring is healthy.\n", addr, warning)
 		}
 		a.Printf("%s backed up %s to %s\n", addr, cli.Plural(done.GetRecords(), "record"), dir)
 		return nil

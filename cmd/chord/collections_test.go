@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -195,4 +196,20 @@ func TestKeysListsCorruptCollections(t *testing.T) {
 		t.Errorf("got %d keys, want %d", got, want)
 	}
 	wantContains(t, squeeze(out), " - - torn-3 ", "100,206 - intact")
+}
+
+// The check behind chord doctor finds exactly the corrupt collections.
+func TestFindCorruptCollections(t *testing.T) {
+	w, _ := corruptWorld(t)
+	keys, _, err := corruptCollections(t.Context(), w.ring)
+	if err != nil || len(keys) != 10 {
+		t.Fatalf("got %q, %v; want 10 keys", keys, err)
+	}
+	report := doctor.Examine(doctor.View{Corrupt: keys})
+	if report.Severity != doctor.Now || len(report.Findings) != 1 {
+		t.Fatalf("got %+v, want one urgent finding", report)
+	}
+	for i := range 10 {
+		wantContains(t, report.Findings[0].Why, fmt.Sprintf(`"torn-%d"`, i))
+	}
 }

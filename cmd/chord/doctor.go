@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,12 +16,16 @@ import (
 )
 
 func newDoctor(a *app) *cobra.Command {
-	return &cobra.Command{
+	var collections bool
+	cmd := &cobra.Command{
 		Use:        "doctor",
 		Short:      "Diagnose the ring and suggest fixes",
 		SuggestFor: []string{"health", "check", "diagnose"},
 		Long: `Collect the status of every server and report any problems. Each finding shows the evidence and
 suggests a fix, often with a command that you can copy. The dashboard shows the same findings.
+
+The command also reads large collections for up to 5 seconds, and names the corrupt ones. To read
+all of them, however long that takes, add --collections. Do so after a restore or "chord recover".
 
 Each finding has one of three severities: "now" if clients are already affected, "soon" if they may
 be affected later, or "note" if the problem can wait. The exit code is 9 if any finding has severity
@@ -27,11 +33,37 @@ be affected later, or "note" if the problem can wait. The exit code is 9 if any 
 		Example: `  chord doctor --server 10.0.0.1:7400,10.0.0.2:7400
   chord doctor -o json | jq -r '.findings[].do[].command'`,
 		Args: cli.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.doctor(cmd.Context()) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.doctor(cmd.Context(), collections) },
 	}
+	cmd.Flags().BoolVar(&collections, "collections", false, "check every large collection, without a time limit")
+	return cmd
 }
 
-func (a *app) doctor(ctx context.Context) error {
+// quickCheck is how long chord doctor reads collections by default.
+const quickCheck = 5 * time.Second
+
+// checkCollections adds the corrupt collections to view. Unless all is set, an incomplete check is not an error.
+func (a *app) checkCollections(ctx context.Context, c client, view *doctor.View, all bool) error {
+	if !all {
+		if slices.ContainsFunc(view.Processes, func(p doctor.Process) bool { return len(p.Closed) > 0 }) ||
+			!slices.ContainsFunc(view.Processes, func(p doctor.Process) bool { return p.Ready }) {
+			return nil // the scan would only wait
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, quickCheck)
+		defer cancel()
+	}
+	keys, done, err := corruptCollections(ctx, c)
+	if view.Corrupt = keys; err == nil || all {
+		return err
+	}
+	if !a.JSON() {
+		a.Note(`Only %d%% of the ring was checked for corrupt collections. To check all of it, add --collections.`, int(100*done))
+	}
+	return nil
+}
+
+func (a *app) doctor(ctx context.Context, collections bool) error {
 	enter := func(ctx context.Context, c client) error { _, err := c.Hello(ctx); return err }
 	if err := a.withClient(ctx, enter); err != nil { // which says best why nobody answers
 		return err
@@ -46,13 +78,14 @@ func (a *app) doctor(ctx context.Context) error {
 		return err
 	}
 	view.Encrypted = a.identity != nil
+	unchecked := a.checkCollections(ctx, c, &view, collections)
 	report := doctor.Examine(view)
 	if a.JSON() {
 		err = a.PrintJSON(report)
 	} else {
 		a.printReport(report)
 	}
-	if err == nil && report.Severity == doctor.Now {
+	if err = cmp.Or(err, unchecked); err == nil && report.Severity == doctor.Now {
 		return errSilent{cli.ExitUnhealthy}
 	}
 	return err

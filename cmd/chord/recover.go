@@ -33,6 +33,10 @@ the newest data on the surviving replicas. THIS CAN LOSE ACKNOWLEDGED WRITES. An
 only the missing servers is lost. If the missing servers are in fact still running on the other side
 of a network partition, any writes that they acknowledge during the partition are lost too.
 
+A replica that was catching up may have only some pages of a large collection. The server rolls such
+a collection back to its state before the server fell behind, if it still has that state. The command
+lists the collections that were rolled back, and those that remain corrupt.
+
 The command shows the affected keys and asks for confirmation first.`,
 		Example: `  chord recover --server 10.0.0.3:7400
   chord recover --server 10.0.0.3:7400 --arc 00..80 --yes`,
@@ -74,9 +78,12 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 			return err
 		}
 		request := &chordv1.RecoverRequest{Within: &chordv1.Arc{After: within.After[:], Through: within.Through[:]}}
-		if _, err := call(ctx, c, "recover", wait, c.Recover, request); err != nil {
+		response, err := call(ctx, c, "recover", wait, c.Recover, request)
+		if err != nil {
 			return err
 		}
+		a.warnOfKeys(response.GetRolledBack(), "These collections were incomplete, and were rolled back to an earlier state:")
+		a.warnOfKeys(response.GetCorrupt(), "These collections are corrupt. Delete them, then re-create or import them:")
 		return a.done(s, "recovered", s.GetAddr()+" is serving its keys again")
 	})
 }
@@ -96,4 +103,16 @@ func (a *app) showClosed(addr string, closed []*chordv1.ClosedArc) {
 	}
 	a.Note("%s are unavailable. Missing servers: %s.\n%s holds %s for these keys. Data that exists only on the missing servers will be lost.",
 		keys, strings.Join(slices.Compact(missed), ", "), addr, cli.Plural(records, "record"))
+}
+
+// warnOfKeys prints a heading and a list of keys, unless the list is empty.
+func (a *app) warnOfKeys(keys [][]byte, heading string) {
+	if len(keys) == 0 {
+		return
+	}
+	text := []byte(heading)
+	for _, key := range keys {
+		text = fmt.Appendf(text, "\n    %q", key)
+	}
+	fmt.Fprintf(a.ErrPage(), "%s\n", text)
 }

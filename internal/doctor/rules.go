@@ -48,6 +48,13 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "corrupt-collection", Severity: Now, find: corruptCollections,
+			Sentence: "Some collections cannot be read.",
+			Means:    "Pages of a large hash, list, set or sorted set are missing or out of date. The dashboard does not check this.",
+			Do:       "Delete the keys, then re-create them or import them from an earlier export.",
+			Section:  "operations.md#damaged-collections",
+		},
+		{
 			ID: "wrong-answer", Severity: Now, find: wrongAnswer,
 			Means:   "The self-check found a wrong response, such as a stale read or a lost update.",
 			Do:      "Report a bug with the history file that `chord doctor` names, then move the file. If one server returned all the wrong responses, stop that server.",

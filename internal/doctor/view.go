@@ -26,6 +26,8 @@ type View struct {
 	Gossip    bool      `json:"gossip"`    // gossip says who is there; else a walk round the ring has
 	Encrypted bool      `json:"encrypted"` // so that who joins needs a token
 	Processes []Process `json:"processes"` // by address
+
+	Corrupt []string `json:"-"` // keys of corrupt collections; only chord doctor looks for them
 }
 
 // State is what is heard of a process.

@@ -20,6 +20,7 @@ import (
 //	format4*.tar.gz             commit 133ab21
 //	format6-ring.tar.gz         commit 8c8b22b
 //	format6-collections.tar.gz  commit a0ab3395
+//	format6-backup.tar.gz       commit a0ab3395
 
 func unpack(t *testing.T, archive string) (dir string) {
 	t.Helper()
@@ -193,6 +194,24 @@ func TestReleasedBackup(t *testing.T) {
 	waitReady(t, append(ring, alone)...)
 	mustChord(t, "import", filepath.Join(dir, "want.jsonl"), "--server", alone.listen, "--no-progress")
 	checkReleased(t, dir, alone)
+	waitSettled(t, ring...)
+	checkReleased(t, dir, ring[1])
+}
+
+// TestFormat6Backup restores the backups that commit a0ab3395 took of a ring with paged collections.
+func TestFormat6Backup(t *testing.T) {
+	fullTier(t)
+	t.Parallel()
+	dir := unpack(t, "format6-backup.tar.gz")
+	ring := make([]*chordd, 3)
+	for i := range ring {
+		ring[i] = newChordd(t, fmt.Sprint("server ", i), "--vnodes", "2")
+		mustRestore(t, filepath.Join(dir, "bk", fmt.Sprintf("127.0.0.1_%d", 28300+10*i)), ring[i])
+	}
+	for i, d := range ring {
+		d.start("--join", ring[(i+1)%len(ring)].listen)
+	}
+	waitReady(t, ring...)
 	waitSettled(t, ring...)
 	checkReleased(t, dir, ring[1])
 }

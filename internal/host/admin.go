@@ -62,7 +62,7 @@ func (a *admin) requests(leave func(context.Context) error) rpc.AdminOptions {
 	options := rpc.AdminOptions{Started: a.started, Store: a.cfg.Store, Leave: leave, LetIn: a.member.letIn, Outside: a.member.whyOutside}
 	options.Checked, options.Recovering, options.HistoryName = a.selfCheck.Status, a.selfCheck.Recovering, a.selfCheck.HistoryName
 	if a.data.onDisk() != nil {
-		options.Backup = a.data.backup
+		options.Backup = a.backup
 	}
 	if a.dashboard != nil {
 		options.Dashboard = a.linkTo

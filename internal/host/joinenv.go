@@ -117,7 +117,7 @@ func (m *member) recallRing() error {
 	case known && m.data.records.Birth() == 0:
 		m.legacy = &node.Legacy{Cluster: cluster, Peers: m.data.dir.Peers(), Note: m.writePeers}
 		if records := m.data.onDisk(); records != nil {
-			m.legacy.WasAt = records.WasAt(m.data.dir.Identity())
+			return m.recallBackup(records)
 		}
 	case known:
 		m.local.SetCluster(cluster)

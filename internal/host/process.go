@@ -33,6 +33,7 @@ type process struct {
 	localClient *localClient     // for clients in this program
 	doors       *doors
 	orphans     *chunk.Orphans
+	fallbacks   fallbacks
 	admin       *admin
 	server      *rpc.Server
 
@@ -121,6 +122,7 @@ func (p *process) connect(ctx context.Context, identity node.Identity, registry 
 	p.admin.witness = p.admin.newWitness(happened, metrics, counted)
 	p.gossiper.witness, p.gossiper.counted = p.admin.witness, counted
 	p.member.report(&events)
+	p.fallbacks.watch(&events)
 	p.selfCheck = p.newSelfCheck()
 	p.admin.selfCheck = p.selfCheck
 	p.selfCheck.Watch(&events)
@@ -143,6 +145,7 @@ func (p *process) answer(registry *prometheus.Registry, metrics *rpc.Metrics) er
 		p.admin.dashboard = p.admin.newDashboard()
 	}
 	requests := p.admin.requests(p.leaveForOperator)
+	requests.Recover = p.recoverKeys
 	p.doors.channels = channels.New(channels.Setup{Addr: p.local.Addr, Process: p.core, Peers: p.member.peers})
 	p.server = rpc.NewServer(p.local, p.core, rpc.ServerOptions{
 		Logger: p.log, Metrics: metrics, Access: p.encryption.guard, Admin: &requests, Observe: p.admin.witness.Observe, Tell: p.selfCheck.Tell, Channels: p.doors.channels, Go: p.live.Go,

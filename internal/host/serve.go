@@ -65,6 +65,10 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	defer end()
 	p.member.life.Store(&life)
 	var tasks sync.WaitGroup
+	if records := p.data.onDisk(); records != nil {
+		p.fallbacks.keep(records.Snapshot()) // before the server joins and starts to catch up
+		tasks.Go(func() { p.fallbacks.run(life, records, p.core.Status) })
+	}
 	tasks.Go(func() {
 		if err := live(life); err != nil && life.Err() == nil {
 			p.fail(err)

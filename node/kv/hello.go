@@ -19,8 +19,8 @@ func (c ClusterID) IsZero() bool { return c == ClusterID{} }
 
 // Hello is the handshake message. The server that sends the message uses it to describe itself.
 //
-// The fields named "Gathered", "Expect", "Was" and "Wanted" are used to bootstrap a ring. Bootstrapping either creates
-// a new ring or re-creates an old ring from its records, for example after a restore from a backup.
+// The fields named "Gathered", "Expect", "Was", "Wanted" and "Followed" are used to bootstrap a ring. Bootstrapping
+// either creates a new ring or re-creates an old ring from its records, for example after a restore from a backup.
 type Hello struct {
 	Addr     string    // the address that the sender advertises to its peers
 	Protocol uint32    // wire protocol version
@@ -60,6 +60,12 @@ type Hello struct {
 	// Wanted lists the addresses of the servers in the sender's previous ring, as far as the sender knows them. The
 	// field is set only while the sender is waiting to re-create that ring, for example after a restore from a backup.
 	Wanted []string
+	// Followed is set only while the sender is waiting to re-create an old ring. It lists the key ranges in which the
+	// sender's store was in sync with an owner of that ring, each with that owner's ballot.
+	Followed []OwnedRange
+	// SubstituteTags is true if the sender can read a large collection whose pages have a different hash tag than the
+	// collection's key. Older releases cannot.
+	SubstituteTags bool
 }
 
 // OfOldRing reports whether the server belongs to a ring or holds data from an earlier ring.

@@ -16,7 +16,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/node/store"
+	"github.com/chordkv/chord/ring"
 )
 
 // TestBackup backs a store up while it is written to, and restores it.
@@ -215,5 +217,31 @@ func TestBackupRefuses(t *testing.T) {
 	}
 	if files, err := os.ReadDir(path); err != nil || len(files) != 3 {
 		t.Errorf("left behind: %v (%v)", files, err)
+	}
+}
+
+// A restored store reports the ranges in which it was in sync with an owner, but not those with an election in
+// progress.
+func TestFollowed(t *testing.T) {
+	path := t.TempDir()
+	d := openDir(t, path, dirOptions())
+	p := openPebble(t, d.RecordsPath(), smallOptions())
+	old, newer := kv.Ballot{Epoch: 1, Owner: ring.ID{1}}, kv.Ballot{Epoch: 2, Owner: ring.ID{2}}
+	group := []kv.Member{{Process: ring.ID{1}, Birth: 1, Addr: "a:1"}}
+	inSync := ring.Arc{After: ring.ID{1}, Through: ring.ID{2}}
+	backup := filepath.Join(path, "backup")
+	if err := errors.Join(p.SetBirth(1), p.SetDeeds(nil, []kv.Promise{
+		{Arc: inSync, Promised: old, Settled: old, Filled: old, Group: group},
+		{Arc: ring.Arc{After: ring.ID{2}, Through: ring.ID{3}}, Promised: newer, Settled: old, Filled: old, Group: group},
+		{Arc: ring.Arc{After: ring.ID{3}, Through: ring.ID{4}}, Promised: old, Settled: old, Group: group},
+	}), d.Backup(p, backup, start)); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := p.Followed(); got != nil || err != nil {
+		t.Errorf("the original: got %v, %v; want nothing", got, err)
+	}
+	got, err := openPebble(t, filepath.Join(backup, "records"), smallOptions()).Followed()
+	if want := (kv.OwnedRange{By: old, Arc: inSync}); err != nil || len(got) != 1 || got[0] != want {
+		t.Errorf("the copy: got %v, %v; want %v", got, err, want)
 	}
 }

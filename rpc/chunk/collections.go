@@ -68,13 +68,14 @@ func inPieces(ask collection.Ring, key []byte, first node.Result) (node.Result, 
 	all, _ := collection.Open(first.Form, key, nil, nil, sizes)
 	id, _ := collection.OfValue(first.Value)
 	cursor, count := uint64(0), 1024
+	var losses collection.Losses
 	for r := first; ; {
 		c, ok := collection.Open(first.Form, key, r.Value, ask, sizes)
 		if now, large := collection.OfValue(r.Value); !r.Found || r.Form != first.Form || !large || now != id || !ok {
 			return wholeOf(ask, key, r) // it is another one
 		}
 		items, next := c.Scan(cursor, count)
-		switch err := c.Err(); {
+		switch err := losses.Check(c.Err()); {
 		case err == nil:
 			all.Put(items)
 			if all.Size() > maxWhole {
@@ -113,11 +114,23 @@ func Spread(ctx context.Context, ring Ring, op node.Op) (node.Op, error) {
 	if err != nil {
 		return op, err
 	}
-	spread, err := collection.Spread(pagesOf(ctx, ring), op, hello.MaxValueBytes)
+	sizes := collection.SizesFor(hello.MaxValueBytes)
+	if c, ok := ring.(*rpc.Client); ok {
+		sizes.Upgrade = upgrade(func() (bool, error) { return c.SupportsSubstituteTags(ctx) })
+	}
+	spread, err := collection.SpreadWith(pagesOf(ctx, ring), op, sizes)
 	if err != nil {
 		return op, fmt.Errorf("put %.64q: %w", op.Key, err)
 	}
 	return spread, nil
+}
+
+// upgrade implements collection.Upgrade.
+type upgrade func() (bool, error)
+
+func (ask upgrade) Complete() bool {
+	complete, err := ask()
+	return complete && err == nil
 }
 
 // Changes wraps the watch callback fn so that it receives complete collections. When the watch reports a change to a

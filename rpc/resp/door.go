@@ -24,6 +24,10 @@ type Config struct {
 
 	Status  func() node.Status // this server's status, for INFO and CONFIG GET; may be nil
 	Metrics *door.Metrics      // nil disables metrics
+
+	// Upgrade reports whether all servers support substitute tags; see node.Hello.SubstituteTags. If it is nil, no
+	// collection gets such a tag.
+	Upgrade interface{ Complete() bool }
 }
 
 // Door is the Redis frontend of one server. It holds the state that connections share, and is safe for concurrent use.
@@ -56,8 +60,10 @@ func New(cfg Config) *Door {
 	if cfg.Ring == nil {
 		cfg.Ring = alone{}
 	}
+	limits := collection.SizesFor(cfg.MaxValue)
+	limits.Upgrade = cfg.Upgrade
 	return &Door{
-		cfg: cfg, keys: cfg.Keys, collections: collection.SizesFor(cfg.MaxValue), commands: newCommands(tables, cfg.Metrics), waitQueues: waitQueues{keys: cfg.Keys}, batches: batchQueues{queues: make(map[queueKey][]*keySteps)}, scripts: lua.New(), started: time.Now(),
+		cfg: cfg, keys: cfg.Keys, collections: limits, commands: newCommands(tables, cfg.Metrics), waitQueues: waitQueues{keys: cfg.Keys}, batches: batchQueues{queues: make(map[queueKey][]*keySteps)}, scripts: lua.New(), started: time.Now(),
 		cleanups: make(chan struct{}, maxCleanups),
 	}
 }

@@ -195,6 +195,7 @@ func (c *Collection) grow(more [][]byte) {
 func (c *Collection) enlarge() {
 	c.paged()
 	c.pages.id = c.pages.newID()
+	c.pages.place()
 	if t := c.byName(); t.order != nil {
 		t.root.items = inOrder(c.all.root.items, t)
 	}

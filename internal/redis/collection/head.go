@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 )
 
 // large begins the value of a collection that has pages, its head:
@@ -12,6 +13,7 @@ import (
 //	number of trees (1), then for each: length, root
 //	number of kept pages, then for each: id (8), version (16), length, page
 //	ids of dropped pages (8 each)
+//	substitute tag (7), if there is one: see placement.go
 //
 // Numbers without a size are as binary.AppendUvarint writes them. A page is its level, and then
 //
@@ -29,7 +31,7 @@ func (p *pages) encode(trees []*tree) []byte {
 	head := binary.BigEndian.AppendUint64([]byte{large}, p.id)
 	head = append(binary.AppendUvarint(head, p.generation), byte(len(trees)))
 	for _, t := range trees {
-		head = appendItem(head, t.root.encode())
+		head = appendItem(head, t.root.encodeIn(p.generation))
 	}
 	head = binary.AppendUvarint(head, uint64(len(p.kept)))
 	for id, k := range p.kept {
@@ -40,7 +42,7 @@ func (p *pages) encode(trees []*tree) []byte {
 	for _, id := range p.gone {
 		head = binary.BigEndian.AppendUint64(head, id)
 	}
-	return head
+	return append(head, p.tag...)
 }
 
 // decode reads a head, and returns the roots of its trees. It returns nil if that is none.
@@ -85,22 +87,32 @@ func (p *pages) decode(head []byte) (roots []*page) {
 	for ; len(rest) >= 8; rest = rest[8:] {
 		p.gone = append(p.gone, binary.BigEndian.Uint64(rest))
 	}
-	if p.older = len(p.gone); len(rest) > 0 {
+	if p.older = len(p.gone); len(rest) == ring.NearTagBytes {
+		p.tag = rest
+	} else if len(rest) > 0 {
 		return nil
 	}
+	p.findEpoch(roots)
 	return roots
 }
 
 // encode writes a page.
-func (p *page) encode() []byte {
+func (p *page) encode() []byte { return p.encodeIn(0) }
+
+// encodeIn is encode for the root of a head with the given generation.
+func (p *page) encodeIn(generation uint64) []byte {
 	b := append(make([]byte, 0, p.size()+1), byte(p.level))
 	for _, item := range p.items {
 		b = appendItem(b, item)
 	}
 	for i := range p.below {
 		r := &p.below[i]
+		least := r.least
+		if i == 0 {
+			least = p.encodeChecksums(generation)
+		}
 		b = binary.BigEndian.AppendUint64(b, r.id)
-		b = appendItem(binary.AppendUvarint(b, uint64(r.count)), r.least)
+		b = appendItem(binary.AppendUvarint(b, uint64(r.count)), least)
 	}
 	return b
 }
@@ -121,7 +133,7 @@ func parsePage(b []byte) *page {
 	if len(b) == 0 {
 		return nil
 	}
-	p := &page{level: int(b[0])}
+	p := &page{level: int(b[0]), sum: checksum(b)}
 	if p.level == 0 {
 		var ok bool
 		if p.items, ok = parseItems(b[1:]); !ok {
@@ -148,5 +160,6 @@ func parsePage(b []byte) *page {
 	if len(p.below) == 0 {
 		return nil
 	}
+	p.decodeChecksums()
 	return p
 }

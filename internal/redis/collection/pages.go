@@ -28,6 +28,8 @@ type Sizes struct {
 	Page  int // the largest page, unless it holds a single element
 	Most  int // the largest value
 	Read  int // how much one command may read from pages
+
+	Upgrade Upgrade // nil if the ring may contain servers of earlier releases
 }
 
 // SizesFor returns the limits for a ring whose values are limited to most bytes.
@@ -48,6 +50,8 @@ type pages struct {
 	key        []byte // of the user
 	id         uint64 // of the collection; a later collection at the same key uses different page keys
 	generation uint64
+	epoch      uint64 // of valid checksums; see checksum.go
+	tag        []byte // substitute tag, or nil; see placement.go
 
 	kept     map[uint64]kept         // pages whose contents are in the head
 	versions map[uint64]node.Version // the stored version of each page that was read
@@ -88,12 +92,14 @@ func (p *pages) newID() uint64 {
 // is, the collection, and the page.
 const pagePrefix = "\x00chord.page\x00"
 
-// maxTag is how long a tag may be that stands in the keys of pages. Those with a longer one are somewhere else.
+// maxTag is the length of the longest tag that is copied into the keys of pages.
 const maxTag = 512
 
 func (p *pages) keyOf(id uint64) []byte {
 	tag := ring.Tag(p.key)
-	if len(tag) > maxTag {
+	if p.tag != nil {
+		tag = p.tag
+	} else if len(tag) > maxTag {
 		tag = nil
 	}
 	key := append(append(append(make([]byte, 0, len(pagePrefix)+len(tag)+18), pagePrefix...), '{'), tag...)
@@ -132,7 +138,9 @@ func (p *pages) read(refs []*ref) bool {
 		switch {
 		case a.Err != nil:
 			p.fail(a.Err)
-		case !a.Result.Found, generation > p.generation:
+		case !a.Result.Found:
+			p.fail(absentError{unread[i].id})
+		case generation > p.generation:
 			p.fail(ErrStale)
 		case !ok:
 			p.fail(errCorrupt)

@@ -14,6 +14,7 @@ const maxBatch = 4 << 20
 
 // save makes the value of a collection with these trees.
 func (p *pages) save(trees []*tree) ([]byte, error) {
+	p.stamp(trees)
 	changed, size := changedBelow(trees)
 	if size > p.sizes.Most/4 {
 		p.relocate(trees)

@@ -23,6 +23,9 @@ type page struct {
 	items   [][]byte // of a leaf
 	below   []ref    // of the others, at least one
 	changed bool     // since it was read
+
+	sum               uint32 // checksum of the bytes that the page was read from
+	generation, epoch uint64 // of the children's checksums; see checksum.go
 }
 
 // ref is what a page knows of one below.
@@ -31,6 +34,7 @@ type ref struct {
 	count int    // elements
 	least []byte // elements before the page are less, those of it not. It means nothing for the first one, and in lists.
 	page  *page  // once it was read
+	sum   uint32 // expected checksum of the stored page; zero if unknown
 }
 
 // len returns how many elements there are.
@@ -103,14 +107,18 @@ func (t *tree) open(r *ref) *page {
 	return r.page
 }
 
-// read reads pages, and reports false if one is missing. One with another number of elements than is known above is not
-// that of this head: it was deleted since, and a write that came late has brought back what it once had.
+// read reads pages, and reports false if one is missing. A page with an unexpected element count or checksum does not
+// belong to this head. Either a delayed write has brought back a deleted page, or the ring has lost writes.
 func (t *tree) read(refs []*ref) bool {
 	ok := t.pages.read(refs)
 	for _, r := range refs {
-		if r.page != nil && t.count(r.page) != r.count {
-			t.pages.fail(ErrStale)
+		switch {
+		case r.page == nil:
+		case t.count(r.page) != r.count, r.sum != 0 && r.sum != r.page.sum:
+			t.pages.fail(absentError{r.id})
 			r.page, ok = nil, false
+		default:
+			r.page.trust(t.pages.epoch)
 		}
 	}
 	return ok

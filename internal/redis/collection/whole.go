@@ -14,6 +14,7 @@ const maxWhole = 256 << 20
 // collection. It starts again if the collection changes meanwhile. It returns other results unchanged.
 func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 	var seen node.Version
+	var losses Losses
 	for r.Found && r.Form != node.Plain && !r.Manifest && Large(r.Value) {
 		sizes := SizesFor(len(r.Value))
 		sizes.Read = maxWhole
@@ -27,8 +28,8 @@ func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 			r.Size = len(r.Value)
 			return r, nil
 		}
-		if !errors.Is(c.Err(), ErrStale) {
-			return r, c.Err()
+		if err := losses.Check(c.Err()); !errors.Is(err, ErrStale) {
+			return r, err
 		}
 		if r.Version == seen {
 			return r, errCorrupt
@@ -46,7 +47,11 @@ func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
 // Spread prepares a put of a whole collection for a ring whose values are limited to most bytes. For a large collection
 // it writes the pages and returns a put of the head. It returns other operations unchanged.
 func Spread(ring Ring, op node.Op, most int) (node.Op, error) {
-	sizes := SizesFor(most)
+	return SpreadWith(ring, op, SizesFor(most))
+}
+
+// SpreadWith is [Spread] with explicit limits.
+func SpreadWith(ring Ring, op node.Op, sizes Sizes) (node.Op, error) {
 	if op.Kind != node.OpPut || op.Form == node.Plain || len(op.Value) <= sizes.Small {
 		return op, nil
 	}

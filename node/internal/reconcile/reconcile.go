@@ -21,13 +21,17 @@ type Comparison struct {
 	Peer      kv.Member
 	By        kv.Ballot // the ballot of the owner or proposer that needs the comparison
 	Direction Direction
-	Hurry     bool        // an election, or a new ring, waits for it: no rests
-	Urgent    func() bool // asked before each rest whether there are to be none any more; may be nil
-	Sent      int
-	Received  int
-	each      int           // size of a record, on average, in the last batch that was fetched
-	travel    time.Duration // duration of the quickest call to the peer: no more of a call than that goes by on the way
-	Progress  *Progress     // of the repair that this is a part of; may be nil
+	// Linked selects the records that TakeLinked replaces, and that TakeNewer skips. It is nil unless a ring is being
+	// restored.
+	Linked func(*kv.Record) bool
+
+	Hurry    bool        // an election, or a new ring, waits for it: no rests
+	Urgent   func() bool // asked before each rest whether there are to be none any more; may be nil
+	Sent     int
+	Received int
+	each     int           // size of a record, on average, in the last batch that was fetched
+	travel   time.Duration // duration of the quickest call to the peer: no more of a call than that goes by on the way
+	Progress *Progress     // of the repair that this is a part of; may be nil
 
 	// Records that are known to differ, and wait to become a batch.
 	extra   []kv.Entry   // here, and not at the peer in this version
@@ -41,10 +45,11 @@ type Comparison struct {
 type Direction uint8
 
 const (
-	Level     Direction = iota // the newer record goes to the side that lacks it; both sides have records of one ballot
-	TakeAll                    // this process gets all records of the peer, and loses those that the peer lacks
-	TakeNewer                  // this process gets the records that are newer at the peer
-	GiveAll                    // the peer gets all records of this process, and loses those that this process lacks
+	Level      Direction = iota // the newer record goes to the side that lacks it; both sides have records of one ballot
+	TakeAll                     // this process gets all records of the peer, and loses those that the peer lacks
+	TakeNewer                   // this process gets the records that are newer at the peer
+	GiveAll                     // the peer gets all records of this process, and loses those that this process lacks
+	TakeLinked                  // like TakeAll for linked records, and like TakeNewer for all others
 )
 
 // difference is a key of which the two sides have different versions, zero for no record.
@@ -218,7 +223,7 @@ func (r *Comparison) differ(d difference) {
 	case d.ours == d.theirs:
 	case r.Direction == GiveAll, r.Direction == Level && !newer:
 		r.sends = append(r.sends, d)
-	case r.Direction == TakeAll, newer:
+	case r.Direction == TakeAll, newer, r.Direction == TakeLinked && r.linkedHere(d):
 		r.fetches = append(r.fetches, d)
 	}
 }

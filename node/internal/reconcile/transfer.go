@@ -145,7 +145,7 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 		for i, f := range found {
 			d := part[i]
 			if f.Record.Version.IsZero() { // the peer may have dropped it since it was listed
-				if r.Direction == TakeAll {
+				if r.Direction == TakeAll || r.Direction == TakeLinked {
 					batch, replaces = append(batch, kv.Record{Place: d.place, Key: d.key}), append(replaces, d.ours)
 				}
 				continue
@@ -156,10 +156,13 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 			r.Replica.Clock.Follow(f.Record.Version.Time)
 			batch, replaces, size = append(batch, f.Record), append(replaces, d.ours), size+f.Record.Size()
 		}
-		if r.Direction == Level {
+		switch {
+		case r.Linked != nil:
+			err = r.storeRestored(batch, replaces)
+		case r.Direction == Level:
 			_, err = r.Replica.ApplyBy(r.By, batch)
 			r.Replica.Remember(batch)
-		} else {
+		default:
 			_, err = r.Replica.Fill(r.By, batch, replaces)
 		}
 		if err != nil {

@@ -1382,6 +1382,8 @@ func (x *RecoverRequest) GetWithin() *Arc {
 
 type RecoverResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	RolledBack    [][]byte               `protobuf:"bytes,1,rep,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"` // keys of corrupt collections that were returned to an earlier state
+	Corrupt       [][]byte               `protobuf:"bytes,2,rep,name=corrupt,proto3" json:"corrupt,omitempty"`                         // keys of collections that remain corrupt
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1414,6 +1416,20 @@ func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
 func (*RecoverResponse) Descriptor() ([]byte, []int) {
 	return file_chord_v1_admin_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *RecoverResponse) GetRolledBack() [][]byte {
+	if x != nil {
+		return x.RolledBack
+	}
+	return nil
+}
+
+func (x *RecoverResponse) GetCorrupt() [][]byte {
+	if x != nil {
+		return x.Corrupt
+	}
+	return nil
 }
 
 type BackupRequest struct {
@@ -1463,6 +1479,7 @@ func (x *BackupRequest) GetDir() string {
 type BackupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Records       int64                  `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"` // approximate, including tombstones
+	Warning       string                 `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`  // set if the server was not up to date, so that a restore may be inconsistent
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1502,6 +1519,13 @@ func (x *BackupResponse) GetRecords() int64 {
 		return x.Records
 	}
 	return 0
+}
+
+func (x *BackupResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 type DashboardRequest struct {
@@ -1872,12 +1896,16 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\breceived\x18\x05 \x01(\x03R\breceived\x12\x14\n" +
 	"\x05error\x18\x06 \x01(\tR\x05error\"7\n" +
 	"\x0eRecoverRequest\x12%\n" +
-	"\x06within\x18\x01 \x01(\v2\r.chord.v1.ArcR\x06within\"\x11\n" +
-	"\x0fRecoverResponse\"!\n" +
+	"\x06within\x18\x01 \x01(\v2\r.chord.v1.ArcR\x06within\"L\n" +
+	"\x0fRecoverResponse\x12\x1f\n" +
+	"\vrolled_back\x18\x01 \x03(\fR\n" +
+	"rolledBack\x12\x18\n" +
+	"\acorrupt\x18\x02 \x03(\fR\acorrupt\"!\n" +
 	"\rBackupRequest\x12\x10\n" +
-	"\x03dir\x18\x01 \x01(\tR\x03dir\"*\n" +
+	"\x03dir\x18\x01 \x01(\tR\x03dir\"D\n" +
 	"\x0eBackupResponse\x12\x18\n" +
-	"\arecords\x18\x01 \x01(\x03R\arecords\"\x12\n" +
+	"\arecords\x18\x01 \x01(\x03R\arecords\x12\x18\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"\x12\n" +
 	"\x10DashboardRequest\"%\n" +
 	"\x11DashboardResponse\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\"\"\n" +

@@ -239,8 +239,12 @@ type HelloResponse struct {
 	Was           []byte     `protobuf:"bytes,21,opt,name=was,proto3" json:"was,omitempty"`                                 // cluster ID of the ring that the server is re-creating or has re-created, if any
 	Wanted        []string   `protobuf:"bytes,22,rep,name=wanted,proto3" json:"wanted,omitempty"`                           // as in the request
 	Frames        bool       `protobuf:"varint,23,opt,name=frames,proto3" json:"frames,omitempty"`                          // the server accepts Batch streams without HTTP/2
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// While the server re-creates a ring: the key ranges in which its store was in sync with an owner. Each entry holds
+	// the owner's epoch (8 bytes) and node (20) and both ends of the range (20 each), big-endian.
+	Followed       [][]byte `protobuf:"bytes,24,rep,name=followed,proto3" json:"followed,omitempty"`
+	SubstituteTags bool     `protobuf:"varint,25,opt,name=substitute_tags,json=substituteTags,proto3" json:"substitute_tags,omitempty"` // the server can read collections whose pages have another hash tag than their key
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *HelloResponse) Reset() {
@@ -416,6 +420,20 @@ func (x *HelloResponse) GetWanted() []string {
 func (x *HelloResponse) GetFrames() bool {
 	if x != nil {
 		return x.Frames
+	}
+	return false
+}
+
+func (x *HelloResponse) GetFollowed() [][]byte {
+	if x != nil {
+		return x.Followed
+	}
+	return nil
+}
+
+func (x *HelloResponse) GetSubstituteTags() bool {
+	if x != nil {
+		return x.SubstituteTags
 	}
 	return false
 }
@@ -1096,7 +1114,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06expect\x18\x05 \x01(\rR\x06expect\x12\x16\n" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
-	"\x06wanted\x18\b \x03(\tR\x06wanted\"\x93\x05\n" +
+	"\x06wanted\x18\b \x03(\tR\x06wanted\"\xd8\x05\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12%\n" +
@@ -1122,7 +1140,9 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\tplacement\x18\x14 \x01(\rR\tplacement\x12\x10\n" +
 	"\x03was\x18\x15 \x01(\fR\x03was\x12\x16\n" +
 	"\x06wanted\x18\x16 \x03(\tR\x06wanted\x12\x16\n" +
-	"\x06frames\x18\x17 \x01(\bR\x06framesJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
+	"\x06frames\x18\x17 \x01(\bR\x06frames\x12\x1a\n" +
+	"\bfollowed\x18\x18 \x03(\fR\bfollowed\x12'\n" +
+	"\x0fsubstitute_tags\x18\x19 \x01(\bR\x0esubstituteTagsJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
 	"\x10NeighborsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\x06R\x05known\"\xcd\x01\n" +

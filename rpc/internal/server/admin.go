@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,7 +31,8 @@ type AdminOptions struct {
 	LetIn func() error
 	// Outside returns why the server is not a member of the ring, or nil if no reason is known.
 	Outside func() error
-	// Backup copies the data directory to dir. It is nil for an in-memory store.
+	// Backup copies the data directory to dir. It is nil for an in-memory store. An error that wraps
+	// node.ErrNotCaughtUp is passed on to the caller as a warning.
 	Backup func(ctx context.Context, dir string) error
 	// Dashboard returns a URL that grants access to the dashboard. The access ends once checkAccess returns an error.
 	Dashboard func(checkAccess func() error) (url string, err error)
@@ -45,6 +47,8 @@ type AdminOptions struct {
 	// Recovering is called before the server gives up waiting for lost replicas. After that, keys may revert to older
 	// values.
 	Recovering func(ctx context.Context)
+	// Recover, if not nil, is called instead of node.Process.Recover. It also checks the recovered collections.
+	Recover func(ctx context.Context, within ring.Arc) (*chordv1.RecoverResponse, error)
 	// Away returns the number of servers that are down according to gossip. A server is down if it has failed, or has
 	// stopped without leaving the ring. Away is nil if gossip is disabled.
 	Away func() int
@@ -301,10 +305,16 @@ func (a adminService) Recover(ctx context.Context, request *chordv1.RecoverReque
 	if a.opts.Recovering != nil {
 		a.opts.Recovering(ctx)
 	}
-	if err := p.Recover(ctx, within); err != nil {
+	response := new(chordv1.RecoverResponse)
+	if a.opts.Recover != nil {
+		response, err = a.opts.Recover(ctx, within)
+	} else {
+		err = p.Recover(ctx, within)
+	}
+	if err != nil {
 		return nil, wire.ErrorToStatus(err)
 	}
-	return &chordv1.RecoverResponse{}, nil
+	return response, nil
 }
 
 func repairToProto(s node.RepairStatus) *chordv1.RepairStatus {
@@ -334,10 +344,13 @@ func (a adminService) Backup(ctx context.Context, request *chordv1.BackupRequest
 	if a.opts.Backup == nil {
 		return nil, status.Error(codes.FailedPrecondition, "this server stores data in memory only, so it has no data directory to back up")
 	}
-	if err := a.opts.Backup(ctx, request.GetDir()); err != nil {
+	var warning string
+	if err := a.opts.Backup(ctx, request.GetDir()); errors.Is(err, node.ErrNotCaughtUp) {
+		warning = wire.Clip(err.Error())
+	} else if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, wire.Clip(err.Error()))
 	}
-	return &chordv1.BackupResponse{Records: p.Status().Store.Records}, nil
+	return &chordv1.BackupResponse{Records: p.Status().Store.Records, Warning: warning}, nil
 }
 
 // Dashboard returns where a browser sees the ring.

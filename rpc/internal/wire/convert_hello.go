@@ -27,7 +27,14 @@ func helloFields(m *chordv1.HelloResponse) (h node.Hello, err error) {
 		AdminAddr: m.GetAdminAddr(), GossipAddr: m.GetGossipAddr(),
 		Replicas: int(m.GetReplicas()), WriteQuorum: int(m.GetWriteQuorum()), ReadQuorum: int(m.GetReadQuorum()),
 		MaxKeyBytes: int(m.GetMaxKeyBytes()), MaxValueBytes: int(m.GetMaxValueBytes()),
-		Forms: m.GetForms(),
+		Forms: m.GetForms(), SubstituteTags: m.GetSubstituteTags(),
+	}
+	for _, b := range m.GetFollowed() {
+		r, err := readRange(b)
+		if err != nil {
+			return node.Hello{}, err
+		}
+		h.Followed = append(h.Followed, r)
 	}
 	if err := GatheredFromProto(&h, m); err != nil {
 		return node.Hello{}, err
@@ -133,4 +140,12 @@ func candidatesFromProto(field string, processes []*chordv1.Process) ([]node.Can
 		list[i] = node.Candidate{Process: id, Addr: addr, Agrees: m.GetAgrees(), WasAt: m.GetWasAt()}
 	}
 	return list, nil
+}
+
+// FollowedToProto encodes node.Hello.Followed.
+func FollowedToProto(ranges []node.OwnedRange) (list [][]byte) {
+	for _, r := range ranges {
+		list = append(list, append(append(appendBallot(nil, r.By), r.Arc.After[:]...), r.Arc.Through[:]...))
+	}
+	return list
 }

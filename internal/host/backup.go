@@ -1,0 +1,64 @@
+package host
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+const (
+	// backupPatience is how long a backup waits for the server to catch up.
+	backupPatience = time.Minute
+	// brokenPatience applies instead if the server is not in the ring or lacks a quorum, which may not change soon.
+	brokenPatience = 10 * time.Second
+)
+
+// backup implements AdminService.Backup.
+func (a *admin) backup(ctx context.Context, to string) error {
+	patience := backupPatience
+	if !a.core.Ready() || len(unavailableRanges(a.core.Status())) > 0 {
+		patience = brokenPatience
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = min(patience, time.Until(deadline)/2)
+	}
+	return a.core.Backup(ctx, patience,
+		func() error { return a.data.backup(ctx, to) },
+		func() error { return os.RemoveAll(to) })
+}
+
+// linked implements node.Legacy.Linked for a ring that places keys by slot. Transactions link the keys of a hash tag
+// and its journal, and a large collection links its head and its pages.
+//
+// The blocks of a large value and the pages of a scattered collection are spread over all key ranges, so the newest
+// version of each record gives them the best chance of being complete.
+func linked(r *node.Record) bool {
+	if r.Manifest || collection.Scattered(r) {
+		return false
+	}
+	_, head := r.Pages()
+	_, page := collection.OfPage(r.Key)
+	tagged := len(ring.Tag(r.Key)) < len(r.Key)
+	return head || tagged && (page || node.IsJournal(r.Key) || door.DatabaseOf(r.Key) >= 0)
+}
+
+// recallBackup tells the Joiner what the store, which is a copy, knows about the ring that it was copied from.
+func (m *member) recallBackup(records *store.Pebble) (err error) {
+	m.legacy.WasAt = records.WasAt(m.data.dir.Identity())
+	if m.data.dir.Placement() != ring.BySlot { // no other placement keeps linked records in one key range
+		return nil
+	}
+	m.legacy.Linked = linked
+	m.legacy.Merged = func(arcs []ring.Arc) {
+		m.log.Warn().Int("ranges", len(arcs)).Msg(`some key ranges were merged from several backups, because the backup of their owner is missing, ` +
+			`corrupt or was taken while that server was catching up; run "chord doctor --collections" when the ring is up`)
+	}
+	m.legacy.Followed, err = records.Followed()
+	return err
+}

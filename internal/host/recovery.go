@@ -1,0 +1,118 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+)
+
+// recoverKeys implements AdminService.Recover. It forces unavailable keys back into service, and then verifies the
+// large collections among them. A corrupt one is rolled back to a snapshot in which it is intact, if there is such a
+// snapshot.
+func (p *process) recoverKeys(ctx context.Context, within ring.Arc) (_ *chordv1.RecoverResponse, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if life := p.member.life.Load(); life != nil {
+		defer context.AfterFunc(*life, cancel)() // the server cannot stop while its snapshots are in use
+	}
+	response := new(chordv1.RecoverResponse)
+	p.fallbacks.with(func(snapshots []*store.Snapshot) {
+		if err = p.core.Recover(ctx, within); errors.Is(err, node.ErrInvalid) {
+			return
+		}
+		// Some key ranges may have been recovered in spite of an error.
+		if failed := p.mendCollections(ctx, within, snapshots, response); failed != nil && err == nil {
+			err = fmt.Errorf(`the keys are available again, but not all collections were checked; run "chord doctor --collections": %w`, failed)
+		}
+	})
+	return response, err
+}
+
+// unavailableRanges returns the server's key ranges that have no quorum.
+func unavailableRanges(s node.Status) (arcs []ring.Arc) {
+	for _, n := range s.Nodes {
+		for _, c := range n.Closed {
+			arcs = append(arcs, c.Arc)
+		}
+	}
+	return arcs
+}
+
+// mendCollections verifies the large collections that this server owns in arc, and adds the corrupt ones to response.
+func (p *process) mendCollections(ctx context.Context, arc ring.Arc, snapshots []*store.Snapshot, response *chordv1.RecoverResponse) error {
+	c, err := p.localClient.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	live := func(ops []node.Op) []node.Answer { return rpc.DoAll(ctx, c.Do, ops) }
+	sizes := collection.SizesFor(p.cfg.MaxValueBytes)
+	sizes.Upgrade = &p.localClient.upgrade
+	return p.eachHead(ctx, arc, func(key []byte) error {
+		_, err := p.core.Serve(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: true})
+		if errors.Is(err, node.ErrNotOwner) || errors.As(err, new(*node.ClosedError)) {
+			return nil // the key belongs to another server, or is still unavailable
+		}
+		head, err := c.Do(ctx, node.Op{Kind: node.OpGet, Key: key})
+		if err == nil {
+			err = collection.Verify(live, key, head)
+		}
+		if !errors.Is(err, node.ErrCorrupt) {
+			return err
+		}
+		for _, snapshot := range snapshots {
+			if err = collection.RollBack(live, readFrom(snapshot, p.core.Placement()), key, head, sizes); err == nil {
+				p.log.Warn().Bytes("key", key).Msg("rolled a corrupt collection back to its state before this server fell behind")
+				response.RolledBack = append(response.RolledBack, key)
+				return nil
+			}
+		}
+		p.log.Error().Bytes("key", key).Err(err).Msg("a recovered collection is corrupt; delete it or import it again")
+		response.Corrupt = append(response.Corrupt, key)
+		return nil
+	})
+}
+
+// eachHead calls fn with the key of each large collection that the local store has in arc.
+func (p *process) eachHead(ctx context.Context, arc ring.Arc, fn func(key []byte) error) error {
+	const page = 1024
+	for from := (node.Cursor{}); ctx.Err() == nil; {
+		entries, err := p.data.records.List(arc, from, page)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			r, _, err := p.data.records.GetAt(e.Place, e.Key)
+			if _, head := r.Pages(); err == nil && head {
+				err = fn(e.Key)
+			}
+			if err != nil {
+				return err
+			}
+			from = node.Cursor{Place: e.Place, Key: e.Key}
+		}
+		if len(entries) < page {
+			return nil
+		}
+	}
+	return ctx.Err()
+}
+
+// readFrom serves gets from a snapshot.
+func readFrom(snapshot *store.Snapshot, placement ring.Placement) collection.Ring {
+	return func(ops []node.Op) []node.Answer {
+		answers := make([]node.Answer, len(ops))
+		for i, op := range ops {
+			r, _, err := snapshot.GetAt(placement.Of(op.Key), op.Key)
+			answers[i] = node.Answer{Index: i, Err: err, Result: node.Result{Found: r.Exists(), Value: r.Value, Version: r.Version, Form: r.Form}}
+		}
+		return answers
+	}
+}

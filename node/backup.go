@@ -1,0 +1,75 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// ErrNotCaughtUp means that [Process.Backup] has taken a snapshot, but that the server did not own all of its key
+// ranges at the time. The snapshot is usable. However, a ring that is restored from it may contain corrupt collections
+// and partial transactions, so take another backup when the ring is healthy.
+var ErrNotCaughtUp = errors.New("the server was not up to date when the backup was taken")
+
+// backupPoll is the time between two checks of whether a server has caught up.
+const backupPoll = 50 * time.Millisecond
+
+// Backup takes a snapshot of the store at a moment when this server owns all key ranges that the ring assigns to it. If
+// every server is backed up in this way, each key range has a consistent copy in the backup of its owner.
+//
+// Backup calls take to make the snapshot. If an election interferes, Backup calls discard and tries again. When
+// patience has passed, Backup keeps a snapshot regardless, and returns an error that wraps [ErrNotCaughtUp]. After any
+// other error, there is no usable snapshot.
+func (p *Process) Backup(ctx context.Context, patience time.Duration, take, discard func() error) error {
+	if p.owner == nil {
+		return ErrNotReady
+	}
+	waiting, cancel := p.env.Runtime.WithTimeout(ctx, patience)
+	defer cancel()
+	var why error
+	// Bound: patience.
+	for {
+		owned, err := p.owner.CaughtUp(waiting)
+		if err == nil {
+			if err := take(); err != nil {
+				return err
+			}
+			if err = p.stillOwns(owned); err == nil {
+				return nil
+			}
+			if err := discard(); err != nil {
+				return err
+			}
+		}
+		if why == nil || waiting.Err() == nil {
+			why = err
+		}
+		if p.env.Runtime.Sleep(waiting, backupPoll) != nil {
+			break
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := take(); err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrNotCaughtUp, why)
+}
+
+// stillOwns returns an error if the store has promised a newer ballot in one of the ranges. It reads the store, because
+// the promises in memory are updated later.
+func (p *Process) stillOwns(owned []OwnedRange) error {
+	promises, err := p.replica.Store.Deeds()
+	if err != nil {
+		return err
+	}
+	for _, r := range owned {
+		if slices.ContainsFunc(promises, func(d Promise) bool { return d.Promised != r.By && len(d.Arc.Overlap(r.Arc)) > 0 }) {
+			return fmt.Errorf("%w: an election for key range %v is in progress", ErrSuperseded, r.Arc)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// Followed returns the key ranges in which a copied store, such as a restored backup, was in sync with an owner when it
+// was copied, each with that owner's ballot. It returns nothing for a store that is not a copy.
+//
+// Other servers may discard their records in favor of the records in these ranges. Followed therefore reads every
+// record, and omits the ranges that contain a corrupt one.
+func (p *Pebble) Followed() ([]kv.OwnedRange, error) {
+	if p.Birth() != 0 {
+		return nil, nil
+	}
+	ranges := p.inSync()
+	for _, r := range ranges {
+		if err := p.verify(r.Arc); err != nil {
+			return nil, err
+		}
+	}
+	lost := p.Lost()
+	return slices.DeleteFunc(ranges, func(r kv.OwnedRange) bool {
+		return slices.ContainsFunc(lost, func(a ring.Arc) bool { return len(a.Overlap(r.Arc)) > 0 })
+	}), nil
+}
+
+// inSync omits ranges with a newer promise, because an election may have replaced some of their records.
+func (p *Pebble) inSync() (ranges []kv.OwnedRange) {
+	p.promises.mu.Lock()
+	defer p.promises.mu.Unlock()
+	for through, row := range p.promises.rows {
+		if d, err := decodePromise(appendPromiseKey(nil, through), row); err == nil && !d.Filled.IsZero() && d.Filled == d.Promised {
+			ranges = append(ranges, kv.OwnedRange{By: d.Filled, Arc: d.Arc})
+		}
+	}
+	slices.SortFunc(ranges, func(a, b kv.OwnedRange) int { return a.Arc.Through.Compare(b.Arc.Through) })
+	return ranges
+}
+
+// verify lists the records of a key range, which adds the corrupt ones to Lost.
+func (p *Pebble) verify(arc ring.Arc) error {
+	const page = 1024
+	for from := (kv.Cursor{}); ; {
+		entries, err := p.List(arc, from, page)
+		if err != nil || len(entries) < page {
+			return err
+		}
+		from = kv.Cursor{Place: entries[page-1].Place, Key: entries[page-1].Key}
+	}
+}

@@ -1,0 +1,38 @@
+package ring
+
+import (
+	"bytes"
+	"encoding/binary"
+)
+
+// NearTagBytes is the length of the result of [NearTag].
+const NearTagBytes = 7
+
+// nearBits is how many leading bits the positions of a key and of its NearTag share. Each further bit doubles the time
+// of the search, which takes about a millisecond.
+const nearBits = 26
+
+// NearTag returns a short hash tag that [BySlot] places next to key: in the same slot, and less than 2^-26 of the ring
+// away. The two are therefore almost certainly in the same key range. The tag contains no closing brace, so it can be
+// used where the key's own tag cannot.
+func NearTag(key []byte) []byte {
+	place := bySlot(key)
+	want := binary.BigEndian.Uint32(place[:]) >> (32 - nearBits)
+	// The last two bytes, XORed with the CRC of the bytes before them, determine the CRC of the whole tag.
+	var last uint16
+	for slot := Slot(key); int(crc16([]byte{byte(last >> 8), byte(last)})%Slots) != slot; {
+		last++
+	}
+	tag := make([]byte, NearTagBytes)
+	for n := uint32(0); ; n++ {
+		tag[0] = '~'
+		binary.BigEndian.PutUint32(tag[1:], n)
+		binary.BigEndian.PutUint16(tag[5:], crc16(tag[:5])^last)
+		if bytes.IndexByte(tag, '}') >= 0 {
+			continue
+		}
+		if place = bySlot(tag); binary.BigEndian.Uint32(place[:])>>(32-nearBits) == want {
+			return tag
+		}
+	}
+}
