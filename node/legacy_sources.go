@@ -13,10 +13,10 @@ import (
 // and new records. The newest version of an independent record is always valid. Linked records (see Legacy.Linked) are
 // valid only together, so in each key range they come from the best source, which is the first of these that exists:
 //
-//  1. The backup of the range's owner. An owner stores every write before it acknowledges the write, so its store is the
-//     state of the range at one moment. If several servers owned the range in turn, the newest ballot wins.
-//  2. The backups of a majority of the replicas that were in sync with one owner. Together they have every write that was
-//     acknowledged before the first of them was taken, but they may have only some of the later writes.
+//  1. The backup of the range's owner. An owner stores every write before it acknowledges the write, so its store is
+//     the state of the range at one moment. If several servers owned the range in turn, the newest ballot wins.
+//  2. The backups of a majority of the replicas that were in sync with one owner. Together they have every write that
+//     was acknowledged before the first of them was taken, but they may have only some of the later writes.
 //  3. All backups.
 
 // backup is a server that takes part in re-creating a ring, with the contents of its Legacy.Followed.
