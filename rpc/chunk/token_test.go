@@ -183,6 +183,30 @@ func get(t *testing.T, f *fakeRing, key string) node.Result {
 	return r
 }
 
+// The head of a large collection gives access to the pages that it names, so a token for a prefix cannot write one.
+func TestTokenCannotForgeCollectionHeads(t *testing.T) {
+	c := serveEncrypted(t, newRing(smallBlock))
+	put := node.Op{Kind: node.OpPut, Key: []byte("app/{news/x}"), Form: node.Hash, Value: append([]byte{node.Paged}, "id of a victim"...)}
+	txn, err := node.Txn([]node.Op{put})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 { // the second time, the client knows the owner
+		for _, op := range []node.Op{put, txn} {
+			if _, err := c.Do(t.Context(), op); !errors.Is(err, access.ErrDenied) {
+				t.Errorf("%v of a head: got %v, want it denied", op.Kind, err)
+			}
+		}
+		plain, small := put, put
+		plain.Form, small.Value = node.Plain, []byte("\x00\x05field\x05value")
+		for _, op := range []node.Op{plain, small} {
+			if _, err := c.Do(t.Context(), op); err != nil {
+				t.Errorf("put of %q as %v: %v", op.Value, op.Form, err)
+			}
+		}
+	}
+}
+
 // Whatever a client stores as parts of its own keys, collection spares the values of other keys and deletes leftovers.
 func TestCollectIgnoresForgedParts(t *testing.T) {
 	f := newRing(smallBlock)

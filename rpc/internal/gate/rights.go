@@ -147,7 +147,8 @@ func Allow(by *access.Grant, op *node.Op) error {
 
 // AllowPart is Allow for an operation that may concern a block or the upload record of the large value stored under
 // valueKey. Such a part has the permissions of that key, but only for the operations that package chunk needs: a part
-// must not become a collection or a manifest, which would refer to further keys, and must not expire.
+// must not become a collection or a manifest, which would refer to further keys, and must not expire. AllowPart
+// also applies denyHeads, because its operations come directly from a client.
 func AllowPart(by *access.Grant, op *node.Op, valueKey []byte) error {
 	if wire.PartOfLargeValue(op.Key, valueKey) {
 		switch {
@@ -157,5 +158,27 @@ func AllowPart(by *access.Grant, op *node.Op, valueKey []byte) error {
 			return by.AllowWrite(valueKey)
 		}
 	}
-	return Allow(by, op)
+	if err := Allow(by, op); err != nil || by.MayWrite(nil) { // the empty prefix is every key
+		return err
+	}
+	return denyHeads(by, op)
+}
+
+// denyHeads refuses an operation that stores the head of a paged collection. A head names pages, which the Redis
+// frontend reads, writes and frees with the server's own permissions. A client that could write a head could therefore
+// reach the pages of any collection whose head it knows. Allow cannot make this check, because the frontend writes
+// genuine heads with the client's permissions.
+func denyHeads(by *access.Grant, op *node.Op) error {
+	parts := []node.Op{*op}
+	if op.Kind == node.OpTxn {
+		parts, _ = op.Parts() // Allow has parsed them
+	}
+	for i := range parts {
+		record := node.Record{Form: parts[i].Form, Value: parts[i].Value}
+		if _, paged := record.Pages(); paged {
+			text := by.Who() + " may write only some prefixes, so it must use Redis commands to store a large collection"
+			return &access.Refusal{Text: text, Err: access.ErrDenied}
+		}
+	}
+	return nil
 }
