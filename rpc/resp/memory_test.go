@@ -81,6 +81,13 @@ func (c talk) sendCharged(pool *quota.Pool, in string) (out string) {
 	return out
 }
 
+// exhaust fills a pool of testBudget bytes with an unread reply, until read is called.
+func exhaust(pool *quota.Pool) (read func()) {
+	account := pool.NewAccount()
+	quota.From(account.Context()).Force(testBudget)
+	return account.Settle(testBudget + quota.Allowance)
+}
+
 func hasError(replies string) bool {
 	return strings.HasPrefix(replies, "-") || strings.Contains(replies, "\r\n-")
 }
@@ -92,9 +99,7 @@ func TestLargeReadsShareOneBudget(t *testing.T) {
 		d := withLargeData(t)
 		tooLarge, exhausted := string(redis.MemoryError(quota.ErrTooLarge)), string(redis.MemoryError(quota.ErrExhausted))
 		pool := quota.NewPool(testBudget)
-		unread := pool.NewAccount()
-		quota.From(unread.Context()).Force(testBudget)
-		read := unread.Settle(testBudget + quota.Allowance)
+		read := exhaust(pool)
 		for _, request := range largeReads {
 			if got := d.talk(t).sendCharged(quota.NewPool(quota.Allowance), request); !strings.Contains(got, tooLarge) {
 				t.Errorf("%.30q without a budget: got %.80q, want %s", request, got, tooLarge)
@@ -141,6 +146,19 @@ func TestRefusedForMemoryChangesNothing(t *testing.T) {
 			}
 			if got := c.say("llen {t}l\r\nscard {t}s\r\nexists big\r\nexists {t}new new\r\n"); got != ":20 :20 :1 :0" {
 				t.Fatalf("after %.30q: got %s", request, got)
+			}
+		}
+	})
+}
+
+// A read that waits for memory still sees the collection as it was before the commands that are pipelined after it.
+func TestWaitingReadKeepsItsOrder(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, pool := withLargeData(t).talk(t), quota.NewPool(testBudget)
+		for _, request := range []string{"lrange {t}l 0 -1\r\ndel {t}l", "smembers {t}s\r\nset {t}s v", "get big\r\nset big v"} {
+			time.AfterFunc(time.Second, exhaust(pool))
+			if got := c.sendCharged(pool, request); len(got) < largeItems*itemSize {
+				t.Errorf("%q: got %.80q, want the old value", request, got)
 			}
 		}
 	})

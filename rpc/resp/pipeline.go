@@ -234,7 +234,8 @@ func (p *pipeline) startUpdates(ctx context.Context, d *Door, updates *door.Task
 }
 
 // groupByKey groups the steps of each key that needs a read-modify-write: one of the steps must read before it writes,
-// the steps must be atomic, or several of them read the same value.
+// the steps must be atomic, several of them read the same value, or a write would free pages that an earlier step has
+// yet to read.
 func (p *pipeline) groupByKey(s *session) map[string]*keySteps {
 	var groups map[string]*keySteps
 	join := func(key []byte) {
@@ -245,22 +246,23 @@ func (p *pipeline) groupByKey(s *session) map[string]*keySteps {
 			groups[string(key)] = &keySteps{key: key, reply: s.newReply()}
 		}
 	}
-	var seen map[string]bool
+	var seen map[string]bool // whether a step on the key may read pages
 	for i := range p.steps {
 		st, key := &p.steps[i], p.ops[i].Key
 		if st.inTxn || st.answer == nil && st.cmd.Flags&redis.ReadOnly == 0 {
 			join(key)
 		}
-		if !p.atomic && st.answer != nil {
+		readsPages, again := seen[string(key)]
+		if !p.atomic && st.answer != nil && !readsPages {
 			continue
 		}
-		if seen[string(key)] {
+		if again {
 			join(key)
 		}
 		if seen == nil {
 			seen = make(map[string]bool)
 		}
-		seen[string(key)] = true
+		seen[string(key)] = !p.ops[i].Bare && st.cmd.Group != "string"
 	}
 	for _, w := range p.watch {
 		join(w.key)
