@@ -23,7 +23,8 @@ type budget struct {
 	memTable  int // what is not in a table yet, up to five times
 	load      int // operations of Chord's clients under way
 	unread    int // replies that those have not read, and as many that other processes have not
-	frontends int // limit for each of: Redis and memcached commands in flight, replies being built, unread replies
+	frontends int // limit for each of: Redis and memcached commands in flight, and their backlog of unread replies
+	reads     int // values, pages, scripts and large replies of all Redis and memcached clients
 
 	// Open files. Other processes, operators and gossip have a quarter, which nobody else can take.
 
@@ -49,6 +50,7 @@ func newBudget(memory int64, files int) budget {
 		load:      share(32, 4<<20, 1<<30),
 		unread:    share(16, 8<<20, 256<<20),
 		frontends: share(64, 4<<20, 256<<20),
+		reads:     share(4, 16<<20, 2<<30-1),
 		tables:    min(max(files/4, 64), 1000),
 	}
 	clients := files - ownFiles - files/4 - b.tables

@@ -72,7 +72,11 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	}
 	keys := door.NewLocalKeys(d.client, d.localClient)
 	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.encryption.guard
-	memory := door.NewMemory(int64(max(d.budget.frontends, 4*d.cfg.MaxValueBytes)))
+	reads := d.budget.reads
+	if d.cfg.Store == StoreMemory { // the records take 40% of the memory
+		reads /= 2
+	}
+	memory := door.NewMemoryWithReads(int64(max(d.budget.frontends, 4*d.cfg.MaxValueBytes)), int64(max(reads, 16*d.cfg.MaxValueBytes)))
 	conns := 2 * d.budget.doors / max(len(d.cfg.doors()), 2)
 	protocols := frontend.Protocols{
 		Keys: keys, Channels: d.channels, MaxValue: d.cfg.MaxValueBytes, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
