@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// ErrNotCaughtUp means that [Process.Backup] has taken a snapshot, but that the server did not own all of its key
-// ranges at the time. The snapshot is usable. However, a ring that is restored from it may contain corrupt collections
+// ErrNotCaughtUp means that [Process.Backup] took its snapshot before the server had caught up and become the owner of
+// all its key ranges. The snapshot is usable. However, a ring that is restored from it may contain corrupt collections
 // and partial transactions, so take another backup when the ring is healthy.
 var ErrNotCaughtUp = errors.New("the server was not up to date when the backup was taken")
 
@@ -19,8 +19,9 @@ const backupPoll = 50 * time.Millisecond
 // Backup takes a snapshot of the store at a moment when this server owns all key ranges that the ring assigns to it. If
 // every server is backed up in this way, each key range has a consistent copy in the backup of its owner.
 //
-// Backup calls take to make the snapshot. If an election interferes, Backup calls discard and tries again. When
-// patience has passed, Backup keeps a snapshot regardless, and returns an error that wraps [ErrNotCaughtUp]. After any
+// The caller supplies two callbacks. The first takes a snapshot, and the second discards it. If an election interferes
+// with a snapshot, Backup discards the snapshot and tries again. The duration argument limits how long Backup keeps
+// trying. After that time, Backup keeps a snapshot anyway, and returns an error that wraps [ErrNotCaughtUp]. After any
 // other error, there is no usable snapshot.
 func (p *Process) Backup(ctx context.Context, patience time.Duration, take, discard func() error) error {
 	if p.owner == nil {

@@ -34,15 +34,17 @@ type Legacy struct {
 	// Founders lists the servers with which this server has already started to re-create the ring. It is nil if the
 	// re-creation has not started.
 	Founders []Candidate
-	// Followed lists the key ranges in which the store was in sync with an owner of the old ring, each with that owner's
-	// ballot. The owner may be this server itself.
+	// Followed lists the key ranges in which the store was in sync with an owner in the old ring. Each range comes with
+	// that owner's ballot. The owner may have been this server itself.
 	Followed []OwnedRange
-	// Linked reports whether a record is valid only together with other records of its key range, as a page of a
-	// collection is. Such records are restored from the backup of the range's owner. All other records get the newest
-	// version that any server has. If Linked is nil, no record is linked.
+	// Linked reports whether a record is valid only together with other records of its key range. An example is a
+	// record that holds part of a large collection. Linked records are restored only from the backup of the range's
+	// owner. For all other records, the restore uses the newest version that any server has. If Linked is nil, no
+	// record is linked.
 	Linked func(*Record) bool
-	// Merged, if not nil, receives the key ranges for which no server had an owner's backup. Their linked records were
-	// merged from several backups, and may not fit together.
+	// Merged is an optional callback. It receives the key ranges whose owner's backup was not available. The records of
+	// those ranges were merged from several backups, so records that belong together (see the Linked field) may be
+	// inconsistent.
 	Merged func([]ring.Arc)
 }
 

@@ -12,9 +12,10 @@ const NearTagBytes = 7
 // of the search, which takes about a millisecond.
 const nearBits = 26
 
-// NearTag returns a short hash tag that [BySlot] places next to key: in the same slot, and less than 2^-26 of the ring
-// away. The two are therefore almost certainly in the same key range. The tag contains no closing brace, so it can be
-// used where the key's own tag cannot.
+// NearTag returns a short substitute hash tag for a key whose own tag cannot be used to form other keys. The placement
+// [BySlot] puts keys with the substitute tag next to the original key: in the same slot, and less than 2^-26 of the
+// ring away. They are therefore almost certainly in the same key range. The substitute tag never contains a closing
+// brace.
 func NearTag(key []byte) []byte {
 	place := bySlot(key)
 	want := binary.BigEndian.Uint32(place[:]) >> (32 - nearBits)

@@ -60,11 +60,13 @@ type Hello struct {
 	// Wanted lists the addresses of the servers in the sender's previous ring, as far as the sender knows them. The
 	// field is set only while the sender is waiting to re-create that ring, for example after a restore from a backup.
 	Wanted []string
-	// Followed is set only while the sender is waiting to re-create an old ring. It lists the key ranges in which the
-	// sender's store was in sync with an owner of that ring, each with that owner's ballot.
+	// Followed lists the key ranges in which the sender's data was in sync with an owner in the sender's previous ring.
+	// Each range comes with that owner's ballot. The field is set only while the sender is waiting to re-create that
+	// ring, for example after a restore from a backup.
 	Followed []OwnedRange
-	// SubstituteTags is true if the sender can read a large collection whose pages have a different hash tag than the
-	// collection's key. Older releases cannot.
+	// SubstituteTags is true if the sender supports substitute hash tags, which older releases do not. A large
+	// collection stores its elements under other keys, called pages, which normally have the same hash tag as the
+	// collection's key. If that key has no usable tag, the pages get a substitute tag instead; see ring.NearTag.
 	SubstituteTags bool
 }
 

@@ -7,11 +7,12 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Followed returns the key ranges in which a copied store, such as a restored backup, was in sync with an owner when it
-// was copied, each with that owner's ballot. It returns nothing for a store that is not a copy.
+// Followed returns the key ranges in which this store was in sync with the range's owner at the time when the store was
+// copied. Each range comes with that owner's ballot. Use Followed on a copied store, such as a restored backup. For any
+// other store, it returns nothing.
 //
-// Other servers may discard their records in favor of the records in these ranges. Followed therefore reads every
-// record, and omits the ranges that contain a corrupt one.
+// During a restore, other servers may discard their own records in favor of this store's records in the returned
+// ranges. Followed therefore verifies every record, and omits any range that contains a corrupt record.
 func (p *Pebble) Followed() ([]kv.OwnedRange, error) {
 	if p.Birth() != 0 {
 		return nil, nil

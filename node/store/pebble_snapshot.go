@@ -17,7 +17,7 @@ type Snapshot struct{ snapshot *pebble.Snapshot }
 // Snapshot returns a view of the store's current contents. The caller must close it before closing the store.
 func (p *Pebble) Snapshot() *Snapshot { return &Snapshot{p.db.NewSnapshot()} }
 
-// GetAt is like [Pebble.GetAt].
+// GetAt returns the record that a key had when the snapshot was taken. See [Pebble.GetAt].
 func (s *Snapshot) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error) {
 	diskKey := appendDiskKey(nil, placeOf(at, key), key)
 	raw, closer, err := s.snapshot.Get(diskKey)

@@ -25,8 +25,8 @@ type Config struct {
 	Status  func() node.Status // this server's status, for INFO and CONFIG GET; may be nil
 	Metrics *door.Metrics      // nil disables metrics
 
-	// Upgrade reports whether all servers support substitute tags; see node.Hello.SubstituteTags. If it is nil, no
-	// collection gets such a tag.
+	// Upgrade tells the frontend whether all servers have been upgraded to support substitute hash tags for large
+	// collections; see node.Hello.SubstituteTags. If the field is nil, substitute tags are never used.
 	Upgrade interface{ Complete() bool }
 }
 
