@@ -104,7 +104,7 @@ func version() string {
 // setting matches a setting in the errors of package host, which name it as a chordd flag or as a prefix without
 // dashes.
 var setting = regexp.MustCompile(`--[a-z]+(-[a-z]+)*|` +
-	`(?m:^(data|max-memory|join|token|secret-file|bootstrap-expect|listen|advertise|admin|resp|memcached|replicas|write-quorum|read-quorum|zone|metrics):)`)
+	`(?m:^(data|max-memory|join|token|secret-file|bootstrap-expect|listen|advertise|admin|resp|memcached|replicas|write-quorum|read-quorum|zone|metrics)(:| must))`)
 
 // settingError is an error that names settings as a Config does.
 type settingError struct {

@@ -93,7 +93,7 @@ func (p *Process) Join(ctx context.Context, seeds []string) error {
 		}
 	}
 	if len(errs) == 0 {
-		return fmt.Errorf("%w: join: no seed given", ErrInvalid)
+		return fmt.Errorf("%w: join: no address of another server was given", ErrInvalid)
 	}
 	return errors.Join(errs...)
 }

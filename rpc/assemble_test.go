@@ -225,7 +225,7 @@ func TestAssembleDisagreement(t *testing.T) {
 			t.Errorf("different numbers: got %v", got.err)
 		}
 		cancel()
-		if got := <-done; !errors.Is(got.err, context.Canceled) || !strings.Contains(got.err.Error(), "1 of 3") {
+		if got := <-done; !errors.Is(got.err, context.Canceled) || !strings.Contains(got.err.Error(), "found only 1 of the 3") {
 			t.Errorf("alone: got %v", got.err)
 		}
 	})

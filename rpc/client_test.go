@@ -591,7 +591,7 @@ func TestClientConfigValidate(t *testing.T) {
 	}
 	_, err := rpc.NewClient(bad)
 	for _, want := range []string{
-		`server "localhost"`, `server ":7400"`, "attempt timeout", "backoff min", "retry ratio", "retry floor", "retry burst", "max arcs", "max servers", "max hops",
+		`server address "localhost"`, `server address ":7400"`, "attempt timeout", "minimum backoff", "retry ratio", "retry floor", "retry burst", "max arcs", "max servers", "max hops",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want it to name %q", err, want)

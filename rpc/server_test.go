@@ -332,7 +332,7 @@ func TestForgedMessages(t *testing.T) {
 				_, err := replicas.Settle(ctx, &chordv1.SettleRequest{Deeds: make([]*chordv1.Deed, 1025)})
 				return err
 			},
-			"title.epoch: 9223372036854775808, want": func() error {
+			"title.epoch: the value must be between 1": func() error {
 				_, err := replicas.Grant(ctx, &chordv1.GrantRequest{Title: &chordv1.Title{Epoch: 1 << 63, Owner: id}})
 				return err
 			},

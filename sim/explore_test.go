@@ -159,7 +159,7 @@ func TestParseDrillRefuses(t *testing.T) {
 		{"drill x\nnodes 4\nat 1s join 7", "the next new host is 4"},
 		{"drill x\nnodes 4\nat 1s kill 4", "there is no such host"},
 		{"drill x\nnodes 4\nhold 3 1\nhold 3 1", "ascending order"},
-		{"drill x\nnodes 4\nreplicas 9", "successors: 2"},
+		{"drill x\nnodes 4\nreplicas 9", "successors must be at least 8"},
 		{"drill x", "the number of nodes must be at least 1"},
 	} {
 		if _, err := sim.ParseDrill(tt.text); err == nil || !strings.Contains(err.Error(), tt.want) {

@@ -136,7 +136,7 @@ func TestValidateWithoutFile(t *testing.T) {
 	if !errors.As(err, &wrong) {
 		t.Fatalf("got %v, want a ScenarioError", err)
 	}
-	for _, want := range []string{"nodes: the value must be between 1", "node.successors: ", "workload[0].keys: ", "workload[0].rate: the value must be positive"} {
+	for _, want := range []string{"nodes: the value must be between 1", "node.successors: the value must be at least 1, but is 0", "workload[0].keys: the number of keys must be", "workload[0].rate: the value must be positive"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q in it", err, want)
 		}

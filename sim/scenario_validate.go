@@ -39,17 +39,17 @@ func (s Scenario) problems() []Problem {
 	v.duration("duration", s.Duration, time.Millisecond)
 	v.duration("warmup", s.Warmup, 0)
 	if s.Warmup >= s.Duration {
-		v.bad("warmup", "%v, want less than the duration %v", s.Warmup, s.Duration)
+		v.bad("warmup", "the value must be less than the run's duration (%v), but is %v", s.Duration, s.Warmup)
 	}
 	v.duration("heal", s.Heal, 0)
 	v.duration("series", s.Series, time.Millisecond)
 	if s.Series > 0 && s.Duration/s.Series > 1_000_000 {
-		v.bad("series", "%v would produce more than a million rows in %v", s.Series, s.Duration)
+		v.bad("series", "an interval of %v would produce more than a million rows in a run of %v", s.Series, s.Duration)
 	}
 	v.oneOf("start", s.Start, StartIdeal, StartJoin)
 	v.duration("join-interval", s.JoinInterval, 0)
 	if s.Start == StartJoin && s.Nodes > 1 && s.JoinInterval >= s.Duration {
-		v.bad("join-interval", "%v, want less than the duration %v, or no server would join", s.JoinInterval, s.Duration)
+		v.bad("join-interval", "the value must be less than the run's duration (%v), but is %v, so no server would join", s.Duration, s.JoinInterval)
 	}
 	v.oneOf("crash", s.Crash, CrashMachine, CrashProcess)
 	v.nodeConfig(s.Node)
@@ -84,9 +84,9 @@ func (v *validator) nodeConfig(c node.Config) {
 	}
 	known := fieldNames(reflect.TypeFor[node.Config]())
 	for _, p := range problems {
-		name, message, _ := strings.Cut(p.Error(), ": ")
+		name, requirement, _ := strings.Cut(p.Error(), " must ")
 		if name = strings.ReplaceAll(name, " ", "-"); slices.Contains(known, name) {
-			v.bad("node."+name, "%s", message)
+			v.bad("node."+name, "the value must %s", requirement)
 		} else {
 			v.bad("node", "%v", p)
 		}
@@ -106,10 +106,10 @@ func (v *validator) network(n Network) {
 	v.duration(path+".min", l.Min, 0)
 	v.duration(path+".max", l.Max, 0)
 	if l.Model == LatencyUniform && (l.Max < l.Min || l.Max == 0) {
-		v.bad(path+".max", "%v, want more than 0 and at least min = %v", l.Max, l.Min)
+		v.bad(path+".max", `the value must be positive and at least as large as the field "min" (%v), but is %v`, l.Min, l.Max)
 	}
 	if l.Model == LatencyMatrix && l.File == "" {
-		v.bad(path+".file", "missing: the latency model \"matrix\" needs a file of round-trip times")
+		v.bad(path+".file", `this field is required, because the latency model "matrix" needs a file of round-trip times`)
 	}
 	v.fraction("network.loss", n.Loss)
 	v.fraction("network.duplicate", n.Duplicate)
@@ -161,17 +161,17 @@ func (v *validator) window(path string, from, until time.Duration, s Scenario) {
 	v.duration(path+".from", from, 0)
 	v.duration(path+".until", until, 0)
 	if from >= s.Duration {
-		v.bad(path+".from", "%v, want less than the duration %v", from, s.Duration)
+		v.bad(path+".from", "the value must be less than the run's duration (%v), but is %v", s.Duration, from)
 	}
 	if until != 0 && until <= from {
-		v.bad(path+".until", "%v, want a time later than the field \"from\", which is %v", until, from)
+		v.bad(path+".until", `the time must be later than the field "from" (%v), but is %v`, from, until)
 	}
 }
 
 func (v *validator) distribution(path string, d Distribution, required bool) {
 	if d == (Distribution{}) {
 		if required {
-			v.bad(path, "missing; for example {mean: 1h}")
+			v.bad(path, "this field is required; an example value is {mean: 1h}")
 		}
 		return
 	}
@@ -191,7 +191,7 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	} else {
 		fields = append(fields, "level")
 		if w.Keys < 1 {
-			v.bad(path+".keys", "%d, want the number of keys, at least 1", w.Keys)
+			v.bad(path+".keys", "the number of keys must be at least 1, but is %d", w.Keys)
 		}
 	}
 	switch w.Op {
@@ -200,7 +200,7 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	case OpTouch:
 		fields = append(fields, "ttl")
 		if w.TTL == 0 {
-			v.bad(path+".ttl", "missing; for example 10s")
+			v.bad(path+".ttl", "this field is required; an example value is 10s")
 		}
 	case OpCas:
 		fields = append(fields, "value-bytes")
@@ -208,7 +208,7 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	v.only(path, "op: "+w.Op, w, fields...)
 	v.window(path, w.From, w.Until, s)
 	if v.positive(path+".rate", w.Rate); w.Per == PerNode && w.Rate*float64(s.Nodes) > 1e9 {
-		v.bad(path+".rate", "%v per node per second is too high for %d nodes", w.Rate, s.Nodes)
+		v.bad(path+".rate", "a rate of %v per node per second is too high for %d nodes", w.Rate, s.Nodes)
 	}
 	v.oneOf(path+".per", w.Per, PerGlobal, PerNode, "")
 	v.count(path+".keys", w.Keys, 0, maxKeys)
@@ -216,11 +216,11 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	if w.Exponent != 0 {
 		v.positive(path+".exponent", w.Exponent)
 		if w.Distribution != Zipf {
-			v.bad(path+".exponent", "has no effect unless the field \"distribution\" is zipf")
+			v.bad(path+".exponent", `this field has no effect unless the field "distribution" is "zipf"`)
 		}
 	}
 	if w.Distribution == Zipf && w.Keys < 1 {
-		v.bad(path+".keys", "missing: the zipf distribution needs the number of keys")
+		v.bad(path+".keys", "this field is required, because the zipf distribution needs the number of keys")
 	}
 	v.count(path+".value-bytes", w.ValueBytes, 0, s.Node.MaxValueBytes)
 	if _, err := node.ParseLevel(w.Level); w.Level != "" && err != nil {
@@ -231,7 +231,7 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	v.duration(path+".preload", w.Preload, 0)
 	v.duration(path+".ttl", w.TTL, 0)
 	if w.TTL != 0 && (w.TTL < time.Millisecond || w.TTL > node.MaxTTL) {
-		v.bad(path+".ttl", "%v, want 1ms to %v", w.TTL, node.MaxTTL)
+		v.bad(path+".ttl", "the value must be between 1ms and %v, but is %v", node.MaxTTL, w.TTL)
 	}
 	if w.From+w.Preload >= s.Duration {
 		v.bad(path+".preload", "%v is too long: preloading must finish before the run ends at %v", w.Preload, s.Duration)
@@ -258,19 +258,19 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	v.only(path, "kind: "+f.Kind, f, append([]string{"kind", "at", "for", "every", "until"}, fields[f.Kind]...)...)
 	v.duration(path+".at", f.At, 0)
 	if f.At >= s.Duration {
-		v.bad(path+".at", "%v, want less than the duration %v", f.At, s.Duration)
+		v.bad(path+".at", "the value must be less than the run's duration (%v), but is %v", s.Duration, f.At)
 	}
 	v.duration(path+".for", f.For, 0)
 	v.duration(path+".every", f.Every, 0)
 	v.duration(path+".until", f.Until, 0)
 	if f.Every > 0 && f.Every < time.Millisecond {
-		v.bad(path+".every", "%v, want at least 1ms", f.Every)
+		v.bad(path+".every", "the value must be at least 1ms, but is %v", f.Every)
 	}
 	if f.Every > 0 && f.For == 0 {
-		v.bad(path+".for", "missing: a repeating fault needs a duration")
+		v.bad(path+".for", "this field is required, because a repeating fault needs a duration")
 	}
 	if f.Until != 0 && (f.Every == 0 || f.Until <= f.At) {
-		v.bad(path+".until", "%v, want a time later than the field \"at\", which is %v; the field \"every\" must also be set", f.Until, f.At)
+		v.bad(path+".until", `this field requires the field "every", and must be later than the field "at" (%v); its value is %v`, f.At, f.Until)
 	}
 	v.victims(path, f, s)
 	v.fraction(path+".probability", f.Probability)
@@ -279,24 +279,24 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	switch f.Kind {
 	case FaultLoss, FaultDuplicate:
 		if f.Probability == 0 {
-			v.bad(path+".probability", "missing")
+			v.bad(path+".probability", "this field is required")
 		}
 	case FaultSlow, FaultDisk:
 		if v.positive(path+".factor", f.Factor); f.Factor > 0 && f.Factor < 1 {
-			v.bad(path+".factor", "%v, want at least 1", f.Factor)
+			v.bad(path+".factor", "the value must be at least 1, but is %v", f.Factor)
 		}
 		if f.Kind == FaultDisk && s.Disk.SyncLatency == 0 {
-			v.bad(path, "has no effect without disk.sync-latency")
+			v.bad(path, "a disk fault has no effect unless disk.sync-latency is set")
 		}
 	case FaultClock:
 		if f.Offset == 0 && f.Drift == 0 {
 			v.bad(path, "set the field \"offset\" or the field \"drift\"")
 		}
 		if !(f.Drift > -1 && f.Drift < 1) {
-			v.bad(path+".drift", "%v, want more than -1 and less than 1 (seconds per second)", f.Drift)
+			v.bad(path+".drift", "the drift must be greater than -1 and less than 1 second per second, but is %v", f.Drift)
 		}
 		if f.Offset < -maxDuration || f.Offset > maxDuration {
-			v.bad(path+".offset", "%v, want %v to %v", f.Offset, -maxDuration, maxDuration)
+			v.bad(path+".offset", "the value must be between %v and %v, but is %v", -maxDuration, maxDuration, f.Offset)
 		}
 	}
 }
@@ -336,7 +336,7 @@ func (v *validator) shares(path string, shares []float64) {
 		sum += x
 	}
 	if len(shares) < 2 || sum < 0.999 || sum > 1.001 {
-		v.bad(path, "want two or more fractions that add up to 1")
+		v.bad(path, "the value must be a list of two or more fractions that add up to 1")
 	}
 }
 

@@ -55,7 +55,7 @@ func (c Config) validateDev() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if c.DevNodes < 1 {
-		bad("dev-nodes: %d, want at least 1", c.DevNodes)
+		bad("dev-servers must be at least 1, but is %d", c.DevNodes)
 	}
 	if name, _, err := host.SplitAddr(c.Listen); err == nil && !host.IsLoopback(name) && !c.Insecure {
 		bad("listen: %s is reachable from other machines, but --dev does not encrypt traffic; listen on 127.0.0.1, or add --insecure "+
@@ -66,7 +66,7 @@ func (c Config) validateDev() error {
 		step int
 	}{{c.Listen, devPortStep}, {c.Gossip, devPortStep}, {c.Admin, devPortStep}, {c.Resp, devDoorStep}, {c.RespCluster, devDoorStep}, {c.Memcached, devDoorStep}} {
 		if _, port, err := host.SplitAddr(a.addr); err == nil && port+(c.DevNodes-1)*a.step > 65535 { // no address: there is none
-			bad("dev-nodes: %d servers starting at %s, %d ports apart, would need ports above 65535", c.DevNodes, a.addr, a.step)
+			bad("dev-servers: %d servers would need ports above 65535, because the first listens on %s and the ports are %d apart", c.DevNodes, a.addr, a.step)
 		}
 	}
 	return errors.Join(errs...)

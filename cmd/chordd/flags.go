@@ -57,7 +57,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f := pflag.NewFlagSet("chordd", pflag.ContinueOnError)
 	f.SortFlags = false
 
-	f.StringVar(&cfg.Listen, flagListen, d.Listen, "`HOST:PORT` to listen on for clients and other servers; port 0 picks a free port. If a new server has a join token and you omit this flag, the server listens on the IP address that this machine uses to connect to the --join address")
+	f.StringVar(&cfg.Listen, flagListen, d.Listen, "`HOST:PORT` to listen on for clients and other servers; port 0 picks a free port. If you omit this flag on a new server that has a join token, the server listens on the local IP address from which it reaches --join")
 	f.StringVar(&cfg.Advertise, "advertise", d.Advertise, "`HOST:PORT` that clients and other servers use to reach this server, if it differs from --listen")
 	f.Var(cli.NewList(&cfg.Join), "join", "`HOST:PORT` of any server in the ring, or a discovery source: dns://NAME[:PORT], dnssrv://_SERVICE._PROTO.NAME, or file://PATH with one address per line. Can be repeated")
 	f.IntVar(&cfg.Bootstrap, "bootstrap-expect", d.Bootstrap, "create a new ring once `N` servers have found each other through --join. Use the same N on all of these servers. A server that is already in a ring ignores this flag")
@@ -66,7 +66,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.StringVar(&cfg.Gossip, flagGossip, d.Gossip, "`HOST:PORT` (UDP and TCP) for the gossip protocol, which detects failed servers; \"off\" disables gossip (default: the --listen port plus 1)")
 	f.StringVar(&cfg.GossipAdvertise, "gossip-advertise", d.GossipAdvertise, "gossip `HOST:PORT` to advertise to other servers; needed only if gossip must use a different host than --advertise")
 	f.DurationVar(&cfg.GossipPace, "gossip-pace", d.GossipPace, "interval between gossip probes. With a longer interval, there is less traffic, but failures take proportionally longer to detect. Use the same value on every server")
-	f.IntVar(&cfg.RoutingPeers, "routing-peers", d.RoutingPeers, "remember the ring positions of up to `N` other servers, learned through gossip, so that a key's owner can be found in one hop. With 0, lookups use only Chord's multi-hop routing (finger tables and successor lists)")
+	f.IntVar(&cfg.RoutingPeers, "routing-peers", d.RoutingPeers, "number `N` of other servers whose ring positions this server remembers from gossip, so that it can find a key's owner in one hop. With 0, lookups use only Chord's multi-hop routing (finger tables and successor lists)")
 	f.IntVar(&cfg.FingerBase, "finger-base", d.FingerBase, "base `B` of the finger table, which holds a virtual node's routing shortcuts. B must be a power of two from 2 to 256. With a larger base, lookups take fewer hops, but the table is larger: it has B-1 entries for each power of B")
 	f.IntVar(&cfg.FingerCandidates, "finger-candidates", d.FingerCandidates, "for each entry of the finger table (a virtual node's routing shortcuts), consider `N` virtual nodes and choose the one with the lowest latency")
 	f.Var(newChoice(&cfg.Minority, host.MinorityRefuse, host.MinorityServe), flagMinority, "no longer has any effect")
@@ -76,7 +76,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	for _, name := range obsoleteFlags {
 		f.Lookup(name).Hidden = true
 	}
-	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "minimum time to keep the tombstone of a deleted key. This time must be longer than any request can spend in the network or in client retries; 0 keeps tombstones forever. If it is not set, tombstones are kept for an hour until all servers are upgraded from earlier releases. Use the same value on every server")
+	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "minimum time to keep the tombstone of a deleted key; 0 keeps tombstones forever. The time must exceed the longest delay of any request, including client retries. Use the same value on every server. With the default value, a server uses a longer time if a neighboring server does; servers of earlier releases count as using one hour")
 	f.StringVar(&cfg.Zone, "zone", d.Zone, "`NAME` of this server's failure domain, such as a rack. The replicas of a key are spread across zones")
 
 	f.StringVar(&cfg.Data, flagData, d.Data, "`DIR` that holds this server's data and identity; created if missing")
@@ -107,7 +107,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.Var(cli.NewList(&cfg.AdminNames), "admin-names", "host `NAMES` that browsers may use to reach --admin, in addition to IP addresses and localhost")
 	f.BoolVar(&cfg.Insecure, "insecure", d.Insecure, "disable encryption and authentication, even if other machines can reach this server")
 	f.Var(newChoice(&cfg.TLS, host.TLSAuto, host.TLSOn), "tls", "when to require TLS and client tokens: auto (if other machines can reach this server) or on (always)")
-	f.StringVar(&cfg.SecretFile, flagSecretFile, d.SecretFile, "`FILE` that contains the ring's secret, for example the output of openssl rand -hex 32. If the file lists several secrets, one per line, the server authenticates itself with the first, and accepts certificates and tokens made with any of them (default: the secret stored in the data directory)")
+	f.StringVar(&cfg.SecretFile, flagSecretFile, d.SecretFile, "`FILE` that contains the ring's secret, such as the output of \"openssl rand -hex 32\" (default: the secret stored in the data directory). The file may list several secrets, one per line. The server then uses the first for its own certificate, and accepts certificates and tokens made with any of them")
 	f.BoolVar(&cfg.LeaveOnStop, "leave-on-stop", d.LeaveOnStop, "on SIGTERM, hand off all data and leave the ring instead of remaining a member")
 	f.DurationVar(&cfg.StopTimeout, "stop-timeout", d.StopTimeout, "maximum duration of a graceful shutdown")
 
@@ -170,7 +170,7 @@ func (c *choice) String() string { return *c.value }
 // Set implements pflag.Value.
 func (c *choice) Set(s string) error {
 	if !slices.Contains(c.of, s) {
-		return fmt.Errorf("want %s or %s", strings.Join(c.of[:len(c.of)-1], ", "), c.of[len(c.of)-1])
+		return fmt.Errorf("the value must be %s or %s", strings.Join(c.of[:len(c.of)-1], ", "), c.of[len(c.of)-1])
 	}
 	*c.value = s
 	return nil

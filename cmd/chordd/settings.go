@@ -186,11 +186,11 @@ func (s *settings) set(name, origin string, values []string) error {
 func setFlag(flags *pflag.FlagSet, name string, values []string) error {
 	f := flags.Lookup(name)
 	if _, list := f.Value.(pflag.SliceValue); !list && len(values) != 1 {
-		return fmt.Errorf("a list of %d values, want one value", len(values))
+		return fmt.Errorf("the setting takes one value, but is given a list of %d", len(values))
 	}
 	for _, v := range values {
 		if err := f.Value.Set(v); err != nil {
-			return fmt.Errorf("%q, %w", v, err)
+			return fmt.Errorf("%q: %w", v, err)
 		}
 	}
 	return nil
@@ -242,7 +242,7 @@ func (s *settings) listenAsBefore() {
 func (s *settings) contradictions() (problems []error) {
 	refuse := func(name, why string) {
 		if f := s.flags.Lookup(name); f.Value.String() != f.DefValue {
-			problems = append(problems, fmt.Errorf("%s: %s (from %s)", name, why, s.origin(name)))
+			problems = append(problems, fmt.Errorf("%s %s (from %s)", name, why, s.origin(settingOf(name))))
 		}
 	}
 	if s.cfg.Gossip == host.Off {
@@ -258,7 +258,7 @@ func (s *settings) contradictions() (problems []error) {
 		refuse("allow-flush", "has no effect without --resp or --memcached")
 	}
 	if !s.cfg.Dev {
-		refuse(flagDevNodes, "has no effect without --dev")
+		refuse(flagDevServers, "has no effect without --dev")
 		return problems
 	}
 	if s.cfg.Token != "" {
@@ -268,7 +268,7 @@ func (s *settings) contradictions() (problems []error) {
 		refuse(name, "has no effect with --dev, which runs a standalone in-memory ring")
 	}
 	if s.cfg.Store != host.StoreMemory {
-		problems = append(problems, fmt.Errorf("store: --dev keeps everything in memory (from %s)", s.origin(flagStore)))
+		problems = append(problems, fmt.Errorf(`store must be "memory" with --dev (from %s)`, s.origin(flagStore)))
 	}
 	return problems
 }
@@ -285,8 +285,8 @@ func (s *settings) located(err error) []error {
 	if err == nil {
 		return nil
 	}
-	name, _, _ := strings.Cut(err.Error(), ":")
-	if o, ok := s.origins[name]; ok {
+	name, _, _ := strings.Cut(err.Error(), " ")
+	if o, ok := s.origins[settingOf(strings.TrimSuffix(name, ":"))]; ok {
 		return []error{fmt.Errorf("%w (from %s)", err, o)}
 	}
 	return []error{err}

@@ -33,7 +33,7 @@ func TestWhatPeopleType(t *testing.T) {
 		{"zone", nfc, nfc},
 		{"zone", "rack\u200b1", "unprintable character"},
 		{"zone", "Z\xfcrich", "invalid UTF-8"},
-		{"zone", strings.Repeat("ü", 32), "64 bytes, want at most 63"},
+		{"zone", strings.Repeat("ü", 32), "must have at most 63 bytes, but has 64"},
 	} {
 		sources := map[string][]string{"flag": {"--" + tc.setting + "=" + tc.typed}, "environment": nil, "file": {"--config", "chord.yaml"}}
 		if strings.HasSuffix(tc.typed, "\r") {

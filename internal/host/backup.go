@@ -56,8 +56,8 @@ func (m *member) recallBackup(records *store.Pebble) (err error) {
 	}
 	m.legacy.Linked = linked
 	m.legacy.Merged = func(arcs []ring.Arc) {
-		m.log.Warn().Int("ranges", len(arcs)).Msg(`some key ranges were merged from several backups, because the backup of their owner is missing, ` +
-			`corrupt or was taken while that server was catching up; run "chord doctor --collections" when the ring is up`)
+		m.log.Warn().Int("ranges", len(arcs)).Msg(`some key ranges were merged from several backups, because their owner has no usable, ` +
+			`up-to-date backup; run "chord doctor --collections" when the ring is up`)
 	}
 	m.legacy.Followed, err = records.Followed()
 	return err

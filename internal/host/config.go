@@ -162,22 +162,22 @@ func (c Config) Validate() error {
 		bad("placement: %w", err)
 	}
 	if c.VNodes < 1 || c.VNodes > maxVNodes {
-		bad("vnodes: %d, want 1 to %d", c.VNodes, maxVNodes)
+		bad("vnodes must be between 1 and %d, but is %d", maxVNodes, c.VNodes)
 	}
 	if c.StopTimeout <= 0 {
-		bad("stop-timeout: %v, want more than 0, for example 30s", c.StopTimeout)
+		bad("stop-timeout must be a positive duration such as 30s, but is %v", c.StopTimeout)
 	}
 	if c.ScrubEvery < 0 {
-		bad("scrub-interval: %v, want at least 0", c.ScrubEvery)
+		bad("scrub-interval must not be negative, but is %v", c.ScrubEvery)
 	}
 	if size := int64(c.CacheBytes); size < 0 || size > store.MaxCacheBytes {
-		bad("cache-bytes: %d, want 0 to %d", size, store.MaxCacheBytes)
+		bad("cache-bytes must be between 0 and %d, but is %d", store.MaxCacheBytes, size)
 	}
 	if c.MaxMemory != 0 && c.MaxMemory < minMaxMemory {
-		bad("max-memory: %d, want 0 (40%% of the available memory) or at least %d bytes", c.MaxMemory, minMaxMemory)
+		bad("max-memory must be at least %d bytes, but is %d; use 0 for 40%% of the available memory", minMaxMemory, c.MaxMemory)
 	}
 	if c.Store == StorePebble && c.Data == "" {
-		bad("data: empty, want a directory for --store pebble")
+		bad("data must name a directory with --store pebble, but is empty")
 	}
 	if err := typed.Path(c.Data); err != nil {
 		bad("data: %q: %w", c.Data, err)
@@ -196,7 +196,7 @@ func (c Config) validateAddresses() error {
 		bad("listen: %w", err)
 	}
 	if !slices.Contains([]string{"", TLSAuto, TLSOn}, c.TLS) {
-		bad("tls: %q, want %s or %s", c.TLS, TLSAuto, TLSOn)
+		bad("tls must be %s or %s, but is %q", TLSAuto, TLSOn, c.TLS)
 	}
 	if c.Advertise == "" {
 		if err == nil && isUnspecified(listenHost) {
@@ -205,7 +205,7 @@ func (c Config) validateAddresses() error {
 	} else if host, port, err := SplitAddr(c.Advertise); err != nil {
 		bad("advertise: %w", err)
 	} else if isUnspecified(host) || port == 0 {
-		bad("advertise: %s is not an address that others can reach; give a host and a port", c.Advertise)
+		bad("advertise: other servers cannot connect to %s; give a specific host and port", c.Advertise)
 	}
 	if c.HasAdmin() {
 		if host, _, err := SplitAddr(c.Admin); err != nil {
@@ -216,7 +216,7 @@ func (c Config) validateAddresses() error {
 		}
 		for _, name := range c.AdminNames {
 			if strings.ContainsAny(name, ":/*") || strings.ContainsFunc(name, unicode.IsSpace) {
-				bad("admin-names: %q, want a host name without a port, for example ring.example.com", name)
+				bad("admin-names must list host names without ports, such as ring.example.com, but contains %q", name)
 			}
 		}
 		if _, port, err := SplitAddr(c.Admin); err == nil && port != 0 && c.Admin == c.Listen {
@@ -237,10 +237,10 @@ func (c Config) validateGossip() error {
 		bad("zone: %q: %w", c.Zone, err)
 	}
 	if len(c.Zone) > gossip.MaxZoneBytes {
-		bad("zone: %d bytes, want at most %d", len(c.Zone), gossip.MaxZoneBytes)
+		bad("zone must have at most %d bytes, but has %d", gossip.MaxZoneBytes, len(c.Zone))
 	}
 	if c.GossipPace < minGossipPace || c.GossipPace > maxGossipPace {
-		bad("gossip-pace: %v, want %v to %v", c.GossipPace, minGossipPace, maxGossipPace)
+		bad("gossip-pace must be between %v and %v, but is %v", minGossipPace, maxGossipPace, c.GossipPace)
 	}
 	if c.Gossip == Off {
 		return errors.Join(errs...)
@@ -252,7 +252,7 @@ func (c Config) validateGossip() error {
 		bad("gossip: %w; \"off\" disables it", err)
 	case err != nil:
 		if _, _, err := SplitAddr(c.Listen); err == nil { // else that is what is wrong
-			bad("gossip: there is no port after %s; choose another with --gossip", c.Listen)
+			bad("gossip: the default is the --listen port plus 1, but %s already has the highest port; choose an address with --gossip", c.Listen)
 		}
 	case c.Gossip != "" && !IsLoopback(host) && !c.Insecure && !c.encrypts():
 		bad("gossip: %s is reachable from other machines and this server is not encrypted; "+
@@ -266,7 +266,7 @@ func (c Config) validateGossip() error {
 		if host, port, err := SplitAddr(c.GossipAdvertise); err != nil {
 			bad("gossip-advertise: %w", err)
 		} else if isUnspecified(host) || port == 0 {
-			bad("gossip-advertise: %s is not an address that others can reach; give a host and a port", c.GossipAdvertise)
+			bad("gossip-advertise: other servers cannot connect to %s; give a specific host and port", c.GossipAdvertise)
 		}
 	}
 	return errors.Join(errs...)
@@ -288,9 +288,9 @@ func (c Config) validateStart() error {
 	others := slices.ContainsFunc(c.Join, func(seed string) bool { return seed != own })
 	switch {
 	case c.Bootstrap < 0:
-		bad("bootstrap-expect: %d, want 0 (do not wait for others) or more", c.Bootstrap)
+		bad("bootstrap-expect must not be negative, but is %d", c.Bootstrap)
 	case c.Bootstrap > 1 && !others:
-		bad("bootstrap-expect: %d, but no --join address of another server is given", c.Bootstrap)
+		bad("bootstrap-expect: this server is set to wait for %d servers, but --join lists no other server", c.Bootstrap)
 	case c.Bootstrap == 0 && len(c.Join) > 0 && !others:
 		bad("join: %s is this server's own address; give another server's address, or omit --join to create a ring", own)
 	}
@@ -303,15 +303,15 @@ func SplitAddr(addr string) (host string, port int, err error) {
 		return "", 0, fmt.Errorf("%q: %w", addr, err)
 	}
 	if strings.ContainsFunc(addr, unicode.IsSpace) {
-		return "", 0, fmt.Errorf("%q, want HOST:PORT without spaces; separate list items with commas", addr)
+		return "", 0, fmt.Errorf("the address %q contains a space; use HOST:PORT, and separate list items with commas", addr)
 	}
 	host, portText, err := net.SplitHostPort(addr)
 	if err != nil {
-		return "", 0, fmt.Errorf("%q, want HOST:PORT, for example 127.0.0.1:7400", addr)
+		return "", 0, fmt.Errorf("the address %q must have the form HOST:PORT, such as 127.0.0.1:7400", addr)
 	}
 	n, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil {
-		return "", 0, fmt.Errorf("%q, want a port from 0 to 65535 after the last colon", addr)
+		return "", 0, fmt.Errorf("the address %q must end with a port from 0 to 65535", addr)
 	}
 	return host, int(n), nil
 }

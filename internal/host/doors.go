@@ -168,10 +168,10 @@ func (c Config) validateDoors() error {
 		bad("resp-advertise: %w", err)
 	}
 	if c.RespTimeout <= 0 {
-		bad("resp-timeout: %v, want more than 0, for example 4.5s", c.RespTimeout)
+		bad("resp-timeout must be a positive duration such as 4.5s, but is %v", c.RespTimeout)
 	}
 	if c.MemcachedTimeout <= 0 {
-		bad("memcached-timeout: %v, want more than 0, for example 400ms", c.MemcachedTimeout)
+		bad("memcached-timeout must be a positive duration such as 400ms, but is %v", c.MemcachedTimeout)
 	}
 	others := []address{{"listen", c.Listen}, {"admin", c.Admin}, {"gossip", c.GossipAddr()}}
 	for _, a := range c.doors() {

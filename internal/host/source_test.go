@@ -157,7 +157,7 @@ func TestResolveFile(t *testing.T) {
 		{source: "file://members", want: []string{"10.0.0.1:7400", "[fd00::1]:7400", "chord.test:7410"}},
 		{source: "file://marked", want: []string{"10.0.0.1:7400"}},
 		{source: "file://wrong", want: []string{"10.0.0.1:7400", "10.0.0.2:7400"}, err: []string{
-			`wrong:2: "chord.test", want HOST:PORT`, "wrong:4: 0.0.0.0:7400 is not an address that can be reached",
+			`wrong:2: the address "chord.test" must have the form HOST:PORT`, "wrong:4: 0.0.0.0:7400 is not an address that can be reached",
 		}},
 		{source: "file://large", err: []string{"must be a regular file"}},
 		{source: "file://.", err: []string{"must be a regular file"}},

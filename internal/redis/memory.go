@@ -25,7 +25,7 @@ const (
 )
 
 const (
-	errMemoryLimit Error = "ERR the command needs more memory than this server allows one client; request less data at a time"
+	errMemoryLimit Error = "ERR the command needs more memory than this server's limit per client; request less data at a time"
 	errMemoryBusy  Error = "UNAVAILABLE other clients are using this server's memory for large replies; nothing was applied"
 )
 

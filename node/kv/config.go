@@ -179,49 +179,49 @@ func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if c.Successors < 1 {
-		bad("successors: %d, want at least 1", c.Successors)
+		bad("successors must be at least 1, but is %d", c.Successors)
 	}
 	if c.Replicas < 1 {
-		bad("replicas: %d, want at least 1", c.Replicas)
+		bad("replicas must be at least 1, but is %d", c.Replicas)
 	}
 	if c.Successors < c.Replicas-1 {
-		bad("successors: %d, want at least replicas - 1 = %d, because replicas are chosen from the successor list", c.Successors, c.Replicas-1)
+		bad("successors must be at least %d (one less than the number of replicas, which are chosen from the successor list), but is %d", c.Replicas-1, c.Successors)
 	}
 	if c.WriteQuorum < 0 || c.WriteQuorum > c.Replicas {
-		bad("write-quorum: %d, want 1 to replicas = %d", c.WriteQuorum, c.Replicas)
+		bad("write-quorum must be between 1 and the number of replicas (%d), but is %d", c.Replicas, c.WriteQuorum)
 	}
 	if c.ReadQuorum < 0 || c.ReadQuorum > c.Replicas {
-		bad("read-quorum: %d, want 1 to replicas = %d", c.ReadQuorum, c.Replicas)
+		bad("read-quorum must be between 1 and the number of replicas (%d), but is %d", c.Replicas, c.ReadQuorum)
 	}
 	if c.FingerCandidates < 0 {
-		bad("finger-candidates: %d, want at least 0", c.FingerCandidates)
+		bad("finger-candidates must not be negative, but is %d", c.FingerCandidates)
 	}
 	if b := c.FingerBase; b < 2 || b > ring.MaxFingerBase || b&(b-1) != 0 {
-		bad("finger-base: %d, want a power of two from 2 to %d", b, ring.MaxFingerBase)
+		bad("finger-base must be a power of two from 2 to %d, but is %d", ring.MaxFingerBase, b)
 	}
 	if c.RoutingPeers < 0 {
-		bad("routing-peers: %d, want at least 0", c.RoutingPeers)
+		bad("routing-peers must not be negative, but is %d", c.RoutingPeers)
 	}
 	if c.Grace < 0 {
-		bad("grace: %v, want at least 0", c.Grace)
+		bad("grace must not be negative, but is %v", c.Grace)
 	}
 	if c.ForgetDead < 0 {
-		bad("forget-dead: %v, want at least 0", c.ForgetDead)
+		bad("forget-dead must not be negative, but is %v", c.ForgetDead)
 	}
 	if c.TombstoneGrace < 0 {
-		bad("tombstone-grace: %v, want at least 0", c.TombstoneGrace)
+		bad("tombstone-grace must not be negative, but is %v", c.TombstoneGrace)
 	}
 	if c.StabilizeQuiet < 0 {
-		bad("stabilize quiet: %v, want at least 0", c.StabilizeQuiet)
+		bad("stabilize quiet must not be negative, but is %v", c.StabilizeQuiet)
 	}
 	if c.RepairRate < 0 {
-		bad("repair-rate: %d, want at least 0", c.RepairRate)
+		bad("repair-rate must not be negative, but is %d", c.RepairRate)
 	}
 	if c.MaxKeyBytes < 1 || c.MaxKeyBytes > LongestKey {
-		bad("max-key-bytes: %d, want 1 to %d", c.MaxKeyBytes, LongestKey)
+		bad("max-key-bytes must be between 1 and %d, but is %d", LongestKey, c.MaxKeyBytes)
 	}
 	if c.MaxValueBytes < 0 || c.MaxValueBytes > LongestValue {
-		bad("max-value-bytes: %d, want 0 to %d", c.MaxValueBytes, LongestValue)
+		bad("max-value-bytes must be between 0 and %d, but is %d", LongestValue, c.MaxValueBytes)
 	}
 	for _, d := range []struct {
 		name string
@@ -241,7 +241,7 @@ func (c Config) Validate() error {
 		{"max clock ahead", c.MaxClockAhead},
 	} {
 		if d.d <= 0 {
-			bad("%s: %v, want more than 0", d.name, d.d)
+			bad("%s must be positive, but is %v", d.name, d.d)
 		}
 	}
 	for _, n := range []struct {
@@ -255,7 +255,7 @@ func (c Config) Validate() error {
 		{"batch bytes", c.BatchBytes},
 	} {
 		if n.n < 1 {
-			bad("%s: %d, want at least 1", n.name, n.n)
+			bad("%s must be at least 1, but is %d", n.name, n.n)
 		}
 	}
 	return errors.Join(errs...)

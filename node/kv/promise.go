@@ -80,7 +80,7 @@ func (d *Promise) Check() error {
 		}
 	}
 	if d.Settled.IsZero() || len(d.Group) == 0 || !d.Filled.IsZero() && d.Filled != d.Settled {
-		return fmt.Errorf("%w: the election result lacks a ballot or a replica set, or refers to data of a different ballot: %v", ErrInvalid, *d)
+		return fmt.Errorf("%w: the election result is incomplete or inconsistent: %v", ErrInvalid, *d)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (r *Capacity) below(eighths int64) error {
 	case r.used.Load() < r.limit/8*eighths:
 		return nil
 	}
-	return fmt.Errorf("%w: records use %d MiB of memory, the limit is %d MiB", kv.ErrStoreFull, r.used.Load()>>20, r.limit>>20)
+	return fmt.Errorf("%w: records use %d MiB of memory, and the limit is %d MiB", kv.ErrStoreFull, r.used.Load()>>20, r.limit>>20)
 }
 
 // admit returns a kv.ErrStoreFull if records that were decided already are not to be stored now.

@@ -154,7 +154,7 @@ func (p *Pebble) openIndex() error {
 	case errors.Is(err, pebble.ErrNotFound):
 	case isCorrupt(err):
 		p.tree.askSalvage(ownDamage)
-		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the time index is corrupt; rebuilding it from the records")
+		p.opts.Log.Error().Err(err).Str("dir", p.dir).Msg("the index of tombstones and expiry times is corrupt; rebuilding it from the records")
 	default:
 		return err
 	}
@@ -211,14 +211,14 @@ func (p *Pebble) buildIndex() error {
 		err = b.Commit(pebble.NoSync)
 	}
 	if err = errors.Join(err, b.Close()); err != nil {
-		return fmt.Errorf("build the time index: %w", err)
+		return fmt.Errorf("build the index of tombstones and expiry times: %w", err)
 	}
 	p.deleted.Store(found.tombstones)
 	p.deletedBytes.Store(found.tombstoneBytes)
 	p.leased.Store(found.leases)
 	if found.tombstones+found.leases > 0 {
 		p.opts.Log.Info().Int64("tombstones", found.tombstones).Int64("expiring", found.leases).Dur("took", time.Since(began)).Str("dir", p.dir).
-			Msg("built the missing time index")
+			Msg("built the missing index of tombstones and expiry times")
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func (p *pages) relocate(trees []*tree) {
 	}
 }
 
-var errTooSlow = fmt.Errorf("%w: writing the collection took so long that the servers may have deleted its first pages; write it again", node.ErrUnreachable)
+var errTooSlow = fmt.Errorf("%w: writing the collection took so long that the servers may already have deleted the first parts as unused; write the collection again", node.ErrUnreachable)
 
 // moveToSpares writes pages to their spares, and returns the pages whose spare it could not claim.
 func (p *pages) moveToSpares(children []child) (left []child) {

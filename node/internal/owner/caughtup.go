@@ -36,7 +36,7 @@ func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error)
 	return owned, nil
 }
 
-var errSuperseded = errors.New("the replica has promised a newer ballot")
+var errSuperseded = errors.New("the replica has already voted in a newer election")
 
 // current reports whether a majority of the replicas has promised no newer ballot. A server that was paused does not
 // know yet that it has been replaced.

@@ -77,7 +77,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 	}
 	for _, lost := range r.Store.Lost() {
 		if slices.ContainsFunc(arcs, func(a ring.Arc) bool { return len(a.Overlap(lost)) > 0 }) {
-			return kv.Granted{}, fmt.Errorf("%w: key range %v", ErrIncomplete, lost)
+			return kv.Granted{}, fmt.Errorf("%w (key range %v)", ErrIncomplete, lost)
 		}
 	}
 	for i := range sums {
@@ -88,7 +88,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 
 // ErrIncomplete is why a process grants nothing, though it has noted the promise: the proposer must not count its
 // records, of which some are lost.
-var ErrIncomplete = fmt.Errorf("%w: corrupt records have not been restored from other replicas yet", kv.ErrNotReady)
+var ErrIncomplete = env.ErrorLike(kv.ErrNotReady, "this replica has lost corrupt records that have not been restored from other replicas yet")
 
 // Promise notes that this process accepts no ballot older than the given one in arcs, and waits until every write
 // that it has let in before is stored.
@@ -158,7 +158,7 @@ func (r *Replica) Note(change uint64) error {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("%w: %w", kv.ErrNotReady, err) // not failed, which another task may write at this moment
+		return env.ErrorLike(kv.ErrNotReady, "this replica has not finished saving its election state: %w", err) // not failed, which another task may write at this moment
 	}
 	return failed
 }

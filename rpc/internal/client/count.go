@@ -53,7 +53,7 @@ func (c *Client) CountRecords(ctx context.Context, arcs []ring.Arc) ([]int64, er
 					return err
 				}
 				if len(m.GetSummaries()) != len(asked) {
-					return wire.Malformed(addr, wire.BadField("summaries", "%d, want %d", len(m.GetSummaries()), len(asked)))
+					return wire.Malformed(addr, wire.BadField("summaries", "the list has %d entries, but should have %d", len(m.GetSummaries()), len(asked)))
 				}
 				for i, sum := range wire.SummariesFromProto(m.GetSummaries()) {
 					counts[pieces[i].of] += int64(sum.Count)

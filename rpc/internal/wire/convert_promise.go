@@ -42,7 +42,7 @@ func readTerms(b []byte) (t Terms, err error) {
 		return t, nil
 	}
 	if len(b) != termsBytes {
-		return t, BadField("terms", "%d bytes, want %d or none", len(b), termsBytes)
+		return t, BadField("terms", "%d bytes is not a valid length; the field must be empty or have %d bytes", len(b), termsBytes)
 	}
 	b = b[copy(t.To.Process[:], b):]
 	t.To.Birth = binary.BigEndian.Uint64(b)
@@ -60,7 +60,7 @@ func packedBallot(field string, b []byte) (t node.Ballot, err error) {
 		return t, nil
 	}
 	if len(b) != ballotBytes {
-		return t, BadField(field, "%d bytes, want %d or none", len(b), ballotBytes)
+		return t, BadField(field, "the field must be empty or have %d bytes, but has %d", ballotBytes, len(b))
 	}
 	t.Epoch = binary.BigEndian.Uint64(b)
 	copy(t.Owner[:], b[8:])
@@ -69,7 +69,7 @@ func packedBallot(field string, b []byte) (t node.Ballot, err error) {
 
 func checkBallot(field string, t node.Ballot) error {
 	if t.Epoch > maxEpoch || t.Epoch == 0 && !t.Owner.IsZero() {
-		return BadField(field+".epoch", "%d, want 1 to %d", t.Epoch, uint64(maxEpoch))
+		return BadField(field+".epoch", "the value must be between 1 and %d, but is %d", uint64(maxEpoch), t.Epoch)
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func groupFromProto(field string, list []*chordv1.Member) ([]node.Member, error)
 			return nil, err
 		}
 		if group[i].Process.IsZero() || group[i].IsZero() || group[i].Addr == "" {
-			return nil, BadField(field, "%v with birth %d at %q is not a valid replica", group[i].Process, group[i].Birth, group[i].Addr)
+			return nil, BadField(field, "the entry with server ID %v, replica ID %d and address %q is not a valid replica", group[i].Process, group[i].Birth, group[i].Addr)
 		}
 	}
 	return group, nil
@@ -229,7 +229,7 @@ func GrantedFromProto(addr string, m *chordv1.GrantResponse) (g node.Granted, er
 		return g, err
 	}
 	if g.Member.Process.IsZero() || g.Member.IsZero() {
-		return g, BadField("member", "missing")
+		return g, BadField("member", "missing, although the field is required")
 	}
 	g.Member.Addr, g.Last, g.Leaving, g.Joining, g.Strained = addr, m.GetLast(), m.GetLeaving(), m.GetJoining(), m.GetStrained()
 	g.TombstoneGrace = time.Duration(m.GetTombstoneGraceNs())

@@ -277,19 +277,19 @@ func TestWireRefuses(t *testing.T) {
 	long := ring.Ref{ID: g.id(), Addr: strings.Repeat("x", maxAddrBytes+1)}
 	noKey := []node.Record{{Version: g.version()}}
 	for field, err := range map[string]error{
-		"predecessor: missing":        third(w.NeighborsResponse(ring.View{Self: g.ref()})),
-		"from.addr":                   fourth(w.NotifyRequest(g.ref(), long)),
-		"from: missing":               fourth(w.ChangedRequest(g.ref(), ring.Ref{})),
-		"nodes.addr":                  third(w.RouteResponse(ring.Step{Nodes: []ring.Ref{long}})),
-		"record.key: 0 bytes":         fourth(w.ApplyRequest(noKey, nil)),
-		"terms.epoch: 0, want":        fourth(w.Terms(node.Member{}, node.Ballot{Owner: g.id()})),
-		"found.title.epoch":           third(w.FetchResponse([]node.Found{{Title: node.Ballot{Epoch: maxEpoch + 1}}})),
-		"wants.key: 0 bytes":          third(w.FetchRequest([]node.Want{{}})),
-		"entries.key: 0 bytes":        third(w.ListResponse([]node.Entry{{}})),
-		"record.version":              third(w.FetchResponse([]node.Found{{Record: node.Record{Key: []byte("k")}}})),
-		"kind: 0 is not a known kind": third(w.DoRequest(node.Op{Kind: 10})),
-		"level: 7":                    third(w.DoRequest(node.Op{Kind: node.OpGet, Level: 7})),
-		"not UTF-8":                   third(w.RouteResponse(ring.Step{Nodes: []ring.Ref{{ID: g.id(), Addr: "\xff"}}})),
+		"predecessor: missing": third(w.NeighborsResponse(ring.View{Self: g.ref()})),
+		"from.addr":            fourth(w.NotifyRequest(g.ref(), long)),
+		"from: missing":        fourth(w.ChangedRequest(g.ref(), ring.Ref{})),
+		"nodes.addr":           third(w.RouteResponse(ring.Step{Nodes: []ring.Ref{long}})),
+		"record.key: 0 bytes":  fourth(w.ApplyRequest(noKey, nil)),
+		"terms.epoch: the value must be between 1": fourth(w.Terms(node.Member{}, node.Ballot{Owner: g.id()})),
+		"found.title.epoch":                        third(w.FetchResponse([]node.Found{{Title: node.Ballot{Epoch: maxEpoch + 1}}})),
+		"wants.key: 0 bytes":                       third(w.FetchRequest([]node.Want{{}})),
+		"entries.key: 0 bytes":                     third(w.ListResponse([]node.Entry{{}})),
+		"record.version":                           third(w.FetchResponse([]node.Found{{Record: node.Record{Key: []byte("k")}}})),
+		"kind: 0 is not a known kind":              third(w.DoRequest(node.Op{Kind: 10})),
+		"level: 7":                                 third(w.DoRequest(node.Op{Kind: node.OpGet, Level: 7})),
+		"not UTF-8":                                third(w.RouteResponse(ring.Step{Nodes: []ring.Ref{{ID: g.id(), Addr: "\xff"}}})),
 	} {
 		if err == nil || !strings.Contains(err.Error(), field) {
 			t.Errorf("got %v, want an error with %q", err, field)
