@@ -59,6 +59,12 @@ func (h History) doubtful() History {
 	return History([]byte{h[0] | historyLost}) + h[1:]
 }
 
+// Len returns the number of outcomes in the history.
+func (h History) Len() int { return len(h) / outcomeBytes }
+
+// At returns the outcome with index i. The oldest outcome has index 0.
+func (h History) At(i int) Outcome { return h.outcome(1 + i*outcomeBytes) }
+
 // Find returns the outcome of a request and reports whether the history contains it.
 func (h History) Find(r RequestID) (Outcome, bool) {
 	if r == (RequestID{}) {

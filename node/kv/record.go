@@ -112,6 +112,9 @@ type Want struct {
 	// Clock is the time against which the owner checks whether the record has expired. It has the format of
 	// Version.Time. Clock is 0 if the record has no expiry as far as the owner knows.
 	Clock uint64
+	// TraceFrom, if not zero, asks the replica to search for Request among the write with this version and the writes
+	// before it; see Found.Trace.
+	TraceFrom Version
 }
 
 // Found is a replica's response to a request to read one key; see Want. The Version field is zero if the replica does
@@ -122,6 +125,10 @@ type Found struct {
 	// Given is the version that was assigned to an earlier write. It is set only if the caller asked about that write
 	// (see Want.Request) and the replica remembers the write.
 	Given Version
+	// Trace is the response to Want.TraceFrom, and holds one outcome. If the replica found the request, this is the
+	// request's outcome. Otherwise only the outcome's version is set: the replica has checked all later writes, up to
+	// Want.TraceFrom. A replica of an earlier release leaves Trace empty.
+	Trace History
 	// Title tells a caller that reads directly from a replica whether it may use the response. The field is set only if
 	// the Peers.Fetch request carried no ballot. It holds the ballot of the owner with which the replica's data is in
 	// sync. (Title is the former name of Ballot.)

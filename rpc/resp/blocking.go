@@ -112,8 +112,8 @@ const popTimeout = 30 * time.Second
 // client's timeout nor a shutdown interrupts that. As in Redis, an element is lost only if this server or the
 // connection fails while the reply is in flight.
 //
-// The client gets UNKNOWN in two cases: no owner responds within popTimeout, or the write is no longer among the last
-// 16 writes of the key, which are all that owners remember.
+// The client gets UNKNOWN in two cases: no owner responds within popTimeout, or no replica remembers whether the write
+// was applied.
 func (s *session) tryKey(ctx context.Context, c *blockedCommand, key string, take redis.Change) bool {
 	if ctx.Err() != nil {
 		return true

@@ -78,14 +78,14 @@ func (r *Replica) forgetDeletes(records []kv.Record) {
 
 // Younger reports whether this process may have missed or forgotten a request that was sent first so long ago,
 // because it was started, became a member of a group or forgot requests since. Then it proves nothing that it does
-// not remember this one. A request may be on its way for long (requestDelay), but not for longer than there is a
+// not remember this one. A request may be on its way for long (RequestDelay), but not for longer than there is a
 // ring.
 func (r *Replica) Younger(age time.Duration) bool {
 	came := r.Promises.RemembersSince.Load()
 	if came == 0 && r.Founder.Load() || mutant.NewcomersWitness.On() {
 		return false
 	}
-	return r.Steady().Sub(r.Began)-time.Duration(came) < cmp.Or(age, RequestMemory)+requestDelay
+	return r.Steady().Sub(r.Began)-time.Duration(came) < cmp.Or(age, RequestMemory)+RequestDelay
 }
 
 // Strained returns why the store serves worse than those of other processes could, nil if it does not.

@@ -37,6 +37,9 @@ func (r *Replica) Remember(records []kv.Record) {
 		if rec := &records[i]; rec.Request != (kv.RequestID{}) && !mutant.RequestsLeft.On() {
 			r.Requests().Add(rec.Request, rec.Version)
 		}
+		if records[i].History != "" {
+			r.Requests().Outcomes.Add(&records[i])
+		}
 	}
 }
 
@@ -79,7 +82,7 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 		}
 		if wants[i].Request != (kv.RequestID{}) {
 			f.Given, _ = r.Requests().Find(wants[i].Request)
-			f.Young = r.Younger(wants[i].Age)
+			f.Young, f.Trace = r.Younger(wants[i].Age), r.trace(&wants[i])
 		}
 		rec, ok, err := r.Store.GetAt(at, wants[i].Key)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 // is full. The latches are here because they, too, are for writes only: most processes of a million see none.
 type requests struct {
 	Underway Underway
+	Outcomes outcomeLog
 	shards   [requestShards]requestShard
 	latches  [requestShards]env.Latch
 }
@@ -189,5 +190,6 @@ const (
 	// RequestMemory is for how long after it was sent first a request may come again. For as long after a node has
 	// become the owner of a range, a request that is new to it may have been sent to another owner before.
 	RequestMemory = time.Minute
-	requestDelay  = 10 * time.Second // how long a request may be on its way, also with a process that stands still
+	// RequestDelay is how long a message can be in flight, including the time for which a server hangs.
+	RequestDelay = 10 * time.Second
 )

@@ -147,6 +147,7 @@ func (w *write) decide(latest kv.Record) error {
 		w.record = latest
 		return err
 	}
+	s.replica.Requests().Outcomes.Add(&latest)
 	w.was, latest = latest, s.replica.Lapsed(latest)
 	w.record = kv.Record{Place: w.place, Key: w.Key, Tombstone: w.Kind == kv.OpDelete, Request: w.Request, History: latest.History, Manifest: w.Kind == kv.OpManifest}
 	w.answer = kv.Outcome{Request: w.Request, Existed: latest.Exists()}
@@ -210,7 +211,14 @@ func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
 		return true, nil
 	}
 	v, seen := w.server.replica.Requests().Find(w.Request)
+	given := w.oldestGiven(v)
+	if lost := latest.History.Lost(); w.traced == notTraced && (lost && w.Retry || !given.IsZero() && (lost || w.Conditional())) {
+		w.traced = w.trace(&latest, given)
+	}
 	switch {
+	case w.traced == tracedDone:
+		w.answer = *w.original
+		return true, nil
 	case seen && v.IsZero() && !mutant.HistoryForgotten.On(): // the client was told that the request did not take effect
 		return false, w.refusedBefore(&latest)
 	case !w.Conditional():
@@ -222,11 +230,14 @@ func (w *write) tookEffect(latest kv.Record) (known bool, err error) {
 			w.answer = kv.Outcome{Version: v, Existed: latest.Exists()} // another plain write has overwritten it
 			return true, nil
 		}
+	case w.traced == tracedNone && w.discarded(v, given):
+		w.server.replica.Requests().Forget(w.Request, v)
+		return false, nil
 	case !seen, v.Newer(latest.Version): // no record has that version
 		seen = w.elsewhere(latest)
 	}
 	// The request has a version that is not in this chain: it was in another one, which this one has replaced.
-	if (seen || w.Retry && latest.History.Lost()) && !mutant.HistoryForgotten.On() {
+	if (seen || w.Retry && w.traced == tracedGap) && !mutant.HistoryForgotten.On() {
 		return false, fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrForgotten)
 	}
 	return false, nil

@@ -92,6 +92,8 @@ type write struct {
 	chain    int         // position among the writes of its key in one call of storeLocally, from 1
 	fenced   bool        // this write keeps plain writes of the key from beginning
 	turn     int32       // Latch.Begun when this write began; -1: another plain write may have come between was and record
+	traced   traced
+	original *kv.Outcome // of the request, if a trace has found it
 	round
 }
 
@@ -240,11 +242,14 @@ func (b *batch) recall(writes []write) []write {
 	return b.each(writes, func(w *write) error { return w.remembered(need) })
 }
 
-// repeated reports whether another owner may have given the request of a write a version. It is false for conditional
-// operations: the History of the key's record tells what became of them.
+// repeated reports whether another owner may have assigned a version to the request of a write, so that the other
+// replicas must be asked. A conditional write rarely needs that, because the key's history records its outcome.
 func (w *write) repeated() bool {
-	if w.e.Since == 0 && (!w.Retry || w.server.replica.Promises.RemembersSince.Load() == 0) || w.Conditional() || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
+	if w.e.Since == 0 && (!w.Retry || w.server.replica.Promises.RemembersSince.Load() == 0) || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
 		return false
+	}
+	if w.Conditional() {
+		return w.overtaken()
 	}
 	if v, known := w.server.replica.Requests().Find(w.Request); known && !v.IsZero() {
 		return !w.e.Gave(v)

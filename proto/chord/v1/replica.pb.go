@@ -74,8 +74,7 @@ func (x *Title) GetOwner() []byte {
 	return nil
 }
 
-// Member identifies a replica. A server that loses its data counts as a new replica, so a Member holds both the
-// server's ID and a generation ID. See node.Member.
+// Member identifies a replica: a server and one lifetime of its data. See node.Member.
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"` // the server's lowest virtual node ID; empty matches any server
@@ -136,8 +135,7 @@ func (x *Member) GetAddr() string {
 	return ""
 }
 
-// Deed is the election state that a replica stores durably for one key range, like an acceptor's state in Paxos. See
-// node.Promise.
+// Deed is a replica's durable promise for a key range. See node.Promise.
 type Deed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Arc           *Arc                   `protobuf:"bytes,1,opt,name=arc,proto3" json:"arc,omitempty"`
@@ -335,18 +333,15 @@ func (x *Holding) GetSummary() *Summary {
 }
 
 type GrantResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Member   *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"` // the responding replica
-	Last     uint64                 `protobuf:"fixed64,2,opt,name=last,proto3" json:"last,omitempty"`   // time of the newest version that it has assigned or seen
-	Holdings []*Holding             `protobuf:"bytes,3,rep,name=holdings,proto3" json:"holdings,omitempty"`
-	Leaving  bool                   `protobuf:"varint,4,opt,name=leaving,proto3" json:"leaving,omitempty"`   // it is waiting for other servers to take over its data
-	Joining  bool                   `protobuf:"varint,5,opt,name=joining,proto3" json:"joining,omitempty"`   // it is still joining the ring
-	Strained bool                   `protobuf:"varint,6,opt,name=strained,proto3" json:"strained,omitempty"` // its store is full or slow
-	// How long it keeps tombstones; the highest int64 means forever. Set only if the request has no key ranges, and never
-	// by older versions.
-	TombstoneGraceNs int64 `protobuf:"varint,7,opt,name=tombstone_grace_ns,json=tombstoneGraceNs,proto3" json:"tombstone_grace_ns,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Member        *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"` // the responding replica
+	Last          uint64                 `protobuf:"fixed64,2,opt,name=last,proto3" json:"last,omitempty"`   // time of the newest version that it has assigned or seen
+	Holdings      []*Holding             `protobuf:"bytes,3,rep,name=holdings,proto3" json:"holdings,omitempty"`
+	Leaving       bool                   `protobuf:"varint,4,opt,name=leaving,proto3" json:"leaving,omitempty"`   // it is waiting for other servers to take over its data
+	Joining       bool                   `protobuf:"varint,5,opt,name=joining,proto3" json:"joining,omitempty"`   // it is still joining the ring
+	Strained      bool                   `protobuf:"varint,6,opt,name=strained,proto3" json:"strained,omitempty"` // its store is full or slow
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GrantResponse) Reset() {
@@ -419,13 +414,6 @@ func (x *GrantResponse) GetStrained() bool {
 		return x.Strained
 	}
 	return false
-}
-
-func (x *GrantResponse) GetTombstoneGraceNs() int64 {
-	if x != nil {
-		return x.TombstoneGraceNs
-	}
-	return 0
 }
 
 type SettleRequest struct {
@@ -519,11 +507,12 @@ func (*SettleResponse) Descriptor() ([]byte, []int) {
 type Want struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Have          *Version               `protobuf:"bytes,2,opt,name=have,proto3" json:"have,omitempty"`                 // the version that the caller already has
-	Bare          bool                   `protobuf:"varint,3,opt,name=bare,proto3" json:"bare,omitempty"`                // return only the version
-	Request       []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`           // request ID of a write to look for: 16 bytes or empty
-	AgeMs         uint32                 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // if that request is a retry, the time since its first attempt
-	Clock         uint64                 `protobuf:"fixed64,7,opt,name=clock,proto3" json:"clock,omitempty"`             // version time at which the owner will judge whether the record has expired, or 0
+	Have          *Version               `protobuf:"bytes,2,opt,name=have,proto3" json:"have,omitempty"`                            // the version that the caller already has
+	Bare          bool                   `protobuf:"varint,3,opt,name=bare,proto3" json:"bare,omitempty"`                           // return only the version
+	Request       []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`                      // request ID of a write to look for: 16 bytes or empty
+	AgeMs         uint32                 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`            // if that request is a retry, the time since its first attempt
+	Clock         uint64                 `protobuf:"fixed64,7,opt,name=clock,proto3" json:"clock,omitempty"`                        // version time at which the owner will judge whether the record has expired, or 0
+	TraceFrom     *Version               `protobuf:"bytes,8,opt,name=trace_from,json=traceFrom,proto3" json:"trace_from,omitempty"` // search for the request among the write with this version and the writes before it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,20 +589,28 @@ func (x *Want) GetClock() uint64 {
 	return 0
 }
 
+func (x *Want) GetTraceFrom() *Version {
+	if x != nil {
+		return x.TraceFrom
+	}
+	return nil
+}
+
 type Found struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Version *Version               `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"` // unset if the key does not exist
 	Record  *Record                `protobuf:"bytes,2,opt,name=record,proto3" json:"record,omitempty"`   // unset if version equals Want.have, or if Want.bare is set
 	Given   *Version               `protobuf:"bytes,5,opt,name=given,proto3" json:"given,omitempty"`     // version assigned to Want.request; unset if the replica does not know it
-	// The ballot of the owner with which the replica's records are in sync. It is encoded as the epoch (8 bytes) and the
-	// node ID (20 bytes), big-endian. The field is empty if the replica has voted in a newer election, or if the replica
-	// set is being changed.
+	// Ballot of the owner whose records the replica holds: epoch (8 bytes) and node (20), big-endian. Empty if a newer
+	// ballot was promised or the replica set is not settled.
 	Title   []byte `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
 	Members uint32 `protobuf:"varint,4,opt,name=members,proto3" json:"members,omitempty"` // with title: size of the replica set
 	Young   bool   `protobuf:"varint,6,opt,name=young,proto3" json:"young,omitempty"`     // the replica restarted after the request was first sent, so not knowing the request proves nothing
-	// True if the replica is serving clients, so bulk transfers should slow down. The field is set only in the first item
-	// of a reply.
-	Busy          bool `protobuf:"varint,8,opt,name=busy,proto3" json:"busy,omitempty"`
+	// Set on the first item of a reply: the replica is serving clients, so bulk transfers should slow down.
+	Busy bool `protobuf:"varint,8,opt,name=busy,proto3" json:"busy,omitempty"`
+	// The response to Want.trace_from: one outcome, encoded like Record.history. It is either the outcome of the request,
+	// or has no request ID and holds the version at which the search stopped.
+	Trace         []byte `protobuf:"bytes,9,opt,name=trace,proto3" json:"trace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -695,6 +692,13 @@ func (x *Found) GetBusy() bool {
 		return x.Busy
 	}
 	return false
+}
+
+func (x *Found) GetTrace() []byte {
+	if x != nil {
+		return x.Trace
+	}
+	return nil
 }
 
 type DigestRequest struct {
@@ -839,8 +843,8 @@ func (x *DigestResponse) GetSummaries() []*Summary {
 
 type OutlineRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The key ranges, in a compact encoding with one entry per range. A range that consists of all IDs with a common
-	// prefix is encoded as a 1 bit followed by that prefix. An entry of 0 stands for the next range in the "arcs" field.
+	// One entry per key range: the number of a node in the binary tree over the ring, which is a 1 bit followed by the
+	// range's ID prefix, or 0 to take the next entry of arcs.
 	Blocks        []uint64 `protobuf:"varint,1,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`
 	Arcs          []*Arc   `protobuf:"bytes,2,rep,name=arcs,proto3" json:"arcs,omitempty"`
 	Bits          uint32   `protobuf:"varint,3,opt,name=bits,proto3" json:"bits,omitempty"`       // a range is split along a tree with 2^bits children per node; 2 or 4
@@ -909,8 +913,7 @@ func (x *OutlineRequest) GetRecords() uint32 {
 
 type OutlineResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One entry per key range. The entry is twice the number of hashes for that range. Its lowest bit is set if the
-	// hashes cover subranges instead of single records.
+	// Per range: twice its number of hashes, plus 1 if they are subrange hashes rather than record hashes.
 	Counts        []uint32 `protobuf:"varint,1,rep,packed,name=counts,proto3" json:"counts,omitempty"`
 	Hashes        []uint64 `protobuf:"fixed64,2,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // the hashes of all ranges, concatenated
 	unknownFields protoimpl.UnknownFields
@@ -1188,8 +1191,8 @@ func (x *Entry) GetVersion() *Version {
 type ListResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Entries []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // fewer than limit means that the range is exhausted
-	// The replica's election state for the first part of the listed range, which ends at deed.arc.through. If deed.filled
-	// is not set, the listing of that part may be incomplete.
+	// The replica's promise for the first part of the range, up to deed.arc.through. Unless deed.filled is set, entries
+	// may be missing there.
 	Deed          *Deed `protobuf:"bytes,2,opt,name=deed,proto3" json:"deed,omitempty"`
 	Owned         bool  `protobuf:"varint,3,opt,name=owned,proto3" json:"owned,omitempty"` // the promise's ballot is known to have won ownership of that part
 	unknownFields protoimpl.UnknownFields
@@ -1247,24 +1250,20 @@ func (x *ListResponse) GetOwned() bool {
 	return false
 }
 
-// ReplicaCall is one request to a replica. The request stores records, reads keys, or confirms that the caller still
-// owns some key ranges.
+// ReplicaCall stores records, reads keys or confirms key ranges.
 type ReplicaCall struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Seq     uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
 	Records []*Record              `protobuf:"bytes,2,rep,name=records,proto3" json:"records,omitempty"`
 	Wants   []*Want                `protobuf:"bytes,3,rep,name=wants,proto3" json:"wants,omitempty"`
-	// Identifies the target replica (see Member) and the owner's ballot (see Title). The encoding is the server ID (20
-	// bytes), the generation ID (8), the epoch (8) and the node ID (20), big-endian. An empty field means that any
-	// replica may respond, and that the request carries no ballot.
+	// The target replica and the owner's ballot, as in Member and Title: process (20 bytes), birth (8), epoch (8) and
+	// node (20), big-endian. Empty means any replica and no ballot.
 	Terms []byte `protobuf:"bytes,6,opt,name=terms,proto3" json:"terms,omitempty"`
-	// Set only while the owner brings a replica in sync. The list has one version per record. Each record replaces the
-	// stored record that has the listed version, even if the stored record is newer. If a record has no version of its
-	// own, the stored record is removed instead.
+	// One version per record when the owner fills a new replica. Each record replaces that version, even a newer one, and
+	// a record without a version only removes it.
 	Replaces []*Version `protobuf:"bytes,5,rep,name=replaces,proto3" json:"replaces,omitempty"`
-	// If this field is set, the call asks whether the replica still recognizes the owners of these key ranges, and
-	// carries no records or keys. Each entry holds the owner's epoch (8 bytes), the owner's node ID (20) and both ends of
-	// the range (20 each), big-endian.
+	// Instead of records and wants: asks whether the replica still accepts the owners of these ranges. Each entry holds
+	// the owner's epoch (8 bytes) and node (20) and both ends of the range (20 each), big-endian.
 	Ranges        [][]byte `protobuf:"bytes,7,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1532,26 +1531,27 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x04arcs\x18\x03 \x03(\v2\r.chord.v1.ArcR\x04arcs\"Z\n" +
 	"\aHolding\x12\"\n" +
 	"\x04deed\x18\x01 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12+\n" +
-	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xfa\x01\n" +
+	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xcc\x01\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +
 	"\bholdings\x18\x03 \x03(\v2\x11.chord.v1.HoldingR\bholdings\x12\x18\n" +
 	"\aleaving\x18\x04 \x01(\bR\aleaving\x12\x18\n" +
 	"\ajoining\x18\x05 \x01(\bR\ajoining\x12\x1a\n" +
-	"\bstrained\x18\x06 \x01(\bR\bstrained\x12,\n" +
-	"\x12tombstone_grace_ns\x18\a \x01(\x03R\x10tombstoneGraceNs\"W\n" +
+	"\bstrained\x18\x06 \x01(\bR\bstrained\"W\n" +
 	"\rSettleRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12$\n" +
 	"\x05deeds\x18\x02 \x03(\v2\x0e.chord.v1.DeedR\x05deeds\"\x10\n" +
-	"\x0eSettleResponse\"\x9a\x01\n" +
+	"\x0eSettleResponse\"\xcc\x01\n" +
 	"\x04Want\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12%\n" +
 	"\x04have\x18\x02 \x01(\v2\x11.chord.v1.VersionR\x04have\x12\x12\n" +
 	"\x04bare\x18\x03 \x01(\bR\x04bare\x12\x18\n" +
 	"\arequest\x18\x05 \x01(\fR\arequest\x12\x15\n" +
 	"\x06age_ms\x18\x06 \x01(\rR\x05ageMs\x12\x14\n" +
-	"\x05clock\x18\a \x01(\x06R\x05clock\"\xe1\x01\n" +
+	"\x05clock\x18\a \x01(\x06R\x05clock\x120\n" +
+	"\n" +
+	"trace_from\x18\b \x01(\v2\x11.chord.v1.VersionR\ttraceFrom\"\xf7\x01\n" +
 	"\x05Found\x12+\n" +
 	"\aversion\x18\x01 \x01(\v2\x11.chord.v1.VersionR\aversion\x12(\n" +
 	"\x06record\x18\x02 \x01(\v2\x10.chord.v1.RecordR\x06record\x12'\n" +
@@ -1559,7 +1559,8 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x05title\x18\x03 \x01(\fR\x05title\x12\x18\n" +
 	"\amembers\x18\x04 \x01(\rR\amembers\x12\x14\n" +
 	"\x05young\x18\x06 \x01(\bR\x05young\x12\x12\n" +
-	"\x04busy\x18\b \x01(\bR\x04busy\"2\n" +
+	"\x04busy\x18\b \x01(\bR\x04busy\x12\x14\n" +
+	"\x05trace\x18\t \x01(\fR\x05trace\"2\n" +
 	"\rDigestRequest\x12!\n" +
 	"\x04arcs\x18\x01 \x03(\v2\r.chord.v1.ArcR\x04arcs\"3\n" +
 	"\aSummary\x12\x14\n" +
@@ -1679,45 +1680,46 @@ var file_chord_v1_replica_proto_depIdxs = []int32{
 	1,  // 13: chord.v1.SettleRequest.to:type_name -> chord.v1.Member
 	2,  // 14: chord.v1.SettleRequest.deeds:type_name -> chord.v1.Deed
 	25, // 15: chord.v1.Want.have:type_name -> chord.v1.Version
-	25, // 16: chord.v1.Found.version:type_name -> chord.v1.Version
-	26, // 17: chord.v1.Found.record:type_name -> chord.v1.Record
-	25, // 18: chord.v1.Found.given:type_name -> chord.v1.Version
-	24, // 19: chord.v1.DigestRequest.arcs:type_name -> chord.v1.Arc
-	11, // 20: chord.v1.DigestResponse.summaries:type_name -> chord.v1.Summary
-	24, // 21: chord.v1.OutlineRequest.arcs:type_name -> chord.v1.Arc
-	24, // 22: chord.v1.NameRequest.arcs:type_name -> chord.v1.Arc
-	18, // 23: chord.v1.NameResponse.entries:type_name -> chord.v1.Entry
-	24, // 24: chord.v1.ListRequest.arc:type_name -> chord.v1.Arc
-	25, // 25: chord.v1.Entry.version:type_name -> chord.v1.Version
-	18, // 26: chord.v1.ListResponse.entries:type_name -> chord.v1.Entry
-	2,  // 27: chord.v1.ListResponse.deed:type_name -> chord.v1.Deed
-	26, // 28: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
-	8,  // 29: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
-	25, // 30: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
-	25, // 31: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
-	9,  // 32: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
-	27, // 33: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
-	20, // 34: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
-	21, // 35: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
-	3,  // 36: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
-	6,  // 37: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
-	10, // 38: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
-	13, // 39: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
-	15, // 40: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
-	17, // 41: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
-	22, // 42: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
-	5,  // 43: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
-	7,  // 44: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
-	12, // 45: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
-	14, // 46: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
-	16, // 47: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
-	19, // 48: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
-	23, // 49: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
-	43, // [43:50] is the sub-list for method output_type
-	36, // [36:43] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	25, // 16: chord.v1.Want.trace_from:type_name -> chord.v1.Version
+	25, // 17: chord.v1.Found.version:type_name -> chord.v1.Version
+	26, // 18: chord.v1.Found.record:type_name -> chord.v1.Record
+	25, // 19: chord.v1.Found.given:type_name -> chord.v1.Version
+	24, // 20: chord.v1.DigestRequest.arcs:type_name -> chord.v1.Arc
+	11, // 21: chord.v1.DigestResponse.summaries:type_name -> chord.v1.Summary
+	24, // 22: chord.v1.OutlineRequest.arcs:type_name -> chord.v1.Arc
+	24, // 23: chord.v1.NameRequest.arcs:type_name -> chord.v1.Arc
+	18, // 24: chord.v1.NameResponse.entries:type_name -> chord.v1.Entry
+	24, // 25: chord.v1.ListRequest.arc:type_name -> chord.v1.Arc
+	25, // 26: chord.v1.Entry.version:type_name -> chord.v1.Version
+	18, // 27: chord.v1.ListResponse.entries:type_name -> chord.v1.Entry
+	2,  // 28: chord.v1.ListResponse.deed:type_name -> chord.v1.Deed
+	26, // 29: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
+	8,  // 30: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
+	25, // 31: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
+	25, // 32: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
+	9,  // 33: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
+	27, // 34: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
+	20, // 35: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
+	21, // 36: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
+	3,  // 37: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
+	6,  // 38: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
+	10, // 39: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
+	13, // 40: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
+	15, // 41: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
+	17, // 42: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
+	22, // 43: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
+	5,  // 44: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
+	7,  // 45: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
+	12, // 46: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
+	14, // 47: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
+	16, // 48: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
+	19, // 49: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
+	23, // 50: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
+	44, // [44:51] is the sub-list for method output_type
+	37, // [37:44] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_replica_proto_init() }

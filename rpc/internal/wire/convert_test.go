@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/kv"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
@@ -209,11 +210,11 @@ func TestConvertRoundTrip(t *testing.T) {
 		stores := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Seq: 1, Terms: Terms{node.Member{Process: g.id(), Birth: 5}, g.ballot()}, Records: records})
 		check("records", stores.Records, records, stores.Err)
 
-		wants := []node.Want{{Key: g.bytes(3), Have: g.version()}, {Key: g.bytes(1)}, {Key: g.bytes(2), Bare: true, Request: node.RequestID{1}, Age: time.Second, Clock: 7}}
+		wants := []node.Want{{Key: g.bytes(3), Have: g.version()}, {Key: g.bytes(1)}, {Key: g.bytes(2), Bare: true, Request: node.RequestID{1}, Age: time.Second, Clock: 7, TraceFrom: g.version()}}
 		reads := crossed(t, new(chordv1.ReplicaBatch), &ReplicaCall{Seq: 2, Wants: wants})
 		check("wants", reads.Wants, wants, reads.Err)
 
-		found := []node.Found{{}, {Version: g.version(), Title: g.ballot(), Members: 3, Young: true, Busy: true}, {Version: records[0].Version, Record: records[0]}}
+		found := []node.Found{{}, {Version: g.version(), Title: g.ballot(), Members: 3, Young: true, Busy: true, Trace: node.History("").With(kv.Outcome{Number: 1})}, {Version: records[0].Version, Record: records[0]}}
 		answers := crossed(t, new(chordv1.ReplicaBatchReply), &ReplicaReply{Seq: 1, Found: found})
 		check("found", answers.Found, found, answers.Err)
 

@@ -92,7 +92,8 @@ func appendWant(b []byte, field protowire.Number, w *node.Want) []byte {
 	b = appendBool(b, 3, w.Bare)
 	b = appendBytes(b, 5, requestToProto(&w.Request))
 	b = appendUint(b, 6, uint64(ageToProto(w.Age)))
-	return end(appendFixed(b, 7, w.Clock), at)
+	b = appendFixed(b, 7, w.Clock)
+	return end(appendVersion(b, 8, w.TraceFrom), at)
 }
 
 func readWant(message []byte, w *node.Want) (err error) {
@@ -111,6 +112,8 @@ func readWant(message []byte, w *node.Want) (err error) {
 			w.Age = time.Duration(uint32(f.uint)) * time.Millisecond
 		case 7:
 			w.Clock = f.uint
+		case 8:
+			w.TraceFrom, err = readVersion(f.bytes)
 		}
 	}
 	return cmp.Or(f.err, err, checkWireKey("wants.key", w.Key))
@@ -130,7 +133,8 @@ func appendFound(b []byte, field protowire.Number, found *node.Found) []byte {
 	b = appendUint(b, 4, uint64(found.Members))
 	b = appendVersion(b, 5, found.Given)
 	b = appendBool(b, 6, found.Young)
-	return end(appendBool(b, 8, found.Busy), at)
+	b = appendBool(b, 8, found.Busy)
+	return end(appendBytes(b, 9, []byte(found.Trace)), at)
 }
 
 func readFound(message []byte, found *node.Found) (err error) {
@@ -153,6 +157,10 @@ func readFound(message []byte, found *node.Found) (err error) {
 			found.Young = f.uint != 0
 		case 8:
 			found.Busy = f.uint != 0
+		case 9:
+			if found.Trace = node.History(f.bytes); found.Trace.Check() != nil {
+				err = BadField("found.trace", "must be a write history, but is %d other bytes", len(f.bytes))
+			}
 		}
 	}
 	return cmp.Or(f.err, err)

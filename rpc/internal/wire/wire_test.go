@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/kv"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
@@ -142,12 +143,12 @@ func TestWireOfReplicas(t *testing.T) {
 		alone(c, "apply response", size, err, &ReplicaReply{Versions: versions})
 		c.value("apply response", gotVersions, versions)
 
-		wants := []node.Want{{Key: g.bytes(3), Have: g.version()}, {Key: g.bytes(1)}, {Key: g.bytes(2), Bare: true, Request: node.RequestID{1}, Age: time.Minute, Clock: 7}}
+		wants := []node.Want{{Key: g.bytes(3), Have: g.version()}, {Key: g.bytes(1)}, {Key: g.bytes(2), Bare: true, Request: node.RequestID{1}, Age: time.Minute, Clock: 7, TraceFrom: g.version()}}
 		gotWants, size, err := w.FetchRequest(wants)
 		alone(c, "fetch request", size, err, &ReplicaCall{Wants: wants})
 		c.value("fetch request", gotWants, wants)
 
-		found := []node.Found{{}, {Version: g.version(), Title: node.Ballot{Epoch: maxEpoch}, Members: 5, Young: true, Busy: true, Given: g.version()}, {Version: records[0].Version, Record: records[0]}}
+		found := []node.Found{{}, {Version: g.version(), Title: node.Ballot{Epoch: maxEpoch}, Members: 5, Young: true, Busy: true, Given: g.version(), Trace: node.History("").With(kv.Outcome{Version: g.version()})}, {Version: records[0].Version, Record: records[0]}}
 		gotFound, size, err := w.FetchResponse(found)
 		alone(c, "fetch response", size, err, &ReplicaReply{Found: found})
 		c.value("fetch response", gotFound, found)

@@ -1,0 +1,26 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/chordkv/chord/node/internal/hlc"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// SentAfter returns a version that is older than any version that an owner can have assigned to a retried request.
+// The argument is the request's kv.Op.Age. If the age is unknown, SentAfter returns the zero version.
+func (r *Replica) SentAfter(age time.Duration) kv.Version {
+	now, since := r.Clock.Wall(), hlc.SpanOf(age+RequestDelay+2*r.Config.MaxClockAhead)
+	if age <= 0 || since > now || r.Clock.Known(r.Runtime.Now()) != nil {
+		return kv.Version{}
+	}
+	return kv.Version{Time: now - since}
+}
+
+// trace answers kv.Want.TraceFrom.
+func (r *Replica) trace(w *kv.Want) kv.History {
+	if w.TraceFrom.IsZero() || w.Request == (kv.RequestID{}) {
+		return ""
+	}
+	return kv.History("").With(r.Requests().Outcomes.Trace(w.Key, w.Request, w.TraceFrom, r.SentAfter(w.Age)))
+}

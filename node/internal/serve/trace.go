@@ -1,0 +1,125 @@
+package serve
+
+import (
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/node/internal/hlc"
+	"github.com/chordkv/chord/node/internal/replica"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// The history in a record covers only the key's last 16 writes. If the retry of a write is not among them, the owner
+// traces the key's earlier writes through the outcome logs of the replicas, until it either finds the request or
+// reaches a write that certainly preceded the request. See docs/decisions/0009-conditional-operations.md.
+
+// traced is what a trace has found out about a request. The result stays valid while the write is evaluated again,
+// because no other attempt of the request can run in the meantime.
+type traced uint8
+
+const (
+	notTraced  traced = iota
+	tracedGap         // no replica knows all the writes since the first attempt
+	tracedNone        // none of the writes that the latest record was built on belongs to the request
+	tracedDone        // the request has been applied, and write.original is its outcome
+)
+
+// oldestGiven returns the oldest version that any owner is known to have assigned to the request, or zero. The argument
+// is the version that this server remembers.
+func (w *write) oldestGiven(own kv.Version) kv.Version {
+	if w.past != nil && !w.past.given.IsZero() && (own.IsZero() || own.Newer(w.past.given)) {
+		return w.past.given
+	}
+	return own
+}
+
+// discarded reports whether an election has discarded the earlier attempts of a request that a trace did not find. The
+// request can then be evaluated again. own and oldest are the argument and the result of oldestGiven.
+func (w *write) discarded(own, oldest kv.Version) bool {
+	recent := replica.RequestMemory
+	if grace := w.server.Config.TombstoneGrace; grace > 0 {
+		recent = min(recent, grace/2) // or the key's history may have been purged with a tombstone
+	}
+	return !w.e.Gave(own) && (oldest.IsZero() || oldest.Time+hlc.SpanOf(recent) > w.server.replica.Clock.Wall())
+}
+
+// trace searches the writes that precede the history of the latest record for the request. given is the result of
+// oldestGiven.
+func (w *write) trace(latest *kv.Record, given kv.Version) traced {
+	if !latest.History.Lost() {
+		return tracedNone
+	}
+	s, age := w.server, w.Age
+	if !w.Retry {
+		age = time.Millisecond // this message is the first attempt
+	}
+	floor := s.replica.SentAfter(age)
+	if !given.IsZero() && !given.Newer(floor) {
+		floor = kv.Version{Time: given.Time - 1}
+	}
+	if w.If == kv.IfVersion && w.Version.Newer(floor) {
+		floor = w.Version // the write can only have replaced this version
+	}
+	at := kv.Outcome{Version: latest.Version}
+	if latest.History.Len() > 0 {
+		at.Version = latest.History.At(0).Version
+	}
+	finished := func() bool { return at.Request == w.Request || !at.Version.Newer(floor) }
+	for range s.Config.MaxAttempts {
+		if at = s.replica.Requests().Outcomes.Trace(w.Key, w.Request, at.Version, floor); finished() {
+			break
+		}
+		gap := at
+		if at = w.traceAtReplicas(gap.Version); finished() || at == gap {
+			break
+		}
+	}
+	switch {
+	case at.Request == w.Request:
+		w.original = &at
+		return tracedDone
+	case finished():
+		return tracedNone
+	}
+	return tracedGap
+}
+
+// traceAtReplicas asks the other replicas to continue a trace from a version, and returns the first result that gets
+// further. A replica of an earlier release returns no result.
+func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
+	s, result := w.server, kv.Outcome{Version: from}
+	others := slices.DeleteFunc(slices.Clone(w.e.Group[1:]), func(m kv.Member) bool { return s.Suspected(kv.RefOf(m)) })
+	if len(others) == 0 {
+		return result
+	}
+	ballot, want := w.e.Ballot, kv.Want{Key: w.Key, Bare: true, Request: w.Request, Age: w.Age, TraceFrom: from}
+	traces := make([]kv.History, len(others))
+	s.Runtime.Gather(len(others), func(i int) error {
+		found, err := s.replica.FetchFrom(others[i], ballot, []kv.Want{want})
+		if err == nil {
+			traces[i] = found[0].Trace
+		}
+		return err
+	}, nil, func(i int, _ error) (enough bool) {
+		if traces[i].Len() == 0 {
+			return false
+		}
+		o := traces[i].At(0)
+		if enough = o.Request == want.Request || from.Newer(o.Version); enough {
+			result = o
+		}
+		return enough
+	})
+	return result
+}
+
+// overtaken reports whether a conditional write may have been delayed for any length of time, in the socket of this
+// server while it hung. Another owner may then have applied a later attempt, which has dropped out of the history
+// since.
+func (w *write) overtaken() bool {
+	if w.If == kv.IfVersion || w.server.replica.Clock.Wall() >= w.e.Since+hlc.SpanOf(replica.RequestDelay) {
+		return false
+	}
+	latest, _, err := w.server.replica.Stored(w.place, w.Key)
+	return err != nil || latest.History.Lost()
+}
