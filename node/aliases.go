@@ -259,8 +259,10 @@ const (
 const (
 	// Forever is a special value for Op.TTL that clears a key's expiry.
 	Forever = kv.Forever
-	// MaxTTL is the longest finite TTL.
+	// MaxTTL is the longest finite Op.TTL. Use Op.Expires for a later expiry.
 	MaxTTL = kv.MaxTTL
+	// MaxExpires is the latest Op.Expires: the last millisecond of the year 9999 UTC.
+	MaxExpires = kv.MaxExpires
 	// LongestKey is the highest value to which Config.MaxKeyBytes can be set.
 	LongestKey = kv.LongestKey
 	// LongestValue is the highest value to which Config.MaxValueBytes can be set.

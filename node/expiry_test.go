@@ -3,6 +3,7 @@ package node_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -397,7 +398,7 @@ func TestTTLLimits(t *testing.T) {
 			{Kind: node.OpPut, TTL: node.MaxTTL + 1},
 			{Kind: node.OpPut, TTL: time.Second, Expires: 1},
 			{Kind: node.OpPut, Expires: -1},
-			{Kind: node.OpPut, Expires: time.Now().Add(node.MaxTTL + time.Second).UnixMilli()},
+			{Kind: node.OpPut, Expires: node.MaxExpires + 1},
 			{Kind: node.OpPut, Expires: 1<<63 - 1},
 			{Kind: node.OpTouch},
 			{Kind: node.OpGet, TTL: time.Second},
@@ -415,6 +416,14 @@ func TestTTLLimits(t *testing.T) {
 		time.Sleep(wait)
 		if r := c.do(p, get("k", node.LevelQuorum)); r.Expires != longest.Expires || r.Left > node.MaxTTL-wait || r.Left < node.MaxTTL-wait-time.Hour {
 			t.Errorf("got %+v", r)
+		}
+		c.do(p, node.Op{Kind: node.OpPut, Key: key, Expires: node.MaxExpires})
+		if r := c.do(p, get("k", node.LevelQuorum)); r.Expires != node.MaxExpires || r.Left != node.MaxTTL {
+			t.Errorf("the latest expiry: got %+v", r)
+		}
+		_, err := p.Do(c.t.Context(), node.Op{Kind: node.OpPut, Key: key, Expires: -7})
+		if want := "expiry time must be positive, but is -7"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("a negative expiry: got %v, want %q", err, want)
 		}
 		// What is to expire at a time that is over has expired.
 		c.do(p, node.Op{Kind: node.OpPut, Key: key, Value: []byte("v"), Expires: 1})

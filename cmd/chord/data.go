@@ -372,6 +372,9 @@ func opResult(key []byte, r node.Result) opJSON {
 	out.Key, out.KeyBase64 = format.TextOrBase64(key)
 	if out.Expires = format.ExpiryText(r.Expires); r.Left > 0 {
 		left := r.Left.Milliseconds()
+		if r.Left == node.MaxTTL {
+			left = r.Expires - time.Now().UnixMilli()
+		}
 		out.TTL = &left
 	}
 	return out

@@ -140,6 +140,9 @@ func (a *app) ttl(ctx context.Context, key []byte) error {
 			}{out, r.Expires == 0})
 		case r.Expires == 0:
 			_, err = fmt.Fprintln(a.Stdout, forever)
+		case r.Left == node.MaxTTL: // the TTL may not fit in a time.Duration
+			s := (r.Expires - time.Now().UnixMilli()) / 1000
+			_, err = fmt.Fprintf(a.Stdout, "%dh%dm%ds\n", s/3600, s/60%60, s%60)
 		default:
 			_, err = fmt.Fprintln(a.Stdout, r.Left.Round(time.Millisecond))
 		}

@@ -46,7 +46,15 @@ func (e expiry) op() (ttl time.Duration, expires int64) {
 }
 
 // longTTL describes the commands that set an expiry.
-const longTTL = "a TTL above 100 years is accepted but shortened to 100 years, which `TTL` and `EXPIRETIME` then report"
+const longTTL = "an expiry after the year 9999 is rejected"
+
+// storedExpiry returns the expiry of a value that was read.
+func storedExpiry(r *node.Result, now int64) expiry {
+	if r.Expires-now >= node.MaxTTL.Milliseconds() { // too far away for r.Left
+		return expiry{at: r.Expires}
+	}
+	return expiry{in: r.Left, at: r.Expires}
+}
 
 // scale is the unit and origin of a time argument.
 type scale struct {
@@ -73,19 +81,22 @@ func parseExpiry(name string, arg []byte, s scale) (expiry, error) {
 	return s.expiry(name, n)
 }
 
-// expiry converts a time argument. A time beyond [node.MaxTTL] is shortened, not refused, because applications use such
-// times to mean "never" and Redis accepts them.
+// expiry converts a time argument. A TTL above [node.MaxTTL] becomes an absolute time, by this server's clock.
 func (s scale) expiry(name string, n int64) (expiry, error) {
 	per, now := s.unit.Milliseconds(), time.Now().UnixMilli()
 	if n > math.MaxInt64/per || n < math.MinInt64/per || !s.since && n*per > math.MaxInt64-now {
 		return expiry{}, badExpiry(name)
 	}
 	n *= per
-	switch most := node.MaxTTL.Milliseconds(); {
-	case s.since && n <= now+most:
-		return expiry{at: max(n, 1)}, nil // 0 would be never
-	case s.since, n > most:
-		return expiry{in: node.MaxTTL}, nil
+	at := n
+	if !s.since {
+		at += now
+	}
+	switch {
+	case at > node.MaxExpires:
+		return expiry{}, badExpiry(name) + ": the key would expire after the year 9999; use an earlier time, or no TTL"
+	case s.since, n > node.MaxTTL.Milliseconds():
+		return expiry{at: max(at, 1)}, nil // 0 would be never
 	case n <= 0:
 		return expiry{in: -1}, nil
 	}

@@ -114,7 +114,7 @@ func quickSetFor(name string, s scale) func([][]byte) (node.Op, Answer) {
 		if err != nil {
 			return node.Op{}, nil
 		}
-		return node.Op{Kind: node.OpPut, Value: args[2], TTL: e.in}, answerSet
+		return node.Op{Kind: node.OpPut, Value: args[2], TTL: e.in, Expires: e.at}, answerSet
 	}
 }
 

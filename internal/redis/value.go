@@ -66,7 +66,7 @@ func (v *Value) Load(b Backing, r *node.Result, now int64) {
 	*v = Value{backing: b, stored: r, now: now}
 	if r.Found {
 		v.found, v.form, v.flags, v.bytes, v.size, v.chunked = true, r.Form, r.Flags, r.Value, r.Size, r.Manifest
-		v.expiry = expiry{in: r.Left, at: r.Expires}
+		v.expiry = storedExpiry(r, now)
 	}
 }
 

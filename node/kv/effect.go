@@ -83,6 +83,7 @@ func (r *Result) Show(now time.Time, newest *Record, bare bool) {
 		r.Value = newest.Value
 	}
 	if r.Expires != 0 {
-		r.Left = max(time.Duration(r.Expires-now.UnixMilli()), 1) * time.Millisecond // not 0, because the value has not expired yet
+		left := max(r.Expires-now.UnixMilli(), 1) // not 0, because the value has not expired yet
+		r.Left = time.Duration(min(left, MaxTTL.Milliseconds())) * time.Millisecond
 	}
 }

@@ -12,8 +12,12 @@ import (
 // otherwise keep the key's existing expiry, such as an increment.
 const Forever time.Duration = -1
 
-// MaxTTL is the longest finite TTL.
+// MaxTTL is the longest finite Op.TTL. Use Op.Expires for a later expiry.
 const MaxTTL = 100 * 365 * 24 * time.Hour
+
+// MaxExpires is the latest Op.Expires: the last millisecond of the year 9999 UTC. Exported files write expiry times in
+// RFC 3339, which has no later years.
+const MaxExpires int64 = 253402300799999
 
 // Expiring reports whether the operation sets an expiry, that is, whether o.TTL or o.Expires is not zero.
 func (o *Op) Expiring() bool { return o.TTL != 0 || o.Expires != 0 }
@@ -35,7 +39,8 @@ func (o *Op) Expiry(v Version) int64 {
 }
 
 // CheckExpiry validates o.TTL and o.Expires. If either is invalid, it returns an error that wraps ErrInvalid.
-func (o *Op) CheckExpiry(now time.Time) error {
+// The result does not depend on the argument, which is the current time.
+func (o *Op) CheckExpiry(time.Time) error {
 	switch {
 	case o.Kind == OpTouch && !o.Expiring():
 		return fmt.Errorf("%w: touch requires a TTL", ErrInvalid)
@@ -45,14 +50,16 @@ func (o *Op) CheckExpiry(now time.Time) error {
 		return fmt.Errorf("%w: %v does not accept a TTL", ErrInvalid, o.Kind)
 	case o.TTL != 0 && o.Expires != 0:
 		return fmt.Errorf("%w: set either a TTL or an expiry time, not both", ErrInvalid)
-	case o.TTL < Forever || o.Expires < 0:
+	case o.Expires < 0:
+		return fmt.Errorf("%w: the expiry time must be positive, but is %d", ErrInvalid, o.Expires)
+	case o.TTL < Forever:
 		return fmt.Errorf("%w: the TTL must be positive, but is %v", ErrInvalid, o.TTL)
 	case o.TTL > 0 && o.TTL < time.Millisecond:
 		return fmt.Errorf("%w: the TTL must be at least 1ms, but is %v", ErrInvalid, o.TTL)
 	case o.TTL > MaxTTL:
 		return fmt.Errorf("%w: TTL %v exceeds the maximum of %v", ErrInvalid, o.TTL, MaxTTL)
-	case o.Expires > now.Add(MaxTTL).UnixMilli():
-		return fmt.Errorf("%w: expiry time %d is more than %v in the future", ErrInvalid, o.Expires, MaxTTL)
+	case o.Expires > MaxExpires:
+		return fmt.Errorf("%w: the expiry time %d (in Unix milliseconds) is after the year 9999", ErrInvalid, o.Expires)
 	}
 	return nil
 }

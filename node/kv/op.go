@@ -155,7 +155,7 @@ type Result struct {
 	// even if the value has already expired; see Result.Expired. A write sets this field if the write specified Op.TTL
 	// or Op.Expires.
 	Expires int64
-	Left    time.Duration // for get, the remaining TTL
+	Left    time.Duration // for get, the remaining TTL, or MaxTTL if the TTL is longer
 	Acks    int           // number of replicas, the owner included, that responded to the read or stored the write
 
 	Flags    uint64 // for get, the flags stored with the value

@@ -5,27 +5,6 @@ import (
 	"strings"
 )
 
-// farAway is the difference that Chord caps a TTL at 100 years.
-var farAway = &Difference{
-	Reason: "a key expires after 100 years at the latest",
-	Is: func(c Command, got, want string) bool {
-		const never = "9223372036854775807"
-		switch name := c.name(); {
-		case strings.HasSuffix(name, "TTL"), strings.HasSuffix(name, "EXPIRETIME"), name == "EXEC":
-			return sameNumbers(got, want, func(g, w int64) bool {
-				const years = 99 * 365 * 24 * 3600 // allow for time that has passed since the TTL was set
-				return g >= years && w > g
-			})
-		case strings.Contains(name, "EXPIRE"): // the cap moves with the clock, so a second capped TTL is greater
-			return strings.Contains(c.Text, never) && strings.Contains(strings.ToUpper(c.Text), " GT")
-		}
-		return false
-	},
-}
-
-// respDocumented lists the differences from Redis that docs/redis.md describes.
-var respDocumented = []*Difference{farAway}
-
 // shorter covers nondeterminism in memcached itself: whether it pads a number with spaces depends on its other
 // activity.
 var shorter = &Difference{

@@ -19,7 +19,6 @@ func RESP(version int) Protocol {
 		Read:       readRESP,
 		Plain:      inOrder,
 		Same:       sameClock,
-		Documented: respDocumented,
 	}
 }
 

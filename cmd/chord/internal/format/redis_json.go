@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -298,14 +297,17 @@ func (r *redisJSON) readMetadata(e *Entry, members map[string]jsontext.Value) (e
 	case err != nil:
 		return err
 	case at >= 0:
-		e.Expires = max(int64(at*1000), 1)
+		e.Expires = max(wholeMillis(at), 1)
 	case ttl >= 0:
-		e.Expires = r.o.now.Add(time.Duration(ttl * float64(time.Second))).UnixMilli()
+		e.Expires = r.o.now.UnixMilli() + wholeMillis(ttl)
 	case ttl == gone:
 		e.Expires = 1
 	}
 	return nil
 }
+
+// wholeMillis converts seconds to milliseconds. A number that would overflow becomes one that the ring rejects.
+func wholeMillis(seconds float64) int64 { return int64(min(seconds*1000, 1<<62)) }
 
 // What TTL answers for a key that does not expire, and for one that has.
 const never, gone = -1.0, -2.0

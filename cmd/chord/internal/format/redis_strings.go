@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
@@ -207,7 +206,7 @@ func (c *redisCommands) expire(name string, args [][]byte) error {
 		return err
 	}
 	// Package redis takes no TTL beyond the ring's limit. The entry keeps the real one, which the ring then rejects.
-	at := strconv.FormatInt(min(deadline, time.Now().Add(node.MaxTTL).UnixMilli()), 10)
+	at := strconv.FormatInt(min(deadline, node.MaxExpires), 10)
 	for _, condition := range args[2:] {
 		applied, _, err := simulate(k, "PEXPIREAT", "", at, string(condition))
 		if err != nil {
