@@ -37,6 +37,7 @@ type fakeRing struct {
 	epoch    uint64                          // of titles
 	protocol uint32                          // that all speak; 0: the newest
 	writes   map[node.RequestID]node.Version // the answers already given
+	unmarked bool                            // listings do not mark tombstones, as in earlier releases
 	clock    uint64
 	applied  map[string]int // writes that took effect, by key
 	forwards int            // operations that a process handed to another
@@ -412,8 +413,15 @@ func (p *fakeProcess) List(_ context.Context, m *chordv1.ListRequest) (*chordv1.
 		}
 	}
 	slices.SortFunc(entries, func(a, b *chordv1.Entry) int { return offset(a.Key).Compare(offset(b.Key)) })
+	entries = entries[:min(len(entries), int(m.Limit))]
+	var tombstones []bool
+	for _, e := range entries {
+		if !p.ring.unmarked {
+			tombstones = append(tombstones, p.data[string(e.Key)].Tombstone)
+		}
+	}
 	promise, owned := p.promise(arc)
-	return &chordv1.ListResponse{Entries: entries[:min(len(entries), int(m.Limit))], Deed: promise, Owned: owned}, nil
+	return &chordv1.ListResponse{Entries: entries, Tombstones: tombstones, Deed: promise, Owned: owned}, nil
 }
 
 // promise returns by which title the process keeps the beginning of an arc.

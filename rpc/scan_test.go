@@ -359,3 +359,44 @@ func TestScanOfSomeKeys(t *testing.T) {
 		}
 	})
 }
+
+// A scan reads a deleted key only if the servers do not mark tombstones, or if the tombstone is not on a majority.
+func TestScanSkipsDeletedKeys(t *testing.T) {
+	for _, unmarked := range []bool{false, true} {
+		bubble(t, func(t *testing.T) {
+			r := newFakeRing(t, 3)
+			c := r.client(nil)
+			keys := keysIn(ring.FullArc(), fill(t, c, 100))
+			live, doubtful := keys[40:45], keys[45:50]
+			r.set(func() {
+				r.unmarked = unmarked
+				for i, k := range keys {
+					for j, p := range r.group(ring.Hash(k)) {
+						switch tombstone := (node.Record{Key: k, Version: node.Version{Time: 1 << 20}, Tombstone: true}); {
+						case i < 40 || i >= 50:
+							p.data[string(k)] = tombstone
+						case i >= 45: // each replica has another tombstone
+							tombstone.Version.Origin = uint64(j)
+							p.data[string(k)] = tombstone
+						}
+					}
+				}
+			})
+			var got scanned
+			var read [][]byte
+			only := func(key []byte) bool {
+				read = append(read, key)
+				return true
+			}
+			if err := got.collect(t, c, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Page: 10, Only: only}); err != nil {
+				t.Fatal(err)
+			}
+			sameKeys(t, got.keys, live)
+			if !unmarked {
+				sameKeys(t, read, slices.Concat(live, doubtful))
+			} else if len(read) != 100 {
+				t.Errorf("%d keys were read, want all 100", len(read))
+			}
+		})
+	}
+}

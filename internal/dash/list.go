@@ -91,11 +91,17 @@ func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit i
 		}
 		return false
 	}
+	passed := func(c node.Cursor) error { // meet is not called for deleted keys
+		if looking.Err() == nil {
+			last = slices.Clone(c.Key)
+		}
+		return nil
+	}
 	cursor := node.Cursor{}
 	if len(after) > 0 {
 		cursor.Key = after
 	}
-	err := client.Scan(looking, ring.FullArc(), cursor, rpc.ScanOptions{Only: meet}, func(node.Record) error { return nil })
+	err := client.Scan(looking, ring.FullArc(), cursor, rpc.ScanOptions{Only: meet, Passed: passed}, func(node.Record) error { return nil })
 	if err != nil && looking.Err() == nil {
 		return listAnswer{}, err
 	}

@@ -96,6 +96,10 @@ type Entry struct {
 	Key     []byte
 	Version Version
 	Hash    uint64 // the record's contribution to Summary.Hash; set only by Store.List
+	// Tombstone is true if the record is a tombstone, and Expires is Record.Expires. Only Store.List sets these fields.
+	// Between servers, they are not transmitted. A client receives Tombstone in a Listing.
+	Tombstone bool
+	Expires   int64
 }
 
 // Want is a request to read one key from a replica; see Peers.Fetch.

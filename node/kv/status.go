@@ -59,7 +59,7 @@ type Stored struct {
 // replica set. Those listings must all refer to the same election (ballot), and at least one of them must have the
 // Owned field set.
 type Listing struct {
-	Entries []Entry // as returned by Peers.List
+	Entries []Entry // as returned by Peers.List, and with Entry.Tombstone
 
 	// Deed is the replica's election state for the first part of the listed key range. Deed.Arc shows which keys the
 	// state applies to. Deed.Filled is zero if the replica's data for those keys may be incomplete, because the replica

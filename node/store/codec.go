@@ -152,10 +152,9 @@ func (h head) leased() bool { return h.expires != 0 && !h.tombstone }
 
 func headOf(r *kv.Record) head { return head{r.Version, r.Tombstone, r.Expires} }
 
-// decodeVersion checks a disk value and returns its version. The error wraps kv.ErrCorrupt.
-func decodeVersion(diskKey, raw []byte) (kv.Version, error) {
-	h, err := decodeHead(diskKey, raw)
-	return h.version, err
+// entry returns the record as List reports it. The entry keeps key.
+func (h head) entry(at ring.ID, key []byte) kv.Entry {
+	return kv.Entry{Place: at, Key: key, Version: h.version, Hash: EntryHash(key, h.version), Tombstone: h.tombstone, Expires: h.expires}
 }
 
 // decodeHead checks a disk value and returns its head. The error wraps kv.ErrCorrupt.

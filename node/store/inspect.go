@@ -134,7 +134,7 @@ func (r *Inspection) readAll(ctx context.Context, p *Pebble, read *atomic.Int64)
 	}
 	var sum kv.Summary
 	var failed error
-	err = p.walk(it, lower, ring.ID{}.Prev(), func(ring.ID, []byte, kv.Version) bool {
+	err = p.walk(it, lower, ring.ID{}.Prev(), func(ring.ID, []byte, head) bool {
 		raw, err := it.ValueAndErr()
 		if err == nil {
 			err = r.add(it.Key(), raw, &sum)

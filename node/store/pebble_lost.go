@@ -139,7 +139,7 @@ func (p *Pebble) Refilled(arc ring.Arc) error {
 		return p.usable()
 	}
 	met, sound := p.lost.met.Load(), true
-	err := p.scan(place{id: s.first}, s.last, func(ring.ID, []byte, kv.Version) bool { return true }, func(d damage) {
+	err := p.scan(place{id: s.first}, s.last, func(ring.ID, []byte, head) bool { return true }, func(d damage) {
 		sound = false
 		if d.block {
 			p.tree.askSalvage(d)

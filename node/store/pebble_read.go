@@ -145,8 +145,8 @@ func (p *Pebble) List(arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, erro
 		if i > 0 {
 			at = place{id: part.first}
 		}
-		err := p.scan(at, part.last, func(id ring.ID, key []byte, v kv.Version) bool {
-			entries = append(entries, kv.Entry{Place: id, Key: bytes.Clone(key), Version: v, Hash: EntryHash(key, v)})
+		err := p.scan(at, part.last, func(id ring.ID, key []byte, h head) bool {
+			entries = append(entries, h.entry(id, bytes.Clone(key)))
 			return len(entries) < limit
 		}, p.exclude)
 		if err != nil {
@@ -198,9 +198,9 @@ func (r *edgeReader) add(in span, sum *kv.Summary) (err error) {
 	} else {
 		r.it.SetBounds(lower, upper)
 	}
-	return r.p.walk(r.it, lower, in.last, func(_ ring.ID, key []byte, v kv.Version) bool {
+	return r.p.walk(r.it, lower, in.last, func(_ ring.ID, key []byte, h head) bool {
 		sum.Count++
-		sum.Hash += EntryHash(key, v)
+		sum.Hash += EntryHash(key, h.version)
 		return true
 	}, r.p.exclude)
 }
@@ -239,7 +239,7 @@ func diskBounds(at place, last ring.ID) (lower, upper []byte) {
 
 // scan visits the sound records from a place on, up to the identifier last, until visit returns false, and where they
 // are corrupt. Keys are only valid during the visit.
-func (p *Pebble) scan(at place, last ring.ID, visit func(at ring.ID, key []byte, v kv.Version) bool, corrupt func(damage)) error {
+func (p *Pebble) scan(at place, last ring.ID, visit func(at ring.ID, key []byte, h head) bool, corrupt func(damage)) error {
 	if err := p.usable(); err != nil {
 		return err
 	}
@@ -262,7 +262,7 @@ func closeWalked(it *pebble.Iterator) error {
 
 // walk is scan with an iterator of which lower is the first key.
 func (p *Pebble) walk(
-	it *pebble.Iterator, lower []byte, last ring.ID, visit func(at ring.ID, key []byte, v kv.Version) bool, corrupt func(damage),
+	it *pebble.Iterator, lower []byte, last ring.ID, visit func(at ring.ID, key []byte, h head) bool, corrupt func(damage),
 ) error {
 	from := bytes.Clone(lower)
 	start, seen := placeIn(from), 0
@@ -270,7 +270,7 @@ func (p *Pebble) walk(
 		for ; ok; ok = it.Next() {
 			seen++
 			from = append(from[:0], it.Key()...)
-			v, err := p.iteratorVersion(it)
+			h, err := iteratorHead(it)
 			if isCorrupt(err) {
 				p.sawCorrupt(from, err)
 				corrupt(damageAt(from))
@@ -279,7 +279,7 @@ func (p *Pebble) walk(
 			if err != nil {
 				return err
 			}
-			if !visit(placeIn(from), userKey(from), v) {
+			if !visit(placeIn(from), userKey(from), h) {
 				return nil
 			}
 		}
@@ -304,12 +304,12 @@ func (p *Pebble) walk(
 	}
 }
 
-func (p *Pebble) iteratorVersion(it *pebble.Iterator) (kv.Version, error) {
+func iteratorHead(it *pebble.Iterator) (head, error) {
 	raw, err := it.ValueAndErr()
 	if err != nil {
-		return kv.Version{}, err
+		return head{}, err
 	}
-	return decodeVersion(it.Key(), raw)
+	return decodeHead(it.Key(), raw)
 }
 
 // gap returns the logarithm of the distance of two records, if they were spread over the circle.

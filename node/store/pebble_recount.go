@@ -93,10 +93,10 @@ func (p *Pebble) recount(prefix uint64) (recounted, error) {
 	}
 	var kids [16]kv.Summary
 	var unsound []damage
-	err = p.walk(it, lower, found.span.last, func(id ring.ID, key []byte, v kv.Version) bool {
+	err = p.walk(it, lower, found.span.last, func(id ring.ID, key []byte, h head) bool {
 		sum := &kids[at.digit(prefixOf(id))]
 		sum.Count++
-		sum.Hash += EntryHash(key, v)
+		sum.Hash += EntryHash(key, h.version)
 		return true
 	}, func(d damage) {
 		unsound = append(unsound, d)

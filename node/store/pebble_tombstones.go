@@ -191,11 +191,7 @@ func (p *Pebble) buildIndex() error {
 		return err
 	}
 	var failed error
-	err = p.walk(it, lower, ring.ID{}.Prev(), func(ring.ID, []byte, kv.Version) bool {
-		var h head
-		if h, failed = decodeHead(it.Key(), it.Value()); failed != nil {
-			return false // walk has found it sound
-		}
+	err = p.walk(it, lower, ring.ID{}.Prev(), func(_ ring.ID, _ []byte, h head) bool {
 		if entry := h.entryKey(it.Key()); entry != nil {
 			found.counted(entry, 1)
 			failed = b.Set(entry, nil, nil)

@@ -254,8 +254,8 @@ func (p *Pebble) eachMeta(lower, upper []byte, visit func(key, value []byte) err
 func (p *Pebble) buildTree() error {
 	began := time.Now()
 	var build treeBuilder
-	err := p.scan(place{}, ring.ID{}.Prev(), func(id ring.ID, key []byte, v kv.Version) bool {
-		build.add(deltaOf(id, key, kv.Version{}, v))
+	err := p.scan(place{}, ring.ID{}.Prev(), func(id ring.ID, key []byte, h head) bool {
+		build.add(deltaOf(id, key, kv.Version{}, h.version))
 		return true
 	}, p.missed) // whoever reads it next will have its leaf counted anew
 	if err != nil {

@@ -70,6 +70,26 @@ func indexError(s kv.Store) error {
 	return nil
 }
 
+func TestListMarksTombstones(t *testing.T) {
+	stores(t, func(t *testing.T, s kv.Store) {
+		expired := put("expired", "v", 1)
+		expired.Expires = 5
+		apply(t, s, tombstone("deleted", 1), put("live", "v", 1), expired)
+		if _, err := s.Expire(6, 1); err != nil {
+			t.Fatal(err)
+		}
+		entries, err := s.List(ring.FullArc(), kv.Cursor{}, 10)
+		if err != nil || len(entries) != 3 {
+			t.Fatalf("got %v, %v, want 3 entries", entries, err)
+		}
+		for _, e := range entries {
+			if key := string(e.Key); e.Tombstone != (key != "live") || (e.Expires == 5) != (key == "expired") {
+				t.Errorf("%s: tombstone %v, expiry %d", key, e.Tombstone, e.Expires)
+			}
+		}
+	})
+}
+
 func TestTombstones(t *testing.T) {
 	stores(t, func(t *testing.T, s kv.Store) {
 		apply(t, s, tombstone("c", 3), put("v", "v", 1), tombstone("a", 1), tombstone("b", 2), tombstone("d", 4))

@@ -2,7 +2,8 @@ package door
 
 import (
 	"context"
-	"errors"
+	"fmt"
+	"time"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -13,30 +14,39 @@ import (
 // under this prefix, and so are the keys of Redis databases 1 to 15.
 const Reserved = "\x00chord."
 
-const clearBatch = 512
+// clearTimeout limits the deletion of one page of keys. It is also how long a flush may delay a shutdown.
+const clearTimeout = 30 * time.Second
 
-// Clear deletes every key for which the match callback returns true. Clear is not atomic, so keys that are written
-// while it runs may survive.
+// errStopping ends a flush that would delay a shutdown for too long.
+var errStopping = fmt.Errorf("%w: the server is shutting down", rpc.ErrClosed)
+
+// Clear deletes every key for which the match callback returns true. The callback may also be called for keys that are
+// already deleted. Clear is not atomic, so keys that are written while it runs may survive.
+//
+// The time that Clear takes grows with the number of keys, so ctx need not have a deadline. Clear fails by itself if it
+// makes no progress for 30 seconds.
 func (k *Keys) Clear(ctx context.Context, match func(key []byte) bool) error {
+	began := time.Now()
 	var batch []node.Op
-	remove := func() error {
+	collect := func(key []byte) bool {
+		if !node.IsJournal(key) && match(key) {
+			batch = append(batch, node.Op{Kind: node.OpDelete, Key: key})
+		}
+		return false // the scan need not read a key that is about to be deleted
+	}
+	remove := func(node.Cursor) error {
+		if stopping(ctx) && time.Since(began) > clearTimeout {
+			return errStopping
+		}
+		ctx, cancel := context.WithTimeout(ctx, clearTimeout)
+		defer cancel()
 		for _, a := range k.DoAll(ctx, batch) {
-			if a.Err != nil && !errors.Is(a.Err, node.ErrCondition) {
+			if a.Err != nil {
 				return a.Err
 			}
 		}
-		batch = batch[:0]
+		batch = nil
 		return nil
 	}
-	err := k.Scan(ctx, ring.Arc{}, node.Cursor{}, rpc.ScanOptions{Bare: true, Only: match}, func(r node.Record) error {
-		batch = append(batch, node.Op{Kind: node.OpDelete, Key: r.Key, If: node.IfPresent})
-		if len(batch) < clearBatch {
-			return nil
-		}
-		return remove()
-	})
-	if err != nil {
-		return err
-	}
-	return remove()
+	return k.Scan(ctx, ring.Arc{}, node.Cursor{}, rpc.ScanOptions{Only: collect, Passed: remove}, func(node.Record) error { return nil })
 }

@@ -35,8 +35,9 @@ type conn struct {
 	server  *Server
 	session Session
 	replies replies
-	account *quota.Account // in the budget for reads
-	began   time.Time      // start of the latest run
+	account *quota.Account  // in the budget for reads
+	base    context.Context // the parent of every command's context; see stopping
+	began   time.Time       // start of the latest run
 	stop    atomic.Bool
 
 	readNow func(fd uintptr) bool
@@ -51,6 +52,7 @@ type conn struct {
 
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{server: s, reads: minReads, account: s.cfg.Memory.reads.NewAccount()}
+	c.base = context.WithValue(c.account.Context(), serverKey{}, s)
 	c.socket.init(nc)
 	c.readNow = c.read
 	c.replies.init(&c.socket, s.cfg.Memory, s.cfg.Metrics)
@@ -238,7 +240,7 @@ func (c *conn) grow() error {
 // begin returns the context of a run that starts now.
 func (c *conn) begin() (context.Context, context.CancelFunc) {
 	c.began = time.Now()
-	return context.WithDeadline(c.account.Context(), c.began.Add(c.server.cfg.Timeout))
+	return context.WithDeadline(c.base, c.began.Add(c.server.cfg.Timeout))
 }
 
 // work executes the buffered commands. It reports whether the connection must be closed.

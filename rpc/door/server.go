@@ -95,6 +95,15 @@ func (s *Server) listen(l net.Listener) bool {
 	return !s.stopping
 }
 
+// serverKey is the context key of the Server that runs a command.
+type serverKey struct{}
+
+// stopping reports whether ctx belongs to a command of a Server that is shutting down.
+func stopping(ctx context.Context) bool {
+	s, ok := ctx.Value(serverKey{}).(*Server)
+	return ok && s.stopped()
+}
+
 func (s *Server) stopped() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,9 +11,6 @@ import (
 // version is that of the memcached whose commands these are.
 const version = "1.6.45"
 
-// clearTimeout is for flush_all, which goes through all keys.
-const clearTimeout = 30 * time.Second
-
 var serverCommands = []command{
 	{name: "flush_all", max: 2, differs: "Requires `chordd --allow-flush`. Keys written during the flush may survive.", read: readFlush},
 	{name: "stats", differs: "Supports the subcommands `settings`, `items`, `slabs`, `conns` and `reset`. The statistics cover only the server that you are connected to, and the item count is an estimate.", read: readStats},
@@ -76,7 +73,5 @@ func (s *session) clear(ctx context.Context) error {
 }
 
 func (d *Door) clear(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, clearTimeout)
-	defer cancel()
 	return d.keys.Clear(ctx, func(key []byte) bool { return !bytes.HasPrefix(key, []byte(door.Reserved)) })
 }

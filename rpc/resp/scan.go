@@ -61,9 +61,10 @@ var scanCommands = []command{
 }
 
 const (
-	scanTimeout = 30 * time.Second // for commands that go through all keys
+	scanTimeout = 30 * time.Second // for commands that read all keys
 	maxNames    = 32 << 20         // bytes of the keys in a reply
 	minSeen     = 1000             // keys that a page of SCAN looks at, if few are wanted
+	maxListings = 64               // requests that a page of SCAN spends on deleted keys and on empty key ranges
 )
 
 // errEnough ends a walk.
@@ -180,16 +181,25 @@ func scan(ctx context.Context, s *session, args [][]byte) {
 }
 
 // page scans from a cursor until count keys match like. It returns the names of those that have the given type, and the
-// next cursor, which is 0 at the end. Skipping a key is cheap, but a page also ends after many skipped keys.
+// next cursor, which is 0 at the end. Skipping a key is cheap, but a page also ends after many skipped or deleted keys.
 func (s *session) page(ctx context.Context, cursor uint64, count int, like func([]byte) bool, form string) (names [][]byte, next uint64, err error) {
 	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
-	seen, read, last := 0, 0, cursor
+	seen, read, listings, last := 0, 0, 0, cursor
 	wanted := func(key []byte) bool { return s.mine(key) && like(key) }
-	err = s.door.walk(ctx, from(placeOf(cursor)), min(count+1, 512), func(key []byte) bool {
+	opts := rpc.ScanOptions{Bare: true, Page: min(count+1, 512)}
+	opts.Only = func(key []byte) bool {
 		seen++
 		return seen > max(minSeen, count) || wanted(key)
-	}, func(r node.Record) error {
+	}
+	opts.Passed = func(c node.Cursor) error {
+		if listings++; listings < maxListings+seen/opts.Page || cursorOf(c.Place) == last {
+			return nil
+		}
+		next = cursorOf(c.Place)
+		return errEnough
+	}
+	err = s.door.keys.Scan(ctx, from(placeOf(cursor)), node.Cursor{}, opts, func(r node.Record) error {
 		at, ok := cursorOf(r.Place), wanted(r.Key)
 		if at != last && (read >= count || !ok) {
 			next = at
@@ -202,6 +212,9 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 		}
 		return nil
 	})
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
 	return names, next, err
 }
 
@@ -284,6 +297,9 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 	}
 	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
+	if ctx.Err() == nil {
+		ctx = context.WithoutCancel(ctx) // Clear continues for as long as it makes progress
+	}
 	var found atomic.Bool // a key to delete
 	err := s.door.keys.Clear(ctx, func(key []byte) bool {
 		if !wanted(key) {

@@ -21,6 +21,11 @@ func (o *Owner) ListKept(ctx context.Context, arc ring.Arc, from kv.Cursor, limi
 	if l.Entries, err = o.replica.List(ctx, arc, from, limit); err != nil {
 		return kv.Listing{}, err
 	}
+	for i := range l.Entries {
+		if e := &l.Entries[i]; o.replica.Early(&kv.Record{Tombstone: e.Tombstone, Expires: e.Expires}) {
+			e.Tombstone = false // a scan must not skip a key that this server expired prematurely
+		}
+	}
 	if l.Deed.Promised != l.Deed.Filled || slices.ContainsFunc(o.replica.Store.Lost(), func(lost ring.Arc) bool { return len(lost.Overlap(l.Deed.Arc)) > 0 }) {
 		l.Deed.Filled = kv.Ballot{}
 	}

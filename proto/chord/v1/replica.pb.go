@@ -74,7 +74,8 @@ func (x *Title) GetOwner() []byte {
 	return nil
 }
 
-// Member identifies a replica: a server and one lifetime of its data. See node.Member.
+// Member identifies a replica. A server that loses its data counts as a new replica, so a Member holds both the
+// server's ID and a generation ID. See node.Member.
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"` // the server's lowest virtual node ID; empty matches any server
@@ -135,7 +136,8 @@ func (x *Member) GetAddr() string {
 	return ""
 }
 
-// Deed is a replica's durable promise for a key range. See node.Promise.
+// Deed is the election state that a replica stores durably for one key range, like an acceptor's state in Paxos. See
+// node.Promise.
 type Deed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Arc           *Arc                   `protobuf:"bytes,1,opt,name=arc,proto3" json:"arc,omitempty"`
@@ -333,15 +335,18 @@ func (x *Holding) GetSummary() *Summary {
 }
 
 type GrantResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Member        *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"` // the responding replica
-	Last          uint64                 `protobuf:"fixed64,2,opt,name=last,proto3" json:"last,omitempty"`   // time of the newest version that it has assigned or seen
-	Holdings      []*Holding             `protobuf:"bytes,3,rep,name=holdings,proto3" json:"holdings,omitempty"`
-	Leaving       bool                   `protobuf:"varint,4,opt,name=leaving,proto3" json:"leaving,omitempty"`   // it is waiting for other servers to take over its data
-	Joining       bool                   `protobuf:"varint,5,opt,name=joining,proto3" json:"joining,omitempty"`   // it is still joining the ring
-	Strained      bool                   `protobuf:"varint,6,opt,name=strained,proto3" json:"strained,omitempty"` // its store is full or slow
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Member   *Member                `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"` // the responding replica
+	Last     uint64                 `protobuf:"fixed64,2,opt,name=last,proto3" json:"last,omitempty"`   // time of the newest version that it has assigned or seen
+	Holdings []*Holding             `protobuf:"bytes,3,rep,name=holdings,proto3" json:"holdings,omitempty"`
+	Leaving  bool                   `protobuf:"varint,4,opt,name=leaving,proto3" json:"leaving,omitempty"`   // it is waiting for other servers to take over its data
+	Joining  bool                   `protobuf:"varint,5,opt,name=joining,proto3" json:"joining,omitempty"`   // it is still joining the ring
+	Strained bool                   `protobuf:"varint,6,opt,name=strained,proto3" json:"strained,omitempty"` // its store is full or slow
+	// How long it keeps tombstones; the highest int64 means forever. Set only if the request has no key ranges, and never
+	// by older versions.
+	TombstoneGraceNs int64 `protobuf:"varint,7,opt,name=tombstone_grace_ns,json=tombstoneGraceNs,proto3" json:"tombstone_grace_ns,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GrantResponse) Reset() {
@@ -414,6 +419,13 @@ func (x *GrantResponse) GetStrained() bool {
 		return x.Strained
 	}
 	return false
+}
+
+func (x *GrantResponse) GetTombstoneGraceNs() int64 {
+	if x != nil {
+		return x.TombstoneGraceNs
+	}
+	return 0
 }
 
 type SettleRequest struct {
@@ -601,12 +613,14 @@ type Found struct {
 	Version *Version               `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"` // unset if the key does not exist
 	Record  *Record                `protobuf:"bytes,2,opt,name=record,proto3" json:"record,omitempty"`   // unset if version equals Want.have, or if Want.bare is set
 	Given   *Version               `protobuf:"bytes,5,opt,name=given,proto3" json:"given,omitempty"`     // version assigned to Want.request; unset if the replica does not know it
-	// Ballot of the owner whose records the replica holds: epoch (8 bytes) and node (20), big-endian. Empty if a newer
-	// ballot was promised or the replica set is not settled.
+	// The ballot of the owner with which the replica's records are in sync. It is encoded as the epoch (8 bytes) and the
+	// node ID (20 bytes), big-endian. The field is empty if the replica has voted in a newer election, or if the replica
+	// set is being changed.
 	Title   []byte `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
 	Members uint32 `protobuf:"varint,4,opt,name=members,proto3" json:"members,omitempty"` // with title: size of the replica set
 	Young   bool   `protobuf:"varint,6,opt,name=young,proto3" json:"young,omitempty"`     // the replica restarted after the request was first sent, so not knowing the request proves nothing
-	// Set on the first item of a reply: the replica is serving clients, so bulk transfers should slow down.
+	// True if the replica is serving clients, so bulk transfers should slow down. The field is set only in the first item
+	// of a reply.
 	Busy bool `protobuf:"varint,8,opt,name=busy,proto3" json:"busy,omitempty"`
 	// The response to Want.trace_from: one outcome, encoded like Record.history. It is either the outcome of the request,
 	// or has no request ID and holds the version at which the search stopped.
@@ -843,8 +857,8 @@ func (x *DigestResponse) GetSummaries() []*Summary {
 
 type OutlineRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One entry per key range: the number of a node in the binary tree over the ring, which is a 1 bit followed by the
-	// range's ID prefix, or 0 to take the next entry of arcs.
+	// The key ranges, in a compact encoding with one entry per range. A range that consists of all IDs with a common
+	// prefix is encoded as a 1 bit followed by that prefix. An entry of 0 stands for the next range in the "arcs" field.
 	Blocks        []uint64 `protobuf:"varint,1,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`
 	Arcs          []*Arc   `protobuf:"bytes,2,rep,name=arcs,proto3" json:"arcs,omitempty"`
 	Bits          uint32   `protobuf:"varint,3,opt,name=bits,proto3" json:"bits,omitempty"`       // a range is split along a tree with 2^bits children per node; 2 or 4
@@ -913,7 +927,8 @@ func (x *OutlineRequest) GetRecords() uint32 {
 
 type OutlineResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Per range: twice its number of hashes, plus 1 if they are subrange hashes rather than record hashes.
+	// One entry per key range. The entry is twice the number of hashes for that range. Its lowest bit is set if the
+	// hashes cover subranges instead of single records.
 	Counts        []uint32 `protobuf:"varint,1,rep,packed,name=counts,proto3" json:"counts,omitempty"`
 	Hashes        []uint64 `protobuf:"fixed64,2,rep,packed,name=hashes,proto3" json:"hashes,omitempty"` // the hashes of all ranges, concatenated
 	unknownFields protoimpl.UnknownFields
@@ -1191,10 +1206,12 @@ func (x *Entry) GetVersion() *Version {
 type ListResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Entries []*Entry               `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"` // fewer than limit means that the range is exhausted
-	// The replica's promise for the first part of the range, up to deed.arc.through. Unless deed.filled is set, entries
-	// may be missing there.
-	Deed          *Deed `protobuf:"bytes,2,opt,name=deed,proto3" json:"deed,omitempty"`
-	Owned         bool  `protobuf:"varint,3,opt,name=owned,proto3" json:"owned,omitempty"` // the promise's ballot is known to have won ownership of that part
+	// The replica's election state for the first part of the listed range, which ends at deed.arc.through. If deed.filled
+	// is not set, the listing of that part may be incomplete.
+	Deed  *Deed `protobuf:"bytes,2,opt,name=deed,proto3" json:"deed,omitempty"`
+	Owned bool  `protobuf:"varint,3,opt,name=owned,proto3" json:"owned,omitempty"` // the promise's ballot is known to have won ownership of that part
+	// For each entry, whether it is a tombstone. Servers of earlier releases leave this empty.
+	Tombstones    []bool `protobuf:"varint,4,rep,packed,name=tombstones,proto3" json:"tombstones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1250,20 +1267,31 @@ func (x *ListResponse) GetOwned() bool {
 	return false
 }
 
-// ReplicaCall stores records, reads keys or confirms key ranges.
+func (x *ListResponse) GetTombstones() []bool {
+	if x != nil {
+		return x.Tombstones
+	}
+	return nil
+}
+
+// ReplicaCall is one request to a replica. The request stores records, reads keys, or confirms that the caller still
+// owns some key ranges.
 type ReplicaCall struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Seq     uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
 	Records []*Record              `protobuf:"bytes,2,rep,name=records,proto3" json:"records,omitempty"`
 	Wants   []*Want                `protobuf:"bytes,3,rep,name=wants,proto3" json:"wants,omitempty"`
-	// The target replica and the owner's ballot, as in Member and Title: process (20 bytes), birth (8), epoch (8) and
-	// node (20), big-endian. Empty means any replica and no ballot.
+	// Identifies the target replica (see Member) and the owner's ballot (see Title). The encoding is the server ID (20
+	// bytes), the generation ID (8), the epoch (8) and the node ID (20), big-endian. An empty field means that any
+	// replica may respond, and that the request carries no ballot.
 	Terms []byte `protobuf:"bytes,6,opt,name=terms,proto3" json:"terms,omitempty"`
-	// One version per record when the owner fills a new replica. Each record replaces that version, even a newer one, and
-	// a record without a version only removes it.
+	// Set only while the owner brings a replica in sync. The list has one version per record. Each record replaces the
+	// stored record that has the listed version, even if the stored record is newer. If a record has no version of its
+	// own, the stored record is removed instead.
 	Replaces []*Version `protobuf:"bytes,5,rep,name=replaces,proto3" json:"replaces,omitempty"`
-	// Instead of records and wants: asks whether the replica still accepts the owners of these ranges. Each entry holds
-	// the owner's epoch (8 bytes) and node (20) and both ends of the range (20 each), big-endian.
+	// If this field is set, the call asks whether the replica still recognizes the owners of these key ranges, and
+	// carries no records or keys. Each entry holds the owner's epoch (8 bytes), the owner's node ID (20) and both ends of
+	// the range (20 each), big-endian.
 	Ranges        [][]byte `protobuf:"bytes,7,rep,name=ranges,proto3" json:"ranges,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1531,14 +1559,15 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x04arcs\x18\x03 \x03(\v2\r.chord.v1.ArcR\x04arcs\"Z\n" +
 	"\aHolding\x12\"\n" +
 	"\x04deed\x18\x01 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12+\n" +
-	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xcc\x01\n" +
+	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xfa\x01\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +
 	"\bholdings\x18\x03 \x03(\v2\x11.chord.v1.HoldingR\bholdings\x12\x18\n" +
 	"\aleaving\x18\x04 \x01(\bR\aleaving\x12\x18\n" +
 	"\ajoining\x18\x05 \x01(\bR\ajoining\x12\x1a\n" +
-	"\bstrained\x18\x06 \x01(\bR\bstrained\"W\n" +
+	"\bstrained\x18\x06 \x01(\bR\bstrained\x12,\n" +
+	"\x12tombstone_grace_ns\x18\a \x01(\x03R\x10tombstoneGraceNs\"W\n" +
 	"\rSettleRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12$\n" +
 	"\x05deeds\x18\x02 \x03(\v2\x0e.chord.v1.DeedR\x05deeds\"\x10\n" +
@@ -1589,11 +1618,14 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"F\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12+\n" +
-	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"s\n" +
+	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"\x93\x01\n" +
 	"\fListResponse\x12)\n" +
 	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\x12\"\n" +
 	"\x04deed\x18\x02 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12\x14\n" +
-	"\x05owned\x18\x03 \x01(\bR\x05owned\"\xce\x01\n" +
+	"\x05owned\x18\x03 \x01(\bR\x05owned\x12\x1e\n" +
+	"\n" +
+	"tombstones\x18\x04 \x03(\bR\n" +
+	"tombstones\"\xce\x01\n" +
 	"\vReplicaCall\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12*\n" +
 	"\arecords\x18\x02 \x03(\v2\x10.chord.v1.RecordR\arecords\x12$\n" +

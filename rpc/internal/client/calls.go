@@ -140,7 +140,13 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 		if err == nil && len(l.Entries) > limit {
 			err = wire.BadField("entries", "the list has %d entries, but at most %d were requested", len(l.Entries), limit)
 		}
+		if n := len(m.GetTombstones()); err == nil && n != 0 && n != len(l.Entries) {
+			err = wire.BadField("tombstones", "the list has %d items for %d entries", n, len(l.Entries))
+		}
 		if err == nil {
+			for i, tombstone := range m.GetTombstones() {
+				l.Entries[i].Tombstone = tombstone
+			}
 			l.Owned = m.GetOwned()
 			l.Deed, err = wire.PromiseFromProto("deed", m.GetDeed())
 		}

@@ -18,12 +18,17 @@ import (
 // ScanOptions configures Client.Scan. A zero field selects the default.
 type ScanOptions struct {
 	Level       node.Level            // consistency level for reading values; default node.LevelQuorum
-	Page        int                   // keys listed per request; default 512, at most 1024
+	Page        int                   // keys listed per request, or more where most keys are deleted; default 512, at most 1024
 	Concurrency int                   // values read concurrently and held in memory; default 64
 	Patience    time.Duration         // how long the scan may make no progress before it fails; default 30s
 	Bare        bool                  // omit the values
 	Only        func(key []byte) bool // selects the keys to return; default all
 	Progress    func(done float64)    // called after each page with the completed fraction of the range, from 0 to 1
+
+	// Passed is called after each page with the last key of that page, which may be a deleted key. A caller can use it to
+	// end a scan that finds nothing for a long time, and to resume from there. If Passed returns an error, Scan stops and
+	// returns that error unchanged.
+	Passed func(last node.Cursor) error
 }
 
 func (o ScanOptions) withDefaults() ScanOptions {
@@ -50,12 +55,12 @@ func (o ScanOptions) withDefaults() ScanOptions {
 //
 // Scan handles one key range at a time. It lists the keys on a majority of the range's replicas, all under the same
 // ballot. Together, these lists contain every key whose write was acknowledged. Scan merges the lists and then reads
-// the values as Get does.
+// the values as Get does. It does not read a key for which all lists show the same tombstone.
 func (c *Client) Scan(
 	ctx context.Context, arc ring.Arc, after node.Cursor, opts ScanOptions, fn func(r node.Record) error,
 ) error {
 	opts = opts.withDefaults()
-	s := &scan{c: c, arc: arc, opts: opts, fn: fn, pos: arc.After, start: time.Now()}
+	s := &scan{c: c, arc: arc, opts: opts, fn: fn, page: opts.Page, pos: arc.After, start: time.Now()}
 	hello, err := c.Hello(ctx)
 	if err != nil {
 		return s.failed(err)
@@ -88,6 +93,7 @@ type scan struct {
 	replicas int
 	start    time.Time
 
+	page  int     // how many keys the next request lists
 	pos   ring.ID // everything up to here is done; with after set, up to that key, whose place is the next one
 	after []byte
 	done  bool
@@ -145,6 +151,13 @@ func (s *scan) step(ctx context.Context) error {
 	if err := s.deliver(ctx, keys); err != nil {
 		return err
 	}
+	if len(keys) > 0 && s.opts.Passed != nil {
+		last := &keys[len(keys)-1]
+		if err := s.opts.Passed(node.Cursor{Place: last.id, Key: last.key}); err != nil {
+			return &scanStopped{err}
+		}
+	}
+	s.resize(keys)
 	if complete {
 		s.pos, s.after, s.done = through, nil, through == s.arc.Through
 		if through == piece.Through {
@@ -152,6 +165,19 @@ func (s *scan) step(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// resize chooses the size of the next page, so that it holds about ScanOptions.Page keys that are not deleted.
+func (s *scan) resize(keys []listed) {
+	live := 0
+	for i := range keys {
+		if !keys[i].deleted {
+			live++
+		}
+	}
+	if len(keys) > 0 {
+		s.page = min(s.opts.Page*len(keys)/max(live, 1), wire.MaxPage)
+	}
 }
 
 // piece is the part of the scan's arc from the position to the end of the owner's arc.
@@ -197,7 +223,7 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error)
 		}
 		asked = append(asked, addr)
 		tasks.Go(func() {
-			l, err := s.c.askList(ctx, addr, piece, node.Cursor{Key: s.after}, s.opts.Page)
+			l, err := s.c.askList(ctx, addr, piece, node.Cursor{Key: s.after}, s.page)
 			select {
 			case answers <- answer{l, err}:
 			case <-ctx.Done(): // the others were enough
@@ -250,40 +276,53 @@ func sameBallot(heard []node.Listing) (same []node.Listing) {
 type listed struct {
 	id  ring.ID
 	key []byte
+	// deleted is true if a majority of the replicas has the same tombstone. A tombstone on fewer replicas proves nothing,
+	// because a failover can still discard it.
+	deleted bool
+
+	version    node.Version // in the first listing that has the key
+	tombstones int          // listings that have a tombstone with that version
 }
 
 // merge returns the union of the listings, up to the point that all of them have reached. The result is complete if it
 // extends to the end of the range that their promises cover.
 func (s *scan) merge(pages []node.Listing) (keys []listed, through ring.ID, complete bool) {
 	through = pages[0].Deed.Arc.Through
-	var union []listed
+	union := make([]listed, 0, len(pages[0].Entries))
+	index := make(map[string]int, cap(union))
 	var horizon *listed // the first of the places where a page that is not its member's last ends
 	for _, page := range pages {
 		if end := page.Deed.Arc.Through; s.offset(end).Less(s.offset(through)) {
 			through = end
 		}
 		for _, e := range page.Entries {
-			union = append(union, listed{s.rule.Of(e.Key), e.Key})
+			i, ok := index[string(e.Key)]
+			if !ok {
+				i, index[string(e.Key)] = len(union), len(union)
+				union = append(union, listed{id: s.rule.Of(e.Key), key: e.Key, version: e.Version})
+			}
+			if k := &union[i]; e.Tombstone && e.Version == k.version {
+				k.tombstones++
+				k.deleted = k.tombstones == len(pages)
+			}
 		}
-		if len(page.Entries) >= s.opts.Page {
-			if last := union[len(union)-1]; horizon == nil || s.compare(last, *horizon) < 0 {
+		if n := len(page.Entries); n >= s.page {
+			if last := union[index[string(page.Entries[n-1].Key)]]; horizon == nil || s.compare(last, *horizon) < 0 {
 				horizon = &last
 			}
 		}
 	}
 	slices.SortFunc(union, s.compare)
+	end := s.offset(through)
 	for i, e := range union {
 		if horizon != nil && s.compare(e, *horizon) > 0 {
-			return keys, through, false
+			return union[:i], through, false
 		}
-		if s.offset(through).Less(s.offset(e.id)) {
-			return keys, through, true
-		}
-		if i == 0 || !bytes.Equal(e.key, union[i-1].key) {
-			keys = append(keys, e)
+		if end.Less(s.offset(e.id)) {
+			return union[:i], through, true
 		}
 	}
-	return keys, through, horizon == nil
+	return union, through, horizon == nil
 }
 
 // compare orders keys as a scan meets them: by place, and among those on one place as a store does.
@@ -301,29 +340,34 @@ func (s *scan) deliver(ctx context.Context, keys []listed) error {
 		node.Result
 		err error
 	}
-	answers := make([]chan answer, len(keys))
+	answers := make([]chan answer, len(keys)) // nil for a key that is not read
 	next := 0
 	read := func() {
+		for next < len(keys) && keys[next].deleted { // deleted keys must not use up the concurrency
+			next++
+		}
 		if next == len(keys) {
 			return
 		}
-		key, to := keys[next].key, make(chan answer, 1)
-		answers[next] = to
+		i := next
 		next++
-		if !s.opts.Only(key) || node.IsJournal(key) {
-			to <- answer{}
+		if !s.opts.Only(keys[i].key) || node.IsJournal(keys[i].key) {
 			return
 		}
+		answers[i] = make(chan answer, 1)
 		tasks.Go(func() {
-			r, err := s.c.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Level: s.opts.Level, Bare: s.opts.Bare})
-			to <- answer{r, err}
+			r, err := s.c.Do(ctx, node.Op{Kind: node.OpGet, Key: keys[i].key, Level: s.opts.Level, Bare: s.opts.Bare})
+			answers[i] <- answer{r, err}
 		})
 	}
 	for range s.opts.Concurrency {
 		read()
 	}
 	for i, k := range keys {
-		a := <-answers[i]
+		var a answer
+		if answers[i] != nil {
+			a = <-answers[i]
+		}
 		if a.err != nil {
 			return a.err
 		}
@@ -336,7 +380,9 @@ func (s *scan) deliver(ctx context.Context, keys []listed) error {
 			}
 		}
 		s.after, s.pos = k.key, k.id.Prev()
-		read()
+		if !k.deleted {
+			read()
+		}
 	}
 	return nil
 }

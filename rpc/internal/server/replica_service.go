@@ -130,5 +130,11 @@ func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chor
 	if err != nil {
 		return nil, err
 	}
-	return &chordv1.ListResponse{Entries: wire.EntriesToProto(l.Entries), Deed: wire.PromiseToProto(&l.Deed), Owned: l.Owned}, nil
+	tombstones := make([]bool, len(l.Entries))
+	for i := range l.Entries {
+		tombstones[i] = l.Entries[i].Tombstone
+	}
+	return &chordv1.ListResponse{
+		Entries: wire.EntriesToProto(l.Entries), Tombstones: tombstones, Deed: wire.PromiseToProto(&l.Deed), Owned: l.Owned,
+	}, nil
 }
