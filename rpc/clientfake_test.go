@@ -413,6 +413,16 @@ func (p *fakeProcess) List(_ context.Context, m *chordv1.ListRequest) (*chordv1.
 		}
 	}
 	slices.SortFunc(entries, func(a, b *chordv1.Entry) int { return offset(a.Key).Compare(offset(b.Key)) })
+	var omitted uint64
+	if m.Sparse && !p.ring.unmarked {
+		entries = slices.DeleteFunc(entries, func(e *chordv1.Entry) bool {
+			record := p.data[string(e.Key)]
+			if record.Tombstone {
+				omitted += record.Version.Time + record.Version.Origin
+			}
+			return record.Tombstone
+		})
+	}
 	entries = entries[:min(len(entries), int(m.Limit))]
 	var tombstones []bool
 	for _, e := range entries {
@@ -421,7 +431,7 @@ func (p *fakeProcess) List(_ context.Context, m *chordv1.ListRequest) (*chordv1.
 		}
 	}
 	promise, owned := p.promise(arc)
-	return &chordv1.ListResponse{Entries: entries, Tombstones: tombstones, Deed: promise, Owned: owned}, nil
+	return &chordv1.ListResponse{Entries: entries, Tombstones: tombstones, Omitted: omitted, Deed: promise, Owned: owned}, nil
 }
 
 // promise returns by which title the process keeps the beginning of an arc.

@@ -64,7 +64,7 @@ const (
 	scanTimeout = 30 * time.Second // for commands that read all keys
 	maxNames    = 32 << 20         // bytes of the keys in a reply
 	minSeen     = 1000             // keys that a page of SCAN looks at, if few are wanted
-	maxListings = 64               // requests that a page of SCAN spends on deleted keys and on empty key ranges
+	maxListings = 16               // requests that a page of SCAN spends on deleted keys
 )
 
 // errEnough ends a walk.

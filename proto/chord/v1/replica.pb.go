@@ -1092,10 +1092,13 @@ func (x *NameResponse) GetEntries() []*Entry {
 }
 
 type ListRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Arc           *Arc                   `protobuf:"bytes,1,opt,name=arc,proto3" json:"arc,omitempty"`
-	FromKey       []byte                 `protobuf:"bytes,2,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"` // list the keys after this one; empty starts at the beginning of the range
-	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Arc     *Arc                   `protobuf:"bytes,1,opt,name=arc,proto3" json:"arc,omitempty"`
+	FromKey []byte                 `protobuf:"bytes,2,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"` // list the keys after this one; empty starts at the beginning of the range
+	Limit   uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Asks the replica to omit tombstones. If it stops before it has found `limit` keys, the last entry is the last record
+	// that it has read, even if that is a tombstone. Servers of earlier releases ignore this field.
+	Sparse        bool `protobuf:"varint,4,opt,name=sparse,proto3" json:"sparse,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1149,6 +1152,13 @@ func (x *ListRequest) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListRequest) GetSparse() bool {
+	if x != nil {
+		return x.Sparse
+	}
+	return false
 }
 
 type Entry struct {
@@ -1212,6 +1222,8 @@ type ListResponse struct {
 	Owned bool  `protobuf:"varint,3,opt,name=owned,proto3" json:"owned,omitempty"` // the promise's ballot is known to have won ownership of that part
 	// For each entry, whether it is a tombstone. Servers of earlier releases leave this empty.
 	Tombstones    []bool `protobuf:"varint,4,rep,packed,name=tombstones,proto3" json:"tombstones,omitempty"`
+	Omitted       uint64 `protobuf:"fixed64,5,opt,name=omitted,proto3" json:"omitted,omitempty"` // for a sparse request, the sum of the hashes of the omitted tombstones
+	More          bool   `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`        // for a sparse request: the range may continue, even if there are fewer entries than the limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1272,6 +1284,20 @@ func (x *ListResponse) GetTombstones() []bool {
 		return x.Tombstones
 	}
 	return nil
+}
+
+func (x *ListResponse) GetOmitted() uint64 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
+}
+
+func (x *ListResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
 }
 
 // ReplicaCall is one request to a replica. The request stores records, reads keys, or confirms that the caller still
@@ -1611,21 +1637,24 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06counts\x18\x03 \x03(\rR\x06counts\x12\x16\n" +
 	"\x06hashes\x18\x04 \x03(\x06R\x06hashes\"9\n" +
 	"\fNameResponse\x12)\n" +
-	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"_\n" +
+	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\"w\n" +
 	"\vListRequest\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12\x19\n" +
 	"\bfrom_key\x18\x02 \x01(\fR\afromKey\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"F\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x16\n" +
+	"\x06sparse\x18\x04 \x01(\bR\x06sparse\"F\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12+\n" +
-	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"\x93\x01\n" +
+	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\"\xc1\x01\n" +
 	"\fListResponse\x12)\n" +
 	"\aentries\x18\x01 \x03(\v2\x0f.chord.v1.EntryR\aentries\x12\"\n" +
 	"\x04deed\x18\x02 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12\x14\n" +
 	"\x05owned\x18\x03 \x01(\bR\x05owned\x12\x1e\n" +
 	"\n" +
 	"tombstones\x18\x04 \x03(\bR\n" +
-	"tombstones\"\xce\x01\n" +
+	"tombstones\x12\x18\n" +
+	"\aomitted\x18\x05 \x01(\x06R\aomitted\x12\x12\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\"\xce\x01\n" +
 	"\vReplicaCall\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12*\n" +
 	"\arecords\x18\x02 \x03(\v2\x10.chord.v1.RecordR\arecords\x12$\n" +

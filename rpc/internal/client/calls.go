@@ -128,10 +128,18 @@ func (c *Client) askRoute(ctx context.Context, to ring.Ref, id ring.ID, avoid []
 	return step, err
 }
 
-// askList reads keys and versions of an arc that a process has stored, in ring order, and who keeps the start of it.
-func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from node.Cursor, limit int) (l node.Listing, err error) {
+// keyPage is a replica's response to a List request.
+type keyPage struct {
+	node.Listing
+	omitted uint64 // identifies the set of tombstones that the replica has left out
+	more    bool   // the key range may continue after the last entry
+}
+
+// askList reads a page of the keys that a server stores in a key range, with the server's election state. If sparse is
+// true, the server may omit tombstones.
+func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from node.Cursor, limit int, sparse bool) (l keyPage, err error) {
 	err = c.on(ctx, addr, func(ctx context.Context, s *server) error {
-		request := &chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit)}
+		request := &chordv1.ListRequest{Arc: wire.ArcToProto(arc), FromKey: from.Key, Limit: uint32(limit), Sparse: sparse}
 		m, err := link.Invoke(ctx, addr, chordv1.NewReplicaServiceClient(s.conn).List, request)
 		if err != nil {
 			return err
@@ -147,7 +155,8 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 			for i, tombstone := range m.GetTombstones() {
 				l.Entries[i].Tombstone = tombstone
 			}
-			l.Owned = m.GetOwned()
+			l.Owned, l.omitted = m.GetOwned(), m.GetOmitted()
+			l.more = len(l.Entries) == limit || m.GetMore() && len(l.Entries) > 0
 			l.Deed, err = wire.PromiseFromProto("deed", m.GetDeed())
 		}
 		if err != nil {

@@ -93,11 +93,13 @@ type scan struct {
 	replicas int
 	start    time.Time
 
-	page  int     // how many keys the next request lists
-	pos   ring.ID // everything up to here is done; with after set, up to that key, whose place is the next one
-	after []byte
-	done  bool
-	owner ring.View // of the next place; unset if it has to be looked up
+	sparse bool    // the next request asks the replicas to omit tombstones
+	dense  int     // how many more requests must not be sparse
+	page   int     // how many keys the next request lists
+	pos    ring.ID // everything up to here is done; with after set, up to that key, whose place is the next one
+	after  []byte
+	done   bool
+	owner  ring.View // of the next place; unset if it has to be looked up
 }
 
 func (s *scan) run(ctx context.Context) error {
@@ -147,6 +149,10 @@ func (s *scan) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if slices.ContainsFunc(pages, func(l keyPage) bool { return l.omitted != pages[0].omitted }) && s.sparse {
+		s.sparse, s.dense = false, densePages // a tombstone may be omitted only if all of the majority have it
+		return nil
+	}
 	keys, through, complete := s.merge(pages)
 	if err := s.deliver(ctx, keys); err != nil {
 		return err
@@ -157,7 +163,7 @@ func (s *scan) step(ctx context.Context) error {
 			return &scanStopped{err}
 		}
 	}
-	s.resize(keys)
+	s.resize(keys, pages[0].omitted != 0)
 	if complete {
 		s.pos, s.after, s.done = through, nil, through == s.arc.Through
 		if through == piece.Through {
@@ -167,15 +173,23 @@ func (s *scan) step(ctx context.Context) error {
 	return nil
 }
 
-// resize chooses the size of the next page, so that it holds about ScanOptions.Page keys that are not deleted.
-func (s *scan) resize(keys []listed) {
+// densePages is how many pages a scan lists with their tombstones after the replicas have omitted different ones.
+const densePages = 16
+
+// resize plans the next request, so that its page holds about ScanOptions.Page keys that are not deleted. The arguments
+// describe the last page.
+func (s *scan) resize(keys []listed, omitted bool) {
 	live := 0
 	for i := range keys {
 		if !keys[i].deleted {
 			live++
 		}
 	}
-	if len(keys) > 0 {
+	s.dense = max(s.dense-1, 0)
+	s.sparse = s.dense == 0 && (omitted || 2*live < len(keys))
+	if s.sparse {
+		s.page = s.opts.Page
+	} else if len(keys) > 0 {
 		s.page = min(s.opts.Page*len(keys)/max(live, 1), wire.MaxPage)
 	}
 }
@@ -206,13 +220,13 @@ func (s *scan) progress() float64 {
 
 // list returns the keys after the cursor from a majority of the replicas at the start of piece, all under one ballot.
 // It asks the replicas that the ring suggests, and any others that these name.
-func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error) {
+func (s *scan) list(ctx context.Context, piece ring.Arc) ([]keyPage, error) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type answer struct {
-		node.Listing
+		keyPage
 		err error
 	}
 	answers := make(chan answer)
@@ -223,7 +237,7 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error)
 		}
 		asked = append(asked, addr)
 		tasks.Go(func() {
-			l, err := s.c.askList(ctx, addr, piece, node.Cursor{Key: s.after}, s.page)
+			l, err := s.c.askList(ctx, addr, piece, node.Cursor{Key: s.after}, s.page, s.sparse)
 			select {
 			case answers <- answer{l, err}:
 			case <-ctx.Done(): // the others were enough
@@ -233,7 +247,7 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error)
 	for _, r := range s.owner.Group(s.replicas) {
 		ask(r.Addr)
 	}
-	var heard []node.Listing
+	var heard []keyPage
 	var errs []error
 	for len(heard)+len(errs) < len(asked) {
 		var a answer
@@ -246,7 +260,7 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error)
 			errs = append(errs, a.err)
 			continue
 		}
-		heard = append(heard, a.Listing)
+		heard = append(heard, a.keyPage)
 		if same := sameBallot(heard); same != nil {
 			return same, nil
 		}
@@ -259,7 +273,7 @@ func (s *scan) list(ctx context.Context, piece ring.Arc) ([]node.Listing, error)
 
 // sameBallot returns the listings that share the ballot of the latest one, if they come from a majority of that
 // ballot's replica set and one of them knows that the ballot won. Otherwise it returns nil.
-func sameBallot(heard []node.Listing) (same []node.Listing) {
+func sameBallot(heard []keyPage) (same []keyPage) {
 	last, owned := heard[len(heard)-1].Deed, false
 	for _, l := range heard {
 		if l.Deed.Filled == last.Filled {
@@ -286,7 +300,7 @@ type listed struct {
 
 // merge returns the union of the listings, up to the point that all of them have reached. The result is complete if it
 // extends to the end of the range that their promises cover.
-func (s *scan) merge(pages []node.Listing) (keys []listed, through ring.ID, complete bool) {
+func (s *scan) merge(pages []keyPage) (keys []listed, through ring.ID, complete bool) {
 	through = pages[0].Deed.Arc.Through
 	union := make([]listed, 0, len(pages[0].Entries))
 	index := make(map[string]int, cap(union))
@@ -306,7 +320,7 @@ func (s *scan) merge(pages []node.Listing) (keys []listed, through ring.ID, comp
 				k.deleted = k.tombstones == len(pages)
 			}
 		}
-		if n := len(page.Entries); n >= s.page {
+		if n := len(page.Entries); page.more {
 			if last := union[index[string(page.Entries[n-1].Key)]]; horizon == nil || s.compare(last, *horizon) < 0 {
 				horizon = &last
 			}

@@ -126,15 +126,12 @@ func (r replicaService) List(ctx context.Context, m *chordv1.ListRequest) (*chor
 	if n := m.GetLimit(); n < 1 || n > wire.MaxPage {
 		return nil, wire.Invalid(wire.BadField("limit", "the value must be between 1 and %d, but is %d", wire.MaxPage, n))
 	}
+	if m.GetSparse() {
+		return listSparse(ctx, p, arc, node.Cursor{Key: m.GetFromKey()}, int(m.GetLimit()))
+	}
 	l, err := p.ListKept(ctx, arc, node.Cursor{Key: m.GetFromKey()}, int(m.GetLimit()))
 	if err != nil {
 		return nil, err
 	}
-	tombstones := make([]bool, len(l.Entries))
-	for i := range l.Entries {
-		tombstones[i] = l.Entries[i].Tombstone
-	}
-	return &chordv1.ListResponse{
-		Entries: wire.EntriesToProto(l.Entries), Tombstones: tombstones, Deed: wire.PromiseToProto(&l.Deed), Owned: l.Owned,
-	}, nil
+	return listResponse(&l), nil
 }
