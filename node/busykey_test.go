@@ -137,8 +137,8 @@ func TestDelayedAttemptOnBusyKey(t *testing.T) {
 	}
 }
 
-// A write that only the hung owner had stored is discarded by the election. If its retry arrives when that server is the
-// owner again, the write is applied once.
+// A write that only the hung owner had stored is discarded by the election. If its retry arrives when that server is
+// the owner again, the write is applied once.
 func TestRetryOfDiscardedWriteOnBusyKey(t *testing.T) {
 	withBusyKey(t, func(t *testing.T, b *busyKey) {
 		for _, p := range b.others {

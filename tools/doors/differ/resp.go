@@ -13,12 +13,12 @@ import (
 // RESP is Redis's protocol in version 2 or 3.
 func RESP(version int) Protocol {
 	return Protocol{
-		Name:       fmt.Sprint("resp", version),
-		Greeting:   respCommand([]string{"HELLO", strconv.Itoa(version)}),
-		Command:    func(r *rand.Rand, keys []string) Command { return respCommand(respWords(r, keys), keys...) },
-		Read:       readRESP,
-		Plain:      inOrder,
-		Same:       sameClock,
+		Name:     fmt.Sprint("resp", version),
+		Greeting: respCommand([]string{"HELLO", strconv.Itoa(version)}),
+		Command:  func(r *rand.Rand, keys []string) Command { return respCommand(respWords(r, keys), keys...) },
+		Read:     readRESP,
+		Plain:    inOrder,
+		Same:     sameClock,
 	}
 }
 
