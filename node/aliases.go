@@ -267,9 +267,10 @@ const (
 	LongestKey = kv.LongestKey
 	// LongestValue is the highest value to which Config.MaxValueBytes can be set.
 	LongestValue = kv.LongestValue
-	// FormerTombstoneGrace is the default of Config.TombstoneGrace in earlier releases.
+	// FormerTombstoneGrace is how long earlier releases keep tombstones by default; see Config.TombstoneGrace.
 	FormerTombstoneGrace = kv.FormerTombstoneGrace
-	// KeptForever is the value of Granted.TombstoneGrace for a server that never purges tombstones.
+	// KeptForever is the tombstone grace period that a server reports to its peers if it never purges tombstones; see
+	// Granted.TombstoneGrace.
 	KeptForever = kv.KeptForever
 	// OutlineArcs is the maximum number of key ranges in one call of Peers.Outline. Replicas use that RPC to compare
 	// hashes of their records.

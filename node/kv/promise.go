@@ -100,12 +100,13 @@ type Granted struct {
 	Strained bool
 	// Holdings describes the replica's state for the requested key ranges.
 	Holdings []Holding
-	// TombstoneGrace is the replica's Config.TombstoneGrace, or KeptForever if that setting is 0. It is set only in the
-	// response to a request without key ranges. Servers of earlier releases leave it 0.
+	// TombstoneGrace is how long the replica keeps tombstones, or KeptForever if it never purges them. The replica sets
+	// this field only if the request listed no key ranges. Servers that run an earlier release never set it.
 	TombstoneGrace time.Duration
 }
 
-// KeptForever is the value of Granted.TombstoneGrace for a server that never purges tombstones.
+// KeptForever is the tombstone grace period that a server reports to its peers if it never purges tombstones; see
+// Granted.TombstoneGrace.
 const KeptForever time.Duration = math.MaxInt64
 
 // Holding describes a replica's state for one key range. It contains the replica's election state and a digest of the

@@ -32,7 +32,7 @@ var scanCommands = []command{
 	{
 		spec: spec{
 			Name: "keys", Syntax: "pattern", Arity: 2, Flags: redis.ReadOnly, Group: "generic", Since: "1.0.0",
-			Differs: "fails if the names exceed 32 MiB; use SCAN",
+			Differs: "fails if the matching key names exceed 32 MiB in total; use `SCAN` instead",
 		},
 		serve: allNames,
 	},
@@ -40,7 +40,7 @@ var scanCommands = []command{
 	{
 		spec: spec{
 			Name: "dbsize", Arity: 1, Flags: redis.ReadOnly, Group: "server", Since: "1.0.0",
-			Differs: "estimated above 20,000 keys: within a few percent for keys without tags or with one tag, but a large tag among many other keys can be missed",
+			Differs: "the count is exact up to 20,000 keys. Above that, it is estimated from a sample",
 		},
 		serve: dbSize,
 	},

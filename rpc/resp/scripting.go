@@ -66,7 +66,7 @@ var scriptCommands = []command{
 			{
 				spec: spec{
 					Name: "script|kill", Arity: 2, Flags: redis.NoScript, Group: "scripting", Since: "2.6.0",
-					Differs: "kills nothing; scripts are stopped automatically after about 0.3 s",
+					Differs: "has no effect, because Chord stops every script automatically after about 0.3 s",
 				},
 				serve: killScript,
 			},
