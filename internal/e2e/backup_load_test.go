@@ -175,7 +175,6 @@ func TestRestoreIsConsistent(t *testing.T) {
 	}
 	for round := range rounds {
 		t.Run(fmt.Sprint("restore ", round), func(t *testing.T) {
-			t.Parallel()
 			restored := startRedisRing(t, func(i int, d *chordd) { mustRestore(t, backupOf(round, i), d) })
 			for _, v := range invariants() {
 				eventually(t, 20*time.Second, "check "+v.keys[0], func() error { return v.run(restored[0], v.check, 0) })
