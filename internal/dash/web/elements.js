@@ -8,7 +8,10 @@ const heads = { hash: ["Field", "Value"], "sorted set": ["Member", "Score"] };
 
 export function Elements({ of }) {
   const { count: all, first, large } = of.elements, head = heads[of.form];
-  if (large) return html`<p>This ${of.form} has ${plural(all, "element")} and is too large to show here. Read it with a Redis client.</p>`;
+  if (large) {
+    return html`<p>This ${of.form} has ${plural(all, "element")} and is too large to show here.
+      Read it with a Redis client.</p>`;
+  }
   const some = first.length < all && `, of which these are the first ${first.length}`;
   return html`
     <p>A ${of.form} with ${plural(all, "element")}${some}:</p>

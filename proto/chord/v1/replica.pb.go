@@ -1096,8 +1096,8 @@ type ListRequest struct {
 	Arc     *Arc                   `protobuf:"bytes,1,opt,name=arc,proto3" json:"arc,omitempty"`
 	FromKey []byte                 `protobuf:"bytes,2,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"` // list the keys after this one; empty starts at the beginning of the range
 	Limit   uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Asks the replica to omit tombstones. If it stops before it has found `limit` keys, the last entry is the last record
-	// that it has read, even if that is a tombstone. Servers of earlier releases ignore this field.
+	// Asks the replica to omit tombstones. If it stops before it has found `limit` keys, the last entry is the last
+	// record that it has read, even if that is a tombstone. Servers of earlier releases ignore this field.
 	Sparse        bool `protobuf:"varint,4,opt,name=sparse,proto3" json:"sparse,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
