@@ -156,3 +156,27 @@ func TestRetryOfDiscardedWriteOnBusyKey(t *testing.T) {
 		}
 	})
 }
+
+// The age of a retry does not include the time that the retry has spent in a stalled server. Such a retry must not be
+// applied again by an owner that has missed the first attempt, however long ago that owner was elected.
+func TestDelayedRetryOnBusyKey(t *testing.T) {
+	for missed := range 2 { // the index of the replica that misses the first attempt
+		withBusyKey(t, func(t *testing.T, b *busyKey) {
+			b.setFault(b.owner.addr+">"+b.others[missed].addr, errSilent)
+			op := request(increment("k", 1), 1)
+			want := b.do(b.owner, op)
+			b.count++
+			b.traffic(b.owner)
+			op.Again(time.Second)
+			b.hang(true)
+			time.Sleep(20 * time.Second)
+			b.traffic(b.others[0])
+			if got, err := b.others[0].Do(t.Context(), op); err != nil {
+				wantIs(t, "the delayed retry", err, node.ErrUnknown)
+			} else if got.Number != want.Number {
+				t.Errorf("the delayed retry: got %d, want the first result %d", got.Number, want.Number)
+			}
+			b.wantValue(b.others[0], "k", fmt.Sprint(b.count))
+		})
+	}
+}

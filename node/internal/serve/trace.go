@@ -113,11 +113,11 @@ func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
 	return result
 }
 
-// overtaken reports whether a conditional write may have been delayed for any length of time, in the socket of this
-// server while it hung. Another owner may then have applied a later attempt, which has dropped out of the history
-// since.
+// overtaken reports whether another owner may have applied another attempt of a conditional write, which has dropped
+// out of the history since. A trace alone cannot rule that out, because Op.Age omits the time that a message has spent
+// in a stalled server. That affects every retry, and a first attempt if this server has only just been elected.
 func (w *write) overtaken() bool {
-	if w.If == kv.IfVersion || w.server.replica.Clock.Wall() >= w.e.Since+hlc.SpanOf(replica.RequestDelay) {
+	if w.If == kv.IfVersion || !w.Retry && w.server.replica.Clock.Wall() >= w.e.Since+hlc.SpanOf(replica.RequestDelay) {
 		return false
 	}
 	latest, _, err := w.server.replica.Stored(w.place, w.Key)
