@@ -24,15 +24,19 @@ func TestRestoreChoosesSources(t *testing.T) {
 	const none = -1
 	type followed struct{ owner, epoch int } // owner 3 is a server whose backup is missing
 	for _, c := range []struct {
-		name     string
-		followed [3]followed
-		sources  []int
+		name      string
+		followed  [3]followed
+		confirmed bool
+		sources   []int
 	}{
-		{"the owner has the oldest records", [3]followed{{0, 1}, {0, 1}, {0, 1}}, []int{0}},
-		{"the newer of two owners", [3]followed{{0, 1}, {1, 2}, {none, 0}}, []int{1}},
-		{"an owner that was replaced", [3]followed{{0, 1}, {3, 2}, {3, 2}}, []int{0}},
-		{"a majority without its owner", [3]followed{{3, 1}, {3, 1}, {3, 2}}, []int{0, 1}},
-		{"no majority", [3]followed{{3, 1}, {none, 0}, {3, 2}}, []int{0, 1, 2}},
+		{"the owner has the oldest records", [3]followed{{0, 1}, {0, 1}, {0, 1}}, true, []int{0}},
+		{"the newer of two owners", [3]followed{{0, 1}, {1, 2}, {none, 0}}, true, []int{1}},
+		{"an owner that was replaced", [3]followed{{0, 1}, {3, 2}, {3, 2}}, true, []int{0}},
+		{"an unconfirmed owner", [3]followed{{0, 1}, {0, 1}, {none, 0}}, false, []int{0}},
+		{"an unconfirmed owner that was replaced", [3]followed{{0, 1}, {3, 2}, {3, 2}}, false, []int{1, 2}},
+		{"an unconfirmed owner that was elected again", [3]followed{{0, 1}, {0, 3}, {none, 0}}, false, []int{0, 1, 2}},
+		{"a majority without its owner", [3]followed{{3, 1}, {3, 1}, {3, 2}}, true, []int{0, 1}},
+		{"no majority", [3]followed{{3, 1}, {none, 0}, {3, 2}}, true, []int{0, 1, 2}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inheritance(t, 1, 3, 0, func(hs *heirs) {
@@ -43,7 +47,7 @@ func TestRestoreChoosesSources(t *testing.T) {
 							Place: ring.Hash([]byte(key)), Key: []byte(key), Value: fmt.Append(nil, i), Version: node.Version{Time: now + uint64(i), Origin: 1},
 						}}))
 					}
-					h.joiner.Legacy.Linked = tagged
+					h.joiner.Legacy.Linked, h.joiner.Legacy.Confirmed = tagged, c.confirmed
 					if f := c.followed[i]; f.owner != none {
 						by := node.Ballot{Epoch: uint64(f.epoch), Owner: ring.ID{1}}
 						if f.owner < len(hs.all) {
@@ -206,6 +210,7 @@ func backUpAndRestore(ts *travelers, restart bool) {
 		h := hs.start(p.id, p.addr, images[i].disk, &logbook{peers: []string{servers[(i+1)%3].addr, servers[(i+2)%3].addr}})
 		h.SetPlacement(ring.BySlot)
 		h.joiner.Legacy.Followed, h.joiner.Legacy.Linked = images[i].followed, tagged
+		h.joiner.Legacy.Confirmed = true
 		h.joiner.Legacy.Merged = func(arcs []ring.Arc) { t.Errorf("no backup of the owner of %v", arcs) }
 		hs.all = append(hs.all, h)
 	}

@@ -37,6 +37,9 @@ type Legacy struct {
 	// Followed lists the key ranges in which the store was in sync with an owner in the old ring. Each range comes with
 	// that owner's ballot. The owner may have been this server itself.
 	Followed []OwnedRange
+	// Confirmed is true if the store is a snapshot for which [Process.Backup] returned no error. In any other snapshot,
+	// Followed may name this server as the owner of a key range that another server had already taken over.
+	Confirmed bool
 	// Linked reports whether a record is valid only together with other records of its key range. An example is a
 	// record that holds part of a large collection. Linked records are restored only from the backup of the range's
 	// owner. For all other records, the restore uses the newest version that any server has. If Linked is nil, no
@@ -68,7 +71,8 @@ func (j *Joiner) refound(ctx context.Context) error {
 		return j.foundRing(old.Cluster, old.Founders)
 	}
 	h := refounding{j: j, a: NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address, WasAt: old.WasAt}, j.Expect), quiet: p.env.Runtime.Now()}
-	h.a.old, h.a.Placement, h.a.followed = old.Cluster, p.env.Placement(), old.Followed
+	h.a.old, h.a.Placement = old.Cluster, p.env.Placement()
+	h.a.followed, h.a.confirmed = old.Followed, old.Confirmed
 	h.a.want(old.Peers)
 	j.Around.Announce(h.a)
 	p.replica.Refounds.Store(true)

@@ -15,14 +15,17 @@ import (
 //
 //  1. The backup of the range's owner. An owner stores every write before it acknowledges the write, so its store is
 //     the state of the range at one moment. If several servers owned the range in turn, the newest ballot wins.
+//     An owner that was paused or partitioned may have been replaced without knowing it, and lack later writes.
+//     An unconfirmed backup (see Legacy.Confirmed) therefore counts only if no backup followed a newer ballot.
 //  2. The backups of a majority of the replicas that were in sync with one owner. Together they have every write that
 //     was acknowledged before the first of them was taken, but they may have only some of the later writes.
 //  3. All backups.
 
-// backup is a server that takes part in re-creating a ring, with the contents of its Legacy.Followed.
+// backup is a server that takes part in re-creating a ring, with its Legacy.Followed and Legacy.Confirmed.
 type backup struct {
 	Candidate
-	followed []OwnedRange
+	followed  []OwnedRange
+	confirmed bool
 }
 
 // backupsOf asks each server in list which owners it followed in the old ring.
@@ -31,7 +34,7 @@ func (h *refounding) backupsOf(ctx context.Context, list []Candidate) ([]backup,
 	backups := make([]backup, len(list))
 	for i, c := range list {
 		if backups[i].Candidate = c; c.Process.Process == p.env.Identity.Process {
-			backups[i].followed = h.j.Legacy.Followed
+			backups[i].followed, backups[i].confirmed = h.j.Legacy.Followed, h.j.Legacy.Confirmed
 			continue
 		}
 		call, cancel := p.env.Runtime.WithTimeout(ctx, p.env.Config.RingTimeout)
@@ -43,7 +46,7 @@ func (h *refounding) backupsOf(ctx context.Context, list []Candidate) ([]backup,
 		if hello.Process.Process != c.Process.Process || hello.Was != h.a.old || !hello.Cluster.IsZero() {
 			return nil, fmt.Errorf("%w: %s is not waiting to re-create the ring", ErrNotReady, c.Addr)
 		}
-		backups[i].followed = hello.Followed
+		backups[i].followed, backups[i].confirmed = hello.Followed, hello.Confirmed
 	}
 	return backups, nil
 }
@@ -76,6 +79,11 @@ func sourcesAt(at ring.ID, backups []backup, replicas int) (sources []int, owner
 	for i, b := range backups {
 		if j := slices.IndexFunc(b.followed, func(r OwnedRange) bool { return r.Arc.Contains(at) }); j >= 0 {
 			ballots[i] = b.followed[j].By
+		}
+	}
+	for i, b := range backups {
+		if !b.confirmed && slices.ContainsFunc(ballots, func(other Ballot) bool { return other.Newer(ballots[i]) }) {
+			continue
 		}
 		if ballots[i].Newer(newest) && slices.Contains(b.Process.Nodes(), ballots[i].Owner) {
 			sources, newest = []int{i}, ballots[i]

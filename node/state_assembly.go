@@ -21,7 +21,8 @@ type Assembly struct {
 	old    ClusterID // the ring that they found anew; zero: they start a new one
 	self   Candidate
 
-	followed []OwnedRange // see Legacy.Followed
+	followed  []OwnedRange // see Legacy.Followed
+	confirmed bool         // see Legacy.Confirmed
 
 	mu     sync.Mutex
 	base   []Candidate            // the processes that have started the ring; nil until then
@@ -58,7 +59,8 @@ func (a *Assembly) Tell(h *Hello) {
 	defer a.mu.Unlock()
 	h.Expect, h.Was = a.expect, a.old
 	if h.Gathered = a.base; a.base == nil {
-		h.Gathered, h.Wanted, h.Followed = slices.Clone(a.known), slices.Clone(a.wanted), a.followed
+		h.Gathered, h.Wanted = slices.Clone(a.known), slices.Clone(a.wanted)
+		h.Followed, h.Confirmed = a.followed, a.confirmed
 	}
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -37,8 +38,15 @@ func TestBackupAndRestore(t *testing.T) {
 	if code := run(t.Context(), restore); code != cli.ExitOther || !strings.Contains(errs.String(), "not empty") {
 		t.Errorf("restore to where something is: exit %d, %s", code, &errs)
 	}
+	confirmed := filepath.Join(restored, "records", "confirmed")
+	if _, err := os.Stat(confirmed); err != nil {
+		t.Errorf("the backup of a healthy server is not confirmed: %v", err)
+	}
 	d = startChild(t, alone(t, "--data", restored)...)
 	second := d.ready(t)
+	if _, err := os.Stat(confirmed); err == nil {
+		t.Error("the directory is still marked as a confirmed backup after the ring was re-created")
+	}
 	wantValue(t, second["advertise"], "hello", "world")
 	if second["process"] != first["process"] {
 		t.Errorf("process %s, want %s", second["process"], first["process"])

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"os"
 	"time"
 
@@ -28,9 +29,14 @@ func (a *admin) backup(ctx context.Context, to string) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = min(patience, time.Until(deadline)/2)
 	}
-	return a.core.Backup(ctx, patience,
-		func() error { return a.data.backup(ctx, to) },
-		func() error { return os.RemoveAll(to) })
+	discard := func() error { return os.RemoveAll(to) }
+	if err := a.core.Backup(ctx, patience, func() error { return a.data.backup(ctx, to) }, discard); err != nil {
+		return err
+	}
+	if err := store.ConfirmBackup(to); err != nil {
+		return errors.Join(err, discard())
+	}
+	return nil
 }
 
 // linked implements node.Legacy.Linked for a ring that places keys by slot. Transactions link the keys of a hash tag
@@ -54,7 +60,7 @@ func (m *member) recallBackup(records *store.Pebble) (err error) {
 	if m.data.dir.Placement() != ring.BySlot { // no other placement keeps linked records in one key range
 		return nil
 	}
-	m.legacy.Linked = linked
+	m.legacy.Linked, m.legacy.Confirmed = linked, records.Confirmed()
 	m.legacy.Merged = func(arcs []ring.Arc) {
 		m.log.Warn().Int("ranges", len(arcs)).Msg(`some key ranges were merged from several backups, because their owner has no usable, ` +
 			`up-to-date backup; run "chord doctor --collections" when the ring is up`)

@@ -64,6 +64,9 @@ type Hello struct {
 	// Each range comes with that owner's ballot. The field is set only while the sender is waiting to re-create that
 	// ring, for example after a restore from a backup.
 	Followed []OwnedRange
+	// Confirmed is true if the sender's data is a backup, and a majority confirmed the sender's ownership of its key
+	// ranges when the backup was taken. The field is set only together with Followed.
+	Confirmed bool
 	// SubstituteTags is true if the sender supports substitute hash tags, which older releases do not. A large
 	// collection stores its elements under other keys, called pages, which normally have the same hash tag as the
 	// collection's key. If that key has no usable tag, the pages get a substitute tag instead; see ring.NearTag.

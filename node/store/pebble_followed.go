@@ -1,6 +1,8 @@
 package store
 
 import (
+	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/chordkv/chord/node/kv"
@@ -27,6 +29,22 @@ func (p *Pebble) Followed() ([]kv.OwnedRange, error) {
 	return slices.DeleteFunc(ranges, func(r kv.OwnedRange) bool {
 		return slices.ContainsFunc(lost, func(a ring.Arc) bool { return len(a.Overlap(r.Arc)) > 0 })
 	}), nil
+}
+
+// ConfirmBackup records that a majority confirmed the server's ownership of its key ranges while [Dir.Backup] wrote the
+// backup at path.
+func ConfirmBackup(path string) error {
+	if err := replaceFile(filepath.Join(path, recordsName, confirmedName), nil); err != nil {
+		return fmt.Errorf("back up into %s: %w", path, err)
+	}
+	return nil
+}
+
+// Confirmed reports whether the store comes from a backup that was passed to [ConfirmBackup]. It reports false once
+// SetBirth has deleted the backup's election state.
+func (p *Pebble) Confirmed() bool {
+	_, err := p.fs.Stat(p.fs.PathJoin(p.dir, confirmedName))
+	return err == nil
 }
 
 // inSync omits ranges with a newer promise, because an election may have replaced some of their records.

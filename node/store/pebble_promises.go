@@ -31,6 +31,8 @@ const (
 
 	// copiedName is a file in the directory of a store that is a copy of another one.
 	copiedName = "copied"
+	// confirmedName is a file in the directory of a store that is a confirmed backup. See ConfirmBackup.
+	confirmedName = "confirmed"
 )
 
 // promises is what a Pebble knows of its own. It is in memory too, to be written again when a block that it may be in
@@ -156,6 +158,9 @@ func (p *Pebble) SetBirth(birth uint64) error {
 	}
 	p.promises.birth.Store(birth)
 	clear(p.promises.rows)
+	if p.Confirmed() { // the confirmation applied to the election state that has just been deleted
+		return errors.Join(p.fs.Remove(p.fs.PathJoin(p.dir, confirmedName)), syncFS(p.fs, p.dir))
+	}
 	return nil
 }
 
