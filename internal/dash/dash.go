@@ -32,6 +32,8 @@ type Options struct {
 	Fetch         func(ctx context.Context, to ring.Ref, wants []node.Want) ([]node.Found, error)
 	Replicas      int
 	MaxValueBytes int
+	// DownloadBytes limits the memory for the download of a large collection. 0 means 32 MiB.
+	DownloadBytes int
 	// Examine is doctor.Examine.
 	Examine func(doctor.View) doctor.Report
 	// Encrypted: the ring has secrets, so browsers need a link.
@@ -47,6 +49,8 @@ type Dashboard struct {
 
 	listing sync.Mutex // held while somebody lists keys, which takes many calls
 
+	downloading chan struct{} // holds a token while a large collection is in memory
+
 	logins logins
 
 	mu     sync.Mutex
@@ -57,7 +61,7 @@ type Dashboard struct {
 // New returns a Dashboard for the process around it. Close it before its server is shut down, which would wait for
 // those who look.
 func New(o Options) *Dashboard {
-	d := &Dashboard{o: o, ring: newCollector(o), mux: http.NewServeMux()}
+	d := &Dashboard{o: o, ring: newCollector(o), mux: http.NewServeMux(), downloading: make(chan struct{}, 1)}
 	files := http.FileServerFS(web.Files)
 	d.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", web.Policy)

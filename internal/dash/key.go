@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -193,8 +195,16 @@ func (d *Dashboard) serveValue(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	value, err := client.Get(r.Context(), key, node.LevelQuorum)
-	if err == nil {
-		value, err = chunk.Whole(r.Context(), client, key, value)
+	if err == nil && value.Form != node.Plain && collection.Large(value.Value) {
+		select {
+		case d.downloading <- struct{}{}:
+			defer func() { <-d.downloading }()
+		case <-r.Context().Done():
+			return r.Context().Err()
+		}
+		value, err = loadCollection(r.Context(), client, key, value, cmp.Or(d.o.DownloadBytes, defaultDownloadBytes))
+		// A browser that stops reading must not block other downloads. Not every ResponseWriter supports deadlines.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(downloadTimeout))
 	}
 	switch {
 	case err != nil:

@@ -45,6 +45,7 @@ func (a *admin) newDashboard() *dash.Dashboard {
 			return id.String()
 		},
 		Ask: a.member.peers.Observe, Client: a.localClient.client, Examine: doctor.Examine,
+		DownloadBytes: a.budget.reads / 2,
 		Lookup: func(ctx context.Context, id ring.ID) (node.Lookup, error) {
 			return a.core.LookupBy(ctx, node.Iterative, id)
 		},
