@@ -81,6 +81,7 @@ func hasMembers(args [][]byte) (Change, error) {
 // members writes a set of bulk strings.
 func (w *Reply) members(list items) {
 	w.Set(len(list))
+	w.reserveBulks(list)
 	for _, m := range list {
 		w.Bulk(m)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -24,6 +25,28 @@ func (s *session) bulks(ctx context.Context, list [][]byte) {
 	for s.Bulks(list); quota.Await(ctx, s.Err()); s.Bulks(list) {
 		s.Truncate(from)
 	}
+}
+
+// tryReserve waits for room for n more bytes of replies. A buffer that grows step by step needs more than twice the
+// memory of one that is allocated at once. If the memory is refused, each reply must still ask for its own.
+func (s *session) tryReserve(ctx context.Context, n int) {
+	for again := true; again && !s.Reserve(n); {
+		again = quota.Await(ctx, s.Err())
+		s.Truncate(len(s.Out))
+	}
+}
+
+// stringBytes returns the size of the replies of GET and MGET, given the answers to the steps that are in no group.
+func (p *pipeline) stringBytes(answers []node.Answer) (size int) {
+	for i := range p.steps {
+		if st := &p.steps[i]; st.group == nil {
+			if st.cmd.Name == "get" || st.cmd.Name == "mget" {
+				size += len(answers[0].Result.Value) + len("$9999999\r\n\r\n")
+			}
+			answers = answers[1:]
+		}
+	}
+	return size
 }
 
 // keyCount returns an upper bound on the number of keys in a command. It counts a script as one key.

@@ -132,6 +132,50 @@ func TestLargeReadsShareOneBudget(t *testing.T) {
 	})
 }
 
+// On an idle server, a command never fails with the error that blames other clients, whichever of its allocations is
+// the first that needs priority.
+func TestIdleBudgetIsNeverExhausted(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := withLargeData(t).talk(t)
+		for i := range largeItems {
+			c.ask("sadd", fmt.Sprint("s", i), fmt.Sprintf("%*d", itemSize, i))
+		}
+		for size := testBudget / 2; size <= 2*testBudget; size += testBudget / 4 {
+			if got := c.sendCharged(quota.NewPool(size), "sunion"+numbered(" s%d")); strings.Contains(got, "-UNAVAILABLE") {
+				t.Errorf("budget of %d bytes: got %.80q", size, got)
+			}
+		}
+	})
+}
+
+// Strings that are read together need twice their size, as documented.
+func TestStringsNeedTwiceTheirSize(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const size = 100_000
+		c := withLargeData(t).talk(t)
+		for i := range largeItems {
+			c.ask("set", fmt.Sprint("k", i), strings.Repeat("v", size))
+		}
+		for _, request := range []string{"mget" + numbered(" k%d"), strings.TrimSpace(numbered("get k%d\r\n"))} {
+			if got := c.sendCharged(quota.NewPool(2*largeItems*size/5*8*11/10), request); hasError(got) {
+				t.Errorf("%.30q: got %.120q", request, got[strings.Index(got, "-"):])
+			}
+		}
+	})
+}
+
+// A pipeline of commands that each fit into the budget is served, however long it is.
+func TestLongPipelineFitsBudget(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := withLargeData(t).talk(t)
+		for _, request := range []string{"exists" + strings.Repeat(" x", 100), "multi\r\n" + strings.Repeat("exists x\r\n", 100) + "exec"} {
+			if got := c.sendCharged(quota.NewPool(testBudget), strings.Repeat(request+"\r\n", 20)); hasError(got) {
+				t.Errorf("%.30q: got %.160q", request, got[strings.Index(got, "-"):])
+			}
+		}
+	})
+}
+
 // A write whose reply or work does not fit into the budget changes nothing.
 func TestRefusedForMemoryChangesNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

@@ -205,6 +205,9 @@ func (p *pipeline) flush(ctx context.Context, s *session) {
 		p.exec.addSteps(p, answers)
 	}
 	p.publish(s.door.cfg.Channels)
+	if values := p.stringBytes(answers); values > quota.Allowance {
+		s.tryReserve(ctx, known+values)
+	}
 	s.MustReserve(known)
 	p.reply(ctx, s, answers, began)
 	for _, g := range groups {
@@ -314,7 +317,10 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 				}
 				merger.Add(w, at)
 			}
-			merger.End(w)
+			end := len(w.Out)
+			for merger.End(w); quota.Await(ctx, w.Err()); merger.End(w) {
+				w.Truncate(end)
+			}
 			w.Finish(from) // only reads can be incomplete: the replies of writes are small or were checked by their group
 			steps, ops = steps[c.steps:], ops[c.steps:]
 		}

@@ -74,7 +74,9 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 			break
 		}
 		if args := s.parser.args; len(args) > 0 {
-			s.do(s.visitor.Context(ctx), args)
+			if s.do(s.visitor.Context(ctx), args); s.Memory.ShouldSettle() {
+				break
+			}
 		}
 	}
 	s.pipeline.flush(s.visitor.Context(ctx), s)

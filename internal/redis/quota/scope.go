@@ -43,6 +43,12 @@ func (s *Scope) PoolSize() int {
 	return s.account.pool.size
 }
 
+// ShouldSettle reports whether the account uses so much memory that it should be settled before its next command.
+// Otherwise the commands of a long pipeline, which each fit, could together exceed the limit of one account.
+func (s *Scope) ShouldSettle() bool {
+	return s != nil && int(s.account.used.Load()) > max(s.account.pool.size/16, Allowance)
+}
+
 // Take charges bytes that the caller is about to allocate. It never blocks. It fails with [ErrTooLarge], or with an
 // [ErrExhausted] that [Await] can wait on.
 func (s *Scope) Take(bytes int) error {
