@@ -40,8 +40,8 @@ func Dial(addrs ...string) (*Client, error) { return newClient(rpc.DefaultClient
 //     programs that run on the same machine as a server.
 //
 // If credential is empty, DialAs uses the environment variable CHORD_CONTEXT or CHORD_TOKEN. If neither variable is
-// set, DialAs chooses a saved context in the same way as the chord command. It prefers a context that lists one of the
-// given addresses, and otherwise uses the current context.
+// set, DialAs chooses a saved context in the same way as the chord command. DialAs prefers a context that lists one of
+// the given addresses, and otherwise uses the one that is marked as current.
 func DialAs(credential string, addrs ...string) (*Client, error) {
 	as, err := access.Choose(credential, addrs...)
 	if err != nil {

@@ -267,7 +267,8 @@ const (
 	LongestKey = kv.LongestKey
 	// LongestValue is the highest value to which Config.MaxValueBytes can be set.
 	LongestValue = kv.LongestValue
-	// FormerTombstoneGrace is how long earlier releases keep tombstones by default; see Config.TombstoneGrace.
+	// FormerTombstoneGrace is the default tombstone grace period of the releases that do not report their period to
+	// peers. A server assumes this period for a peer that reports none; see Config.TombstoneGrace.
 	FormerTombstoneGrace = kv.FormerTombstoneGrace
 	// KeptForever is the tombstone grace period that a server reports to its peers if it never purges tombstones; see
 	// Granted.TombstoneGrace.
@@ -289,8 +290,8 @@ const (
 	Recursive = kv.Recursive
 	// NoteSeen is the kind of trace event that records which version of a key a client received in a response.
 	NoteSeen = kv.NoteSeen
-	// NoteGiven is the kind of trace event that records the version assigned to a blind write, such as an unconditional
-	// put.
+	// NoteGiven is the kind of trace event that records the version assigned to a blind write. A blind write, such as
+	// an unconditional put, does not depend on the key's previous value.
 	NoteGiven = kv.NoteGiven
 	// NoteBuilt is the kind of trace event that records the version assigned to a conditional write or a
 	// read-modify-write operation.
@@ -322,7 +323,8 @@ var (
 	// ErrKeysClosed means that the key is unavailable because it has lost its quorum.
 	ErrKeysClosed = kv.ErrKeysClosed
 	// ErrMinority means that the server rejected a request because most servers in the cluster appear to have failed.
-	// Only servers that run an earlier release return this error.
+	// Current servers never return this error. It remains so that clients can recognize it in responses from older
+	// servers.
 	ErrMinority = kv.ErrMinority
 	// ErrNoNode means that an RPC was addressed to a virtual node that the server does not host.
 	ErrNoNode = kv.ErrNoNode
@@ -342,15 +344,15 @@ var (
 	ErrRingExists = kv.ErrRingExists
 	// ErrSilent means that the key's owner does not respond and has not been replaced yet.
 	ErrSilent = kv.ErrSilent
-	// ErrStale is kept for compatibility and is never returned. In earlier releases, it meant that a server had been
-	// down for too long.
+	// ErrStale is kept for compatibility and is never returned. It used to mean that a server had been down for too
+	// long.
 	ErrStale = kv.ErrStale
 	// ErrStore means that the store has failed for a reason other than ErrStoreFull or ErrCorrupt.
 	ErrStore = kv.ErrStore
 	// ErrStoreFull means that a replica is out of disk space or memory.
 	ErrStoreFull = kv.ErrStoreFull
-	// ErrSuperseded means that a key range is changing its owner. A newer election has started, so replicas reject the
-	// requests of the previous owner.
+	// ErrSuperseded means that a key range is changing its owner. A new election of the owner has started, so replicas
+	// reject the requests of the previous owner.
 	ErrSuperseded = kv.ErrSuperseded
 	// ErrTaken means that another server in the ring has the same identity.
 	ErrTaken = kv.ErrTaken

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// ErrNotCaughtUp means that [Process.Backup] took its snapshot before the server had caught up and become the owner of
-// all its key ranges. The snapshot is usable. However, a ring that is restored from it may contain corrupt collections
-// and partial transactions, so take another backup when the ring is healthy.
+// ErrNotCaughtUp means that [Process.Backup] took its snapshot too early. The server was still catching up with the
+// other replicas, and did not own all its key ranges yet. The snapshot can be restored, but the restored ring may
+// contain corrupt collections and partial transactions. Take another backup when the ring is healthy.
 var ErrNotCaughtUp = errors.New("the server was not up to date when the backup was taken")
 
 // backupPoll is the time between two checks of whether a server has caught up.

@@ -40,10 +40,10 @@ type Legacy struct {
 	// Confirmed is true if the store is a snapshot for which [Process.Backup] returned no error. In any other snapshot,
 	// Followed may name this server as the owner of a key range that another server had already taken over.
 	Confirmed bool
-	// Linked reports whether a record is valid only together with other records of its key range. An example is a
-	// record that holds part of a large collection. Linked records are restored only from the backup of the range's
-	// owner. For all other records, the restore uses the newest version that any server has. If Linked is nil, no
-	// record is linked.
+	// Linked reports whether a record is linked, which means that it is valid only together with other records of its
+	// key range. An example is a record that holds part of a large collection. Linked records are restored only from
+	// the backup of the range's owner. For all other records, the restore uses the newest version that any server has.
+	// If Linked is nil, no record is linked.
 	Linked func(*Record) bool
 	// Merged is an optional callback. It receives the key ranges whose owner's backup was not available. The records of
 	// those ranges were merged from several backups, so records that belong together (see the Linked field) may be

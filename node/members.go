@@ -82,8 +82,8 @@ func (p *Process) Apply(ctx context.Context, to Member, by Ballot, records []Rec
 	return p.replica.Apply(ctx, to, by, records, replaces)
 }
 
-// Fetch reads records from this replica on behalf of an owner. It reports a corrupt record as an error rather than as
-// absent, so that the response does not count toward a quorum. See Peers.Fetch.
+// Fetch reads records from this replica on behalf of an owner. If a record is corrupt, Fetch returns an error.
+// Reporting the record as absent would be unsafe, because that response would count toward a quorum. See Peers.Fetch.
 func (p *Process) Fetch(ctx context.Context, to Member, by Ballot, wants []Want) ([]Found, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady

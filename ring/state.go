@@ -156,12 +156,12 @@ func (s *State) Join(m View) bool {
 // list. The argument is the peer's view, which the caller must have just fetched from the peer.
 //
 // The peer must be the current successor, or must lie between this node and the current successor. Otherwise
-// AdoptSuccessor changes nothing and returns false. The two cases are the operations StabilizeFromSuccessor and
-// StabilizeFromPredecessor in [Zave].
+// AdoptSuccessor changes nothing and returns false. The two permitted cases are the operations StabilizeFromSuccessor
+// and StabilizeFromPredecessor in [Zave].
 //
 // If this node was alone, AdoptSuccessor also sets the predecessor to the last node in the new list, which is the
-// closest predecessor known. Without a predecessor, this node would claim the whole ring until another node notified
-// it. The proof in [Zave] holds for any predecessor.
+// closest predecessor known. Otherwise this node would remain its own predecessor, and would claim the whole ring until
+// another node notified it. The proof in [Zave] holds for any predecessor.
 func (s *State) AdoptSuccessor(v View) bool {
 	succ := s.Successor()
 	if v.Self.ID != succ.ID && !Between(s.self.ID, v.Self.ID, succ.ID) && !mutantAdoptAny.on() {

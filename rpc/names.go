@@ -54,8 +54,8 @@ type RemoteError = wire.RemoteError
 // Each method returns the values as the receiving server would see them, and the encoded size in bytes. The size
 // excludes gRPC and HTTP/2 framing, which adds a few bytes on an open connection.
 //
-// The sizes ignore two optimizations. First, a real server batches some calls, but Wire counts each such call as a
-// batch of its own. Second, a real server omits the contents of a Neighbors response if they have not changed, but Wire
+// The sizes ignore two optimizations. First, a real server batches some calls, but Wire counts each of those calls as a
+// separate batch. Second, a real server omits the contents of a Neighbors response if they have not changed, but Wire
 // always counts the full response.
 //
 // The zero Wire is ready to use and safe for concurrent use.
@@ -132,9 +132,9 @@ type Processor = server.Processor
 // Server handles RPCs from other servers, clients and operators. It always serves RingService, ReplicaService,
 // KVService, and the standard gRPC health and reflection services. [ServerOptions] enables the other services.
 //
-// The Server passes requests to a [Processor], which is normally a node.Process. Until the Processor is set, the RPCs
-// of the three services above fail with node.ErrNotReady, and only the Hello RPC works. After that, operations that
-// must be forwarded to another server keep failing with the same error until the Processor is ready.
+// The Server passes requests to a [Processor], which is normally a node.Process. Until the Processor is set, all RPCs
+// of RingService, ReplicaService and KVService except Hello fail with node.ErrNotReady. Once the Processor is set,
+// operations that must be forwarded to another server still fail with node.ErrNotReady until the Processor is ready.
 type Server = server.Server
 
 // Listener is a callback for the self-check, a feature with which servers check their own responses for consistency.
@@ -271,9 +271,9 @@ func WithPeerMetrics(m *Metrics) PeersOption {
 // server's ID, as reported in its StatusResponse and Hello. A server with a different ID rejects the RPCs with
 // [ErrWrongProcess].
 //
-// Servers that run an older version do not check the ID. If you may reach such a server, check the ID yourself before
-// you send an RPC that changes anything: request the server's status, and compare the ID in the response with the
-// expected ID.
+// A server whose release predates ForProcess does not check the ID. If the ring may contain one of those servers, check
+// the ID yourself before you send an RPC that changes anything: request the server's status, and compare the ID in the
+// response with the expected ID.
 func ForProcess(ctx context.Context, process []byte) context.Context {
 	return server.ForProcess(ctx, process)
 }

@@ -94,8 +94,8 @@ const (
 	// CheckDenied verifies that a read never returns "not found" for a key whose write was acknowledged.
 	//
 	// The check applies while the assumptions of the ring protocol's correctness proof hold; see [Checker]. It also
-	// applies while the ring restarts after all servers have gone down, up to the point at which as many servers are
-	// running as there are replicas per key.
+	// applies while the whole ring restarts, from the moment when all servers are down until N servers are running
+	// again, where N is the replication factor.
 	CheckDenied = "Denied"
 	// CheckAnswers verifies that quorum operations are linearizable, treating each key as a register. It applies whenever
 	// the configured quorums are majorities.

@@ -38,8 +38,9 @@ func (e *UncheckedError) Error() string {
 // Unchecked returns an *UncheckedError if an enabled check was active for at most 0.1% of the run, which is too short
 // to prove anything. Otherwise it returns nil.
 //
-// The check for stale reads (CoverReads) never causes this error. It is only one of several data checks (Checks.Data),
-// and the other data checks are always active.
+// The check for stale reads (CoverReads) never causes this error. That check is one of several data checks
+// (Checks.Data). The others are always active, so a run verifies the data even if the check for stale reads was never
+// active.
 func (r *Result) Unchecked() error {
 	var never []string
 	for _, c := range r.Checked {

@@ -44,9 +44,10 @@ type Explored struct {
 // other steps. Such a delay models a late message, a slow timer or a preempted task.
 //
 // The search is pruned in two ways. First, Explore reorders only steps of the same host. This is enough because hosts
-// interact only through messages, and messages can be delayed too. Second, Explore abandons a schedule when it arrives
-// at a known state, unless it has used fewer reorderings to get there than any earlier schedule. Two states count as
-// equal if the hashes of the nodes' states match and the same steps are pending.
+// interact only through messages, and messages can be delayed too. Second, Explore abandons a schedule that arrives at
+// a state that an earlier schedule has reached. The exception is a schedule that got there with fewer reorderings than
+// every earlier schedule. Two states count as equal if the hashes of the nodes' states match and the same steps are
+// pending.
 //
 // If ctx ends, Explore returns the results so far and ctx's error.
 func Explore(ctx context.Context, d *Drill, o ExploreOptions) (*Explored, error) {

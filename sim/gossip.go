@@ -83,18 +83,20 @@ func (g Gossip) Reach(n, changes int, r *Rand) time.Duration {
 }
 
 // Reunion returns a random sample of the time from the end of a network partition until the first attempt to reconnect.
-// During the partition, each side has declared the other side dead. The wait ends when one of n servers tries to
-// contact those members again.
+// During the partition, each side has declared the other side dead. The wait ends when any of the n servers tries to
+// contact a server that it has declared dead.
 func (g Gossip) Reunion(n int, r *Rand) time.Duration {
 	return time.Duration(rand.New(r).ExpFloat64() * float64(g.Rejoin) / float64(max(n, 1)))
 }
 
 // Return returns a random sample of how long a server takes, after a partition, to learn that a member of the other
 // side is alive. The time starts at the first contact between the sides; see [Gossip.Reunion]. The first argument is
-// the number of servers in the cluster. The second argument is the number of members that return at once.
+// the number of servers in the cluster. The second argument is the number of members that become reachable again at the
+// same time.
 //
-// The returning member first learns, from gossip or a probe, that it was declared dead. It then spreads a refutation. A
-// server that misses the refutation learns that the member is alive at the next full state sync.
+// A member that has become reachable again first learns, from gossip or a probe, that it was declared dead. It then
+// spreads a refutation. A server that misses the refutation learns that the member is alive at the next full state
+// sync.
 func (g Gossip) Return(n, changes int, r *Rand) time.Duration {
 	told := time.Duration(rand.New(r).ExpFloat64() * float64(g.Probe))
 	took := g.Reach(n, changes, r) + told + g.Reach(n, changes, r)

@@ -201,9 +201,9 @@ type Fault struct {
 	Kind string        // one of the Fault constants
 	At   time.Duration // start time
 	For  time.Duration // duration; 0 means until the end of Scenario.Duration
-	// The field named "Every" makes the fault repeat. It is the mean interval between repetitions, counted from the
-	// fault's start time. The intervals are random and exponentially distributed. If the field is 0, the fault occurs
-	// once.
+	// The field named "Every" makes the fault repeat. It is the mean interval between repetitions. A repeating fault
+	// first occurs one interval after its start time. The intervals are random and exponentially distributed. If the
+	// field is 0, the fault occurs once.
 	Every time.Duration
 	Until time.Duration // when repetitions stop; default Scenario.Duration
 

@@ -56,9 +56,10 @@ type Config struct {
 	// TombstoneGrace is the minimum time that a tombstone is kept. It must exceed the longest time that a message can
 	// be in flight or a write can be retried. With 0, tombstones are kept forever.
 	//
-	// The default is five minutes. With the default, the server also checks the periods of its replicas and ring
-	// neighbors, and uses the longest one. A server that runs an earlier release does not report its period, and is
-	// assumed to use one hour (FormerTombstoneGrace). If you set any other value, the server uses exactly that value.
+	// The default is five minutes. With the default, the server also asks its replicas and ring neighbors how long they
+	// keep tombstones, and adopts the longest of these periods. If a peer runs a release that cannot report its period,
+	// the server assumes one hour (FormerTombstoneGrace) for that peer. If you set TombstoneGrace to anything but five
+	// minutes, the server uses exactly the value that you set.
 	TombstoneGrace time.Duration
 	// FixedTombstoneGrace keeps the server from adopting a longer tombstone grace period from its peers. It matters
 	// only if TombstoneGrace has its default value, because other values are always fixed.
@@ -143,7 +144,8 @@ const (
 
 const (
 	defaultTombstoneGrace = 5 * time.Minute
-	// FormerTombstoneGrace is how long earlier releases keep tombstones by default; see Config.TombstoneGrace.
+	// FormerTombstoneGrace is the default tombstone grace period of the releases that do not report their period to
+	// peers. A server assumes this period for a peer that reports none; see Config.TombstoneGrace.
 	FormerTombstoneGrace = time.Hour
 )
 

@@ -24,8 +24,9 @@ var (
 	ErrNoNode = errors.New("no such virtual node on this server")
 	// ErrNotOwner means that the node does not own the key; see NotOwnerError. Nothing was applied.
 	ErrNotOwner = errors.New("not the owner of the key")
-	// ErrSuperseded means that a key range is changing its owner. A newer election has started, so replicas reject the
-	// requests of the previous owner; see SupersededError. Nothing was applied. Retry once the election has finished.
+	// ErrSuperseded means that a key range is changing its owner. A new election of the owner has started, so replicas
+	// reject the requests of the previous owner; see SupersededError. Nothing was applied. Retry once the election has
+	// finished.
 	ErrSuperseded = errors.New("ownership of the key is changing")
 	// ErrNotFilled means that a replica has rejected an RPC because the replica's data is not yet in sync with the
 	// owner's. The owner must first send its records to the replica. Nothing was applied.
@@ -56,8 +57,9 @@ var (
 	// key's replicas is down, and the outage has lasted longer than a normal failover. The error also matches
 	// ErrConsistency. Nothing was applied, and retrying does not help until a quorum is back.
 	ErrKeysClosed = errors.New("no quorum")
-	// ErrMinority means that the server has learned through gossip that most servers in the cluster appear to have failed.
-	// Only servers of earlier releases return this error. Nothing was applied.
+	// ErrMinority means that the server has learned through gossip that most servers in the cluster appear to have
+	// failed. Nothing was applied. Current servers never return this error. It remains so that clients can recognize it
+	// in responses from older servers.
 	ErrMinority = errors.New("the server cannot reach a majority of the cluster")
 	// ErrUnknown means that a write was sent to replicas, but too few acknowledged it. The write may or may not take
 	// effect. Retrying it with the same request ID is safe.
@@ -91,8 +93,8 @@ var (
 	// ErrCorrupt means that a stored record fails its checksum. The record is never served, and repair replaces it from
 	// another replica.
 	ErrCorrupt = errors.New("stored record is corrupt")
-	// ErrStale is kept for compatibility and is never returned. In earlier releases, it meant that a server had been
-	// down for too long.
+	// ErrStale is kept for compatibility and is never returned. It used to mean that a server had been down for too
+	// long.
 	ErrStale = errors.New("server was disconnected for too long")
 	// ErrStore means that the store has failed for a reason other than ErrStoreFull or ErrCorrupt. The error text gives
 	// the reason.

@@ -50,8 +50,8 @@ type Hello struct {
 	MaxValueBytes int
 	Contact       Contact   // Deprecated: always zero
 	Clock         time.Time // the sender's wall-clock time
-	// Forms is true if the sender can store a record's flags and data type, such as hash or list. Older releases store
-	// neither.
+	// Forms is true if the sender can store a record's flags and data type, such as hash or list. A release that
+	// predates this field stores neither.
 	Forms bool
 	// Was holds the cluster ID of the sender's previous ring. The field is set only when a ring is re-created from the
 	// records of a previous ring, for example after a restore from a backup. It is set both during and after the
@@ -67,9 +67,10 @@ type Hello struct {
 	// Confirmed is true if the sender's data is a backup, and a majority confirmed the sender's ownership of its key
 	// ranges when the backup was taken. The field is set only together with Followed.
 	Confirmed bool
-	// SubstituteTags is true if the sender supports substitute hash tags, which older releases do not. A large
-	// collection stores its elements under other keys, called pages, which normally have the same hash tag as the
-	// collection's key. If that key has no usable tag, the pages get a substitute tag instead; see ring.NearTag.
+	// SubstituteTags is true if the sender supports substitute hash tags. A release that predates this field does not
+	// support them. A large collection stores its elements under other keys, called pages, which normally have the same
+	// hash tag as the collection's key. If that key has no usable tag, the pages get a substitute tag instead; see
+	// ring.NearTag.
 	SubstituteTags bool
 }
 

@@ -89,13 +89,14 @@ func (h History) outcome(at int) Outcome {
 	}
 }
 
-// Follows reports whether the history contains every write that was made after version v. The version v itself must not
-// be in the history.
+// Follows reports whether the history contains every write that was made after version v. Call Follows only for a
+// version that is not itself in the history.
 //
 // Follows returns false if the history is empty or has discarded old outcomes.
 //
-// Follows also returns false if v is newer than the oldest outcome in the history. In that case, v was assigned by an
-// owner that had already been replaced, so v never entered the history and no client has seen it.
+// Follows also returns false if v is newer than the oldest outcome in the history. In that case, v would be in the
+// history if its write had taken effect. Because v is not there, v must have been assigned by an owner that had already
+// been replaced, and no client has seen it.
 func (h History) Follows(v Version) bool {
 	return len(h) > 1 && !h.Lost() && !v.Newer(h.outcome(1).Version)
 }

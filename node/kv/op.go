@@ -90,9 +90,9 @@ func (o *Op) Again(since time.Duration) {
 // monotonic reading, as the results of time.Now do.
 //
 // Elapsed measures the interval on both clocks and returns the larger result. Either clock can measure too little: the
-// wall clock can be set back, and the monotonic clock stops while the machine is suspended. Underestimating a write's
-// age could apply the write twice. Overestimating the age is safe: in the worst case, the retry reports that the
-// write's outcome is unknown.
+// wall clock can be set back, and the monotonic clock stops while the machine is suspended. If a retry understates the
+// write's age, the write could be applied twice. Overstating the age is safe: in the worst case, the retry reports that
+// the write's outcome is unknown.
 func Elapsed(since, now time.Time) time.Duration {
 	return max(now.Sub(since), now.Round(0).Sub(since.Round(0)))
 }
@@ -116,8 +116,8 @@ type Op struct {
 	Strict bool
 
 	// Shrinks marks a put or transaction that reduces the amount of stored data, for example by popping an element from
-	// a collection. A full store treats such a write like a delete. It keeps accepting the write for as long as it has
-	// space left in its emergency reserve.
+	// a collection. A full store treats the marked write like a delete, and accepts it as long as the emergency reserve
+	// of the store has space left.
 	Shrinks bool
 
 	If      Condition // precondition of a write

@@ -101,7 +101,8 @@ type Granted struct {
 	// Holdings describes the replica's state for the requested key ranges.
 	Holdings []Holding
 	// TombstoneGrace is how long the replica keeps tombstones, or KeptForever if it never purges them. The replica sets
-	// this field only if the request listed no key ranges. Servers that run an earlier release never set it.
+	// this field only if the request listed no key ranges. The field is also 0 if the replica runs a release that
+	// predates it; see FormerTombstoneGrace.
 	TombstoneGrace time.Duration
 }
 

@@ -96,8 +96,9 @@ type Entry struct {
 	Key     []byte
 	Version Version
 	Hash    uint64 // the record's contribution to Summary.Hash; set only by Store.List
-	// Tombstone is true if the record is a tombstone, and Expires is Record.Expires. Only Store.List sets these fields.
-	// Between servers, they are not transmitted. A client receives Tombstone in a Listing.
+	// Tombstone is true if the record is a tombstone. The Expires field is a copy of Record.Expires. Store.List sets
+	// both fields, and the other methods of Store do not. When a server sends an Entry to another server, it omits both
+	// fields. When it sends an Entry to a client as part of a Listing, it includes Tombstone but omits Expires.
 	Tombstone bool
 	Expires   int64
 }
@@ -113,11 +114,13 @@ type Want struct {
 	// reports whether it remembers the write; see Found.Given.
 	Request RequestID
 	Age     time.Duration // time since the first attempt of the retried write; see Op.Age
-	// Clock is the time against which the owner checks whether the record has expired. It has the format of
-	// Version.Time. Clock is 0 if the record has no expiry as far as the owner knows.
+	// Clock is the time against which the owner checks whether the record has expired. The replica advances its own
+	// clock to this time, within the tolerated clock skew. The field has the format of Version.Time. Clock is 0 if the
+	// record has no expiry as far as the owner knows.
 	Clock uint64
-	// TraceFrom, if not zero, asks the replica to search for Request among the write with this version and the writes
-	// before it; see Found.Trace.
+	// TraceFrom, if not zero, asks the replica to find out whether the retried write (see the Request field) was
+	// applied. The replica searches its log of the key's recent writes for the request ID. The search starts at the
+	// write whose version is TraceFrom, and moves toward older writes. Found.Trace holds the result.
 	TraceFrom Version
 }
 
@@ -129,9 +132,13 @@ type Found struct {
 	// Given is the version that was assigned to an earlier write. It is set only if the caller asked about that write
 	// (see Want.Request) and the replica remembers the write.
 	Given Version
-	// Trace is the response to Want.TraceFrom, and holds one outcome. If the replica found the request, this is the
-	// request's outcome. Otherwise only the outcome's version is set: the replica has checked all later writes, up to
-	// Want.TraceFrom. A replica of an earlier release leaves Trace empty.
+	// Trace is the result of the search for a retried write; see Want.TraceFrom. It holds one Outcome. If the replica
+	// found the write, that Outcome is the write's original result.
+	//
+	// If the replica did not find the write, the Outcome contains only the version at which the search stopped. The
+	// replica has then ruled out every write that is newer than that version, up to and including Want.TraceFrom.
+	//
+	// Trace is empty if the replica runs a release that does not support Want.TraceFrom.
 	Trace History
 	// Title tells a caller that reads directly from a replica whether it may use the response. The field is set only if
 	// the Peers.Fetch request carried no ballot. It holds the ballot of the owner with which the replica's data is in
@@ -143,9 +150,9 @@ type Found struct {
 	Title Ballot
 	// Members is the size of the replica set. It is set only if the Title field is not zero.
 	Members int
-	// Young matters only when the caller asks about an earlier write; see Want.Request. It is true if the replica may
-	// have joined after that write's first attempt, and so may never have seen the write. The write may then have been
-	// applied even though the replica does not remember it.
+	// Young is true if the replica may have joined too recently to have seen the first attempt of a retried write; see
+	// Want.Request. The write may then have been applied even though the replica does not remember it. The field
+	// matters only if the caller asked about a retried write.
 	Young bool
 	// Busy is true if the replica is serving clients, so bulk transfers should slow down. If a response covers several
 	// keys, Busy is set only in the result for the first key.

@@ -40,13 +40,14 @@ type Repaired struct {
 type Watches struct{ Keys, Prefixes int }
 
 // Stored is one update that a server sends to a client that watches a prefix. The update lists matching keys that are
-// stored on the server, including keys that the server does not own. Another server may have a newer version of a key,
-// so the client must read each listed key. See docs/decisions/0013-watch-of-a-prefix.md.
+// stored on the server, including keys that the server does not own. Another server may have a newer version of a
+// listed key. To get the current value, the client must therefore read the key. See
+// docs/decisions/0013-watch-of-a-prefix.md.
 type Stored struct {
 	Entries []Entry // an entry without a version means that the key has expired
-	// Listed is true in the update that completes a listing, that is, once the server has sent all existing keys that
-	// have the prefix. If the server later has to list the keys again, the last update of the new listing also sets
-	// this field.
+	// Listed is true in the last update of a listing. A watch starts with a listing, in which the server sends all
+	// existing keys that have the prefix. If the server later has to list the keys again, the last update of the new
+	// listing also sets this field.
 	Listed bool
 	// Around holds the addresses of the server and its ring neighbors. It is set in the first update, and again whenever
 	// the addresses change.

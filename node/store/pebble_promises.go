@@ -76,9 +76,9 @@ func (p *Pebble) disown() error {
 // WasAt returns a server's former address. Use it when this store is a copy of that server's store, such as a backup,
 // to learn the address that the server had when the copy was made. It returns "" if the address is unknown.
 //
-// WasAt finds the address in the replica sets that are part of the stored election state. If several replica sets
-// include the server, WasAt uses the one from the most recent election. That replica set has the most recent address,
-// because a server's new address is recorded first in the key ranges that the server owns.
+// WasAt finds the address in the replica sets that are part of the stored election state. The sets can disagree after
+// an address change, because the new address is recorded first in the key ranges that the server owns, and only later
+// in other ranges. WasAt therefore uses the set from the most recent election, which has the most recent address.
 func (p *Pebble) WasAt(id kv.Identity) (addr string) {
 	if p.Birth() != 0 {
 		return ""

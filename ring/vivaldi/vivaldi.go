@@ -85,8 +85,9 @@ func (p Position) span(to Position) (apart, dx, dy float64) {
 //
 // Observe deviates from the Vivaldi paper in two ways. First, a round trip below one millisecond counts as one
 // millisecond, because the resolution is limited. Second, the predicted round trip is capped at three times the
-// measured round trip. A peer that reports a false coordinate can therefore move this position by at most half a round
-// trip.
+// measured round trip. The prediction error is then at most two round trips, and one measurement corrects at most a
+// quarter of that error. A peer that reports a false coordinate can therefore move this position by at most half a
+// round trip.
 func (p Position) Observe(rtt time.Duration, to Coordinate, direction uint64) Position {
 	trip := max(float64(rtt)/float64(Unit), 2)
 	other := to.position()

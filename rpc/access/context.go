@@ -13,8 +13,8 @@ import (
 	"github.com/chordkv/chord/internal/plaintext"
 )
 
-// Context holds what a client needs to connect to an encrypted ring: a token and the addresses of the ring's servers.
-// It is unrelated to context.Context.
+// Context is a login, such as one that "chord login" has saved. It holds what a client needs to connect to an encrypted
+// ring: a token and the addresses of the ring's servers. It is unrelated to context.Context.
 type Context struct {
 	Name    string    // name in Contexts; empty if the context is not saved there
 	Ring    string    // name of the ring; empty if unknown
@@ -35,7 +35,7 @@ const (
 var ErrNoContext = errors.New(`no token and no context: set ` + TokenVariable + `, or run "chord login"`)
 
 // Load returns the credentials for an encrypted ring, for use as rpc.ClientConfig.Access. The credential argument is a
-// token, the name of a saved context, or a path; see [Contexts.Find].
+// token, the name of a context (a login saved by "chord login"), or a path; see [Contexts.Find].
 //
 // If credential is empty, Load tries the environment variable CHORD_CONTEXT, then CHORD_TOKEN, and then the current
 // context (see [Contexts.InUse]). If none of them is set, Load returns [ErrNoContext].

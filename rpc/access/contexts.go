@@ -14,7 +14,8 @@ import (
 	"github.com/chordkv/chord/internal/plaintext"
 )
 
-// Contexts is the directory in which "chord login" saves one context per ring:
+// Contexts is the directory in which "chord login" saves its logins. A saved login is called a context (see [Context]),
+// and there is one per ring:
 //
 //	contexts/NAME.json  a saved context
 //	context             the name of the current context
@@ -50,7 +51,7 @@ func UserContexts() Contexts {
 // there was no such error.
 func (c Contexts) Hidden() error { return c.hidden }
 
-// ErrContextGone means that the file of the current context has been removed.
+// ErrContextGone means that the file of the current context (the saved login that is used by default) has been removed.
 var ErrContextGone = errors.New("its file is missing")
 
 var errNoConfigDir = errors.New("cannot find a directory for saved logins; set HOME to a directory that this user owns")

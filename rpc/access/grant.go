@@ -39,7 +39,8 @@ type Grant struct {
 	All   Reach    // access to all keys, regardless of prefix
 }
 
-// Reach is the access that a client has to all keys, as opposed to the access that it is granted for specific prefixes.
+// Reach is the level of access that a client has to every key. A grant can give the client more access to specific
+// prefixes.
 type Reach uint8
 
 // The levels of access to all keys. WriteAll includes read access.

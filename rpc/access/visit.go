@@ -18,8 +18,13 @@ type Visit struct {
 // maxVisits is how many connections one name may have: those of 256 clients, each of which has two when it is busy.
 const maxVisits = 2 * 256
 
-// ErrCrowded means that a server has reached a limit on connections or load. Close some connections, or use another
-// server.
+// ErrCrowded means that a server has rejected a connection or a request because a limit was reached. Close some
+// connections, retry later, or use another server.
+//
+// The text of ErrCrowded describes the limit on the connections of one token holder, which [Guard.Enter] enforces. A
+// server has three other limits: the number of its clients, the number of tokens that one connection presents, and the
+// size of its request queue. For those limits, the server returns a [Refusal] that matches ErrCrowded but has its own
+// text.
 var ErrCrowded = fmt.Errorf("the token's holder has reached the limit of %d connections", maxVisits)
 
 // Enter registers an authenticated connection. The caller must call [Guard.Leave] when the connection closes. Enter

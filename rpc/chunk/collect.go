@@ -44,7 +44,8 @@ type uploadRef struct {
 // CollectOptions configures Leftovers and Collect.
 type CollectOptions struct {
 	// OlderThan protects uploads that may still be running. An upload counts as garbage only if its last write is at
-	// least this old. This limit does not apply to those pages of a collection that can never be used again.
+	// least this old. The same age limit protects the pages that an update of a collection may still be writing. A page
+	// that is provably obsolete, for example because a later update has replaced it, is garbage at any age.
 	OlderThan time.Duration
 	// Progress, if not nil, is called during a scan. It receives the fraction of the ring scanned so far, and the number
 	// of internal keys, such as blocks and pages, found so far.

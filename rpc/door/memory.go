@@ -76,8 +76,8 @@ const (
 )
 
 // AdmitKeys reserves memory for a command that has n keys, and waits until that memory is available in the budget for
-// reads (see [Memory]). The reservation is needed because executing a command can take a hundred times as much memory
-// per key as the request itself. Pass the context that [Session.Serve] received. If AdmitKeys returns an error, the
+// reads (see [Memory]). The reservation is needed because the memory used to process one key can be a hundred times the
+// size of that key in the request. Pass the context that [Session.Serve] received. If AdmitKeys returns an error, the
 // session must reject the command.
 func AdmitKeys(ctx context.Context, n int) error {
 	if n <= freeKeys {

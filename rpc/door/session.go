@@ -41,8 +41,8 @@ type Run struct {
 	// connection without executing any later commands.
 	Wait func(ctx context.Context) (reply []byte)
 
-	// OwnTimeout asks the Server for a new deadline. Some commands, such as FLUSHALL, have their own timeout, and may
-	// still be running when the deadline of the Serve call passes. The session sets OwnTimeout when that has happened.
+	// OwnTimeout asks the Server for a new deadline. Some commands, such as FLUSHALL, have their own timeout, and can
+	// run past the deadline of the Serve call. The session sets OwnTimeout after a command has run past that deadline.
 	// Without a new deadline, the commands that follow would fail at once.
 	OwnTimeout bool
 
@@ -67,7 +67,8 @@ const (
 // command. The first argument is the number of values that the pending commands will read. The second argument is the
 // size in bytes of the replies so far.
 //
-// Enough also reports true after a slow command, so that the next command gets a new deadline.
+// Enough also reports true after a slow command. The next command then runs in a new call of Serve, which has a new
+// deadline.
 func (r *Run) Enough(reads, replies int) bool {
 	slow := r.started && r.slow > 0 && time.Since(r.began) > r.slow
 	r.started = true

@@ -280,9 +280,9 @@ func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 // Leave sends a shutdown notice directly to every member. It sends the notice three times, because packets can be lost.
 // Leave returns within the given timeout. It returns an error if a notice could not be sent.
 //
-// Leave also announces the shutdown through memberlist's gossip. This announcement reaches servers that run an older
-// version and do not understand the direct notice. The announcement also lets other members find this server if it
-// quickly restarts at a new address.
+// Leave also announces the shutdown through memberlist's gossip. This announcement reaches servers whose release
+// predates the direct notice. The announcement also lets other members find this server if it quickly restarts at a new
+// address.
 func (g *Gossip) Leave(permanent bool, timeout time.Duration) error {
 	self := g.self
 	self.Stops, self.Left = true, permanent

@@ -19,8 +19,8 @@ const runsTable = "runs"
 // Open opens the sweep's result directory, as OpenDir does. It also reuses the finished runs of earlier sweeps. An
 // earlier sweep qualifies if it had the same scenario and axes, and was run by the same build.
 //
-// If the result directory already holds such a sweep with fewer seeds, Open extends that sweep. The trailing arguments
-// name other directories from which to reuse runs. Those directories may cover any range of seeds.
+// If the result directory already holds a qualifying sweep with fewer seeds, Open extends that sweep. The trailing
+// arguments name other directories from which to reuse runs. Those directories may cover any range of seeds.
 func (s Sweep) Open(path string, m Meta, fresh bool, earlier ...string) (*Dir, error) {
 	if fresh || m.Shard.Of > 0 {
 		return OpenDir(path, m, fresh)

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// ErrParts means that the result directories passed to Merge do not add up to one complete sweep. The wrapping error
-// names the shard or seeds that are missing, or the directory that does not belong.
+// ErrParts means that the result directories passed to Merge do not add up to one complete sweep. The message of the
+// error that wraps ErrParts names the shard or seeds that are missing, or the directory that does not belong.
 var ErrParts = errors.New("cannot merge the parts")
 
 // part is the directory of a sweep over some of the seeds, or of a shard of one.
