@@ -23,10 +23,10 @@ func newAccess(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "access",
 		Short: "Show who has access to an encrypted ring",
-		Long: `Show who has access to an encrypted ring. For each server, the output names the ring secrets that
-the server accepts, starting with the secret in use. The output also lists the clients that are
-connected with a token, and the clients and operators whose tokens have been revoked. This command
-requires an operator token.`,
+		Long: `Show who has access to an encrypted ring. For each server, the output identifies the secrets that
+the server accepts, starting with the one in use. (The servers of a ring share a secret, with which
+they sign tokens.) The output also lists the clients that are connected with a token, and the
+clients and operators whose tokens have been revoked. This command requires an operator token.`,
 		Example: `  chord access
   chord access -o json | jq '.processes[].secrets'`,
 		Args: cli.NoArgs,

@@ -25,14 +25,16 @@ func newBackup(a *app) *cobra.Command {
 		Short: "Take a snapshot of a server's data directory",
 		Long: `Make the server at --server write a snapshot of its data directory to DIR. DIR must be a new
 directory on the server's machine, on the same file system as the data directory. The snapshot
-shares files with the data directory, so it takes almost no extra space. DIR can always be inside
-the data directory. A server that runs as a system service may be unable to write anywhere else.
+shares files with the data directory, so it takes almost no extra space. If the server runs as a
+system service, it may be able to write only to its data directory; in that case, choose a DIR
+inside the data directory.
 
 The snapshot is crash-consistent and contains every write that this server has acknowledged. Copy
 the snapshot to another machine, then delete DIR.
 
-If the server is catching up after a restart or a pause, the command waits for it, for up to a
-minute. After that, it writes the snapshot anyway and prints a warning.
+If the server is catching up after a restart or a pause, the command waits up to a minute for it to
+finish. If the server is still behind after that minute, the snapshot is taken anyway and the
+command prints a warning.
 
 "chordd inspect DIR" verifies a snapshot, and "chordd restore DIR NEW" turns it into a data
 directory. With --all, every server writes a snapshot to DIR/HOST_PORT on its own machine. To
@@ -84,7 +86,7 @@ func (a *app) backup(ctx context.Context, dir string, wait time.Duration) error 
 			return a.PrintJSON(backupJSON{addr, dir, done.GetRecords(), done.GetWarning()})
 		}
 		if warning := done.GetWarning(); warning != "" { // also with --quiet
-			fmt.Fprintf(a.ErrPage(), "Warning: %s: %s. Restoring this backup may corrupt collections, so take another one when the ring is healthy.\n", addr, warning)
+			fmt.Fprintf(a.ErrPage(), "Warning: %s: %s. Restoring this backup may corrupt collections, so take another backup when the ring is healthy.\n", addr, warning)
 		}
 		a.Printf("%s backed up %s to %s\n", addr, cli.Plural(done.GetRecords(), "record"), dir)
 		return nil

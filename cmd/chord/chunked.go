@@ -283,7 +283,7 @@ With --yes, the command deletes the orphaned blocks. An unfinished upload whose 
 cannot be resumed, and has to start over.
 
 To decide whether an upload's blocks are still in use, the command needs a response from every
-replica, so it fails if one of those replicas is down.`,
+replica of the upload's key. The command fails if one of those replicas is down.`,
 		Example: `  chord gc-chunks
   chord gc-chunks --older-than 168h --yes`,
 		Args: cli.NoArgs,

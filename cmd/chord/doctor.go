@@ -24,8 +24,9 @@ func newDoctor(a *app) *cobra.Command {
 		Long: `Collect the status of every server and report any problems. Each finding shows the evidence and
 suggests a fix, often with a command that you can copy. The dashboard shows the same findings.
 
-The command also reads large collections for up to 5 seconds, and names the corrupt ones. To read
-all of them, however long that takes, add --collections. Do so after a restore or "chord recover".
+The command also spends up to 5 seconds reading large Redis collections, and names the corrupt ones.
+To check every large collection, however long that takes, add --collections. Use that flag after a
+restore or "chord recover".
 
 Each finding has one of three severities: "now" if clients are already affected, "soon" if they may
 be affected later, or "note" if the problem can wait. The exit code is 9 if any finding has severity

@@ -112,7 +112,7 @@ func (x *exporter) checkResumed(part string) error {
 		return x.checkTarget()
 	}
 	if fileSize(part) >= 0 {
-		return cli.Usagef("export: %s already exists", part).WithHint("Move or rename that file, because the resumed export needs its name.")
+		return cli.Usagef("export: %s already exists", part).WithHint("Move or rename that file, because the resumed export must write to that path.")
 	}
 	return os.Rename(written, part)
 }

@@ -76,7 +76,7 @@ var rules = []rule{
 	},
 	{
 		rpc.ErrWrongCluster, cli.ExitUnavailable, "WRONG_CLUSTER",
-		"A server advertises an address that leads to a different ring when dialed from this machine. Run the command on a machine that can reach the advertised addresses.", false,
+		"From this machine, the address that one of the servers advertises leads to a different ring. Run the command on a machine that can reach the advertised addresses.", false,
 	},
 	{rpc.ErrRestored, cli.ExitUnavailable, "RESTORED", "Keys that were printed earlier may have been deleted or rolled back. Discard the earlier output and start a new watch.", true},
 	{rpc.ErrWrongProcess, cli.ExitUnavailable, codeWrongProcess, `A different server now listens at that address. Check it with "chord status" before you retry.`, false},

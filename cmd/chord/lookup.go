@@ -31,7 +31,8 @@ closer to the key. --trace prints every hop.
 
 The key does not have to exist, because its position on the ring is a hash of its name. As in Redis
 Cluster, keys with the same {tag} are stored together. Tags have no effect on a ring that was
-created with "chordd --placement sha256" or by an older version of chordd.
+created with "chordd --placement sha256" or by a version of chordd that did not have the --placement
+flag yet.
 
 By default the lookup is iterative: chord contacts each hop itself. With --style recursive, the
 server at --server starts the lookup, each virtual node forwards it to the next, and the owner

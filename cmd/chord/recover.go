@@ -33,9 +33,10 @@ the newest data on the surviving replicas. THIS CAN LOSE ACKNOWLEDGED WRITES. An
 only the missing servers is lost. If the missing servers are in fact still running on the other side
 of a network partition, any writes that they acknowledge during the partition are lost too.
 
-A replica that was catching up may have only some pages of a large collection. The server rolls such
-a collection back to its state before the server fell behind, if it still has that state. The command
-lists the collections that were rolled back, and those that remain corrupt.
+A large Redis collection is stored in pieces, called pages. If the server was still catching up when
+the other servers were lost, it may lack some pages of a collection. The server then rolls that
+collection back to the state that it had before the server fell behind, if that state is still
+stored. The command lists the collections that were rolled back, and those that remain corrupt.
 
 The command shows the affected keys and asks for confirmation first.`,
 		Example: `  chord recover --server 10.0.0.3:7400

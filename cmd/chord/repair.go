@@ -112,7 +112,7 @@ func (a *app) repair(ctx context.Context, request *chordv1.RepairRequest) error 
 			return (&cli.Failure{
 				Exit: cli.ExitPrecondition, Code: "FEW_PROCESSES",
 				Message: fmt.Sprintf("repair: no server can take over the replicas of %s: the ring has only %s for %s", strings.Join(down, ", "), pluralServers(int(alive)), pluralReplicas(int64(c.status.GetReplicas()))),
-			}).WithHint("Restart that server, or add a replacement.")
+			}).WithHint("Restart the unreachable server, or add a replacement.")
 		}
 		return c.failure(ctx, "repair", start, err)
 	})

@@ -120,7 +120,7 @@ func addGlobalFlags(root *cobra.Command, a *app) {
 	a.AddOutputFlag(root)
 	f.DurationVar(&g.timeout, "timeout", 5*time.Second, "timeout for each operation")
 	f.StringVar(&g.consistency, "consistency", "quorum", "how many replicas must respond: \"one\", \"quorum\" or \"all\"")
-	f.StringVar(&g.context, "context", "", "credentials for an encrypted ring: a context `NAME`, or a server's data directory")
+	f.StringVar(&g.context, "context", "", "credentials for an encrypted ring: the `NAME` of a saved login (a context), or a server's data directory")
 	f.BoolVar(&g.insecure, "insecure", false, "connect without encryption, even to other machines")
 	a.AddQuietFlags(root)
 	cli.CompleteWith(root, "consistency", "one", "quorum", "all")

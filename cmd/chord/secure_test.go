@@ -237,7 +237,7 @@ func TestRefusals(t *testing.T) {
 	u.env[access.TokenVariable] = tokenOf(t, ringSecret, loginWith(webGrant), time.Now(), time.Hour)
 	u.refused("PERMISSION", `get "app/k": this token works only with "chord login"; for a program, create a token with "chordd token --ttl"`, "get app/k --server "+addr)
 	u.refused(codeLogin, replaced+" belongs to ring 01000000, whose secret was replaced on 2026-12-01 at 08:00:00 UTC. "+
-		"The token is older than the new secret or belongs to another ring, so you need a new one.", "get app/k --server "+replaced)
+		"The token is older than the new secret or belongs to another ring, so you need a new token.", "get app/k --server "+replaced)
 }
 
 // TestRevoked: a token that was revoked ends what is under way, and one that is made afterwards works.

@@ -42,8 +42,8 @@ nothing is printed until it is created.
 
 Each line has three tab-separated fields: the version, the operation ("put" or "del"), and the
 value. Special characters are escaped as \t \n \r \\ and \xHH. A value stored with "chord put
---chunked" is shown as "large", without its contents; read it with "chord get". With -o json, each
-line is {"key","value","version","deleted"}, plus "manifest":true for a chunked value. A key or
+--chunked" is shown as "large", without its contents; read the value with "chord get". With -o json,
+each line is {"key","value","version","deleted"}, plus "manifest":true for a chunked value. A key or
 value that is not valid UTF-8 appears as key_base64 or value_base64.
 
 Changes in quick succession may be coalesced, so that only the latest is printed. The printed

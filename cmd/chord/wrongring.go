@@ -36,7 +36,7 @@ func (a *app) wrongRingFailure(addr string, found error) *cli.Failure {
 		}
 		f.Code, f.Message = codeLogin, fmt.Sprintf("the ring at %s has replaced its secret %s; log in again", addr, since)
 	case errors.As(found, &other) && a.identity.Ring == "" && !other.Replaced.IsZero():
-		f.Code, f.Message = codeLogin, fmt.Sprintf("%s belongs to %s, whose secret was replaced on %s. %v is older than the new secret or belongs to another ring, so you need a new one.",
+		f.Code, f.Message = codeLogin, fmt.Sprintf("%s belongs to %s, whose secret was replaced on %s. %v is older than the new secret or belongs to another ring, so you need a new token.",
 			addr, ringText(other.Ring, "a ring"), access.Moment(other.Replaced), capitalize(a.identity.String()))
 	case errors.As(found, &other):
 		f.Code, f.Message = "WRONG_RING", fmt.Sprintf("%s belongs to %s, but %v belongs to %s; choose another context with --context, or log in",

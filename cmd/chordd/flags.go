@@ -57,11 +57,11 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f := pflag.NewFlagSet("chordd", pflag.ContinueOnError)
 	f.SortFlags = false
 
-	f.StringVar(&cfg.Listen, flagListen, d.Listen, "`HOST:PORT` to listen on for clients and other servers; port 0 picks a free port. If you omit this flag on a new server that has a join token, the server listens on the local IP address from which it reaches --join")
+	f.StringVar(&cfg.Listen, flagListen, d.Listen, "`HOST:PORT` to listen on for clients and other servers; port 0 picks a free port. If you omit this flag on a new server that has a join token, the server listens on the local IP address that it uses to connect to the --join address")
 	f.StringVar(&cfg.Advertise, "advertise", d.Advertise, "`HOST:PORT` that clients and other servers use to reach this server, if it differs from --listen")
 	f.Var(cli.NewList(&cfg.Join), "join", "`HOST:PORT` of any server in the ring, or a discovery source: dns://NAME[:PORT], dnssrv://_SERVICE._PROTO.NAME, or file://PATH with one address per line. Can be repeated")
 	f.IntVar(&cfg.Bootstrap, "bootstrap-expect", d.Bootstrap, "create a new ring once `N` servers have found each other through --join. Use the same N on all of these servers. A server that is already in a ring ignores this flag")
-	f.Var(newChoice(&cfg.Placement, ring.BySlot.String(), ring.BySHA256.String()), "placement", "how a new ring maps keys to positions; cannot be changed later. With \"slot\", the ring uses Redis Cluster's hash slots, so keys with the same {tag} are stored together. With \"sha256\", the ring hashes the whole key. Older Chord clients work only with \"sha256\"")
+	f.Var(newChoice(&cfg.Placement, ring.BySlot.String(), ring.BySHA256.String()), "placement", "how a new ring maps keys to positions; cannot be changed later. With \"slot\", the ring uses Redis Cluster's hash slots, so keys with the same {tag} are stored together. With \"sha256\", the ring hashes the whole key. Chord clients that predate this flag can look up, scan, export and watch keys only with \"sha256\"")
 
 	f.StringVar(&cfg.Gossip, flagGossip, d.Gossip, "`HOST:PORT` (UDP and TCP) for the gossip protocol, which detects failed servers; \"off\" disables gossip (default: the --listen port plus 1)")
 	f.StringVar(&cfg.GossipAdvertise, "gossip-advertise", d.GossipAdvertise, "gossip `HOST:PORT` to advertise to other servers; needed only if gossip must use a different host than --advertise")
@@ -76,7 +76,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	for _, name := range obsoleteFlags {
 		f.Lookup(name).Hidden = true
 	}
-	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "minimum time to keep the tombstone of a deleted key; 0 keeps tombstones forever. The time must exceed the longest delay of any request, including client retries. Use the same value on every server. With the default value, a server uses a longer time if a neighboring server does; servers of earlier releases count as using one hour")
+	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "minimum time to keep the tombstone of a deleted key; 0 keeps tombstones forever. The time must exceed the longest delay of any request, including client retries. Use the same value on every server. With the default value, a server adopts the time of a neighboring server if that time is longer. If a neighbor's release is too old to report its time, one hour is assumed")
 	f.StringVar(&cfg.Zone, "zone", d.Zone, "`NAME` of this server's failure domain, such as a rack. The replicas of a key are spread across zones")
 
 	f.StringVar(&cfg.Data, flagData, d.Data, "`DIR` that holds this server's data and identity; created if missing")
@@ -97,11 +97,11 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.IntVar(&cfg.MaxValueBytes, "max-value-bytes", d.MaxValueBytes, "maximum value size in `BYTES`")
 
 	f.StringVar(&cfg.Resp, flagResp, d.Resp, "`HOST:PORT` for Redis clients, usually port 6379, or off (default: off, except with --dev)")
-	f.StringVar(&cfg.RespCluster, flagCluster, d.RespCluster, "`HOST:PORT` for Redis Cluster clients, which connect directly to each key's owner. Cluster clients that connect to --resp are directed to this address (default: off, except with --dev)")
+	f.StringVar(&cfg.RespCluster, flagCluster, d.RespCluster, "`HOST:PORT` for Redis Cluster clients, which connect directly to each key's owner. A Cluster client that connects to the --resp address is directed here (default: off, except with --dev)")
 	f.StringVar(&cfg.RespAdvertise, flagAdvertised, d.RespAdvertise, "`HOST[:PORT]` to advertise to Redis Cluster clients; needed only if they cannot use the host in --advertise")
 	f.StringVar(&cfg.Memcached, flagMemcached, d.Memcached, "`HOST:PORT` for memcached clients, usually port 11211, or off (default: off, except with --dev)")
 	f.DurationVar(&cfg.RespTimeout, "resp-timeout", d.RespTimeout, "how long a Redis command may wait, for example during a failover, before it fails. Keep this value below your clients' read timeout, because a client that times out first may send a write twice")
-	f.DurationVar(&cfg.MemcachedTimeout, "memcached-timeout", d.MemcachedTimeout, "how long a memcached command may wait before it fails. If your clients' own timeout is longer than 4.5s, use 4.5s so that commands can wait for a failover to finish")
+	f.DurationVar(&cfg.MemcachedTimeout, "memcached-timeout", d.MemcachedTimeout, "how long a memcached command may wait before it fails. To let commands wait for a failover to finish, set this flag to 4.5s, but only if your clients' own timeout is longer than that")
 	f.BoolVar(&cfg.AllowFlush, "allow-flush", d.AllowFlush, "allow Redis and memcached clients to delete all keys with FLUSHALL, FLUSHDB or flush_all")
 	f.StringVar(&cfg.Admin, flagAdmin, d.Admin, "`HOST:PORT` for the dashboard, metrics, health checks and profiles; \"off\" disables this listener")
 	f.Var(cli.NewList(&cfg.AdminNames), "admin-names", "host `NAMES` that browsers may use to reach --admin, in addition to IP addresses and localhost")

@@ -18,9 +18,9 @@ import (
 const replayLong = `Replay a failure that "chordsim explore" or "chordsim seeds" saved as a drill or scenario file. The exit
 code is 9 if a check still fails, and 0 otherwise.
 
-FILE can also be a history file, which lists the operations on one key in a real ring. A chordd server writes such a
-file when its self-check detects a wrong response. Given a history file, this command checks the history again and
-explains which operations contradict each other.
+FILE can also be a history file, which lists the operations on one key in a real ring. The servers of a real ring check
+a sample of their responses, and write a history file when they detect a wrong one. Given a history file, this command
+checks the history again and explains which operations contradict each other.
 
 A real run cannot be replayed exactly, but --search looks for a simulated run that also fails. The search applies
 the same kinds of operations to one key while servers crash and join, and tries up to 300 seeds.`

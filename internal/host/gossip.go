@@ -232,7 +232,7 @@ func (c *gossiper) events() gossip.Events {
 			own, _ := c.local.Cluster()
 			c.logThrottle.Do("foreign "+cluster, func() {
 				c.log.Error().Str("with", addr).Str("theirs", cluster).Stringer("ours", own).
-					Msg("wrong cluster: refused to gossip with a server of another ring; no data was exchanged. If one of the two servers reuses a gossip address from the other's ring, give it a different --gossip address. Otherwise, correct --join on the server that opened the connection")
+					Msg("wrong cluster: refused to gossip with a server of another ring; no data was exchanged. If either server has a gossip address that was previously used in the other ring, give that server a different --gossip address. Otherwise, correct --join on the server that opened the connection")
 			})
 		},
 	}

@@ -97,7 +97,7 @@ func (m *member) report(events *node.Events) {
 	}
 	events.Alone = func(cluster rpc.ClusterID, again bool) {
 		if again {
-			m.log.Info().Msg("restarting the ring; its other servers will join this one")
+			m.log.Info().Msg("restarting the ring; its other servers will join this server")
 		} else {
 			m.log.Info().Stringer("cluster", cluster).Msg("starting a new ring")
 		}

@@ -241,7 +241,7 @@ func (s *seeds) candidates(ctx context.Context) []string { return s.look(ctx).Ad
 // nobody says what to do where --join leads to no one else.
 func nobody(l node.Lookout) error {
 	if l.Own && !l.Gaps {
-		return errors.New("--join resolves only to this server; start other servers, or add --bootstrap-expect 1 to create a ring with this one")
+		return errors.New("--join resolves only to this server; start other servers, or add --bootstrap-expect 1 to create a ring with this server alone")
 	}
 	return errors.New("--join currently resolves to no other server, and this server will not create a ring by itself; correct --join, or start other servers")
 }

@@ -164,7 +164,7 @@ func (f *File) copy() error {
 	}
 	if err = errors.Join(err, to.Close()); err != nil {
 		f.done = true // so that Discard leaves it
-		return fmt.Errorf("%w: %s is corrupt, but its complete contents are in %s", err, f.path, f.Name())
+		return fmt.Errorf("%w: %s was only partly overwritten; the complete output is in %s", err, f.path, f.Name())
 	}
 	f.Discard()
 	return nil

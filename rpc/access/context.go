@@ -32,7 +32,7 @@ const (
 )
 
 // ErrNoContext means that no credentials are configured. Log in, or supply a token.
-var ErrNoContext = errors.New(`no token and no context: set ` + TokenVariable + `, or run "chord login"`)
+var ErrNoContext = errors.New(`no token and no saved login: set ` + TokenVariable + `, or run "chord login"`)
 
 // Load returns the credentials for an encrypted ring, for use as rpc.ClientConfig.Access. The credential argument is a
 // token, the name of a context (a login saved by "chord login"), or a path; see [Contexts.Find].

@@ -150,7 +150,7 @@ func (c Contexts) InUse() (*Context, error) {
 	}
 	found, err := c.read(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("the default context is %q, but %w; log in again, or choose another context with --context", name, ErrContextGone)
+		err = fmt.Errorf("the default context (saved login) is %q, but %w; log in again, or choose another context with --context", name, ErrContextGone)
 	}
 	return found, err
 }

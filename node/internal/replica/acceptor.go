@@ -88,7 +88,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 
 // ErrIncomplete is why a process grants nothing, though it has noted the promise: the proposer must not count its
 // records, of which some are lost.
-var ErrIncomplete = env.ErrorLike(kv.ErrNotReady, "this replica has lost corrupt records that have not been restored from other replicas yet")
+var ErrIncomplete = env.ErrorLike(kv.ErrNotReady, "this replica has lost records to corruption, and has not restored them from other replicas yet")
 
 // Promise notes that this process accepts no ballot older than the given one in arcs, and waits until every write
 // that it has let in before is stored.

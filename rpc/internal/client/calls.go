@@ -149,7 +149,7 @@ func (c *Client) askList(ctx context.Context, addr string, arc ring.Arc, from no
 			err = wire.BadField("entries", "the list has %d entries, but at most %d were requested", len(l.Entries), limit)
 		}
 		if n := len(m.GetTombstones()); err == nil && n != 0 && n != len(l.Entries) {
-			err = wire.BadField("tombstones", "the list has %d items for %d entries", n, len(l.Entries))
+			err = wire.BadField("tombstones", `the list must be empty or as long as the list "entries" (%d items), but has %d items`, len(l.Entries), n)
 		}
 		if err == nil {
 			for i, tombstone := range m.GetTombstones() {

@@ -42,7 +42,7 @@ const handshakeRecord = 0x16
 // Why a connection is closed without a word.
 var (
 	errStopped           = errors.New("the server is shutting down")
-	errTooManyHandshakes = fmt.Errorf("this address already has %d handshakes in progress, which is the limit", maxHandshakes)
+	errTooManyHandshakes = fmt.Errorf("the client's address already has %d handshakes in progress, which is the limit", maxHandshakes)
 )
 
 func newPort(addr string, guard *access.Guard, most int, log zerolog.Logger) *port {

@@ -176,7 +176,7 @@ func denyHeads(by *access.Grant, op *node.Op) error {
 	for i := range parts {
 		record := node.Record{Form: parts[i].Form, Value: parts[i].Value}
 		if _, paged := record.Pages(); paged {
-			text := by.Who() + " may write only some prefixes, so it must use Redis commands to store a large collection"
+			text := by.Who() + " may not store a large collection directly, because that requires write access to all keys; use Redis commands instead"
 			return &access.Refusal{Text: text, Err: access.ErrDenied}
 		}
 	}

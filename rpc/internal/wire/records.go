@@ -159,7 +159,7 @@ func readFound(message []byte, found *node.Found) (err error) {
 			found.Busy = f.uint != 0
 		case 9:
 			if found.Trace = node.History(f.bytes); found.Trace.Check() != nil {
-				err = BadField("found.trace", "must be a write history, but is %d other bytes", len(f.bytes))
+				err = BadField("found.trace", "the field has %d bytes, which do not encode a valid list of recent writes", len(f.bytes))
 			}
 		}
 	}
