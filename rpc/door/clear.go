@@ -25,8 +25,19 @@ var errStopping = fmt.Errorf("%w: the server is shutting down", rpc.ErrClosed)
 //
 // The time that Clear takes grows with the number of keys, so ctx need not have a deadline. Clear fails by itself if it
 // makes no progress for 30 seconds.
+//
+// Calls run one at a time, in order. Otherwise a client's retry could succeed while the attempt that the client gave up
+// on is still running, and that attempt would delete the client's next writes.
 func (k *Keys) Clear(ctx context.Context, match func(key []byte) bool) error {
 	began := time.Now()
+	if k.clearing != nil { // nil if k does not come from NewKeys
+		select {
+		case k.clearing <- struct{}{}:
+			defer func() { <-k.clearing }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 	var batch []node.Op
 	collect := func(key []byte) bool {
 		if !node.IsJournal(key) && match(key) {

@@ -28,14 +28,18 @@ type Keys struct {
 	MaxValue int           // maximum value size in bytes; 0 means 1 MiB
 	Guard    *access.Guard // checks the clients' tokens in an encrypted ring; if nil, all clients have full access
 
-	locks   keyLocks
-	txn     txnSupport
-	freeing chan struct{} // semaphore for large values whose blocks are being deleted
+	locks    keyLocks
+	txn      txnSupport
+	freeing  chan struct{} // semaphore for large values whose blocks are being deleted
+	clearing chan struct{} // held by the running Clear
 }
 
 // NewKeys returns a Keys that executes operations on r.
 func NewKeys(r Ring) *Keys {
-	return &Keys{Ring: r, locks: keyLocks{byKey: make(map[string]*keyLock)}, freeing: make(chan struct{}, maxFreeing)}
+	return &Keys{
+		Ring: r, locks: keyLocks{byKey: make(map[string]*keyLock)},
+		freeing: make(chan struct{}, maxFreeing), clearing: make(chan struct{}, 1),
+	}
 }
 
 var _ Ring = (*Keys)(nil)
