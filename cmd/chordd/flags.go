@@ -76,7 +76,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	for _, name := range obsoleteFlags {
 		f.Lookup(name).Hidden = true
 	}
-	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "minimum time to keep the tombstone of a deleted key; 0 keeps tombstones forever. The time must exceed the longest delay of any request, including client retries. Use the same value on every server. With the default value, a server adopts the time of a neighboring server if that time is longer. If a neighbor's release is too old to report its time, one hour is assumed")
+	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "how long to keep the tombstone of a deleted key; 0 keeps tombstones forever. This period must exceed the longest delay of any request, including client retries. If you set this flag, set it on every server. If you do not, the server uses the longest period among its own default and the periods of its neighbors on the ring")
 	f.StringVar(&cfg.Zone, "zone", d.Zone, "`NAME` of this server's failure domain, such as a rack. The replicas of a key are spread across zones")
 
 	f.StringVar(&cfg.Data, flagData, d.Data, "`DIR` that holds this server's data and identity; created if missing")

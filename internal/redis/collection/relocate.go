@@ -1,7 +1,6 @@
 package collection
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/chordkv/chord/node"
@@ -78,7 +77,17 @@ func (p *pages) relocate(trees []*tree) {
 	}
 }
 
-var errTooSlow = fmt.Errorf("%w: writing the collection took so long that the servers may already have deleted the first parts as unused; write the collection again", node.ErrUnreachable)
+// errTooSlow ends a write before it stores the head, because a sweep may already have deleted the write's first pages.
+var errTooSlow error = tooSlow{}
+
+type tooSlow struct{}
+
+func (tooSlow) Error() string {
+	return "the write took too long and was canceled without changing the collection; run the command again"
+}
+
+// Unwrap makes callers treat the error like any other failure that applied nothing and can be retried.
+func (tooSlow) Unwrap() error { return node.ErrUnreachable }
 
 // moveToSpares writes pages to their spares, and returns the pages whose spare it could not claim.
 func (p *pages) moveToSpares(children []child) (left []child) {
