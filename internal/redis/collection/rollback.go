@@ -48,7 +48,7 @@ func RollBack(ring, earlier Ring, key []byte, now node.Result, sizes Sizes) erro
 		c.GiveUp(ring)
 	}
 	if err == nil {
-		c.Commit(ring) // a new collection drops no pages, so there is no cleanup
+		c.Commit(ring)                 // a new collection drops no pages, so there is no cleanup
 		_ = Free(key, now.Value, ring) // pages that remain only take up space
 	}
 	return err
