@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -35,7 +36,7 @@ func (p *Process) stepAside(ctx context.Context) error {
 	// Bound: the deadline of ctx, or as long as another process answers that can take over.
 	for wait := 5 * time.Millisecond; p.replica != nil; wait = min(2*wait, p.env.Config.RingTimeout/4) {
 		if !p.announce(ctx) {
-			return fmt.Errorf("hand off key ranges: %w: no other server in the ring responds", ErrUnreachable)
+			return errlike.New(ErrUnreachable, "hand off key ranges: no other server in the ring responds")
 		}
 		waiting, cancel := p.env.Runtime.WithTimeout(ctx, wait)
 		for len(p.owner.Ranges.All()) > 0 && p.env.Runtime.Await(waiting, p.owner.Ranges.Await) == nil {

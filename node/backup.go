@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/chordkv/chord/internal/errlike"
 )
 
 // ErrNotCaughtUp means that [Process.Backup] took its snapshot too early. The server was still catching up with the
@@ -69,7 +71,7 @@ func (p *Process) stillOwns(owned []OwnedRange) error {
 	}
 	for _, r := range owned {
 		if slices.ContainsFunc(promises, func(d Promise) bool { return d.Promised != r.By && len(d.Arc.Overlap(r.Arc)) > 0 }) {
-			return fmt.Errorf("%w: an election for key range %v is in progress", ErrSuperseded, r.Arc)
+			return errlike.New(ErrSuperseded, "an election for key range %v is in progress", r.Arc)
 		}
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/node/internal/env"
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -167,7 +167,7 @@ func (j *Joiner) bootstrap(ctx context.Context) error {
 func (j *Joiner) helloToElders(ctx context.Context, addr string) (Hello, error) {
 	h, err := j.Around.Hello(ctx, addr)
 	if tell := j.Process.env.Events.Outside; tell != nil && err == nil && !h.Member && h.OfOldRing() {
-		tell([]string{addr}, env.ErrorLike(ErrNotReady, "%s holds data of an existing ring; this server will join once that ring is running again", addr))
+		tell([]string{addr}, errlike.New(ErrNotReady, "%s holds data of an existing ring; this server will join once that ring is running again", addr))
 	}
 	return h, err
 }

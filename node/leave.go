@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -57,7 +58,7 @@ func (p *Process) handOver(ctx context.Context, patience time.Duration) error {
 	if alone && p.replica != nil {
 		first, err := p.replica.Store.List(ring.FullArc(), Cursor{}, 1)
 		if err == nil && len(first) > 0 {
-			err = env.ErrorLike(ErrConsistency, "there is no other server to take over the data")
+			err = errlike.New(ErrConsistency, "there is no other server to take over the data")
 		}
 		if err != nil {
 			return fmt.Errorf("leave: %w", err)
@@ -110,9 +111,9 @@ func (p *Process) waitForHeirs(ctx context.Context, patience time.Duration, look
 			err = cmp.Or(err, ErrUnreachable)
 			missed := p.missedFor(waits)
 			if len(missed) == 0 {
-				return env.ErrorLike(ErrConsistency, "leave: other servers have not yet taken over this server's data (%d key ranges): %w", len(waits), err)
+				return errlike.New(ErrConsistency, "leave: other servers have not yet taken over this server's data (key ranges left: %d): %w", len(waits), err)
 			}
-			return env.ErrorLike(ErrConsistency, "leave: this server's data (%d key ranges) cannot be handed over without %s: %w",
+			return errlike.New(ErrConsistency, "leave: this server's data (key ranges left: %d) cannot be handed over without %s: %w",
 				len(waits), strings.Join(missed, ", "), err)
 		}
 	}

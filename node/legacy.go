@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chordkv/chord/node/internal/env"
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/ring"
 )
@@ -149,7 +149,7 @@ func (h *refounding) evaluate(ctx context.Context, answers []Greeting) error {
 	case !ready:
 		why = h.prepare(ctx, list)
 	case len(waits) > 0:
-		why = env.ErrorLike(ErrNotReady, "the ring will be re-created once these servers have fetched the newest records: %v", waits)
+		why = errlike.New(ErrNotReady, "the ring will be re-created once these servers have fetched the newest records: %v", waits)
 	}
 	if why != nil && p.env.Events.Outside != nil && ctx.Err() == nil {
 		p.env.Events.Outside(asked, why)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/ring"
 )
@@ -44,7 +45,7 @@ func (h *refounding) backupsOf(ctx context.Context, list []Candidate) ([]backup,
 			return nil, fmt.Errorf("%s: %w", c.Addr, err)
 		}
 		if hello.Process.Process != c.Process.Process || hello.Was != h.a.old || !hello.Cluster.IsZero() {
-			return nil, fmt.Errorf("%w: %s is not waiting to re-create the ring", ErrNotReady, c.Addr)
+			return nil, errlike.New(ErrNotReady, "%s is not waiting to re-create the ring", c.Addr)
 		}
 		backups[i].followed, backups[i].confirmed = hello.Followed, hello.Confirmed
 	}

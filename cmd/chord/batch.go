@@ -29,7 +29,7 @@ func newMGet(a *app) *cobra.Command {
 		Use:   "mget KEY...|-",
 		Short: "Print the values of many keys",
 		Long: `Print keys and their values in the order given, as KEY<TAB>VALUE lines. Special characters are
-escaped as in "chord export --format tsv". If the only argument is -, keys are read from standard
+escaped as in "chord export --format tsv". If the only argument is "-", keys are read from standard
 input, one per line, without escapes. If standard input is the output of "chord export", add
 --format json or --format tsv.
 ` + batchLong + `
@@ -56,7 +56,7 @@ func newMDel(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mdel KEY...|-",
 		Short: "Delete many keys",
-		Long: `Delete several keys. If the only argument is -, keys are read from standard input, one per line,
+		Long: `Delete several keys. If the only argument is "-", keys are read from standard input, one per line,
 without escapes. If standard input is the output of "chord export", add --format json or --format
 tsv.
 ` + batchLong + `
@@ -81,8 +81,8 @@ func newMPut(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mput KEY=VALUE...|-",
 		Short: "Store values under many keys",
-		Long: `Store several values. Each argument has the form KEY=VALUE. Everything after the first = is the
-value, taken literally. If the only argument is -, pairs are read from standard input in a format
+		Long: `Store several values. Each argument has the form KEY=VALUE. Everything after the first "=" is the
+value, taken literally. If the only argument is "-", pairs are read from standard input in a format
 that "chord import" accepts. For files, prefer "chord import", which validates the file first,
 retries for longer, and can resume after an interruption.
 ` + batchLong + `
@@ -118,7 +118,7 @@ func addKeysFormat(cmd *cobra.Command, formatName *string) {
 var batchArgs = cli.Args(func(cmd *cobra.Command, args []string) error {
 	for _, arg := range args {
 		if arg == "-" && len(args) > 1 {
-			return errors.New("- cannot be combined with other arguments")
+			return errors.New(`the argument "-" (read from standard input) cannot be combined with other arguments`)
 		}
 	}
 	return cobra.MinimumNArgs(1)(cmd, args)

@@ -107,7 +107,7 @@ func newCas(a *app) *cobra.Command {
 		Long: `Compare and set: if a key's current value equals OLD, replace the value with NEW. If the value
 differs or the key does not exist, nothing changes and the exit code is 4.
 
-As with "chord put", OLD and NEW can each be a literal value, - for standard input, or @FILE. To
+As with "chord put", OLD and NEW can each be a literal value, "-" for standard input, or @FILE. To
 compare versions instead of values, use "chord put --if-version".`,
 		Example: `  chord cas leader node-3 node-7
   chord cas settings @old.json @new.json`,
@@ -254,7 +254,7 @@ func newExtend(a *app, kind node.Kind, short, example string) *cobra.Command {
 		Use:   kind.String() + " KEY VALUE|-|@FILE",
 		Short: short,
 		Long: short + `. A key that does not exist is treated as empty. The result must fit the value size limit. As with
-"chord put", VALUE can be a literal value, - for standard input, or @FILE.
+"chord put", VALUE can be a literal value, "-" for standard input, or @FILE.
 
 If a response is lost, chord retries the request. The change is still applied only once.`,
 		Example: example,

@@ -135,14 +135,19 @@ func newPut(a *app) *cobra.Command {
 		Long: `Store a value under a key. By default, the write is acknowledged once a quorum of replicas has
 stored it; --consistency changes how many replicas are required.
 
-VALUE is a literal value, - for standard input, or @FILE for the contents of a file. Write \@ for a
-literal leading @, and \- for the value "-". Put -- before a value that starts with a dash. Keys and
-values may contain any bytes.
+Keys and values may contain any bytes. VALUE can be given in these ways:
+
+  chord put k hello       stores "hello"
+  chord put k @cat.jpg    stores the contents of the file cat.jpg
+  chord put k -           stores what it reads from standard input
+  chord put k -- -12      stores "-12", which would otherwise be read as a flag
+  chord put k '\@home'    stores "@home"
+  chord put k '\-'        stores "-"
 
 With --ttl, the key expires after the given duration. Without --ttl, a write clears the key's
 existing TTL, but a write with --if-version keeps the TTL.
 
-With --chunked, VALUE is a file name, or - for standard input, and the data may be of almost any
+With --chunked, VALUE is a file name, or "-" for standard input, and the data may be of almost any
 size. The data is stored in 256 KiB blocks, and readers see the new value only after all blocks are
 stored. If the upload is interrupted, run the same command again to resume it. Chunked values cannot
 have a TTL.

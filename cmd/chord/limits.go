@@ -6,6 +6,7 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -39,7 +40,7 @@ func (l limits) check(p format.Pair) error {
 	case len(p.Value) > l.valueBytes:
 		return l.checkLarge(p)
 	case !l.forms && (p.Flags != 0 || p.Form != node.Plain):
-		return fmt.Errorf("%w: the server runs an older version that cannot store flags or collections; upgrade it", node.ErrInvalid)
+		return errlike.New(node.ErrInvalid, "the server runs an older version that cannot store flags or collections; upgrade it")
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func FlagError(cmd *cobra.Command, err error) error {
 		}
 		cmd.Flags().VisitAll(add)
 	case errors.As(err, &unknown) && slices.ContainsFunc(strings.Fields(cmd.Use)[1:], dataWord.MatchString):
-		return Usagef("%s%v", commandPrefix(cmd), err).WithHint("Run %q to list the flags. Put -- before a key or value that starts with a dash.", cmd.CommandPath()+" --help")
+		return Usagef("%s%v", commandPrefix(cmd), err).WithHint(`Run %q to list the flags. Put "--" before a key or value that starts with a dash.`, cmd.CommandPath()+" --help")
 	case errors.As(err, &refused):
 		err = fmt.Errorf("--%s %q: %w", refused.GetFlag().Name, refused.GetValue(), refused.Unwrap())
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/kv"
 )
 
@@ -61,7 +62,7 @@ func (c *clockFile) note(upTo time.Time) error {
 	}
 	line := encodeClock(upTo)
 	if int64(len(line)) != clockLine {
-		return fmt.Errorf("%w: the clock shows the year %d, which cannot be saved", kv.ErrClockSkew, upTo.Year())
+		return errlike.New(kv.ErrClockSkew, "the clock shows the year %d, which cannot be saved", upTo.Year())
 	}
 	if err := c.write(line); err != nil {
 		return storeError("write "+c.path, err)

@@ -64,7 +64,7 @@ func (c Contexts) file(name string) string { return filepath.Join(c.Dir(), name+
 // checkContextName returns what is wrong with a name. The names of files are no others.
 func checkContextName(name string) error {
 	if err := checkName(name); err != nil || strings.HasPrefix(name, ".") {
-		return fmt.Errorf("the context name %q must consist of 1 to %d letters, digits or the characters . _ - @, and must not start with a dot", name, maxName)
+		return fmt.Errorf("the context name %q must consist of 1 to %d letters, digits, dots, underscores, hyphens or @ signs, and must not start with a dot", name, maxName)
 	}
 	return nil
 }

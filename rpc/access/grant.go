@@ -80,7 +80,7 @@ func (g *Grant) Check() error {
 
 func checkName(name string) error {
 	if name == "" || len(name) > maxName || strings.ContainsFunc(name, unfit) {
-		return fmt.Errorf("the name %q must consist of 1 to %d letters, digits or the characters . _ - @", name, maxName)
+		return fmt.Errorf("the name %q must consist of 1 to %d letters, digits, dots, underscores, hyphens or @ signs", name, maxName)
 	}
 	return nil
 }

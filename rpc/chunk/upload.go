@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -281,5 +282,5 @@ func (u *upload) commit(ctx context.Context) (node.Result, error) {
 		}
 		return r, nil
 	}
-	return node.Result{}, fmt.Errorf("%w: too many concurrent writes to the key", node.ErrCondition)
+	return node.Result{}, errlike.New(node.ErrCondition, "too many concurrent writes to the key")
 }

@@ -2,9 +2,9 @@ package door
 
 import (
 	"context"
-	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -18,7 +18,7 @@ const Reserved = "\x00chord."
 const clearTimeout = 30 * time.Second
 
 // errStopping ends a flush that would delay a shutdown for too long.
-var errStopping = fmt.Errorf("%w: the server is shutting down", rpc.ErrClosed)
+var errStopping = errlike.New(rpc.ErrClosed, "the server is shutting down")
 
 // Clear deletes every key for which the match callback returns true. The callback may also be called for keys that are
 // already deleted. Clear is not atomic, so keys that are written while it runs may survive.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
@@ -20,7 +21,7 @@ import (
 type TxnChange func(old []node.Result) ([]*node.Op, error)
 
 // errUnconfirmed replaces an unknown outcome if the transaction only read keys, since nothing can have been applied.
-var errUnconfirmed = fmt.Errorf("%w: the owner did not confirm that the keys are unchanged", node.ErrUnreachable)
+var errUnconfirmed = errlike.New(node.ErrUnreachable, "the owner did not confirm that the keys are unchanged")
 
 // UpdateTxn is like [Keys.Update], but updates several keys atomically. The keys must be distinct and must have the
 // same hash tag.

@@ -3,10 +3,10 @@ package overlay
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -32,7 +32,7 @@ func (n *Node) Join(ctx context.Context, seed ring.Ref) error {
 			continue
 		}
 		if !n.change(func(st *ring.State) bool { return st.Join(before) }) {
-			err = fmt.Errorf("%w: the ring changed during the join", kv.ErrNoRoute)
+			err = errlike.New(kv.ErrNoRoute, "the ring changed during the join")
 			continue
 		}
 		if mutant.ServeEarly.On() {
@@ -54,7 +54,7 @@ func (n *Node) Accepted(ctx context.Context) error {
 		n.stabilize(ctx)
 		succs := n.Snap.Load().View.Succs
 		if len(succs) == 0 {
-			return fmt.Errorf("%w: the joining virtual node has no live successor", kv.ErrNoRoute)
+			return errlike.New(kv.ErrNoRoute, "the joining virtual node has no live successor")
 		}
 		if v, err := n.overlay.CallNeighbors(ctx, succs[0]); err == nil && v.Pred == n.Self && n.follows(ctx) {
 			return nil
@@ -64,7 +64,7 @@ func (n *Node) Accepted(ctx context.Context) error {
 		}
 		wait *= 2
 	}
-	return fmt.Errorf("%w: the joining virtual node has not been accepted by its neighbors %v", kv.ErrNoRoute, n.Snap.Load().View)
+	return errlike.New(kv.ErrNoRoute, "the joining virtual node has not been accepted by its neighbors %v", n.Snap.Load().View)
 }
 
 // follows reports whether n's predecessor has n as its successor. If its successor lies before n, and so joined
@@ -122,7 +122,7 @@ func (n *Node) preceding(ctx context.Context, seed ring.Ref) (ring.View, error) 
 		}
 		v, err = n.overlay.CallNeighbors(ctx, next)
 	}
-	return ring.View{}, fmt.Errorf("%w: the join needed more than %d hops", kv.ErrNoRoute, n.overlay.Config.MaxHops)
+	return ring.View{}, errlike.New(kv.ErrNoRoute, "the join needed more than %d hops", n.overlay.Config.MaxHops)
 }
 
 // nearer returns the last live node of v's successor list that lies before n. If there is none, it cuts those before

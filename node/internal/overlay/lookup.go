@@ -170,7 +170,7 @@ func (w *Walk) Approach(ctx context.Context) ([]ring.Ref, error) {
 			continue
 		}
 		if len(w.open) == 0 {
-			return nil, fmt.Errorf("%w: the lookup ran out of nodes to ask after %d hops, because %d virtual nodes did not respond", kv.ErrNoRoute, len(w.Hops), len(w.avoid))
+			return nil, fmt.Errorf("%w: the lookup ran out of virtual nodes to ask (hops: %d, virtual nodes that did not respond: %d)", kv.ErrNoRoute, len(w.Hops), len(w.avoid))
 		}
 		next := w.open[len(w.open)-1]
 		w.open = w.open[:len(w.open)-1]

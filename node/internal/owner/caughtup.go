@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
@@ -20,7 +21,7 @@ func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error)
 		s := n.Snap.Load()
 		switch closed := n.ClosedArcs(); {
 		case !s.Serving || n.Yields():
-			return nil, fmt.Errorf("%w: other servers are serving this server's keys", kv.ErrNotReady)
+			return nil, errlike.New(kv.ErrNotReady, "other servers are serving this server's keys")
 		case len(closed) > 0:
 			return nil, fmt.Errorf("%w: key range %v has no quorum", kv.ErrConsistency, closed[0].Arc)
 		case len(o.Ranges.Unowned(n, s.Arc)) > 0:

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/chordkv/chord/node/internal/env"
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/reconcile"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -33,7 +33,7 @@ func (o *Owner) refillPart(ctx context.Context, d kv.Promise) error {
 	case d.Filled != d.Promised:
 		return o.RefillAnew(ctx, d)
 	case len(d.Group) < 2:
-		return env.ErrorLike(kv.ErrConsistency, "no other replica has the data of key range %v", d.Arc)
+		return errlike.New(kv.ErrConsistency, "no other replica has the data of key range %v", d.Arc)
 	}
 	from := d.Group[1:]
 	if !d.Group[0].Is(self) {
@@ -60,7 +60,7 @@ func (o *Owner) RefillAnew(ctx context.Context, d kv.Promise) error {
 	}
 	for _, h := range g.Holdings {
 		if by := h.Deed; by.Filled != by.Promised || d.Filled.Newer(by.Filled) || len(by.Group) == 0 || !by.Group[0].Is(g.Member) {
-			return env.ErrorLike(kv.ErrConsistency, "key range %v currently has no owner", by.Arc)
+			return errlike.New(kv.ErrConsistency, "key range %v currently has no owner", by.Arc)
 		}
 		if err := o.refillFrom(ctx, g.Member, h.Deed.Arc, d.Promised, reconcile.TakeAll); err != nil {
 			return err

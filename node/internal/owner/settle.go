@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/reconcile"
@@ -75,7 +76,7 @@ func (c *Election) merge(ctx context.Context, q *Span) error {
 	has := func(v *Voter) *kv.Holding { return q.holdingFrom(v.granted) }
 	from := source(c.Voters, has)
 	if from == nil {
-		return env.ErrorLike(kv.ErrConsistency, "no replica has the data of key range %v", q.Arc)
+		return errlike.New(kv.ErrConsistency, "no replica has the data of key range %v", q.Arc)
 	}
 	newest := has(from)
 	take := func(v *Voter, how reconcile.Direction) error {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -80,7 +81,7 @@ func (r *Comparison) run(ctx context.Context, arc ring.Arc) error {
 	}
 	r.travel = r.Replica.Runtime.Now().Sub(began)
 	if len(theirs) != 1 {
-		return fmt.Errorf("%w: the replica returned %d digests for one key range", kv.ErrInvalid, len(theirs))
+		return errlike.New(kv.ErrInvalid, "the replica returned %d digests for one key range", len(theirs))
 	}
 	ours, err := r.Replica.Store.Digest([]ring.Arc{arc})
 	if err != nil {
@@ -118,7 +119,7 @@ func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring
 		return nil, err
 	}
 	if len(theirs) != len(arcs) {
-		return nil, fmt.Errorf("%w: the replica was asked for the hashes of %d key ranges, but returned them for %d", kv.ErrInvalid, len(arcs), len(theirs))
+		return nil, errlike.New(kv.ErrInvalid, "the replica was asked for the hashes of %d key ranges, but returned them for %d", len(arcs), len(theirs))
 	}
 	var parts []ring.Arc
 	var hashes []uint64
@@ -131,7 +132,7 @@ func (r *Comparison) compare(ctx context.Context, arcs, open []ring.Arc) ([]ring
 		}
 		split := arc.Split(detail.Bits)
 		if len(split) != len(theirs[i].Hashes) || len(split) == 1 { // no store has many records at one identifier
-			return nil, fmt.Errorf("%w: the replica returned %d hashes for %d subranges of %v", kv.ErrInvalid, len(theirs[i].Hashes), len(split), arc)
+			return nil, errlike.New(kv.ErrInvalid, "the replica returned %d hashes for %d subranges of %v", len(theirs[i].Hashes), len(split), arc)
 		}
 		parts, hashes = append(parts, split...), append(hashes, theirs[i].Hashes...)
 	}

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -103,7 +103,7 @@ func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv
 		return err
 	}
 	if len(versions) != len(batch) {
-		return fmt.Errorf("%w: the replica returned %d versions for %d records", kv.ErrInvalid, len(versions), len(batch))
+		return errlike.New(kv.ErrInvalid, "the replica returned %d versions for %d records", len(versions), len(batch))
 	}
 	var unlisted []kv.Record
 	var stored []kv.Version
@@ -111,7 +111,7 @@ func (r *Comparison) apply(ctx context.Context, batch []kv.Record, replaces []kv
 		if replaces != nil && replaces[i].IsZero() && !v.IsZero() && batch[i].Version.Newer(v) {
 			unlisted, stored = append(unlisted, batch[i]), append(stored, v)
 		} else if batch[i].Version.Newer(v) || batch[i].Version.IsZero() && v == replaces[i] {
-			return fmt.Errorf("%w: the replica was sent version %v of the record at %v, but then reported version %v", kv.ErrInvalid, batch[i].Version, batch[i].Place, v)
+			return errlike.New(kv.ErrInvalid, "the replica was sent version %v of the record at %v, but then reported version %v", batch[i].Version, batch[i].Place, v)
 		}
 	}
 	r.Sent += len(batch) - len(unlisted)
@@ -136,7 +136,7 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 			return err
 		}
 		if len(found) == 0 || len(found) > len(wants) {
-			return fmt.Errorf("%w: the replica returned %d records for %d keys", kv.ErrInvalid, len(found), len(wants))
+			return errlike.New(kv.ErrInvalid, "the replica returned %d records for %d keys", len(found), len(wants))
 		}
 		if found[0].Busy && !r.Replica.Overseer.OwnsAny() { // a process that owns ranges goes by its own clients
 			r.Replica.Pace.Busy.Store(began.UnixNano())
@@ -151,7 +151,7 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 				continue
 			}
 			if !bytes.Equal(f.Record.Key, d.key) {
-				return fmt.Errorf("%w: the replica returned a different record than requested", kv.ErrInvalid)
+				return errlike.New(kv.ErrInvalid, "the replica returned a different record than requested")
 			}
 			r.Replica.Clock.Follow(f.Record.Version.Time)
 			batch, replaces, size = append(batch, f.Record), append(replaces, d.ours), size+f.Record.Size()

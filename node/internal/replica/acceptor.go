@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -88,7 +89,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 
 // ErrIncomplete is why a process grants nothing, though it has noted the promise: the proposer must not count its
 // records, of which some are lost.
-var ErrIncomplete = env.ErrorLike(kv.ErrNotReady, "this replica has lost records to corruption, and has not restored them from other replicas yet")
+var ErrIncomplete = errlike.New(kv.ErrNotReady, "this replica has lost records to corruption, and has not restored them from other replicas yet")
 
 // Promise notes that this process accepts no ballot older than the given one in arcs, and waits until every write
 // that it has let in before is stored.
@@ -158,7 +159,7 @@ func (r *Replica) Note(change uint64) error {
 		}
 	})
 	if err != nil {
-		return env.ErrorLike(kv.ErrNotReady, "this replica has not finished saving its election state: %w", err) // not failed, which another task may write at this moment
+		return errlike.New(kv.ErrNotReady, "this replica has not finished saving its election state: %w", err) // not failed, which another task may write at this moment
 	}
 	return failed
 }

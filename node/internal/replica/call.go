@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -52,7 +52,7 @@ func (r *Replica) ConfirmAt(to kv.Member, ranges []kv.OwnedRange) (refused []boo
 		r.RoundTrips.Observe(to.Addr, r.Steady().Sub(began))
 	}
 	if err = r.JudgeRecords(kv.RefOf(to), r.RecordDeadlines.Timeout, err); err == nil && refused != nil && len(refused) != len(ranges) {
-		err = fmt.Errorf("%w: the response covers %d key ranges, but the request had %d", kv.ErrInvalid, len(refused), len(ranges))
+		err = errlike.New(kv.ErrInvalid, "the response covers %d key ranges, but the request had %d", len(refused), len(ranges))
 	}
 	return refused, err
 }
@@ -77,11 +77,11 @@ func (r *Replica) FetchFrom(to kv.Member, by kv.Ballot, wants []kv.Want) ([]kv.F
 // aboutFirst returns an error unless an answer is about the first of the wants, one at least.
 func aboutFirst(wants []kv.Want, found []kv.Found) error {
 	if len(found) < 1 || len(found) > len(wants) {
-		return fmt.Errorf("%w: the response covers %d keys, but the request had %d", kv.ErrInvalid, len(found), len(wants))
+		return errlike.New(kv.ErrInvalid, "the response covers %d keys, but the request had %d", len(found), len(wants))
 	}
 	for i := range found {
 		if key := found[i].Record.Key; key != nil && !bytes.Equal(key, wants[i].Key) {
-			return fmt.Errorf("%w: the response is for a different key", kv.ErrInvalid)
+			return errlike.New(kv.ErrInvalid, "the response is for a different key")
 		}
 	}
 	return nil

@@ -3,7 +3,7 @@ package replica
 import (
 	"context"
 
-	"github.com/chordkv/chord/node/internal/env"
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -35,7 +35,7 @@ func (r *Replica) AwaitDurable(ctx context.Context, at ring.ID, key []byte, v kv
 			}
 		})
 		if err != nil {
-			return env.ErrorLike(kv.ErrConsistency, "the record at %v has not been synced to disk yet", at)
+			return errlike.New(kv.ErrConsistency, "the record at %v has not been synced to disk yet", at)
 		}
 	}
 	if r.unsynced.failed.Load() { // a store whose sync has failed rejects all further calls

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/chordkv/chord/node/internal/env"
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -30,7 +30,7 @@ func (r *Replica) Early(rec *kv.Record) bool {
 func (r *Replica) Stored(at ring.ID, key []byte) (rec kv.Record, ok bool, err error) {
 	rec, ok, err = r.Store.GetAt(at, key)
 	if err == nil && r.Early(&rec) {
-		return kv.Record{}, false, env.ErrorLike(kv.ErrCorrupt, "this server removed the value at %v before its TTL had expired", at)
+		return kv.Record{}, false, errlike.New(kv.ErrCorrupt, "this server removed the value at %v before its TTL had expired", at)
 	}
 	return rec, ok, err
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chordkv/chord/node/internal/env"
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/kv"
@@ -305,7 +305,7 @@ func (a *poll) add(i int, err error) (enough bool) {
 		case j-first < len(got.Found):
 			f := &got.Found[j-first]
 			if a.server.replica.Early(&f.Record) {
-				q.fail(a.members[i], env.ErrorLike(kv.ErrCorrupt, "the replica removed the key's value before its TTL had expired"))
+				q.fail(a.members[i], errlike.New(kv.ErrCorrupt, "the replica removed the key's value before its TTL had expired"))
 				continue
 			}
 			if q.given.IsZero() || !f.Given.IsZero() && q.given.Newer(f.Given) {
@@ -395,5 +395,5 @@ func (q *quorumRead) repair(holders int) (again bool, err error) {
 	if holders <= 0 {
 		return false, nil
 	}
-	return false, fmt.Errorf("%w: read repair must reach %d more replicas before the value can be returned: %w", kv.ErrConsistency, holders, errors.Join(failures...))
+	return false, fmt.Errorf("%w: the read cannot return the newest value until more replicas have stored it (%d more needed): %w", kv.ErrConsistency, holders, errors.Join(failures...))
 }

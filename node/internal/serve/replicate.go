@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -116,7 +117,7 @@ func (s *Server) taken(to kv.Member, part kv.Part, versions []kv.Version, err er
 		s.full.Add(to.Addr, s.Steady(), s.Steady().Add(fullFor))
 	}
 	if err == nil && len(versions) != len(records) {
-		err = fmt.Errorf("%w: the replica returned %d versions for %d records", kv.ErrInvalid, len(versions), len(records))
+		err = errlike.New(kv.ErrInvalid, "the replica returned %d versions for %d records", len(versions), len(records))
 	}
 	if half := len(records) / 2; half > 0 && (kv.Refusal(err) && !errors.Is(err, kv.ErrStoreFull) || errors.Is(err, kv.ErrStoreFull) && mixed(records)) {
 		s.applyAll(to, []kv.Part{{By: part.By, Records: records[:half]}}, answers[:half])
@@ -139,7 +140,7 @@ func (b *batch) count(w *write, m kv.Member, r reply, need int) {
 		w.acks++
 		w.kept = w.kept || m.Addr == b.server.Address || mutant.AckOwnLate.On()
 	case r.err == nil:
-		r.err = fmt.Errorf("%w: the replica was sent version %v, but then reported version %v", kv.ErrInvalid, w.record.Version, r.version)
+		r.err = errlike.New(kv.ErrInvalid, "the replica was sent version %v, but then reported version %v", w.record.Version, r.version)
 		fallthrough
 	default:
 		if kv.Refusal(r.err) {

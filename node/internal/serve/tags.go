@@ -1,7 +1,7 @@
 package serve
 
 import (
-	"github.com/chordkv/chord/node/internal/env"
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -46,10 +46,10 @@ func (s *Server) awaitTag(o *owned) error {
 				}
 			}
 			if latch.open(); err != nil {
-				return env.ErrorLike(kv.ErrConsistency, "a transaction on keys with the same hash tag is in progress: %w", err)
+				return errlike.New(kv.ErrConsistency, "a transaction on keys with the same hash tag is in progress: %w", err)
 			}
 		} else if err := s.Runtime.Await(ctx, latch.whenOpen); err != nil {
-			return env.ErrorLike(kv.ErrConsistency, "a transaction on keys with the same hash tag is in progress: %w", err)
+			return errlike.New(kv.ErrConsistency, "a transaction on keys with the same hash tag is in progress: %w", err)
 		}
 	}
 	return nil
@@ -60,7 +60,7 @@ func (s *Server) shutTag(latch *tagLatch) error {
 	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
 	defer cancel()
 	busy := func(err error) error {
-		return env.ErrorLike(kv.ErrConsistency, "other operations on keys with this hash tag are still in flight: %w", err)
+		return errlike.New(kv.ErrConsistency, "other operations on keys with this hash tag are still in flight: %w", err)
 	}
 	for !latch.shut() {
 		if err := s.Runtime.Await(ctx, latch.whenOpen); err != nil {

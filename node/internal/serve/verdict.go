@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 )
@@ -70,5 +71,5 @@ func (w *write) refusedBefore(latest *kv.Record) error {
 	if !w.server.replica.Requests().RefusedAsFull(w.Request) {
 		return kv.Unmet(kv.Earlier, latest)
 	}
-	return fmt.Errorf("%w: the first attempt of this request was rejected; retry with a new request ID", kv.ErrStoreFull)
+	return errlike.New(kv.ErrStoreFull, "the first attempt of this request was rejected because no space was left in the store; retry with a new request ID")
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/hlc"
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -325,7 +326,7 @@ func (w *write) fence() error {
 	ctx, cancel := w.server.Runtime.WithTimeout(w.server.Context, w.server.Config.ReplicaTimeout)
 	defer cancel()
 	if err := w.server.Runtime.Await(ctx, l.Quiet); err != nil {
-		return env.ErrorLike(kv.ErrConsistency, "earlier writes have not been stored yet: %w", err)
+		return errlike.New(kv.ErrConsistency, "earlier writes have not been stored yet: %w", err)
 	}
 	return nil
 }

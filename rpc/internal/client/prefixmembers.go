@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -171,7 +171,7 @@ func (m *members) listed(spare int) bool {
 // full is the error when there are more processes than the client knows at a time, nil if there are not.
 func (m *members) full() error {
 	if n, limit := len(m.byAddr), m.c.cfg.MaxServers; n > limit {
-		return fmt.Errorf("%w: the ring has at least %d servers, but the client's MaxServers is %d", node.ErrInvalid, n, limit)
+		return errlike.New(node.ErrInvalid, "the ring has at least %d servers, but the client's MaxServers is %d", n, limit)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -69,8 +70,7 @@ func (c *Client) Scan(
 		return s.failed(fmt.Errorf("%s: %w", hello.Addr, node.ErrNotReady))
 	}
 	if hello.Protocol < wire.BallotProtocol {
-		return s.failed(fmt.Errorf("%w: %s runs an older version (%s); use a client of that version to list its keys",
-			node.ErrInvalid, hello.Addr, hello.Version))
+		return s.failed(errlike.New(node.ErrInvalid, "%s runs an older version (%s); use a client of that version to list its keys", hello.Addr, hello.Version))
 	}
 	s.replicas = hello.Replicas
 	if after.Key != nil {

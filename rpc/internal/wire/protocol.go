@@ -3,6 +3,7 @@ package wire
 import (
 	"fmt"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -53,7 +54,7 @@ func CheckMember(h node.Hello) error {
 	if h.Protocol >= BallotProtocol {
 		return nil
 	}
-	return fmt.Errorf("%w: %s runs an older version (%s) that cannot share a ring with this server: %s", node.ErrInvalid, h.Addr, h.Version, allAtOnce)
+	return errlike.New(node.ErrInvalid, "%s runs an older version (%s) that cannot share a ring with this server: %s", h.Addr, h.Version, allAtOnce)
 }
 
 const allAtOnce = "stop all servers of the ring, then start them all with the new version"
@@ -69,5 +70,5 @@ func CheckLookup(newest uint32, rule ring.Placement) error {
 
 // OtherProtocol is the error of a process that speaks a version of the protocol which this one does not know.
 func OtherProtocol(theirs uint32) error {
-	return fmt.Errorf("%w: the peer uses protocol version %d, but this program supports only up to version %d", node.ErrInvalid, theirs, BallotProtocol)
+	return errlike.New(node.ErrInvalid, "the peer uses protocol version %d, but this program supports only up to version %d", theirs, BallotProtocol)
 }

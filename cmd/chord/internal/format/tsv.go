@@ -200,11 +200,11 @@ func Unescape(b []byte) ([]byte, error) {
 			out = append(out, '\r')
 		case 'x':
 			if len(b) < 2 {
-				return nil, errors.New(`\x must be followed by two hexadecimal digits`)
+				return nil, errors.New(`the escape \x must be followed by two hexadecimal digits`)
 			}
 			var err error
 			if out, err = hex.AppendDecode(out, b[:2]); err != nil {
-				return nil, fmt.Errorf(`\x must be followed by two hexadecimal digits, but is followed by %q`, b[:2])
+				return nil, fmt.Errorf(`the escape \x must be followed by two hexadecimal digits, but is followed by %q`, b[:2])
 			}
 			b = b[2:]
 		default:

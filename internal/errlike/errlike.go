@@ -1,10 +1,10 @@
-package env
+package errlike
 
 import "fmt"
 
-// ErrorLike returns an error that has the formatted text and also matches sentinel. Use it where callers must handle a
+// New returns an error that has the formatted text and also matches sentinel. Use it where callers must handle a
 // failure as they handle sentinel, but the sentinel's own text would name the wrong cause.
-func ErrorLike(sentinel error, format string, args ...any) error {
+func New(sentinel error, format string, args ...any) error {
 	return &likeError{sentinel: sentinel, err: fmt.Errorf(format, args...)}
 }
 
