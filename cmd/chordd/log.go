@@ -28,7 +28,7 @@ func (s *settings) logger(env environment) zerolog.Logger {
 		log.Warn().Msg("--insecure: anyone who can reach this server can read and modify all data")
 	}
 	if g := s.cfg.TombstoneGrace; g > 0 && g < shortTombstoneGrace {
-		log.Warn().Msgf("--tombstone-grace %v is short: a write retried after that time may undo a delete; use several minutes", g)
+		log.Warn().Msgf("--tombstone-grace %v is too short to be safe: servers forget a delete after that time, so a late retry of an earlier write could bring the deleted key back; set it to several minutes", g)
 	}
 	return log
 }
@@ -51,7 +51,7 @@ func newLogger(cfg Config, w io.Writer, environ []string) zerolog.Logger {
 		spool.Notice = func(lines int) []byte {
 			var b bytes.Buffer
 			log := on(&b)
-			log.Warn().Int("lines", lines).Msg("dropped log lines because the log's reader was too slow")
+			log.Warn().Int("lines", lines).Msg("some log lines were dropped because the terminal or program that reads standard error could not keep up")
 			return b.Bytes()
 		}
 	}
@@ -60,7 +60,7 @@ func newLogger(cfg Config, w io.Writer, environ []string) zerolog.Logger {
 
 // linesDropped is of the log, which all processes of --dev share.
 var linesDropped = prometheus.NewCounter(prometheus.CounterOpts{
-	Name: "chord_log_lines_dropped_total", Help: "Log lines dropped because the log's reader was too slow.",
+	Name: "chord_log_lines_dropped_total", Help: "Number of log lines that were dropped because the terminal or program that reads standard error could not keep up.",
 })
 
 // spool is standard error, and knows what that is.

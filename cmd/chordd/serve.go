@@ -37,7 +37,7 @@ func runServe(ctx context.Context, s *settings, env environment) error {
 		if cfg.Store == host.StoreMemory {
 			file, err := writeTempSecrets(secrets)
 			if err != nil {
-				log.Warn().Err(err).Msg("created an encrypted ring, but no server can join it because its secret is only in memory; start all servers with the same --secret-file")
+				log.Warn().Err(err).Msg("created an encrypted ring, but could not save the ring's secret to a temporary file, so you cannot create join tokens for other servers; restart with --secret-file, and give every server the same secret")
 				return
 			}
 			context.AfterFunc(stop, func() { _ = os.RemoveAll(filepath.Dir(file)) }) // what stays is for this user alone
@@ -68,7 +68,7 @@ func warnIfNewData(cfg host.Config, log zerolog.Logger) func() error {
 
 // showToken tells a person at a terminal how other machines join a new encrypted ring. The token must not be in a log.
 func showToken(terminal io.Writer, joins access.Token, addr string) {
-	fmt.Fprintf(terminal, `Created an encrypted ring. To add a machine, run this command on it within an hour. Keep the token secret: anyone who has it can take over the ring.
+	fmt.Fprintf(terminal, `Created an encrypted ring. To add a server, run the command below on the new machine within an hour. The command contains a join token. Keep the token secret, because anyone who has it can take over the ring.
 
   %s=%s chordd --data /var/lib/chord --join %s
 

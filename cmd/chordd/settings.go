@@ -186,7 +186,7 @@ func (s *settings) set(name, origin string, values []string) error {
 func setFlag(flags *pflag.FlagSet, name string, values []string) error {
 	f := flags.Lookup(name)
 	if _, list := f.Value.(pflag.SliceValue); !list && len(values) != 1 {
-		return fmt.Errorf("the setting takes one value, but is given a list of %d", len(values))
+		return fmt.Errorf("the setting takes one value, but was given a list of %d values", len(values))
 	}
 	for _, v := range values {
 		if err := f.Value.Set(v); err != nil {
@@ -268,7 +268,7 @@ func (s *settings) contradictions() (problems []error) {
 		refuse(name, "has no effect with --dev, which runs a standalone in-memory ring")
 	}
 	if s.cfg.Store != host.StoreMemory {
-		problems = append(problems, fmt.Errorf(`store must be "memory" with --dev (from %s)`, s.origin(flagStore)))
+		problems = append(problems, fmt.Errorf(`store (from %s) must be "memory", because --dev runs an in-memory ring`, s.origin(flagStore)))
 	}
 	return problems
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // errInterrupted ends the program when a second signal asks to stop at once.
-var errInterrupted = errors.New("stopped immediately by a second signal; clients were disconnected; if the server ran with --sync=always, no acknowledged write was lost")
+var errInterrupted = errors.New("a second signal interrupted the graceful shutdown, so the server stopped immediately and disconnected its clients; if the server ran with --sync=always, no acknowledged write was lost")
 
 // stopContexts turns signals into two contexts. The first signal ends stop, which begins a graceful shutdown, and the
 // second ends now. Both end with parent. SIGHUP ends neither, because closing terminals and log rotators send it.

@@ -32,7 +32,7 @@ var usualData = []string{"./chord-data", "/var/lib/chord"}
 
 func (s *secretSource) flags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&s.data, flagData, "", "data `DIR` of a server in the ring (default "+strings.Join(usualData, ", then ")+")")
-	cmd.Flags().StringVar(&s.file, flagSecretFile, "", "`FILE` that contains the ring's secret, instead of --data")
+	cmd.Flags().StringVar(&s.file, flagSecretFile, "", "read the ring's secret from `FILE` instead of from a data directory")
 }
 
 // read returns the secrets. If no flag says where they are, the environment may, as for the process itself.
@@ -100,9 +100,9 @@ func newTokenCommand(env environment) *cobra.Command {
 		Long: `Create a token that admits a server, a client or an operator to an encrypted ring. This command works offline but needs the ring's secret, so
 run it on one of the ring's machines.
 
-Without --for, the command creates a join token, which new servers can use for one hour. With --for, it creates a
-login token, which you paste into "chord login" within one hour. With --for and --ttl, it creates a token for a
-program, which reads the token from CHORD_TOKEN.`,
+By default, the command creates a join token, which lets new servers join the ring for one hour. If --for names a
+client or an operator, the command creates a login token, which you paste into "chord login" within one hour. If you
+also pass --ttl, the token needs no login: give it to a program in the CHORD_TOKEN environment variable.`,
 		Example: `  chordd token                                              # to add a server
   chordd token --for client:web --write app/                # for chord login
   chordd token --for client:shop --write shop/ --ttl never  # for a program

@@ -52,7 +52,7 @@ func newBench(a *app) *cobra.Command {
 	fl.IntSliceVar(&f.nodes, "nodes", []int{1_000, 10_000, 100_000, 1_000_000}, "comma-separated ring `sizes`")
 	nodes := fl.Lookup("nodes")
 	nodes.Value = cli.SpacedNumbers{Value: nodes.Value, SliceValue: nodes.Value.(pflag.SliceValue)}
-	fl.DurationVar(&f.duration, "duration", time.Minute, "virtual time to simulate")
+	fl.DurationVar(&f.duration, "duration", time.Minute, "how much time to simulate for each ring size")
 	fl.Uint64Var(&f.seed, "seed", 1, "random seed")
 	return cmd
 }

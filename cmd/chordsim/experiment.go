@@ -66,7 +66,7 @@ func newExperiment(a *app) *cobra.Command {
 	fl.Uint64Var(&f.seed, "seed", 1, "random seed; experiments with several runs use consecutive seeds")
 	fl.StringArrayVar(&f.set, "set", nil, "set a parameter, as `NAME=VALUE` or NAME=VALUE,VALUE,...; repeatable")
 	fl.BoolVar(&f.all, "all", false, "run all experiments in turn, each in its own subdirectory of --out")
-	fl.BoolVar(&f.params, "params", false, "list the parameters instead of running")
+	fl.BoolVar(&f.params, "params", false, "list the experiment's parameters and exit")
 	f.results.add(cmd, defaultOut+"/NAME-SEED")
 	return cmd
 }
@@ -76,13 +76,13 @@ func (f *experimentFlags) choose(names []string) ([]*experiment.Experiment, erro
 	all := experiment.All()
 	switch {
 	case f.all && len(names) > 0:
-		return nil, cli.Usagef("experiment: give names or --all, not both")
+		return nil, cli.Usagef("experiment: give either experiment names or --all, not both")
 	case f.all:
 		return all, nil
 	case len(names) == 0:
 		return nil, cli.Usagef("experiment: give the name of an experiment, or --all").WithHint(`"chordsim list experiments" lists them.`)
 	case len(names) > 1 && (f.results.out != "" || len(f.set) > 0):
-		return nil, cli.Usagef("experiment: --out and --set need a single experiment")
+		return nil, cli.Usagef("experiment: --out and --set cannot be used with more than one experiment name")
 	}
 	var known []string
 	for _, e := range all {
