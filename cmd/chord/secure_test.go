@@ -121,7 +121,7 @@ func TestLogin(t *testing.T) {
 	wantContains(t, errs, "use --server to say which server")
 	u.run(cli.ExitOK, "", "context remove 01000000")
 	_, errs = u.run(cli.ExitUsage, "", "context use 01000000")
-	wantContains(t, errs, `no context named "01000000" (available: boss)`)
+	wantContains(t, errs, `no context (saved login) named "01000000" (available: boss)`)
 }
 
 // TestBadTokens: what is pasted wrong is refused before anything is sent.

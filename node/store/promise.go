@@ -42,7 +42,7 @@ func encodePromise(diskKey []byte, d *kv.Promise) []byte {
 func decodePromise(diskKey, raw []byte) (kv.Promise, error) {
 	end := len(raw) - checksumBytes
 	if len(diskKey) != 2+len(ring.ID{}) || end < 0 || checksum(diskKey, raw[:end]) != binary.BigEndian.Uint32(raw[end:]) {
-		return kv.Promise{}, fmt.Errorf("%w: the stored election state fails validation (its value has %d bytes, and its key has %d)", kv.ErrCorrupt, len(raw), len(diskKey))
+		return kv.Promise{}, fmt.Errorf("%w: the stored election state has a wrong checksum or length (value: %d bytes, key: %d bytes)", kv.ErrCorrupt, len(raw), len(diskKey))
 	}
 	r := promiseReader{rest: raw[:end]}
 	var d kv.Promise

@@ -159,7 +159,7 @@ func ofDirectory(dir string) (*Context, error) {
 	case err != nil:
 		return nil, err
 	case len(kept.Secrets) == 0 && len(kept.Names) > 0:
-		return nil, fmt.Errorf("the server that uses %s reads the ring's secrets from a file; give that file instead of the directory", dir)
+		return nil, fmt.Errorf("the data directory %s contains no ring secret, because its server was started with --secret-file; specify the secret file instead of the directory", dir)
 	case len(kept.Secrets) == 0:
 		return nil, fmt.Errorf("%s contains no ring secret; give the data directory of a server in an encrypted ring", dir)
 	}

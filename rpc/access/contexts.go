@@ -200,13 +200,13 @@ func (c Contexts) named(name string) (*Context, error) {
 func (c Contexts) unknown(name string) error {
 	all, _ := c.List() // what cannot be read is not what is looked for
 	if len(all) == 0 {
-		return fmt.Errorf(`there is no context named %q; create one with "chord login"`, name)
+		return fmt.Errorf(`there is no context (saved login) named %q; create one with "chord login"`, name)
 	}
 	names := make([]string, len(all))
 	for i, one := range all {
 		names[i] = one.Name
 	}
-	return fmt.Errorf("there is no context named %q (available: %s)", name, strings.Join(names, ", "))
+	return fmt.Errorf("there is no context (saved login) named %q (available: %s)", name, strings.Join(names, ", "))
 }
 
 // Save stores a context under its name. It returns an error if a context with that name already exists and belongs to a

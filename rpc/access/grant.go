@@ -69,7 +69,7 @@ func (g *Grant) Check() error {
 	case g.Role == Operator && limited:
 		return errors.New("an operator may use all keys, so key prefixes do not apply")
 	case g.Role == Client && !limited:
-		return errors.New("a client needs key prefixes to read or write, or access to all keys")
+		return errors.New("a client token must grant access to at least one key prefix, or to all keys")
 	case slices.Contains(g.Read, "") || slices.Contains(g.Write, ""):
 		return errors.New("an empty prefix matches every key: grant access to all keys explicitly instead")
 	case slices.ContainsFunc(g.Read, internal) || slices.ContainsFunc(g.Write, internal):

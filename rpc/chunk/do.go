@@ -155,7 +155,7 @@ func sameUpload(op node.Op, replaced []byte) bool {
 }
 
 // errTooFew: a write that only its owner has may be lost, and then what it replaced is there again.
-var errTooFew = errors.New("the write that replaced the chunked value has not reached a quorum yet")
+var errTooFew = errors.New("the old value cannot be freed yet, because the new value has not reached a quorum of replicas")
 
 // free frees the blocks of a manifest that a write with result r has replaced, or the pages of a collection.
 func free(ctx context.Context, ring Ring, key []byte, level node.Level, r node.Result, manifest []byte) error {

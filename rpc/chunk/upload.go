@@ -82,7 +82,7 @@ func (u *upload) begin(ctx context.Context, src io.Reader, size int64) error {
 	case len(u.key) == 0 || len(u.key) > hello.MaxKeyBytes:
 		return fmt.Errorf("%w: the key has %d bytes, but the limit is %d", node.ErrInvalid, len(u.key), hello.MaxKeyBytes)
 	case keyBytes > hello.MaxKeyBytes || m.BlockBytes == 0:
-		return fmt.Errorf("%w: the ring's size limits are too small for chunked values, whose blocks need keys of %d bytes", node.ErrInvalid, keyBytes)
+		return fmt.Errorf("%w: the ring's key or value size limit is too low to store a large value in blocks (each block needs a key of %d bytes)", node.ErrInvalid, keyBytes)
 	case m.encodedBytes() > int64(u.maxValue):
 		return fmt.Errorf("%w: a value of %d bytes is too large: its manifest would exceed the value size limit of %d", node.ErrInvalid, size, u.maxValue)
 	}
@@ -113,7 +113,7 @@ func (u *upload) claim(ctx context.Context) error {
 				return err
 			}
 			if !bytes.Equal(old.Key, u.key) {
-				return fmt.Errorf("%w: another key with the same hash has an upload record", node.ErrInvalid)
+				return fmt.Errorf("%w: hash collision: a different key with the same hash has an unfinished upload", node.ErrInvalid)
 			}
 		}
 		if u.resumed = old != nil && !old.Sealed && old.Size == u.record.Size && old.BlockBytes == u.record.BlockBytes && old.Head == u.record.Head; u.resumed {

@@ -122,7 +122,7 @@ func (s *Staleness) Check(err error, old ...node.Result) error {
 		*s = append(*s, r.Version)
 	}
 	if slices.Equal(before, *s) {
-		return fmt.Errorf("%w: a page of the collection is missing", node.ErrCorrupt)
+		return fmt.Errorf("%w: part of the collection's stored data is missing", node.ErrCorrupt)
 	}
 	return err
 }

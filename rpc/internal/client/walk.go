@@ -255,7 +255,7 @@ func (c *Client) Ring(ctx context.Context, progress func(asked, known int)) ([]M
 	}
 	err = ctx.Err()
 	if err == nil && len(known) > maxRingMembers {
-		err = fmt.Errorf("the ring has more than %d virtual nodes, which is the limit for listing them", maxRingMembers)
+		err = fmt.Errorf("the ring is too large to list: it has more than %d virtual nodes", maxRingMembers)
 	}
 	if err != nil {
 		return members, &OpError{Op: "list the ring's virtual nodes", Elapsed: time.Since(start), Retryable: true, Err: err}

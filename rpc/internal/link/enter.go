@@ -42,7 +42,7 @@ func Enter(ctx context.Context, addr string, token access.Token) (secrets []acce
 		secrets = append(secrets, access.Secret(b))
 	}
 	if !slices.ContainsFunc(secrets, func(s access.Secret) bool { return s.Fingerprint() == token.Ring }) {
-		return nil, "", fmt.Errorf("%s: the server's secrets do not match the token's ring", addr)
+		return nil, "", fmt.Errorf("%s: the secrets that the server sent do not belong to the ring that issued the join token", addr)
 	}
 	if info, ok := there.AuthInfo.(credentials.TLSInfo); ok {
 		ring = access.RingOf(info.State.PeerCertificates[0])

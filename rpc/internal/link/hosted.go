@@ -77,7 +77,7 @@ func (c peerCreds) ClientHandshake(ctx context.Context, authority string, raw ne
 	process, ok := access.ProcessOf(&state)
 	if !ok {
 		_ = conn.Close()
-		return nil, nil, errors.New("the peer's certificate is not a server certificate")
+		return nil, nil, errors.New("the peer's TLS certificate does not identify it as a server of this ring")
 	}
 	return alertedConn{conn}, &Hosted{Process: process}, nil
 }

@@ -374,7 +374,7 @@ func (a adminService) Dashboard(ctx context.Context, _ *chordv1.DashboardRequest
 func (a adminService) Leave(ctx context.Context, request *chordv1.LeaveRequest) (*chordv1.LeaveResponse, error) {
 	if request.GetUndo() {
 		if a.opts.LetIn == nil {
-			return nil, status.Error(codes.Unimplemented, "this server does not support undoing a leave")
+			return nil, status.Error(codes.Unimplemented, "this server does not support rejoining the ring on request")
 		}
 		if err := a.opts.LetIn(); err != nil {
 			return nil, status.Error(codes.FailedPrecondition, wire.Clip(err.Error()))

@@ -143,7 +143,7 @@ func (s *Server) confirm(ctx context.Context, call *wire.ReplicaCall) (refused [
 		Confirm(ctx context.Context, to node.Member, ranges []node.OwnedRange) (refused []bool, err error)
 	})
 	if !ok { // Processor was published without it
-		return nil, wire.Invalid(errors.New("this server does not support confirming key ranges"))
+		return nil, wire.Invalid(errors.New("this server does not support the RPC that checks whether the caller still owns its key ranges"))
 	}
 	return confirmer.Confirm(ctx, call.Terms.To, call.Ranges)
 }

@@ -64,8 +64,8 @@ func CheckLookup(newest uint32, rule ring.Placement) error {
 	if newest >= slotProtocol || rule != ring.BySlot {
 		return nil
 	}
-	return fmt.Errorf("%w: this ring places keys by hash slot, which this client is too old to support: it can read and write, "+
-		"but it must be upgraded to look up, scan, export or watch keys", node.ErrInvalid)
+	return fmt.Errorf("%w: this client is too old for a ring that places keys by hash slot: the client can read and write keys, "+
+		"but must be upgraded to look up, scan, export or watch keys", node.ErrInvalid)
 }
 
 // OtherProtocol is the error of a process that speaks a version of the protocol which this one does not know.
