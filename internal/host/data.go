@@ -41,7 +41,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	if over {
 		path, err := d.dir.SetAside(time.Now())
 		if err != nil {
-			return node.Identity{}, fmt.Errorf("move the old records aside: %w", err)
+			return node.Identity{}, fmt.Errorf("move the old records to a separate directory: %w", err)
 		}
 		e.log.Warn().Str("records", path).Msg("starting with an empty store, which the other servers will refill; the old records were moved to a separate directory, which can be deleted")
 	}
@@ -54,7 +54,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	opts.FS = faults.Disk()
 	records, err := store.OpenPebble(d.dir.RecordsPath(), opts)
 	if errors.Is(err, node.ErrCorrupt) {
-		err = fmt.Errorf("%w: move %s aside and restart, and the other servers will refill this server's store; if there are no other servers, restore a backup", err, d.dir.RecordsPath())
+		err = fmt.Errorf("%w; move the directory %s elsewhere and restart this server, so that the other servers can refill its store; if there are no other servers, restore a backup", err, d.dir.RecordsPath())
 	}
 	if err != nil {
 		return node.Identity{}, err

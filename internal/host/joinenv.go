@@ -101,7 +101,9 @@ func (m *member) SetAlive() {
 		return
 	}
 	if err := m.data.dir.Touch(time.Now(), node.Contact{}); err != nil {
-		m.logThrottle.Do("touch", func() { m.log.Warn().Err(err).Msg("cannot update the last-alive time in the data directory") })
+		m.logThrottle.Do("touch", func() {
+			m.log.Warn().Err(err).Msg("cannot save the timestamp that records when this server was last running; check the data directory")
+		})
 	}
 }
 

@@ -35,7 +35,7 @@ const maxLab = 256
 
 // What a Lab refuses.
 var (
-	ErrNoSuchProcess = errors.New("no such server is running here")
+	ErrNoSuchProcess = errors.New("this process is not running a server with that ID")
 	ErrLastProcess   = errors.New("cannot kill the last server in the ring")
 	ErrLabFull       = fmt.Errorf("%d servers are already running, which is the limit for one process", maxLab)
 	errNotRunning    = errors.New("the ring has not started yet, or is stopping")

@@ -34,7 +34,7 @@ var errNotLeft = errors.New("this server has not left the ring, so there is noth
 // instead.
 func (m *member) noteLeft() error {
 	if err := m.data.keep(leftName, []byte(time.Now().UTC().Format(time.RFC3339)+"\n")); err != nil {
-		return fmt.Errorf("the server has left the ring but could not record that, so it will rejoin if restarted: %w", err)
+		return fmt.Errorf("the server has left the ring but could not record its departure in its data directory, so the server will rejoin if restarted: %w", err)
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ func (m *member) report(events *node.Events) {
 	}
 	events.Alone = func(cluster rpc.ClusterID, again bool) {
 		if again {
-			m.log.Info().Msg("restarting the ring; its other servers will join this server")
+			m.log.Info().Msg("restarting the existing ring with only this server; the ring's other servers will rejoin through this server")
 		} else {
 			m.log.Info().Stringer("cluster", cluster).Msg("starting a new ring")
 		}
@@ -118,7 +118,7 @@ func (m *member) report(events *node.Events) {
 	}
 	events.WrongCluster = func(err error) {
 		m.logThrottle.Do("reunite", func() {
-			m.log.Error().Err(err).Msg("this server tried to contact its own ring, but reached a server of another ring; check the addresses in --join")
+			m.log.Error().Err(err).Msg("this server tried to reconnect to other members of its ring, but reached a server that belongs to a different ring; check the addresses in --join")
 		})
 	}
 }

@@ -47,7 +47,7 @@ func (p *process) sweepPages(ctx context.Context) {
 	s := pageSweeper{process: p}
 	for pause := firstSweep; sleepFor(ctx, pause); pause = max(minSweepPause, sweepRest*s.work) {
 		if err := s.sweep(ctx); err != nil && ctx.Err() == nil {
-			p.log.Debug().Err(err).Msg("could not delete all obsolete collection pages; the next sweep will retry")
+			p.log.Debug().Err(err).Msg("could not delete some unused pages (pieces of large Redis collections); the next background cleanup will retry")
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (p *process) recoverKeys(ctx context.Context, within ring.Arc) (_ *chordv1.
 		}
 		// Some key ranges may have been recovered in spite of an error.
 		if failed := p.mendCollections(ctx, within, snapshots, response); failed != nil && err == nil {
-			err = fmt.Errorf(`the keys are available again, but not all collections were checked; run "chord doctor --collections": %w`, failed)
+			err = fmt.Errorf(`the keys are available again, but some large Redis collections could not be checked for corruption (run "chord doctor --collections" to check them): %w`, failed)
 		}
 	})
 	return response, err
@@ -69,7 +69,7 @@ func (p *process) mendCollections(ctx context.Context, arc ring.Arc, snapshots [
 		}
 		for _, snapshot := range snapshots {
 			if err = collection.RollBack(live, readFrom(snapshot, p.core.Placement()), key, head, sizes); err == nil {
-				p.log.Warn().Bytes("key", key).Msg("rolled a corrupt collection back to its state before this server fell behind")
+				p.log.Warn().Bytes("key", key).Msg("restored a corrupt Redis collection from a snapshot taken before this server missed some writes; later changes to the collection are lost")
 				response.RolledBack = append(response.RolledBack, key)
 				return nil
 			}

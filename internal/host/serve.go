@@ -80,7 +80,7 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	tasks.Go(func() { p.sweepPages(life) })
 	tasks.Go(func() {
 		p.orphans.Run(life, p.localClient.client, p.core.Placement, func(err error) {
-			p.log.Warn().Err(err).Msg("could not delete all pages of an expired collection; a later sweep will free them")
+			p.log.Warn().Err(err).Msg("could not delete some pages (pieces) of an expired Redis collection; a later background cleanup will delete them")
 		})
 	})
 

@@ -87,7 +87,7 @@ func parseSource(text string) (source, error) {
 		}
 		return fileSource(rest), nil
 	}
-	return nil, fmt.Errorf("%q must have one of the forms HOST:PORT, dns://NAME, dnssrv://_SERVICE._PROTO.NAME and file://PATH", text)
+	return nil, fmt.Errorf("%q must have the form HOST:PORT, dns://NAME, dnssrv://_SERVICE._PROTO.NAME or file://PATH", text)
 }
 
 // parseDNS takes what follows dns://, a name with or without a port.

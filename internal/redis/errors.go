@@ -17,7 +17,7 @@ const (
 	ErrInteger       Error = "ERR value is not an integer or out of range"
 	ErrOverflow      Error = "ERR increment or decrement would overflow"
 	ErrWrongType     Error = "WRONGTYPE Operation against a key holding the wrong kind of value"
-	ErrChunked       Error = "ERR the value is too large for Redis commands because it is stored in blocks; use the chord command or the Go package"
+	ErrChunked       Error = "ERR Redis commands cannot access this value because it is stored in blocks (chunked); use the 'chord' command-line client or the Go client"
 	ErrUnknown       Error = "UNKNOWN the write may or may not have taken effect"
 	ErrCrossSlot     Error = "CROSSSLOT these keys must all have the same hash tag in braces, as in {jobs} and {jobs}:working; a name without braces has no tag"
 	ErrNoKey         Error = "ERR no such key"

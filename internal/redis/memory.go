@@ -26,7 +26,7 @@ const (
 
 const (
 	errMemoryLimit Error = "ERR the command needs more memory than this server's limit per client; request less data at a time"
-	errMemoryBusy  Error = "UNAVAILABLE other clients are using this server's memory for large replies; nothing was applied"
+	errMemoryBusy  Error = "UNAVAILABLE this server's memory budget for reads and replies is in use by other clients; nothing was applied"
 )
 
 // MemoryError returns the reply for an error of package quota.

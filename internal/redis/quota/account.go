@@ -14,7 +14,7 @@ var (
 	// ErrTooLarge means that a command needs more memory than the pool gives to one account. A retry will not help.
 	ErrTooLarge = errors.New("the command needs more memory than the server allows one client")
 	// ErrExhausted means that other accounts are using the memory that a command needs. A retry may succeed.
-	ErrExhausted = errors.New("other clients are using the server's memory for large replies")
+	ErrExhausted = errors.New("the server's memory budget for reads and replies is in use by other clients")
 )
 
 // Refused reports whether err is one of the errors of this package.
