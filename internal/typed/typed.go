@@ -35,9 +35,9 @@ func Path(path string) error {
 	start, _, _ := strings.Cut(path, "/")
 	switch {
 	case start == "~", strings.HasPrefix(start, "~") && start != path:
-		return fmt.Errorf("%s is expanded only by a shell; give the full path, or ./%s if you mean that literal name", start, path)
+		return fmt.Errorf("%s is expanded only by a shell; give the full path, or write ./%s if the name really starts with that character", start, path)
 	case len(start) > 1 && start[0] == '$' && unicode.IsLetter(rune(start[1])):
-		return fmt.Errorf("%s is expanded only by a shell; give the full path, or ./%s if you mean that literal name", start, path)
+		return fmt.Errorf("%s is expanded only by a shell; give the full path, or write ./%s if the name really starts with that character", start, path)
 	case strings.HasPrefix(path, "file://"):
 		return errors.New("the value must be a path, not a URL; remove file://")
 	case strings.ContainsFunc(path, unicode.IsControl):

@@ -34,7 +34,7 @@ var (
 	// ErrAnother means that an RPC reached a different replica than the caller intended. This happens if a different
 	// server now runs at the address. It also happens if the same server has lost records or election state, because
 	// the server then counts as a new replica. Nothing was applied.
-	ErrAnother = errors.New("a different replica is at this address")
+	ErrAnother = errors.New("the server at this address is not the expected replica: it was replaced or has lost data")
 	// ErrNoRoute means that the lookup did not reach the key's owner within the hop limit or the deadline. Nothing was
 	// applied. Retry later.
 	ErrNoRoute = errors.New("no route to the owner of the key")

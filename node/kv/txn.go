@@ -61,7 +61,7 @@ func (o *Op) CheckParts() error {
 		part := &parts[i]
 		switch {
 		case !bytes.Equal(JournalOf(part.Key), o.Key) || o.Key == nil || IsJournal(part.Key):
-			return fmt.Errorf("%w: all keys of a transaction must have the same {tag}, but the tag of %q differs", ErrInvalid, part.Key)
+			return fmt.Errorf("%w: all keys of a transaction must have the same hash tag (the part in braces), but the tag of %q differs", ErrInvalid, part.Key)
 		case seen[string(part.Key)]:
 			return fmt.Errorf("%w: %q appears twice in the transaction", ErrInvalid, part.Key)
 		case part.Kind != OpGet && part.Kind != OpPut && part.Kind != OpDelete && part.Kind != OpTouch:

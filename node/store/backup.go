@@ -25,7 +25,7 @@ func (d *Dir) Backup(records *Pebble, to string, now time.Time) error {
 
 func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 	if !filepath.IsAbs(to) {
-		return errors.New("the path must be absolute, because it refers to the server's machine")
+		return errors.New("the path must be absolute, because the server resolves it on its own machine")
 	}
 	if err := records.Writable(); err != nil {
 		return err

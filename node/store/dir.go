@@ -134,7 +134,7 @@ func checkContents(path string) error {
 	}
 	for _, e := range entries {
 		if !slices.Contains(harmlessNames, e.Name()) {
-			return fmt.Errorf("it contains %q but no %s, so it is not a data directory; use an empty or new directory, or restore %s", e.Name(), identityName, identityName)
+			return fmt.Errorf("it contains %q but no %s, so it is not a data directory; use an empty or new directory, or, if %s was deleted, restore that file", e.Name(), identityName, identityName)
 		}
 	}
 	return nil

@@ -120,7 +120,7 @@ func (id identity) check(opts DirOptions) error {
 		return fmt.Errorf("it belongs to cluster %x, not %x", id.Cluster, want)
 	}
 	if opts.VNodes != 0 && opts.VNodes != id.VNodes {
-		return fmt.Errorf("it was created with --vnodes %d, but the server was started with --vnodes %d. Restart with --vnodes %d. To change the number, remove the server from the ring and restart it with an empty directory", id.VNodes, opts.VNodes, id.VNodes)
+		return fmt.Errorf("it was created with --vnodes %d, but the server was started with --vnodes %d. Restart with --vnodes %d. To change the number of vnodes, remove the server from the ring, and then start the server with an empty data directory", id.VNodes, opts.VNodes, id.VNodes)
 	}
 	return nil
 }

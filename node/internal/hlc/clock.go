@@ -62,7 +62,7 @@ func (c *Clock) Trusted(last uint64, now time.Time) error {
 	}
 	// Versions of other processes lie at most MaxAhead ahead, and the noted time at most noteAhead above these.
 	if wall := WallOf(now); last > wall+SpanOf(c.MaxAhead+noteAhead) {
-		return fmt.Errorf("%w: the clock was set back: this server has already assigned versions up to %v ahead of the current time", kv.ErrClockSkew, Ahead(last, wall))
+		return fmt.Errorf("%w: the clock was set back: this server has already given writes timestamps that are now up to %v in the future", kv.ErrClockSkew, Ahead(last, wall))
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (c *Clock) Next(after kv.Version) (kv.Version, error) {
 		wall := WallOf(now)
 		t := max(wall, after.Time+1, last+1)
 		if t > wall+SpanOf(c.MaxAhead) {
-			return kv.Version{}, fmt.Errorf("%w: an existing version is %v ahead of this server's clock", kv.ErrClockSkew, Ahead(t, wall))
+			return kv.Version{}, fmt.Errorf("%w: the timestamp of an earlier write is %v ahead of this server's clock", kv.ErrClockSkew, Ahead(t, wall))
 		}
 		if err := c.cover(t); err != nil {
 			return kv.Version{}, err
@@ -132,7 +132,7 @@ func (c *Clock) cover(t uint64) error {
 
 func (c *Clock) notedUpTo(t uint64) error {
 	if err := c.Note(time.UnixMilli(int64(t >> 16))); err != nil {
-		return fmt.Errorf("save the clock before assigning a version: %w", err)
+		return fmt.Errorf("save the clock's state before assigning a timestamp to a write: %w", err)
 	}
 	Raise(&c.Noted, t)
 	return nil
@@ -155,7 +155,7 @@ func (c *Clock) Observe(v kv.Version) error {
 			return nil
 		}
 		if wall := c.Wall(); v.Time > wall+SpanOf(c.MaxAhead) {
-			return fmt.Errorf("%w: a received version is %v ahead of this server's clock", kv.ErrClockSkew, Ahead(v.Time, wall))
+			return fmt.Errorf("%w: the timestamp of a received write is %v ahead of this server's clock", kv.ErrClockSkew, Ahead(v.Time, wall))
 		}
 		if c.Last.CompareAndSwap(last, v.Time) {
 			return nil

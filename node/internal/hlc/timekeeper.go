@@ -111,7 +111,7 @@ func (k *Timekeeper) Compare(others []time.Duration) {
 		now = now.Add(agreeing[len(agreeing)/2])
 	case !f.known:
 		off := slices.DeleteFunc(slices.Clone(others), func(c time.Duration) bool { return (c - clocks[0]).Abs() <= k.most })
-		f.err = fmt.Errorf("this server's clock differs by more than %v from the clocks of %d of the %d other servers (in one case by %v)", k.most, len(off), len(others), (off[0] - clocks[0]).Round(time.Millisecond))
+		f.err = fmt.Errorf("this server's clock disagrees with %d of the %d other servers: the allowed difference is %v, but one clock is off by %v", len(off), len(others), k.most, (off[0] - clocks[0]).Round(time.Millisecond))
 	}
 	if shift, since := now.Sub(told), k.Steady(); shift.Abs() > k.most {
 		if !f.shifted.IsZero() && since.Sub(f.shifted) < oneShift {

@@ -29,7 +29,7 @@ func (o *Owner) CaughtUp(ctx context.Context) (owned []kv.OwnedRange, err error)
 		}
 		for _, e := range o.Ranges.of(n, s.Arc) {
 			if !e.current(ctx) {
-				return nil, fmt.Errorf("%w: a majority of the replicas of key range %v did not confirm its owner", kv.ErrConsistency, e.Arc)
+				return nil, fmt.Errorf("%w: this server could not verify with a majority of the replicas that it still owns key range %v", kv.ErrConsistency, e.Arc)
 			}
 			owned = append(owned, kv.OwnedRange{By: e.Ballot, Arc: e.Arc})
 		}

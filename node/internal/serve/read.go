@@ -305,7 +305,7 @@ func (a *poll) add(i int, err error) (enough bool) {
 		case j-first < len(got.Found):
 			f := &got.Found[j-first]
 			if a.server.replica.Early(&f.Record) {
-				q.fail(a.members[i], errlike.New(kv.ErrCorrupt, "the replica removed the key's value before its TTL had expired"))
+				q.fail(a.members[i], errlike.New(kv.ErrCorrupt, "the replica expired the key too early, probably because a server's clock was ahead"))
 				continue
 			}
 			if q.given.IsZero() || !f.Given.IsZero() && q.given.Newer(f.Given) {

@@ -222,7 +222,7 @@ func (s *Server) tooLate(age time.Duration) bool {
 // validateParts is validate for the operations that an OpTxn carries out.
 func (s *Server) validateParts(op *kv.Op) error {
 	if s.Placement() != ring.BySlot {
-		return fmt.Errorf("%w: keys are placed by SHA-256, not by {hash tag}", kv.ErrApart)
+		return fmt.Errorf("%w: it uses --placement sha256, which does not store keys with the same hash tag together", kv.ErrApart)
 	}
 	if err := op.CheckParts(); err != nil {
 		return err
