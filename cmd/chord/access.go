@@ -23,10 +23,13 @@ func newAccess(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "access",
 		Short: "Show who has access to an encrypted ring",
-		Long: `Show who has access to an encrypted ring. For each server, the output identifies the secrets that
-the server accepts, starting with the one in use. (The servers of a ring share a secret, with which
-they sign tokens.) The output also lists the clients that are connected with a token, and the
-clients and operators whose tokens have been revoked. This command requires an operator token.`,
+		Long: `Show who has access to an encrypted ring. The output lists the clients that are connected with an
+access token, and the clients and operators whose tokens have been revoked. This command requires an
+operator token.
+
+The servers sign tokens with a shared secret. While that secret is being rotated, a server accepts
+more than one secret. The output names the secrets that each server accepts, with the active secret
+first.`,
 		Example: `  chord access
   chord access -o json | jq '.processes[].secrets'`,
 		Args: cli.NoArgs,
@@ -190,7 +193,8 @@ are valid.
 
 With --before, only tokens issued before that time are revoked. If you give --before but no name,
 the command revokes everyone's tokens from before that time, including tokens that you have lost
-track of. Servers are not affected, because they do not use tokens.`,
+track of. Connections between servers are not affected, because servers do not use tokens to
+authenticate to each other.`,
 		Example: `  chord revoke client:web
   chord revoke --before 2026-06-01`,
 		Args: cli.Args(cobra.MaximumNArgs(1)),

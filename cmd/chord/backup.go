@@ -36,9 +36,12 @@ If the server is catching up after a restart or a pause, the command waits up to
 finish. If the server is still behind after that minute, the snapshot is taken anyway and the
 command prints a warning.
 
-"chordd inspect DIR" verifies a snapshot, and "chordd restore DIR NEW" turns it into a data
-directory. With --all, every server writes a snapshot to DIR/HOST_PORT on its own machine. To
-restore the whole ring, restore every server's snapshot and start all the servers.
+To verify a snapshot, run "chordd inspect DIR". To restore a snapshot into a new data directory
+named NEW, run "chordd restore DIR NEW".
+
+With --all, every server writes a snapshot to DIR/HOST_PORT on its own machine, where HOST and PORT
+are the server's address. To restore the whole ring, restore every server's snapshot and start all
+the servers.
 
 See https://github.com/chordkv/chord/blob/main/docs/backup.md`,
 		Example: `  chord backup /var/lib/chord/backup/monday
@@ -86,7 +89,7 @@ func (a *app) backup(ctx context.Context, dir string, wait time.Duration) error 
 			return a.PrintJSON(backupJSON{addr, dir, done.GetRecords(), done.GetWarning()})
 		}
 		if warning := done.GetWarning(); warning != "" { // also with --quiet
-			fmt.Fprintf(a.ErrPage(), "Warning: %s: %s. Restoring this backup may corrupt collections, so take another backup when the ring is healthy.\n", addr, warning)
+			fmt.Fprintf(a.ErrPage(), "Warning: %s: %s. Restoring this backup may corrupt Redis collections (hashes, lists, sets and sorted sets), so take another backup when the ring is healthy.\n", addr, warning)
 		}
 		a.Printf("%s backed up %s to %s\n", addr, cli.Plural(done.GetRecords(), "record"), dir)
 		return nil

@@ -29,15 +29,18 @@ func newMGet(a *app) *cobra.Command {
 		Use:   "mget KEY...|-",
 		Short: "Print the values of many keys",
 		Long: `Print keys and their values in the order given, as KEY<TAB>VALUE lines. Special characters are
-escaped as in "chord export --format tsv". If the only argument is "-", keys are read from standard
-input, one per line, without escapes. If standard input is the output of "chord export", add
---format json or --format tsv.
+escaped as in "chord export --format tsv".
+
+If the only argument is "-", keys are read from standard input, one per line, and each line is taken
+literally. To read the keys from the output of "chord export" instead, add --format json or
+--format tsv.
 ` + batchLong + `
 If a key does not exist, it is left out of the output, and the exit code is 3 unless another error
 occurred.
 
-With -o json, the output has one line per key: {"key","found","value","version","acks"} or
-{"key","error"}. If the key has a TTL, the line also has an "expires" field. A key or value that is
+With -o json, the output has one JSON object per key, with the fields "key", "found", "value",
+"version" and "acks" (the number of replicas that responded). If the key has a TTL, the object also
+has an "expires" field. If the read failed, the fields are "key" and "error". A key or value that is
 not valid UTF-8 appears as key_base64 or value_base64.`,
 		Example: `  chord mget hello photo
   chord mget -o json hello photo
@@ -57,13 +60,14 @@ func newMDel(a *app) *cobra.Command {
 		Use:   "mdel KEY...|-",
 		Short: "Delete many keys",
 		Long: `Delete several keys. If the only argument is "-", keys are read from standard input, one per line,
-without escapes. If standard input is the output of "chord export", add --format json or --format
-tsv.
+and each line is taken literally. To read the keys from the output of "chord export" instead, add
+--format json or --format tsv.
 ` + batchLong + `
 If a key did not exist, the exit code is 3 unless another error occurred.
 
-With -o json, the output has one line per key: {"key","version","acks","existed"} or
-{"key","error"}.`,
+With -o json, the output has one JSON object per key, with the fields "key", "version", "acks" (the
+number of replicas that acknowledged the delete) and "existed" (whether the key had a value before).
+If the delete failed, the fields are "key" and "error".`,
 		Example: `  chord mdel hello photo
   chord export | grep '"key":"tmp-' | chord mdel - --format json`,
 		Args: batchArgs,
@@ -88,8 +92,9 @@ retries for longer, and can resume after an interruption.
 ` + batchLong + `
 The command is safe to retry. If a key appears more than once, the last value wins.
 
-With -o json, the output has one line per pair: {"key","version","acks","existed"} or
-{"key","error"}.`,
+With -o json, the output has one JSON object per pair, with the fields "key", "version", "acks" (the
+number of replicas that acknowledged the write) and "existed" (whether the key had a value before).
+If the write failed, the fields are "key" and "error".`,
 		Example: `  chord mput hello=world answer=42
   printf 'hello\tworld\n' | chord mput -
   chord mget -o json hello answer | chord mput - --server other:7400`,
@@ -184,7 +189,7 @@ func checkBatchFormat(kind node.Kind, formatName string) error {
 func parseAssignment(arg string) (format.Pair, error) {
 	key, value, ok := strings.Cut(arg, "=")
 	if !ok {
-		return format.Pair{}, cli.Usagef("each argument must have the form KEY=VALUE, but %q does not", arg).WithHint("If the key contains =, pass the pair on standard input: chord mput -")
+		return format.Pair{}, cli.Usagef("each argument must have the form KEY=VALUE, but %q does not", arg).WithHint(`If a key contains an equals sign, run "chord mput -" and pass the pair on standard input.`)
 	}
 	return format.Pair{Key: []byte(key), Value: []byte(value)}, nil
 }

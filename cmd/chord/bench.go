@@ -18,8 +18,8 @@ sends each request directly to the key's owner.
 
 Without --rate, each client sends its next operation as soon as the previous one completes. With
 --rate, operations follow a fixed schedule, and each operation's latency is measured from its
-scheduled start. A stall therefore adds to the latency of every operation that it delays, which
-avoids the measurement error known as coordinated omission.
+scheduled start. If the ring stalls, the time that operations spend waiting to be sent therefore
+counts as latency. Measuring this way avoids the error known as coordinated omission.
 
 Keys are named bench-00000000, bench-00000001, and so on. The "get" and "mixed" workloads write all
 keys before the run, unless you pass --preload=false. Ctrl-C stops the run and prints the results so

@@ -101,7 +101,7 @@ func loadCheckpoint(path string, checkpoint any) error {
 // there.
 func checkCluster(path, begun string, hello rpc.Hello) error {
 	if now := hello.Cluster.String(); begun != "" && begun != now {
-		return cli.Usagef("checkpoint %s belongs to a different ring: it is for cluster %s, but this is cluster %s", path, begun, now).
+		return cli.Usagef("checkpoint %s belongs to a different ring: the checkpoint has cluster ID %s, but the server has cluster ID %s", path, begun, now).
 			WithHint("Point --server at the original ring, or omit --resume to start from the beginning.")
 	}
 	return nil

@@ -282,8 +282,8 @@ every key in the ring.
 With --yes, the command deletes the orphaned blocks. An unfinished upload whose blocks were deleted
 cannot be resumed, and has to start over.
 
-To decide whether an upload's blocks are still in use, the command needs a response from every
-replica of the upload's key. The command fails if one of those replicas is down.`,
+To decide whether a block is orphaned, the command reads the key that the block was uploaded for.
+Every replica of that key must respond, so the command fails if one of those replicas is down.`,
 		Example: `  chord gc-chunks
   chord gc-chunks --older-than 168h --yes`,
 		Args: cli.NoArgs,
@@ -294,7 +294,7 @@ replica of the upload's key. The command fails if one of those replicas is down.
 			return a.gcChunks(cmd.Context(), olderThan, yes)
 		},
 	}
-	cmd.Flags().DurationVar(&olderThan, "older-than", 24*time.Hour, "ignore an upload unless it has been inactive for at least this long")
+	cmd.Flags().DurationVar(&olderThan, "older-than", 24*time.Hour, "treat an upload's blocks as orphaned only if the upload has been inactive for at least this long")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "delete the orphaned blocks")
 	return cmd
 }

@@ -20,8 +20,9 @@ your token for that ring. chord looks for credentials in the following order, an
 that it finds:
 
   1. The context named by --context or CHORD_CONTEXT. On a server's
-     machine, you can name the server's data directory or secret file
-     instead. If you can read that directory or file, you need no login.
+     machine, you can give the path of the server's data directory or
+     secret file in place of a context name. If you can read that path,
+     you do not need to run "chord login".
   2. The token in CHORD_TOKEN, which is meant for programs.
   3. A context that lists one of the --server addresses.
   4. The default context. Without --server, chord connects to the ring
@@ -36,7 +37,7 @@ server is on this machine and no context lists its address.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				if slices.Contains(a.contextNames(), args[0]) {
-					return cli.Usagef("context: %q is a context, not a command", args[0]).WithHint("To make it the default, run %q.", "chord context use "+args[0])
+					return cli.Usagef("context: %q is the name of a saved login, not a subcommand", args[0]).WithHint("To make it the default, run %q.", "chord context use "+args[0])
 				}
 				return cli.UnknownCommand(cmd, args[0])
 			}

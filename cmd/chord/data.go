@@ -221,10 +221,11 @@ base64-encoded.
 
 With --consistency one, a single replica responds, so the value may be stale.
 
-With -o json, the output is {"key","value","version","acks"}. If the key has a TTL, the output also
-has the fields "expires" and "ttl_ms". If a memcached client set flags, they are in "flags". For a
-collection, "form" gives its type. A key or value that is not valid UTF-8 appears as key_base64 or
-value_base64.`,
+With -o json, the output is an object with the fields "key", "value", "version" and "acks" (the
+number of replicas that responded). If the key has a TTL, the object also has "expires" and
+"ttl_ms". The field "flags" holds any flags that a memcached client stored with the value. The field
+"form" gives the type of a Redis collection. A key or value that is not valid UTF-8 appears as
+key_base64 or value_base64.`,
 		Example: `  chord get hello
   chord get photo > cat.jpg
   chord get backup --to backup.tar
