@@ -35,8 +35,8 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 		if own, _, _ := host.SplitAddr(h.Listen); c.Insecure || !h.Insecure || host.IsLoopback(own) {
 			return nil
 		}
-		return fmt.Errorf("%w: %s is reachable from other machines; set Config.SecretFile to encrypt the ring, or Config.Token to join an encrypted one (clients then use DialAs); "+
-			"if the network is trusted, set Config.Insecure", errPlaintext, h.Listen)
+		return fmt.Errorf("%w: %s is reachable from other machines; set Config.SecretFile to encrypt the ring, or Config.Token to join an encrypted one "+
+			"(in both cases, clients must connect with DialAs); if the network is trusted, set Config.Insecure", errPlaintext, h.Listen)
 	}
 
 	var err error

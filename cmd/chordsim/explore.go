@@ -20,9 +20,9 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const exploreLong = `Search for race conditions by running a drill with its events in many different orders. A drill is a small test case
-in which a few nodes join, crash or leave. DRILL is a file or the name of a built-in drill. By default, all built-in
-drills run.
+const exploreLong = `Search for race conditions by running a small test case many times, each time with its events in a different order.
+The test case is called a drill, and consists of a few nodes that join, crash or leave. DRILL is a file or the name of
+a built-in drill. By default, all built-in drills run.
 
 Normally, the steps of a drill (message deliveries, timers and tasks) run in first-in, first-out order. This command
 produces other orders, called schedules, by delaying individual steps. It tries every schedule with up to N delayed
@@ -50,7 +50,7 @@ func newExplore(a *app) *cobra.Command {
 	var f exploreFlags
 	cmd := &cobra.Command{
 		Use:   "explore [DRILL...]",
-		Short: "Run a few nodes under many event orders",
+		Short: "Search for race conditions by reordering events",
 		Long:  exploreLong,
 		Example: `  chordsim explore
   chordsim explore two-joins --departures 3 --grain sections
@@ -68,7 +68,7 @@ func newExplore(a *app) *cobra.Command {
 	fl := cmd.Flags()
 	fl.SortFlags = false
 	fl.IntVar(&f.departures, "departures", 4, "maximum number of delayed steps in one schedule")
-	fl.StringVar(&f.grain, "grain", grainBoth, `what counts as one step: "deliveries" (handling a whole message), "sections" (running one critical section of the code), or "both" (search once with each)`)
+	fl.StringVar(&f.grain, "grain", grainBoth, `size of the steps that the search reorders: with "deliveries", a step handles a whole message; with "sections", a step runs one critical section of the code; "both" searches once with each size`)
 	fl.DurationVar(&f.window, "window", 0, "delay only steps that are due within this time after the drill starts (default: set by the drill)")
 	fl.IntVar(&f.hold, "hold", 0, "how many other steps on the same server may overtake a delayed step (default 1)")
 	fl.StringVar(&f.out, "out", defaultOut, "`directory` in which failing schedules are saved as drill files")

@@ -9,10 +9,10 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const mergeLong = `Merge partial results of "chordsim sweep" into one report. The parts are either the shards of one sweep (--shard),
-or sweeps that differ only in their --seeds ranges. Those ranges must be consecutive. The result is identical to
-that of running the whole sweep at once. PART is a result directory, or a directory that contains several result
-directories.
+const mergeLong = `Merge partial results of "chordsim sweep" into one report. The report is the same as if the whole sweep had run at
+once. You can merge the results of a sweep that was split with --shard. You can also merge sweeps that differ only in
+--seeds, if their seed ranges are consecutive, such as 1..10 and 11..20. PART is a result directory, or a directory that
+contains several result directories.
 
 The exit code is 4 if a part is missing, unfinished, or belongs to a different sweep.`
 

@@ -16,14 +16,15 @@ import (
 )
 
 const replayLong = `Replay a failure that "chordsim explore" or "chordsim seeds" saved as a drill or scenario file. The exit
-code is 9 if a check still fails, and 0 otherwise.
+code is 9 if a correctness check still fails, and 0 otherwise.
 
 FILE can also be a history file, which lists the operations on one key in a real ring. The servers of a real ring check
 a sample of their responses, and write a history file when they detect a wrong one. Given a history file, this command
 checks the history again and explains which operations contradict each other.
 
-A real run cannot be replayed exactly, but --search looks for a simulated run that also fails. The search applies
-the same kinds of operations to one key while servers crash and join, and tries up to 300 seeds.`
+A history file from a real ring cannot be replayed exactly. With --search, the command instead tries to reproduce a
+wrong response in up to 300 simulated runs, each with a different random seed. Each run applies the kinds of operations
+listed in the file to one key, while servers crash and join.`
 
 func newReplay(a *app) *cobra.Command {
 	wire, search := 0.0, false
@@ -43,7 +44,7 @@ func newReplay(a *app) *cobra.Command {
 		},
 	}
 	cmd.Flags().Float64Var(&wire, "verify-wire", 0, verifyUsage)
-	cmd.Flags().BoolVar(&search, "search", false, "for a history file: search for a simulated run that also fails")
+	cmd.Flags().BoolVar(&search, "search", false, "try to reproduce a wrong response in a simulated ring; FILE must be a history file")
 	return cmd
 }
 

@@ -31,10 +31,20 @@ params.json, which records the command, seed and commit needed to reproduce it.
 
 Every flag can also be set with an environment variable. For example, CHORDSIM_OUT sets --out.
 
-Exit codes: 0 success; 1 other failure; 2 invalid usage or scenario; 4 the output directory contains other files, or
-parts of a sweep are missing; 7 permission denied; 9 a check failed or never ran because its preconditions were
-never met, or a result is outside its tolerance; 130 interrupted. With -o json, errors are printed to stderr as
-JSON: {"error":{"code","message","hint","retryable"}}.`
+Exit codes:
+
+  0    success
+  1    a failure that is not listed below
+  2    invalid command line or scenario
+  4    the output directory contains unrelated files, or "chordsim merge" did
+       not get all the parts of a sweep
+  7    permission denied
+  9    a correctness check failed, a check never ran because its preconditions
+       were never met, or a result is too far from its expected value
+  130  interrupted
+
+With -o json, an error is printed to stderr as a JSON object. Its "error" field contains "code", "message", "hint" and
+"retryable".`
 
 // newRoot returns the command tree over an app.
 func newRoot(a *app) *cobra.Command {

@@ -21,8 +21,9 @@ import (
 	"github.com/chordkv/chord/sim/experiment"
 )
 
-const seedsLong = `Run a scenario with many seeds, in parallel, and report the seeds that fail a check. The default SCENARIO is
-standard-faults: 50 servers handle puts and gets during crashes, restarts, message loss and partitions.
+const seedsLong = `Run a scenario with many random seeds, in parallel, and report each seed whose run fails a correctness check. The
+default SCENARIO is standard-faults: 50 servers handle puts and gets during crashes, restarts, message loss and
+partitions.
 
 The first seed is random unless you set --first. Each failure is saved as a scenario file, so that you can reproduce
 it with "chordsim replay FILE". The first failure is also shrunk to a shorter scenario with fewer nodes and faults
@@ -50,7 +51,7 @@ func newSeeds(a *app) *cobra.Command {
 	var f seedsFlags
 	cmd := &cobra.Command{
 		Use:   "seeds [SCENARIO]",
-		Short: "Search for a seed that fails a check",
+		Short: "Search for a random seed that exposes a bug",
 		Long:  seedsLong,
 		Example: `  chordsim seeds --count 1000
   chordsim seeds my.yaml --first 1 --count 20 --swarm
@@ -74,7 +75,7 @@ func newSeeds(a *app) *cobra.Command {
 	fl.IntVar(&f.count, "count", 100, "number of seeds to run")
 	fl.Uint64Var(&f.first, "first", 0, "seed of the first run; later runs count up from it (default: random)")
 	fl.IntVar(&f.most, "most", 3, "stop after this many seeds have failed")
-	fl.BoolVar(&f.swarm, "swarm", false, "for each seed, also randomize the rates of churn, faults and operations, and turn off some kinds of churn and faults")
+	fl.BoolVar(&f.swarm, "swarm", false, "run a random variation of the scenario for each seed: vary the ring size and the rates of churn, faults and operations, and omit some of the churn and faults")
 	fl.Float64Var(&f.verify, "verify-wire", 0, verifyUsage)
 	fl.IntVar(&f.shrink, "shrink", 200, "maximum number of `runs` spent shrinking the first failing scenario; 0 disables shrinking")
 	f.scenario.add(cmd, "override a scenario field, as `PATH=VALUE`, e.g. network.loss=0.01 or churn[0].joins=2; repeatable")

@@ -22,8 +22,8 @@ range, only the new seeds are run.
 To split a sweep across N machines, run it with --shard I/N on each machine, then combine the results with "chordsim
 merge". Each shard writes to its own subdirectory of --out.
 
-The exit code is 9 if at least one run has a check that failed, or that never ran because its preconditions were
-never met.`
+The exit code is 9 if a correctness check fails in any run. It is also 9 if a run never performs one of its checks
+because the preconditions of that check are never met.`
 
 type sweepFlags struct {
 	results  resultFlags

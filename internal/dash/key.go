@@ -75,7 +75,7 @@ func keyOf(r *http.Request) ([]byte, error) { return unbase64("key", r.PathValue
 func unbase64(what, text string) ([]byte, error) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
-		return nil, invalid("%s %q is not unpadded base64url: %v", what, text, err)
+		return nil, invalid("%s %q must be encoded as base64url without padding: %v", what, text, err)
 	}
 	return b, nil
 }

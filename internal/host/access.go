@@ -78,10 +78,10 @@ func (e *encryption) secrets(ctx context.Context, known access.File) ([]access.S
 	given := e.cfg.SecretFile != "" || e.cfg.Token != "" || len(known.Names) > 0
 	switch {
 	case e.cfg.Insecure && given:
-		return nil, refused("insecure: this server has credentials for an encrypted ring (a stored secret, a secret file or a token); remove --insecure")
+		return nil, refused("insecure: this server has credentials for an encrypted ring (a stored secret, a secret file or a token), so it cannot run unencrypted; remove --insecure")
 	case e.cfg.SecretFile != "":
 		if info, err := os.Stat(e.cfg.SecretFile); err == nil && info.Mode().Perm()&0o007 != 0 { // which orchestrators may do
-			e.log.Warn().Str("file", e.cfg.SecretFile).Msg("the ring's secret file is readable by all users; restrict it with chmod o=")
+			e.log.Warn().Str("file", e.cfg.SecretFile).Msg("the ring's secret file is readable by all users; remove their access with 'chmod o-rwx'")
 		}
 		return readSecrets(e.cfg.SecretFile, known.Names)
 	case len(known.Secrets) > 0 && e.tokenIsNewer(known.Secrets):
@@ -162,7 +162,7 @@ func (e *encryption) fetchSecrets(ctx context.Context) ([]access.Secret, error) 
 		for _, addr := range seeds {
 			secrets, ring, err := rpc.Enter(ctx, addr, token)
 			if own := e.ringName(); err == nil && own != "" && ring != own {
-				return nil, refused("%s belongs to ring %s, but this server belongs to ring %s; use a different --data", addr, ring, own)
+				return nil, refused("%s belongs to ring %s, but this server belongs to ring %s; correct the --join address and the token, or use an empty --data directory to join as a new server", addr, ring, own)
 			}
 			if err == nil {
 				return secrets, nil
@@ -176,7 +176,7 @@ func (e *encryption) fetchSecrets(ctx context.Context) ([]access.Secret, error) 
 			case rpc.SpeaksPlaintext(ctx, addr):
 				return nil, plaintextRing(addr)
 			default:
-				return nil, refused("%s does not speak TLS, so it is not the --listen address of a server in an encrypted ring", addr)
+				return nil, refused("%s does not speak TLS; set --join to the --listen address of a server in the encrypted ring", addr)
 			}
 		}
 		if errors.Is(err, access.ErrLogin) || errors.Is(err, access.ErrDenied) || errors.Is(err, access.ErrStranger) {

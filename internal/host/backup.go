@@ -62,8 +62,8 @@ func (m *member) recallBackup(records *store.Pebble) (err error) {
 	}
 	m.legacy.Linked, m.legacy.Confirmed = linked, records.Confirmed()
 	m.legacy.Merged = func(arcs []ring.Arc) {
-		m.log.Warn().Int("ranges", len(arcs)).Msg(`some key ranges were merged from several backups, because their owner has no usable, ` +
-			`up-to-date backup; run "chord doctor --collections" when the ring is up`)
+		m.log.Warn().Int("ranges", len(arcs)).Msg(`some key ranges were merged from several backups, because the server that owned them has no usable, ` +
+			`up-to-date backup; when the ring is up, run "chord doctor --collections" to find corrupt Redis collections`)
 	}
 	m.legacy.Followed, err = records.Followed()
 	return err
