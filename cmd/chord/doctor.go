@@ -24,9 +24,9 @@ func newDoctor(a *app) *cobra.Command {
 		Long: `Collect the status of every server and report any problems. Each finding shows the evidence and
 suggests a fix, often with a command that you can copy. The dashboard shows the same findings.
 
-The command also spends up to 5 seconds reading large Redis collections, and names the corrupt ones.
-To check every large collection, however long that takes, add --collections. Use that flag after a
-restore or "chord recover".
+The command also checks large Redis collections (hashes, lists, sets and sorted sets above 32 KiB)
+and lists any that are corrupt. By default, this check stops after 5 seconds. To check every large
+collection, add --collections. Use --collections after you restore a backup or run "chord recover".
 
 Each finding has one of three severities: "now" if clients are already affected, "soon" if they may
 be affected later, or "note" if the problem can wait. The exit code is 9 if any finding has severity
@@ -36,7 +36,7 @@ be affected later, or "note" if the problem can wait. The exit code is 9 if any 
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.doctor(cmd.Context(), collections) },
 	}
-	cmd.Flags().BoolVar(&collections, "collections", false, "check every large collection, without a time limit")
+	cmd.Flags().BoolVar(&collections, "collections", false, "check every large Redis hash, list, set and sorted set for corruption, instead of stopping after 5 seconds")
 	return cmd
 }
 

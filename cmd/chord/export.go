@@ -42,9 +42,9 @@ func newExport(a *app) *cobra.Command {
 		Long: `Write every key and value to a file or standard output, one pair per line, in hash order. Each key
 appears once. The export is not a snapshot: it may or may not reflect writes made while it runs.
 
-If a Redis collection is corrupt or larger than 256 MiB, the export skips it and continues. In that
-case, the command ends by listing the keys of the corrupt collections and counting the oversized
-collections, and exits with code 1.
+The export skips any Redis collection (hash, list, set or sorted set) that is corrupt or larger than
+256 MiB. At the end, chord prints the keys of the corrupt collections and the number of oversized
+collections. If any collection was skipped, the exit code is 1.
 
 The format is tsv if FILE ends in .tsv, and json otherwise; --format overrides this. "chord import"
 reads both. Only json preserves TTLs, memcached flags, Redis collections and chunked values (large

@@ -106,7 +106,7 @@ func (x *exporter) checkResumed(part string) error {
 		written = x.to
 	}
 	if fileSize(written) < x.state.Offset {
-		return cli.Usagef("export: %s is missing, or shorter than checkpoint %s expects", written, x.path).WithHint("Start over with --force.")
+		return cli.Usagef("export: cannot resume, because the partial export %s is missing or truncated (according to the checkpoint file %s)", written, x.path).WithHint("Start over with --force.")
 	}
 	if written == part {
 		return x.checkTarget()

@@ -66,7 +66,7 @@ func (a *app) chooseContext() (*access.Context, error) {
 	}
 	all, err := a.contexts.List()
 	if err != nil || len(all) > 0 {
-		return nil, fmt.Errorf("no context (saved login) lists %s, and there is no default context: choose one with --context, log in, or add --insecure if the ring is not encrypted", shortList(remote))
+		return nil, fmt.Errorf("you have no saved login for %s, and no default login: select a saved login with --context, run \"chord login\", or add --insecure if the ring is not encrypted", shortList(remote))
 	}
 	if !a.JSON() {
 		a.Note("Warning: the connection to %s is not encrypted, so it can be read or tampered with. Add --insecure to silence this warning.", shortList(remote))

@@ -59,10 +59,10 @@ stored. Standard input cannot be validated in advance, so the import stops at th
 and the earlier entries remain stored. With --skip-bad, bad entries are reported and skipped.
 
 A failed write is retried until the time given by --retry-for has passed. Progress is saved to
-FILE.checkpoint every second and on exit. After an interruption or failure, --resume sends only the
-entries that were not acknowledged. If chord was killed before it could save its progress, --resume
-also resends the entries that were acknowledged in the final second. The checkpoint is deleted when
-the import completes.
+FILE.checkpoint every second and on exit. After an interruption or failure, --resume skips the
+entries that the checkpoint records as stored, and sends the rest. If chord was killed, the
+checkpoint can be up to a second out of date, so some entries may be written twice. The checkpoint
+is deleted when the import completes.
 
 See https://github.com/chordkv/chord/blob/main/docs/import-export.md`,
 		Example: `  chord import sheet.csv --dry-run
@@ -135,7 +135,7 @@ func (a *app) importFile(ctx context.Context, path string, f importFlags) error 
 			return err
 		}
 		if from.Input != in.print {
-			return cli.Usagef("the contents of %s differ from the input that checkpoint %s was saved for", path, f.checkpoint).
+			return cli.Usagef("cannot resume, because %s has changed or is not the file that was being imported (according to the checkpoint file %s)", path, f.checkpoint).
 				WithHint("Omit --resume to import it from the beginning.")
 		}
 		if from.Format == format.Redis && from.Numbering != numbering {

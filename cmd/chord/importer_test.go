@@ -365,7 +365,7 @@ func TestImportRefusesAnotherFile(t *testing.T) {
 	if got, want := w.chord(t, "import", path, "--resume"), cli.ExitUsage; got != want {
 		t.Errorf("exit code: got %d, want %d", got, want)
 	}
-	if got, want := w.err.String(), "differ from the input that checkpoint"; !strings.Contains(got, want) {
+	if got, want := w.err.String(), "is not the file that was being imported"; !strings.Contains(got, want) {
 		t.Errorf("got %q, want %q in it", got, want)
 	}
 }

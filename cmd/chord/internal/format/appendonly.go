@@ -81,7 +81,7 @@ func checkRewrite(dir string) error {
 	}
 	for _, f := range files {
 		if name := f.Name(); strings.HasPrefix(name, "temp-") && strings.HasSuffix(name, ".incr") {
-			return cli.Usagef("import: Redis has not finished rewriting %s (found %s), so its data is missing or stale", dir, name).
+			return cli.Usagef("import: the data in %s is incomplete or stale, because Redis has not finished rewriting its append-only file (the temporary file %s still exists)", dir, name).
 				WithHint("Wait until INFO persistence shows aof_rewrite_in_progress:0, then retry. " +
 					"If this directory is a copy, copy it again.")
 		}

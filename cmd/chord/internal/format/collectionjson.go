@@ -134,7 +134,7 @@ func parseCollection(form node.Form, v jsontext.Value, most int, text func(name 
 			}
 			return addPair(pair[0], pair[1])
 		case (form == node.Hash) != (name != nil):
-			return fmt.Errorf("the JSON value has the wrong shape for a %v", form)
+			return fmt.Errorf("the JSON value has the wrong type for a %v: a hash must be an object, and a list or set must be an array", form)
 		case name != nil:
 			return errors.Join(add(name), add(v))
 		}

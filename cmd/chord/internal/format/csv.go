@@ -190,7 +190,7 @@ func readCSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		default:
 			e = s.entry(fields, n)
 			if mysql && e.Err == nil && bytes.ContainsRune(slices.Concat(e.Key, e.Value), '\\') {
-				e.Err = errors.New("the line contains a backslash, which is literal in a spreadsheet but starts an escape in the output of mysql --batch. For a spreadsheet, use --format csv. For mysql, export again with mysql -N, which omits the header")
+				e.Err = errors.New("cannot tell whether the backslash in this line is a literal character or starts an escape sequence. If the file comes from a spreadsheet, use --format csv to keep backslashes unchanged. If it comes from mysql --batch, export it again with mysql -N (no header row), so that chord reads it as tsv and decodes the escapes")
 			}
 			if n == s.above && s.header == nil && e.Err == nil && !e.Skip {
 				o.warn(fmt.Sprintf(`The file has no "key" and "value" header, so its first line is imported as data: %s = %s.`, QuoteKey(e.Key), QuoteKey(e.Value)))

@@ -43,7 +43,7 @@ func isEtcdPairs(head []byte) bool {
 func readEtcd(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 	head, _ := in.Peek(in.Buffered())
 	if o.guessed && bytes.Contains(head, []byte(`"key"`)) && !bytes.Contains(head, []byte(`"value"`)) {
-		return errors.New("no key has a value, which suggests etcdctl --keys-only; if the values really are empty, use --format etcd")
+		return errors.New("the dump contains keys but no values; if you ran etcdctl with --keys-only, export again without that flag; if the values really are empty, use --format etcd")
 	}
 	s := newJSONStream(in, o)
 	if names, _, _ := jsonNames(head); slices.Contains(names, "key") {

@@ -213,7 +213,7 @@ func jsonText(name string, v jsontext.Value) ([]byte, error) {
 	case '[':
 		what = "an array"
 	}
-	return nil, fmt.Errorf("%s must be a string, but is %s; to convert it with jq, use: .value |= tostring", name, what)
+	return nil, fmt.Errorf(`%s must be a string, but is %s; to convert values to strings, run the file through "jq -c '.value |= tostring'"`, name, what)
 }
 
 // jsonBase64 returns the bytes of a member that has to be base64.

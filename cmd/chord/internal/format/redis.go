@@ -127,7 +127,7 @@ func (c *redisCommands) end() error {
 func (c *redisCommands) missing(name string, key []byte) error {
 	err := fmt.Errorf("%s %s: no earlier command in the file creates this key", name, QuoteKey(key))
 	if c.log {
-		err = fmt.Errorf("%w, so the file is only the tail of an append-only file; %s", err, wholeLog)
+		err = fmt.Errorf("%w, so the beginning of the Redis append-only file is missing; %s", err, wholeLog)
 	}
 	return err
 }
@@ -163,7 +163,7 @@ func (c *redisCommands) transaction(name string, _ [][]byte) error {
 
 // wrongCount says that a command cannot have so many arguments.
 func wrongCount(name string, args [][]byte) error {
-	return fmt.Errorf("the command %s cannot be called with %s", name, cli.Plural(int64(len(args)), "argument"))
+	return fmt.Errorf("wrong number of arguments for the command %s: found %s", name, cli.Plural(int64(len(args)), "argument"))
 }
 
 func (c *redisCommands) selectDatabase(name string, args [][]byte) (err error) {
