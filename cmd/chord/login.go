@@ -27,9 +27,9 @@ func newLogin(a *app) *cobra.Command {
 "chordd token --for client:NAME" or "chordd token --for operator:NAME" on one of the ring's
 machines. chord prompts for the token, or reads it from standard input.
 
-chord saves the ring's addresses and your token as a context, and makes that context the default.
-The context is named after the ring, unless you choose a name with --context. If you have several
-contexts, "chord context --help" explains which one a command uses.`,
+chord saves the ring's addresses and your token. A saved login is called a context, and the new
+context becomes the default. It is named after the ring, unless you choose a name with --context. If
+you have several contexts, "chord context --help" explains which one a command uses.`,
 		Example: `  chord login 10.0.0.1:7400
   chord login 10.0.0.1:7400 --context prod < token`,
 		Args: cli.Args(cobra.ExactArgs(1)),

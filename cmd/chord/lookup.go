@@ -30,9 +30,8 @@ server's positions on the ring. The lookup proceeds in hops, and each hop reache
 closer to the key. --trace prints every hop.
 
 The key does not have to exist, because its position on the ring is a hash of its name. As in Redis
-Cluster, keys with the same {tag} are stored together. Tags have no effect on a ring that was
-created with "chordd --placement sha256" or by a version of chordd that did not have the --placement
-flag yet.
+Cluster, keys with the same {tag} are stored together. Tags have no effect if the ring was created
+with "chordd --placement sha256", or if the ring is older than the --placement flag.
 
 By default the lookup is iterative: chord contacts each hop itself. With --style recursive, the
 server at --server starts the lookup, each virtual node forwards it to the next, and the owner

@@ -33,10 +33,11 @@ the newest data on the surviving replicas. THIS CAN LOSE ACKNOWLEDGED WRITES. An
 only the missing servers is lost. If the missing servers are in fact still running on the other side
 of a network partition, any writes that they acknowledge during the partition are lost too.
 
-A large Redis collection is stored in pieces, called pages. If the server was still catching up when
-the other servers were lost, it may lack some pages of a collection. The server then rolls that
-collection back to the state that it had before the server fell behind, if that state is still
-stored. The command lists the collections that were rolled back, and those that remain corrupt.
+A large Redis collection (a hash, list, set or sorted set) is stored in pieces, called pages. The
+surviving server may lack some pages if it had fallen behind and was still catching up when the
+other servers were lost. The server rolls each incomplete collection back to the version from before
+the server fell behind. If that version is no longer stored, the collection remains corrupt. The
+command lists both the rolled-back and the corrupt collections.
 
 The command shows the affected keys and asks for confirmation first.`,
 		Example: `  chord recover --server 10.0.0.3:7400

@@ -43,8 +43,8 @@ Exit codes:
   9    unhealthy (doctor, status --check, ring --check)
   130  interrupted
 
-With -o json, errors go to standard error as
-{"error":{"code","message","hint","attempted","retryable"}}.`
+With -o json, an error is written to standard error as {"error":{...}}. The inner object has the
+fields "code", "message", "hint", "attempted" (the addresses that chord tried) and "retryable".`
 
 // newRoot returns the command tree over an app.
 func newRoot(a *app) *cobra.Command {

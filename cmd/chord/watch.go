@@ -41,10 +41,13 @@ func newWatch(a *app) *cobra.Command {
 nothing is printed until it is created.
 
 Each line has three tab-separated fields: the version, the operation ("put" or "del"), and the
-value. Special characters are escaped as \t \n \r \\ and \xHH. A value stored with "chord put
---chunked" is shown as "large", without its contents; read the value with "chord get". With -o json,
-each line is {"key","value","version","deleted"}, plus "manifest":true for a chunked value. A key or
-value that is not valid UTF-8 appears as key_base64 or value_base64.
+value. Special characters are escaped as "\t", "\n", "\r", "\\" or "\xHH". If a value was stored
+with "chord put --chunked", the operation is "large" and the value is omitted; read it with "chord
+get".
+
+With -o json, each line is an object with the fields "key", "value", "version" and "deleted". A
+chunked value is marked "manifest":true. A key or value that is not valid UTF-8 appears in the field
+"key_base64" or "value_base64".
 
 Changes in quick succession may be coalesced, so that only the latest is printed. The printed
 versions increase, even across a failover. However, restoring the ring from a backup can revert the

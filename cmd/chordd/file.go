@@ -120,5 +120,5 @@ func scalar(n ast.Node) (string, error) {
 	case *ast.NullNode:
 		return "", errors.New("the setting has no value")
 	}
-	return "", fmt.Errorf("the value must be a plain value, not a %s", n.Type().YAMLName())
+	return "", fmt.Errorf("the value must be a single string, number or boolean, not a %s", n.Type().YAMLName())
 }

@@ -57,17 +57,17 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f := pflag.NewFlagSet("chordd", pflag.ContinueOnError)
 	f.SortFlags = false
 
-	f.StringVar(&cfg.Listen, flagListen, d.Listen, "`HOST:PORT` to listen on for clients and other servers; port 0 picks a free port. If you omit this flag on a new server that has a join token, the server listens on the local IP address that it uses to connect to the --join address")
+	f.StringVar(&cfg.Listen, flagListen, d.Listen, "`HOST:PORT` to listen on for clients and other servers; port 0 picks a free port. If you omit this flag when a new server joins with a token from \"chordd token\", the server listens on the local IP address that has a route to the --join address")
 	f.StringVar(&cfg.Advertise, "advertise", d.Advertise, "`HOST:PORT` that clients and other servers use to reach this server, if it differs from --listen")
 	f.Var(cli.NewList(&cfg.Join), "join", "`HOST:PORT` of any server in the ring, or a discovery source: dns://NAME[:PORT], dnssrv://_SERVICE._PROTO.NAME, or file://PATH with one address per line. Can be repeated")
 	f.IntVar(&cfg.Bootstrap, "bootstrap-expect", d.Bootstrap, "create a new ring once `N` servers have found each other through --join. Use the same N on all of these servers. A server that is already in a ring ignores this flag")
-	f.Var(newChoice(&cfg.Placement, ring.BySlot.String(), ring.BySHA256.String()), "placement", "how a new ring maps keys to positions; cannot be changed later. With \"slot\", the ring uses Redis Cluster's hash slots, so keys with the same {tag} are stored together. With \"sha256\", the ring hashes the whole key. Chord clients that predate this flag can look up, scan, export and watch keys only with \"sha256\"")
+	f.Var(newChoice(&cfg.Placement, ring.BySlot.String(), ring.BySHA256.String()), "placement", "how a new ring maps keys to positions; cannot be changed later. With \"slot\", the ring uses Redis Cluster's hash slots, so keys with the same {tag} are stored together. With \"sha256\", the ring hashes the whole key. Choose \"sha256\" if Chord clients that are older than this flag need to look up, scan, export or watch keys")
 
 	f.StringVar(&cfg.Gossip, flagGossip, d.Gossip, "`HOST:PORT` (UDP and TCP) for the gossip protocol, which detects failed servers; \"off\" disables gossip (default: the --listen port plus 1)")
 	f.StringVar(&cfg.GossipAdvertise, "gossip-advertise", d.GossipAdvertise, "gossip `HOST:PORT` to advertise to other servers; needed only if gossip must use a different host than --advertise")
 	f.DurationVar(&cfg.GossipPace, "gossip-pace", d.GossipPace, "interval between gossip probes. With a longer interval, there is less traffic, but failures take proportionally longer to detect. Use the same value on every server")
 	f.IntVar(&cfg.RoutingPeers, "routing-peers", d.RoutingPeers, "number `N` of other servers whose ring positions this server remembers from gossip, so that it can find a key's owner in one hop. With 0, lookups use only Chord's multi-hop routing (finger tables and successor lists)")
-	f.IntVar(&cfg.FingerBase, "finger-base", d.FingerBase, "base `B` of the finger table, which holds a virtual node's routing shortcuts. B must be a power of two from 2 to 256. With a larger base, lookups take fewer hops, but the table is larger: it has B-1 entries for each power of B")
+	f.IntVar(&cfg.FingerBase, "finger-base", d.FingerBase, "base `B` of the finger table, which holds a virtual node's routing shortcuts. B must be a power of two from 2 to 256. With a larger base, lookups take fewer hops, but the table is larger: it has B-1 entries for each digit of a ring position written in base B")
 	f.IntVar(&cfg.FingerCandidates, "finger-candidates", d.FingerCandidates, "for each entry of the finger table (a virtual node's routing shortcuts), consider `N` virtual nodes and choose the one with the lowest latency")
 	f.Var(newChoice(&cfg.Minority, host.MinorityRefuse, host.MinorityServe), flagMinority, "no longer has any effect")
 	f.DurationVar(&cfg.ForgetDead, "forget-dead", d.ForgetDead, "how long to wait after losing quorum before continuing with the surviving replicas; 0 waits forever. Continuing loses any writes that reached only the missing replicas")
@@ -76,7 +76,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	for _, name := range obsoleteFlags {
 		f.Lookup(name).Hidden = true
 	}
-	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "how long to keep the tombstone of a deleted key; 0 keeps tombstones forever. This period must exceed the longest delay of any request, including client retries. If you set this flag, set it on every server. If you do not, the server uses the longest period among its own default and the periods of its neighbors on the ring")
+	f.DurationVar(&cfg.TombstoneGrace, flagTombstone, d.TombstoneGrace, "how long to keep a tombstone, the marker that a deleted key leaves; 0 keeps tombstones forever. This period must exceed the longest delay of any request, including client retries. Set this flag on all servers or on none. Without this flag, a server uses the default period, or a longer one if a neighbor on the ring keeps tombstones longer")
 	f.StringVar(&cfg.Zone, "zone", d.Zone, "`NAME` of this server's failure domain, such as a rack. The replicas of a key are spread across zones")
 
 	f.StringVar(&cfg.Data, flagData, d.Data, "`DIR` that holds this server's data and identity; created if missing")
@@ -107,7 +107,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.Var(cli.NewList(&cfg.AdminNames), "admin-names", "host `NAMES` that browsers may use to reach --admin, in addition to IP addresses and localhost")
 	f.BoolVar(&cfg.Insecure, "insecure", d.Insecure, "disable encryption and authentication, even if other machines can reach this server")
 	f.Var(newChoice(&cfg.TLS, host.TLSAuto, host.TLSOn), "tls", "when to require TLS and client tokens: auto (if other machines can reach this server) or on (always)")
-	f.StringVar(&cfg.SecretFile, flagSecretFile, d.SecretFile, "`FILE` that contains the ring's secret, such as the output of \"openssl rand -hex 32\" (default: the secret stored in the data directory). The file may list several secrets, one per line. The server then uses the first for its own certificate, and accepts certificates and tokens made with any of them")
+	f.StringVar(&cfg.SecretFile, flagSecretFile, d.SecretFile, "`FILE` that contains the ring's secret, such as the output of \"openssl rand -hex 32\" (default: the secret stored in the data directory). The file may list several secrets, one per line. The server then creates its own TLS certificate from the first secret, and accepts certificates and tokens that were created from any listed secret")
 	f.BoolVar(&cfg.LeaveOnStop, "leave-on-stop", d.LeaveOnStop, "on SIGTERM, hand off all data and leave the ring instead of remaining a member")
 	f.DurationVar(&cfg.StopTimeout, "stop-timeout", d.StopTimeout, "maximum duration of a graceful shutdown")
 

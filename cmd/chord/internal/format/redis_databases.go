@@ -20,7 +20,7 @@ func (n *databaseNames) in(db int, key []byte) ([]byte, error) {
 	case db >= door.Databases:
 		return key, fmt.Errorf("the key is in database %d, but Chord supports only databases 0 to %d", db, door.Databases-1)
 	case db == 0 && bytes.HasPrefix(key, []byte(door.Reserved)):
-		return key, errors.New("this key prefix is reserved for internal use")
+		return key, errors.New(`keys that begin with "\x00chord." are reserved for internal use`)
 	case db == 0 || len(key) == 0:
 		return key, nil
 	}

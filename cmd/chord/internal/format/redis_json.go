@@ -86,7 +86,7 @@ func readRedisJSON(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 // database reads an object of "rdb --command json".
 func (r *redisJSON) database() error {
 	if r.databases++; r.databases > 1 {
-		return errors.New(`the file has several databases but does not give their numbers: use "rdb --command protocol"`)
+		return errors.New(`the file contains several Redis databases, but not their database numbers; dump the data again with "rdb --command protocol"`)
 	}
 	return r.eachChild(r.member)
 }

@@ -63,7 +63,7 @@ type redisKeys struct {
 const defaultCapacity = 512 << 20
 
 var (
-	errEvicted = errors.New("the command modifies a key that was created much earlier in the file, and chord no longer has that key in memory. Pause writes to Redis, compact the file with BGREWRITEAOF, and import it again")
+	errEvicted = errors.New("this Redis command modifies a key that was created much earlier in the file, but the import keeps only recent keys in memory. Pause writes to Redis, compact the file with BGREWRITEAOF, and import it again")
 	hashSeed   = maphash.MakeSeed()
 )
 

@@ -209,5 +209,5 @@ func (a *dumpGoDetector) check() error {
 	if a.other || a.ambiguous == 0 {
 		return nil
 	}
-	return fmt.Errorf("line %d is ambiguous, because redis-dump-go does not escape quotes or backslashes: dump again with -output resp; if the file is not from redis-dump-go, put quotes around any one key, so that chord reads the file as redis-cli commands", a.ambiguous)
+	return fmt.Errorf("line %d is ambiguous, because redis-dump-go and redis-cli treat quotes and backslashes differently. If the file is from redis-dump-go, dump the data again with \"-output resp\". Otherwise, mark the file as redis-cli commands by putting quotes around one of its unquoted keys", a.ambiguous)
 }

@@ -94,7 +94,7 @@ func readTSV(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		e := parseTSVLine(line, o.keysOnly)
 		if !foreign || e.Err != nil || !bytes.Contains(line, []byte(`:\`)) { // which is much faster to find in a long value
 		} else if path := drivePath.Find(line); path != nil {
-			e.Err = fmt.Errorf("%s could be a Windows path or an escape sequence; use --format csv if backslashes are literal, or --format tsv if they start escapes", bytes.Trim(path, "\t \""))
+			e.Err = fmt.Errorf("the backslash in %s could be part of a Windows path or the start of an escape sequence; use --format csv to keep backslashes as they are, or --format tsv to decode escape sequences", bytes.Trim(path, "\t \""))
 		}
 		doubt(first && strings.EqualFold(string(line), "key\tvalue"), `The first line is imported as data, under the key "key".`)
 		doubt(len(e.Value) > 1 && e.Value[0] == '"' && e.Value[len(e.Value)-1] == '"', "Quotes around values are stored as part of the values.")
