@@ -71,7 +71,7 @@ func (c *Checker) remembered() error {
 	for i := range c.hosts {
 		if c.hosts[i].running {
 			if list, err := c.w.Host(i).Store().Tombstones(before, node.Entry{}, 1); err == nil && len(list) > 0 {
-				return fmt.Errorf("%s still has the tombstone of %q, version %v, after more than %v", addrOf(i), list[0].Key, list[0].Version, old)
+				return fmt.Errorf("%s still stores the tombstone of key %q (version %v), which should have been purged because it is older than %v", addrOf(i), list[0].Key, list[0].Version, old)
 			}
 		}
 	}

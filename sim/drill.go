@@ -140,7 +140,7 @@ func (d *Drill) parseLine(words []string) (err error) {
 		switch {
 		case err != nil:
 		case at >= len(words):
-			err = fmt.Errorf("the line has too few words (%d)", len(words))
+			err = fmt.Errorf("argument %d is missing", at)
 		default:
 			if n, err = strconv.Atoi(words[at]); err == nil && n < least {
 				err = fmt.Errorf("the number must be at least %d, but is %d", least, n)
@@ -203,7 +203,7 @@ func (d *Drill) validate() error {
 	for _, a := range d.Actions {
 		switch {
 		case a.At < 0:
-			return fmt.Errorf("drill %s: the time of a %s must not be negative, but is %v", d.Name, a.Kind, a.At)
+			return fmt.Errorf("drill %s: the time of a %q action must not be negative, but is %v", d.Name, a.Kind, a.At)
 		case !slices.Contains([]string{ActionJoin, ActionKill, ActionLeave}, a.Kind):
 			return fmt.Errorf(`drill %s: an action must be "join", "kill" or "leave", but is %q`, d.Name, a.Kind)
 		case a.Kind == ActionJoin && a.Host != next:

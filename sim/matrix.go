@@ -60,7 +60,7 @@ func (t *table) matrix() (*Matrix, error) {
 	for i, row := range t.rows {
 		switch n := len(row.cells) - named; {
 		case named > 0 && i < m.n && n == m.n && !strings.EqualFold(row.cells[0], m.Sites[i]):
-			return nil, t.errorf(row, "the row is named %q, but the header has %q in position %d", row.cells[0], m.Sites[i], i+1)
+			return nil, t.errorf(row, "the row is named %q, but the header has %q as site %d; the rows must be in the same order as the columns", row.cells[0], m.Sites[i], i+1)
 		case n != m.n:
 			return nil, t.errorf(row, "the row has %d values, but the first row has %d; values must be separated by %s", n, m.n, t.separatedBy())
 		case i == m.n:

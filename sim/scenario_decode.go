@@ -254,7 +254,7 @@ func setScalar(v reflect.Value, text, path string) error {
 		}
 		v.SetFloat(x)
 	default:
-		panic("sim: a scenario has no text form for " + v.Type().String())
+		panic("sim: cannot parse a scenario field of type " + v.Type().String())
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ func (s Scenario) YAML() []byte {
 	}
 	text, err := yaml.MarshalWithOptions(items, yaml.IndentSequence(true))
 	if err != nil {
-		panic("sim: a scenario of plain values cannot be encoded: " + err.Error())
+		panic("sim: cannot encode the scenario as YAML: " + err.Error())
 	}
 	return text
 }

@@ -36,7 +36,7 @@ func (t *table) numbersOf(from, to int) numbers {
 // parse reads a number, which may be infinite. It refuses what may be a thousand times as much.
 func (n numbers) parse(cell string) (float64, error) {
 	if strings.ContainsAny(cell, groupSigns) && thousands.MatchString(cell) && !n.isDecimal(cell) {
-		return 0, fmt.Errorf("%q may have thousands separators: write it without them, and with a decimal point", cell)
+		return 0, fmt.Errorf("%q may have thousands separators; remove any such separators, and use a point as the decimal separator", cell)
 	}
 	x, err := strconv.ParseFloat(strings.Replace(cell, ",", ".", 1), 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {

@@ -107,7 +107,7 @@ func (w *World) wireRequest(c *call) (size int) {
 func (w *World) wireTerms(q *dataRequest) (size int) {
 	var err error
 	if q.member, q.ballot, size, err = w.options.Wire.Terms(q.member, q.ballot); err != nil {
-		w.Fail(fmt.Errorf("convert the recipient and ballot of a request: %w", err))
+		w.Fail(fmt.Errorf("convert a replica request's recipient and ballot to the wire format and back: %w", err))
 	}
 	return size
 }

@@ -185,7 +185,7 @@ func (w *World) At(t time.Duration, f func()) (stop func()) {
 // inHarness panics unless the current task is one of the harness.
 func (w *World) inHarness(what string) {
 	if w.current == nil || w.current.host != nil {
-		panic("sim: " + what + " was called outside a harness task: use World.Go, World.At or World.Exec")
+		panic("sim: " + what + " must be called from a task started by World.Go, World.At or World.Exec")
 	}
 }
 

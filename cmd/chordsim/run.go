@@ -17,9 +17,12 @@ const runLong = `Run a scenario. SCENARIO is a file or the name of a built-in sc
 simulates a ring of 1,000 nodes in which random nodes perform lookups. Each node checks its successor (stabilizes)
 every 30 seconds, as in the Chord papers.
 
-The same scenario and seed always give the same run; compare the printed checksums to confirm this. The exit code is
-9 if a check fails, or never runs because its preconditions are never met. Ctrl-C stops the run and writes the
-partial results.
+The same scenario and seed always give the same run; compare the printed checksums to confirm this. Ctrl-C stops the
+run and writes the partial results.
+
+A scenario can enable correctness checks, such as that every lookup returns the correct owner. The exit code is 9 if
+one of these checks fails. Some checks run only under certain conditions, for example while no messages are being lost.
+The exit code is also 9 if an enabled check never ran.
 
 Flags and --set override fields of the scenario. The fields are documented at
 ` + scenarioDocs

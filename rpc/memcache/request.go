@@ -70,7 +70,7 @@ func (q *request) trouble() string {
 	case door.Busy:
 		return "SERVER_ERROR too many concurrent writes to the key, nothing applied"
 	case door.Minority:
-		return "SERVER_ERROR in the minority partition of the cluster"
+		return "SERVER_ERROR the server that owns the key cannot reach a majority of the cluster"
 	case door.Closed:
 		return "SERVER_ERROR " + door.WhyClosed(q.err)
 	case door.TooFew:
@@ -89,7 +89,7 @@ func (q *request) trouble() string {
 	case door.WrongForm:
 		return "SERVER_ERROR the key holds a Redis collection"
 	case door.Chunked:
-		return "SERVER_ERROR the value is too large for this protocol"
+		return "SERVER_ERROR the stored value is too large for this command"
 	case door.Broken:
 		return "SERVER_ERROR storage failure"
 	}

@@ -13,7 +13,7 @@ func checkCell(c any) {
 	switch c.(type) {
 	case nil, int, int64, uint64, float64, string, bool, time.Duration, Estimate, Verdict:
 	default:
-		panic(fmt.Sprintf("experiment: a cell cannot be a %T", c))
+		panic(fmt.Sprintf("experiment: a table cell cannot hold a value of type %T", c))
 	}
 }
 

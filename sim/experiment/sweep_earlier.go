@@ -78,9 +78,9 @@ func (s Sweep) extend(path string, m Meta) error {
 		return err
 	}
 	if all := seedsText(min(s.First, before.First), max(s.Last, before.Last)); all == seedsText(before.First, before.Last) {
-		return fmt.Errorf("%s: %w: that run covers seeds %s, which already include the requested seeds", path, ErrOther, all)
+		return fmt.Errorf("%s: %w: the earlier run covers seeds %s, which already include the requested seeds", path, ErrOther, all)
 	} else if all != seedsText(s.First, s.Last) {
-		return fmt.Errorf("%s: %w: that run covers seeds %s; use --seeds %s to extend it", path, ErrOther, seedsText(before.First, before.Last), all)
+		return fmt.Errorf("%s: %w: the earlier run covers seeds %s; use --seeds %s to extend it", path, ErrOther, seedsText(before.First, before.Last), all)
 	}
 	known, err := s.known(path, old)
 	if err != nil {

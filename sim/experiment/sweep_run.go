@@ -53,7 +53,7 @@ func ParseShard(text string) (Shard, error) {
 	index, err1 := strconv.Atoi(i)
 	of, err2 := strconv.Atoi(n)
 	if !ok || err1 != nil || err2 != nil || of < 1 || of > maxPoints || index < 0 || index >= of {
-		return Shard{}, fmt.Errorf("%q must have the form I/N, with I between 0 and N-1", text)
+		return Shard{}, fmt.Errorf("%q must have the form I/N, where N is the number of shards and I is an index from 0 to N-1", text)
 	}
 	return Shard{index, of}, nil
 }
