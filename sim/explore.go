@@ -36,18 +36,18 @@ type Explored struct {
 	Err   error  // the error of that check
 }
 
-// Explore is a model checker. It searches for an event order, or schedule, under which the drill fails a check. Explore
+// Explore is a model checker. It takes a [Drill], which is a short script of joins, kills and leaves, and searches for
+// a schedule under which a correctness check fails. A schedule is an order of the simulation's steps (events). Explore
 // tries every schedule with up to a given number of delayed steps (ExploreOptions.Departures), and stops at the first
 // failure. Each schedule runs from the start of the drill.
 //
-// Steps normally run in first-in, first-out order. A reordering delays one step until the step's host has executed some
-// other steps. Such a delay models a late message, a slow timer or a preempted task.
+// Steps normally run in first-in, first-out order. To reorder them, Explore delays one step until the step's host has
+// executed some other steps. Such a delay models a late message, a slow timer or a preempted task.
 //
 // The search is pruned in two ways. First, Explore reorders only steps of the same host. This is enough because hosts
-// interact only through messages, and messages can be delayed too. Second, Explore abandons a schedule that arrives at
-// a state that an earlier schedule has reached. The exception is a schedule that got there with fewer reorderings than
-// every earlier schedule. Two states count as equal if the hashes of the nodes' states match and the same steps are
-// pending.
+// interact only through messages, and messages can be delayed too. Second, Explore abandons a schedule when it reaches
+// an already visited state, unless the schedule has delayed fewer steps than every earlier schedule that visited the
+// state. Two states count as equal if the hashes of the nodes' states match and the same steps are pending.
 //
 // If ctx ends, Explore returns the results so far and ctx's error.
 func Explore(ctx context.Context, d *Drill, o ExploreOptions) (*Explored, error) {

@@ -16,8 +16,8 @@ import (
 //
 // The model follows SWIM (Das, Gupta and Motivala, DSN 2002) with the parameters of the memberlist library. When a
 // server crashes, the next probe of that server fails and the server becomes suspected. When the suspicion times out,
-// the server is declared dead, and this update spreads from server to server. An update can miss some servers, and it
-// misses more of them if Retransmit is low. Probes also measure round-trip times.
+// the server is declared dead, and this update spreads from server to server. Some servers may never receive the update
+// by gossip, especially if Gossip.Retransmit is low. Probes also measure round-trip times.
 //
 // When a server joins, the update starts to spread immediately, and the new server receives the full member list. A
 // server that leaves notifies all other servers directly.
@@ -43,12 +43,12 @@ type Gossip struct {
 	LateBy time.Duration
 }
 
-// DefaultGossip returns the gossip parameters that chordd uses by default. It injects no false or delayed failure
-// reports. To enable gossip, set Gossip.On in the result.
+// DefaultGossip returns the gossip parameters that chordd uses by default. With these parameters, the model injects no
+// false or delayed failure reports. To enable gossip, set Gossip.On in the result.
 func DefaultGossip() Gossip { return PacedGossip(1500 * time.Millisecond) }
 
-// PacedGossip returns the gossip parameters for the given interval between probes. They match the parameters that
-// rpc/gossip.PacedConfig gives a real server. To enable gossip, set Gossip.On in the result.
+// PacedGossip returns the gossip parameters for the given interval between probes. A real server gets the same
+// parameters from rpc/gossip.PacedConfig. To enable gossip, set Gossip.On in the result.
 func PacedGossip(pace time.Duration) Gossip {
 	g := Gossip{Probe: pace, Suspicion: 1, Spread: pace / 2, Fanout: 3, News: 10, Retransmit: 4, Rejoin: time.Minute, Missed: 0.15, Sync: 30 * pace, Object: 5 * pace}
 	switch {

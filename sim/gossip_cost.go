@@ -26,12 +26,13 @@ const (
 // Cost estimates the gossip traffic per server in a cluster of n servers. The other two arguments are the numbers of
 // servers that join and that fail per second.
 //
-// A join causes one update, which names the new server. A death causes two updates, a suspicion and a confirmation.
-// Each of these updates contains two server names: the dead server's and the reporting server's.
+// A join causes one update, which names the new server. A failure causes two updates: one reports that the server is
+// suspected, and the other declares it dead. Both of these updates name the failed server and the reporting server.
 //
 // Every server resends each update g.Retransmit × log10(m) times, where m is the number of live and recently dead
 // members. If the messages cannot carry that many updates, each update is retransmitted fewer times. Updates are
-// piggybacked on probes and probe responses. While updates are queued, a server also sends dedicated messages.
+// piggybacked on probes and probe responses. As long as a server has updates queued, it also sends them in separate
+// gossip messages.
 //
 // A full state sync lists the live and the recently dead members. A new server syncs with one member. The estimate
 // ignores indirect probes, which are rare.

@@ -156,8 +156,9 @@ type visit struct {
 
 func (v *visit) wake() { v.task.w.wakeAt(v.task.w.now, v.task) }
 
-// Call runs f as a task of the host's server and waits for it to return. Call it only from a task of the code that
-// drives the world; see [World.Go]. It returns ErrEnded if the server is not running or stops first.
+// Call runs f as a task of the host's server and waits for it to return. The caller must be a task that was started
+// outside any server, for example by [World.Go]. Call returns ErrEnded if the server is not running, or if the server
+// stops before f returns.
 func (h *Host) Call(f func()) error {
 	h.w.inHarness("Host.Call")
 	if h.state != running {
@@ -185,13 +186,13 @@ func (h *Host) Call(f func()) error {
 // given seed hosts and any peers that are saved on its disk, and retries with backoff. If the host has run a server
 // before, the server restarts with the same identity and disk.
 //
-// Call Join only from a task of the code that drives the world; see [World.Go]. It returns ErrEnded if the server stops
-// before it has joined. It panics if a server is already running.
+// The caller must be a task that was started outside any server, for example by [World.Go]. Join returns ErrEnded if
+// the server stops before it has joined. It panics if a server is already running.
 func (h *Host) Join(seeds ...*Host) error { return h.Found(0, seeds...) }
 
-// Found starts a server like Join, but bootstraps (founds) a new ring if none exists. The first argument is the
-// expected number of servers in the new ring, including this server. The bootstrap waits until that many servers have
-// discovered each other through their seeds.
+// Found is like [Host.Join], but bootstraps (founds) a new ring if none exists. The first argument is the expected
+// number of servers in the new ring, including this server. The bootstrap waits until that many servers have discovered
+// each other through their seeds.
 func (h *Host) Found(expect int, seeds ...*Host) error {
 	t := h.trait()
 	t.seeds, t.expect, t.named = nil, expect, nil
@@ -218,8 +219,8 @@ func (h *Host) Restart() error {
 	return errors.Join(err, entered)
 }
 
-// Leave removes the server from the ring gracefully: the server hands its data over and then stops. Call Leave only
-// from a task of the code that drives the world; see [World.Go]. It returns ErrEnded or the error of
+// Leave removes the server from the ring gracefully: the server hands its data over and then stops. The caller must be
+// a task that was started outside any server, for example by [World.Go]. Leave returns ErrEnded or the error of
 // node.Process.Leave. The server is stopped even if Leave returns an error.
 func (h *Host) Leave() error {
 	var left error

@@ -49,18 +49,18 @@ type Options struct {
 	// hooks, so several servers may share them.
 	Events func(h *Host) *node.Events
 
-	// Choose, if set, selects the next step to execute. It receives a slice of the pending steps and returns the index of
-	// one of them. The slice is never empty and is sorted by due time. Choose must not retain the slice. Choosing a later
-	// step advances the clock, so the skipped steps run late. Use Choose only in small worlds, because each step costs
-	// time proportional to the number of pending steps.
+	// Choose, if set, selects the next step to execute. It receives a slice of the pending steps and returns the index
+	// of one of them. The slice is never empty and is sorted by due time. Choose must not retain the slice. If Choose
+	// selects a step other than the first, the clock advances to that step's due time, so the skipped steps run late.
+	// Use Choose only in small worlds, because each step costs time proportional to the number of pending steps.
 	Choose func(pending []Step) int
 	// Sections enables finer-grained steps, so that the Choose hook can interleave critical sections. If the field is
 	// true, a new step begins at each access to a node's shared state, and RPC handlers run as tasks.
 	Sections bool
 	// Heeded is an optional hook that is called after the replica on host h has handled a read or write request from a
-	// key's owner. The node.Ballot identifies the election that the owner won. For a write, the []node.Record holds the
-	// records to store. For a read, the []node.Want lists the requested keys. If the replica refused the request, err is
-	// not nil.
+	// key's owner. Owners are elected, and the node.Ballot identifies the election that this owner won. For a write,
+	// the []node.Record holds the records to store. For a read, the []node.Want lists the requested keys. If the
+	// replica refused the request, err is not nil.
 	Heeded func(h *Host, by node.Ballot, records []node.Record, wants []node.Want, err error)
 	// Deeded is an optional hook that is called whenever a host's stored election state changes. That state consists of
 	// the host's votes in elections of key owners, and the results of those elections; see node.Promise.
@@ -82,8 +82,8 @@ func defaultConfig() node.Config {
 }
 
 // DefaultOptions returns options with one virtual node per server and a fault-free network. Servers use chordd's
-// settings, with two exceptions. First, finger table entries are not chosen by network latency. Second, the replicas on
-// a failed server are replaced without a grace period (Config.Grace is 0).
+// settings, with two exceptions. First, finger table entries are not chosen by network latency. Second, when a server
+// fails, its keys are re-replicated without waiting for the server to return (Config.Grace is 0).
 func DefaultOptions() Options {
 	return Options{Seed: 1, Config: defaultConfig(), VNodes: 1, WireShare: 1}
 }

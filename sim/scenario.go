@@ -82,8 +82,8 @@ const (
 	LatencyMatrix      = "matrix"
 )
 
-// Churn describes a pattern in which servers join, leave and crash. Several such patterns can be active at once. While
-// one pattern keeps a server down, the other patterns do not affect that server.
+// Churn describes a pattern in which servers join, leave and crash. Several such patterns can be active at once. If one
+// pattern has taken a server down, the other patterns do not affect that server during its downtime.
 type Churn struct {
 	Kind  string        // sessions, poisson, flash-crowd, trace or groups
 	From  time.Duration // start time
@@ -201,9 +201,9 @@ type Fault struct {
 	Kind string        // one of the Fault constants
 	At   time.Duration // start time
 	For  time.Duration // duration; 0 means until the end of Scenario.Duration
-	// The field named "Every" makes the fault repeat. It is the mean interval between repetitions. A repeating fault
-	// first occurs one interval after its start time. The intervals are random and exponentially distributed. If the
-	// field is 0, the fault occurs once.
+	// The field named "Every" makes the fault repeat at random, exponentially distributed intervals, and sets their
+	// mean. The first occurrence is not at the start time (Fault.At), but one random interval later. If the field is 0,
+	// the fault occurs once.
 	Every time.Duration
 	Until time.Duration // when repetitions stop; default Scenario.Duration
 

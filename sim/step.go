@@ -75,7 +75,8 @@ const (
 	MethodSettle
 )
 
-// Methods is the length of an array indexed by Method. Element 0 is unused.
+// Methods is the length that an array needs in order to hold one element per [Method]. Method values start at 1, so
+// element 0 is unused.
 const Methods = int(MethodSettle) + 1
 
 // waits reports whether the answer may have to wait for others: for replicas, or for what else the process is storing.

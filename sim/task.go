@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// TaskKind selects how tasks are suspended. It affects only speed, not the results.
+// TaskKind selects the mechanism that suspends a blocked task (a simulated goroutine). The choice affects only the
+// speed of a simulation, not its results.
 type TaskKind uint8
 
 // The kinds of task.

@@ -10,8 +10,8 @@ import (
 // Wire encodes messages for the network and decodes them again. It has one method per message type. Each method returns
 // the decoded value and the encoded size in bytes. The decoded value shares no memory with the input.
 //
-// If a method returns an error, the world fails. A value that cannot be encoded indicates a bug in the conversion or in
-// the sender.
+// If a method returns an error, the simulation fails, because a value that cannot be encoded indicates a bug in the
+// conversion or in the sender.
 type Wire interface {
 	NeighborsRequest(to ring.Ref) (ring.Ref, int, error)
 	NeighborsResponse(v ring.View) (ring.View, int, error)

@@ -99,8 +99,8 @@ func (w *World) addHosts(n int) []*Host {
 // more.
 const timersPerNode = 5
 
-// Bootstrap adds n hosts and starts a server on each. The servers start as one ring in which every predecessor and
-// successor list is already correct. Host numbers are unrelated to ring order.
+// Bootstrap adds n hosts and starts a server on each. The servers start as one ring in which every node already has the
+// correct predecessor and the correct successor list. Host numbers are unrelated to ring order.
 func (w *World) Bootstrap(n int) error {
 	hosts := slices.Clone(w.addHosts(n))
 	refs := make([]ring.Ref, 0, n*w.options.VNodes)
@@ -129,8 +129,8 @@ func (w *World) Bootstrap(n int) error {
 }
 
 // Acquaint preloads all servers with the round-trip times that they would otherwise measure over time; see
-// node.Process.Acquaint. Call Acquaint only if every predecessor and successor list is correct and the latency model is
-// deterministic.
+// node.Process.Acquaint. Acquaint has two preconditions: every node's predecessor and successor list must be correct,
+// and the latency model must be deterministic.
 func (w *World) Acquaint() error {
 	var refs []ring.Ref
 	for _, h := range w.hosts {

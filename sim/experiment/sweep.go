@@ -79,7 +79,8 @@ func (s Sweep) settings() int {
 }
 
 // Points returns the number of runs in the sweep. Each run is called a point. Points are numbered so that the seed
-// varies fastest: with n seeds, point i uses the seed s.First + i%n, and combination number i/n of the axis values.
+// varies fastest: the first combination of axis values runs with every seed, then the second combination, and so on.
+// With n seeds, point i uses combination i/n and seed s.First + i%n.
 func (s Sweep) Points() int { return s.settings() * s.seeds() }
 
 // values returns the values of a setting, one for each axis; the last axis changes fastest.
@@ -153,7 +154,7 @@ func seedsText(first, last uint64) string { return fmt.Sprintf("%d..%d", first, 
 
 func sweepTitle(name string) string { return "Sweep over " + name }
 
-// ParseSeeds parses FIRST..LAST or a single seed.
+// ParseSeeds parses a range of seeds, such as "1..100", or a single seed.
 func ParseSeeds(text string) (first, last uint64, err error) {
 	from, to, isRange := strings.Cut(text, "..")
 	if !isRange {

@@ -13,8 +13,9 @@ import (
 // Outcome is the result of one run (point) of a sweep.
 type Outcome struct {
 	Metrics []Value
-	// Failed is empty if all checks passed. Otherwise it describes the check that failed or was never active. After a
-	// failed check, the metrics cover the run only up to the failure.
+	// Failed is empty if all correctness checks (sim.Checks) passed. Otherwise it describes a check that either failed,
+	// or was enabled but almost never got to verify anything. If a check failed, the metrics cover the run only up to
+	// the failure.
 	Failed   string `json:",omitempty"`
 	Checksum string // hash of all steps
 }
