@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Violation is the error that a failed check produces.
+// Violation is the error that a [Checker] reports when a simulation breaks an invariant.
 type Violation struct {
 	Check  string        // the name of the check: a ring.Property or one of the Check constants
 	At     time.Duration // virtual time
@@ -38,14 +38,14 @@ const (
 	// some point during the lookup. The check applies only while the assumptions of the ring protocol's correctness
 	// proof hold; see [Checker].
 	CheckLookup = "Lookup"
-	// CheckAck verifies that an acknowledged write is on as many disks as its consistency level requires. The key's
-	// owner must also have the write on its disk. The owner is exempt only if N other servers have the write, where N
-	// is the replication factor. The check applies throughout a run.
+	// CheckAck verifies that an acknowledged write is on as many disks as the write's consistency level requires. The
+	// write must also be on the disk of the key's owner, unless N other servers have stored it, where N is the
+	// replication factor. The check applies throughout a run.
 	CheckAck = "Ack"
-	// CheckTitle verifies election safety: a key has at most one elected owner at a time. As in Paxos, each election is
-	// identified by a ballot. At most one ballot may have the votes of a majority of the key's replicas. In addition,
-	// once a server has accepted a request with some ballot, it must reject requests with older ballots. The check
-	// applies throughout a run.
+	// CheckTitle verifies election safety: a key has at most one elected owner at a time. As in Paxos, each election
+	// has a number, called a ballot. Two different ballots must never both hold votes from a majority of the key's
+	// replicas at the same time. In addition, once a server has accepted a request that carries a ballot, the server
+	// must reject requests that carry older ballots. The check applies throughout a run.
 	CheckTitle = "Title"
 	// CheckCopies verifies that no replica drops an acknowledged write too early. A replica may lose the write only by
 	// losing its disk, or after handing the write over to other servers. The check always applies.
@@ -62,9 +62,9 @@ const (
 	CheckOnce = "Once"
 	// CheckCount verifies that a counter never exceeds the number of increments that clients have started.
 	//
-	// While the ring has converged and all replicas are in sync, the check also verifies the result of each
-	// acknowledged increment. The result must be unique, and higher than every result that was returned before the
-	// increment began.
+	// The check also verifies the result of each acknowledged increment. The result must be unique, and higher than
+	// every result that was returned before the increment began. This second part applies only when the ring has
+	// converged and all replicas are in sync.
 	CheckCount = "Count"
 	// CheckSwap verifies compare-and-swap: if two conditional writes expect the same version, at most one succeeds. The
 	// check applies only while the ring has converged and all replicas are in sync.
@@ -93,12 +93,12 @@ const (
 	CheckSpread = "Spread"
 	// CheckDenied verifies that a read never returns "not found" for a key whose write was acknowledged.
 	//
-	// The check applies while the assumptions of the ring protocol's correctness proof hold; see [Checker]. It also
-	// applies while the whole ring restarts, from the moment when all servers are down until N servers are running
-	// again, where N is the replication factor.
+	// The check applies as long as the assumptions of the ring protocol's correctness proof hold; see [Checker]. It
+	// also applies during a restart of the whole ring. That period begins when all servers are down, and ends when N
+	// servers are running again, where N is the replication factor.
 	CheckDenied = "Denied"
-	// CheckAnswers verifies that quorum operations are linearizable, treating each key as a register. It applies whenever
-	// the configured quorums are majorities.
+	// CheckAnswers verifies that the quorum reads and writes of each key are linearizable: they must behave like
+	// operations on a single variable. The check applies whenever the configured quorums are majorities.
 	CheckAnswers = "Answers"
 	// CheckHeal verifies that the ring recovers within the allowed time after the faults end. All predecessors and
 	// successor lists must be correct, all replicas must be in sync, and every key must be stored on the servers of its
@@ -196,7 +196,7 @@ func NewChecker(s *Scenario) *Checker {
 	}
 }
 
-// Prepare installs the checker's hooks in o. Call it before creating the world.
+// Prepare adds the checker's hooks to the options. Call Prepare before creating the [World] from those options.
 func (c *Checker) Prepare(o *Options) {
 	events, after := o.Events, o.AfterStep
 	o.Events = func(h *Host) *node.Events {

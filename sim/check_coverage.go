@@ -23,8 +23,9 @@ const (
 	CoverAnswers = "answers" // Checks.Answers, always active if the settings guarantee linearizability
 )
 
-// UncheckedError lists the checks that were enabled but never or almost never active. A run proves nothing about such
-// checks, even though they did not fail. See [Result.Unchecked].
+// UncheckedError lists the invariant checks that were enabled, but were active for little or none of a run. A check is
+// active only when its preconditions hold. The listed checks did not fail, but the run is no evidence that their
+// invariants hold. See [Result.Unchecked].
 type UncheckedError struct{ Checks []string }
 
 func (e *UncheckedError) Error() string {
@@ -38,9 +39,8 @@ func (e *UncheckedError) Error() string {
 // Unchecked returns an *UncheckedError if an enabled check was active for at most 0.1% of the run, which is too short
 // to prove anything. Otherwise it returns nil.
 //
-// The check for stale reads (CoverReads) never causes this error. That check is one of several data checks
-// (Checks.Data). The others are always active, so a run verifies the data even if the check for stale reads was never
-// active.
+// The check for stale reads (CoverReads) never causes this error, because it is only one of the checks that Checks.Data
+// enables. The other data checks are always active, so the run still verifies the data.
 func (r *Result) Unchecked() error {
 	var never []string
 	for _, c := range r.Checked {

@@ -14,10 +14,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Drill is a tiny scenario for model checking. [Explore] runs it under many different event orders. A drill has a few
-// nodes, a few actions, and a list of reorderings. Events, called steps, normally run in first-in, first-out order, and
-// each reordering (a [Hold]) delays one step. The list of reorderings therefore defines one event order, called a
-// schedule. [ParseDrill] reads a drill's text form:
+// Drill is a tiny scenario for model checking. [Explore] runs a drill under many different event orders. A drill has a
+// few nodes, a few actions, and a list of reorderings. The simulator's events, called steps, normally run in first-in,
+// first-out order. Each reordering (a [Hold]) delays one step, so the list of reorderings defines one event order,
+// called a schedule. [ParseDrill] reads a drill's text form:
 //
 //	drill join-before-crash   # the name; # starts a comment
 //	seed 1
@@ -66,8 +66,8 @@ type Hold struct {
 	// advances both when a step is executed and when a step is delayed.
 	Step int
 	// Until is the length of the delay, counted in steps. The delayed step runs after its host has executed this many
-	// other steps. Some steps have no host, because they belong to the code that drives the drill. When such a step is
-	// delayed, the steps of all hosts are counted.
+	// other steps. A step that belongs to the code that drives the drill has no host. If the delayed step has no host,
+	// the steps of all hosts count toward Until.
 	Until int
 }
 

@@ -21,9 +21,9 @@ func (w *World) Run(until time.Duration) error {
 // RunFor runs the world for the virtual duration d.
 func (w *World) RunFor(d time.Duration) error { return w.Run(w.now + d) }
 
-// Exec starts f as a task inside the simulation, as [World.Go] does, and runs the world until f returns. Exec must be
-// called from outside the world, not from a task. Exec returns the same errors as Run, and also returns an error if f
-// is blocked and no pending event could wake f.
+// Exec starts the function f as a task inside the simulation, as [World.Go] does, and runs the simulation until the
+// function returns. Call Exec from outside the simulation, not from a task. Exec returns the same errors as Run. It
+// also returns an error on deadlock, that is, if the task is blocked and no pending event could wake it.
 func (w *World) Exec(f func()) error {
 	ended := false
 	w.Go(func() {

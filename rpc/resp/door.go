@@ -25,8 +25,10 @@ type Config struct {
 	Status  func() node.Status // this server's status, for INFO and CONFIG GET; may be nil
 	Metrics *door.Metrics      // nil disables metrics
 
-	// Upgrade tells the frontend whether all servers have been upgraded to support substitute hash tags for large
-	// collections; see node.Hello.SubstituteTags. If the field is nil, substitute tags are never used.
+	// Upgrade reports whether all servers run a release that supports substitute hash tags. A large collection stores
+	// its elements under extra keys, which normally share the hash tag of the collection's key. If the collection's key
+	// has no usable tag, the extra keys get a substitute tag; see node.Hello.SubstituteTags. If Upgrade is nil,
+	// substitute tags are never used.
 	Upgrade interface{ Complete() bool }
 }
 

@@ -12,6 +12,6 @@ type Replay = redis.Replay
 // ErrTooLarge means that the value in a [Replay] has exceeded its size limit. The Replay must not be used afterwards.
 var ErrTooLarge = redis.ErrTooLarge
 
-// ReplayOf returns a [Replay] that starts from an existing value. The arguments are the value's data type and its
-// encoding. If the encoding is nil, the key does not exist initially.
+// ReplayOf returns a [Replay] that starts from an existing value. The first argument is the value's data type, and b is
+// the encoded value. If b is nil, the key does not exist initially.
 func ReplayOf(form node.Form, b []byte) *Replay { return redis.ReplayOf(form, b) }

@@ -13,16 +13,17 @@ import (
 	"github.com/chordkv/chord/internal/outfile"
 )
 
-// Points runs n independent simulations, called points, and returns their results by index. Each point is one
-// combination of parameter values and a seed. Points computes a point by calling the callback named "run". Up to
-// p.Workers points run in parallel. The result of an unfinished point is nil. The label identifies this group of
-// simulations in the progress display and on disk, so use a different label for each group in an experiment.
+// Points runs n independent simulations and returns their results by index. Each simulation, called a point, uses one
+// combination of parameter values and one seed. The last argument is a callback that runs a single simulation. Up to
+// p.Workers simulations run in parallel. The result of an unfinished simulation is nil. The label identifies this group
+// of simulations in the progress display and on disk, so use a different label for each group in an experiment.
 //
-// If a point fails or ctx ends, Points starts no new points. It returns the results so far and the first error. A
-// callback that is still running must return when ctx ends.
+// If a simulation fails or ctx ends, Points starts no new simulations. It returns the results so far and the first
+// error. A callback that is still running must return when ctx ends.
 //
-// If p came from Dir.Resumable, Points saves finished points and reuses them after an interruption. T must therefore
-// survive a JSON round trip (exported fields, no NaN). A point's result must depend only on p and its index i.
+// If the parameters p came from Dir.Resumable, Points saves each result to disk and reuses it after an interruption.
+// The result type T must therefore survive a JSON round trip (exported fields, no NaN). A simulation's result must
+// depend only on the parameters and on the simulation's index.
 func Points[T any](ctx context.Context, p Params, progress *Progress, label string, n int,
 	run func(ctx context.Context, i int, at *Point) (T, error),
 ) ([]*T, error) {

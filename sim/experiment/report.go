@@ -146,8 +146,8 @@ const (
 	Bars              // vertical bars, as for a histogram
 )
 
-// Line is one data series in a Figure. Lines with the same Name are drawn in the same color. The dash pattern depends
-// on the [Origin] of the values, which is stored in the field named "Of".
+// Line is one data series in a Figure. Lines with the same Name are drawn in the same color. A line's dash pattern
+// shows where its values come from, such as a measurement or a paper; see [Origin] and the field Line.Of.
 type Line struct {
 	Name   string // label in the legend
 	Of     Origin

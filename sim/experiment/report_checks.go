@@ -26,7 +26,8 @@ func coverageMetrics(checked []sim.Coverage) []Metric {
 	return metrics
 }
 
-// CoverageText returns a sentence that says how long each check was active, or "" if there were no checks.
+// CoverageText returns a sentence that says how long each of the simulator's invariant checks was active during a run.
+// It returns an empty string if no checks were enabled.
 func CoverageText(checked []sim.Coverage) string {
 	if len(checked) == 0 {
 		return ""

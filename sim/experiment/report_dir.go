@@ -102,7 +102,8 @@ func (p paramsJSON) sameCode(q paramsJSON) bool {
 type Dir struct {
 	// Path is the directory's path.
 	Path string
-	// Complete reports whether a run with the same settings and code has finished here.
+	// Complete reports whether the directory already holds the results of a finished run that used the same settings
+	// and code as the current run.
 	Complete bool
 	// Outdated is set if OpenDir discarded earlier results because the code has changed since they were produced. It
 	// holds the commit that produced those results.

@@ -13,9 +13,10 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// Simulate runs the scenario with sim.Run and reports progress to the given Point. The last argument is an optional
-// function that may modify the simulator's options before the run starts. If an enabled check was never active,
-// Simulate returns the result together with a *sim.UncheckedError.
+// Simulate runs the scenario with sim.Run and reports progress to the given [Point], which tracks one simulation. The
+// last argument is an optional function that may modify the simulator's options before the run starts. If one of the
+// scenario's invariant checks was enabled but never or almost never active, Simulate returns the result together with a
+// *sim.UncheckedError.
 func Simulate(ctx context.Context, s sim.Scenario, at *Point, prepare func(*sim.Options)) (*sim.Result, error) {
 	at.Span(s.Duration + s.Heal)
 	res, err := sim.Run(ctx, s, sim.Observer{
