@@ -76,12 +76,12 @@ func (v View) Group(n int) []Ref {
 	return v.pick(n, nil)
 }
 
-// Candidates returns a replica set of n servers, followed by up to n alternate servers. Any further arguments are nodes
-// whose servers must be left out. The replica set is chosen as in [View.Group]. The alternates are chosen in the same
-// way from the remaining servers.
+// Candidates returns a replica set of n servers, followed by up to n alternate servers. The replica set is chosen as in
+// [View.Group]. The alternates are chosen in the same way from the remaining servers. To leave a server out of the
+// result, pass one of its nodes as a further argument.
 //
 // The alternates help to find data after a membership change. If a single server has joined or left the ring, the
-// result includes all remaining servers of the previous replica set.
+// result includes every server of the previous replica set that is still in the ring.
 func (v View) Candidates(n int, exclude ...Ref) []Ref {
 	group := v.pick(n, exclude)
 	return append(group, v.pick(n, slices.Concat(exclude, group))...)

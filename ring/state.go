@@ -13,18 +13,18 @@ import (
 // If the State has meanwhile changed in a way that conflicts with the View, the operation does nothing and returns
 // false.
 //
-// Check verifies these invariants:
+// [State.Check] verifies these invariants, where r is the length of a full successor list:
 //
 //   - The successor list is in clockwise order from the node, has at most r entries, and contains neither duplicates
 //     nor the node itself.
 //   - The predecessor is always set, and is the node itself only while the successor list is empty.
-//   - The fingers are distinct, in clockwise order, and beyond the successor list. A finger may be any node in its
-//     interval, because routing makes progress with each of them.
+//   - The fingers are distinct, in clockwise order, and beyond the successor list. Each entry of the finger table covers
+//     an interval of the ring. The entry may hold any node in that interval, because any of them advances a lookup.
 //
 // Deviation: when a node's first successor fails, [Zave] pads the successor list with an artificial entry, the last
 // entry's identifier plus 1. This package instead leaves the list one entry shorter until the next stabilization round
-// refills it. The two forms are equivalent, because no node lies between the last entry and the artificial entry. The
-// model checker runs both forms.
+// refills it. The two lists are equivalent, because no node lies between the last entry and the artificial entry. The
+// model checker verifies both the padded list and the shorter list.
 //
 // Deviation: in a ring of fewer than r+1 nodes, a successor list of r entries would wrap around. The list therefore
 // ends before it would reach or pass the node itself. This never happens in a ring that is large enough for the paper's
@@ -48,8 +48,9 @@ func NewState(self Ref, r int) *State {
 }
 
 // Ideal sets the predecessor, successor list and fingers to the values that they have in a converged ring of the given
-// members. The slice must be sorted by identifier and must include this node. Calling Ideal on at least r+1 nodes
-// creates the initial ring that the proof in [Zave] assumes.
+// members. The slice must be sorted by identifier and must include this node. The proof in [Zave] assumes a converged
+// initial ring of at least r+1 nodes, where r is the length of a full successor list. To create that ring, call Ideal
+// on each of its nodes.
 //
 // The caller must not modify the slice afterward, because the successor list may point into it. Sharing one slice saves
 // memory when a simulation has a million states.
@@ -160,8 +161,9 @@ func (s *State) Join(m View) bool {
 // and StabilizeFromPredecessor in [Zave].
 //
 // If this node was alone, AdoptSuccessor also sets the predecessor to the last node in the new list, which is the
-// closest predecessor known. Otherwise this node would remain its own predecessor, and would claim the whole ring until
-// another node notified it. The proof in [Zave] holds for any predecessor.
+// closest predecessor known. Without this step, this node would remain its own predecessor, and would claim the whole
+// ring until another node notified it. The step is safe, because the proof in [Zave] does not depend on which node is
+// the predecessor.
 func (s *State) AdoptSuccessor(v View) bool {
 	succ := s.Successor()
 	if v.Self.ID != succ.ID && !Between(s.self.ID, v.Self.ID, succ.ID) && !mutantAdoptAny.on() {
@@ -211,8 +213,8 @@ func (s *State) AdoptPredecessor(p Ref) bool {
 // ReplacePredecessor replaces an unresponsive predecessor with p [Zave, Rectify]. The first argument is the
 // unresponsive node. If that node is no longer the predecessor, ReplacePredecessor returns false.
 //
-// A node that is its own predecessor claims the whole ring. The replacement may therefore be this node itself only if
-// the successor list is empty.
+// A node may become its own predecessor only if its successor list is empty, because the node then claims the whole
+// ring.
 func (s *State) ReplacePredecessor(dead, p Ref) bool {
 	if s.pred != dead || p == dead || p.ID == s.self.ID && len(s.succs) > 0 || mutantPredecessorKept.on() {
 		return false

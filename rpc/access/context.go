@@ -13,8 +13,8 @@ import (
 	"github.com/chordkv/chord/internal/plaintext"
 )
 
-// Context is a login, such as one that "chord login" has saved. It holds what a client needs to connect to an encrypted
-// ring: a token and the addresses of the ring's servers. It is unrelated to context.Context.
+// Context holds what a client needs to connect to an encrypted ring: a token and the addresses of the ring's servers.
+// The command "chord login" saves a Context for later use. The type is unrelated to Go's context.Context.
 type Context struct {
 	Name    string    // name in Contexts; empty if the context is not saved there
 	Ring    string    // name of the ring; empty if unknown
@@ -49,8 +49,9 @@ func Load(credential string) (*Pass, error) {
 
 // Choose is like [Load], but returns the whole [Context], including the server addresses.
 //
-// If no credential is given, either as an argument or in CHORD_CONTEXT or CHORD_TOKEN, Choose first looks for a saved
-// context that lists one of the given servers. If there is no such context, Choose returns the current context.
+// If the credential argument, CHORD_CONTEXT and CHORD_TOKEN are all empty, Choose uses a context (a login) that "chord
+// login" has saved. Choose prefers a context that lists one of the given servers, and otherwise returns the current
+// context.
 func Choose(credential string, servers ...string) (*Context, error) {
 	if credential == "" {
 		credential = os.Getenv(ContextVariable)

@@ -39,8 +39,8 @@ type Grant struct {
 	All   Reach    // access to all keys, regardless of prefix
 }
 
-// Reach is the level of access that a client has to every key. A grant can give the client more access to specific
-// prefixes.
+// Reach is a client's base level of access, which applies to all keys: none, read-only or read-write. A [Grant] can add
+// permissions for keys with specific prefixes.
 type Reach uint8
 
 // The levels of access to all keys. WriteAll includes read access.

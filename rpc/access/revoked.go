@@ -45,8 +45,8 @@ func (r *Revocation) ends(t *Token) bool {
 	return (r.Name == "" || r.Name == t.Grant.ID()) && !t.Made.After(r.Before)
 }
 
-// MergeRevocations merges two lists of revocations, keeping the newest revocation for each name. The result is sorted
-// by name.
+// MergeRevocations merges two lists of revocations, keeping the newest revocation for each token holder. The result is
+// sorted by Revocation.Name.
 func MergeRevocations(a, b []Revocation) []Revocation {
 	all := slices.Concat(a, b)
 	slices.SortFunc(all, func(a, b Revocation) int {
@@ -67,7 +67,7 @@ func (g *Guard) Recall(revoked []Revocation, save func([]Revocation)) {
 	g.save = save
 }
 
-// Revoked returns the newest known revocation for each name.
+// Revoked returns the newest known revocation for each token holder (each value of Revocation.Name).
 func (g *Guard) Revoked() []Revocation {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -45,8 +45,8 @@ func ParseSecrets(text []byte) ([]Secret, error) {
 	return secrets, nil
 }
 
-// Hex returns the secret as it appears in a secret file. Secret has no String method, so that it is not logged by
-// accident.
+// Hex returns the secret as it appears in a secret file. To prevent accidental logging, the Secret type has no String
+// method.
 func (s Secret) Hex() string { return hex.EncodeToString(s[:]) }
 
 // Format implements fmt.Formatter. It prints the result of [Secret.Name] instead of the secret itself.
@@ -55,9 +55,9 @@ func (s Secret) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "secret %s",
 // Name returns 8 hexadecimal digits that identify the secret without revealing it.
 func (s Secret) Name() string { return hex.EncodeToString(s.derive("chord name")[:4]) }
 
-// ForNotes derives the hashing key for the self-check, a feature with which servers check their own responses for
-// consistency. The self-check records keyed hashes of user keys and values, so that its records (called notes) do not
-// reveal user data.
+// ForNotes derives the cryptographic key that hides user data in notes. Notes are the records that a server keeps for
+// its self-check, which verifies that the server's responses are consistent. A note contains hashes in place of the
+// user's data, and the hashes are computed with this key.
 func (s Secret) ForNotes() []byte { return s.derive("chord notes") }
 
 // derive returns 32 bytes for one purpose.

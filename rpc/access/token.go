@@ -117,7 +117,7 @@ type shortError string
 func (e shortError) Error() string      { return string(e) }
 func (shortError) Is(target error) bool { return target == ErrShort }
 
-// Text returns the token as it is sent to a server. Token has no String method, so that it is not logged by accident.
+// Text returns the token as it is sent to a server. To prevent accidental logging, the Token type has no String method.
 func (t Token) Text() string { return t.text }
 
 // Format implements fmt.Formatter. It prints the token's holder and permissions instead of the token itself.

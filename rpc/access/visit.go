@@ -21,10 +21,9 @@ const maxVisits = 2 * 256
 // ErrCrowded means that a server has rejected a connection or a request because a limit was reached. Close some
 // connections, retry later, or use another server.
 //
-// The text of ErrCrowded describes the limit on the connections of one token holder, which [Guard.Enter] enforces. A
-// server has three other limits: the number of its clients, the number of tokens that one connection presents, and the
-// size of its request queue. For those limits, the server returns a [Refusal] that matches ErrCrowded but has its own
-// text.
+// [Guard.Enter] returns ErrCrowded when one token holder has too many connections. A server also limits the number of
+// clients, the number of tokens per connection, and the size of its request queue. When one of these three limits is
+// reached, the server returns a [Refusal] that matches ErrCrowded but has a different message.
 var ErrCrowded = fmt.Errorf("the token's holder has reached the limit of %d connections", maxVisits)
 
 // Enter registers an authenticated connection. The caller must call [Guard.Leave] when the connection closes. Enter

@@ -52,7 +52,8 @@ type News struct {
 
 // Listener is a subscriber.
 type Listener interface {
-	// Hear delivers a message. It must not block or change subscriptions.
+	// Hear is called by the Bus to deliver a message to the subscriber. Hear must not block, and must not add or remove
+	// subscriptions.
 	Hear(n *News)
 }
 

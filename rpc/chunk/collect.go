@@ -13,7 +13,7 @@ import (
 	"github.com/chordkv/chord/rpc"
 )
 
-// Scanner is a Ring that can also scan keys. *rpc.Client implements it.
+// Scanner extends the client interface [Ring] with a method that scans keys. The type *rpc.Client implements Scanner.
 type Scanner interface {
 	Ring
 	Scan(ctx context.Context, arc ring.Arc, after node.Cursor, opts rpc.ScanOptions, fn func(r node.Record) error) error
@@ -43,18 +43,19 @@ type uploadRef struct {
 
 // CollectOptions configures Leftovers and Collect.
 type CollectOptions struct {
-	// OlderThan protects uploads that may still be running. An upload counts as garbage only if its last write is at
-	// least this old. The same age limit protects the pages that an update of a collection may still be writing. A page
-	// that is provably obsolete, for example because a later update has replaced it, is garbage at any age.
+	// OlderThan is the minimum age at which unreferenced data counts as garbage. It protects writes that may still be
+	// in progress: uploads of large values, and updates to the pages of large collections. An upload's age is the time
+	// since its last write. A page that is provably obsolete, for example because a later update has replaced it, is
+	// garbage at any age.
 	OlderThan time.Duration
 	// Progress, if not nil, is called during a scan. It receives the fraction of the ring scanned so far, and the number
 	// of internal keys, such as blocks and pages, found so far.
 	Progress func(done float64, keys int64)
 }
 
-// Leftovers finds the blocks and pages that no key refers to, grouped by the upload that wrote them. It lists every key
-// in the ring. To learn which pages a large collection uses, it also reads the inner nodes of the collection's B-tree.
-// It does not read any blocks.
+// Leftovers finds garbage: blocks of large values, and pages of large collections, that no key refers to. The results
+// are grouped by the upload that wrote the data. Leftovers lists every key in the ring. To learn which pages a large
+// collection uses, it also reads the inner nodes of the collection's B-tree. It does not read any blocks.
 //
 // To decide whether an upload is in use, Leftovers reads two records. The first is the user's key, which holds the
 // manifest (the block list) of the current value. The second is the key's upload record, which tracks an upload in

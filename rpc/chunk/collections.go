@@ -27,8 +27,8 @@ func pagesOf(ctx context.Context, ring Ring) collection.Ring {
 // The result is normally a consistent snapshot. If the collection has changed since r was read, the snapshot shows the
 // newer state.
 //
-// If a hash, set or sorted set changes faster than Whole can read it, the result is not a snapshot. Each returned value
-// was current at some time, but the values of different elements may be from different times.
+// The exception is a hash, set or sorted set that changes faster than Whole can read it. In that case, each returned
+// element has a value that was current at some time, but different elements may be from different times.
 func Whole(ctx context.Context, ring Ring, key []byte, r node.Result) (node.Result, error) {
 	whole, err := wholeOf(pagesOf(ctx, ring), key, r)
 	if err != nil {
