@@ -20,10 +20,10 @@ import (
 // records that it is to keep, and noted where the others are. Nothing is served until all have agreed. So versions
 // alone say which records are newest, and a process that is killed has lost nothing but time.
 
-// Legacy describes the previous ring of a server. It is needed when the server's store contains records, but not the
-// election state that says which servers own and replicate them. This happens after a restore from a backup, or after
-// an upgrade from a release that stored no election state. The old ring's servers then have to re-create the ring by
-// bootstrapping together.
+// Legacy describes the ring to which a server previously belonged. A Legacy is needed when the server's store contains
+// records but no election state. (The election state says which servers own and replicate the records.) The state is
+// missing after a restore from a backup, and after an upgrade from a release that did not store it. The old ring's
+// servers then have to re-create the ring by bootstrapping together.
 type Legacy struct {
 	Cluster ClusterID // the ring's cluster ID
 	Peers   []string  // addresses of the ring's other servers
@@ -34,11 +34,12 @@ type Legacy struct {
 	// Founders lists the servers with which this server has already started to re-create the ring. It is nil if the
 	// re-creation has not started.
 	Founders []Candidate
-	// Followed lists the key ranges in which the store was in sync with an owner in the old ring. Each range comes with
-	// that owner's ballot. The owner may have been this server itself.
+	// Followed lists the key ranges for which this server held an up-to-date replica in the old ring. Each entry
+	// includes the ballot of the owner with which the replica was in sync. That owner may have been this server itself.
 	Followed []OwnedRange
-	// Confirmed is true if the store is a snapshot for which [Process.Backup] returned no error. In any other snapshot,
-	// Followed may name this server as the owner of a key range that another server had already taken over.
+	// Confirmed is true if the store comes from a successful call of [Process.Backup]. If the store comes from any
+	// other snapshot, the Followed field may be outdated: it may name this server as the owner of a key range that
+	// another server had already taken over.
 	Confirmed bool
 	// Linked reports whether a record is linked, which means that it is valid only together with other records of its
 	// key range. An example is a record that holds part of a large collection. Linked records are restored only from

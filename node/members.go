@@ -18,9 +18,9 @@ func (p *Process) Neighbors(node ring.ID) (ring.View, error) {
 // Notify tells a local virtual node that a peer may be its predecessor. The first argument is the local node's ID, and
 // the second argument is the peer. The possible errors are ErrNoNode and ErrNotReady.
 //
-// The local node verifies the notification by calling the possible predecessor in the background. It makes the call
-// even if that peer is suspected to have failed, because a genuine notification proves that the peer is alive. A forged
-// notification costs only this one RPC.
+// The local node verifies the notification with a background RPC to the peer. It sends the RPC even if it suspects that
+// the peer has failed, because a genuine notification proves that the peer is alive. A forged notification costs only
+// this one RPC.
 func (p *Process) Notify(node ring.ID, from ring.Ref) error {
 	return p.ring.Notify(node, from)
 }
@@ -82,8 +82,9 @@ func (p *Process) Apply(ctx context.Context, to Member, by Ballot, records []Rec
 	return p.replica.Apply(ctx, to, by, records, replaces)
 }
 
-// Fetch reads records from this replica on behalf of an owner. If a record is corrupt, Fetch returns an error.
-// Reporting the record as absent would be unsafe, because that response would count toward a quorum. See Peers.Fetch.
+// Fetch reads records from this replica on behalf of their owner. If a record is corrupt, Fetch returns an error
+// instead of reporting the record as absent. Otherwise the owner would count the false "absent" response toward its
+// read quorum. See Peers.Fetch.
 func (p *Process) Fetch(ctx context.Context, to Member, by Ballot, wants []Want) ([]Found, error) {
 	if p.replica == nil {
 		return nil, ErrNotReady
@@ -110,9 +111,9 @@ func (p *Process) Prompt() bool {
 	return ok && s.Prompt()
 }
 
-// Confirm tells the caller whether this replica still recognizes it as the owner of each key range. In the result,
-// refused[i] is true if the replica's latest vote for ranges[i] was in a different election than the caller's. See
-// Confirmer.
+// Confirm reports whether this replica still recognizes the caller as the owner of each key range. Each range comes
+// with the ballot with which the caller was elected. In the result, refused[i] is true if the replica's latest vote for
+// ranges[i] was for a different ballot. See Confirmer.
 func (p *Process) Confirm(ctx context.Context, to Member, ranges []OwnedRange) (refused []bool, err error) {
 	if p.replica == nil {
 		return nil, ErrNotReady

@@ -29,8 +29,9 @@ type reunion struct {
 // Remember starts a background task that keeps the server connected to its ring. The task periodically saves the
 // addresses of known peers, and searches for servers that have become disconnected from the ring.
 //
-// The task also saves the addresses soon after any neighbor changes. Without that early save, a server that creates a
-// ring and then crashes could restart without any peers, and mistake itself for the whole ring.
+// The task also saves the addresses soon after the server gets a different neighbor on the ring. Without that early
+// save, a server that crashes shortly after creating a ring could restart with no saved peers. It would then assume
+// that it is the ring's only server.
 func (j *Joiner) Remember() {
 	r := &reunion{Joiner: *j}
 	j.Process.reunion.Store(r)

@@ -43,9 +43,9 @@ func NewAssembly(self Candidate, expect int) *Assembly {
 // FoundedWith returns the Assembly of a completed bootstrap. Use it when restarting a server that took part in
 // bootstrapping its ring.
 //
-// The first argument lists all the servers that took part. The restarted server announces this list in its handshakes,
-// so that any of those servers that is still waiting learns that the bootstrap is complete. If the bootstrap re-created
-// an earlier ring, pass that ring's cluster ID as the second argument. Otherwise pass zero.
+// The first argument lists all the servers that took part. Some of them may still be waiting for the bootstrap to
+// complete. The restarted server includes the list in its handshakes, to tell them that the bootstrap is complete. If
+// the bootstrap re-created an earlier ring, pass that ring's cluster ID as the second argument. Otherwise pass zero.
 func FoundedWith(founders []Candidate, old ClusterID) *Assembly {
 	return &Assembly{base: founders, old: old}
 }
@@ -75,9 +75,10 @@ func (a *Assembly) started(with []Candidate) (base []Candidate) {
 	return a.base
 }
 
-// Hear updates the state of the bootstrap from a peer's handshake message. If the peer is waiting to bootstrap the same
-// ring as this server, Hear records all the servers that the peer has discovered. Otherwise Hear ignores the message,
-// and the peer detects the mismatch from this server's response. Hear does nothing if the Assembly is nil.
+// Hear updates the state of the bootstrap from a peer's handshake message. If the peer and this server are waiting to
+// bootstrap the same ring, Hear records all the servers that the peer has discovered. If they are waiting for different
+// rings, Hear ignores the message, and the peer learns of the mismatch from this server's response. Hear does nothing
+// if the Assembly is nil or the bootstrap is already complete.
 func (a *Assembly) Hear(h *Hello) {
 	if a != nil && a.started(nil) == nil && h.Was == a.old && (h.Expect == a.expect || !a.old.IsZero()) {
 		a.want(h.Wanted)

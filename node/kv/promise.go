@@ -64,8 +64,8 @@ type Promise struct {
 	Group []Member
 	// Before holds the previous replica set while the set is being changed. At all other times, the field is empty.
 	Before []Member
-	// Filled shows whether this server's data is in sync with an owner of the key range. It holds the ballot of the
-	// owner that last synchronized the data, or zero if the data is not in sync with any owner.
+	// Filled is the ballot of the key range's owner that last synchronized this server's data. It is zero if the data
+	// is not in sync with any owner.
 	Filled Ballot
 }
 
@@ -100,9 +100,9 @@ type Granted struct {
 	Strained bool
 	// Holdings describes the replica's state for the requested key ranges.
 	Holdings []Holding
-	// TombstoneGrace is how long the replica keeps tombstones, or KeptForever if it never purges them. The replica sets
-	// this field only if the request listed no key ranges. The field is also 0 if the replica runs a release that
-	// predates it; see FormerTombstoneGrace.
+	// TombstoneGrace is how long the replica keeps tombstones, or KeptForever if it never purges them. The field is 0
+	// in two cases: the request listed at least one key range, or the replica runs an older release that lacks this
+	// field (see FormerTombstoneGrace).
 	TombstoneGrace time.Duration
 }
 
@@ -180,8 +180,8 @@ func (d *Promise) Alike(other *Promise) bool {
 	return d.Promised == other.Promised && d.Settled == other.Settled && d.Filled == other.Filled && slices.Equal(d.Group, other.Group) && slices.Equal(d.Before, other.Before)
 }
 
-// Superseded returns a SupersededError for the given ballot. A replica returns this error to an outdated owner, that
-// is, after the replica has voted in a newer election than the one that chose that owner.
+// Superseded returns a SupersededError for the given ballot. A replica returns this error to an outdated owner of a key
+// range. An owner is outdated once the replica has voted in a newer election for that range.
 func Superseded(by Ballot) error { return &SupersededError{Epoch: by.Epoch, Owner: by.Owner} }
 
 // NoPromise is the zero Promise. It represents the state of a ring position for which the server has not voted in any

@@ -114,9 +114,9 @@ type Want struct {
 	// reports whether it remembers the write; see Found.Given.
 	Request RequestID
 	Age     time.Duration // time since the first attempt of the retried write; see Op.Age
-	// Clock is the time against which the owner checks whether the record has expired. The replica advances its own
-	// clock to this time, within the tolerated clock skew. The field has the format of Version.Time. Clock is 0 if the
-	// record has no expiry as far as the owner knows.
+	// Clock is the time that the key's owner uses to decide whether the record has expired, in the format of
+	// Version.Time. The replica advances its own clock to this time, within the tolerated clock skew. The field is 0 if
+	// the record has no expiry as far as the owner knows.
 	Clock uint64
 	// TraceFrom, if not zero, asks the replica to find out whether the retried write (see the Request field) was
 	// applied. The replica searches its log of the key's recent writes for the request ID. The search starts at the
@@ -136,17 +136,18 @@ type Found struct {
 	// found the write, that Outcome is the write's original result.
 	//
 	// If the replica did not find the write, the Outcome contains only the version at which the search stopped. The
-	// replica has then ruled out every write that is newer than that version, up to and including Want.TraceFrom.
+	// search runs from Want.TraceFrom toward older versions. The retried write is therefore not among the writes after
+	// the returned version, up to and including Want.TraceFrom.
 	//
 	// Trace is empty if the replica runs a release that does not support Want.TraceFrom.
 	Trace History
-	// Title tells a caller that reads directly from a replica whether it may use the response. The field is set only if
-	// the Peers.Fetch request carried no ballot. It holds the ballot of the owner with which the replica's data is in
-	// sync. (Title is the former name of Ballot.)
+	// Title is used for reads that bypass the key's owner and go directly to a replica. (The field is called Title
+	// because that is the former name of the Ballot type.) It holds the ballot of the owner that last synchronized the
+	// replica's data. The field is set only if the Peers.Fetch request carried no ballot.
 	//
-	// If the field is zero, the caller must send the read to the owner instead. The replica returns zero if it has
-	// voted in a newer election, or if a membership change or a transaction may be in progress. It also returns zero if
-	// the record may have expired or is not durable yet.
+	// If the field is zero, the caller must discard the response and send the read to the owner. The replica returns
+	// zero if it has voted in a newer election since it was synchronized. It also returns zero if a membership change
+	// or a transaction may be in progress, if the record may have expired, or if the record is not durable yet.
 	Title Ballot
 	// Members is the size of the replica set. It is set only if the Title field is not zero.
 	Members int
@@ -187,8 +188,8 @@ type Detail struct {
 	Records int // a key range with at most this many records gets one hash per record
 }
 
-// Unnamed lists records whose hashes the caller knows, but whose keys it does not know yet. The records belong to one
-// key range on a peer. Pass the list to Peers.Name to get their keys.
+// Unnamed identifies records in one key range on a peer by their hashes. The caller has learned these hashes from
+// Peers.Outline, but does not know the records' keys yet. To get the keys, pass the Unnamed to Peers.Name.
 type Unnamed struct {
 	Arc    ring.Arc
 	Hashes []uint64

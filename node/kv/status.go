@@ -39,15 +39,15 @@ type Repaired struct {
 // Prefixes field counts watches of prefixes (Process.WatchPrefix).
 type Watches struct{ Keys, Prefixes int }
 
-// Stored is one update that a server sends to a client that watches a prefix. The update lists matching keys that are
-// stored on the server, including keys that the server does not own. Another server may have a newer version of a
-// listed key. To get the current value, the client must therefore read the key. See
+// Stored is one update of a prefix watch, sent from a server to the watching client. The update lists matching keys
+// that are stored on the server, including keys that the server does not own. Another server may have a newer version
+// of a listed key. To get the current value, the client must therefore read the key. See
 // docs/decisions/0013-watch-of-a-prefix.md.
 type Stored struct {
 	Entries []Entry // an entry without a version means that the key has expired
-	// Listed is true in the last update of a listing. A watch starts with a listing, in which the server sends all
-	// existing keys that have the prefix. If the server later has to list the keys again, the last update of the new
-	// listing also sets this field.
+	// Listed is true if this update completes a listing. In a listing, the server sends all existing keys that have the
+	// watched prefix, in one or more updates. Every watch starts with a listing. The server may list the keys again
+	// later, and then sets this field again at the end.
 	Listed bool
 	// Around holds the addresses of the server and its ring neighbors. It is set in the first update, and again whenever
 	// the addresses change.
@@ -62,11 +62,12 @@ type Stored struct {
 type Listing struct {
 	Entries []Entry // as returned by Peers.List, and with Entry.Tombstone
 
-	// Deed is the replica's election state for the first part of the listed key range. Deed.Arc shows which keys the
-	// state applies to. Deed.Filled is zero if the replica's data for those keys may be incomplete, because the replica
-	// has voted in a newer election or has lost records.
+	// Deed is the replica's election state at the start of the listed key range. The state may not cover the whole
+	// range, and Deed.Arc is the part that it covers. Deed.Filled is zero if the replica's data for that part may be
+	// incomplete. This happens if the replica has voted in a newer election or has lost records.
 	Deed Promise
-	// Owned confirms that the replica's data came from an elected owner. The replica was last synchronized by the node
-	// whose ballot is in Deed.Filled. Owned is true if the replica knows that this node won its election.
+	// Owned is true if the replica knows that its data came from an elected owner of the key range. More precisely, the
+	// virtual node that last synchronized the replica is known to have won its election. That node's ballot is in
+	// Deed.Filled.
 	Owned bool
 }

@@ -19,8 +19,8 @@ const journals = "\x00chord.journal\x00"
 // same {tag}.
 //
 // A transaction may contain puts, deletes, touches and gets, each with an optional condition. Inside a transaction, a
-// get does not return a value. Use a get to make the transaction depend on a condition on a key that the transaction
-// does not write.
+// get returns no value, and only its condition is evaluated. Use a get to test a key that the transaction does not
+// write.
 //
 // If every put is marked as reducing the amount of stored data (Op.Shrinks), Txn marks the whole transaction in the
 // same way. If the operations do not form a valid transaction, the error wraps ErrInvalid.
