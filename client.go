@@ -40,8 +40,8 @@ func Dial(addrs ...string) (*Client, error) { return newClient(rpc.DefaultClient
 //     programs that run on the same machine as a server.
 //
 // If credential is empty, DialAs uses the environment variable CHORD_CONTEXT or CHORD_TOKEN. If neither variable is
-// set, DialAs chooses a saved context in the same way as the chord command. DialAs prefers a context that lists one of
-// the given addresses, and otherwise uses the one that is marked as current.
+// set, DialAs chooses a saved login in the same way as the chord command. DialAs prefers a login whose server list
+// contains one of the given addresses. If no login matches, DialAs uses the login that is marked as current.
 func DialAs(credential string, addrs ...string) (*Client, error) {
 	as, err := access.Choose(credential, addrs...)
 	if err != nil {
@@ -80,8 +80,8 @@ func (c *Client) Get(ctx context.Context, key string, options ...Option) ([]byte
 // Put sets the value of a key.
 //
 // A value larger than the ring's value size limit (1 MiB by default) is split into blocks. A Put of such a large value
-// cannot use [ExpireIn] or [IfVersion]. While a key holds a large value, Append, Increment and Touch fail with
-// [ErrConflict].
+// cannot use [ExpireIn] or [IfVersion]. Append, Increment and Touch fail with [ErrConflict] on a key that holds a large
+// value.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...Option) error {
 	return c.do(ctx, Put(key, value, options...)).Err
 }
@@ -247,7 +247,7 @@ var errEnough = errors.New("enough")
 // several changes happen in quick succession, the iterator may skip all but the latest one. The iterator ends with an
 // error when ctx ends or the watch fails.
 //
-// While the key holds a collection (a hash, list, set or sorted set), each entry has Collection set to true and an
+// Whenever the key holds a collection (a hash, list, set or sorted set), each entry has Collection set to true and an
 // empty Value.
 func (c *Client) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {

@@ -267,11 +267,12 @@ const (
 	LongestKey = kv.LongestKey
 	// LongestValue is the highest value to which Config.MaxValueBytes can be set.
 	LongestValue = kv.LongestValue
-	// FormerTombstoneGrace is the default tombstone grace period of the releases that do not report their period to
-	// peers. A server assumes this period for a peer that reports none; see Config.TombstoneGrace.
+	// FormerTombstoneGrace is how long older releases keep tombstones by default. Those releases do not report their
+	// setting to other servers, so a server assumes this value for a peer that runs an older release. See
+	// Config.TombstoneGrace.
 	FormerTombstoneGrace = kv.FormerTombstoneGrace
-	// KeptForever is the tombstone grace period that a server reports to its peers if it never purges tombstones; see
-	// Granted.TombstoneGrace.
+	// KeptForever is a special value for Granted.TombstoneGrace, the field in which a server reports how long it keeps
+	// tombstones. The value means that the server never purges them.
 	KeptForever = kv.KeptForever
 	// OutlineArcs is the maximum number of key ranges in one call of Peers.Outline. Replicas use that RPC to compare
 	// hashes of their records.
@@ -351,8 +352,8 @@ var (
 	ErrStore = kv.ErrStore
 	// ErrStoreFull means that a replica is out of disk space or memory.
 	ErrStoreFull = kv.ErrStoreFull
-	// ErrSuperseded means that a key range is changing its owner. A new election of the owner has started, so replicas
-	// reject the requests of the previous owner.
+	// ErrSuperseded means that the owner of a key range is being replaced. The election of a new owner has started, so
+	// the replicas reject requests from the previous owner.
 	ErrSuperseded = kv.ErrSuperseded
 	// ErrTaken means that another server in the ring has the same identity.
 	ErrTaken = kv.ErrTaken
@@ -385,19 +386,19 @@ func NewMembership(refs []ring.Ref) (Membership, error) { return kv.NewMembershi
 // system clock does not jump, the Timekeeper reports the system time. The argument maxSkew is the tolerated difference
 // between two clocks.
 //
-// After the system clock has jumped, the Timekeeper needs a comparison with the clocks of other servers. It requests
-// one by calling onJump, and repeats that call until Timekeeper.Compare is called. The onJump function should only
-// schedule the comparison, and must not block.
+// After the system clock has jumped, the Timekeeper calls onJump to ask the program to compare the local clock with the
+// clocks of other servers. The Timekeeper keeps calling onJump until the program calls Timekeeper.Compare. The onJump
+// function should only schedule the comparison, and must not block.
 func NewTimekeeper(rt Steadier, maxSkew time.Duration, onJump func()) *Timekeeper {
 	return hlc.NewTimekeeper(rt, maxSkew, onJump)
 }
 
 // Txn returns a transaction: one operation that applies all the given operations atomically. No reader sees a partial
-// result. All keys must have the same {tag}.
+// result. All keys must have the same hash tag, which is the part of the key in braces, as in Redis Cluster.
 //
 // A transaction may contain puts, deletes, touches and gets, each with an optional condition. Inside a transaction, a
-// get does not return a value. Use a get to make the transaction depend on a condition on a key that the transaction
-// does not write. If the input is invalid, the error wraps ErrInvalid.
+// get does not return a value. Use a get to check a condition on a key without writing that key. If the input is
+// invalid, the error wraps ErrInvalid.
 func Txn(parts []Op) (Op, error) { return kv.Txn(parts) }
 
 // MaxTxnBytes returns the limit on the total size of a transaction's keys and values. The argument is the server's

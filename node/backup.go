@@ -21,10 +21,10 @@ const backupPoll = 50 * time.Millisecond
 // Backup takes a snapshot of the store at a moment when this server owns all key ranges that the ring assigns to it. If
 // every server is backed up in this way, each key range has a consistent copy in the backup of its owner.
 //
-// The caller supplies two callbacks. The first takes a snapshot, and the second discards it. If an election interferes
-// with a snapshot, Backup discards the snapshot and tries again. The duration argument limits how long Backup keeps
-// trying. After that time, Backup keeps a snapshot anyway, and returns an error that wraps [ErrNotCaughtUp]. After any
-// other error, there is no usable snapshot.
+// The caller supplies two callbacks. The first takes a snapshot, and the second discards it. If an owner election
+// starts for one of the key ranges during the snapshot, Backup discards the snapshot and tries again. The duration
+// argument limits how long Backup keeps trying. After that time, Backup keeps a snapshot anyway, and returns an error
+// that wraps [ErrNotCaughtUp]. After any other error, there is no usable snapshot.
 func (p *Process) Backup(ctx context.Context, patience time.Duration, take, discard func() error) error {
 	if p.owner == nil {
 		return ErrNotReady

@@ -31,9 +31,9 @@ func (p *Process) RecallClock(upTo time.Time, save func(upTo time.Time) error) {
 // GaveUpTo returns the clock's high-water mark, which is a time later than the timestamp of every version that the
 // server has assigned. After a clean shutdown, pass the mark to RecallClock in the next run.
 //
-// An election's number (its epoch) is also a timestamp from the server's clock, and the mark is normally later than
-// every epoch too. The exception is an epoch far in the future, which a wrong clock can produce. If the mark covered
-// that epoch, the restarted server would have to wait until its clock reached the epoch.
+// The server also uses timestamps as epochs, which number the elections of a key range's owner, like terms in Raft. The
+// mark is normally later than every epoch too. However, a wrong clock can produce an epoch far in the future. The mark
+// ignores such an epoch, because the restarted server would otherwise have to wait until its clock reached that time.
 func (p *Process) GaveUpTo() time.Time {
 	if p.replica == nil {
 		return time.Time{}

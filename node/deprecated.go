@@ -17,8 +17,8 @@ import (
 // with its cluster.
 func (p *Process) RecallContact(Contact) {}
 
-// Contact returns the period for which the server has been running. In the result, the field named Lasts is true while
-// the server is a member of a ring.
+// Contact returns the period for which the server has been running. In the result, the field named Lasts is true if the
+// server is currently a member of a ring.
 //
 // Deprecated: the server does not use this information. See the type Contact.
 func (p *Process) Contact() Contact {

@@ -13,8 +13,8 @@ import (
 // removes the peer from the server's routing table; see HearAlive.
 //
 // If one of the peer's nodes is a neighbor of a local virtual node or appears in a local finger table, HearDead first
-// probes the peer. If the peer responds, HearDead ignores the report. If the probe fails, HearDead also marks the peer
-// as suspected and removes the peer's nodes from the finger tables.
+// probes the peer. If the peer responds, HearDead ignores the report. If the probe fails, HearDead marks the peer as
+// suspected, and removes the peer's nodes from the finger tables as well as from the routing table.
 //
 // The failed peer may have hosted the immediate successor of a local virtual node. In that case, the local node runs a
 // stabilization round at once to find a new successor. The change then spreads to the successor lists of other nodes.
@@ -71,9 +71,9 @@ func (p *Process) Coordinate() Coordinate {
 // Meet contacts the peer at addr to heal a possible split of the ring, and remembers the peer's address. The peer must
 // belong to the same cluster.
 //
-// Each local virtual node sends the peer a lookup for the node's own position. If the lookup finds a closer successor
-// than the current one, the local node adopts the closer successor. If the peer was in a separate ring, this merges the
-// two rings.
+// Each local virtual node looks up its own ring position, starting the lookup at the peer. If the lookup finds a node
+// that is closer than the current successor, that node becomes the new successor. If the peer was in a separate ring,
+// these successor changes merge the two rings.
 func (p *Process) Meet(ctx context.Context, addr string) {
 	p.ring.Meet(ctx, addr)
 }
@@ -82,7 +82,7 @@ func (p *Process) Meet(ctx context.Context, addr string) {
 // HearAlive adds to the routing table.
 //
 // A key range may have lost its quorum because this peer was down. The server normally rejects requests for such a
-// range immediately. After HearAlive, the server tries to serve them again.
+// range immediately. After HearAlive, the server stops rejecting them immediately and tries to reach the range again.
 func (p *Process) HearAlive(ctx context.Context, nodes []ring.Ref) {
 	if len(nodes) > 0 && p.server != nil {
 		p.server.KnownClosed.Reopen(nodes[0].Addr)

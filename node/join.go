@@ -50,8 +50,8 @@ func (p *Process) Bootstrap(members Membership) error {
 // Create starts a ring that consists of this server alone. Other servers can then join the ring. This is the "create"
 // procedure in Fig. 6 of the Chord paper.
 //
-// If the server belonged to a ring before, it keeps its data. Such a server does not serve a key range until a majority
-// of the range's replicas has elected the server as the owner.
+// If the server belonged to a ring before, it keeps its data. In that case, the server does not serve a key range until
+// it is elected as the range's owner by a majority of the range's replicas.
 func (p *Process) Create() error {
 	members, err := NewMembership(p.Nodes())
 	if err != nil {

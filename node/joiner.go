@@ -26,8 +26,8 @@ type Joiner struct {
 	// cluster.
 	Seeds []string
 	// Sources is true if some entries of Seeds are discovery sources, such as DNS names, instead of fixed addresses. A
-	// discovery source can be temporarily empty. If Sources is true, the server therefore does not create a new ring
-	// merely because it has found no peers.
+	// discovery source can be temporarily empty. Therefore, when Sources is true, finding no peers does not cause the
+	// server to create a new ring.
 	Sources bool
 	// Placement selects how keys are mapped to ring positions. It applies only if this server creates a ring. Servers
 	// that bootstrap a ring together must use the same placement.
@@ -97,7 +97,7 @@ const (
 //
 // Enter retries until it succeeds, and returns an error only if retrying cannot help. The error is ctx's error,
 // ErrWrongCluster, ErrEncryption or ErrLeftOut. ErrLeftOut means that the other servers have started the ring without
-// this server, which may then start over with an empty store.
+// this server. After that error, the caller can retry with an empty store.
 func (j *Joiner) Enter(ctx context.Context) error {
 	if j.Legacy != nil && j.Process.replica != nil {
 		return j.refound(ctx)

@@ -70,29 +70,31 @@ type Config struct {
 
 	// StabilizeInterval is the time between a virtual node's stabilization rounds.
 	StabilizeInterval time.Duration
-	// StabilizeQuiet is the longest time between stabilization rounds. While the ring does not change, the time between
-	// rounds backs off from StabilizeInterval to StabilizeQuiet. A value below StabilizeInterval disables the backoff.
+	// StabilizeQuiet is the longest time between stabilization rounds. As long as the ring does not change, the time
+	// between rounds backs off from StabilizeInterval to StabilizeQuiet. A value below StabilizeInterval disables the
+	// backoff.
 	StabilizeQuiet time.Duration
 	// FixFingersInterval is the time between refreshes of a virtual node's finger table. Each refresh is one step of
-	// the Chord paper's fix_fingers procedure. The interval grows while the table does not change.
+	// the Chord paper's fix_fingers procedure. The interval grows as long as the table does not change.
 	FixFingersInterval time.Duration
 	// RepairInterval is the time between routine repairs, in which the replicas of a key range are compared. If the
 	// range's bounds or replica set change, the next repair starts after SettleDelay instead.
 	RepairInterval time.Duration
 	// SweepInterval is the time between sweeps, in which the server searches its store for records that belong on other
-	// servers. While the store is empty, the server waits four times SweepInterval.
+	// servers. If the store is empty, the server waits four times SweepInterval.
 	SweepInterval time.Duration
 	// RepairArcs is the number of key ranges that a server repairs concurrently.
 	RepairArcs int
 	// RepairRate limits the bandwidth of bulk transfers, in bytes per second. It applies when a server repairs replicas,
 	// moves records that belong on other servers, or leaves the ring. 0 disables the limit.
 	RepairRate int
-	// SettleDelay is how long a server waits before it repairs a key range whose bounds or replica set have changed. While
+	// SettleDelay is how long a server waits before it repairs a key range whose bounds or replica set have changed. If
 	// the range is under-replicated, the server waits only a tenth as long.
 	SettleDelay time.Duration
-	// HealInterval is the time between checks for a ring that has split in two. In each check, the server sends a
-	// previously seen peer a lookup for the server's own ring position. In an intact ring, that lookup leads back to
-	// the server. While the server's neighbors do not change, the interval grows to at most 16 times HealInterval.
+	// HealInterval is the time between checks for a ring that has split in two. In each check, the server looks up its
+	// own ring position, starting the lookup at a peer that it has seen before. In an intact ring, that lookup leads
+	// back to the server. As long as the server's neighbors do not change, the interval grows to at most 16 times
+	// HealInterval.
 	HealInterval time.Duration
 	// RingTimeout is the timeout for RPCs that a peer can answer by itself, without calling a third server. If such an
 	// RPC times out, the server suspects that the peer has failed. A timeout of any other kind of RPC does not count as
@@ -103,7 +105,7 @@ type Config struct {
 	//
 	// The first attempt of such an RPC times out after the peer's mean round-trip time plus a safety margin. The margin
 	// is four times the mean deviation of the round-trip time, but at least MinTimeout. If MinTimeout equals
-	// RingTimeout, an RPC has only one attempt.
+	// RingTimeout, the first attempt uses up the whole RingTimeout, so the RPC is not retried.
 	MinTimeout time.Duration
 	// ReplicaTimeout is the deadline of an RPC that reads or writes records on a replica.
 	ReplicaTimeout time.Duration
@@ -144,8 +146,9 @@ const (
 
 const (
 	defaultTombstoneGrace = 5 * time.Minute
-	// FormerTombstoneGrace is the default tombstone grace period of the releases that do not report their period to
-	// peers. A server assumes this period for a peer that reports none; see Config.TombstoneGrace.
+	// FormerTombstoneGrace is how long older releases keep tombstones by default. Those releases do not report their
+	// setting to other servers, so a server assumes this value for a peer that runs an older release. See
+	// Config.TombstoneGrace.
 	FormerTombstoneGrace = time.Hour
 )
 
