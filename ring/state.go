@@ -18,7 +18,7 @@ import (
 //   - The successor list is in clockwise order from the node, has at most r entries, and contains neither duplicates
 //     nor the node itself.
 //   - The predecessor is always set, and is the node itself only while the successor list is empty.
-//   - The fingers are distinct, in clockwise order, and beyond the successor list. Each entry of the finger table covers
+//   - The fingers are distinct, in clockwise order, and beyond the successor list. Each finger table entry covers
 //     an interval of the ring. The entry may hold any node in that interval, because any of them advances a lookup.
 //
 // Deviation: when a node's first successor fails, [Zave] pads the successor list with an artificial entry, the last
