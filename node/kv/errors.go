@@ -20,13 +20,13 @@ var (
 	// cause of the failure. The RPC is safe to retry on any server.
 	ErrNotSent = errors.New("not sent")
 	// ErrNoNode means that an RPC was addressed to a virtual node that the server does not host. This happens when a
-	// different server has taken over the address. Treat the virtual node as failed.
+	// different server now runs at the address of the virtual node. Treat the virtual node as failed.
 	ErrNoNode = errors.New("no such virtual node on this server")
 	// ErrNotOwner means that the node does not own the key; see NotOwnerError. Nothing was applied.
 	ErrNotOwner = errors.New("not the owner of the key")
-	// ErrSuperseded means that a key range is changing its owner. A new election of the owner has started, so replicas
-	// reject the requests of the previous owner; see SupersededError. Nothing was applied. Retry once the election has
-	// finished.
+	// ErrSuperseded means that ownership of a key range is changing. The replicas have started to elect a new owner, so
+	// they reject requests from the previous owner; see SupersededError. Nothing was applied. Retry once the election
+	// has finished.
 	ErrSuperseded = errors.New("ownership of the key is changing")
 	// ErrNotFilled means that a replica has rejected an RPC because the replica's data is not yet in sync with the
 	// owner's. The owner must first send its records to the replica. Nothing was applied.
@@ -57,9 +57,8 @@ var (
 	// key's replicas is down, and the outage has lasted longer than a normal failover. The error also matches
 	// ErrConsistency. Nothing was applied, and retrying does not help until a quorum is back.
 	ErrKeysClosed = errors.New("no quorum")
-	// ErrMinority means that the server has learned through gossip that most servers in the cluster appear to have
-	// failed. Nothing was applied. Current servers never return this error. It remains so that clients can recognize it
-	// in responses from older servers.
+	// ErrMinority is returned only by servers of older releases, and is kept so that clients can recognize it. It means
+	// that, according to gossip, most servers in the cluster appear to have failed. Nothing was applied.
 	ErrMinority = errors.New("the server cannot reach a majority of the cluster")
 	// ErrUnknown means that a write was sent to replicas, but too few acknowledged it. The write may or may not take
 	// effect. Retrying it with the same request ID is safe.
@@ -81,10 +80,10 @@ var (
 	// ErrTooManyWatches means that the client or the server has reached its limit of open watches. Cancel some watches,
 	// or retry later.
 	ErrTooManyWatches = errors.New("too many watches")
-	// ErrClockSkew means that a server's clock is wrong. A server returns this error in two cases. In the first case, the
-	// server has received a version that is too far in the future, because the peer that assigned the version has a fast
-	// clock. In the second case, the server knows that its own clock is wrong, and refuses to assign versions. The server
-	// that returns the error has applied nothing.
+	// ErrClockSkew means that some server's clock is wrong. Clocks matter because the version of every write contains a
+	// timestamp. A server returns this error if a peer with a fast clock has assigned a version that is too far in the
+	// future. A server also returns it if it knows that its own clock is wrong, and therefore refuses to assign
+	// versions. The server that returns the error has applied nothing.
 	ErrClockSkew = errors.New("clocks too far apart")
 	// ErrStoreFull means that a replica is out of disk space or memory. Reads and deletes still work. Writes succeed again
 	// once there is space. Retry a rejected write with a new request ID, because a retry with the old request ID is
@@ -130,8 +129,8 @@ func (e *TakenError) Is(target error) bool { return target == ErrTaken }
 // SupersededError is the detailed form of ErrSuperseded. It identifies the newer election that has started for the key
 // range.
 type SupersededError struct {
-	// Epoch is the number of the newer election. It is 0 if the responding node is itself still being elected as the
-	// owner of the key.
+	// Epoch is the number of the newer election. It is 0 if the node that returned the error is a candidate to own the
+	// key, and its own election has not finished yet.
 	Epoch uint64
 	// Owner is the candidate in the newer election.
 	Owner ring.ID
@@ -163,7 +162,7 @@ const (
 )
 
 // ConditionError is the detailed form of ErrCondition. It describes the key's actual state, which did not satisfy the
-// condition. The reported version of the key is already stored on a read quorum of replicas.
+// condition. The error reports a version of the key only after a read quorum of replicas has stored that version.
 type ConditionError struct {
 	Conflict Conflict
 	Found    bool    // the key exists
@@ -204,7 +203,7 @@ func NotBegun(err error) bool {
 	return errors.Is(err, ErrNotSent) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrNotReady)
 }
 
-// ErrSilent means that the key's owner does not respond and has not been replaced yet. The error also matches
+// ErrSilent means that the key's owner is not responding, and no new owner has taken over yet. The error also matches
 // ErrNoRoute. Nothing was applied. Wait a few seconds before retrying.
 var ErrSilent = fmt.Errorf("%w: the owner is not responding", ErrNoRoute)
 

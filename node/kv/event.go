@@ -38,7 +38,7 @@ type Events struct {
 	// PeerFailed is called when a ring maintenance RPC has failed and the server treats the peer as failed.
 	PeerFailed func(peer ring.Ref, err error)
 	// Closed reports an outage. It is called when part of a virtual node's key range is unavailable, because there is
-	// no quorum to elect an owner. The call is repeated for as long as that part stays unavailable.
+	// no quorum to elect an owner. The server keeps calling Closed until that part is available again.
 	Closed func(n ring.Ref, why *ClosedError)
 	// Opened is called when a virtual node has been elected owner of its whole key range, so that the range is available.
 	// The duration argument is the time since the node's first election attempt.
@@ -48,8 +48,8 @@ type Events struct {
 	// back and calls Relieved with a nil error.
 	Relieved func(why error)
 	// Held is called when a replica is down and the server has decided to wait for it instead of replacing it. The
-	// duration argument is the remaining wait, after which the replica is replaced. The server waits only as long as
-	// all other replicas of the key range are in sync.
+	// duration argument is the remaining wait, after which the replica is replaced. The server stops waiting early if
+	// another replica of the key range is no longer in sync.
 	Held func(n ring.Ref, arc ring.Arc, left time.Duration)
 	// Settled is called when all replicas of a virtual node's key range are in sync again after a change to the range
 	// or to its replica set.
@@ -60,8 +60,8 @@ type Events struct {
 	// Moved is called during a repair, once for each batch of records that the server has sent to a peer or received from
 	// a peer.
 	Moved func(peer ring.Ref, sent, received, bytes int)
-	// Dropped is called when the server has removed records for which it is no longer a replica. The server removes
-	// records only after their current replicas have confirmed storing them.
+	// Dropped is called when the server has removed records for which it is no longer a replica. The server removes a
+	// record only after the current replicas of its key have confirmed that they store the record.
 	Dropped func(arc ring.Arc, records int)
 	// Expired is called with the number of expired records that the server has turned into tombstones.
 	Expired func(records int)

@@ -15,15 +15,16 @@ const Forever time.Duration = -1
 // MaxTTL is the longest finite Op.TTL. Use Op.Expires for a later expiry.
 const MaxTTL = 100 * 365 * 24 * time.Hour
 
-// MaxExpires is the latest Op.Expires: the last millisecond of the year 9999 UTC. Exported files write expiry times in
-// RFC 3339, which has no later years.
+// MaxExpires is the highest allowed value of Op.Expires: the last millisecond of the year 9999 UTC. The limit exists
+// because export files store expiry times in RFC 3339 format, which cannot represent later years.
 const MaxExpires int64 = 253402300799999
 
 // Expiring reports whether the operation sets an expiry, that is, whether o.TTL or o.Expires is not zero.
 func (o *Op) Expiring() bool { return o.TTL != 0 || o.Expires != 0 }
 
-// KeepsExpiry reports whether the value that the operation writes inherits the expiry of the key's old value. A large
-// value that is split into blocks never expires, so KeepsExpiry is always false for OpManifest.
+// KeepsExpiry reports whether the operation keeps the key's existing expiry when it writes the new value. The result is
+// always false for OpManifest, because that operation writes a large value that is split into blocks, and large values
+// never expire.
 func (o *Op) KeepsExpiry() bool {
 	return !o.Expiring() && o.Kind != OpManifest && (o.Kind > OpDelete || o.If == IfVersion)
 }
@@ -38,8 +39,8 @@ func (o *Op) Expiry(v Version) int64 {
 	return o.Expires
 }
 
-// CheckExpiry validates o.TTL and o.Expires. If either is invalid, it returns an error that wraps ErrInvalid.
-// The result does not depend on the argument, which is the current time.
+// CheckExpiry validates o.TTL and o.Expires. If either is invalid, it returns an error that wraps ErrInvalid. The time
+// argument is ignored.
 func (o *Op) CheckExpiry(time.Time) error {
 	switch {
 	case o.Kind == OpTouch && !o.Expiring():

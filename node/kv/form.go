@@ -58,9 +58,10 @@ func paged(form Form, value []byte) bool {
 	return form != Plain && len(value) > PagedID && value[0] == Paged
 }
 
-// Frees reports whether overwriting r with the given record leaves data behind that must be deleted. Such data is
-// either the blocks of a large value or the pages of a large collection. Frees returns false if both records refer to
-// the same blocks, which can happen when a client imports data.
+// Frees reports whether overwriting r with the given record leaves unused data that must be deleted. This can happen if
+// r refers to data under other keys: the blocks of a large value, or the pages that hold the elements of a large
+// collection. Frees returns false if the new record still refers to the same blocks or pages. For example, an imported
+// record can refer to the same blocks as the record that it overwrites.
 func (r *Record) Frees(next *Record) bool {
 	if r.Manifest {
 		return !next.Manifest || !bytes.Equal(r.Value, next.Value)

@@ -60,17 +60,19 @@ type Hello struct {
 	// Wanted lists the addresses of the servers in the sender's previous ring, as far as the sender knows them. The
 	// field is set only while the sender is waiting to re-create that ring, for example after a restore from a backup.
 	Wanted []string
-	// Followed lists the key ranges in which the sender's data was in sync with an owner in the sender's previous ring.
-	// Each range comes with that owner's ballot. The field is set only while the sender is waiting to re-create that
-	// ring, for example after a restore from a backup.
+	// Followed is set only while the sender is waiting to re-create its previous ring, for example after a restore from
+	// a backup. It lists the key ranges for which the sender was an in-sync replica in that ring. Each entry also holds
+	// the ballot (election number) of the owner with which the sender was in sync.
 	Followed []OwnedRange
-	// Confirmed is true if the sender's data is a backup, and a majority confirmed the sender's ownership of its key
-	// ranges when the backup was taken. The field is set only together with Followed.
+	// Confirmed is true if the sender was restored from a backup, and was known to still own its key ranges when that
+	// backup was taken. Ownership counts as known if a majority of the replicas acknowledged it at that time. Like
+	// Followed, this field is set only while the sender is waiting to re-create its previous ring.
 	Confirmed bool
-	// SubstituteTags is true if the sender supports substitute hash tags. A release that predates this field does not
-	// support them. A large collection stores its elements under other keys, called pages, which normally have the same
-	// hash tag as the collection's key. If that key has no usable tag, the pages get a substitute tag instead; see
-	// ring.NearTag.
+	// SubstituteTags is true if the sender supports substitute hash tags; see ring.NearTag. The field is false for
+	// older releases.
+	//
+	// A large collection stores its elements under other keys, called pages. The pages normally have the same {hash
+	// tag} as the collection's key. If the collection's key has no usable tag, the pages get a substitute tag instead.
 	SubstituteTags bool
 }
 

@@ -92,11 +92,12 @@ func (h History) outcome(at int) Outcome {
 // Follows reports whether the history contains every write that was made after version v. Call Follows only for a
 // version that is not itself in the history.
 //
-// Follows returns false if the history is empty or has discarded old outcomes.
+// The result is true if the history is not empty, has never discarded an outcome, and starts with a version newer than
+// v.
 //
-// Follows also returns false if v is newer than the oldest outcome in the history. In that case, v would be in the
-// history if its write had taken effect. Because v is not there, v must have been assigned by an owner that had already
-// been replaced, and no client has seen it.
+// If v is newer than the first version in the history, the result is false. The history records every write that took
+// effect after its first one, so the write with version v never took effect, and no client has seen it. That version
+// must have been assigned by an owner that had already been replaced.
 func (h History) Follows(v Version) bool {
 	return len(h) > 1 && !h.Lost() && !v.Newer(h.outcome(1).Version)
 }

@@ -22,11 +22,12 @@ type Lookup struct {
 // Hop is one RPC of a lookup.
 type Hop struct {
 	Node ring.Ref
-	// Covered is true if the called node knew the owner of the position being looked up. That is the case if the node
-	// is the owner itself, or if the owner is in the node's successor list.
+	// Covered is true if the node that received the RPC knew the owner of the position being looked up. That is the
+	// case if the node is the owner itself, or if the owner is in the node's successor list.
 	Covered bool
-	// RTT is the round-trip time of the RPC. In a recursive lookup, some RPCs are made by other nodes. For those RPCs,
-	// RTT is 0 after a success, and after a failure it is the time that the calling node waited.
+	// RTT is the round-trip time of the RPC. A recursive lookup also includes RPCs in which one node forwarded the
+	// query to the next. If a forwarding RPC succeeded, its RTT is 0. If it failed, its RTT is the time that the
+	// forwarding node waited.
 	RTT time.Duration
 	Err error // why the node did not respond
 }

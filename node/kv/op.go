@@ -116,8 +116,8 @@ type Op struct {
 	Strict bool
 
 	// Shrinks marks a put or transaction that reduces the amount of stored data, for example by popping an element from
-	// a collection. A full store treats the marked write like a delete, and accepts it as long as the emergency reserve
-	// of the store has space left.
+	// a collection. A store that is full rejects ordinary writes, but keeps some space in reserve for deletes. The
+	// store also accepts writes that are marked with Shrinks, until that reserve is used up.
 	Shrinks bool
 
 	If      Condition // precondition of a write
@@ -162,9 +162,10 @@ type Result struct {
 	Form     Form   // for get, the value's data type
 	Size     int    // for get, the value's length in bytes, even with Op.Bare
 	Manifest bool   // for get, true if the value is the manifest of a large value
-	// Undone tells a watcher that the key's version has gone backward, so that it is older than the version that the
-	// watch last reported. The usual cause is that the ring was restored from a backup. If Version is zero, the cause
-	// may instead be that the key was deleted and its tombstone has since been purged. Only watches set this field.
+	// Undone tells a watcher that the key's version has gone backward: the current version is older than the one that
+	// the watch last reported. The usual cause is that the ring was restored from a backup. If Version is zero, the
+	// cause may instead be that the key was deleted and its tombstone has since been purged. Only watches set this
+	// field.
 	Undone bool
 	// Fresh is true if this attempt applied the write, and false if an earlier attempt had already applied it.
 	Fresh bool
@@ -199,8 +200,9 @@ type Gatherer interface {
 	DoAll(ctx context.Context, to ring.Ref, ops []Op, answer func(i int, r Result, err error))
 }
 
-// Part is one request in a batch that an owner sends to a replica; see Exchanger. A Part holds the owner's ballot, and
-// either records to store or keys to read.
+// Part is one request in a batch that an owner sends to a replica; see Exchanger. A Part contains either a list of
+// records to store or a list of keys to read. It also carries the ballot, which identifies the election that chose the
+// owner.
 type Part struct {
 	By      Ballot
 	Records []Record
@@ -238,10 +240,10 @@ type Confirmer interface {
 	Peers
 	// Confirm asks a replica whether it still recognizes the caller as the owner of the given key ranges. Each range
 	// comes with the ballot (election number) with which the caller was elected. In the result, refused[i] is true if
-	// the replica has promised a different ballot for ranges[i]. If the replica accepts all ballots, refused is nil.
+	// the replica has voted for a different ballot for ranges[i]. If the replica accepts all ballots, refused is nil.
 	//
-	// The error is ErrAnother, ErrNotReady or ErrInvalid. ErrInvalid means that the replica runs a release without this
-	// RPC.
+	// Confirm can fail with ErrAnother, ErrNotReady or ErrInvalid. ErrInvalid means that the replica runs an older
+	// release that does not support this RPC.
 	Confirm(ctx context.Context, to Member, ranges []OwnedRange) (refused []bool, err error)
 }
 

@@ -21,8 +21,9 @@ type Peers interface {
 	// Notify tells a node that another node may be its predecessor. The first Ref is the recipient, and the second Ref is
 	// the possible predecessor.
 	Notify(ctx context.Context, to, from ring.Ref) error
-	// Changed asks a node to run a stabilization round, because the neighbors of another node have changed. The first Ref
-	// is the recipient. The second Ref is the node whose neighbors have changed, and may be the recipient's successor.
+	// Changed notifies a node that the neighbors of another node have changed. The first Ref is the recipient. The
+	// second Ref is the node whose neighbors have changed, and may be the recipient's successor. The notification asks
+	// the recipient to run a stabilization round, which refreshes its successor list.
 	Changed(ctx context.Context, to, from ring.Ref) error
 	// Route asks a node for the next hops toward the given ring position. The last argument lists the nodes that did
 	// not respond to the caller, and the result excludes those nodes.
@@ -40,7 +41,8 @@ type Peers interface {
 	// then on. The ranges must not overlap.
 	//
 	// The replica responds once it has stored every write that it accepted earlier. For each range, in the order
-	// requested, the response contains the replica's promises and a digest of the replica's records.
+	// requested, the response contains the replica's election state (see Promise) and a digest of the replica's
+	// records.
 	//
 	// If the ballot is zero, Grant only reads the replica's state, and the replica promises nothing. If the recipient's
 	// generation ID (Member.Birth) is 0, any replica at the recipient's address may respond.
@@ -49,8 +51,9 @@ type Peers interface {
 	// SupersededError. Grant returns ErrAnother if a different replica is at the address.
 	Grant(ctx context.Context, to Member, ballot Ballot, arcs []ring.Arc) (Granted, error)
 	// Settle sends the result of an election to a replica, and returns once the replica has stored the result durably.
-	// The result consists of one Promise for each key range. The Settled field of every Promise must hold the
-	// election's ballot. By storing the result, the replica also promises to reject older ballots.
+	// The result consists of one Promise (a record of election state) for each key range. The Settled field of every
+	// Promise must hold the election's ballot. By storing the result, the replica also promises to reject older
+	// ballots.
 	//
 	// A Promise whose Filled field is set declares that the replica's data is in sync with the owner's. A Promise whose
 	// Filled field is zero only tells the replica which servers are in the replica set.
@@ -75,13 +78,13 @@ type Peers interface {
 	// stored. The errors ErrAnother and ErrClockSkew also mean that nothing was stored. Apply can also fail with
 	// ErrNotReady or a store error.
 	Apply(ctx context.Context, to Member, by Ballot, records []Record, replaces []Version) ([]Version, error)
-	// Fetch reads records from a replica. It returns one result for each requested key, in order. If the response reaches
-	// Config.BatchBytes, it omits the remaining keys, and the caller must request those keys again. The response always
-	// contains at least one result.
+	// Fetch reads records from a replica. It returns one result for each requested key, in order. If the size of the
+	// response reaches Config.BatchBytes, the replica omits the remaining keys, and the caller must request those keys
+	// again. The response always contains at least one result.
 	//
-	// If the ballot is not zero, the replica first checks that the caller is still the owner, as it does for a normal
-	// write in Apply. In that case, the replica also delays its response until the versions that it reports are
-	// durable.
+	// The ballot identifies the election that made the caller the owner of the keys. If the ballot is not zero, the
+	// replica first checks that the caller is still the owner, as it does for a normal write in Apply. In that case,
+	// the replica also delays its response until the versions that it reports are durable.
 	Fetch(ctx context.Context, to Member, by Ballot, wants []Want) ([]Found, error)
 	// Digest summarizes the records that the server stores in each key range.
 	Digest(ctx context.Context, to ring.Ref, arcs []ring.Arc) ([]Summary, error)
@@ -190,8 +193,9 @@ type Store interface {
 	// Unix milliseconds. A record has expired if Record.Expires is earlier than the cutoff. The tombstone keeps
 	// everything except the value, so the version does not change.
 	//
-	// Expire processes the oldest records first, and stops when it reaches the given limit. If it returns fewer keys than
-	// the limit, no expired records are left. After a crash, some of the removed values may reappear.
+	// Expire processes the oldest records first, and stops when it reaches the given limit. If it returns fewer keys
+	// than the limit, no expired records are left. The change is not necessarily durable: after a crash, some of the
+	// new tombstones may be expired records again.
 	Expire(before int64, limit int) (keys [][]byte, err error)
 	// Tombstones returns one page of the tombstones whose Version.Time is earlier than the given time. The limit argument
 	// is the page size. The entries are ordered by Version.Time and then by ring position. All listed tombstones are
@@ -205,10 +209,12 @@ type Store interface {
 	List(arc ring.Arc, from Cursor, limit int) ([]Entry, error)
 	// Digest summarizes the records in each key range. All summarized records are durable.
 	Digest(arcs []ring.Arc) ([]Summary, error)
-	// Lost returns the key ranges that may be missing records because of corruption. The store must add a corrupt
-	// record's range to this list before the methods List, Digest and Version start to omit that record. For a key in a
-	// lost range, Get returns ErrCorrupt instead of reporting that the key has no record. A range stays in the list
+	// Lost returns the key ranges that may be missing records because of corruption. If a key in one of these ranges
+	// has no record, Get returns ErrCorrupt instead of reporting that the key does not exist. A range stays in the list
 	// until the Refilled method is called for it.
+	//
+	// When the store finds a corrupt record, it must first add the record's range to this list. Only then may the
+	// methods List, Digest and Version treat the record as absent.
 	Lost() []ring.Arc
 	// Refilled tells the store that the missing records of a key range have been restored from other replicas. The store
 	// durably removes the range from the list that [Store.Lost] returns. If a record in the range is still unreadable,
@@ -226,8 +232,8 @@ type Store interface {
 	// happens when the store is restored from a backup, or when the stored election state is corrupt.
 	Birth() uint64
 	// SetBirth initializes the store as a new replica. It durably stores the given generation ID, which the Birth
-	// method then returns. It also drops the stored election state (see Promise). From then on, the store must never
-	// lose election state.
+	// method then returns. It also drops the stored election state (see Promise). The store must never lose any
+	// election state that is written after this call.
 	SetBirth(birth uint64) error
 	// Deeds returns the replica's stored election state, which consists of one Promise for each key range. The promises
 	// are ordered by the end positions of their ranges. Deed is the former name of Promise.
