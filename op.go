@@ -57,8 +57,8 @@ func IfVersion(v Version) Option {
 	}
 }
 
-// ReadVersion makes an operation report the key's version. The operation stores the version that it read or wrote in
-// *v. If the key does not exist, it stores the zero Version.
+// ReadVersion makes an operation report the key's version. The version that the operation read or wrote is stored in
+// the variable that v points to. If the key does not exist, the variable is set to the zero Version.
 func ReadVersion(v *Version) Option { return func(o *Op) { o.version = v } }
 
 func newOp(op node.Op, key string, options []Option) Op {

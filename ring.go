@@ -46,7 +46,7 @@ type Config struct {
 	// secret needs no Token.
 	SecretFile string
 
-	// Insecure allows the server to create an unencrypted ring while listening on a non-loopback address. Insecure is not
+	// Insecure allows a server that listens on a non-loopback address to create an unencrypted ring. Insecure is not
 	// needed to join an existing unencrypted ring, or to restart one of that ring's servers.
 	Insecure bool
 

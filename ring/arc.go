@@ -68,10 +68,10 @@ func (a Arc) Overlap(b Arc) []Arc {
 // Split divides the arc into smaller arcs. The result depends only on the arc and the argument, so two nodes that split
 // the same arc get the same parts.
 //
-// The fan-out is 2^bits, and bits must be 2 or 4. The fan-out defines a hierarchy of blocks: the ring is divided into
-// that many equal blocks, each block into that many smaller blocks, and so on. Split picks the largest block size that
-// is smaller than the arc, and cuts the arc at every boundary between blocks of that size. All parts except the first
-// and last are therefore whole blocks, whose digests a store can cache.
+// The argument bits must be 2 or 4. It defines a hierarchy of blocks: the ring is divided into 2^bits equal blocks,
+// each block into 2^bits smaller blocks, and so on. Split picks the largest block size that is smaller than the arc,
+// and cuts the arc at every boundary between blocks of that size. All parts except the first and last are therefore
+// whole blocks, whose digests a store can cache.
 //
 // An arc that is itself a block splits into its 2^bits subblocks. An arc that contains a single identifier is returned
 // unchanged.

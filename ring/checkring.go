@@ -38,8 +38,9 @@ const (
 	// AtMostOneRing requires the successor links to form at most one cycle, so that the ring has not split. See
 	// AtLeastOneRing.
 	AtMostOneRing Property = "AtMostOneRing"
-	// OrderedRing requires the cycle to be in identifier order: if A is on the cycle and B is the first live successor of
-	// A, no other member of the cycle may lie between A and B.
+	// OrderedRing requires the cycle of successor links (see AtLeastOneRing) to be in identifier order. If node A is on
+	// the cycle and node B is A's first live successor, no other node on the cycle may have an identifier between A and
+	// B.
 	OrderedRing Property = "OrderedRing"
 	// PrincipalsInRing requires every principal to be on a cycle of successor links (see AtLeastOneRing). A live node
 	// is a principal if no successor list skips over it.

@@ -34,9 +34,10 @@ func (s *State) Reach() ID {
 // SpaceFingers sets the base of the finger table, which determines how closely the fingers are spaced. The base must be
 // a power of two from 2 (the default) to MaxFingerBase.
 //
-// The table holds one finger for each section of the ring, called a finger interval. A finger interval runs from self +
-// d*base^k to self + (d+1)*base^k, where self is this node's identifier. There is one interval for every k and every d
-// from 1 to base-1. Existing fingers that do not fit the new intervals remain until the finger table is next refreshed.
+// The table holds one finger for each section of the ring, called a finger interval. An interval covers the clockwise
+// distances from d*base^k to (d+1)*base^k, measured from this node. There is one interval for every pair of an exponent
+// k (0, 1, 2 and so on) and a digit d (1 to base-1). Existing fingers that do not fit the new intervals remain until
+// the finger table is next refreshed.
 func (s *State) SpaceFingers(base int) {
 	if base < 2 || base > MaxFingerBase || base&(base-1) != 0 {
 		panic(fmt.Sprintf("ring: invalid finger base %d", base))

@@ -88,7 +88,8 @@ func (id ID) Less(other ID) bool {
 }
 
 // Between reports whether x lies strictly between a and b, going clockwise from a. If the two ends are equal, the
-// interval is the whole ring except that one position. This is the definition in the module "identifiers" of [Zave].
+// interval is the whole ring except that one position. This definition comes from Pamela Zave's formal model of Chord
+// ([Zave]), where it is in the module "identifiers".
 func Between(a, x, b ID) bool {
 	ah, xh, bh := binary.BigEndian.Uint64(a[:8]), binary.BigEndian.Uint64(x[:8]), binary.BigEndian.Uint64(b[:8])
 	if ah == xh || xh == bh || ah == bh {

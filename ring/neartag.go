@@ -12,12 +12,13 @@ const NearTagBytes = 7
 // of the search, which takes about a millisecond.
 const nearBits = 26
 
-// NearTag returns a short substitute hash tag for a key. Use it to store other keys next to a key whose own tag cannot
-// be copied into them, because that tag is empty, is too long or contains a closing brace.
+// NearTag returns a short hash tag that places other keys next to the given key on the ring. Normally, those keys would
+// include the given key's own hash tag in their names. Use NearTag as a substitute if that tag is empty, is too long or
+// contains a closing brace.
 //
-// The placement [BySlot] puts keys with the substitute tag next to the original key: in the same slot, and less than
-// 2^-26 of the ring away. Those keys are therefore almost certainly in the same key range as the original key. The
-// substitute tag never contains a closing brace.
+// Under the placement rule [BySlot], a key with the substitute tag is in the same Redis Cluster hash slot as the given
+// key. The distance between the two keys is less than 1/2^26 of the ring, so they are almost certainly in the same key
+// range. The substitute tag never contains a closing brace.
 func NearTag(key []byte) []byte {
 	place := bySlot(key)
 	want := binary.BigEndian.Uint32(place[:]) >> (32 - nearBits)

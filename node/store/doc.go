@@ -5,9 +5,9 @@
 // unless the range wraps around identifier 0. Both stores summarize a key range as the sum of its records' [EntryHash]
 // values, so replicas with different stores can compare digests.
 //
-// Both stores also keep these sums in a hash tree. To compute the digest of a key range, a store takes most of the sum
-// from the tree. It reads records only for the two leaves that contain the ends of the range. Pebble keeps its tree in
-// memory, backed by a checkpoint and a journal on disk.
+// Both stores also keep these sums in a hash tree, in which each leaf covers a small key range. To compute the digest
+// of a key range, a store takes most of the sum from the tree. It reads records only for the two leaves that contain
+// the ends of the range. Pebble keeps its tree in memory, backed by a checkpoint and a journal on disk.
 //
 // # Durability
 //
@@ -16,10 +16,10 @@
 //   - A call waits for its own commit. Syncing that commit also makes all earlier commits durable, because the
 //     write-ahead log is sequential, and Pebble syncs each log file before it opens the next.
 //   - A call waits for any commit that it has observed. Suppose that Apply reports that a newer version is already
-//     stored. The caller then stops sending the older version, so the newer version must be durable. But its commit may
-//     be visible and not yet synced. The store therefore counts unsynced commits per lock stripe (a group of keys that
-//
-// share a lock). If the count for the key's stripe is not zero, the call commits an empty log record and waits for it.
+//     stored. The caller then stops sending the older version, so the newer version must be durable. But the newer
+//     version may be visible before it is synced. The store therefore counts unsynced commits per lock stripe (a group
+//     of keys that share a lock). If the count for the key's stripe is not zero, the call commits an empty log record
+//     and waits until that record is synced.
 //
 // A write compares versions and commits while it holds the lock for the key's stripe. It releases the lock before it
 // waits for the disk. If two writes to a key are concurrent, the second write therefore sees the commit of the first,

@@ -71,10 +71,12 @@ func (d *Dir) SetFounders(list []kv.Candidate) error {
 	return d.Keep(foundersName, append(raw, '\n'))
 }
 
-// Refound permanently stores the server's cluster ID after its ring has been re-created, for example from a backup.
-// Unlike SetRing, it can replace an existing ID. The new ID may also equal the old one, which happens if other servers
-// were still running the old ring. Call Refound only after the server's store has saved its election state (see
-// kv.Promise).
+// Refound permanently stores the server's cluster ID after the server's ring has been re-created, for example from a
+// backup. Unlike SetRing, Refound can replace an existing ID. The new ID may equal the old ID, which happens if other
+// servers were still running the old ring.
+//
+// Call Refound only after the server's store has saved the state of the elections that choose the owners of its key
+// ranges (see kv.Promise).
 func (d *Dir) Refound(cluster [16]byte) error {
 	return d.update(func(id *identity) { id.Cluster, id.Format = cluster, identityFormat })
 }

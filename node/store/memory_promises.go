@@ -55,9 +55,10 @@ func (m *Memory) Deeds() ([]kv.Promise, error) {
 	return slices.Clone(d.all), nil
 }
 
-// SetDeeds updates the stored election state atomically. The state consists of one kv.Promise per key range. SetDeeds
-// first deletes the promises whose key ranges end at the positions in the first argument. It then stores the promises
-// in the second argument. SetDeeds implements kv.Store.
+// SetDeeds atomically updates the stored state of the elections that choose each key range's owner. The state consists
+// of one kv.Promise per key range. The first argument lists the key ranges whose state to delete, and identifies each
+// range by its end position. After deleting that state, SetDeeds stores the kv.Promise values in the second argument.
+// SetDeeds implements kv.Store.
 func (m *Memory) SetDeeds(gone []ring.ID, promises []kv.Promise) error {
 	d := m.own()
 	d.mu.Lock()

@@ -27,9 +27,9 @@ type PebbleOptions struct {
 	// memtables. When free space falls below ReserveBytes, writes fail with kv.ErrStoreFull. Writes resume once free space
 	// is 25% above ReserveBytes. 0 disables the check.
 	ReserveBytes int64
-	// BallastBytes is the size of the ballast file, which reserves disk space for emergencies. If the disk suddenly fills
-	// up, the store deletes the file so that writes in flight can finish. The store also deletes the file in order to open
-	// on a full disk. 0 disables the ballast file.
+	// BallastBytes is the size of the ballast file, which reserves disk space for emergencies. If the disk suddenly
+	// fills up, the store deletes the file so that writes in flight can finish. The store also deletes the file if the
+	// disk is full at startup. 0 disables the ballast file.
 	BallastBytes int64
 
 	// ScrubInterval is how long one background scrub takes. A scrub reads all records to detect corruption. 0 disables

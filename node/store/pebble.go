@@ -75,8 +75,9 @@ const slowDisk = 5 * time.Second
 // OpenPebble opens or creates a store in the directory dir, which must contain no other files. If the disk is too full
 // to open the store, the error wraps kv.ErrStoreFull. Other errors wrap kv.ErrStore.
 //
-// A store lacks the hash tree or the time index if it was created by a release that predates them. OpenPebble then
-// builds the missing structures first, which takes about one second for every few million records.
+// A store created by an older release may lack the hash tree, which speeds up digests, or the index of tombstones and
+// expiring records. OpenPebble builds any missing structure before it returns, which takes about one second for every
+// few million records.
 func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, fmt.Errorf("%w: options: %w", kv.ErrStore, err)

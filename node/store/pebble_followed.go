@@ -9,9 +9,9 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Followed returns the key ranges in which this store was in sync with the range's owner at the time when the store was
-// copied. Each range comes with that owner's ballot. Use Followed on a copied store, such as a restored backup. For any
-// other store, it returns nothing.
+// Followed is for a store that is a copy of another store, such as a restored backup. It returns the key ranges in
+// which the original store was in sync with the range's owner when the copy was made. Each range comes with a
+// kv.Ballot, which identifies the election that chose the owner. If the store is not a copy, Followed returns nothing.
 //
 // During a restore, other servers may discard their own records in favor of this store's records in the returned
 // ranges. Followed therefore verifies every record, and omits any range that contains a corrupt record.
@@ -31,8 +31,8 @@ func (p *Pebble) Followed() ([]kv.OwnedRange, error) {
 	}), nil
 }
 
-// ConfirmBackup records that a majority confirmed the server's ownership of its key ranges while [Dir.Backup] wrote the
-// backup at path.
+// ConfirmBackup marks the backup at path as confirmed; see [Pebble.Confirmed]. Call it only if the server owned its key
+// ranges during [Dir.Backup], and a majority of each range's replicas has confirmed that ownership.
 func ConfirmBackup(path string) error {
 	if err := replaceFile(filepath.Join(path, recordsName, confirmedName), nil); err != nil {
 		return fmt.Errorf("back up into %s: %w", path, err)
@@ -40,8 +40,9 @@ func ConfirmBackup(path string) error {
 	return nil
 }
 
-// Confirmed reports whether the store comes from a backup that was passed to [ConfirmBackup]. It reports false once
-// SetBirth has deleted the backup's election state.
+// Confirmed reports whether the store was restored from a backup that [ConfirmBackup] has marked. The mark means that a
+// majority of replicas recognized the server as the owner of its key ranges during the backup. [Pebble.SetBirth]
+// removes the mark when it deletes the backup's election state.
 func (p *Pebble) Confirmed() bool {
 	_, err := p.fs.Stat(p.fs.PathJoin(p.dir, confirmedName))
 	return err == nil

@@ -73,12 +73,13 @@ func (p *Pebble) disown() error {
 	return nil
 }
 
-// WasAt returns a server's former address. Use it when this store is a copy of that server's store, such as a backup,
-// to learn the address that the server had when the copy was made. It returns "" if the address is unknown.
+// WasAt returns the address that the server with the given identity had when its store was copied, for example by a
+// backup. Call WasAt on the copy. It returns an empty string if the address is unknown.
 //
-// WasAt finds the address in the replica sets that are part of the stored election state. The sets can disagree after
-// an address change, because the new address is recorded first in the key ranges that the server owns, and only later
-// in other ranges. WasAt therefore uses the set from the most recent election, which has the most recent address.
+// For each key range, the store holds the replica set from the last election of the range's owner, including the
+// replicas' addresses. After a server changes its address, these sets can disagree, because the new address is recorded
+// first for the ranges that the server owns, and only later for other ranges. WasAt therefore takes the address from
+// the set with the most recent election.
 func (p *Pebble) WasAt(id kv.Identity) (addr string) {
 	if p.Birth() != 0 {
 		return ""
@@ -194,9 +195,9 @@ func (p *Pebble) Deeds() ([]kv.Promise, error) {
 
 func byThrough(a, b kv.Promise) int { return a.Arc.Through.Compare(b.Arc.Through) }
 
-// SetDeeds updates the stored election state atomically. The state consists of one kv.Promise per key range. SetDeeds
-// first deletes the promises whose key ranges end at the positions in the first argument. It then stores the promises
-// in the second argument.
+// SetDeeds atomically updates the stored state of the elections that choose each key range's owner. The state consists
+// of one kv.Promise per key range. The first argument lists the key ranges whose state to delete, and identifies each
+// range by its end position. After deleting that state, SetDeeds stores the kv.Promise values in the second argument.
 //
 // SetDeeds implements kv.Store. It works even when the disk is too full for Apply, as long as the write-ahead log has
 // space.

@@ -184,8 +184,8 @@ func (p *Pebble) Apply(records []kv.Record) ([]kv.Version, error) {
 }
 
 // Replace implements kv.Store. Unlike Apply, it may use the disk space that PebbleOptions.ReserveBytes keeps free. This
-// is safe because its callers either have already checked for space with Writable or are moving records that are
-// already committed.
+// is safe because each caller has already checked for space with Writable, unless the caller is only moving records
+// that are already committed.
 func (p *Pebble) Replace(records []kv.Record, stored []kv.Version) ([]bool, error) {
 	done := make([]bool, len(records))
 	err := p.write(records, p.space.admitMove, func(same []slot, was kv.Version) *kv.Record { return replaced(records, same, was, stored, done) })

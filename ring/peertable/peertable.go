@@ -5,9 +5,10 @@ import "sync/atomic"
 // Table is a cache that holds one 64-bit word per peer. The word consists of a non-zero 24-bit hash of the peer's
 // address, followed by 40 bits of data. A zero word is an empty slot.
 //
-// The cache is lossy and set-associative: the hash selects a row of slots, and peers with equal hashes share a word. If
-// a row is full, the caller decides whether a new peer evicts an existing peer. This design keeps tables small enough
-// for a million simulated servers, and lets reads proceed without a lock.
+// The cache is set-associative: the hash selects a row of slots, and the peer can use any slot in that row. The cache
+// is also lossy: peers with equal hashes share a word, and if a row is full, the caller may evict an existing peer to
+// make room. This design keeps tables small enough for a million simulated servers, and lets reads proceed without a
+// lock.
 type Table struct {
 	rows atomic.Pointer[[]Row] // its length is a power of two
 }
