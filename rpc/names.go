@@ -76,8 +76,8 @@ type ClientConfig = client.ClientConfig
 var ErrRetryBudget = client.ErrRetryBudget
 
 // The type Here is an in-process connection from a [Client] to a server in the same program. The client passes
-// operations directly to this local server, and RPCs to the server's address bypass the network. While the local server
-// is not ready, the client uses other servers.
+// operations directly to this local server, and RPCs to the server's address bypass the network. Whenever the local
+// server is not ready, the client uses other servers.
 type Here = client.Here
 
 // Hop describes one of the RPCs that the client sent while looking up a key's owner.
@@ -132,14 +132,14 @@ type Processor = server.Processor
 // Server handles RPCs from other servers, clients and operators. It always serves RingService, ReplicaService,
 // KVService, and the standard gRPC health and reflection services. [ServerOptions] enables the other services.
 //
-// The Server passes requests to a [Processor], which is normally a node.Process. Until the Processor is set, all RPCs
-// of RingService, ReplicaService and KVService except Hello fail with node.ErrNotReady. Once the Processor is set,
-// operations that must be forwarded to another server still fail with node.ErrNotReady until the Processor is ready.
+// The Server passes requests to a [Processor], which is normally a node.Process. Until the Processor is set, the RPCs
+// of RingService, ReplicaService and KVService fail with node.ErrNotReady. The only exception is the Hello RPC. If the
+// Processor is set but not ready yet, operations that must be forwarded to another server fail with the same error.
 type Server = server.Server
 
-// Listener is a callback for the self-check, a feature with which servers check their own responses for consistency.
-// Each server keeps records of its responses, called notes. The callback receives the notes that another server has
-// sent, and must not block.
+// Listener is a callback that receives another server's records of the responses that it has sent. Servers exchange
+// these records, called notes, to verify that their responses are consistent. This feature is called the self-check.
+// The callback must not block.
 type Listener = server.Listener
 
 // ServerOptions configures a Server. The zero value is valid.
@@ -190,8 +190,8 @@ func NewConn(addr string, opts ...grpc.DialOption) (*grpc.ClientConn, error) {
 // credentials are nil, the connection uses plaintext.
 func WithPass(p *access.Pass) []grpc.DialOption { return link.WithPass(p) }
 
-// Enter presents a join token to the server at addr (HOST:PORT), and returns the secrets and the name of that server's
-// ring. The first secret in the result is the active one, which signs and encrypts.
+// Enter presents a join token to the server at addr (HOST:PORT), and returns the ring's shared secrets and the ring's
+// name. The first secret in the result is the one that the ring currently uses for signing and encryption.
 func Enter(ctx context.Context, addr string, token access.Token) (secrets []access.Secret, ring string, err error) {
 	return link.Enter(ctx, addr, token)
 }
@@ -222,8 +222,8 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 }
 
 // Assemble waits until enough servers have found each other to bootstrap a new ring; see node.Assembly.Gather. The
-// argument named "expect" is the required number of servers. On every server, Assemble returns the same members and the
-// same cluster ID. Pass both to node.Process.Bootstrap.
+// argument named "expect" is the required number of servers. On every server, Assemble returns the same member list and
+// the same cluster ID. Pass the list and the ID to node.Process.Bootstrap.
 //
 // Every server must call Assemble with the same required number. The servers must be able to reach each other through
 // the seed addresses, directly or indirectly. The local [Server] must already be serving, because the other servers
@@ -271,9 +271,9 @@ func WithPeerMetrics(m *Metrics) PeersOption {
 // server's ID, as reported in its StatusResponse and Hello. A server with a different ID rejects the RPCs with
 // [ErrWrongProcess].
 //
-// A server whose release predates ForProcess does not check the ID. If the ring may contain one of those servers, check
-// the ID yourself before you send an RPC that changes anything: request the server's status, and compare the ID in the
-// response with the expected ID.
+// Servers that run a release older than this function do not check the ID. If the ring may contain one of those
+// servers, check the ID yourself before you send an RPC that changes anything: request the server's status, and compare
+// the ID in the response with the expected ID.
 func ForProcess(ctx context.Context, process []byte) context.Context {
 	return server.ForProcess(ctx, process)
 }

@@ -28,9 +28,9 @@ const maxOrphans = 4096
 // NewOrphans returns an Orphans with an empty queue.
 func NewOrphans() *Orphans { return &Orphans{make(chan orphan, maxOrphans)} }
 
-// Add queues the pages of an expired collection for deletion. The arguments are the collection's key and the ID of its
-// pages. Add does not block. If the queue is full, the pages remain stored until the servers' periodic cleanup or
-// "chord gc-chunks" deletes them. See node.Events.Orphaned.
+// Add queues the pages of an expired collection for deletion. The arguments are the collection's key and the ID that
+// its pages share. Add does not block. If the queue is full, the pages remain stored until they are deleted, either by
+// the servers' periodic cleanup or by the command "chord gc-chunks". See node.Events.Orphaned.
 func (o *Orphans) Add(key []byte, pages uint64) {
 	one := orphan{key: bytes.Clone(key)}
 	binary.BigEndian.PutUint64(one.pages[:], pages)

@@ -71,9 +71,9 @@ func parseUploadKey(key []byte) (id ring.ID, ok bool) {
 	return id, true
 }
 
-// Manifest describes the blocks of a large value. It refers to them in two levels. The hashes of the data blocks are
-// stored, in order, in additional blocks called index blocks. The manifest lists only the hashes of those index blocks.
-// A manifest therefore stays small, and a reader needs only one index block at a time.
+// Manifest describes the blocks of a large value. The value itself is stored in data blocks. The hashes of the data
+// blocks are stored, in order, in additional blocks called index blocks. The manifest lists only the hashes of those
+// index blocks. A manifest therefore stays small, and a reader needs only one index block at a time.
 //
 // A manifest is encoded as follows, with big-endian integers:
 //

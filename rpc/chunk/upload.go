@@ -22,7 +22,8 @@ import (
 type Uploaded struct {
 	Manifest *Manifest
 	// Result is the result of the upload's final write, which stores the list of blocks (the manifest) under the user's
-	// key. Result.Replaced is set if the upload may have failed to delete some blocks of the key's previous value.
+	// key. After that write, the upload deletes the blocks of the key's previous value. If some of those blocks may
+	// remain, Result.Replaced is set.
 	Result node.Result
 	Known  int64 // bytes that an earlier, interrupted upload had already stored
 }

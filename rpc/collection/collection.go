@@ -68,17 +68,17 @@ func Open(form node.Form, key, value []byte, ring Ring, sizes Sizes) (*Collectio
 // argument is what the key held before it was overwritten or deleted.
 func Free(key, value []byte, ring Ring) error { return collection.Free(key, value, ring) }
 
-// Spread splits a large collection into pages. If op is a put of a large collection, Spread stores the items under
-// separate keys, called pages. It then returns a new put, whose value contains only a reference to those pages. The
-// caller must execute the new put instead of op. For any other operation, Spread returns op unchanged. The argument
-// maxValue is the ring's value size limit in bytes.
+// Spread splits a large collection into pages. If op writes a collection that is too large for a single value, Spread
+// stores the items in pages, which are records with their own keys. It then returns a new put, whose value contains
+// only a reference to those pages. The caller must execute the new put instead of op. For any other operation, Spread
+// returns op unchanged. The argument maxValue is the ring's value size limit in bytes.
 func Spread(ring Ring, op node.Op, maxValue int) (node.Op, error) {
 	return collection.Spread(ring, op, maxValue)
 }
 
-// Whole loads all items of a large collection. The argument r is the result of a get of the collection's key. Whole
-// returns r with its value replaced by all the items, in the encoding of a small collection. If the collection changes
-// while it is being read, Whole starts over.
+// Whole loads all items of a large collection. The argument r is the result of reading the collection's key. Whole
+// returns a copy of r whose value contains all the items, which [Parse] can decode. If the collection changes while it
+// is being read, Whole starts over.
 //
 // If r is not a large collection, Whole returns r unchanged.
 func Whole(ring Ring, key []byte, r node.Result) (node.Result, error) {
@@ -93,8 +93,8 @@ func OfPage(key []byte) (id ID, ok bool) { return collection.OfPage(key) }
 // does not belong to a large collection.
 func OfValue(value []byte) (id ID, ok bool) { return collection.OfValue(value) }
 
-// UserKey returns the key of the large collection that a page belongs to. A page is a record that holds some of the
-// collection's items. The argument is the value of that record.
+// UserKey takes the stored value of a page, and returns the key of the large collection that the page belongs to. A
+// page is a record that holds some of a large collection's items.
 func UserKey(value []byte) (key []byte, ok bool) { return collection.UserKey(value) }
 
 // SizesFor returns the collection size limits for a ring whose value size limit is maxValue bytes.

@@ -69,7 +69,7 @@ func (v *Visitor) Login(name, token string) error {
 	return nil
 }
 
-// Leave logs the client out. It must also be called when the connection closes.
+// Leave logs the client out. Always call Leave when the connection closes, even if the client did not ask to log out.
 func (v *Visitor) Leave() {
 	if v.late != nil {
 		v.late.Stop()

@@ -12,8 +12,8 @@ import (
 )
 
 // Batcher combines concurrent operations from all connections into batches. A batch costs little more than a single
-// operation, because it needs only one message to every server that owns some of its keys. Before you use a Batcher,
-// set its field named "Each" to the function that executes a batch.
+// operation, because all operations for the same server are sent in one message. Before you use a Batcher, set its
+// field named "Each" to the function that executes a batch.
 type Batcher struct {
 	// Each is the function that executes a batch of operations. The function must start the operations and return
 	// without waiting for the results. It does not retry. It calls the answer callback once per operation, from any

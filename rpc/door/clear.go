@@ -26,8 +26,8 @@ var errStopping = errlike.New(rpc.ErrClosed, "the server is shutting down")
 // The time that Clear takes grows with the number of keys, so ctx need not have a deadline. Clear fails by itself if it
 // makes no progress for 30 seconds.
 //
-// Calls run one at a time, in order. Otherwise a client's retry could succeed while the attempt that the client gave up
-// on is still running, and that attempt would delete the client's next writes.
+// Calls to Clear run one at a time, in order. This protects a client that times out and retries. If the retry could
+// finish before the first call, the first call could delete keys that the client writes after the retry.
 func (k *Keys) Clear(ctx context.Context, match func(key []byte) bool) error {
 	began := time.Now()
 	if k.clearing != nil { // nil if k does not come from NewKeys

@@ -13,8 +13,8 @@ import (
 
 // Failure classifies why a command failed. Each protocol maps a Failure to an error reply.
 //
-// Some error replies make client libraries retry automatically. A protocol must avoid those replies, because the
-// library would resend its whole pipeline, including the commands that succeeded.
+// Client libraries retry automatically when they receive certain error replies. Do not map a Failure to one of those
+// replies, because the library would resend its whole pipeline, including the commands that succeeded.
 type Failure uint8
 
 // The failure classes. Every class except Unknown guarantees that nothing was applied.

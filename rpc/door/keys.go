@@ -17,9 +17,9 @@ import (
 	"github.com/chordkv/chord/rpc/internal/client"
 )
 
-// Keys is the type through which the Redis and memcached frontends access the ring. Redis and memcached commands carry
-// no request ID, so a write that the client resends may be applied twice. Keys therefore does the retrying itself,
-// until the outcome of the operation is certain or the context ends.
+// The Keys type gives the Redis and memcached frontends access to the ring. Redis and memcached commands carry no
+// request ID, so a write that the client resends may be applied twice. So that clients need not resend writes, the
+// methods of Keys retry each operation until its outcome is certain or the context ends.
 //
 // All protocol frontends of a server should share one Keys, so that concurrent updates to a key are serialized even if
 // they arrive through different frontends.

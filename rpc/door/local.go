@@ -19,8 +19,8 @@ type Local interface {
 }
 
 // LargeValue is the size in bytes at which a value is considered too large to batch. An operation with a value of at
-// least this size goes directly to [Local.Do]. Batching would not make such an operation cheaper. In addition, the
-// server must count the value against its memory limit until the write has finished.
+// least this size goes directly to [Local.Do]. Batching would not make such an operation cheaper. Calling Local.Do also
+// lets the server count the value against its memory limit until the write has finished.
 const LargeValue = 16 << 10
 
 // NewLocalKeys returns a Keys that batches the operations of all connections and passes them to a server in the same

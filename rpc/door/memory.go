@@ -16,13 +16,14 @@ const defaultMemory = 256 << 20
 
 // Memory limits the memory that client connections use. It has three budgets, which are separate so that connections
 // cannot deadlock:
-//   - Large commands. A command uses this budget from when its length is known until it has been executed. When the
-//     budget is exhausted, connections wait in a queue.
-//   - Reads. This budget covers the values and pages that commands read, scripts, and large replies until they are
-//     written. When the budget is exhausted, a command waits until its deadline. A command that would need more than
-//     five eighths of the budget is refused.
-//   - The backlog of replies that clients have not read yet. A connection stops executing commands while it uses more
-//     than half of what the other connections have left free. A client that stops reading therefore blocks only itself.
+//   - Large commands. A command reserves memory as soon as its length is known, and releases the memory after it has
+//     been executed. When the budget is exhausted, connections wait in a queue.
+//   - Reads. This budget covers scripts, the data that commands read, and large replies that have not been sent yet.
+//     When the budget is exhausted, a command waits until its deadline. A command that would need more than five
+//     eighths of the budget is refused.
+//   - The backlog of replies that clients have not read yet. A connection may fill half of the space that other
+//     connections are not using. Above that limit, the connection stops executing commands. A client that stops reading
+//     therefore blocks only itself.
 type Memory struct {
 	most   int64
 	unread atomic.Int64
@@ -75,10 +76,10 @@ const (
 	freeKeys = 32
 )
 
-// AdmitKeys reserves memory for a command that has n keys, and waits until that memory is available in the budget for
-// reads (see [Memory]). The reservation is needed because the memory used to process one key can be a hundred times the
-// size of that key in the request. Pass the context that [Session.Serve] received. If AdmitKeys returns an error, the
-// session must reject the command.
+// AdmitKeys reserves memory for a command that has n keys. The memory comes from the budget for reads (see [Memory]).
+// If that budget is exhausted, AdmitKeys waits. The reservation is needed because the memory used to process one key
+// can be a hundred times the size of that key in the request. Pass the context that [Session.Serve] received. If
+// AdmitKeys returns an error, the session must reject the command.
 func AdmitKeys(ctx context.Context, n int) error {
 	if n <= freeKeys {
 		return nil

@@ -101,8 +101,8 @@ func (c *Command) Done(took time.Duration, failure Failure) {
 	}
 }
 
-// Lost counts a write that failed, or may have failed, without the client's knowledge. This happens when the client has
-// asked for no reply.
+// Lost increments the counter of unreported write failures. Call it when a write has failed or may have failed, but the
+// client cannot be told because it asked for no reply.
 func (m *Metrics) Lost() {
 	if m != nil {
 		m.lost.Inc()

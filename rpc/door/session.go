@@ -41,9 +41,9 @@ type Run struct {
 	// connection without executing any later commands.
 	Wait func(ctx context.Context) (reply []byte)
 
-	// OwnTimeout asks the Server for a new deadline. Some commands, such as FLUSHALL, have their own timeout, and can
-	// run past the deadline of the Serve call. The session sets OwnTimeout after a command has run past that deadline.
-	// Without a new deadline, the commands that follow would fail at once.
+	// OwnTimeout is set by the session if a command has run past the deadline of the Serve call. This can happen to
+	// commands that have their own timeout, such as FLUSHALL. The Server then sets a new deadline for the commands that
+	// follow, which would otherwise fail at once.
 	OwnTimeout bool
 
 	reads int // values that may be read; 0: maxReads

@@ -21,7 +21,8 @@ import (
 // The key keeps its TTL unless the write sets a new one. A TTL of node.Forever removes the expiry.
 //
 // If the key was modified concurrently, Update discards the returned write and calls the callback again. The callback
-// must therefore be safe to run more than once: each call must overwrite any side effects of the previous call.
+// must therefore be safe to run more than once. For example, if it saves a result in a variable, each call must
+// overwrite the result of the previous call.
 //
 // A large collection is stored in pages under separate keys, and a concurrent write can replace those pages while the
 // callback reads them. If the callback cannot read a page for this reason, it should return collection.ErrStale. Update
@@ -108,10 +109,11 @@ func (k *Keys) doConditional(ctx context.Context, op node.Op, pinned bool) (node
 // Staleness remembers the version that each collection had the last time one of its pages was missing.
 type Staleness []node.Version
 
-// Check decides whether a missing page, which is reported as collection.ErrStale, has been lost or merely replaced.
-// Pass the error, followed by the result of reading each collection's key. Check compares their versions with the
-// versions that it saw at the previous ErrStale. If no version has changed, no write can have replaced the missing
-// page, so Check returns node.ErrCorrupt. In all other cases, Check returns err unchanged.
+// Check decides whether a missing page of a large collection has been lost or merely replaced. Reading a missing page
+// fails with collection.ErrStale. Pass that error, followed by the result of reading each collection's key. Check
+// compares the versions in those results with the versions from the last time it was called with ErrStale. If no
+// version has changed, no write can have replaced the missing page, so Check returns node.ErrCorrupt. In all other
+// cases, Check returns err unchanged.
 func (s *Staleness) Check(err error, old ...node.Result) error {
 	if !errors.Is(err, collection.ErrStale) {
 		return err

@@ -7,6 +7,6 @@
 // sender and the receiver report the mismatch.
 //
 // Gossip is only a hint: a member does not prove its identity, and a live server can be reported as dead. Package node
-// verifies a report before acting on it. This package knows nothing about the ring or about how a server discovers the
-// first members to contact.
+// verifies a report before acting on it. This package knows nothing about the ring. It also does not discover the first
+// members to contact; the caller supplies their addresses.
 package gossip

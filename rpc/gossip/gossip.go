@@ -29,8 +29,8 @@ type Config struct {
 	ProbeInterval time.Duration
 	// ProbeTimeout is how long to wait for a direct probe before asking other members to probe indirectly.
 	ProbeTimeout time.Duration
-	// Suspicion is the multiplier for the suspicion timeout. When a member is suspected of having failed, it has this
-	// much time to prove that it is alive. The timeout is Suspicion × log10(members) probe intervals.
+	// Suspicion is the multiplier for the suspicion timeout. A member that is suspected of having failed must prove
+	// within that timeout that it is alive. The timeout is Suspicion × log10(members) probe intervals.
 	//
 	// If Suspicion is 3 or more, the timeout is initially six times as long. It drops to the normal length once a
 	// second member confirms the suspicion.
@@ -48,9 +48,9 @@ type Config struct {
 	Linger time.Duration
 }
 
-// DefaultPace is the default probe interval. It suits networks with round-trip times under half a second. The servers'
-// clocks need not be synchronized. At this interval, all servers in a ring of 20 learn of a failure within several
-// seconds.
+// DefaultPace is the default probe interval. It suits networks with round-trip times under half a second. At this
+// interval, all servers in a 20-server ring learn of a failure within several seconds. Failure detection does not
+// require synchronized clocks.
 //
 // The default suspicion timeout is shorter than memberlist's, because wrongly suspecting a server costs only a few
 // RPCs.
@@ -67,13 +67,13 @@ func DefaultConfig() Config { return PacedConfig(DefaultPace) }
 // PacedConfig returns a Config with the given probe interval, and with the other intervals scaled to match. The times
 // to detect a failure, to spread an update and to exchange full state are all proportional to the probe interval.
 //
-// The Retransmit setting controls how many times an update is resent. It is lower for longer probe intervals, which
-// makes an update more likely to miss a member:
-//   - Below 2 seconds, Retransmit is 4, as memberlist suggests.
-//   - From 2 seconds, Retransmit is 2. An update misses about 1 in 3,000 members in a cluster of 1,000, and 1 in 50 in
-//     a cluster of 20.
-//   - From 20 seconds, Retransmit is 1. This range is meant for large clusters. An update misses about 1 in 50 members
-//     in a cluster of 1,000, and 1 in 17 in a cluster of a few hundred.
+// The Retransmit setting controls how many times an update is resent. PacedConfig lowers Retransmit for longer probe
+// intervals, so an update is more likely to miss a member:
+//   - For intervals below 2 seconds, Retransmit is 4, as memberlist suggests.
+//   - For intervals from 2 up to 20 seconds, Retransmit is 2. An update misses about 1 in 3,000 members in a cluster of
+//     1,000, and 1 in 50 in a cluster of 20.
+//   - For intervals of 20 seconds or more, Retransmit is 1. This range is meant for large clusters. An update misses
+//     about 1 in 50 members in a cluster of 1,000, and 1 in 17 in a cluster of a few hundred.
 //
 // A member that misses an update catches up in the next full state exchange.
 func PacedConfig(pace time.Duration) Config {
@@ -135,8 +135,8 @@ type Events struct {
 	Alive func(ctx context.Context, m Member)
 	// Dead is called when a member has stopped responding.
 	Dead func(ctx context.Context, m Member)
-	// Left is called when a member announces its shutdown. In the argument, the field Member.Stops is always true. If
-	// the member has left the ring permanently, the field Member.Left is true as well.
+	// Left is called when a member announces its shutdown. The callback always receives a Member whose Stops field is
+	// true. If the member has left the ring permanently, its Left field is true as well.
 	Left func(ctx context.Context, m Member)
 	// Probed is called when a member responds to a probe. It receives the round-trip time and the member's network
 	// coordinate, which is used to estimate latencies between servers. The coordinate is zero if the member did not send
@@ -270,8 +270,9 @@ func (g *Gossip) Members() []Member { return g.watch.members() }
 // Counts returns the counters of membership events.
 func (g *Gossip) Counts() *Counts { return &g.watch.counts }
 
-// HealthScore returns this server's estimate of its own health. The score is 0 while its probes succeed in time, and 1
-// while the server itself appears to be slow. While the score is 1, the server doubles its probe timeout.
+// HealthScore returns this server's estimate of its own health. The score is 0 if the server's probes of other members
+// succeed in time, and 1 if the server itself appears to be slow. As long as the score is 1, the server doubles its
+// probe timeout.
 func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 
 // Leave announces that the server is shutting down, so that other members do not report it as failed. Pass true as the
@@ -280,9 +281,9 @@ func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 // Leave sends a shutdown notice directly to every member. It sends the notice three times, because packets can be lost.
 // Leave returns within the given timeout. It returns an error if a notice could not be sent.
 //
-// Leave also announces the shutdown through memberlist's gossip. This announcement reaches servers whose release
-// predates the direct notice. The announcement also lets other members find this server if it quickly restarts at a new
-// address.
+// Leave also announces the shutdown through memberlist's gossip. This announcement reaches servers that run an older
+// release and do not understand the direct notice. The announcement also lets other members find this server if it
+// quickly restarts at a new address.
 func (g *Gossip) Leave(permanent bool, timeout time.Duration) error {
 	self := g.self
 	self.Stops, self.Left = true, permanent

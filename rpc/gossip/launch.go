@@ -50,8 +50,9 @@ var (
 	nameOfSetting = regexp.MustCompile(`^CHORDD_[A-Z_]+=`)
 )
 
-// Command returns a shell command that restarts the server, or "" if the Launch is empty or invalid. The second result
-// is either 0 or the process ID of the old server. That process must exit before the command is run.
+// Command returns a shell command that restarts the server, or "" if the Launch is empty or invalid. If the server was
+// started directly, rather than by systemd or Kubernetes, the second result is its process ID. That process must exit
+// before the command is run. In all other cases, the second result is 0.
 func (l Launch) Command() (command string, pid int) {
 	parts := strings.Split(string(l), betweenParts)
 	if !utf8.ValidString(string(l)) || strings.ContainsFunc(strings.Join(parts, ""), func(r rune) bool { return !unicode.IsPrint(r) }) {
