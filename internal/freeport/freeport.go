@@ -15,10 +15,9 @@ const (
 )
 
 var (
-	mu    sync.Mutex
-	guard net.Listener // listens on the block's first port until the binary exits, which reserves the block
-	base  int          // the block's first port
-	taken [blockSize]bool
+	mu     sync.Mutex
+	guards []net.Listener // each listens on a block's first port until the binary exits, which reserves the block
+	taken  = make(map[int]bool)
 )
 
 // Take returns a loopback address with a free port. The next port, which chordd uses for gossip, is also free. Both
@@ -27,30 +26,29 @@ func Take(t testing.TB) string {
 	t.Helper()
 	mu.Lock()
 	defer mu.Unlock()
-	if guard == nil && !takeBlock() {
-		t.Fatal("no free ports")
-	}
-	for i := 2; i < blockSize; i += 2 {
-		if !taken[i] && free(base+i) && free(base+i+1) {
-			taken[i] = true
-			t.Cleanup(func() {
-				mu.Lock()
-				defer mu.Unlock()
-				taken[i] = false
-			})
-			return address(base + i)
+	for i := 0; i < len(guards) || takeBlock(); i++ {
+		base := guards[i].Addr().(*net.TCPAddr).Port
+		for port := base + 2; port < base+blockSize; port += 2 {
+			if !taken[port] && free(port) && free(port+1) {
+				taken[port] = true
+				t.Cleanup(func() {
+					mu.Lock()
+					defer mu.Unlock()
+					delete(taken, port)
+				})
+				return address(port)
+			}
 		}
 	}
-	t.Fatalf("no free port from %d to %d", base, base+blockSize-1)
+	t.Fatal("no free ports")
 	return ""
 }
 
-// takeBlock reserves a block that no other test binary is using. The caller must hold mu.
+// takeBlock reserves another block that no test binary is using. The caller must hold mu.
 func takeBlock() bool {
 	for _, b := range rand.Perm(blocks) {
-		port := lowest + b*blockSize
-		if l, err := net.Listen("tcp", address(port)); err == nil {
-			guard, base = l, port
+		if l, err := net.Listen("tcp", address(lowest+b*blockSize)); err == nil {
+			guards = append(guards, l)
 			return true
 		}
 	}

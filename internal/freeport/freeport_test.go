@@ -12,7 +12,7 @@ func TestAddressesBelongToTheirTest(t *testing.T) {
 	for range 3 {
 		t.Run("", func(t *testing.T) {
 			had := make(map[string]bool)
-			for range 40 {
+			for range 120 { // more than one block holds
 				addr := freeport.Take(t)
 				if had[addr] {
 					t.Fatalf("%s was given twice", addr)
