@@ -51,7 +51,7 @@ func TestProtocols(t *testing.T) {
 			}
 			id := make([]byte, 20)
 			_, err = calls.Route(t.Context(), &chordv1.RouteRequest{Node: id, Id: id, Newest: test.hello.GetNewest()})
-			if refused := test.rule == ring.BySlot && test.hello.GetNewest() == 0; refused != (err != nil) || refused && !strings.Contains(err.Error(), "it can read and write") {
+			if refused := test.rule == ring.BySlot && test.hello.GetNewest() == 0; refused != (err != nil) || refused && !strings.Contains(err.Error(), "can read and write") {
 				t.Errorf("looking for the way: %v", err)
 			}
 		})
