@@ -35,13 +35,13 @@ If the only argument is "-", keys are read from standard input, one per line, an
 literally. To read the keys from the output of "chord export" instead, add --format json or
 --format tsv.
 ` + batchLong + `
-If a key does not exist, it is left out of the output, and the exit code is 3 unless another error
-occurred.
+If a key does not exist, the exit code is 3, unless another error occurred. The default output omits
+missing keys.
 
-With -o json, the output has one JSON object per key, with the fields "key", "found", "value",
-"version" and "acks" (the number of replicas that responded). If the key has a TTL, the object also
-has an "expires" field. If the read failed, the fields are "key" and "error". A key or value that is
-not valid UTF-8 appears as key_base64 or value_base64.`,
+With -o json, every key gets one JSON object, even a missing key. The fields are "key", "found",
+"value", "version" and "acks" (the number of replicas that responded). If the key has a TTL, the
+object also has an "expires" field. If the read failed, the fields are "key" and "error". A key or
+value that is not valid UTF-8 appears as key_base64 or value_base64.`,
 		Example: `  chord mget hello photo
   chord mget -o json hello photo
   cut -f1 pairs.tsv | chord mget -`,

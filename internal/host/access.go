@@ -67,7 +67,7 @@ func (e *encryption) open(ctx context.Context) error {
 		kept.Secrets = nil // so that the disk with the data has none
 	}
 	if err := e.data.keep(access.FileName, kept.Encode()); err != nil {
-		return fmt.Errorf("save the ring's secrets: %w", err)
+		return fmt.Errorf("cannot save the ring's secrets: %w", err)
 	}
 	e.keys, e.kept = keys, kept
 	return nil

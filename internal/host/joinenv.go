@@ -52,7 +52,7 @@ func (m *member) SetCluster(id rpc.ClusterID, others []string) error {
 	if m.data.dir != nil {
 		if len(m.data.peers()) == 0 {
 			if err := m.writePeers(others[:min(len(others), maxInitialPeers)]); err != nil {
-				return fmt.Errorf("save the peer addresses: %w", err)
+				return fmt.Errorf("cannot save the peer addresses: %w", err)
 			}
 		}
 		var err error
@@ -62,7 +62,7 @@ func (m *member) SetCluster(id rpc.ClusterID, others []string) error {
 			err = m.data.dir.SetRing(id, m.core.Placement())
 		}
 		if err != nil {
-			return fmt.Errorf("save the cluster ID: %w", err)
+			return fmt.Errorf("cannot save the cluster ID: %w", err)
 		}
 	}
 	m.local.SetCluster(id)

@@ -92,7 +92,7 @@ func (p *Pebble) expireEntry(c *change, entry []byte) error {
 		p.exclude(damageAt(diskKey))
 	case errors.Is(err, pebble.ErrNotFound):
 	case err != nil:
-		return fmt.Errorf("read the record at %v: %w", placeIn(diskKey), err)
+		return fmt.Errorf("cannot read the record at %v: %w", placeIn(diskKey), err)
 	case bytes.Equal(headOf(&r).entryKey(diskKey), entry):
 		gone := expired(r)
 		return errors.Join(put(c.batch, diskKey, &gone), c.index(diskKey, headOf(&r), headOf(&gone)))

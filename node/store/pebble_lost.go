@@ -59,7 +59,7 @@ func (p *Pebble) openLost() error {
 	err := p.eachMeta(lostKey, []byte{metaSpace, lostKey[1] + 1}, func(key, _ []byte) error {
 		key = bytes.TrimPrefix(key, lostKey)
 		if len(key) != 2*len(ring.ID{}) {
-			return fmt.Errorf("%w: an entry in the list of key ranges that await repair has the invalid size %d", kv.ErrCorrupt, len(key))
+			return fmt.Errorf("%w: the stored list of key ranges to repair has an entry of %d bytes instead of %d", kv.ErrCorrupt, len(key), 2*len(ring.ID{}))
 		}
 		spans = append(spans, span{ring.ID(key[:len(ring.ID{})]), ring.ID(key[len(ring.ID{}):])})
 		return nil

@@ -46,7 +46,7 @@ func (p *Pebble) salvage(d damage) error {
 	found, kept, err := p.cutOut(d)
 	if err != nil {
 		p.salvageAfter = time.Now().Add(salvageRest)
-		return fmt.Errorf("remove a corrupt block: %w", err)
+		return fmt.Errorf("cannot remove a corrupt block: %w", err)
 	}
 	if found == nil {
 		return nil

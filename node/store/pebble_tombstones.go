@@ -207,7 +207,7 @@ func (p *Pebble) buildIndex() error {
 		err = b.Commit(pebble.NoSync)
 	}
 	if err = errors.Join(err, b.Close()); err != nil {
-		return fmt.Errorf("build the index of tombstones and expiry times: %w", err)
+		return fmt.Errorf("cannot build the index of tombstones and expiry times: %w", err)
 	}
 	p.deleted.Store(found.tombstones)
 	p.deletedBytes.Store(found.tombstoneBytes)

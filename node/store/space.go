@@ -76,7 +76,7 @@ func (s *space) opened() error {
 	defer s.mu.Unlock()
 	if s.held > s.ballast {
 		if err := s.deflate(); err != nil {
-			return fmt.Errorf("shrink the ballast file: %w", err)
+			return fmt.Errorf("cannot shrink the ballast file, which reserves disk space for emergencies: %w", err)
 		}
 	}
 	s.look()

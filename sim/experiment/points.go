@@ -106,7 +106,7 @@ func keptPoint[T any](s *pointStore, name string) (*T, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("read a finished point: %w", err)
+		return nil, fmt.Errorf("cannot read a finished point: %w", err)
 	}
 	result := new(T)
 	if json.Unmarshal(data, result) != nil {
@@ -121,10 +121,10 @@ func (s *pointStore) save(name string, result any) error {
 	}
 	data, err := json.Marshal(result)
 	if err != nil {
-		return fmt.Errorf("save a finished point: %w", err)
+		return fmt.Errorf("cannot save a finished point: %w", err)
 	}
 	if err := outfile.WriteFile(filepath.Join(s.dir, name), append(data, '\n')); err != nil {
-		return fmt.Errorf("save a finished point: %w", err)
+		return fmt.Errorf("cannot save a finished point: %w", err)
 	}
 	return nil
 }

@@ -132,7 +132,7 @@ func (c *Clock) cover(t uint64) error {
 
 func (c *Clock) notedUpTo(t uint64) error {
 	if err := c.Note(time.UnixMilli(int64(t >> 16))); err != nil {
-		return fmt.Errorf("save the clock's state before assigning a timestamp to a write: %w", err)
+		return fmt.Errorf("cannot save the clock's state before assigning a timestamp to a write: %w", err)
 	}
 	Raise(&c.Noted, t)
 	return nil

@@ -145,7 +145,7 @@ func (o *Owner) clear(ctx context.Context, arc ring.Arc, ballot kv.Ballot) error
 			o.Events.Dropped(arc, n)
 		}
 		if err != nil || n == 0 {
-			return fmt.Errorf("delete the records of key range %v: %w", arc, cmp.Or(err, kv.ErrStore))
+			return fmt.Errorf("cannot delete the records of key range %v: %w", arc, cmp.Or(err, kv.ErrStore))
 		}
 	}
 	return ctx.Err()

@@ -86,7 +86,7 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 		}
 		rec, ok, err := r.Store.GetAt(at, wants[i].Key)
 		if err != nil {
-			return nil, fmt.Errorf("read the record at %v: %w", at, err)
+			return nil, fmt.Errorf("cannot read the record at %v: %w", at, err)
 		}
 		if ok {
 			f.Version = rec.Version

@@ -61,7 +61,7 @@ func (r *Replica) Init(e *env.Env, name ring.ID, s kv.Store) error {
 	}
 	kept, err := s.Deeds()
 	if err != nil {
-		return fmt.Errorf("load the election state: %w", err)
+		return fmt.Errorf("cannot load the election state: %w", err)
 	}
 	r.Promises.Load(kept)
 	r.Promises.earlier = r.Promises.Highest.Load()
