@@ -22,8 +22,8 @@ func (c Contact) By(theirs, ours time.Time) Contact {
 	return Contact{c.Since.Add(ahead), c.Until.Add(ahead), c.Lasts}
 }
 
-// Misses always returns 0, and is kept only for compatibility. A server never misses writes permanently, because repair
-// delivers them when the server returns.
+// Misses always returns 0, and is kept only for compatibility. Callers no longer need to know for how long a server
+// missed writes, because repair delivers those writes once the server is reachable again.
 func (c Contact) Misses(Contact) time.Duration { return 0 }
 
 // Standing holds the numbers of servers that one server considers alive and dead. The type remains for compatibility

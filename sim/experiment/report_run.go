@@ -60,8 +60,8 @@ func MetricsOf(res *sim.Result) []Metric {
 		{"lookups_right", "", "share of lookups that returned the correct owner", 5, float64(t.Lookups.Right) / lookups},
 		{"lookups_wrong", "", "share of lookups that returned a wrong node", 5, float64(t.Lookups.Wrong) / lookups},
 		{"lookups_failed", "", "share of lookups that returned no owner", 5, float64(t.Lookups.Failed) / lookups},
-		{"hops", "calls", "mean successful RPCs per lookup", 3, t.Lookups.Hops.Mean()},
-		{"timeouts", "calls", "mean unanswered RPCs per lookup", 3, t.Lookups.Timeouts.Mean()},
+		{"hops", "calls", "successful RPCs per lookup, mean", 3, t.Lookups.Hops.Mean()},
+		{"timeouts", "calls", "unanswered RPCs per lookup, mean", 3, t.Lookups.Timeouts.Mean()},
 	}
 	m = append(m, latencyMetrics("lookup", t.Lookups.Latency)...)
 	for _, op := range []struct {

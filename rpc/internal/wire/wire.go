@@ -178,7 +178,7 @@ func (Wire) Failure(answer error) (got error, size int, err error) {
 		return nil, 0, fmt.Errorf("the owner hint was decoded as %v from a gRPC status, but as %v from a batch response", hintOf(got), hintOf(inBatch))
 	}
 	if newerBallot(got) != newerBallot(inBatch) {
-		return nil, 0, fmt.Errorf("the newer ballot was decoded as %v from a gRPC status, but as %v from a batch response", newerBallot(got), newerBallot(inBatch))
+		return nil, 0, fmt.Errorf("the ballot in a SupersededError was decoded as %v from a gRPC status, but as %v from a batch response", newerBallot(got), newerBallot(inBatch))
 	}
 	if a, b := conditionOf(got), conditionOf(inBatch); a != b && (a == nil || b == nil || *a != *b) {
 		return nil, 0, fmt.Errorf("an error detail was decoded as %v from a gRPC status, but as %v from a batch response", a, b)
