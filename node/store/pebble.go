@@ -202,8 +202,9 @@ func (p *Pebble) usable() error {
 	return nil
 }
 
-// storeError wraps an error of Pebble or the file system.
+// storeError wraps an error of Pebble or the file system. what is the step that failed, such as "open DIR".
 func storeError(what string, err error) error {
+	what = "cannot " + what
 	switch {
 	case errors.Is(err, kv.ErrStore), errors.Is(err, kv.ErrStoreFull), errors.Is(err, kv.ErrCorrupt):
 		return fmt.Errorf("%s: %w", what, err)

@@ -67,7 +67,7 @@ func (p *Pebble) openPromises() error {
 // disown makes the promises those of somebody else.
 func (p *Pebble) disown() error {
 	if err := p.db.Set(birthKey, binary.BigEndian.AppendUint64(nil, 0), pebble.Sync); err != nil {
-		return storeError("discard the election state of a copied store", err)
+		return storeError("reset the election state of a data directory that was copied or restored", err)
 	}
 	p.promises.birth.Store(0)
 	return nil
@@ -140,8 +140,8 @@ func (p *Pebble) readPromises() error {
 // lost election state. Birth implements kv.Store.
 func (p *Pebble) Birth() uint64 { return p.promises.birth.Load() }
 
-// SetBirth initializes the store as a new replica: it durably stores the given generation ID and deletes all election
-// state. It implements kv.Store.
+// SetBirth initializes the store as a new replica: it deletes all election state, and durably stores birth. That number
+// distinguishes the new replica from earlier replicas on the same server. SetBirth implements kv.Store.
 func (p *Pebble) SetBirth(birth uint64) error {
 	if err := p.usable(); err != nil {
 		return err

@@ -177,7 +177,7 @@ func (p *Pebble) Digest(arcs []ring.Arc) ([]kv.Summary, error) {
 		}
 	}
 	if err = errors.Join(err, edges.close(), p.syncSeen()); err != nil {
-		return nil, storeError("digest", err)
+		return nil, storeError("compute the hash of a key range", err)
 	}
 	return sums, nil
 }

@@ -24,7 +24,7 @@ func (p *Pebble) scrub(ctx context.Context, take time.Duration) (r ScrubReport, 
 	for prefix := uint64(0); ; {
 		found, err := p.recount(prefix)
 		if err != nil {
-			return r, storeError("scrub", err)
+			return r, storeError("check the records for corruption", err)
 		}
 		r.Records += int64(found.sum.Count)
 		r.Corrupt += int64(found.corrupt)
