@@ -67,7 +67,8 @@ type Contact = kv.Contact
 // Deprecated: a server may be down for any length of time without becoming too stale to rejoin its ring.
 func Stale(Contact, []Contact, time.Duration) bool { return false }
 
-// Standing holds the numbers of servers that one server considers alive and dead.
+// Standing counts the servers that one server considers alive, and those that it considers dead.
 //
-// Deprecated: a key is writable whenever a majority of its replicas is available.
+// Deprecated: these counts do not affect which writes a server accepts. A key
+// is writable whenever a majority of its replicas is available.
 type Standing = kv.Standing

@@ -26,8 +26,8 @@ func (c Contact) By(theirs, ours time.Time) Contact {
 // missed writes, because repair delivers those writes once the server is reachable again.
 func (c Contact) Misses(Contact) time.Duration { return 0 }
 
-// Standing holds the numbers of servers that one server considers alive and dead. The type remains for compatibility
-// and has no effect. A key is writable whenever a majority of its replicas is available.
+// Standing counts the servers that one server considers alive, and those that it considers dead. The type remains only
+// for compatibility: the counts do not affect which writes a server accepts.
 type Standing struct {
 	Alive    int
 	Dead     int

@@ -43,7 +43,8 @@ func (t *Table) Rows() []Row {
 	return nil
 }
 
-// Find returns the word of the peer with the given hash, or zero if the peer is not in the table.
+// Find returns the 64-bit entry of the peer with the given hash, or zero if the peer is not in the table. The entry
+// holds the 24-bit hash, followed by 40 bits of data.
 func (t *Table) Find(hash uint64) uint64 {
 	table := t.rows.Load()
 	if table == nil {
