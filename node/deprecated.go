@@ -69,6 +69,6 @@ func Stale(Contact, []Contact, time.Duration) bool { return false }
 
 // Standing counts the servers that one server considers alive, and those that it considers dead.
 //
-// Deprecated: these counts do not affect which writes a server accepts. A key
-// is writable whenever a majority of its replicas is available.
+// Deprecated: these counts do not affect which writes a server accepts. A key is writable whenever a majority of its
+// replicas is available.
 type Standing = kv.Standing

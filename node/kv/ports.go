@@ -182,10 +182,10 @@ type Store interface {
 	// Apply durably stores each record that is newer than the stored record for its key. For each record, Apply returns
 	// the version that the key has afterward. A call may contain several records for one key.
 	Apply(records []Record) ([]Version, error)
-	// Replace performs a durable compare-and-swap for each record. It stores records[i] only if the key's current version
-	// is stored[i]. A zero version means that the key must have no record. The result reports which records were stored.
-	// Records are processed in order, so a record may replace an earlier record from the same call.
-	Replace(records []Record, stored []Version) ([]bool, error)
+	// Replace performs a durable compare-and-swap for each record. It writes records[i] only if the key's current version
+	// equals expected[i]. If expected[i] is zero, the key must have no record. The result reports which records were
+	// written. Records are processed in order, so a record may replace an earlier record from the same call.
+	Replace(records []Record, expected []Version) ([]bool, error)
 	// Drop removes the records that the entries identify, and returns the number removed. It skips a record whose version
 	// no longer matches the entry.
 	Drop(entries []Entry) (int, error)

@@ -162,8 +162,8 @@ func (p *Pebble) List(arc ring.Arc, from kv.Cursor, limit int) ([]kv.Entry, erro
 	return entries, nil
 }
 
-// Digest implements kv.Store. It takes most of each digest from the hash tree. It reads and verifies records only for
-// the two leaves of the tree that contain the ends of each key range.
+// Digest implements kv.Store. It summarizes each key range by combining hashes from the hash tree. A range may cover
+// only part of its first and last leaves, so Digest reads and verifies the records of those two leaves.
 func (p *Pebble) Digest(arcs []ring.Arc) ([]kv.Summary, error) {
 	if err := p.usable(); err != nil {
 		return nil, err
