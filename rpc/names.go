@@ -75,7 +75,7 @@ type ClientConfig = client.ClientConfig
 // ErrRetryBudget means that an operation was not retried because too many of the client's operations were failing.
 var ErrRetryBudget = client.ErrRetryBudget
 
-// The type Here is an in-process connection from a [Client] to a server in the same program. The client passes
+// A Here is an in-process connection from a [Client] to a server in the same program. The client passes
 // operations directly to this local server, and RPCs to the server's address bypass the network. Whenever the local
 // server is not ready, the client uses other servers.
 type Here = client.Here

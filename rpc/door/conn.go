@@ -84,7 +84,7 @@ func (c *conn) serve() {
 		}
 	}()
 	defer func() { c.drop(len(c.waiting())) }()
-	defer c.account.Settle(0) // after a panic
+	defer func() { c.account.Settle(0) }() // after a panic
 	c.session = c.server.cfg.Open(c)
 	defer c.session.Close()
 	for {

@@ -22,7 +22,7 @@ func TestLargeReadsUseTheBudget(t *testing.T) {
 			conn, _ := net.Pipe()
 			s, account := d.Session(conn), pool.NewAccount()
 			defer s.Close()
-			defer account.Settle(0)
+			defer func() { account.Settle(0) }()
 			var r door.Run
 			s.Serve(account.Context(), []byte(request+"\r\n"), &r)
 			return string(r.Out)
