@@ -60,7 +60,7 @@ func TestDamagedLog(t *testing.T) {
 	cfg := inMemory()
 	cfg.Store, cfg.Data = StorePebble, killed
 	err = Run(t.Context(), t.Context(), cfg, Options{})
-	if err == nil || !strings.Contains(err.Error(), "move "+filepath.Join(killed, "records")+" aside") {
+	if err == nil || !strings.Contains(err.Error(), "move the directory "+filepath.Join(killed, "records")) {
 		t.Errorf("got %v", err)
 	}
 }
