@@ -161,7 +161,12 @@ func linearizable(t *testing.T, scenario string) {
 		}
 	}
 	t.Log(ends)
-	for _, end := range []string{"incr done", "incr unknown", "cas done", "cas failed", "cas unknown", "put done", "get done", "delete done", "key", "count", "moved"} {
+	want := []string{"incr done", "cas done", "cas failed", "cas unknown", "put done", "get done", "delete done", "key", "count", "moved"}
+	// After a crash or a pause, the retry of an increment learns its outcome from the next owner.
+	if strings.Contains(scenario, "kind: partition") {
+		want = append(want, "incr unknown")
+	}
+	for _, end := range want {
 		if ends[end] == 0 {
 			t.Errorf("no %q: the histories say nothing about it", end)
 		}
