@@ -52,7 +52,12 @@ type secureRing struct {
 }
 
 func newSecureRing(t *testing.T, processes int) *secureRing {
-	r := &secureRing{t: t, proc: &stub{do: new(oneKey).do}}
+	return secureRingOf(t, processes, &stub{do: new(oneKey).do})
+}
+
+// secureRingOf is newSecureRing for a stub that the test prepares before the servers start.
+func secureRingOf(t *testing.T, processes int, proc *stub) *secureRing {
+	r := &secureRing{t: t, proc: proc}
 	for i := range processes {
 		r.ports = append(r.ports, &pipes{conns: make(chan net.Conn), ended: make(chan struct{})})
 		r.guards = append(r.guards, access.NewGuard(certificates(ringKeys, byte(i+1))))
@@ -180,8 +185,9 @@ func TestRevoke(t *testing.T) {
 // TestRevokedWhileAway: a process that has come back refuses who was revoked meanwhile as soon as it can know.
 func TestRevokedWhileAway(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		r := newSecureRing(t, 2)
-		r.proc.notReady.Store(true)
+		proc := &stub{do: new(oneKey).do}
+		proc.notReady.Store(true) // from the start: a server that has read the list once polls it far less often
+		r := secureRingOf(t, 2, proc)
 		time.Sleep(time.Hour)
 		token := tokenFor(t, everything, 0)
 		list, err := json.Marshal([]access.Revocation{{Name: "client:web", Before: time.Now()}})
