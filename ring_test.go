@@ -19,11 +19,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
-	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord"
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/internal/leaktest"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
@@ -107,7 +107,7 @@ func TestLeaveDuringStart(t *testing.T) {
 // A ring that three processes in one program have, on disk, leaves nothing when they are closed, and is back with all
 // that it had when they are started again.
 func TestCloseAndStartAgain(t *testing.T) {
-	leaks := goleak.IgnoreCurrent()
+	checkLeaks := leaktest.Start(t)
 	metrics := prometheus.NewRegistry()
 	cfgs := make([]chord.Config, 3)
 	var addrs []string
@@ -149,7 +149,7 @@ func TestCloseAndStartAgain(t *testing.T) {
 	if families, err := metrics.Gather(); err != nil || len(families) != 0 {
 		t.Errorf("%d families of metrics are left, %v", len(families), err)
 	}
-	goleak.VerifyNone(t, leaks)
+	checkLeaks()
 }
 
 // cancelOnRetry is a log that calls the function once the server reports why it is still waiting for its ring.
@@ -171,7 +171,7 @@ func TestFailedStart(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	leaks := goleak.IgnoreCurrent()
+	checkLeaks := leaktest.Start(t)
 	for _, test := range []struct {
 		name string
 		cfg  chord.Config
@@ -211,7 +211,7 @@ func TestFailedStart(t *testing.T) {
 			}
 		})
 	}
-	goleak.VerifyNone(t, leaks)
+	checkLeaks()
 }
 
 // The port after that of Listen is for gossip only if nothing else is to have it.

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
@@ -23,6 +22,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/chordkv/chord/internal/leaktest"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -206,7 +206,7 @@ func TestWrongCluster(t *testing.T) {
 // TestGarbageOnThePort: whatever arrives, the server goes on serving.
 func TestGarbageOnThePort(t *testing.T) {
 	var log bytes.Buffer
-	ignore := goleak.IgnoreCurrent()
+	checkLeaks := leaktest.Start(t)
 	s := serve(t, &stub{}, rpc.ServerOptions{Logger: zerolog.New(&log)})
 	preface := "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 	random := make([]byte, 1<<16)
@@ -253,7 +253,7 @@ func TestGarbageOnThePort(t *testing.T) {
 	}
 	peers.Close()
 	s.Stop()
-	goleak.VerifyNone(t, ignore)
+	checkLeaks()
 	if log.Len() > 0 {
 		t.Errorf("the server logged %s", &log)
 	}

@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"github.com/rs/zerolog"
-	"go.uber.org/goleak"
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
+	"github.com/chordkv/chord/internal/leaktest"
 	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
@@ -51,7 +51,7 @@ func startDevForTest(t *testing.T, flags ...string) host.Ring {
 }
 
 func TestDev(t *testing.T) {
-	leaks := goleak.IgnoreCurrent()
+	checkLeaks := leaktest.Start(t)
 	t.Run("ring", func(t *testing.T) {
 		d := startDevForTest(t)
 		if len(d) != 5 {
@@ -76,7 +76,7 @@ func TestDev(t *testing.T) {
 		}
 		http.DefaultClient.CloseIdleConnections()
 	})
-	goleak.VerifyNone(t, leaks)
+	checkLeaks()
 }
 
 // What --dev prints can be typed.

@@ -18,18 +18,13 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/rs/zerolog"
-	"go.uber.org/goleak"
 
+	"github.com/chordkv/chord/internal/leaktest"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
 
-// TestMain lets nothing of a member outlive it but the probe that memberlist was waiting for when it was shut down:
-// nothing calls that off, it ends by itself after at most eight probe intervals.
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"),
-		goleak.IgnoreTopFunction("github.com/hashicorp/memberlist.(*Memberlist).handleIndirectPing.func2")) // both end with the time-out of a probe
-}
+func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // patience is how long a condition may take before a test gives up on it.
 const patience = 20 * time.Second
