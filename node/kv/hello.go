@@ -74,6 +74,8 @@ type Hello struct {
 	// A large collection stores its elements under other keys, called pages. The pages normally have the same {hash
 	// tag} as the collection's key. If the collection's key has no usable tag, the pages get a substitute tag instead.
 	SubstituteTags bool
+	// Programs is true if the sender executes an OpProgram and stores Record.Receipts. It is false for older releases.
+	Programs bool
 }
 
 // OfOldRing reports whether the server belongs to a ring or holds data from an earlier ring.

@@ -22,10 +22,11 @@ const (
 	OpManifest                  // stores the manifest of a large value; see Record.Manifest
 	OpTouch                     // changes the expiry of an existing key
 	OpTxn                       // changes several keys atomically; see Txn
+	OpProgram                   // runs Op.Value at the owner of the key; see Runner
 )
 
 func (k Kind) String() string {
-	names := [...]string{"invalid", "get", "put", "delete", "increment", "append", "prepend", "put manifest", "touch", "change together"}
+	names := [...]string{"invalid", "get", "put", "delete", "increment", "append", "prepend", "put manifest", "touch", "change together", "program"}
 	if int(k) >= len(names) {
 		return names[0]
 	}
@@ -133,6 +134,10 @@ type Op struct {
 	TTL time.Duration
 	// Expires makes the written value expire at an absolute time, in Unix milliseconds. See TTL.
 	Expires int64
+
+	// Floor is, for a program, the lowest number among the sender's unanswered programs on this hash tag; see Sender. It
+	// is 0 if the program only reads. Such a program gets no receipt, and fails if it tries to write.
+	Floor uint64
 }
 
 // Reads reports whether the operation is read-only.
@@ -146,7 +151,7 @@ type Result struct {
 	// Found reports whether the key exists. After a write, it reports whether the key existed before the write, as far
 	// as the key's owner knew.
 	Found  bool
-	Value  []byte // for get, the value; omitted if Op.Bare is set
+	Value  []byte // for get, the value, unless Op.Bare is set; for a program, the reply
 	Number int64  // for increment, the new value; for append and prepend, the new length in bytes
 	// Version is the version that a get has read, or the new version that a write has created. If a get finds that the
 	// key was deleted, Version is the version of the key's tombstone.

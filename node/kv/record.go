@@ -61,11 +61,12 @@ type Record struct {
 	Tombstone bool // the write was a delete
 	// Expires is the time at which the value expires, in Unix milliseconds, or 0 if the value never expires. The tombstone
 	// of an expired value keeps this time.
-	Expires int64
-	Request RequestID // the request that wrote this version
-	History History   // outcomes of recent writes, if the key has had a conditional write
-	Flags   uint64    // opaque flags from the put
-	Form    Form      // the value's data type
+	Expires  int64
+	Request  RequestID // the request that wrote this version
+	History  History   // outcomes of recent writes, if the key has had a conditional write
+	Receipts Receipts  // replies to recent programs; see OpProgram
+	Flags    uint64    // opaque flags from the put
+	Form     Form      // the value's data type
 	// Manifest is true if Value lists the blocks of a large value. Only OpManifest sets this field. It is never inferred
 	// from the contents of Value.
 	Manifest bool
@@ -85,7 +86,7 @@ func (r Record) ID() ring.ID {
 func (r *Record) Entry() Entry { return Entry{Place: r.Place, Key: r.Key, Version: r.Version} }
 
 // Size returns the record's size in bytes, as counted toward a batch's size limit.
-func (r Record) Size() int { return len(r.Key) + len(r.Value) + len(r.History) + 64 }
+func (r Record) Size() int { return len(r.Key) + len(r.Value) + len(r.History) + len(r.Receipts) + 64 }
 
 // Exists reports whether the record holds a value. It returns false for a tombstone and for the zero Record.
 func (r *Record) Exists() bool { return !r.Version.IsZero() && !r.Tombstone }

@@ -1,6 +1,8 @@
 package serve
 
 import (
+	"sync/atomic"
+
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/overlay"
 	"github.com/chordkv/chord/node/internal/owner"
@@ -22,6 +24,7 @@ type Server struct {
 	old         env.Lapsing // processes of earlier versions, which cannot confirm anything
 	modern      env.Lapsing // others
 	tags        tags
+	runner      atomic.Pointer[runner]
 	largeReads  largeReads
 	OnStoreFull func() // is called when the local store has no room
 }
