@@ -30,6 +30,11 @@ type Config struct {
 	// has no usable tag, the extra keys get a substitute tag; see node.Hello.SubstituteTags. If Upgrade is nil,
 	// substitute tags are never used.
 	Upgrade interface{ Complete() bool }
+
+	// Programs reports whether every server of the ring can run commands on the keys that it owns; see node.Runner. It
+	// must not block. If Programs is nil or reports false, this server runs commands itself and commits them by
+	// compare-and-set, which is slow when several servers change the same key.
+	Programs func() bool
 }
 
 // Door is the Redis frontend of one server. It holds the state that connections share, and is safe for concurrent use.
