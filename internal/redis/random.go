@@ -23,14 +23,15 @@ func sample(c *collection.Collection, count int64) (items, error) {
 	case count >= int64(n):
 		return c.All(), nil
 	case count > 0:
-		return c.Pick(draw(int(count), n)), nil
+		return c.Pick(draw(c.Random(), int(count), n)), nil
 	}
+	random := c.Random()
 	again := make([]int, 0, min(-count, maxSample/24))
 	for ; count < 0; count++ {
 		if len(again) == cap(again) {
 			return nil, ErrReplyTooLarge
 		}
-		again = append(again, rand.IntN(n))
+		again = append(again, random.IntN(n))
 	}
 	some, size := c.Pick(again), 0
 	for _, item := range some {
@@ -43,17 +44,17 @@ func sample(c *collection.Collection, count int64) (items, error) {
 }
 
 // draw returns count distinct random numbers below n, by Floyd's algorithm.
-func draw(count, n int) []int {
+func draw(random *rand.Rand, count, n int) []int {
 	drawn, is := make([]int, 0, count), make(map[int]bool, count)
 	for i := n - count; i < n; i++ {
-		at := rand.IntN(i + 1)
+		at := random.IntN(i + 1)
 		if is[at] {
 			at = i
 		}
 		is[at] = true
 		drawn = append(drawn, at)
 	}
-	rand.Shuffle(count, func(i, j int) { drawn[i], drawn[j] = drawn[j], drawn[i] })
+	random.Shuffle(count, func(i, j int) { drawn[i], drawn[j] = drawn[j], drawn[i] })
 	return drawn
 }
 

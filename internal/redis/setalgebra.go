@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"github.com/chordkv/chord/node"
 )
@@ -53,7 +54,7 @@ func (c *setOperation) take(set items) {
 	c.taken++
 }
 
-// result returns the members of the result, in no particular order.
+// result returns the members of the result in sorted order, which makes replies reproducible.
 func (c *setOperation) result() items {
 	var set items
 	for m, in := range c.members {
@@ -61,6 +62,7 @@ func (c *setOperation) result() items {
 			set = append(set, []byte(m))
 		}
 	}
+	slices.SortFunc(set, bytes.Compare)
 	return set
 }
 

@@ -82,7 +82,6 @@ func (v *Value) store(args [][]byte, sets []*Value) (count int, err error) {
 			joined.take(members)
 		}
 		members := joined.result()
-		slices.SortFunc(members, bytes.Compare)
 		v.replace(node.Set, members)
 		return len(members), nil
 	case "zrangestore":

@@ -207,6 +207,20 @@ func (v *Value) Write() (*node.Op, error) {
 	return op, nil
 }
 
+// Crowded reports whether v should be written before more commands run on it. See [collection.Collection.Crowded].
+func (v *Value) Crowded() bool { return v.elements != nil && v.elements.Crowded() }
+
+// WriteSize estimates the size of the value in the operation that [Value.Write] would return. It does no I/O.
+func (v *Value) WriteSize() int {
+	switch {
+	case !v.written:
+		return 0
+	case v.elements != nil:
+		return v.elements.ValueSize()
+	}
+	return len(v.bytes)
+}
+
 // HasCollection reports whether v holds an open collection. If it does not, Discard has nothing to do.
 func (v *Value) HasCollection() bool { return v.elements != nil }
 

@@ -190,12 +190,16 @@ func (c *Collection) grow(more [][]byte) {
 	if c.pages == nil && c.all.size+sizeOf(more) > c.sizes.Small {
 		c.enlarge()
 	}
+	if c.pages != nil {
+		c.pages.dirty += len(c.trees()) * sizeOf(more)
+	}
 }
 
 func (c *Collection) enlarge() {
 	c.paged()
 	c.pages.id = c.pages.newID()
 	c.pages.place()
+	c.pages.dirty = len(c.trees()) * c.all.size
 	if t := c.byName(); t.order != nil {
 		t.root.items = inOrder(c.all.root.items, t)
 	}

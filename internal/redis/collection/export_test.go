@@ -7,7 +7,7 @@ import (
 
 // SeedIDs makes page IDs a function of the seed until the test ends.
 func SeedIDs(t *testing.T, seed uint64) {
-	previous := randomID
-	randomID = rand.New(rand.NewPCG(seed, 0)).Uint64
-	t.Cleanup(func() { randomID = previous })
+	previous := systemRandom
+	systemRandom = rand.New(rand.NewPCG(seed, 0)).Uint64
+	t.Cleanup(func() { systemRandom = previous })
 }

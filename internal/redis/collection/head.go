@@ -2,6 +2,8 @@ package collection
 
 import (
 	"encoding/binary"
+	"maps"
+	"slices"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -34,7 +36,8 @@ func (p *pages) encode(trees []*tree) []byte {
 		head = appendItem(head, t.root.encodeIn(p.generation))
 	}
 	head = binary.AppendUvarint(head, uint64(len(p.kept)))
-	for id, k := range p.kept {
+	for _, id := range slices.Sorted(maps.Keys(p.kept)) {
+		k := p.kept[id]
 		head = binary.BigEndian.AppendUint64(head, id)
 		head = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(head, k.version.Time), k.version.Origin)
 		head = appendItem(head, k.body)

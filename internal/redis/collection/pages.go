@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -30,6 +29,7 @@ type Sizes struct {
 	Read  int // how much one command may read from pages
 
 	Upgrade Upgrade // nil if the ring may contain servers of earlier releases
+	Runtime Runtime // nil uses the system clock and unseeded random numbers
 }
 
 // SizesFor returns the limits for a ring whose values are limited to most bytes.
@@ -64,6 +64,7 @@ type pages struct {
 
 	after followUp
 
+	dirty int // about how many bytes of pages the update has modified
 	bytes int // that were read
 	err   error
 }
@@ -78,12 +79,9 @@ func newPages(key []byte, ring Ring, sizes Sizes) *pages {
 	return &pages{ring: ring, sizes: sizes, key: key, kept: make(map[uint64]kept), versions: make(map[uint64]node.Version), made: make(map[uint64]bool)}
 }
 
-// randomID is the source of page IDs. Tests replace it with a seeded one.
-var randomID = rand.Uint64
-
 // newID names a page that is made.
 func (p *pages) newID() uint64 {
-	id := randomID() &^ pairedBit
+	id := p.sizes.runtime().Uint64() &^ pairedBit
 	p.made[id] = true
 	return id
 }

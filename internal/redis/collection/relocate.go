@@ -1,8 +1,6 @@
 package collection
 
 import (
-	"time"
-
 	"github.com/chordkv/chord/node"
 )
 
@@ -38,7 +36,7 @@ type child struct {
 // relocate writes all modified pages below the roots. It works upward, because a parent contains the IDs of its
 // children, and a child's ID depends on whether its spare could be claimed.
 func (p *pages) relocate(trees []*tree) {
-	began := time.Now().Round(0) // the monotonic clock may stop while a machine is suspended
+	began := p.sizes.runtime().Now().Round(0) // the monotonic clock may stop while a machine is suspended
 	var levels [][]child
 	var visit func(parent *page)
 	visit = func(parent *page) {
@@ -72,7 +70,7 @@ func (p *pages) relocate(trees []*tree) {
 			p.moveToNewKeys(append(others, p.moveToSpares(paired)...))
 		}
 	}
-	if time.Since(began) > AbandonedAfter/2 {
+	if p.sizes.runtime().Now().Sub(began) > AbandonedAfter/2 {
 		p.fail(errTooSlow)
 	}
 }

@@ -12,11 +12,14 @@ import (
 // maxBatch is how many bytes of pages are written together.
 const maxBatch = 4 << 20
 
+// keptPages is how many pages a head may hold before an update writes back those that it has not modified.
+const keptPages = 4
+
 // save makes the value of a collection with these trees.
 func (p *pages) save(trees []*tree) ([]byte, error) {
 	p.stamp(trees)
 	changed, size := changedBelow(trees)
-	if size > p.sizes.Most/4 {
+	if size > p.maxChanged() {
 		p.relocate(trees)
 		changed, size = nil, 0
 	}
@@ -125,7 +128,7 @@ func (p *pages) writeBack(changed []*ref, size int) {
 			ids, size = append(ids, id), size+len(k.body)
 		}
 	}
-	if size <= 4*p.sizes.Page {
+	if size <= keptPages*p.sizes.Page {
 		return
 	}
 	slices.Sort(ids)

@@ -173,24 +173,21 @@ func (t *tree) warmIndexes(indexes []int) {
 // warm reads the leaves to which some ways lead, level by level, so that many take as long as one. next says below
 // which page a way goes on, and how.
 func warm[T any](t *tree, ways []T, next func(p *page, way T) (*ref, T)) {
-	at := map[*page][]T{t.root: ways}
+	ways, at := slices.Clone(ways), slices.Repeat([]*page{t.root}, len(ways))
+	to := make([]*ref, len(ways))
 	for level := t.root.level; level > 0; level-- {
-		to, closed := make(map[*ref][]T), []*ref(nil)
-		for p, ways := range at {
-			for _, way := range ways {
-				r, there := next(p, way)
-				if to[r] == nil && r.page == nil {
-					closed = append(closed, r)
-				}
-				to[r] = append(to[r], there)
+		var closed []*ref
+		seen := make(map[*ref]bool)
+		for i := range ways {
+			if to[i], ways[i] = next(at[i], ways[i]); to[i].page == nil && !seen[to[i]] {
+				closed, seen[to[i]] = append(closed, to[i]), true
 			}
 		}
 		if len(closed) > 0 && !t.read(closed) {
 			return
 		}
-		clear(at)
-		for r, ways := range to {
-			at[r.page] = ways
+		for i, r := range to {
+			at[i] = r.page
 		}
 	}
 }
@@ -204,7 +201,9 @@ func (t *tree) edit(way route, do func(leaf *page) (changed bool)) {
 // editBelow is edit for a page and those below. first and last say that none of its level is before or behind it.
 func (t *tree) editBelow(p *page, first, last bool, way route, do func(leaf *page) (changed bool)) {
 	if p.level == 0 {
-		p.changed = do(p) || p.changed
+		if do(p) {
+			t.touch(p)
+		}
 		return
 	}
 	i := way(p)
@@ -215,17 +214,18 @@ func (t *tree) editBelow(p *page, first, last bool, way route, do func(leaf *pag
 	}
 	first, last = first && i == 0, last && i == len(p.below)-1
 	t.editBelow(child, first, last, way, do)
-	if n := t.count(child); n != r.count {
-		r.count, p.changed = n, true
+	if !child.changed {
+		return
 	}
-	if r.count == 0 {
+	t.touch(p) // it holds the child's checksum
+	if r.count = t.count(child); r.count == 0 {
 		t.drop(r, child.level)
 		p.below = slices.Delete(p.below, i, i+1)
 		return
 	}
 	if pieces := t.split(child, first, last); len(pieces) > 1 {
 		pieces[0].id, pieces[0].least = r.id, r.least
-		p.below, p.changed = slices.Replace(p.below, i, i+1, pieces...), true
+		p.below = slices.Replace(p.below, i, i+1, pieces...)
 	}
 }
 
@@ -261,7 +261,7 @@ func (t *tree) cut(from, to int) {
 }
 
 func (t *tree) cutBelow(p *page, from, to int) {
-	p.changed = true
+	t.touch(p)
 	if p.level == 0 {
 		t.size -= sizeOf(p.items[from*t.width : to*t.width])
 		p.items = slices.Delete(p.items, from*t.width, to*t.width)
