@@ -29,25 +29,32 @@ import (
 //
 //	format 4 | flags | version time (8) | version origin (8) | request id (16) | client's flags (8) | form | expires (8) | length of the history (2) | history | value | CRC-32C (4)
 //
-// where the checksum covers the disk key and everything before it. Disk keys that start with 0x00 are the store's own.
+// where the checksum covers the disk key and everything before it. In any format, flagReceipts means that the value is
+// preceded by
+//
+//	length of the receipts (4) | receipts
+//
+// Disk keys that start with 0x00 are the store's own.
 const (
 	metaSpace   byte = 0x00
 	recordSpace byte = 0x01
 
 	keyOverhead = 1 + len(ring.ID{})
 
-	recordFormat   byte = 1
-	historyFormat  byte = 2
-	expiryFormat   byte = 3
-	formFormat     byte = 4
-	flagTombstone  byte = 1 << 0
-	flagManifest   byte = 1 << 1
-	headerBytes         = 2 + 8 + 8 + 16
-	formBytes           = 8 + 1
-	expiryBytes         = 8
-	lengthBytes         = 2
-	checksumBytes       = 4
-	recordOverhead      = headerBytes + checksumBytes
+	recordFormat        byte = 1
+	historyFormat       byte = 2
+	expiryFormat        byte = 3
+	formFormat          byte = 4
+	flagTombstone       byte = 1 << 0
+	flagManifest        byte = 1 << 1
+	flagReceipts        byte = 1 << 2
+	headerBytes              = 2 + 8 + 8 + 16
+	formBytes                = 8 + 1
+	expiryBytes              = 8
+	lengthBytes              = 2
+	receiptsLengthBytes      = 4
+	checksumBytes            = 4
+	recordOverhead           = headerBytes + checksumBytes
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -90,6 +97,9 @@ func encodedBytes(r *kv.Record) int {
 	if format >= historyFormat {
 		n += lengthBytes + len(r.History)
 	}
+	if r.Receipts != "" {
+		n += receiptsLengthBytes + len(r.Receipts)
+	}
 	if !r.Tombstone {
 		n += len(r.Value)
 	}
@@ -130,6 +140,12 @@ func encodeBody(dst []byte, r *kv.Record) {
 		body = body[lengthBytes:]
 		body = body[copy(body, r.History):]
 	}
+	if r.Receipts != "" {
+		dst[1] |= flagReceipts
+		binary.BigEndian.PutUint32(body, uint32(len(r.Receipts)))
+		body = body[receiptsLengthBytes:]
+		body = body[copy(body, r.Receipts):]
+	}
 	if !r.Tombstone {
 		copy(body, r.Value)
 	}
@@ -159,14 +175,17 @@ func (h head) entry(at ring.ID, key []byte) kv.Entry {
 
 // decodeHead checks a disk value and returns its head. The error wraps kv.ErrCorrupt.
 func decodeHead(diskKey, raw []byte) (head, error) {
-	h, _, _, err := decodeParts(diskKey, raw)
+	h, _, err := decodeParts(diskKey, raw)
 	return h, err
 }
 
-// decodeParts checks a disk value and returns its head, and where its history and value are.
-func decodeParts(diskKey, raw []byte) (h head, history, value []byte, err error) {
-	corrupt := func(format string, args ...any) (head, []byte, []byte, error) {
-		return head{}, nil, nil, fmt.Errorf("%w: "+format, append([]any{kv.ErrCorrupt}, args...)...)
+// fields holds the variable-length fields of a disk value. They share its memory.
+type fields struct{ history, receipts, value []byte }
+
+// decodeParts checks a disk value and returns its head and its parts.
+func decodeParts(diskKey, raw []byte) (head, fields, error) {
+	corrupt := func(format string, args ...any) (head, fields, error) {
+		return head{}, fields{}, fmt.Errorf("%w: "+format, append([]any{kv.ErrCorrupt}, args...)...)
 	}
 	if len(raw) < recordOverhead {
 		return corrupt("the record must have at least %d bytes, but has %d", recordOverhead, len(raw))
@@ -178,67 +197,84 @@ func decodeParts(diskKey, raw []byte) (h head, history, value []byte, err error)
 	if raw[0] < recordFormat || raw[0] > formFormat {
 		return corrupt("the record's format must be between %d and %d, but is %d", recordFormat, formFormat, raw[0])
 	}
-	h, history, value, ok := decodeBody(raw[:end])
+	h, p, ok := decodeBody(raw[:end])
+	flags := raw[1] &^ flagReceipts
 	switch {
-	case !ok, raw[0] == historyFormat && len(history) == 0:
-		return corrupt("the record (%d bytes, format %d) has an invalid write history of %d bytes", len(raw), raw[0], len(history))
+	case !ok:
+		return corrupt("the record (%d bytes, format %d) is too short for its fields", len(raw), raw[0])
+	case raw[0] == historyFormat && len(p.history) == 0:
+		return corrupt("a record in format %d must have a write history, but this record has none", raw[0])
+	case raw[1]&flagReceipts != 0 && len(p.receipts) == 0:
+		return corrupt("a record with flags %02x must have receipts, but this record has none", raw[1])
 	case raw[0] == formFormat && [formBytes]byte(raw[headerBytes:]) == [formBytes]byte{}:
 		return corrupt("a record in format %d must have flags or a data type, but this record has neither", raw[0])
 	case h.expires < 0, raw[0] == expiryFormat && h.expires == 0:
 		return corrupt("invalid expiry time %d", h.expires)
-	case raw[1]&^(flagTombstone|flagManifest) != 0 || h.tombstone && (raw[1] != flagTombstone || len(value) > 0):
-		return corrupt("flags %02x are invalid for a record with a %d-byte value", raw[1], len(value))
+	case flags&^(flagTombstone|flagManifest) != 0 || h.tombstone && (flags != flagTombstone || len(p.value) > 0):
+		return corrupt("flags %02x are invalid for a record with a %d-byte value", raw[1], len(p.value))
 	}
-	if err := kv.History(history).Check(); err != nil {
+	if err := kv.History(p.history).Check(); err != nil {
 		return corrupt("%w", err)
 	}
-	return h, history, value, nil
+	return h, p, nil
 }
 
 // decodeBody reads what encodeBody writes. It returns false if something does not fit in.
-func decodeBody(raw []byte) (h head, history, value []byte, ok bool) {
+func decodeBody(raw []byte) (h head, p fields, ok bool) {
 	h.version = kv.Version{Time: binary.BigEndian.Uint64(raw[2:]), Origin: binary.BigEndian.Uint64(raw[10:])}
 	h.tombstone = raw[1]&flagTombstone != 0
-	value = raw[headerBytes:]
+	value := raw[headerBytes:]
 	if raw[0] >= formFormat {
 		if len(value) < formBytes {
-			return h, nil, nil, false
+			return h, fields{}, false
 		}
 		value = value[formBytes:]
 	}
 	if raw[0] >= expiryFormat {
 		if len(value) < expiryBytes {
-			return h, nil, nil, false
+			return h, fields{}, false
 		}
 		h.expires = int64(binary.BigEndian.Uint64(value))
 		value = value[expiryBytes:]
 	}
 	if raw[0] >= historyFormat {
 		if len(value) < lengthBytes {
-			return h, nil, nil, false
+			return h, fields{}, false
 		}
 		n := int(binary.BigEndian.Uint16(value))
 		if value = value[lengthBytes:]; len(value) < n {
-			return h, nil, nil, false
+			return h, fields{}, false
 		}
-		history, value = value[:n], value[n:]
+		p.history, value = value[:n], value[n:]
 	}
-	return h, history, value, true
+	if raw[1]&flagReceipts != 0 {
+		if len(value) < receiptsLengthBytes {
+			return h, fields{}, false
+		}
+		n := binary.BigEndian.Uint32(value)
+		if value = value[receiptsLengthBytes:]; uint64(len(value)) < uint64(n) {
+			return h, fields{}, false
+		}
+		p.receipts, value = value[:n], value[n:]
+	}
+	p.value = value
+	return h, p, true
 }
 
 // decodeRecord checks a disk value and returns the record, whose slices are copies. The error wraps kv.ErrCorrupt.
 func decodeRecord(diskKey, raw []byte) (kv.Record, error) {
-	h, history, value, err := decodeParts(diskKey, raw)
+	h, p, err := decodeParts(diskKey, raw)
 	if err != nil {
 		return kv.Record{}, err
 	}
 	key := userKey(diskKey)
-	both := append(append(make([]byte, 0, len(key)+len(value)), key...), value...)
-	return recordOf(placeIn(diskKey), both[:len(key):len(key)], raw, h, history, both[len(key):]), nil
+	both := append(append(make([]byte, 0, len(key)+len(p.value)), key...), p.value...)
+	p.value = both[len(key):]
+	return recordOf(placeIn(diskKey), both[:len(key):len(key)], raw, h, p, kv.Receipts(p.receipts)), nil
 }
 
-// recordOf puts a record together of a disk value and its parts. It keeps key and value.
-func recordOf(at ring.ID, key, raw []byte, h head, history, value []byte) kv.Record {
+// recordOf puts a record together of a disk value and its parts. It keeps key and p.value.
+func recordOf(at ring.ID, key, raw []byte, h head, p fields, receipts kv.Receipts) kv.Record {
 	r := kv.Record{
 		Place:     at,
 		Key:       key,
@@ -246,14 +282,15 @@ func recordOf(at ring.ID, key, raw []byte, h head, history, value []byte) kv.Rec
 		Tombstone: h.tombstone,
 		Expires:   h.expires,
 		Request:   kv.RequestID(raw[18:headerBytes]),
-		History:   kv.History(history),
+		History:   kv.History(p.history),
+		Receipts:  receipts,
 		Manifest:  raw[1]&flagManifest != 0,
 	}
 	if raw[0] >= formFormat {
 		r.Flags, r.Form = binary.BigEndian.Uint64(raw[headerBytes:]), kv.Form(raw[headerBytes+8])
 	}
 	if !r.Tombstone {
-		r.Value = value
+		r.Value = p.value
 	}
 	return r
 }

@@ -33,6 +33,9 @@ func TestCorruptRecord(t *testing.T) {
 			}
 			r := put("key", "value", 5)
 			r.History, r.Expires = history, expires
+			if history != "" && expires != 0 {
+				r.Receipts = "re"
+			}
 			testCorruptRecord(t, r)
 		}
 	}
@@ -352,6 +355,9 @@ func FuzzDecodeRecord(f *testing.F) {
 		r.Place = ring.Hash(r.Key)
 		if i >= 3 {
 			r.History = kv.History("\x00" + strings.Repeat("h", 41))
+		}
+		if i >= 4 {
+			r.Receipts = "receipts"
 		}
 		r.Manifest = i == 1 || i == 3
 		if i%2 == 1 {

@@ -27,7 +27,7 @@ func TestExpire(t *testing.T) {
 	stores(t, func(t *testing.T, s kv.Store) {
 		counted := lease("counted", "7", 3, 30)
 		counted.History = kv.History("\x00" + strings.Repeat("h", 41))
-		counted.Request = kv.RequestID{9}
+		counted.Request, counted.Receipts = kv.RequestID{9}, "receipts"
 		apply(t, s, put("stays", "v", 1), lease("later", "v", 2, 40), counted, lease("first", "v", 4, 10), lease("written again", "v", 1, 10), put("written again", "v", 2))
 		before, err := s.Digest([]ring.Arc{ring.FullArc()})
 		if err != nil {

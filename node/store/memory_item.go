@@ -38,15 +38,17 @@ func (it *item) head() head {
 	if it == nil {
 		return head{}
 	}
-	h, _, _, _ := decodeBody(it.body()) // which is as encodeBody left it
+	h, _, _ := decodeBody(it.body()) // which is as encodeBody left it
 	return h
 }
 
 // record returns the item's record, which shares its memory.
 func (it *item) record() kv.Record {
 	body := it.body()
-	h, history, value, _ := decodeBody(body)
-	return recordOf(it.place, it.key(), body, h, history, value)
+	h, p, _ := decodeBody(body)
+	// Receipts can be large, and need no copy because an item never changes.
+	receipts := kv.Receipts(unsafe.String(unsafe.SliceData(p.receipts), len(p.receipts)))
+	return recordOf(it.place, it.key(), body, h, p, receipts)
 }
 
 func (it *item) hash() uint64 { return EntryHash(it.key(), it.head().version) }

@@ -105,6 +105,7 @@ var (
 		r.Request = kv.RequestID{byte(r.Version.Time), byte(r.Version.Origin)}
 		if r.Version.Origin == 2 {
 			r.History = kv.History("\x01" + strings.Repeat(string(rune('a'+r.Version.Time)), 41*int(r.Version.Time)))
+			r.Receipts = kv.Receipts(strings.Repeat("r", int(r.Version.Time%3)))
 		}
 		if r.Version.Origin > 1 {
 			r.Expires = int64(r.Version.Time % 4)

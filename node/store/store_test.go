@@ -88,7 +88,7 @@ func get(t testing.TB, s kv.Store, key string) (kv.Record, bool) {
 // equal compares records, nil and empty values told apart.
 func equal(a, b kv.Record) bool {
 	return a.Place == b.Place && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) && (a.Value == nil) == (b.Value == nil) &&
-		a.Version == b.Version && a.Tombstone == b.Tombstone && a.Request == b.Request && a.History == b.History && a.Manifest == b.Manifest && a.Expires == b.Expires &&
+		a.Version == b.Version && a.Tombstone == b.Tombstone && a.Request == b.Request && a.History == b.History && a.Receipts == b.Receipts && a.Manifest == b.Manifest && a.Expires == b.Expires &&
 		a.Flags == b.Flags && a.Form == b.Form
 }
 
