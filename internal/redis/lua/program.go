@@ -26,8 +26,9 @@ type Program struct {
 	Plain    bool
 	Commands []string
 
-	source int // bytes
-	proto  *lua.FunctionProto
+	Source []byte // never nil, and must not be modified
+
+	proto *lua.FunctionProto
 }
 
 // Error is a compilation error, worded as in Redis.
@@ -44,7 +45,7 @@ func Compile(source []byte) (p *Program, err error) {
 	if len(source) > maxSource {
 		return nil, Error(fmt.Sprintf("the script is too long: %d bytes, the limit is %d", len(source), maxSource))
 	}
-	p = &Program{Sum: sum(source), source: len(source)}
+	p = &Program{Sum: sum(source), Source: append([]byte{}, source...)}
 	p.glance(source)
 	body, err := p.shebang(source)
 	if err != nil {

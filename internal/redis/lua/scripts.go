@@ -69,7 +69,7 @@ func (s *Scripts) load(source []byte, pinned bool) (*Program, error) {
 	}
 	s.uses++
 	s.programs[p.Sum] = &known{p, s.uses, pinned}
-	s.sources += p.source
+	s.sources += len(p.Source)
 	for len(s.programs) > maxScripts || s.sources > maxSources {
 		s.evict(p.Sum)
 	}
@@ -84,7 +84,7 @@ func (s *Scripts) evict(added string) {
 			victim = k
 		}
 	}
-	s.sources -= victim.source
+	s.sources -= len(victim.Source)
 	delete(s.programs, victim.Sum)
 }
 
