@@ -209,10 +209,13 @@ type Record struct {
 	History []byte `protobuf:"bytes,6,opt,name=history,proto3" json:"history,omitempty"`
 	// The expiry time, after which the record counts as a tombstone. 0 means that the record never expires. All servers
 	// must support this field before clients set an expiry.
-	Expires       int64  `protobuf:"varint,7,opt,name=expires,proto3" json:"expires,omitempty"`
-	Manifest      bool   `protobuf:"varint,8,opt,name=manifest,proto3" json:"manifest,omitempty"` // the value is the manifest of a large value
-	Flags         uint64 `protobuf:"varint,9,opt,name=flags,proto3" json:"flags,omitempty"`       // opaque flags set by the put
-	Form          uint32 `protobuf:"varint,10,opt,name=form,proto3" json:"form,omitempty"`        // data type: 0 string, 1 hash, 2 list, 3 set, 4 sorted set
+	Expires  int64  `protobuf:"varint,7,opt,name=expires,proto3" json:"expires,omitempty"`
+	Manifest bool   `protobuf:"varint,8,opt,name=manifest,proto3" json:"manifest,omitempty"` // the value is the manifest of a large value
+	Flags    uint64 `protobuf:"varint,9,opt,name=flags,proto3" json:"flags,omitempty"`       // opaque flags set by the put
+	Form     uint32 `protobuf:"varint,10,opt,name=form,proto3" json:"form,omitempty"`        // data type: 0 string, 1 hash, 2 list, 3 set, 4 sorted set
+	// The replies to recent programs, which are used to answer their retries; see node.Receipts. Older servers drop this
+	// field, so an owner runs programs only if all of its replicas support it.
+	Receipts      []byte `protobuf:"bytes,11,opt,name=receipts,proto3" json:"receipts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -315,6 +318,13 @@ func (x *Record) GetForm() uint32 {
 		return x.Form
 	}
 	return 0
+}
+
+func (x *Record) GetReceipts() []byte {
+	if x != nil {
+		return x.Receipts
+	}
+	return nil
 }
 
 // Conflict explains why a conditional operation was not applied.
@@ -582,7 +592,7 @@ const file_chord_v1_common_proto_rawDesc = "" +
 	"\athrough\x18\x02 \x01(\fR\athrough\"5\n" +
 	"\aVersion\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x06R\x04time\x12\x16\n" +
-	"\x06origin\x18\x02 \x01(\x06R\x06origin\"\x8f\x02\n" +
+	"\x06origin\x18\x02 \x01(\x06R\x06origin\"\xab\x02\n" +
 	"\x06Record\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12+\n" +
@@ -594,7 +604,8 @@ const file_chord_v1_common_proto_rawDesc = "" +
 	"\bmanifest\x18\b \x01(\bR\bmanifest\x12\x14\n" +
 	"\x05flags\x18\t \x01(\x04R\x05flags\x12\x12\n" +
 	"\x04form\x18\n" +
-	" \x01(\rR\x04form\"a\n" +
+	" \x01(\rR\x04form\x12\x1a\n" +
+	"\breceipts\x18\v \x01(\fR\breceipts\"a\n" +
 	"\bConflict\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x12+\n" +

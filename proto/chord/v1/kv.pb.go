@@ -83,6 +83,9 @@ const (
 	ChangeKind_CHANGE_KIND_MANIFEST    ChangeKind = 6 // a put whose value is a manifest
 	ChangeKind_CHANGE_KIND_TOUCH       ChangeKind = 7 // changes only the expiry
 	ChangeKind_CHANGE_KIND_SEVERAL     ChangeKind = 8 // a transaction; value holds the operations, encoded by kv.AppendParts
+	// Redis commands that the key's owner runs and commits. Only servers may send programs, and their encoding is
+	// internal.
+	ChangeKind_CHANGE_KIND_PROGRAM ChangeKind = 9
 )
 
 // Enum value maps for ChangeKind.
@@ -97,6 +100,7 @@ var (
 		6: "CHANGE_KIND_MANIFEST",
 		7: "CHANGE_KIND_TOUCH",
 		8: "CHANGE_KIND_SEVERAL",
+		9: "CHANGE_KIND_PROGRAM",
 	}
 	ChangeKind_value = map[string]int32{
 		"CHANGE_KIND_UNSPECIFIED": 0,
@@ -108,6 +112,7 @@ var (
 		"CHANGE_KIND_MANIFEST":    6,
 		"CHANGE_KIND_TOUCH":       7,
 		"CHANGE_KIND_SEVERAL":     8,
+		"CHANGE_KIND_PROGRAM":     9,
 	}
 )
 
@@ -933,7 +938,7 @@ func (x *DeleteResponse) GetFresh() bool {
 type ChangeRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Key       []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Value     []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"` // for a put, append, prepend, manifest or transaction
+	Value     []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"` // for a put, append, prepend, manifest, transaction or program
 	Level     Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=chord.v1.Level" json:"level,omitempty"`
 	Direct    bool                   `protobuf:"varint,4,opt,name=direct,proto3" json:"direct,omitempty"`
 	Request   []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`
@@ -953,6 +958,7 @@ type ChangeRequest struct {
 	Strict        bool   `protobuf:"varint,16,opt,name=strict,proto3" json:"strict,omitempty"`   // for an increment: accept only canonical integers, without "+" or leading zeros
 	AgeMs         uint32 `protobuf:"varint,17,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	Shrinks       bool   `protobuf:"varint,18,opt,name=shrinks,proto3" json:"shrinks,omitempty"`
+	Floor         uint64 `protobuf:"varint,19,opt,name=floor,proto3" json:"floor,omitempty"` // for a program: the sender's lowest unanswered request number; 0 if the program only reads
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1113,6 +1119,13 @@ func (x *ChangeRequest) GetShrinks() bool {
 	return false
 }
 
+func (x *ChangeRequest) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
 type ChangeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Existed       bool                   `protobuf:"varint,1,opt,name=existed,proto3" json:"existed,omitempty"`
@@ -1123,6 +1136,7 @@ type ChangeResponse struct {
 	Expires       int64                  `protobuf:"varint,6,opt,name=expires,proto3" json:"expires,omitempty"` // the expiry time, if the request set one; 0 for never
 	Replaced      []byte                 `protobuf:"bytes,7,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	Fresh         bool                   `protobuf:"varint,8,opt,name=fresh,proto3" json:"fresh,omitempty"`
+	Reply         []byte                 `protobuf:"bytes,9,opt,name=reply,proto3" json:"reply,omitempty"` // for a program
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1211,6 +1225,13 @@ func (x *ChangeResponse) GetFresh() bool {
 		return x.Fresh
 	}
 	return false
+}
+
+func (x *ChangeResponse) GetReply() []byte {
+	if x != nil {
+		return x.Reply
+	}
+	return nil
 }
 
 // Served names the key's owner and that owner's key range, so that the client can send later operations directly to the
@@ -1711,7 +1732,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x04acks\x18\x03 \x01(\rR\x04acks\x12(\n" +
 	"\x06served\x18\x04 \x01(\v2\x10.chord.v1.ServedR\x06served\x12\x1a\n" +
 	"\breplaced\x18\x05 \x01(\fR\breplaced\x12\x14\n" +
-	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\x80\x04\n" +
+	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\x96\x04\n" +
 	"\rChangeRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12%\n" +
@@ -1731,7 +1752,8 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x04form\x18\x0f \x01(\rR\x04form\x12\x16\n" +
 	"\x06strict\x18\x10 \x01(\bR\x06strict\x12\x15\n" +
 	"\x06age_ms\x18\x11 \x01(\rR\x05ageMs\x12\x18\n" +
-	"\ashrinks\x18\x12 \x01(\bR\ashrinks\"\xf9\x01\n" +
+	"\ashrinks\x18\x12 \x01(\bR\ashrinks\x12\x14\n" +
+	"\x05floor\x18\x13 \x01(\x04R\x05floor\"\x8f\x02\n" +
 	"\x0eChangeResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +
@@ -1740,7 +1762,8 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x06number\x18\x05 \x01(\x12R\x06number\x12\x18\n" +
 	"\aexpires\x18\x06 \x01(\x03R\aexpires\x12\x1a\n" +
 	"\breplaced\x18\a \x01(\fR\breplaced\x12\x14\n" +
-	"\x05fresh\x18\b \x01(\bR\x05fresh\"N\n" +
+	"\x05fresh\x18\b \x01(\bR\x05fresh\x12\x14\n" +
+	"\x05reply\x18\t \x01(\fR\x05reply\"N\n" +
 	"\x06Served\x12#\n" +
 	"\x05owner\x18\x01 \x01(\v2\r.chord.v1.RefR\x05owner\x12\x1f\n" +
 	"\x03arc\x18\x02 \x01(\v2\r.chord.v1.ArcR\x03arc\"\xc2\x02\n" +
@@ -1771,7 +1794,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x05Level\x12\x10\n" +
 	"\fLEVEL_QUORUM\x10\x00\x12\r\n" +
 	"\tLEVEL_ONE\x10\x01\x12\r\n" +
-	"\tLEVEL_ALL\x10\x02*\xec\x01\n" +
+	"\tLEVEL_ALL\x10\x02*\x85\x02\n" +
 	"\n" +
 	"ChangeKind\x12\x1b\n" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
@@ -1782,7 +1805,8 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x13CHANGE_KIND_PREPEND\x10\x05\x12\x18\n" +
 	"\x14CHANGE_KIND_MANIFEST\x10\x06\x12\x15\n" +
 	"\x11CHANGE_KIND_TOUCH\x10\a\x12\x17\n" +
-	"\x13CHANGE_KIND_SEVERAL\x10\b*n\n" +
+	"\x13CHANGE_KIND_SEVERAL\x10\b\x12\x17\n" +
+	"\x13CHANGE_KIND_PROGRAM\x10\t*n\n" +
 	"\tCondition\x12\x14\n" +
 	"\x10CONDITION_ALWAYS\x10\x00\x12\x17\n" +
 	"\x13CONDITION_IF_ABSENT\x10\x01\x12\x18\n" +

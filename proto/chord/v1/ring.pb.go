@@ -246,6 +246,7 @@ type HelloResponse struct {
 	// While the server re-creates a ring: its store is a backup, and a majority confirmed the server's ownership of its
 	// key ranges when the backup was taken.
 	Confirmed     bool `protobuf:"varint,26,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	Programs      bool `protobuf:"varint,27,opt,name=programs,proto3" json:"programs,omitempty"` // the server runs programs and stores Record.receipts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -444,6 +445,13 @@ func (x *HelloResponse) GetSubstituteTags() bool {
 func (x *HelloResponse) GetConfirmed() bool {
 	if x != nil {
 		return x.Confirmed
+	}
+	return false
+}
+
+func (x *HelloResponse) GetPrograms() bool {
+	if x != nil {
+		return x.Programs
 	}
 	return false
 }
@@ -1124,7 +1132,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06expect\x18\x05 \x01(\rR\x06expect\x12\x16\n" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
-	"\x06wanted\x18\b \x03(\tR\x06wanted\"\xf6\x05\n" +
+	"\x06wanted\x18\b \x03(\tR\x06wanted\"\x92\x06\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12%\n" +
@@ -1153,7 +1161,8 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06frames\x18\x17 \x01(\bR\x06frames\x12\x1a\n" +
 	"\bfollowed\x18\x18 \x03(\fR\bfollowed\x12'\n" +
 	"\x0fsubstitute_tags\x18\x19 \x01(\bR\x0esubstituteTags\x12\x1c\n" +
-	"\tconfirmed\x18\x1a \x01(\bR\tconfirmedJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
+	"\tconfirmed\x18\x1a \x01(\bR\tconfirmed\x12\x1a\n" +
+	"\bprograms\x18\x1b \x01(\bR\bprogramsJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
 	"\x10NeighborsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\x06R\x05known\"\xcd\x01\n" +

@@ -151,7 +151,7 @@ func (c *Client) check(ctx context.Context, a *attempts) error {
 		return a.failed(fmt.Errorf("%w: %s", node.ErrInvalid, fmt.Sprintf(format, args...)), false)
 	}
 	switch op := a.op; {
-	case op.Kind < node.OpGet || op.Kind > node.OpTxn:
+	case op.Kind < node.OpGet || op.Kind > node.OpProgram:
 		return bad("operation %d", op.Kind)
 	case op.Level > node.LevelAll:
 		return bad("consistency level %d", op.Level)
@@ -159,7 +159,7 @@ func (c *Client) check(ctx context.Context, a *attempts) error {
 		return bad("the key is empty")
 	case len(op.Name()) > hello.MaxKeyBytes:
 		return bad("the key has %d bytes, but the limit is %d", len(op.Key), hello.MaxKeyBytes)
-	case len(op.Value) > hello.MaxValueBytes && op.Kind != node.OpTxn:
+	case len(op.Value) > hello.MaxValueBytes && op.Kind != node.OpTxn && op.Kind != node.OpProgram:
 		return bad("the value has %d bytes, but the limit is %d", len(op.Value), hello.MaxValueBytes)
 	}
 	if err := a.op.CheckExpiry(a.start); err != nil {

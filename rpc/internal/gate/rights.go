@@ -133,6 +133,9 @@ func Allow(by *access.Grant, op *node.Op) error {
 	switch {
 	case op.Kind == node.OpGet:
 		return by.AllowRead(op.Key)
+	case op.Kind == node.OpProgram && by.Role != access.Process:
+		// A program states its own permissions, so only a server can be trusted to build one.
+		return &access.Refusal{Text: by.Who() + " may not send a program: that is reserved for servers", Err: access.ErrDenied}
 	case op.Kind == node.OpTxn:
 		parts, err := op.Parts()
 		for i := range parts {

@@ -30,7 +30,7 @@ type Metrics struct {
 	unread    prometheus.Gauge
 	slow      prometheus.Counter
 
-	ops        [node.OpTxn + 1][2]prometheus.Observer // opSeconds, looked up once
+	ops        [node.OpProgram + 1][2]prometheus.Observer // opSeconds, looked up once
 	collectors []prometheus.Collector
 	open       atomic.Int64 // client operations under way
 	held       atomic.Int64 // bytes for answers
@@ -69,7 +69,7 @@ func NewMetrics() *Metrics {
 	m.inFlight = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "chord_rpc_ops_in_flight", Help: "Client operations in flight.",
 	})
-	for kind := node.OpGet; kind <= node.OpTxn; kind++ {
+	for kind := node.OpGet; kind <= node.OpProgram; kind++ {
 		m.ops[kind] = [2]prometheus.Observer{
 			m.opSeconds.WithLabelValues(kind.String(), "false"), m.opSeconds.WithLabelValues(kind.String(), "true"),
 		}
@@ -131,7 +131,7 @@ func (c Counter) EndOp(kind node.Kind, direct bool, start, end time.Time, err er
 		return
 	}
 	c.m.open.Add(-1)
-	if kind < node.OpGet || kind > node.OpTxn {
+	if kind < node.OpGet || kind > node.OpProgram {
 		return // refused before it was understood
 	}
 	by := 0

@@ -98,7 +98,7 @@ func (p *Peers) Apply(ctx context.Context, to node.Member, by node.Ballot, recor
 func applyCall(called wire.Terms, records []node.Record) (call *wire.ReplicaCall, n, bytes int) {
 	bytes = wire.ItemOverhead
 	for n < len(records) && n < wire.MaxItems {
-		size := len(records[n].Key) + len(records[n].Value) + len(records[n].History) + wire.ItemOverhead
+		size := records[n].Size()
 		if n > 0 && bytes+size > wire.MaxBatchBytes {
 			break
 		}

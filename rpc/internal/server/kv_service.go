@@ -55,7 +55,11 @@ func (s *Server) checkSize(op node.Op) error {
 	if n, limit := len(op.Key), s.local.Config.MaxKeyBytes; n < 1 || n > limit {
 		return wire.Invalid(wire.BadField("key", "the field must have between 1 and %d bytes, but has %d", limit, n))
 	}
-	if n, limit := len(op.Value), s.local.Config.MaxValueBytes; n > limit {
+	limit := s.local.Config.MaxValueBytes
+	if op.Kind == node.OpProgram {
+		limit = node.MaxProgramBytes
+	}
+	if n := len(op.Value); n > limit {
 		return wire.Invalid(wire.BadField("value", "the field has %d bytes, but the limit is %d", n, limit))
 	}
 	return nil

@@ -312,7 +312,7 @@ func (b *replicaBatch) found(to *wire.ReplicaCall, found []node.Found) replicaAn
 	bytes := 0
 	for i := range found {
 		r := &found[i].Record
-		bytes += wire.ItemOverhead + wire.VersionBytes + len(r.Key) + len(r.Value) + len(r.History)
+		bytes += wire.ItemOverhead + wire.VersionBytes + len(r.Key) + len(r.Value) + len(r.History) + len(r.Receipts)
 	}
 	return b.answer(to, wire.ReplicaReply{Found: found}, bytes)
 }

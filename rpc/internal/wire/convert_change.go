@@ -23,6 +23,7 @@ var changeKinds = [...]node.Kind{
 	chordv1.ChangeKind_CHANGE_KIND_MANIFEST:  node.OpManifest,
 	chordv1.ChangeKind_CHANGE_KIND_TOUCH:     node.OpTouch,
 	chordv1.ChangeKind_CHANGE_KIND_SEVERAL:   node.OpTxn,
+	chordv1.ChangeKind_CHANGE_KIND_PROGRAM:   node.OpProgram,
 }
 
 func changeRequest(op node.Op, direct bool) *chordv1.ChangeRequest {
@@ -61,6 +62,7 @@ func ChangeFromProto(m *chordv1.ChangeRequest) (node.Op, error) {
 		Age: ageFromProto(m.GetRetry(), m.GetAgeMs()),
 		If:  node.Condition(m.GetCondition()), Version: VersionFromProto(m.GetVersion()), Add: m.GetAdd(), Initial: m.GetInitial(),
 		TTL: time.Duration(m.GetTtlNs()), Expires: m.GetExpires(), Flags: m.GetFlags(), Form: form, Strict: m.GetStrict(), Shrinks: m.GetShrinks(),
+		Floor: m.GetFloor(),
 	}
 	if op.Kind == node.OpPut || op.Kind == node.OpManifest {
 		op.Value = valueFromProto(op.Value, true)
@@ -76,7 +78,7 @@ func ChangeToProto(r node.Result, known bool) *chordv1.ChangeResponse {
 	return &chordv1.ChangeResponse{
 		Existed: r.Found, Version: VersionToProto(r.Version), Acks: uint32(r.Acks), Served: servedToProto(r, known), Number: r.Number,
 		Expires:  r.Expires,
-		Replaced: r.Replaced, Fresh: r.Fresh,
+		Replaced: r.Replaced, Fresh: r.Fresh, Reply: r.Value,
 	}
 }
 

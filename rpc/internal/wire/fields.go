@@ -32,7 +32,7 @@ func appendFixed(b []byte, field protowire.Number, v uint64) []byte {
 	return protowire.AppendFixed64(protowire.AppendTag(b, field, protowire.Fixed64Type), v)
 }
 
-func appendBytes[T []byte | node.History](b []byte, field protowire.Number, v T) []byte {
+func appendBytes[T []byte | ~string](b []byte, field protowire.Number, v T) []byte {
 	if len(v) == 0 {
 		return b
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// OpCall is a chordv1.OpCall: an operation on one key. Gets and puts are encoded and decoded here, all others by their
-// generated types.
+// OpCall is a chordv1.OpCall: an operation on one key. Gets, puts and programs are encoded and decoded here, all
+// others by their generated types.
 type OpCall struct {
 	Seq           uint64
 	Node          ring.ID // that it is meant for; zero: whoever is at the address. It is not sent
@@ -75,6 +75,8 @@ func (c *OpCall) appendTo(b []byte) []byte {
 	b = appendBytes(b, 8, c.LargeValueKey)
 	at := 0
 	switch op := &c.Op; {
+	case op.Kind == node.OpProgram:
+		b = c.appendProgram(b)
 	case changes(op):
 		b = appendGenerated(b, fieldChange, changeRequest(*op, c.Direct))
 	case op.Kind == node.OpGet:
@@ -124,11 +126,7 @@ func (c *OpCall) read(message []byte) error {
 			}
 			c.Direct = m.Direct
 		case fieldChange:
-			var m chordv1.ChangeRequest
-			if err = m.UnmarshalVT(f.bytes); err == nil {
-				c.Op, err = ChangeFromProto(&m)
-			}
-			c.Direct = m.Direct
+			err = c.readChange(f.bytes)
 		case 7:
 			c.WantServed = f.uint != 0
 		case 8:
@@ -265,7 +263,11 @@ func appendWritten(b []byte, r *node.Result, change bool) []byte {
 		last = 7
 	}
 	b = appendBytes(b, last, r.Replaced)
-	return appendBool(b, last+1, r.Fresh)
+	b = appendBool(b, last+1, r.Fresh)
+	if change {
+		b = appendBytes(b, 9, r.Value)
+	}
+	return b
 }
 
 func appendServed(b []byte, field protowire.Number, r *node.Result) []byte {
@@ -353,6 +355,8 @@ func (r *OpReply) readWritten(message []byte, change bool) (err error) {
 			got.Replaced = f.bytes
 		case 8:
 			got.Fresh = f.uint != 0
+		case 9:
+			got.Value = f.bytes
 		}
 	}
 	return cmp.Or(f.err, err)

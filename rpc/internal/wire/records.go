@@ -22,7 +22,8 @@ func appendRecord(b []byte, field protowire.Number, r *node.Record) []byte {
 	b = appendUint(b, 7, uint64(r.Expires))
 	b = appendBool(b, 8, r.Manifest)
 	b = appendUint(b, 9, r.Flags)
-	return end(appendUint(b, 10, uint64(r.Form)), at)
+	b = appendUint(b, 10, uint64(r.Form))
+	return end(appendBytes(b, 11, r.Receipts), at)
 }
 
 // readRecord reads a record. mayBeKey: it may be no more than a key, to be removed.
@@ -51,6 +52,8 @@ func readRecord(message []byte, r *node.Record, mayBeKey bool) (err error) {
 			r.Flags = f.uint
 		case 10:
 			form = f.uint
+		case 11:
+			r.Receipts = node.Receipts(f.bytes)
 		}
 	}
 	if err = cmp.Or(f.err, err, checkWireKey("record.key", r.Key)); err != nil {
@@ -76,6 +79,8 @@ func checkRecord(r *node.Record) error {
 		return BadField("record.value", "a tombstone must have no value, but this one has %d bytes", len(r.Value))
 	case r.Expires < 0 || r.Expires > maxWireTime:
 		return BadField("record.expires", "the value must be between 0 and %d, but is %d", int64(maxWireTime), r.Expires)
+	case len(r.Receipts) > node.MaxReceiptsBytes:
+		return BadField("record.receipts", "the field has %d bytes, but the limit is %d", len(r.Receipts), node.MaxReceiptsBytes)
 	case r.Version.IsZero():
 		return BadField("record.version", "missing, although the field is required")
 	}

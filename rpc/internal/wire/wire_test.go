@@ -288,7 +288,7 @@ func TestWireRefuses(t *testing.T) {
 		"wants.key: 0 bytes":                       third(w.FetchRequest([]node.Want{{}})),
 		"entries.key: 0 bytes":                     third(w.ListResponse([]node.Entry{{}})),
 		"record.version":                           third(w.FetchResponse([]node.Found{{Record: node.Record{Key: []byte("k")}}})),
-		"kind: 0 is not a known kind":              third(w.DoRequest(node.Op{Kind: 10})),
+		"kind: 0 is not a known kind":              third(w.DoRequest(node.Op{Kind: 99})),
 		"level: 7":                                 third(w.DoRequest(node.Op{Kind: node.OpGet, Level: 7})),
 		"not UTF-8":                                third(w.RouteResponse(ring.Step{Nodes: []ring.Ref{{ID: g.id(), Addr: "\xff"}}})),
 	} {
