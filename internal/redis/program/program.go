@@ -14,10 +14,15 @@ type Program struct {
 	Rights []byte
 	// Timeout limits how long the program may run, including its reads. 0 disables the limit.
 	Timeout time.Duration
+	// ReplyLimit limits the total size of the replies, in bytes. 0 means [MaxReplyBytes], which it cannot exceed.
+	ReplyLimit int
 	// Watch lists the keys that must not have changed. If one has, the program fails with [ErrChanged].
 	Watch []Watch
 	Steps []Step
 }
+
+// MaxReplyBytes limits the replies of one program. A program that exceeds it fails with [ErrReplyTooLarge].
+const MaxReplyBytes = 32 << 20
 
 // Watch is the state of a key at the time of WATCH.
 type Watch struct {
@@ -78,6 +83,7 @@ func (p *Program) Encode() []byte {
 	b := append(make([]byte, 0, p.size()), format)
 	b = appendBytes(b, p.Rights)
 	b = binary.AppendUvarint(b, uint64(max(p.Timeout, 0)))
+	b = binary.AppendUvarint(b, uint64(max(p.ReplyLimit, 0)))
 	b = binary.AppendUvarint(b, uint64(len(p.Watch)))
 	for _, w := range p.Watch {
 		b = append(appendBytes(b, w.Key), flag(w.Found, 1))
@@ -123,6 +129,7 @@ func (p *Program) decode(b []byte) error {
 		return ErrMalformed
 	}
 	p.Rights, p.Timeout = d.bytes(), time.Duration(d.number())
+	p.ReplyLimit = int(min(d.number(), MaxReplyBytes))
 	p.Watch, p.Steps = p.Watch[:0], p.Steps[:0]
 	for n := d.count(); n > 0 && !d.failed; n-- {
 		w := Watch{Key: d.bytes(), Found: d.byte() != 0}

@@ -15,12 +15,16 @@ type Result struct {
 	Replies  [][]byte  // one for each step, in RESP
 	Modified bool      // a step has changed a key
 	Messages []Message // what its scripts have published, in order; the sender must deliver them
+
+	// Hits and Misses count the keys that read-only commands outside scripts have found, and have not found.
+	Hits, Misses int
 }
 
 // Message is a message that a script has published.
 type Message struct {
 	Channel, Text []byte
 	Shard         bool // it was published with SPUBLISH
+	Step          int  // the position of the script among the steps
 }
 
 // The reasons, besides those of other packages, for which a program fails as a whole. See [DecodeResult].
@@ -35,7 +39,7 @@ var (
 )
 
 // The first byte of a result. A failure is followed by its text. Otherwise the result continues with the number of
-// replies, each reply after its length in four bytes, the number of messages, and the messages.
+// replies, each reply after its length in four bytes, the numbers of hits, misses and messages, and the messages.
 const (
 	unmodified = iota
 	modified
@@ -72,6 +76,7 @@ func appendMessages(b []byte, messages []Message) []byte {
 	b = binary.AppendUvarint(b, uint64(len(messages)))
 	for _, m := range messages {
 		b = appendBytes(appendBytes(append(b, flag(m.Shard, 1)), m.Channel), m.Text)
+		b = binary.AppendUvarint(b, uint64(m.Step))
 	}
 	return b
 }
@@ -97,8 +102,13 @@ func DecodeResult(b []byte) (Result, error) {
 			r.Replies[i] = d.take(uint64(binary.BigEndian.Uint32(size)))
 		}
 	}
+	r.Hits, r.Misses = int(d.number()), int(d.number())
 	for n := d.count(); n > 0 && !d.failed; n-- {
-		r.Messages = append(r.Messages, Message{Shard: d.byte() != 0, Channel: d.bytes(), Text: d.bytes()})
+		m := Message{Shard: d.byte() != 0, Channel: d.bytes(), Text: d.bytes(), Step: int(d.number())}
+		if m.Step < 0 || m.Step >= len(r.Replies) {
+			d.fail()
+		}
+		r.Messages = append(r.Messages, m)
 	}
 	if err := d.end(); err != nil {
 		return Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, err)

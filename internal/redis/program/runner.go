@@ -13,8 +13,8 @@ import (
 
 // Config configures a [Runner]. Only Sizes is required. The functions are called concurrently for different tags.
 type Config struct {
-	// Sizes holds the limits of collections. Sizes.Most is the size limit for any value.
-	Sizes collection.Sizes
+	// Sizes holds the limits of collections. Sizes.Most is the size limit for any value. Each batch reads it anew.
+	Sizes *collection.Sizes
 	// Scripts is the script cache. If it is nil, the runner has its own.
 	Scripts *lua.Scripts
 	// Memory is charged for what [Runner.Run] reads and replies. If it is nil, there is no limit.
