@@ -1,6 +1,9 @@
 package kv
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // A program is work that must read keys before it can write them, such as a Redis script. An OpProgram carries it to
 // the owner of Op.Key, which runs all waiting programs of that key's hash tag in order and commits them together.
@@ -9,6 +12,19 @@ import "time"
 
 // MaxProgramBytes limits the size of a program, and the size of its reply.
 const MaxProgramBytes = 40 << 20
+
+// CheckProgram validates an OpProgram. Its error wraps ErrInvalid.
+func (o *Op) CheckProgram() error {
+	switch _, number := o.Request.Sequence(); {
+	case len(o.Value) > MaxProgramBytes:
+		return fmt.Errorf("%w: the program has %d bytes, but the limit is %d", ErrInvalid, len(o.Value), MaxProgramBytes)
+	case o.If != Always || o.Expiring():
+		return fmt.Errorf("%w: a program accepts neither a condition nor a TTL", ErrInvalid)
+	case o.Floor > number:
+		return fmt.Errorf("%w: the program's request ID and floor do not come from a Sender", ErrInvalid)
+	}
+	return nil
+}
 
 // Runner executes programs, in order, on the keys of one hash tag. Each program must see the writes of those before it.
 //
@@ -27,8 +43,8 @@ type Tag interface {
 	// state. Get returns ErrApart for a key that does not belong to the Tag. After any other error, the Runner must
 	// return that error.
 	Get(key []byte) (Result, error)
-	// Pages executes operations on the pages of large collections, with retries, and returns one answer for each. The
-	// operations take effect at once, and are not part of the commit.
+	// Pages executes operations on the pages of large collections, and returns one answer for each. The operations must
+	// have different keys. They take effect at once, and are not part of the commit.
 	Pages(ops []Op) []Answer
 	// Now returns the current time of the owner's Runtime.
 	Now() time.Time

@@ -45,7 +45,7 @@ func (s *Sender) Begin(op *Op) {
 // End declares that the program will not be sent again.
 func (s *Sender) End(op *Op) {
 	l := &s.lanes[op.Request[laneByte]]
-	_, number := op.Request.sequence()
+	_, number := op.Request.Sequence()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if i, ok := slices.BinarySearch(l.unanswered, number); ok {
@@ -64,7 +64,7 @@ func programID(sender uint64, lane byte, number uint64) (r RequestID) {
 	return r
 }
 
-// sequence returns the sender and the number of a program's request ID.
-func (r RequestID) sequence() (sender, number uint64) {
+// Sequence returns the sender and the number of a program's request ID.
+func (r RequestID) Sequence() (sender, number uint64) {
 	return binary.BigEndian.Uint64(r[8:]), binary.LittleEndian.Uint64(r[:]) &^ (0xff << (8 * laneByte))
 }

@@ -18,7 +18,7 @@ func (e *Env) Turn(place ring.ID) uint64 {
 // Saw notes the answer to an operation that began at a turn, if the answer shows a version that was in effect since
 // then.
 func (e *Env) Saw(began uint64, place ring.ID, op *kv.Op, r *kv.Result, err error) {
-	if began == 0 || op.Kind == kv.OpTxn || e.Need(op.Level, e.Config.ReadQuorum, 2) < 2 || e.Need(op.Level, e.Config.WriteQuorum, 2) < 2 {
+	if began == 0 || op.Kind == kv.OpTxn || op.Kind == kv.OpProgram || e.Need(op.Level, e.Config.ReadQuorum, 2) < 2 || e.Need(op.Level, e.Config.WriteQuorum, 2) < 2 {
 		return // one answer alone guarantees nothing that could be checked
 	}
 	n := kv.Note{By: e.Address, Begin: began, Place: place, Key: op.Key, Version: r.Version}

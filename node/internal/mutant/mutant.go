@@ -118,4 +118,22 @@ const (
 	MessagesOverlap
 	// ReadUnsynced: a read counts a record that is visible in a store but has not been synced yet.
 	ReadUnsynced
+	// ReceiptsIgnored: an owner runs a program again although it has a receipt.
+	ReceiptsIgnored
+	// ReceiptsDropped: a write does not inherit the receipts of its key.
+	ReceiptsDropped
+	// FloorIgnored: an owner runs a late copy of a program whose receipt has been dropped.
+	FloorIgnored
+	// CanceledUnwritten: a turn whose writes cancel out commits nothing, and so leaves no receipts.
+	CanceledUnwritten
+	// RetryUnrecorded: a retried program that changes nothing gets no receipt.
+	RetryUnrecorded
+	// AbortKeepsReceipts: the receipts of a journal stay when the journal is aborted.
+	AbortKeepsReceipts
+	// ProgramUnconfirmed: a turn that changes nothing replies without confirming its ballot.
+	ProgramUnconfirmed
+	// ProgramReadsUnderway: a program reads the owner's store even if a quorum may lack the record.
+	ProgramReadsUnderway
+	// BallotPerCommit: a turn commits under the owner's current ballot instead of the ballot of its reads.
+	BallotPerCommit
 )

@@ -16,6 +16,8 @@ var names = []string{
 	"strangers-silent", "fill-unpromised", "fetch-unpromised", "fetched-from-all", "gate-open", "read-alone", "own-store-forgotten", "requests-left", "newcomers-witness", "first-ballot-for-all",
 	"confirm-early", "confirm-superseded", "look-underway", "look-once", "unknown-forgotten", "owner-unfilled",
 	"unjournaled", "journal-missed", "tag-open", "near-halfway", "several-anew", "messages-overlap", "read-unsynced",
+	"receipts-ignored", "receipts-dropped", "floor-ignored", "canceled-unwritten", "retry-unrecorded", "abort-keeps-receipts",
+	"program-unconfirmed", "program-reads-underway", "ballot-per-commit",
 }
 
 // activeMutant is the Mutant that is on, 0 for none.

@@ -11,23 +11,30 @@ import (
 )
 
 // ServeAll is Process.ServeAll.
-func (s *Server) ServeAll(_ context.Context, ops []kv.Op, answer func([]kv.Answer)) {
-	s.serveAll(ops, nil, answer)
+func (s *Server) ServeAll(ctx context.Context, ops []kv.Op, answer func([]kv.Answer)) {
+	s.serveAll(ctx, ops, func(int) *authority { return nil }, answer)
 }
 
-// serveAll implements ServeAll. by is set for the operations of a transaction, which has shut their tag under that
-// ballot.
-func (s *Server) serveAll(ops []kv.Op, by *kv.Ballot, answer func([]kv.Answer)) {
+// serveAll implements ServeAll. by returns nil for the operations of clients.
+func (s *Server) serveAll(ctx context.Context, ops []kv.Op, by func(i int) *authority, answer func([]kv.Answer)) {
 	_, exchanges := s.Peers.(kv.Exchanger)
 	var batches []*batch
 	var refused []kv.Answer
+	var programs []job
+	var from *caller
 	for i := range ops {
-		o, err := s.admit(&ops[i], by)
+		o, err := s.admit(&ops[i], by(i))
 		if err != nil {
 			refused = append(refused, kv.Answer{Index: i, Err: err})
 			continue
 		}
-		o.index = i
+		if o.index = i; o.Kind == kv.OpProgram {
+			if from == nil {
+				from, programs = &caller{ctx, answer}, make([]job, 0, len(ops)-i)
+			}
+			programs = append(programs, job{o, from})
+			continue
+		}
 		if b := slices.IndexFunc(batches, func(b *batch) bool { return b.suits(&o, exchanges) }); b >= 0 {
 			batches[b].ops = append(batches[b].ops, o)
 		} else {
@@ -36,6 +43,9 @@ func (s *Server) serveAll(ops []kv.Op, by *kv.Ballot, answer func([]kv.Answer)) 
 	}
 	if len(refused) > 0 {
 		answer(refused)
+	}
+	if len(programs) > 0 {
+		s.enqueue(programs)
 	}
 	for i, b := range batches {
 		if i < len(batches)-1 {
@@ -71,7 +81,7 @@ type owned struct {
 	holdsRequest bool // other messages of its request wait for it
 
 	latch *tagLatch  // of its key's tag, which it has entered; nil: the key has none
-	by    *kv.Ballot // ballot of the transaction that the operation is part of, or nil
+	by    *authority // nil for the operation of a client
 }
 
 // settle notes that the operation is not under way any more.

@@ -13,7 +13,7 @@ import (
 
 // DoBatch is Process.DoBatch.
 func (s *Server) DoBatch(ctx context.Context, ops []kv.Op) []kv.Answer {
-	t := batchAnswers{answers: make([]kv.Answer, len(ops)), answered: make([]bool, len(ops)), left: len(ops)}
+	t := newBatchAnswers(len(ops))
 	if len(ops) == 0 {
 		return t.answers
 	}

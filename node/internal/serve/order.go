@@ -149,7 +149,7 @@ func (w *write) decide(latest kv.Record) error {
 	}
 	s.replica.Requests().Outcomes.Add(&latest)
 	w.was, latest = latest, s.replica.Lapsed(latest)
-	w.record = kv.Record{Place: w.place, Key: w.Key, Tombstone: w.Kind == kv.OpDelete, Request: w.Request, History: latest.History, Manifest: w.Kind == kv.OpManifest}
+	w.record = kv.Record{Place: w.place, Key: w.Key, Tombstone: w.Kind == kv.OpDelete, Request: w.Request, History: latest.History, Receipts: w.nextReceipts(&latest), Manifest: w.Kind == kv.OpManifest}
 	w.answer = kv.Outcome{Request: w.Request, Existed: latest.Exists()}
 	if err := w.CheckCondition(&latest); err != nil {
 		return err

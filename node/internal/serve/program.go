@@ -1,6 +1,18 @@
 package serve
 
-import "github.com/chordkv/chord/node/kv"
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// The owner queues programs by hash tag. One task at a time takes what is waiting in a queue, passes it to the
+// kv.Runner, commits the result and replies. That is a turn (turn.go). The turns of a key without a tag end in one
+// conditional write (program_key.go). Those of a tag may need a journal (program_tag.go).
 
 // runner holds the arguments of SetRunner.
 type runner struct {
@@ -11,4 +23,95 @@ type runner struct {
 // SetRunner is Process.SetRunner.
 func (s *Server) SetRunner(run kv.Runner, outdated func(addr string) bool) {
 	s.runner.Store(&runner{run, outdated})
+}
+
+// job is a program that waits for its reply.
+type job struct {
+	owned
+	from *caller
+}
+
+// caller is one call of ServeAll or Serve.
+type caller struct {
+	ctx     context.Context // no program starts after it has ended
+	deliver func([]kv.Answer)
+}
+
+// journalOf returns the key of the journal of a key's tag, or nil if the key can only change by itself.
+func (s *Server) journalOf(key []byte) []byte {
+	if s.Placement() != ring.BySlot {
+		return nil
+	}
+	return kv.JournalOf(key)
+}
+
+// enqueue adds programs to their queues, and starts a task for the queues that were idle. It does not block.
+func (s *Server) enqueue(jobs []job) {
+	s.Pace.Served.Add(uint64(len(jobs)))
+	var refused replies
+	var keys []*queue
+	for i := range jobs {
+		j := &jobs[i]
+		name, tagged := j.Key, false
+		if journal := s.journalOf(j.Key); journal != nil {
+			name, tagged = journal, true
+		}
+		switch q, ok := s.queues.add(name, tagged, j); {
+		case !ok:
+			refused.fail(j, errlike.New(kv.ErrConsistency, "%d programs are already waiting for this key or hash tag", maxQueued))
+		case q == nil:
+		case tagged:
+			s.Runtime.Go(func() { s.drainTag(q) })
+		default:
+			keys = append(keys, q)
+		}
+	}
+	refused.flush()
+	s.startRound(keys)
+}
+
+// serveProgram is serve for a program.
+func (s *Server) serveProgram(ctx context.Context, o owned) (kv.Result, error) {
+	t := newBatchAnswers(1)
+	ended := s.Runtime.Await(ctx, func(wake func()) {
+		t.wake = wake
+		s.enqueue([]job{{o, &caller{ctx, t.putAll}}})
+	})
+	a := t.end(func(int) error { return fmt.Errorf("%w: %w", kv.ErrUnknown, ended) })[0]
+	return a.Result, a.Err
+}
+
+// replies collects answers, so that those for one caller are delivered together.
+type replies struct {
+	to      *caller
+	answers []kv.Answer
+}
+
+func (r *replies) add(j *job, a kv.Answer) {
+	if j.from != r.to {
+		r.flush()
+	}
+	a.Index = j.index
+	r.to, r.answers = j.from, append(r.answers, a)
+}
+
+// succeed answers a program with its reply. fresh is false if the reply comes from a receipt.
+func (r *replies) succeed(j *job, reply []byte, acks int, fresh bool) {
+	r.add(j, kv.Answer{Result: kv.Result{Value: reply, Acks: acks, Fresh: fresh, Owner: j.node.Self, Arc: j.e.Arc}})
+}
+
+// fail answers a program with an error. Senders take ErrInvalid and ErrCondition as proof that no attempt of a request
+// has had an effect, but the first attempt of a retried program may still be in flight.
+func (r *replies) fail(j *job, err error) {
+	if j.Retry && j.Floor != 0 && !errors.Is(err, kv.ErrUnknown) && (errors.Is(err, kv.ErrInvalid) || errors.Is(err, kv.ErrCondition)) {
+		err = fmt.Errorf("%w: %w", kv.ErrUnknown, err)
+	}
+	r.add(j, kv.Answer{Err: fmt.Errorf("%s on %q: %w", j.Kind, j.Key, err)})
+}
+
+func (r *replies) flush() {
+	if len(r.answers) > 0 {
+		r.to.deliver(r.answers)
+		r.answers = r.answers[:0]
+	}
 }

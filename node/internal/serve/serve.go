@@ -49,7 +49,7 @@ func (s *Server) Do(ctx context.Context, op kv.Op) (kv.Result, error) {
 		}
 		if e != nil {
 			op := f.op // a copy: calls to slow members may read it after Do has returned
-			r, err := s.serve(owned{Op: &op, place: id, server: s, node: e.Node, e: e})
+			r, err := s.serve(ctx, owned{Op: &op, place: id, server: s, node: e.Node, e: e})
 			if !errors.Is(err, kv.ErrSuperseded) {
 				return r, f.doubt(err)
 			}
@@ -105,7 +105,7 @@ func (s *Server) Serve(ctx context.Context, op kv.Op) (r kv.Result, err error) {
 		case refused != nil:
 			return kv.Result{}, refused
 		}
-		if r, err = s.serve(o); err != nil && maybe != nil && !errors.Is(err, kv.ErrUnknown) {
+		if r, err = s.serve(ctx, o); err != nil && maybe != nil && !errors.Is(err, kv.ErrUnknown) {
 			err = fmt.Errorf("%w: %w", kv.ErrUnknown, err)
 		}
 		if !errors.Is(err, kv.ErrSuperseded) || s.Runtime.Sleep(ctx, s.Jitter(time.Millisecond<<attempt)) != nil {
@@ -122,8 +122,8 @@ func (s *Server) Serve(ctx context.Context, op kv.Op) (r kv.Result, err error) {
 }
 
 // admit finds the range of this process that the key of an operation is in. The error says why this process cannot
-// serve the operation. For by see serveAll.
-func (s *Server) admit(op *kv.Op, by *kv.Ballot) (owned, error) {
+// serve the operation. by is nil for the operation of a client.
+func (s *Server) admit(op *kv.Op, by *authority) (owned, error) {
 	if by == nil {
 		if err := s.validate(op); err != nil {
 			return owned{}, err
@@ -137,7 +137,7 @@ func (s *Server) admit(op *kv.Op, by *kv.Ballot) (owned, error) {
 		return owned{}, err
 	}
 	if e := s.owner.Owning(id, op); e != nil {
-		if by != nil && e.Ballot != *by {
+		if by != nil && e.Ballot != by.ballot {
 			return owned{}, owner.ErrElecting
 		}
 		return owned{Op: op, place: id, server: s, node: e.Node, e: e, by: by}, nil
@@ -177,7 +177,7 @@ func (s *Server) awaitRange(ctx context.Context, at ring.ID, op *kv.Op) (e *owne
 // validate returns an error if an operation breaks a limit, makes no sense or is repeated too late.
 func (s *Server) validate(op *kv.Op) error {
 	switch {
-	case op.Kind < kv.OpGet || op.Kind > kv.OpTxn:
+	case op.Kind < kv.OpGet || op.Kind > kv.OpProgram:
 		return fmt.Errorf("%w: unknown operation %d", kv.ErrInvalid, op.Kind)
 	case op.If > kv.IfVersion || op.If != kv.Always && op.Reads() || op.If == kv.IfAbsent && op.Kind == kv.OpDelete:
 		return fmt.Errorf("%w: %v does not support the condition %q", kv.ErrInvalid, op.Kind, op.If)
@@ -195,7 +195,7 @@ func (s *Server) validate(op *kv.Op) error {
 		return fmt.Errorf("%w: the key is empty", kv.ErrInvalid)
 	case len(op.Name()) > s.Config.MaxKeyBytes:
 		return fmt.Errorf("%w: the key has %d bytes, but the limit is %d", kv.ErrInvalid, len(op.Key), s.Config.MaxKeyBytes)
-	case len(op.Value) > s.Config.MaxValueBytes && op.Kind != kv.OpTxn:
+	case len(op.Value) > s.Config.MaxValueBytes && op.Kind < kv.OpTxn:
 		return fmt.Errorf("%w: the value has %d bytes, but the limit is %d", kv.ErrInvalid, len(op.Value), s.Config.MaxValueBytes)
 	}
 	switch {
@@ -203,6 +203,8 @@ func (s *Server) validate(op *kv.Op) error {
 		return s.validateParts(op)
 	case kv.IsJournal(op.Key) && !op.Reads():
 		return fmt.Errorf("%w: the key is reserved for transaction journals", kv.ErrInvalid)
+	case op.Kind == kv.OpProgram:
+		return op.CheckProgram()
 	}
 	if op.Expiring() || op.Kind == kv.OpTouch {
 		if err := op.CheckExpiry(s.Runtime.Now()); err != nil {
@@ -240,8 +242,12 @@ func (s *Server) validateParts(op *kv.Op) error {
 }
 
 // serve executes an operation as the owner of its key. It ends by the deadlines of its own calls, not by the client's:
-// a write that was sent to the members goes on to all of them, even if the client has gone.
-func (s *Server) serve(o owned) (r kv.Result, err error) {
+// a write that was sent to the members goes on to all of them, even if the client has gone. Only a program, which may
+// wait in a queue, depends on ctx.
+func (s *Server) serve(ctx context.Context, o owned) (r kv.Result, err error) {
+	if o.Kind == kv.OpProgram {
+		return s.serveProgram(ctx, o)
+	}
 	b := batch{server: s, e: o.e, ops: []owned{o}, deliver: func(a []kv.Answer) { r, err = a[0].Result, a[0].Err }}
 	if !o.Reads() {
 		b.run() // answers a batch of one write before it returns

@@ -24,6 +24,7 @@ type Server struct {
 	old         env.Lapsing // processes of earlier versions, which cannot confirm anything
 	modern      env.Lapsing // others
 	tags        tags
+	queues      queues
 	runner      atomic.Pointer[runner]
 	largeReads  largeReads
 	OnStoreFull func() // is called when the local store has no room

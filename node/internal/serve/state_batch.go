@@ -16,6 +16,17 @@ type batchAnswers struct {
 	over     bool   // the caller does not wait any more
 }
 
+func newBatchAnswers(n int) *batchAnswers {
+	return &batchAnswers{answers: make([]kv.Answer, n), answered: make([]bool, n), left: n}
+}
+
+// putAll is put for several outcomes.
+func (t *batchAnswers) putAll(answers []kv.Answer) {
+	for _, a := range answers {
+		t.put(a.Index, a.Result, a.Err)
+	}
+}
+
 // put takes in the outcome of operation i, unless it has one or the caller does not wait any more.
 func (t *batchAnswers) put(i int, r kv.Result, err error) {
 	t.mu.Lock()

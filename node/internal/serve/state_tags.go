@@ -2,6 +2,7 @@ package serve
 
 import (
 	"encoding/binary"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -22,78 +23,102 @@ func (t *tags) at(place ring.ID) *tagLatch {
 	return &t.latches.Load()[binary.BigEndian.Uint16(place[4:])%1024]
 }
 
-// tagLatch is open to any number of single operations, or shut by one task, which waits until those have ended.
+// tagLatch is open to any number of single operations, or shut by one task. The two sides alternate, so that neither
+// starves: a task that waits to shut the latch keeps new operations out, and opening the latch admits all operations
+// that have been waiting.
 type tagLatch struct {
 	mu      sync.Mutex
-	within  int
+	within  int // single operations
 	closed  bool
-	waiting []func() // to be called at the next change
+	waiting []*ticket
 }
 
-// enter begins a single operation. It reports false while the latch is shut.
+// ticket is a place in the queue of a tagLatch.
+type ticket struct {
+	shuts bool
+	wake  func() // is called when the latch has been handed over
+}
+
+// enter begins a single operation, unless it would have to wait.
 func (l *tagLatch) enter() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
+	if l.closed || len(l.waiting) > 0 {
 		return false
 	}
 	l.within++
 	return true
 }
 
-func (l *tagLatch) leave() {
-	l.mu.Lock()
-	l.within--
-	waiting := l.changed(l.closed && l.within == 0)
-	l.mu.Unlock()
-	for _, wake := range waiting {
-		wake()
-	}
-}
-
-// shut lets no single operation begin. It reports false if another task has shut the latch.
+// shut shuts the latch, unless it would have to wait.
 func (l *tagLatch) shut() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
+	if l.closed || l.within > 0 {
 		return false
 	}
 	l.closed = true
 	return true
 }
 
+// contended reports whether anybody is waiting.
+func (l *tagLatch) contended() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.waiting) > 0
+}
+
+// leave ends a single operation.
+func (l *tagLatch) leave() {
+	l.mu.Lock()
+	l.within--
+	l.handOver(false)
+}
+
 func (l *tagLatch) open() {
 	l.mu.Lock()
 	l.closed = false
-	waiting := l.changed(true)
-	l.mu.Unlock()
-	for _, wake := range waiting {
-		wake()
-	}
+	l.handOver(true)
 }
 
-// changed returns whom to wake; the caller holds mu.
-func (l *tagLatch) changed(yes bool) (waiting []func()) {
-	if yes {
-		waiting, l.waiting = l.waiting, nil
-	}
-	return waiting
-}
-
-// whenOpen calls wake, at once or later, when the latch is not shut.
-func (l *tagLatch) whenOpen(wake func()) { l.when(wake, func() bool { return !l.closed }) }
-
-// whenQuiet calls wake, at once or later, when no single operation is under way.
-func (l *tagLatch) whenQuiet(wake func()) { l.when(wake, func() bool { return l.within == 0 }) }
-
-func (l *tagLatch) when(wake func(), now func() bool) {
+// request joins the queue.
+func (l *tagLatch) request(t *ticket) {
 	l.mu.Lock()
-	ready := now()
-	if !ready {
-		l.waiting = append(l.waiting, wake)
+	l.waiting = append(l.waiting, t)
+	l.handOver(false)
+}
+
+// withdraw leaves the queue. It reports false if the ticket has been granted meanwhile.
+func (l *tagLatch) withdraw(t *ticket) bool {
+	l.mu.Lock()
+	i := slices.Index(l.waiting, t)
+	if i >= 0 {
+		l.waiting = slices.Delete(l.waiting, i, i+1)
+	}
+	l.handOver(false)
+	return i >= 0
+}
+
+// handOver grants the tickets that can proceed. The caller holds mu, and handOver releases it before it wakes them.
+func (l *tagLatch) handOver(opened bool) {
+	var granted []*ticket
+	if !l.closed && len(l.waiting) > 0 {
+		if opened || !l.waiting[0].shuts {
+			l.waiting = slices.DeleteFunc(l.waiting, func(t *ticket) bool {
+				if !t.shuts {
+					granted = append(granted, t)
+				}
+				return !t.shuts
+			})
+			l.within += len(granted)
+		}
+		if l.within == 0 {
+			l.closed, granted = true, append(granted, l.waiting[0])
+			l.waiting = slices.Delete(l.waiting, 0, 1)
+		}
 	}
 	l.mu.Unlock()
-	if ready {
-		wake()
+	for _, t := range granted {
+		t.wake()
 	}
 }

@@ -1,28 +1,43 @@
 package serve
 
 import (
+	"cmp"
+	"context"
+
 	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
-// While a transaction runs on a {tag} (see txn.go), all other operations on that tag wait here. Keys without a tag
-// never wait.
+// While a transaction or a turn of programs runs on a {tag}, all other operations on that tag wait here. On a key
+// without a tag only writes wait, and only for programs, whose commit they could otherwise keep invalidating.
 
-// enterTag starts a single operation, unless a transaction is in progress on its key's tag.
+// latchOf returns the latch that a single operation must enter, or nil.
+func (s *Server) latchOf(o *owned) (latch *tagLatch, tagged bool) {
+	switch {
+	case o.latch != nil || o.by != nil:
+		return nil, false
+	case s.Placement() == ring.BySlot && len(ring.Tag(o.Key)) < len(o.Key):
+		if mutant.TagOpen.On() {
+			return nil, false
+		}
+		return s.tags.at(o.place), true
+	case o.Reads():
+		return nil, false
+	}
+	return s.queues.latchOf(o.place, o.Key), false
+}
+
+// enterTag starts a single operation, unless it has to wait.
 func (s *Server) enterTag(o *owned) bool {
-	if o.latch != nil || o.by != nil || s.Placement() != ring.BySlot || len(ring.Tag(o.Key)) == len(o.Key) {
-		return true
-	}
-	latch := s.tags.at(o.place)
-	if mutant.TagOpen.On() {
-		return true
-	}
-	if !latch.enter() {
-		return false
-	}
-	if s.replica.Journaled(o.Key) && !mutant.JournalMissed.On() {
+	latch, tagged := s.latchOf(o)
+	return latch == nil || latch.enter() && s.stay(o, latch, tagged)
+}
+
+// stay keeps the latch that an operation has entered, unless the tag has an unfinished journal.
+func (s *Server) stay(o *owned, latch *tagLatch, tagged bool) bool {
+	if tagged && s.replica.Journaled(o.Key) && !mutant.JournalMissed.On() {
 		latch.leave()
 		return false
 	}
@@ -30,46 +45,63 @@ func (s *Server) enterTag(o *owned) bool {
 	return true
 }
 
-// awaitTag waits until an operation can begin. If a journal is in its way, awaitTag sees to that first.
+// awaitTag waits until an operation can begin. If the tag has an unfinished journal, awaitTag finishes it first.
 func (s *Server) awaitTag(o *owned) error {
+	latch, tagged := s.latchOf(o)
+	if latch == nil {
+		return nil
+	}
 	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
 	defer cancel()
-	latch := s.tags.at(o.place)
 	// Bound: the deadline of ctx; each journal is finished once.
-	for !s.enterTag(o) {
-		if s.replica.Journaled(o.Key) && latch.shut() {
-			err := s.Runtime.Await(ctx, latch.whenQuiet)
-			if err == nil {
-				var c *txn
-				if c, err = s.txnOf(o); err == nil {
-					err = c.finish()
-				}
-			}
-			if latch.open(); err != nil {
-				return errlike.New(kv.ErrConsistency, "a transaction on keys with the same hash tag is in progress: %w", err)
-			}
-		} else if err := s.Runtime.Await(ctx, latch.whenOpen); err != nil {
-			return errlike.New(kv.ErrConsistency, "a transaction on keys with the same hash tag is in progress: %w", err)
+	for {
+		err := s.acquire(ctx, latch, false)
+		if err == nil && s.stay(o, latch, tagged) {
+			return nil
 		}
+		if err == nil {
+			err = cmp.Or(s.finishJournal(ctx, o, latch), ctx.Err())
+		}
+		if err != nil {
+			return errlike.New(kv.ErrConsistency, "a transaction on keys with the same hash tag is in progress: %w", withoutEffect(err))
+		}
+	}
+}
+
+func (s *Server) finishJournal(ctx context.Context, o *owned, latch *tagLatch) error {
+	if err := s.acquire(ctx, latch, true); err != nil {
+		return err
+	}
+	defer latch.open()
+	c, err := s.txnOf(o)
+	if err != nil {
+		return err
+	}
+	return c.finish()
+}
+
+// shutTag waits until the latch is shut, and no single operation is under way.
+func (s *Server) shutTag(latch *tagLatch) error {
+	if latch.shut() {
+		return nil
+	}
+	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
+	defer cancel()
+	if err := s.acquire(ctx, latch, true); err != nil {
+		return errlike.New(kv.ErrConsistency, "other operations on keys with this hash tag are still in flight: %w", err)
 	}
 	return nil
 }
 
-// shutTag waits until the tag is shut, and no single operation on its keys is under way.
-func (s *Server) shutTag(latch *tagLatch) error {
-	ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
-	defer cancel()
-	busy := func(err error) error {
-		return errlike.New(kv.ErrConsistency, "other operations on keys with this hash tag are still in flight: %w", err)
-	}
-	for !latch.shut() {
-		if err := s.Runtime.Await(ctx, latch.whenOpen); err != nil {
-			return busy(err)
-		}
-	}
-	if err := s.Runtime.Await(ctx, latch.whenQuiet); err != nil {
-		latch.open()
-		return busy(err)
+// acquire waits for its turn to enter or shut a latch.
+func (s *Server) acquire(ctx context.Context, latch *tagLatch, shuts bool) error {
+	var t *ticket
+	err := s.Runtime.Await(ctx, func(wake func()) {
+		t = &ticket{shuts: shuts, wake: wake}
+		latch.request(t)
+	})
+	if err != nil && (t == nil || latch.withdraw(t)) {
+		return err
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -102,17 +101,9 @@ func (c *txn) run(o *owned) error {
 	if err := c.note(); err != nil {
 		return err
 	}
-	err = c.write()
-	if errors.Is(err, kv.ErrStoreFull) && !errors.Is(err, kv.ErrUnknown) { // no key has changed
-		if _, failed := c.do(kv.Op{Kind: kv.OpDelete, Key: c.journal}); failed == nil {
-			return err
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", kv.ErrUnknown, err)
-	}
-	c.made = true
-	return nil
+	err = c.apply(&authority{ballot: c.ballot})
+	c.made = err == nil
+	return err
 }
 
 // plan reads the keys, and finds out what they become. Its error is that of the first condition that does not hold.
@@ -125,6 +116,11 @@ func (c *txn) plan(parts []kv.Op) error {
 	if err != nil {
 		return err
 	}
+	return c.resolve(parts, found)
+}
+
+// resolve is plan for keys that have been read.
+func (c *txn) resolve(parts []kv.Op, found []kv.Answer) (err error) {
 	size, most := 0, kv.MaxTxnBytes(c.server.Config.MaxValueBytes)
 	for i := range parts {
 		if size += len(parts[i].Key) + len(parts[i].Value) + 32; parts[i].Kind == kv.OpTouch {
@@ -177,45 +173,6 @@ func (c *txn) touched(part kv.Op, found *kv.Result) (kv.Op, error) {
 	}
 	part.Kind, part.Value, part.Flags, part.Form = kv.OpPut, r.Value, r.Flags, r.Form
 	return part, nil
-}
-
-// note writes the journal: the request that the change is of, and what the keys become.
-func (c *txn) note() error {
-	if mutant.Unjournaled.On() {
-		return nil
-	}
-	_, err := c.do(kv.Op{Kind: kv.OpPut, Key: c.journal, Value: kv.AppendParts(slices.Clone(c.request[:]), c.parts)})
-	return err
-}
-
-// write applies the changes to the keys. Each write has its own request ID, so that a retry recognizes it. The deletes
-// come last, because a full store accepts them but may reject the puts.
-func (c *txn) write() error {
-	partial := false // some keys have changed
-	for _, kind := range []kv.Kind{kv.OpPut, kv.OpDelete} {
-		var writes []kv.Op
-		for i, part := range c.parts {
-			if part.Kind == kind {
-				part.If, part.Version, part.Request = kv.Always, kv.Version{}, partOf(c.request, i)
-				writes = append(writes, part)
-			}
-		}
-		answers, err := c.do(writes...)
-		partial = partial || slices.ContainsFunc(answers, func(a kv.Answer) bool { return a.Err == nil })
-		if partial && errors.Is(err, kv.ErrStoreFull) { // the journal must stay, so that the rest is applied later
-			return fmt.Errorf("%w: %w", kv.ErrUnknown, err)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// partOf returns the request id of a part of a request.
-func partOf(r kv.RequestID, i int) kv.RequestID {
-	binary.BigEndian.PutUint32(r[12:], binary.BigEndian.Uint32(r[12:])+uint32(i)+1)
-	return r
 }
 
 // doneBefore reports whether the request has changed the keys already, or was refused, which is the error then. No
@@ -275,120 +232,39 @@ func (w *write) givenElsewhere(latest kv.Record) (bool, error) {
 	return !w.past.given.IsZero(), nil
 }
 
-// finish completes the transaction in the local store's journal, if there is one.
-func (c *txn) finish() error {
-	found, err := c.stored(c.journal)
-	if err != nil || !found.Exists() || mutant.JournalMissed.On() {
-		return err
-	}
-	left := *c
-	left.shrinks = true // the journal blocks its tag, deletes included, until it is finished
-	left.parts, err = (&kv.Op{Value: found.Value[min(len(left.request), len(found.Value)):]}).Parts()
-	if err != nil {
-		return fmt.Errorf("%w: transaction journal: %w", kv.ErrCorrupt, err)
-	}
-	copy(left.request[:], found.Value)
-	counts := true
-	for i := range left.parts {
-		same, err := left.asFound(i)
-		if err != nil {
-			return err
-		}
-		counts = counts && same
-	}
-	if counts {
-		if err := left.note(); err != nil { // maybe not most members have it
-			return err
-		}
-		if err := left.write(); err != nil {
-			return err
-		}
-	}
-	_, err = c.do(kv.Op{Kind: kv.OpDelete, Key: c.journal})
-	return err
-}
-
-// asFound reports whether a key is as the change has found it, or has left it. If neither, the journal has come to
-// light late, or its changes were made long ago.
-func (c *txn) asFound(i int) (bool, error) {
-	part := &c.parts[i]
-	r, err := c.stored(part.Key)
-	made := !part.Reads() && r.Request == partOf(c.request, i)
-	return made || r.Version == part.Version || r.Version.IsZero(), err // zero: what was there has expired or was deleted, and is forgotten
-}
-
-// stored returns the record of a key in the local store. If it cannot be read there, it is fetched from other members
-// first.
-func (c *txn) stored(key []byte) (kv.Record, error) {
-	place, err := c.server.PlaceOf(key)
-	if err != nil {
-		return kv.Record{}, err
-	}
-	r, _, err := c.server.replica.Stored(place, key)
-	if errors.Is(err, kv.ErrCorrupt) {
-		if _, err = c.do(kv.Op{Kind: kv.OpGet, Key: key}); err == nil {
-			r, _, err = c.server.replica.Stored(place, key)
-		}
-	}
-	return r, err
-}
-
-// forget deletes the journal when all is done. Nothing else may happen to the tag before most members have forgotten
-// it.
-func (c *txn) forget() {
-	s, pause := c.server, time.Millisecond
-	// Bound: the range. With another ballot, whoever comes next finds the journal, and that all is done.
-	for {
-		_, err := c.do(kv.Op{Kind: kv.OpDelete, Key: c.journal})
-		if err == nil || errors.Is(err, kv.ErrSuperseded) || errors.Is(err, kv.ErrNotOwner) || s.Runtime.Sleep(s.Context, s.Jitter(pause)) != nil {
-			return
-		}
-		pause = min(2*pause, s.Config.ReplicaTimeout)
-	}
-}
-
 // do executes operations on keys of the tag concurrently, and returns the first error. If the outcomes of all
 // operations are known, it returns them even with an error.
 func (c *txn) do(ops ...kv.Op) ([]kv.Answer, error) {
+	return c.doAs(&authority{ballot: c.ballot}, ops...)
+}
+
+// doAs is do under a given authority.
+func (c *txn) doAs(by *authority, ops ...kv.Op) ([]kv.Answer, error) {
 	if len(ops) == 0 {
 		return nil, nil
 	}
-	s, maybe := c.server, error(nil)
+	s := c.server
 	for i := range ops {
 		if !ops[i].Reads() && ops[i].Request == (kv.RequestID{}) {
 			ops[i].Request = s.newRequest()
 		}
 		if !ops[i].Reads() {
-			maybe, ops[i].Shrinks = kv.ErrUnknown, c.shrinks
+			ops[i].Shrinks = c.shrinks
 		}
 	}
 	// Bound: MaxAttempts.
 	for attempt := 0; ; attempt++ {
-		t := batchAnswers{answers: make([]kv.Answer, len(ops)), answered: make([]bool, len(ops)), left: len(ops)}
-		stopped := s.Runtime.Await(s.Context, func(wake func()) {
-			t.wake = wake
-			s.Runtime.Go(func() {
-				s.serveAll(ops, &c.ballot, func(answers []kv.Answer) {
-					for _, a := range answers {
-						t.put(a.Index, a.Result, a.Err)
-					}
-				})
-			})
-		})
-		if stopped != nil {
-			return nil, errors.Join(maybe, kv.ErrNotReady)
-		}
-		answers := t.end(nil)
+		answers := s.serveOwn(ops, func(int) *authority { return by })
 		i := slices.IndexFunc(answers, func(a kv.Answer) bool { return a.Err != nil })
 		if i < 0 {
 			return answers, nil
 		}
 		unsure := slices.ContainsFunc(answers, func(a kv.Answer) bool { return errors.Is(a.Err, kv.ErrUnknown) })
 		switch err := answers[i].Err; {
-		case !unsure:
+		case !unsure && attempt == 0:
 			return answers, err
-		case attempt+1 >= s.Config.MaxAttempts || errors.Is(err, kv.ErrSuperseded) || s.Runtime.Sleep(s.Context, s.Jitter(time.Millisecond<<attempt)) != nil:
-			return nil, fmt.Errorf("%w: %w", kv.ErrUnknown, err)
+		case !unsure, attempt+1 >= s.Config.MaxAttempts || errors.Is(err, kv.ErrSuperseded) || s.Runtime.Sleep(s.Context, s.Jitter(time.Millisecond<<attempt)) != nil:
+			return nil, fmt.Errorf("%w: %w", kv.ErrUnknown, err) // a refusal says nothing about an earlier attempt
 		}
 	}
 }

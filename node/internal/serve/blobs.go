@@ -1,0 +1,93 @@
+package serve
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// blob holds the replies of one turn that are too large for receipts. The owner writes it before the commit, to keys of
+// its own, and deletes it with the last receipt that refers to it. If nobody does, it expires.
+type blob struct {
+	id    uint64
+	size  int
+	chunk int // bytes per key
+}
+
+const (
+	blobPrefix = "\x00chord.reply\x00"
+	maxBlobTag = 512
+)
+
+func (b blob) chunks() int { return (b.size + b.chunk - 1) / b.chunk }
+
+// key returns the key of a chunk. It has the hash tag of the queue with that name, so it normally has the same owner.
+func (b blob) key(name []byte, chunk int) []byte {
+	tag := ring.Tag(name)
+	key := append(append([]byte(blobPrefix+"{"), tag[:min(len(tag), maxBlobTag)]...), '}')
+	return binary.AppendUvarint(binary.BigEndian.AppendUint64(key, b.id), uint64(chunk))
+}
+
+// writeBlob stores the turn's large replies.
+func (t *turn) writeBlob(data []byte) error {
+	s := t.server
+	t.blob = blob{id: s.Runtime.Uint64(), size: len(data), chunk: s.Config.MaxValueBytes}
+	var puts []kv.Op
+	for chunk := range slices.Chunk(data, t.blob.chunk) {
+		puts = append(puts, kv.Op{Kind: kv.OpPut, Key: t.blob.key(t.name, len(puts)), Value: chunk, TTL: s.receiptRetention(), Shrinks: t.shrinks()})
+	}
+	for _, a := range t.Pages(puts) {
+		if a.Err != nil {
+			return a.Err
+		}
+	}
+	return nil
+}
+
+// readBlob returns the reply of a program that has been applied.
+func (t *turn) readBlob(b blob, offset, length int) ([]byte, error) {
+	var gets []kv.Op
+	for i := offset / b.chunk; i*b.chunk < offset+length; i++ {
+		gets = append(gets, kv.Op{Kind: kv.OpGet, Key: b.key(t.name, i)})
+	}
+	var data []byte
+	for _, a := range t.Pages(gets) {
+		if a.Err != nil {
+			return nil, fmt.Errorf("%w: the program was applied, but its reply cannot be read: %w", kv.ErrUnknown, a.Err)
+		}
+		if !a.Result.Found {
+			return nil, errForgotten
+		}
+		data = append(data, a.Result.Value...)
+	}
+	if offset %= b.chunk; len(data) < offset+length {
+		return nil, errForgotten
+	}
+	return data[offset : offset+length], nil
+}
+
+// deleteBlobs deletes blobs in the background.
+func (s *Server) deleteBlobs(name []byte, blobs []blob) {
+	var deletes []kv.Op
+	for _, b := range blobs {
+		for i := range b.chunks() {
+			deletes = append(deletes, kv.Op{Kind: kv.OpDelete, Key: b.key(name, i), Request: s.newRequest()})
+		}
+	}
+	if len(deletes) == 0 {
+		return
+	}
+	s.Runtime.Go(func() {
+		place, err := s.PlaceOf(deletes[0].Key)
+		if e := s.owner.Owning(place, &deletes[0]); err == nil && e != nil {
+			s.serveOwn(deletes, under(e.Ballot)) // which does not make a busy tag open its latch
+			return
+		}
+		ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout+s.Config.RingTimeout)
+		defer cancel()
+		s.DoBatch(ctx, deletes)
+	})
+}

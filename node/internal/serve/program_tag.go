@@ -1,0 +1,112 @@
+package serve
+
+import (
+	"errors"
+
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// A turn that has used several keys of a tag commits as a transaction does (see txn.go), and its receipts are stored
+// with the journal. While more programs are waiting, the owner keeps the tag shut and lets each journal overwrite the
+// previous one, so a turn takes two rounds of messages instead of three.
+
+// drainTag runs the programs of a tag until its queue is empty.
+func (s *Server) drainTag(q *queue) {
+	latch := s.tags.at(q.place)
+	// Bound: each iteration answers programs, or counts toward maxConflicts.
+	for !q.release() {
+		if !s.shutFor(q, latch) {
+			continue
+		}
+		applied := s.runTagTurn(q, nil)
+		for applied != nil && !q.empty() && !latch.contended() {
+			applied = s.runTagTurn(q, applied)
+		}
+		if applied == nil {
+			latch.open()
+			continue
+		}
+		s.Runtime.Go(func() { // without a quorum this takes long, and waiting programs must time out meanwhile
+			applied.forget()
+			latch.open()
+		})
+	}
+}
+
+// runTagTurn runs and commits one turn. applied is the transaction of an earlier turn whose keys have been written but
+// whose journal still exists, or nil. The result is the same for the next turn. If a failure leaves a journal behind
+// and the result is nil, the next operation on the tag finishes that journal first.
+func (s *Server) runTagTurn(q *queue, applied *txn) *txn {
+	t := s.newTurn(q)
+	defer t.end()
+	ready := t.run(applied)
+	if applied != nil && t.e != nil && t.e.Ballot != applied.ballot { // readJournal has treated it as another owner's
+		applied = nil
+	}
+	if !ready {
+		return applied
+	}
+	var err error
+	if t.journaled {
+		applied, err = t.commitJournal(applied)
+	} else {
+		applied, err = t.commitKey(applied)
+	}
+	var out replies
+	t.reply(&out, s.Need(kv.LevelQuorum, s.Config.WriteQuorum, len(t.e.Group)), err)
+	out.flush()
+	return applied
+}
+
+// commitKey commits a turn that has used one key, or has written nothing.
+func (t *turn) commitKey(applied *txn) (*txn, error) {
+	if applied != nil && !t.op.Reads() { // the next owner would find the key changed, and doubt the journal's receipts
+		if _, err := applied.do(kv.Op{Kind: kv.OpDelete, Key: applied.journal}); err != nil {
+			return applied, withoutEffect(err)
+		}
+		applied = nil
+	}
+	return applied, t.server.serveOwn([]kv.Op{t.op}, func(int) *authority { return &t.by })[0].Err
+}
+
+// commitJournal commits a turn that has used several keys.
+func (t *turn) commitJournal(applied *txn) (*txn, error) {
+	s := t.server
+	c := &txn{server: s, journal: t.queue.name, ballot: t.by.ballot, request: s.newRequest(), shrinks: t.shrinks()}
+	parts, found := make([]kv.Op, len(t.cells)), make([]kv.Answer, len(t.cells))
+	for i, cell := range t.cells {
+		parts[i], found[i].Result = cell.conditional(), cell.Result
+	}
+	if err := c.resolve(parts, found); err != nil {
+		return applied, err
+	}
+	note := c.journalOp()
+	t.journal.pin(&note)
+	if !mutant.Unjournaled.On() {
+		if _, err := c.doAs(&t.by, note); errors.Is(err, kv.ErrUnknown) {
+			return nil, err
+		} else if err != nil {
+			return applied, err
+		}
+	}
+	revoked := authority{ballot: c.ballot, receipts: t.journal.receipts, setsReceipts: !mutant.AbortKeepsReceipts.On()}
+	if err := c.apply(&revoked); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// readJournal reads the journal's record for its receipts. They are valid only once the journal's keys have been
+// written, so readJournal first finishes a journal that an earlier owner or a failed turn has left.
+func (t *turn) readJournal(applied *txn) (err error) {
+	if t.journal, err = t.read(t.queue.name); err != nil || !t.journal.Found || applied != nil && applied.ballot == t.e.Ballot {
+		return err
+	}
+	left := txn{server: t.server, journal: t.queue.name, ballot: t.e.Ballot}
+	if err := left.finish(); err != nil {
+		return err
+	}
+	t.journal, err = t.read(t.queue.name)
+	return err
+}

@@ -1,0 +1,292 @@
+package serve
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// receiptTable is kv.Receipts, decoded. The encoding is a sequence of unsigned varints and bytes:
+//
+//	time of the latest receipt, in Unix milliseconds
+//	for each sender: ID (8 bytes), age of its latest receipt at that time, floor, number of receipts
+//	  for each receipt: distance from the previous program number or the floor, and one of
+//	    0                                            the reply is lost
+//	    1, blob ID (8 bytes), size, chunk size, offset, length
+//	    2 + length of the reply, the reply
+type receiptTable []senderReceipts
+
+// senderReceipts holds the receipts of one kv.Sender.
+type senderReceipts struct {
+	sender   uint64
+	time     int64     // of the latest receipt
+	floor    uint64    // programs with lower numbers must not run, and their receipts have been dropped
+	receipts []receipt // sorted by number
+}
+
+// receipt proves that a program has been applied, and holds its reply.
+type receipt struct {
+	number         uint64
+	lost           bool // the reply was dropped, or the program may not have been applied after all
+	reply          string
+	blob           blob // if its size is not 0, it holds the reply
+	offset, length int
+}
+
+const (
+	replyLost = iota
+	replyInBlob
+	replyInline
+)
+
+func byNumber(r receipt, number uint64) int { return cmp.Compare(r.number, number) }
+
+func (t receiptTable) of(sender uint64) *senderReceipts {
+	for i := range t {
+		if t[i].sender == sender {
+			return &t[i]
+		}
+	}
+	return nil
+}
+
+// find returns the receipt of a request. A request below its sender's floor has a lost receipt.
+func (t receiptTable) find(request kv.RequestID) (receipt, bool) {
+	sender, number := request.Sequence()
+	s := t.of(sender)
+	if s == nil {
+		return receipt{}, false
+	}
+	if number < s.floor && !mutant.FloorIgnored.On() {
+		return receipt{lost: true}, true
+	}
+	if i, ok := slices.BinarySearchFunc(s.receipts, number, byNumber); ok {
+		return s.receipts[i], true
+	}
+	return receipt{}, false
+}
+
+// raiseFloor drops the receipts that the sender of a request no longer waits for.
+func (t receiptTable) raiseFloor(request kv.RequestID, floor uint64) {
+	sender, _ := request.Sequence()
+	if s := t.of(sender); s != nil {
+		s.raiseFloor(floor)
+	}
+}
+
+func (s *senderReceipts) raiseFloor(floor uint64) {
+	if floor > s.floor {
+		i, _ := slices.BinarySearchFunc(s.receipts, floor, byNumber)
+		s.floor, s.receipts = floor, s.receipts[i:]
+	}
+}
+
+// add adds the receipt of a request, unless its sender has given up on it.
+func (t *receiptTable) add(request kv.RequestID, floor uint64, now int64, r receipt) {
+	var sender uint64
+	sender, r.number = request.Sequence()
+	s := t.of(sender)
+	if s == nil {
+		*t = append(*t, senderReceipts{sender: sender})
+		s = &(*t)[len(*t)-1]
+	}
+	s.raiseFloor(floor)
+	s.time = max(s.time, now)
+	if i, known := slices.BinarySearchFunc(s.receipts, r.number, byNumber); !known && r.number >= s.floor {
+		s.receipts = slices.Insert(s.receipts, i, r)
+	}
+}
+
+// dropSilent forgets the senders whose latest receipt is older than cutoff.
+func (t *receiptTable) dropSilent(cutoff int64) {
+	*t = slices.DeleteFunc(*t, func(s senderReceipts) bool { return s.time < cutoff })
+}
+
+// loseReplies drops the replies of each sender's oldest receipts, up to the given share of them.
+func (t receiptTable) loseReplies(share float64) {
+	for _, s := range t {
+		for i := range s.receipts[:int(share*float64(len(s.receipts)))] {
+			s.receipts[i] = receipt{number: s.receipts[i].number, lost: true}
+		}
+	}
+}
+
+func (t receiptTable) replyBytes() (n int) {
+	for _, s := range t {
+		for i := range s.receipts {
+			n += len(s.receipts[i].reply)
+		}
+	}
+	return n
+}
+
+// blobs returns the blobs that receipts refer to.
+func (t receiptTable) blobs() (blobs []blob) {
+	for _, s := range t {
+		for i := range s.receipts {
+			if b := s.receipts[i].blob; b.size > 0 && !slices.Contains(blobs, b) {
+				blobs = append(blobs, b)
+			}
+		}
+	}
+	return blobs
+}
+
+// without returns those of the blobs that no receipt refers to.
+func (t receiptTable) without(blobs []blob) []blob {
+	if len(blobs) == 0 {
+		return nil
+	}
+	used := t.blobs()
+	return slices.DeleteFunc(blobs, func(b blob) bool { return slices.Contains(used, b) })
+}
+
+// encodeWithin encodes the table in at most limit bytes. To fit, it drops replies first and whole receipts last. Either
+// way, a retry then reports an unknown outcome, and does not run again.
+func (t receiptTable) encodeWithin(limit int) (kv.Receipts, error) {
+	encoded := t.encode()
+	for _, share := range []float64{0.5, 0.75, 1} {
+		if len(encoded) > limit {
+			t.loseReplies(share)
+			encoded = t.encode()
+		}
+	}
+	if len(encoded) > limit {
+		for i := range t {
+			if s := &t[i]; len(s.receipts) > 0 {
+				s.raiseFloor(s.receipts[len(s.receipts)-1].number + 1)
+			}
+		}
+		encoded = t.encode()
+	}
+	if len(encoded) > limit {
+		return "", fmt.Errorf("%w: %d servers have recently sent programs for these keys, which is too many", kv.ErrConsistency, len(t))
+	}
+	return encoded, nil
+}
+
+func (t receiptTable) encode() kv.Receipts {
+	if len(t) == 0 {
+		return ""
+	}
+	latest, size := int64(0), t.replyBytes()+8
+	for _, s := range t {
+		latest, size = max(latest, s.time), size+20+4*len(s.receipts)
+	}
+	b := make([]byte, 0, size)
+	put := func(numbers ...uint64) {
+		for _, n := range numbers {
+			b = binary.AppendUvarint(b, n)
+		}
+	}
+	put(uint64(latest))
+	for _, s := range t {
+		b = binary.BigEndian.AppendUint64(b, s.sender)
+		put(uint64(latest-s.time), s.floor, uint64(len(s.receipts)))
+		previous := s.floor
+		for i := range s.receipts {
+			r := &s.receipts[i]
+			put(r.number - previous)
+			switch previous = r.number; {
+			case r.lost:
+				put(replyLost)
+			case r.blob.size > 0:
+				b = binary.BigEndian.AppendUint64(append(b, replyInBlob), r.blob.id)
+				put(uint64(r.blob.size), uint64(r.blob.chunk), uint64(r.offset), uint64(r.length))
+			default:
+				put(replyInline + uint64(len(r.reply)))
+				b = append(b, r.reply...)
+			}
+		}
+	}
+	return kv.Receipts(b)
+}
+
+// lastReceipt returns the time of the latest receipt.
+func lastReceipt(encoded kv.Receipts) int64 {
+	r := receiptReader{rest: string(encoded)}
+	return int64(r.number())
+}
+
+// decodeReceipts returns a table that is not nil, unless the encoding is malformed.
+func decodeReceipts(encoded kv.Receipts) (receiptTable, error) {
+	t := receiptTable{}
+	if encoded == "" {
+		return t, nil
+	}
+	in := receiptReader{rest: string(encoded)}
+	latest := int64(in.number())
+	for in.rest != "" {
+		s := senderReceipts{sender: in.id(), time: latest - int64(in.number()), floor: in.number()}
+		s.receipts = make([]receipt, in.upTo(len(in.rest)/2))
+		previous := s.floor
+		for i := range s.receipts {
+			r := &s.receipts[i]
+			r.number = previous + in.number()
+			previous = r.number
+			switch kind := in.upTo(kv.MaxReceiptsBytes); kind {
+			case replyLost:
+				r.lost = true
+			case replyInBlob:
+				r.blob = blob{id: in.id(), size: in.upTo(math.MaxInt32), chunk: max(in.upTo(math.MaxInt32), 1)}
+				r.offset = in.upTo(r.blob.size)
+				r.length = in.upTo(r.blob.size - r.offset)
+			default:
+				r.reply = in.bytes(kind - replyInline)
+			}
+		}
+		t = append(t, s)
+	}
+	if in.malformed {
+		return nil, fmt.Errorf("%w: malformed receipts", kv.ErrCorrupt)
+	}
+	return t, nil
+}
+
+// receiptReader reads the fields of kv.Receipts. After an error, it returns zero values.
+type receiptReader struct {
+	rest      string
+	malformed bool
+}
+
+func (r *receiptReader) fail() { r.rest, r.malformed = "", true }
+
+func (r *receiptReader) number() uint64 {
+	n, size := binary.Uvarint([]byte(r.rest[:min(len(r.rest), binary.MaxVarintLen64)]))
+	if size <= 0 {
+		r.fail()
+		return 0
+	}
+	r.rest = r.rest[size:]
+	return n
+}
+
+func (r *receiptReader) upTo(limit int) int {
+	n := r.number()
+	if n > uint64(limit) {
+		r.fail()
+		return 0
+	}
+	return int(n)
+}
+
+func (r *receiptReader) bytes(n int) (b string) {
+	if n > len(r.rest) {
+		r.fail()
+		return ""
+	}
+	b, r.rest = r.rest[:n], r.rest[n:]
+	return b
+}
+
+func (r *receiptReader) id() uint64 {
+	if b := r.bytes(8); b != "" {
+		return binary.BigEndian.Uint64([]byte(b))
+	}
+	return 0
+}

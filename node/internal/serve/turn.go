@@ -1,0 +1,215 @@
+package serve
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+)
+
+// turn is one batch of programs from one queue, from its first read to its replies. All of its reads and its commit use
+// one ballot. Otherwise a server that lost the key range and regained it could commit on the basis of stale reads.
+type turn struct {
+	view
+	queue   *queue
+	jobs    []*job // that have no answer yet
+	journal *cell  // nil for a key without a tag
+	batch   kv.Batch
+
+	journaled bool      // the turn commits through the journal, and otherwise by op
+	op        kv.Op     // a conditional write, or a get that confirms the ballot
+	by        authority // of the commit
+	blob      blob      // that holds the turn's large replies
+	unused    []blob    // that no receipt refers to after the commit
+	outcome   error
+}
+
+// maxConflicts is how many turns in a row may be discarded because their keys have changed. Only writes that began
+// before the queue existed, and expiry, can cause that.
+const maxConflicts = 8
+
+func (s *Server) newTurn(q *queue) *turn {
+	return &turn{view: view{server: s, name: q.name, tagged: q.tagged}, queue: q, jobs: q.take()}
+}
+
+// run runs the programs and prepares their commit. If it returns false there is nothing to commit, and every program
+// has been answered or put back. The caller must call end in any case. For applied, see runTagTurn.
+func (t *turn) run(applied *txn) bool {
+	var out replies
+	defer out.flush()
+	t.jobs = slices.DeleteFunc(t.jobs, func(j *job) bool {
+		late := j.from.ctx.Err()
+		if late != nil {
+			out.fail(j, fmt.Errorf("the program waited too long for its turn: %w", late))
+		}
+		return late != nil
+	})
+	if len(t.jobs) == 0 {
+		return false
+	}
+	err := t.begin(applied)
+	if err == nil {
+		err = t.deduplicate(&out)
+	}
+	if out.flush(); err == nil && len(t.jobs) > 0 {
+		if err = t.execute(); err == nil {
+			err = t.prepare()
+		}
+	}
+	if err != nil {
+		t.reply(&out, 0, withoutEffect(err))
+	}
+	return err == nil && len(t.jobs) > 0
+}
+
+// begin fixes the turn's ballot.
+func (t *turn) begin(applied *txn) error {
+	s, first := t.server, t.jobs[0]
+	if t.e = s.owner.Owning(first.place, first.Op); t.e == nil {
+		return s.owner.WhyUnowned(first.place)
+	}
+	t.by.ballot = t.e.Ballot
+	r := s.runner.Load()
+	if r == nil {
+		return fmt.Errorf("%w: this server does not run programs", kv.ErrInvalid)
+	}
+	for _, m := range t.e.Group {
+		if r.outdated != nil && r.outdated(m.Addr) {
+			return fmt.Errorf("%w: the replica %s runs a release that does not support programs", kv.ErrInvalid, m.Addr)
+		}
+	}
+	if t.tagged {
+		return t.readJournal(applied)
+	}
+	return nil
+}
+
+// execute calls the Runner, and puts back the programs that it has left.
+func (t *turn) execute() (err error) {
+	programs := make([][]byte, len(t.jobs))
+	for i, j := range t.jobs {
+		programs[i] = j.Value
+	}
+	if t.batch, err = t.server.runner.Load().run(&t.view, programs); err != nil {
+		if conflicts(err) && t.queue.conflicts >= maxConflicts {
+			return errlike.New(kv.ErrCorrupt, "part of the stored data is missing: %v", err)
+		}
+		return err
+	}
+	n := len(t.batch.Replies)
+	if n == 0 || n > len(t.jobs) {
+		return fmt.Errorf("%w: the runner returned %d replies to %d programs", kv.ErrInvalid, n, len(t.jobs))
+	}
+	t.queue.putBack(t.jobs[n:])
+	t.jobs = t.jobs[:n]
+	for i, r := range t.batch.Replies {
+		if r.Wrote && t.jobs[i].Floor == 0 {
+			return fmt.Errorf("%w: a read-only program tried to write", kv.ErrInvalid)
+		}
+	}
+	for i := range t.batch.Writes {
+		if err := t.change(&t.batch.Writes[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepare decides how the turn commits.
+func (t *turn) prepare() error {
+	s := t.server
+	if mutant.BallotPerCommit.On() {
+		t.by.ballot = cmp.Or(s.owner.Ranges.At(t.queue.place), t.e).Ballot
+	}
+	writes := len(t.batch.Writes) > 0
+	for i := range t.jobs {
+		writes = writes || t.needsReceipt(i) && (t.jobs[i].Retry || !mutant.CanceledUnwritten.On())
+	}
+	if !writes { // the replies show values, so they wait until a quorum has confirmed the ballot
+		t.op = kv.Op{Kind: kv.OpGet, Key: t.jobs[0].Key, Bare: true}
+		if mutant.ProgramUnconfirmed.On() {
+			t.op.Level = kv.LevelOne
+		}
+		return nil
+	}
+	// A key that was only read also needs the journal. If a single write of the other key reached only a minority, it
+	// could surface after the key that it was computed from had changed.
+	if t.journaled = len(t.cells) > 1; t.journaled {
+		return t.addReceipts(t.journal)
+	}
+	t.op = t.cells[0].rewrite()
+	t.op.Request = s.newRequest()
+	return t.addReceipts(t.cells[0])
+}
+
+// shrinks reports whether the turn may use the reserve of a full store.
+func (t *turn) shrinks() bool {
+	return !slices.ContainsFunc(t.batch.Writes, func(w kv.Op) bool { return w.Kind == kv.OpPut && !w.Shrinks })
+}
+
+// reply answers the programs with the outcome of the commit, or puts them back if another turn may succeed.
+func (t *turn) reply(out *replies, acks int, err error) {
+	q, requests := t.queue, t.server.replica.Requests()
+	t.outcome = err
+	certain := err != nil && !errors.Is(err, kv.ErrUnknown)
+	switch {
+	case certain && conflicts(err) && q.conflicts < maxConflicts:
+		q.conflicts++
+		q.putBack(t.jobs)
+		return
+	case certain && conflicts(err):
+		err = errlike.New(kv.ErrConsistency, "other writes kept changing the key: %v", err)
+	case certain && final(err) && len(t.jobs) > 1: // a full store, for example, admits a pop but not the push before it
+		q.alone = len(t.jobs)
+		q.putBack(t.jobs)
+		return
+	}
+	q.conflicts = 0
+	for i, j := range t.jobs {
+		if j.Floor != 0 && (err == nil && !t.needsReceipt(i) || certain && final(err) && !errors.Is(err, kv.ErrCorrupt)) {
+			requests.Refuse(j.Request) // see deduplicate
+		}
+		if err != nil {
+			out.fail(j, err)
+		} else {
+			out.succeed(j, t.batch.Replies[i].Value, acks, true)
+		}
+	}
+}
+
+// end tells the Runner the outcome, and deletes the replies that nobody can ask for.
+func (t *turn) end() {
+	if t.batch.Done != nil {
+		t.batch.Done(t.outcome)
+	}
+	switch {
+	case t.outcome == nil:
+		t.server.deleteBlobs(t.name, t.unused)
+	case t.blob.size > 0 && !errors.Is(t.outcome, kv.ErrUnknown):
+		t.server.deleteBlobs(t.name, []blob{t.blob})
+	}
+}
+
+// conflicts reports whether err means that a key has changed since the turn read it.
+func conflicts(err error) bool {
+	var c *kv.ConditionError
+	return errors.Is(err, kv.ErrCondition) && (!errors.As(err, &c) || c.Conflict != kv.Chunked)
+}
+
+// final reports whether err depends on what the programs do, rather than on the state of the replica set.
+func final(err error) bool {
+	return errors.Is(err, kv.ErrStoreFull) || errors.Is(err, kv.ErrInvalid) || errors.Is(err, kv.ErrCondition) || errors.Is(err, kv.ErrCorrupt)
+}
+
+// withoutEffect converts an error from before the commit. The sender must not conclude from it that the program may
+// have been applied, or that this server is down.
+func withoutEffect(err error) error {
+	if errors.Is(err, kv.ErrUnknown) || errors.Is(err, kv.ErrUnreachable) {
+		return errlike.New(kv.ErrConsistency, "a write that had to precede the commit failed: %v", err)
+	}
+	return err
+}
