@@ -49,6 +49,8 @@ type dataRequest struct {
 	cursor  node.Cursor
 	limit   int
 	op      node.Op
+	batch   *opBatch    // of a DoAll
+	parts   []node.Part // of an Exchange
 
 	member   node.Member // the intended recipient
 	ballot   node.Ballot // the ballot that the owner acts under, or asks to be granted
@@ -74,6 +76,8 @@ type dataAnswer struct {
 	outlines []node.Outline
 	entries  []node.Entry
 	result   node.Result
+	answers  []node.Answer // in the last response to a DoAll
+	parts    []node.PartAnswer
 	hello    *node.Hello
 	granted  node.Granted
 	refused  []bool // ranges
@@ -176,6 +180,9 @@ func (w *World) send(c *call) {
 		w.queue.add(at, StepRequest, c.to, c.ref)
 		if w.net.duplicate > 0 && w.net.duplicated.chance(w.net.duplicate) {
 			if again, ok := w.net.transmit(from, to, size); ok {
+				if c.arrivesLate() { // from a millisecond to 16 seconds, so that copies land in every phase of a commit
+					again += time.Millisecond << w.net.duplicated.IntN(15)
+				}
 				c.pending++
 				w.queue.add(again, StepRequest, c.to, c.ref)
 			}
@@ -238,7 +245,7 @@ func (w *World) arrive(h *Host, c *call) {
 			c.answer.err = errRefused
 			w.reply(c)
 		}
-	case c.method == MethodDo && c.executed: // whoever sends an operation again, such as a proxy, has had no answer
+	case c.method == MethodDo && c.executed && !c.arrivesLate(): // whoever sends an operation again, such as a proxy, has had no answer
 	case w.options.Sections || c.method.waits() || c.method.waitsForDisk() && w.options.SyncLatency > 0:
 		w.serve(h, c)
 		return

@@ -134,11 +134,12 @@ func (v *Violation) Error() string {
 // ideal, it has more nodes than a successor list has entries, and the network loses no messages. The checker is
 // disarmed when a failure breaks an assumption, or when a live peer is suspected of having failed.
 type Checker struct {
-	checks  Checks
-	cfg     node.Config
-	longest time.Duration // that an operation takes
-	w       *World
-	oracle  *Oracle
+	checks    Checks
+	cfg       node.Config
+	longest   time.Duration // that an operation takes
+	placement ring.Placement
+	w         *World
+	oracle    *Oracle
 
 	hosts   []watched
 	running int // of hosts, as w.running
@@ -191,7 +192,7 @@ func NewChecker(s *Scenario) *Checker {
 	cfg := s.Node
 	cfg.WriteQuorum, cfg.ReadQuorum = cfg.Quorums()
 	return &Checker{
-		checks: s.Checks, cfg: cfg, longest: s.longestTimeout(), oracle: NewOracle(time.Minute, s.Node.Successors), calm: never,
+		checks: s.Checks, cfg: cfg, placement: s.placement(), longest: s.longestTimeout(), oracle: NewOracle(time.Minute, s.Node.Successors), calm: never,
 		keys: make(map[string]*keyHistory), latest: make(map[uint64]acked), begun: make(map[int]*begun), lastLoss: never,
 	}
 }

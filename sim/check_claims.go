@@ -35,7 +35,7 @@ func (c *Checker) checkBallotOrder(h *Host, by node.Ballot, records []node.Recor
 		check(records[i].Place, records[i].Key)
 	}
 	for i := range wants {
-		check(ring.Hash(wants[i].Key), wants[i].Key)
+		check(c.placement.Of(wants[i].Key), wants[i].Key)
 	}
 }
 

@@ -39,7 +39,7 @@ func (c *Checker) synced(host int, key []byte) node.Version {
 			}
 		}
 	}
-	v, err := h.Store().VersionAt(ring.Hash(key), key)
+	v, err := h.Store().VersionAt(c.placement.Of(key), key)
 	if err != nil {
 		return node.Version{}
 	}

@@ -72,7 +72,7 @@ func hashOf(value []byte) uint64 { return maphash.Bytes(valueSeed, value) }
 func (c *Checker) history(key []byte) *keyHistory {
 	k, ok := c.keys[string(key)]
 	if !ok {
-		k = &keyHistory{key: key, id: ring.Hash(key), writes: make(map[uint64]*written), versions: make(map[node.Version]*written)}
+		k = &keyHistory{key: key, id: c.placement.Of(key), writes: make(map[uint64]*written), versions: make(map[node.Version]*written)}
 		c.keys[string(key)] = k
 		c.sorted = append(c.sorted, k)
 	}

@@ -134,7 +134,7 @@ func (c *Checker) placed() error {
 	}
 	for _, key := range order {
 		k := all[key]
-		m := misplaced{key: []byte(key), id: ring.Hash([]byte(key)), have: k.hosts}
+		m := misplaced{key: []byte(key), id: c.placement.Of([]byte(key)), have: k.hosts}
 		for _, r := range c.oracle.Group(m.id, c.cfg.Replicas) {
 			if i, ok := c.hostOf(r); ok {
 				m.want = append(m.want, i)

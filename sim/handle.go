@@ -13,7 +13,14 @@ func (h *Host) handle(c *call, a *answer) {
 		return
 	}
 	if d := q.data; d != nil {
-		h.handleData(c.method, d, a)
+		switch {
+		case d.batch != nil:
+			a.data = &dataAnswer{answers: h.handleBatch(c)}
+		case d.parts != nil:
+			a.data = &dataAnswer{parts: h.handleExchange(d)}
+		default:
+			h.handleData(c.method, d, a)
+		}
 		return
 	}
 	switch c.method {

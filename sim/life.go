@@ -33,6 +33,7 @@ func (h *Host) start() *node.Process {
 	if err != nil {
 		panic(err) // the options were validated
 	}
+	p.SetPlacement(w.options.Placement)
 	p.RecallClock(h.noted(), h.noteClock)
 	h.process = p
 	return p

@@ -67,7 +67,8 @@ func (a surroundings) SetPeers(addrs []string) {
 // joiner returns the procedure by which the host's server finds its ring.
 func (h *Host) joiner() *node.Joiner {
 	t := h.trait()
-	return &node.Joiner{Process: h.process, Around: surroundings{h}, Seeds: t.seeds, Expect: t.expect, Interval: h.w.options.Reunite}
+	o := &h.w.options
+	return &node.Joiner{Process: h.process, Around: surroundings{h}, Seeds: t.seeds, Expect: t.expect, Interval: o.Reunite, Placement: o.Placement}
 }
 
 // enter makes the process a member of a ring.
@@ -90,7 +91,7 @@ func (h *Host) hello() *node.Hello {
 	write, read := cfg.Quorums()
 	a := &node.Hello{
 		Addr: h.addr, Process: h.Identity(), Member: p.Ready(), Nodes: p.Nodes(), Clock: h.Now(),
-		Replicas: cfg.Replicas, WriteQuorum: write, ReadQuorum: read,
+		Replicas: cfg.Replicas, WriteQuorum: write, ReadQuorum: read, Placement: h.w.options.Placement,
 	}
 	if t := h.traits; a.Member || t != nil && t.wasPart {
 		a.Cluster = h.w.cluster

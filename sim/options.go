@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 )
 
 // Options configures a World.
@@ -16,6 +17,9 @@ type Options struct {
 	VNodes int         // virtual nodes per server
 	Zones  int         // host i is in zone i modulo Zones; 0 disables zones
 	Tasks  TaskKind
+
+	// Placement maps keys to ring positions. Transactions, and programs on several keys, need ring.BySlot.
+	Placement ring.Placement
 
 	Latency   Latency // nil means 50 ms for every message
 	Loss      float64 // probability that a message is lost; Net.SetLoss changes it later
@@ -100,6 +104,9 @@ func (o *Options) Validate() error {
 	}
 	if o.Zones < 0 {
 		bad("zones must not be negative, but is %d", o.Zones)
+	}
+	if o.Placement >= ring.Unplaced {
+		bad("the placement must be %v or %v", ring.BySHA256, ring.BySlot)
 	}
 	if o.Tasks > Goroutines {
 		bad("the task kind must be %d or %d, but is %d", Coroutines, Goroutines, o.Tasks)

@@ -47,6 +47,8 @@ type runner struct {
 	seeds   *Rand     // draws who is asked for the way into the ring
 	faults  faultState
 
+	frontends map[int]*frontend // by host number
+
 	calm bool // Duration is over: no churn, no faults, no new operations
 	over bool // the world is being closed
 	open int  // operations under way
@@ -67,7 +69,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	}
 	r := &runner{
 		s: s, observer: observer, oracle: NewOracle(time.Minute+s.longestTimeout(), s.Node.Successors), seeds: NewRand(s.Seed, "seeds", 0),
-		slice: time.Millisecond, ackedWrites: ackedWrites{make(map[string]ackedWrite), s.Node.MaxClockAhead},
+		frontends: make(map[int]*frontend), slice: time.Millisecond, ackedWrites: ackedWrites{make(map[string]ackedWrite), s.Node.MaxClockAhead},
 	}
 	if s.Checks != (Checks{Answers: s.Checks.Answers}) || s.Heal > 0 {
 		r.checker = NewChecker(&r.s)
@@ -75,6 +77,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	}
 	o := DefaultOptions()
 	o.Seed, o.Config, o.VNodes = s.Seed, s.Node, s.VNodes
+	o.Placement = s.placement()
 	o.Latency, o.Loss, o.Duplicate, o.Bandwidth = latency, s.Network.Loss, s.Network.Duplicate, s.Network.Bandwidth
 	o.SyncInterval, o.SyncLatency = s.Disk.SyncInterval, s.Disk.SyncLatency
 	o.Gossip, o.Bare = s.Gossip, !s.hasData()

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 )
 
 // Scenario describes a whole simulation: the network, the servers, churn, faults and workload. The scenario and the
@@ -30,6 +31,7 @@ type Scenario struct {
 	Start        string        // ideal (default): the ring exists at time 0; join: servers join one by one
 	JoinInterval time.Duration // interval between joins with StartJoin; default 100ms
 	Crash        string        // what a crash stops: machine (default, Host.Crash) or process (Host.Kill)
+	Placement    string        // how keys map to ring positions: sha256 (default) or slot, which keeps hash tags together
 
 	Node     node.Config // default: chordd's settings, but FingerCandidates is 1 and Grace is 0
 	Network  Network
@@ -48,6 +50,14 @@ const (
 	CrashMachine = "machine"
 	CrashProcess = "process"
 )
+
+// placement returns the rule that the field Placement names.
+func (s *Scenario) placement() ring.Placement {
+	if s.Placement == ring.BySlot.String() {
+		return ring.BySlot
+	}
+	return ring.BySHA256
+}
 
 // Network describes the links between servers.
 type Network struct {
@@ -167,6 +177,9 @@ type Workload struct {
 	Per   string
 	From  time.Duration // start time
 	Until time.Duration // end time; default Scenario.Duration
+	// Batch makes a server start that many operations at once, and pass them to node.Process.DoEach together. Rate still
+	// counts operations. If Batch is 0, each operation is a call of node.Process.Do.
+	Batch int
 
 	// Keys is the number of distinct keys. The keys are named key-0, key-1 and so on. If Op is "incr", the keys are named
 	// count-0, count-1 and so on. If Keys is 0, lookups use random identifiers.

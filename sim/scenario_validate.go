@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 )
 
 const (
 	maxNodes  = 10_000_000
 	maxVNodes = 1024
+	maxBatch  = 4096
 	maxKeys   = 100_000_000
 )
 
@@ -52,6 +54,7 @@ func (s Scenario) problems() []Problem {
 		v.bad("join-interval", "the value must be less than the run's duration (%v), but is %v, so no server would join", s.Duration, s.JoinInterval)
 	}
 	v.oneOf("crash", s.Crash, CrashMachine, CrashProcess)
+	v.oneOf("placement", s.Placement, ring.BySHA256.String(), ring.BySlot.String(), "")
 	v.nodeConfig(s.Node)
 	v.network(s.Network)
 	v.duration("disk.sync-interval", s.Disk.SyncInterval, 0)
@@ -189,7 +192,8 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 		fields = append(fields, "style")
 		v.oneOf(path+".style", w.Style, node.Iterative.String(), node.Recursive.String(), "")
 	} else {
-		fields = append(fields, "level")
+		fields = append(fields, "level", "batch")
+		v.count(path+".batch", w.Batch, 0, maxBatch)
 		if w.Keys < 1 {
 			v.bad(path+".keys", "the number of keys must be at least 1, but is %d", w.Keys)
 		}

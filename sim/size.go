@@ -46,11 +46,14 @@ func (w *World) requestSize(c *call) (size, wired int) {
 }
 
 func (d *dataRequest) size() (size int) {
-	for i := range d.records {
-		size += recordSize(&d.records[i])
+	size = replicaRequestSize(d.ballot, d.records, d.wants) + (ballotBytes+2*nodeBytes)*len(d.ranges)
+	for _, part := range d.parts {
+		size += replicaRequestSize(part.By, part.Records, part.Wants)
 	}
-	for i := range d.wants {
-		size += len(d.wants[i].Key) + versionBytes
+	if d.batch != nil {
+		for _, op := range d.batch.ops {
+			size += len(op.Key) + len(op.Value)
+		}
 	}
 	for i := range d.unnamed {
 		size += nodeBytes + hashBytes*len(d.unnamed[i].Hashes)
@@ -61,13 +64,23 @@ func (d *dataRequest) size() (size int) {
 	if d.limit > 0 {
 		size += 2*nodeBytes + len(d.cursor.Key)
 	}
-	if !d.ballot.IsZero() {
-		size += ballotBytes
-	}
 	for i := range d.promises {
 		size += promiseSize(&d.promises[i])
 	}
 	return size + 2*nodeBytes*len(d.arcs) + versionBytes*len(d.replaces) + len(d.op.Key) + len(d.op.Value)
+}
+
+func replicaRequestSize(by node.Ballot, records []node.Record, wants []node.Want) (size int) {
+	for i := range records {
+		size += recordSize(&records[i])
+	}
+	for i := range wants {
+		size += len(wants[i].Key) + versionBytes
+	}
+	if !by.IsZero() {
+		size += ballotBytes
+	}
+	return size
 }
 
 // promiseSize counts the key range, three ballots, and the members of both replica sets.
@@ -75,7 +88,9 @@ func promiseSize(d *node.Promise) int {
 	return 2*nodeBytes + 3*ballotBytes + nodeBytes*(len(d.Group)+len(d.Before))
 }
 
-func recordSize(r *node.Record) int { return len(r.Key) + len(r.Value) + versionBytes }
+func recordSize(r *node.Record) int {
+	return len(r.Key) + len(r.Value) + len(r.History) + len(r.Receipts) + versionBytes
+}
 
 // answerSize is requestSize for the answer.
 func (w *World) answerSize(c *call) (size, wired int) {
@@ -97,9 +112,9 @@ func (w *World) answerSize(c *call) (size, wired int) {
 }
 
 func (d *dataAnswer) size() int {
-	size := versionBytes*len(d.versions) + 16*len(d.sums) + len(d.result.Value)
-	for i := range d.found {
-		size += recordSize(&d.found[i].Record)
+	size := replicaAnswerSize(d.versions, d.found) + 16*len(d.sums) + len(d.result.Value) + answersSize(d.answers)
+	for _, part := range d.parts {
+		size += replicaAnswerSize(part.Versions, part.Found)
 	}
 	for i := range d.granted.Holdings {
 		size += promiseSize(&d.granted.Holdings[i].Deed) + 2*hashBytes
@@ -109,6 +124,21 @@ func (d *dataAnswer) size() int {
 	}
 	for i := range d.entries {
 		size += len(d.entries[i].Key) + versionBytes
+	}
+	return size
+}
+
+func replicaAnswerSize(versions []node.Version, found []node.Found) int {
+	size := versionBytes * len(versions)
+	for i := range found {
+		size += recordSize(&found[i].Record)
+	}
+	return size
+}
+
+func answersSize(answers []node.Answer) (size int) {
+	for i := range answers {
+		size += len(answers[i].Result.Value)
 	}
 	return size
 }

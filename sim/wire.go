@@ -58,6 +58,22 @@ func (w *World) wires() bool { return w.options.Wire != nil && w.wired.chance(w.
 // wireRequest replaces a request by what arrives of it and returns its encoded size.
 func (w *World) wireRequest(c *call) (size int) {
 	var err error
+	switch d := c.request.data; {
+	case d != nil && d.batch != nil:
+		size, err = w.wireOps(d.batch.ops)
+	case d != nil && d.parts != nil:
+		size, err = w.wireParts(d)
+	default:
+		size, err = w.wireSingle(c)
+	}
+	if err != nil {
+		w.Fail(fmt.Errorf("convert the request of the %v RPC: %w", c.method, err))
+	}
+	return size
+}
+
+// wireSingle is wireRequest for a request that is not a batch.
+func (w *World) wireSingle(c *call) (size int, err error) {
 	q, x := &c.request, w.options.Wire
 	switch c.method {
 	case MethodNeighbors:
@@ -97,10 +113,7 @@ func (w *World) wireRequest(c *call) (size int) {
 	case MethodDo:
 		q.data.op, size, err = x.DoRequest(q.data.op)
 	}
-	if err != nil {
-		w.Fail(fmt.Errorf("convert the request of the %v RPC: %w", c.method, err))
-	}
-	return size
+	return size, err
 }
 
 // wireTerms replaces what an owner says with a call about records, and returns its encoded size.
@@ -119,6 +132,10 @@ func (w *World) wireAnswer(c *call) (size int) {
 	switch {
 	case a.err != nil:
 		a.err, size, err = x.Failure(a.err)
+	case a.data != nil && c.request.data != nil && c.request.data.batch != nil:
+		size, err = w.wireAnswers(a.data.answers)
+	case a.data != nil && a.data.parts != nil:
+		size, err = w.wirePartAnswers(c.method, a.data.parts)
 	case c.method == MethodNeighbors:
 		a.view, size, err = x.NeighborsResponse(a.view)
 	case c.method == MethodNotify:
@@ -154,4 +171,65 @@ func (w *World) wireAnswer(c *call) (size int) {
 		w.Fail(fmt.Errorf("convert the response of the %v RPC: %w", c.method, err))
 	}
 	return size
+}
+
+// wireEach converts the items of a batch, which the real wire also encodes one by one, and returns their total size.
+func wireEach[T any](items []T, convert func(item *T) (int, error)) (size int, err error) {
+	for i := range items {
+		n, err := convert(&items[i])
+		if err != nil {
+			return 0, err
+		}
+		size += n
+	}
+	return size, nil
+}
+
+func (w *World) wireOps(ops []node.Op) (int, error) {
+	return wireEach(ops, func(op *node.Op) (size int, err error) {
+		*op, size, err = w.options.Wire.DoRequest(*op)
+		return size, err
+	})
+}
+
+func (w *World) wireAnswers(answers []node.Answer) (int, error) {
+	return wireEach(answers, func(a *node.Answer) (size int, err error) {
+		if a.Err != nil {
+			a.Err, size, err = w.options.Wire.Failure(a.Err)
+		} else {
+			a.Result, size, err = w.options.Wire.DoResponse(a.Result)
+		}
+		return size, err
+	})
+}
+
+func (w *World) wireParts(q *dataRequest) (int, error) {
+	x := w.options.Wire
+	return wireEach(q.parts, func(part *node.Part) (size int, err error) {
+		var terms int
+		if q.member, part.By, terms, err = x.Terms(q.member, part.By); err != nil {
+			return 0, err
+		}
+		if len(part.Wants) > 0 {
+			part.Wants, size, err = x.FetchRequest(part.Wants)
+		} else {
+			part.Records, _, size, err = x.ApplyRequest(part.Records, nil)
+		}
+		return terms + size, err
+	})
+}
+
+func (w *World) wirePartAnswers(method Method, answers []node.PartAnswer) (int, error) {
+	x := w.options.Wire
+	return wireEach(answers, func(a *node.PartAnswer) (size int, err error) {
+		switch {
+		case a.Err != nil:
+			a.Err, size, err = x.Failure(a.Err)
+		case method == MethodFetch:
+			a.Found, size, err = x.FetchResponse(a.Found)
+		default:
+			a.Versions, size, err = x.ApplyResponse(a.Versions)
+		}
+		return size, err
+	})
 }

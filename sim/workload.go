@@ -72,7 +72,8 @@ func (c *client) after(t time.Duration) {
 	if c.w.Per == PerNode {
 		rate *= float64(max(1, len(c.r.members)))
 	}
-	t += gap(c.when, perSecond(rate))
+	batch := max(1, c.w.Batch)
+	t += gap(c.when, perSecond(rate/float64(batch)))
 	if t >= c.until {
 		return
 	}
@@ -82,7 +83,9 @@ func (c *client) after(t time.Duration) {
 		}
 		who := c.when.Float64() // drawn in any case, so that the next draw does not depend on how many there are
 		if n := len(c.r.members); n > 0 {
-			c.issue(c.r.members[int(who*float64(n))], c.drawKey(), c.w.Retries)
+			for range batch {
+				c.issue(c.r.members[int(who*float64(n))], c.drawKey(), c.w.Retries)
+			}
 		}
 		c.after(t)
 	})
@@ -145,7 +148,7 @@ func (c *client) issue(host, key, retries int) {
 			name = "count-"
 		}
 		op.Key = strconv.AppendInt([]byte(name), int64(key), 10)
-		op.ID = ring.Hash(op.Key)
+		op.ID = r.w.options.Placement.Of(op.Key)
 	} else {
 		for i := 0; i < len(op.ID); i += 4 {
 			binary.BigEndian.PutUint32(op.ID[i:], uint32(c.what.Uint64()))
@@ -229,7 +232,11 @@ func (c *client) attempt(ctx context.Context, p *node.Process, op *Operation) Ou
 			request.Again(c.r.w.Now() - op.Begin)
 		}
 	}
-	op.Result, op.Err = p.Do(ctx, request)
+	if c.w.Batch > 0 {
+		op.Result, op.Err = c.r.frontend(op.From).do(ctx, request)
+	} else {
+		op.Result, op.Err = p.Do(ctx, request)
+	}
 	op.Owner = op.Result.Owner
 	switch {
 	case op.Err == nil:

@@ -1,0 +1,168 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+)
+
+// This file implements the RPCs that carry a batch in one message. As on the real wire, they are not methods of their
+// own: Exchange counts as an Apply or a Fetch, and DoAll counts as a Do.
+
+var (
+	_ node.Exchanger = hostPeers{}
+	_ node.Gatherer  = hostPeers{}
+)
+
+// Exchange implements node.Exchanger.
+func (p hostPeers) Exchange(ctx context.Context, to node.Member, parts []node.Part) []node.PartAnswer {
+	method := MethodApply
+	if len(parts[0].Wants) > 0 {
+		method = MethodFetch
+	}
+	sent := make([]node.Part, len(parts))
+	for i, part := range parts {
+		sent[i] = node.Part{By: part.By, Records: slices.Clone(part.Records), Wants: slices.Clone(part.Wants)}
+	}
+	a, err := p.data(ctx, method, refOf(to), dataRequest{member: to, parts: sent})
+	if err != nil {
+		return slices.Repeat([]node.PartAnswer{{Err: err}}, len(parts))
+	}
+	return a.parts
+}
+
+// handleExchange executes the request of an Exchange.
+func (h *Host) handleExchange(q *dataRequest) []node.PartAnswer {
+	answers := h.process.Exchange(context.Background(), q.member, q.parts)
+	if heeded := h.w.options.Heeded; heeded != nil {
+		for i, part := range q.parts {
+			if !part.By.IsZero() {
+				heeded(h, part.By, part.Records, part.Wants, answers[i].Err)
+			}
+		}
+	}
+	return answers
+}
+
+// opBatch is the state of a DoAll. The owner responds to each operation as soon as it knows the outcome, so one request
+// can have several responses, which the network delays and loses independently. The last one ends the call.
+type opBatch struct {
+	ops    []node.Op
+	sent   []bool // the owner has responded to the operation
+	copies int    // of the request that have arrived
+
+	// The remaining fields belong to the caller.
+	incarnation uint32
+	answer      func(i int, r node.Result, err error)
+	answered    []bool
+	left        int
+	complete    func() // if not nil, called when no operation is left
+}
+
+// DoAll implements node.Gatherer.
+func (p hostPeers) DoAll(ctx context.Context, to ring.Ref, ops []node.Op, answer func(i int, r node.Result, err error)) {
+	b := &opBatch{
+		ops: slices.Clone(ops), sent: make([]bool, len(ops)),
+		incarnation: p.h.incarnation, answer: answer, answered: make([]bool, len(ops)), left: len(ops),
+	}
+	last, err := p.data(ctx, MethodDo, to, dataRequest{batch: b})
+	b.receive(last.answers)
+	if err == nil && b.left > 0 { // an earlier response was lost or overtaken
+		_ = hostRuntime(p).Await(ctx, func(wake func()) { b.complete = wake })
+		err = errLate
+	}
+	for i := range ops {
+		b.receive([]node.Answer{{Index: i, Err: err}})
+	}
+}
+
+// receive passes the first outcome of each operation to the caller.
+func (b *opBatch) receive(answers []node.Answer) {
+	for _, a := range answers {
+		if b.answered[a.Index] {
+			continue
+		}
+		b.answered[a.Index] = true
+		b.answer(a.Index, a.Result, a.Err)
+		if b.left--; b.left == 0 && b.complete != nil {
+			b.complete()
+		}
+	}
+}
+
+// handleBatch executes the request of a DoAll, and returns the answers for the last response.
+func (h *Host) handleBatch(c *call) (last []node.Answer) {
+	b, caller := c.request.data.batch, h.w.hosts[c.from]
+	b.copies++
+	var ops []node.Op
+	var index []int
+	for i, op := range b.ops {
+		if !b.sent[i] || arrivesLate(op) {
+			ops, index = append(ops, op), append(index, i)
+		}
+	}
+	left := len(ops)
+	if left == 0 {
+		return nil
+	}
+	_ = hostRuntime{h}.Await(context.Background(), func(wake func()) { // the context never ends
+		h.Go(func() {
+			h.process.ServeAll(context.Background(), ops, func(answers []node.Answer) {
+				var response []node.Answer
+				for _, a := range answers {
+					if a.Index = index[a.Index]; !b.sent[a.Index] {
+						b.sent[a.Index] = true
+						response = append(response, a)
+					}
+				}
+				switch left -= len(answers); {
+				case left == 0 && b.copies == 1: // with two copies, either may end the call
+					last = response
+				case len(response) > 0 && h.Running():
+					h.respondEarly(caller, b, response)
+				}
+				if left == 0 {
+					wake()
+				}
+			})
+		})
+	})
+	return last
+}
+
+// respondEarly sends a response that does not end its call.
+func (h *Host) respondEarly(to *Host, b *opBatch, answers []node.Answer) {
+	w, wired := h.w, 0
+	if w.wires() {
+		var err error
+		if wired, err = w.wireAnswers(answers); err != nil {
+			w.Fail(fmt.Errorf("convert the response of the %v RPC: %w", MethodDo, err))
+		}
+	}
+	size := headerBytes + answersSize(answers)
+	w.stats.Answers[MethodDo].add(size, wired)
+	at, ok := w.net.transmit(h, to, size)
+	if !ok || to.incarnation != b.incarnation {
+		return
+	}
+	w.schedule(to, StepTask, at-w.now, func() {
+		if !w.net.reaches(h.number, to.number) {
+			w.stats.Cut++
+			return
+		}
+		b.receive(answers)
+	})
+}
+
+// arrivesLate reports whether the network may deliver a copy of the operation after the original has been answered.
+// Only programs are protected against that: see node.Sender.
+func arrivesLate(op node.Op) bool { return op.Kind == node.OpProgram }
+
+// arrivesLate reports whether the call carries an operation whose copy may arrive after the response.
+func (c *call) arrivesLate() bool {
+	d := c.request.data
+	return d != nil && d.batch != nil && slices.ContainsFunc(d.batch.ops, arrivesLate)
+}
