@@ -15,14 +15,23 @@
 # --against COMMIT adds the build of that commit as a baseline. --tls also compares an encrypted ring with the plaintext
 # one, for the Go client. A machine's speed varies over time, so all servers of a row run at once, and each round
 # measures the ring directly after its baseline. The output shows medians. memcaslap and the echo report no p99.
+#
+# --workloads measures application workloads instead of rows: all, or some of
+#   set get set16 get16 counter session queue limiter leaderboard jobs
+# 48 Redis clients are spread over three servers, once for each of --stores. The baselines are --against COMMIT and, if
+# valkey-server or redis-server is installed, a primary with two replicas. The defaults are five rounds of 1.5 seconds.
+# docs/performance.md explains the workloads and the output.
 set -euo pipefail
 export LC_ALL=C # decimal points
 unset CHORD_CONTEXT
 
-usage() { echo "usage: scripts/bench.sh [--duration SECONDS] [--rounds N] [--rows 'WHAT:OP:CLIENTS[:N] ...'] [--against COMMIT] [--tls] [--port P]"; }
+usage() {
+  echo "usage: scripts/bench.sh [--duration SECONDS] [--rounds N] [--against COMMIT] [--port P]"
+  echo "         [--rows 'WHAT:OP:CLIENTS[:N] ...'] [--tls] | --workloads 'NAME ...' [--stores 'memory pebble']"
+}
 
-duration=15 rounds=1 against='' tls='' port=7400
-rows='memory:put:64 memory:get:64 memory:put:1024 memory:get:1024 pebble:put:64 pebble:get:64
+duration='' rounds='' against='' tls='' port=7400 rows='' workloads='' stores=''
+all_rows='memory:put:64 memory:get:64 memory:put:1024 memory:get:1024 pebble:put:64 pebble:get:64
   redis:set:64 redis:get:64 redis:set:64:16 redis:get:64:16 redis1:set:64 redis1:get:64 redis1:set:64:16 redis1:get:64:16
   memcached:set:64 memcached:get:64 memcached1:set:64 memcached1:get:64'
 while [ $# -gt 0 ]; do
@@ -30,6 +39,8 @@ while [ $# -gt 0 ]; do
     --duration) duration=$2; shift 2 ;;
     --rounds) rounds=$2; shift 2 ;;
     --rows) rows=$2; shift 2 ;;
+    --workloads) workloads=$2; shift 2 ;;
+    --stores) stores=$2; shift 2 ;;
     --against) against=$2; shift 2 ;;
     --tls) tls=yes; shift ;;
     --port) port=$2; shift 2 ;;
@@ -37,6 +48,14 @@ while [ $# -gt 0 ]; do
     *) usage >&2; exit 2 ;;
   esac
 done
+if [ -n "$workloads" ]; then
+  [ -z "$rows$tls" ] || { echo "--workloads cannot be combined with --rows or --tls" >&2; exit 2; }
+  : "${duration:=1.5}" "${rounds:=5}" "${stores:=memory pebble}"
+  [[ $stores =~ ^(memory|pebble|memory\ pebble|pebble\ memory)$ ]] || { echo "--stores must be memory, pebble or both" >&2; exit 2; }
+else
+  [ -z "$stores" ] || { echo "--stores requires --workloads" >&2; exit 2; }
+  : "${duration:=15}" "${rounds:=1}" "${rows:=$all_rows}"
+fi
 known='^((memory|pebble)[1-3]?:(put|get)|memcached[1-3]?:(set|get)|redis[1-3]?:(set|get)(:[0-9]+)?):[0-9]+$'
 for row in $rows; do
   [[ $row =~ $known ]] || { echo "no such row: $row" >&2; exit 2; }
@@ -60,7 +79,15 @@ trap cleanup EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-(cd "$root" && go build -o "$dir/new-bin/" ./cmd/chordd ./cmd/chord && go test -c -o "$dir/rpc.test" ./rpc)
+if [ -n "$workloads" ]; then
+  go -C "$root/tools" build -o "$dir/workloads" ./workloads
+  generator=("$dir/workloads" -rounds "$rounds" -duration "${duration}s")
+  read -ra names <<<"$workloads"
+  "${generator[@]}" -check "${names[@]}"
+else
+  go -C "$root" test -c -o "$dir/rpc.test" ./rpc
+fi
+go -C "$root" build -o "$dir/new-bin/" ./cmd/chordd ./cmd/chord
 if [ -n "$against" ]; then
   git -C "$root" worktree add --quiet --detach "$dir/old" "$against"
   (cd "$dir/old" && go build -trimpath -o "$dir/old-bin/" ./cmd/chordd ./cmd/chord) # cached for the next $dir
@@ -103,6 +130,7 @@ ring() {
       memcached) args+=(--store memory --memcached "127.0.0.1:$p") ;;
       *) args+=(--store "$what") ;;
     esac
+    if [ -n "$workloads" ]; then args+=(--resp "127.0.0.1:$p"); fi
     if [ "$p" -gt "$first" ]; then args+=(--join "127.0.0.1:$((first + 1))"); fi
     if [ "$1" = tls ]; then args+=(--tls on --secret-file "$dir/secret"); fi
     serve $((p + 1)) "$dir/$1-bin/chordd" "${args[@]}"
@@ -195,6 +223,62 @@ at() { cut -d ' ' -f "$2" "$dir/data/$pair" | sort -g | awk -v q="$1" '{ v[NR] =
 
 # latency COLUMN prints the median p99 of one side of a pair, or "-" if its load generator reports none.
 latency() { at 0.5 "$1" | awk '{ if ($1 > 0) printf "%.1fms", $1; else printf "-" }'; }
+
+# primary PROGRAM starts a Valkey or Redis primary with two replicas, and waits until both are connected. On disk, all
+# three sync every write.
+primary() {
+  local first=${ports[redis]} p args reply=''
+  for p in "$first" $((first + 1)) $((first + 2)); do
+    mkdir -p "$dir/data/$p"
+    args=(--bind 127.0.0.1 --port "$p" --save '' --dir "$dir/data/$p" --repl-diskless-sync-delay 0)
+    if [ "$what" = pebble ]; then args+=(--appendonly yes --appendfsync always); fi
+    if [ "$p" -gt "$first" ]; then args+=(--replicaof 127.0.0.1 "$first"); fi
+    serve "$p" "$1" "${args[@]}"
+  done
+  for _ in $(seq 300); do
+    { printf 'WAIT 2 100\r\n' >&3 && read -r reply <&3; } 3<>"/dev/tcp/127.0.0.1/$first"
+    if [ "$reply" = $':2\r' ]; then return; fi
+    sleep 0.1
+  done
+  echo "the replicas of $1 did not connect: $reply" >&2
+  exit 1
+}
+
+# compare_workloads prints one table for each store. The servers of both stores start together, so that they share the
+# wait for steady state (see start).
+compare_workloads() {
+  local peer side after system flags
+  local -A systems # the values of the generator's -system flags for each store, one per line
+  peer=$(command -v valkey-server || command -v redis-server) || echo "neither valkey-server nor redis-server is installed" >&2
+  processes=3
+  for what in $stores; do
+    for side in new ${against:+old}; do
+      ring "$side"
+      systems[$what]+="$side;$(seq -s , -f '127.0.0.1:%.0f' "${ports[$side]}" 10 $((ports[$side] + 20)));${pids[*]: -3}"$'\n'
+    done
+    steady=$((SECONDS + 65))
+    if [ "$what" = memory ]; then after='WAIT 1 0'; else after='WAITAOF 1 1 0'; fi
+    if [ -n "$peer" ] && [ "$what" = pebble ] && [[ $("$peer" --version) =~ \ v=([1-6]|7\.[01])\. ]]; then
+      echo "pebble: $peer is older than 7.2 and lacks WAITAOF" >&2
+    elif [ -n "$peer" ]; then
+      primary "$peer"
+      systems[$what]+="$(basename "$peer" -server);127.0.0.1:${ports[redis]};${pids[*]: -3};$after"$'\n'
+    fi
+    for side in new old redis; do ports[$side]=$((ports[$side] + 100)); done
+  done
+  for what in $stores; do
+    row=$what flags=(-warmup "$((steady > SECONDS ? steady - SECONDS : 0))s")
+    while read -r system; do flags+=(-system "$system"); done < <(printf %s "${systems[$what]}")
+    load "${generator[@]}" "${flags[@]}" "${names[@]}"
+    echo "store: $what; ratio: ops/s of new, divided by ops/s of the line's system"
+    cat "$dir/out"
+  done
+}
+
+if [ -n "$workloads" ]; then
+  compare_workloads
+  exit
+fi
 
 printf '%-18s %-5s %-9s %6s  %-14s %9s %9s %10s %10s\n' row ours theirs ratio range ours/s theirs/s ours-p99 theirs-p99
 for row in $rows; do

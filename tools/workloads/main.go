@@ -1,0 +1,132 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A comparison runs each workload on each system.
+type comparison struct {
+	systems          []*system
+	workloads        []workload
+	clients, rounds  int
+	duration, warmup time.Duration
+}
+
+func main() {
+	var c comparison
+	flag.Func("system", "`NAME;ADDRESS,...[;PID,...[;COMMAND]]` of a system. The PIDs are those of its servers, and the "+
+		"command follows each write.\nRepeat the flag to compare the first system with others", c.addSystem)
+	flag.IntVar(&c.clients, "clients", 48, "connections per system, each with one operation in flight")
+	flag.IntVar(&c.rounds, "rounds", 5, "measurements of each workload on each system")
+	flag.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "length of one measurement")
+	flag.DurationVar(&c.warmup, "warmup", 0, "minimum time before the first measurement")
+	check := flag.Bool("check", false, "only check the flags and the names of the workloads")
+	flag.Parse()
+	if err := c.configure(flag.Args(), *check); err != nil {
+		fmt.Fprintln(os.Stderr, "workloads:", err)
+		os.Exit(2)
+	}
+	if *check {
+		return
+	}
+	results, err := c.run()
+	if err == nil {
+		err = report(os.Stdout, results)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "workloads:", err)
+		os.Exit(1)
+	}
+}
+
+func (c *comparison) addSystem(text string) error {
+	s, err := parseSystem(text)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(c.systems, func(other *system) bool { return other.name == s.name }) {
+		return fmt.Errorf("two systems are named %q", s.name)
+	}
+	c.systems = append(c.systems, s)
+	return nil
+}
+
+// configure selects the named workloads, and checks the flags.
+func (c *comparison) configure(names []string, checkOnly bool) error {
+	known := []string{"all"}
+	for _, w := range workloads {
+		known = append(known, w.name)
+		if slices.Contains(names, w.name) || slices.Contains(names, "all") {
+			c.workloads = append(c.workloads, w)
+		}
+	}
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("unknown workload %q: choose from %s", name, strings.Join(known, ", "))
+		}
+	}
+	switch {
+	case len(names) == 0:
+		return fmt.Errorf("name at least one workload: %s", strings.Join(known, ", "))
+	case c.clients <= 0 || c.rounds <= 0 || c.duration <= 0:
+		return errors.New("clients, rounds and duration must be positive")
+	case len(c.systems) == 0 && !checkOnly:
+		return errors.New("-system is required")
+	}
+	return nil
+}
+
+// run returns the results ordered by workload, and then by system.
+func (c *comparison) run() ([]*series, error) {
+	start := time.Now().Add(c.warmup)
+	if err := c.prepare(); err != nil {
+		return nil, err
+	}
+	time.Sleep(time.Until(start))
+	var results []*series
+	for _, w := range c.workloads {
+		for _, s := range c.systems {
+			results = append(results, &series{workload: w.name, system: s.name})
+		}
+	}
+	for round := range c.rounds {
+		for i, w := range c.workloads {
+			for turn := range c.systems {
+				// The order rotates, because a system's background work can slow down the system that runs next.
+				j := (round + turn) % len(c.systems)
+				sample, err := c.systems[j].measure(w, c.clients, c.duration, uint64(1+round*len(c.workloads)+i))
+				if err != nil {
+					return nil, fmt.Errorf("%s on %s: %w", w.name, c.systems[j].name, err)
+				}
+				result := results[i*len(c.systems)+j]
+				result.samples = append(result.samples, sample)
+			}
+		}
+	}
+	return results, nil
+}
+
+// prepare writes the datasets, and runs each workload briefly to fill caches and open connections between servers.
+func (c *comparison) prepare() error {
+	for _, s := range c.systems {
+		written := map[*dataset]bool{nil: true}
+		for _, w := range c.workloads {
+			if !written[w.data] {
+				written[w.data] = true
+				if err := s.write(w.data); err != nil {
+					return fmt.Errorf("write the data of %s to %s: %w", w.name, s.name, err)
+				}
+			}
+			if _, err := s.measure(w, c.clients, c.duration/5, 0); err != nil {
+				return fmt.Errorf("warm up %s on %s: %w", w.name, s.name, err)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,201 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A system is a set of servers under test.
+type system struct {
+	name  string
+	addrs []string
+	pids  []string // of all its servers, including replicas without clients
+	after command  // follows each write in the same pipeline; may be empty
+}
+
+// parseSystem parses NAME;ADDRESS,...[;PID,...[;COMMAND]].
+func parseSystem(text string) (*system, error) {
+	list := func(s string) []string { return strings.Fields(strings.ReplaceAll(s, ",", " ")) }
+	var parts [4]string
+	copy(parts[:], strings.SplitN(text, ";", len(parts)))
+	s := &system{name: parts[0], addrs: list(parts[1]), pids: list(parts[2]), after: strings.Fields(parts[3])}
+	if s.name == "" || len(s.addrs) == 0 {
+		return nil, errors.New("a system needs a name and at least one address")
+	}
+	for _, pid := range s.pids {
+		if _, err := strconv.ParseUint(pid, 10, 32); err != nil {
+			return nil, fmt.Errorf("%q is not a process ID", pid)
+		}
+	}
+	return s, nil
+}
+
+// connect opens n connections, spread over the addresses, and calls f concurrently for each once all are open. If
+// ready is not nil, it is called first.
+func (s *system) connect(n int, ready func(), f func(i int, c *conn) error) error {
+	conns := make([]*conn, n)
+	for i := range conns {
+		c, err := dial(s.addrs[i%len(s.addrs)])
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		conns[i] = c
+	}
+	if ready != nil {
+		ready()
+	}
+	errs := make([]error, n)
+	var clients sync.WaitGroup
+	for i, c := range conns {
+		clients.Go(func() { errs[i] = f(i, c) })
+	}
+	clients.Wait()
+	return cmp.Or(errs...)
+}
+
+// write stores a dataset. It retries failed pipelines, because a workload must not run on incomplete data.
+func (s *system) write(d *dataset) error {
+	const attempts = 5
+	writers := 1
+	if d.parallel {
+		writers = 16
+	}
+	return s.connect(writers, nil, func(first int, c *conn) error {
+		for i, failures := first, 0; i < d.pipelines; {
+			_ = c.SetDeadline(time.Now().Add(replyTimeout)) // fails only on a closed connection
+			o, err := c.do(d.pipeline(i))
+			if err != nil {
+				return err
+			}
+			if o.failure == "" {
+				i, failures = i+writers, 0
+			} else if failures++; failures == attempts {
+				return errors.New(o.failure)
+			}
+		}
+		return nil
+	})
+}
+
+// A sample is the result of one workload on one system in one round.
+type sample struct {
+	rate    float64 // successful operations per second
+	p99     float64 // in milliseconds
+	cpu     float64 // microseconds of the busiest server's CPU time per successful operation; 0 if unknown
+	failed  int
+	failure string // one of the errors
+}
+
+// measure runs a workload for the given duration. The rate counts only operations that finish within that time, so a
+// few slow operations at the end do not lower it. The latency and the failures cover every operation.
+func (s *system) measure(w workload, clients int, duration time.Duration, seed uint64) (sample, error) {
+	if w.reset != nil {
+		if err := s.write(&dataset{pipelines: 1, pipeline: func(int) []command { return []command{w.reset} }}); err != nil {
+			return sample{}, err
+		}
+	}
+	var end time.Time
+	busiest := make(chan time.Duration, 1)
+	tallies := make([]tally, clients)
+	err := s.connect(clients, func() {
+		before := s.cpuTimes()
+		end = time.Now().Add(duration)
+		time.AfterFunc(duration, func() { busiest <- largestIncrease(before, s.cpuTimes()) })
+	}, func(i int, c *conn) (err error) {
+		tallies[i], err = s.drive(c, w, &client{Rand: rand.New(rand.NewPCG(seed, uint64(i)))}, end)
+		return err
+	})
+	if err != nil {
+		return sample{}, err
+	}
+	return summarize(tallies, duration, <-busiest), nil
+}
+
+// A tally records the operations of one client.
+type tally struct {
+	latencies []time.Duration
+	inTime    int // successful operations that finished before the end of the round
+	failed    int
+	failure   string
+}
+
+// drive sends one operation at a time until the end of the round.
+func (s *system) drive(c *conn, w workload, state *client, end time.Time) (t tally, err error) {
+	_ = c.SetDeadline(end.Add(replyTimeout)) // fails only on a closed connection
+	for began := time.Now(); began.Before(end); state.done++ {
+		commands := w.next(state)
+		if !w.readOnly && len(s.after) > 0 {
+			commands = append(commands, s.after)
+		}
+		o, err := c.do(commands)
+		if err != nil {
+			return t, err
+		}
+		now := time.Now()
+		t.latencies, began = append(t.latencies, now.Sub(began)), now
+		switch {
+		case o.failure != "" || w.readOnly && o.null:
+			t.failed, t.failure = t.failed+1, cmp.Or(o.failure, "a key is missing")
+		case now.Before(end):
+			t.inTime++
+		}
+	}
+	return t, nil
+}
+
+func summarize(tallies []tally, duration, cpu time.Duration) (s sample) {
+	var latencies []time.Duration
+	inTime := 0
+	for _, t := range tallies {
+		latencies, inTime = append(latencies, t.latencies...), inTime+t.inTime
+		s.failed, s.failure = s.failed+t.failed, cmp.Or(s.failure, t.failure)
+	}
+	if len(latencies) > 0 {
+		slices.Sort(latencies)
+		s.p99 = latencies[(len(latencies)*99+99)/100-1].Seconds() * 1e3
+	}
+	if inTime > 0 {
+		s.rate, s.cpu = float64(inTime)/duration.Seconds(), cpu.Seconds()*1e6/float64(inTime)
+	}
+	return s
+}
+
+// cpuTimes returns the CPU time that each server has used so far. The times are 0 on systems other than Linux.
+func (s *system) cpuTimes() []time.Duration {
+	times := make([]time.Duration, len(s.pids))
+	for i, pid := range s.pids {
+		stat, _ := os.ReadFile("/proc/" + pid + "/stat")
+		times[i] = parseCPUTime(stat)
+	}
+	return times
+}
+
+// parseCPUTime returns the sum of utime and stime in the content of /proc/PID/stat, or 0 if they are missing.
+func parseCPUTime(stat []byte) time.Duration {
+	const tick = 10 * time.Millisecond // USER_HZ is 100
+	// The second field is the program's name in parentheses, and may contain spaces.
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	if len(fields) < 13 {
+		return 0
+	}
+	user, _ := strconv.Atoi(fields[11])
+	kernel, _ := strconv.Atoi(fields[12])
+	return time.Duration(user+kernel) * tick
+}
+
+func largestIncrease(before, after []time.Duration) (most time.Duration) {
+	for i := range before {
+		most = max(most, after[i]-before[i])
+	}
+	return most
+}

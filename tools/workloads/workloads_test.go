@@ -1,0 +1,124 @@
+package main
+
+import (
+	"bufio"
+	"io"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestOutcomeOfReplies(t *testing.T) {
+	for _, test := range []struct {
+		replies string
+		want    outcome
+		broken  bool
+	}{
+		{replies: "+OK\r\n$4\r\n-a\r\n\r\n"},
+		{replies: ":1\r\n$-1\r\n", want: outcome{null: true}},
+		{replies: "*2\r\n*1\r\n-ERR first\r\n:1\r\n-ERR second\r\n", want: outcome{failure: "ERR first"}},
+		{replies: "+OK\r\n*2\r\n:1\r\n", broken: true},
+		{replies: "+OK\r\nHTTP/1.1 400\r\n", broken: true},
+	} {
+		c := conn{in: bufio.NewReader(strings.NewReader(test.replies))}
+		var got outcome
+		if err := c.discard(2, &got); got != test.want || (err != nil) != test.broken || c.in.Buffered() > 0 {
+			t.Errorf("%q: got %+v, %v, with %d bytes unread", test.replies, got, err, c.in.Buffered())
+		}
+	}
+}
+
+// The server takes 300 ms for each operation, so the fourth operation finishes after the end of the round.
+func TestDriveCountsOperations(t *testing.T) {
+	for _, test := range []struct {
+		readOnly       bool
+		request, reply string
+		inTime, failed int
+	}{
+		{true, "*1\r\n$2\r\nOP\r\n", "$1\r\nv\r\n", 3, 0},
+		{true, "*1\r\n$2\r\nOP\r\n", "$-1\r\n", 0, 4},
+		{false, "*1\r\n$2\r\nOP\r\n*1\r\n$4\r\nWAIT\r\n", "$-1\r\n:1\r\n", 3, 0},
+		{false, "*1\r\n$2\r\nOP\r\n*1\r\n$4\r\nWAIT\r\n", "+OK\r\n-ERR no\r\n", 0, 4},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			near, far := net.Pipe()
+			defer near.Close()
+			go func() {
+				defer far.Close()
+				for got := make([]byte, len(test.request)); ; {
+					if _, err := io.ReadFull(far, got); err != nil || string(got) != test.request {
+						return
+					}
+					time.Sleep(300 * time.Millisecond)
+					_, _ = io.WriteString(far, test.reply)
+				}
+			}()
+			s := system{after: command{"WAIT"}}
+			w := workload{readOnly: test.readOnly, next: func(*client) []command { return []command{{"OP"}} }}
+			got, err := s.drive(&conn{Conn: near, in: bufio.NewReader(near)}, w, new(client), time.Now().Add(time.Second))
+			latencies := slices.Repeat([]time.Duration{300 * time.Millisecond}, 4)
+			if err != nil || got.inTime != test.inTime || got.failed != test.failed || !slices.Equal(got.latencies, latencies) {
+				t.Errorf("%+v: got %+v, %v", test, got, err)
+			}
+		})
+	}
+}
+
+func TestDatasetsCoverTheirWorkloads(t *testing.T) {
+	for _, w := range workloads {
+		if w.data == nil {
+			continue
+		}
+		written := make(map[string]bool)
+		for i := range w.data.pipelines {
+			for _, word := range slices.Concat(w.data.pipeline(i)...) {
+				written[word] = true
+			}
+		}
+		c := &client{Rand: rand.New(rand.NewPCG(1, 1))}
+		for range 1000 {
+			for _, words := range w.next(c) {
+				if !written[words[1]] || !written[words[len(words)-1]] {
+					t.Fatalf("%s: the dataset lacks the key or member of %q", w.name, words)
+				}
+			}
+		}
+	}
+}
+
+func TestSummarize(t *testing.T) {
+	tallies := []tally{{inTime: 150}, {inTime: 50, failed: 2, failure: "ERR no"}}
+	for i := range 200 {
+		tallies[i%2].latencies = append(tallies[i%2].latencies, time.Duration(200-i)*time.Second)
+	}
+	before := []time.Duration{0, 9 * time.Second}
+	after := []time.Duration{parseCPUTime([]byte("7 (a) b) S 1 7 7 0 -1 0 9 0 0 0 150 50 3 4 20")), 10 * time.Second}
+	want := sample{rate: 50, p99: 198_000, cpu: 10_000, failed: 2, failure: "ERR no"}
+	if got := summarize(tallies, 4*time.Second, largestIncrease(before, after)); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+// The ratio is the median of the rounds' ratios, which here differs from the ratio of the medians.
+func TestReport(t *testing.T) {
+	var out strings.Builder
+	err := report(&out, []*series{
+		{"set", "new", []sample{{rate: 10, p99: 1, cpu: 5}, {rate: 20, p99: 2, cpu: 7}, {rate: 90, p99: 9, cpu: 6}}},
+		{"set", "old", []sample{{rate: 10, p99: 4}, {rate: 40, p99: 4}, {rate: 30, p99: 4}}},
+		{"jobs", "new", []sample{{rate: 60, p99: 3}, {rate: 80, p99: 5}}},
+		{"jobs", "old", []sample{{rate: 2, p99: 40, failed: 1, failure: "ERR no"}, {rate: 2, p99: 40, failed: 2}}},
+	})
+	const want = `workload system ops/s ratio range p99-ms p99/set failed cpu-us/op
+		set new 20 - - 2.0 1.0 0 6.0
+		set old 30 1.00 0.50 to 3.00 4.0 1.0 0 -
+		jobs new 70 - - 4.0 2.0 0 -
+		jobs old 2 35.00 30.00 to 40.00 40.0 10.0 3 -
+		jobs on old: ERR no`
+	if err != nil || !slices.Equal(strings.Fields(out.String()), strings.Fields(want)) {
+		t.Errorf("got %v and\n%s", err, out.String())
+	}
+}
