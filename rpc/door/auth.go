@@ -163,6 +163,9 @@ func (k *Keys) allow(ctx context.Context, op *node.Op) error {
 	if grant == nil {
 		return errNotLoggedIn
 	}
+	if op.Kind == node.OpProgram { // see Program
+		return grant.AllowRead(op.Key)
+	}
 	return rpc.Allow(grant, op)
 }
 

@@ -172,7 +172,7 @@ func (r *request) abandon(ctx context.Context) []node.Answer {
 			continue
 		}
 		err := ctx.Err()
-		if !r.ops[i].Reads() {
+		if !readsOnly(&r.ops[i]) {
 			err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
 		}
 		r.answers[i] = node.Answer{Index: i, Err: err}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,17 +29,21 @@ type Keys struct {
 	MaxValue int           // maximum value size in bytes; 0 means 1 MiB
 	Guard    *access.Guard // checks the clients' tokens in an encrypted ring; if nil, all clients have full access
 
-	locks    keyLocks
-	txn      txnSupport
-	freeing  chan struct{} // semaphore for large values whose blocks are being deleted
-	clearing chan struct{} // held by the running Clear
+	sender    *node.Sender
+	locks     keyLocks
+	casQueues casQueues
+	txn       txnSupport
+	freeing   chan struct{} // semaphore for large values whose blocks are being deleted
+	clearing  chan struct{} // held by the running Clear
 }
 
 // NewKeys returns a Keys that executes operations on r.
 func NewKeys(r Ring) *Keys {
+	id := newRequestID()
 	return &Keys{
-		Ring: r, locks: keyLocks{byKey: make(map[string]*keyLock)},
-		freeing: make(chan struct{}, maxFreeing), clearing: make(chan struct{}, 1),
+		Ring: r, sender: node.NewSender(binary.BigEndian.Uint64(id[:])), locks: keyLocks{byKey: make(map[string]*keyLock)},
+		casQueues: casQueues{waiting: make(map[casQueueKey][]*casProgram)},
+		freeing:   make(chan struct{}, maxFreeing), clearing: make(chan struct{}, 1),
 	}
 }
 
@@ -61,13 +66,23 @@ const (
 // Do executes one operation, with retries. It implements [KV]. No retry starts after Do has returned, because a
 // late retry could overwrite the client's next write.
 func (k *Keys) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	r, err := k.do(ctx, op)
+	if err == nil && r.Replaced != nil {
+		k.free(ctx, op, r)
+	}
+	return r, err
+}
+
+// do is Do, except that the caller must free a replaced value.
+func (k *Keys) do(ctx context.Context, op node.Op) (node.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return node.Result{}, fmt.Errorf("the deadline passed before the operation started: %w", err) // an earlier command has used up the time
 	}
 	if err := k.allow(ctx, &op); err != nil {
 		return node.Result{}, err
 	}
-	assignRequestID(&op)
+	k.begin(&op)
+	defer k.end(&op)
 	began := time.Now()
 	r, err := k.Ring.Do(ctx, op)
 	return k.retry(ctx, began, op, r, err)
@@ -75,17 +90,17 @@ func (k *Keys) Do(ctx context.Context, op node.Op) (node.Result, error) {
 
 // retry retries an operation whose first attempt, started at began, returned r and err, unless that outcome is final.
 func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Result, err error) (node.Result, error) {
-	writes := op.Kind != node.OpGet
+	writes := !readsOnly(&op)
 	maybe := false // an attempt may have taken effect: only an answer to the same request can tell
 	for try, wait := 1, minPause; ; try, wait = try+1, min(2*wait, maxPause) {
 		maybe = maybe || writes && errors.Is(err, node.ErrUnknown)
+		if err != nil && op.Kind == node.OpProgram {
+			err = programError(&op, err, maybe)
+		}
 		switch {
 		case err == nil:
-			if r.Replaced != nil {
-				k.free(ctx, op, r)
-			}
 			return r, nil
-		case quota.Refused(err): // only the value of a get is refused
+		case quota.Refused(err): // only the result of a read is refused
 			if !quota.Await(ctx, err) {
 				return r, err
 			}
@@ -99,6 +114,8 @@ func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Re
 		}
 		if maybe {
 			op.Again(node.Elapsed(began, time.Now())) // so that the owner asks whether the first attempt took effect elsewhere
+		} else if withdrawn(ctx) {
+			return r, errWithdrawn
 		}
 		r, err = k.Ring.Do(ctx, op)
 	}
@@ -158,10 +175,10 @@ func (k *Keys) doMany(ctx context.Context, ops []node.Op) []node.Answer {
 const maxAtOnce = 4096
 
 // part returns the length of the longest prefix of ops that fits in one batch and reads at most the given number of
-// values.
+// values. The reply to a program counts as a value.
 func part(ops []node.Op, reads int) int {
 	for i := range ops[:min(maxAtOnce, len(ops))] {
-		if ops[i].Kind == node.OpGet && !ops[i].Bare {
+		if ops[i].Kind == node.OpGet && !ops[i].Bare || ops[i].Kind == node.OpProgram {
 			if reads == 0 {
 				return i
 			}
@@ -206,13 +223,6 @@ func (k *Keys) free(ctx context.Context, op node.Op, r node.Result) {
 		defer cancel()
 		chunk.Freed(ctx, k.Ring, op, r)
 	}()
-}
-
-// assignRequestID gives a write a request ID, which makes it safe to retry.
-func assignRequestID(op *node.Op) {
-	if op.Kind != node.OpGet && op.Request == (node.RequestID{}) {
-		op.Request = newRequestID()
-	}
 }
 
 func newRequestID() (id node.RequestID) {

@@ -42,7 +42,7 @@ func isLarge(op node.Op) bool { return len(op.Value) >= LargeValue }
 
 func (l *localRing) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	if isLarge(op) {
-		return l.server.Do(ctx, op)
+		return l.doUnbatched(ctx, op)
 	}
 	return l.batcher.Do(ctx, op)
 }
@@ -70,9 +70,14 @@ func (l *localRing) doUnbatched(ctx context.Context, op node.Op) (node.Result, e
 // freeValue is the size up to which a value is not charged. Such a value is smaller than the bookkeeping of its key.
 const freeValue = 512
 
-// chargeValue charges the result of a get to the quota in ctx. If the memory is refused, it clears the result.
+// chargeValue charges the result of a get or a program to the quota in ctx. If the memory is refused, it clears the
+// result. The reply to a program that may have written is never refused.
 func chargeValue(ctx context.Context, op *node.Op, r *node.Result) error {
-	if len(r.Value) <= freeValue || op.Kind != node.OpGet {
+	if len(r.Value) <= freeValue || op.Kind != node.OpGet && op.Kind != node.OpProgram {
+		return nil
+	}
+	if !readsOnly(op) {
+		quota.From(ctx).Force(len(r.Value))
 		return nil
 	}
 	err := quota.From(ctx).Take(len(r.Value))

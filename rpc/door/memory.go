@@ -50,6 +50,14 @@ func NewMemoryWithReads(limit, reads int64) *Memory {
 	return &Memory{most: limit, commands: semaphore.NewWeighted(limit), reads: quota.NewPool(int(reads))}
 }
 
+// Reads returns the budget for reads, or nil if m is nil.
+func (m *Memory) Reads() *quota.Pool {
+	if m == nil {
+		return nil
+	}
+	return m.reads
+}
+
 // hold adds bytes, which may be negative, to the unread replies.
 func (m *Memory) hold(bytes int) { m.unread.Add(int64(bytes)) }
 

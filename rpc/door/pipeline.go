@@ -46,13 +46,21 @@ func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
 	first := make([]node.Op, len(chains))
 	for i, chain := range chains {
 		first[i] = ops[chain[0]]
-		assignRequestID(&first[i])
+		k.begin(&first[i])
 	}
+	defer func() {
+		for i := range first {
+			k.end(&first[i])
+		}
+	}()
 	answers, began := make([]node.Answer, len(ops)), time.Now()
 	for i, a := range ring.DoBatch(ctx, first) {
 		chain := chains[i]
 		carryOn := func() {
 			r, err := k.retry(ctx, began, first[i], a.Result, a.Err)
+			if err == nil && r.Replaced != nil {
+				k.free(ctx, first[i], r)
+			}
 			answers[chain[0]] = node.Answer{Index: chain[0], Result: r, Err: err}
 			for _, n := range chain[1:] {
 				r, err := k.Do(ctx, ops[n])

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
@@ -19,9 +18,6 @@ import (
 // TxnChange is like [Change], but for several keys. It receives the current value of each key and returns one write per
 // key. A nil write leaves the key unchanged.
 type TxnChange func(old []node.Result) ([]*node.Op, error)
-
-// errUnconfirmed replaces an unknown outcome if the transaction only read keys, since nothing can have been applied.
-var errUnconfirmed = errlike.New(node.ErrUnreachable, "the owner did not confirm that the keys are unchanged")
 
 // UpdateTxn is like [Keys.Update], but updates several keys atomically. The keys must be distinct and must have the
 // same hash tag.
@@ -64,27 +60,8 @@ func (k *Keys) updateTxn(ctx context.Context, keys [][]byte, change TxnChange) (
 		if err != nil {
 			return node.Result{}, err
 		}
-		parts := make([]node.Op, len(keys))
-		for i := range parts {
-			parts[i] = node.Op{Kind: node.OpGet}
-			if w := writes[i]; w != nil && (old[i].Found || w.Kind == node.OpPut) {
-				parts[i] = *w
-			}
-			parts[i].Key, parts[i].If, parts[i].Version = keys[i], node.IfAbsent, node.Version{}
-			if old[i].Found {
-				parts[i].If, parts[i].Version = node.IfVersion, old[i].Version
-			}
-		}
-		op, err := node.Txn(parts)
-		if err != nil {
-			return node.Result{}, err
-		}
-		op.Request = newRequestID()
-		pinned := slices.ContainsFunc(parts, func(part node.Op) bool { return !part.Reads() && part.If == node.IfVersion })
-		r, err := k.doConditional(ctx, op, pinned)
-		if errors.Is(err, node.ErrUnknown) && !slices.ContainsFunc(parts, func(part node.Op) bool { return !part.Reads() }) {
-			return node.Result{}, errUnconfirmed
-		}
+		parts := guardAll(keys, old, writes)
+		r, err := k.doTxn(ctx, parts)
 		if !conflicts(err) {
 			for i := range old {
 				if err == nil && frees(&old[i], &parts[i]) {
@@ -97,6 +74,29 @@ func (k *Keys) updateTxn(ctx context.Context, keys [][]byte, change TxnChange) (
 			return node.Result{}, fmt.Errorf("%w: %w", ErrBusy, ctx.Err())
 		}
 	}
+}
+
+// guardAll calls guard for each key.
+func guardAll(keys [][]byte, old []node.Result, writes []*node.Op) []node.Op {
+	parts := make([]node.Op, len(keys))
+	for i := range parts {
+		parts[i] = guard(keys[i], &old[i], writes[i])
+	}
+	return parts
+}
+
+// doTxn applies the operations from guardAll atomically.
+func (k *Keys) doTxn(ctx context.Context, parts []node.Op) (node.Result, error) {
+	op, err := node.Txn(parts)
+	if err != nil {
+		return node.Result{}, err
+	}
+	pinned := slices.ContainsFunc(parts, func(part node.Op) bool { return !part.Reads() && part.If == node.IfVersion })
+	r, err := k.doConditional(ctx, op, pinned)
+	if errors.Is(err, node.ErrUnknown) && !slices.ContainsFunc(parts, func(part node.Op) bool { return !part.Reads() }) {
+		return node.Result{}, errUnconfirmed
+	}
+	return r, err
 }
 
 // frees reports whether a write orphans blocks or pages of the key's old value.

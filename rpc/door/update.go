@@ -71,13 +71,11 @@ func (k *Keys) update(ctx context.Context, key []byte, change Change) (node.Resu
 		if err != nil || op == nil || !old.Found && op.Kind != node.OpPut {
 			return old, err
 		}
-		write := *op
-		write.Key, write.If, write.Version = key, node.IfAbsent, node.Version{}
-		if old.Found {
-			write.If, write.Version = node.IfVersion, old.Version
-		}
-		write.Request = newRequestID() // another for each value: an owner refuses for ever what it has refused once
+		write := guard(key, &old, op)
 		r, err := k.doConditional(ctx, write, old.Found)
+		if err == nil && r.Replaced != nil {
+			k.free(ctx, write, r)
+		}
 		if !conflicts(err) {
 			return r, err
 		}
@@ -87,17 +85,32 @@ func (k *Keys) update(ctx context.Context, key []byte, change Change) (node.Resu
 	}
 }
 
-// doConditional is Do for a conditional write. pinned says that the write replaces a specific version of some key.
+// guard returns a write with the condition that the key is still as it was read. If there is nothing to write, it
+// returns a get with that condition.
+func guard(key []byte, old *node.Result, write *node.Op) node.Op {
+	op := node.Op{Kind: node.OpGet}
+	if write != nil && (old.Found || write.Kind == node.OpPut) {
+		op = *write
+	}
+	op.Key, op.If, op.Version = key, node.IfAbsent, node.Version{}
+	if old.Found {
+		op.If, op.Version = node.IfVersion, old.Version
+	}
+	return op
+}
+
+// doConditional is do for a conditional write. pinned says that the write replaces a specific version of some key.
 //
 // After a failover, the new owner of a busy key may be unable to tell whether an earlier attempt was applied. A pinned
 // write can then be sent as a new request: versions never recur, so at most one of the two requests can succeed. If the
 // new one fails, the outcome of the first remains unknown. A write that requires an absent key is not pinned, because
 // the key may have been created and deleted again.
 func (k *Keys) doConditional(ctx context.Context, op node.Op, pinned bool) (node.Result, error) {
-	r, err := k.Do(ctx, op)
+	op.Request = newRequestID() // another for each value: an owner refuses for ever what it has refused once
+	r, err := k.do(ctx, op)
 	if pinned && errors.Is(err, node.ErrForgotten) {
 		op.Request = newRequestID()
-		if again, failed := k.Do(ctx, op); failed == nil {
+		if again, failed := k.do(ctx, op); failed == nil {
 			return again, nil
 		}
 	}

@@ -1,0 +1,89 @@
+package door
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/node"
+)
+
+// Program returns the operation that runs a program at the owner of a key; see node.Runner. [Keys] numbers a program
+// that may write, and sends the same number with each retry, so the program takes effect at most once.
+//
+// Keys checks only that the client may read the key. The program must carry the client's permissions to the owner.
+//
+// If the operation fails with node.ErrInvalid and without node.ErrUnknown, the program has had no effect, and the
+// caller may pass it to [Keys.CompareAndSet].
+func Program(key, program []byte, mayWrite bool) node.Op {
+	op := node.Op{Kind: node.OpProgram, Key: key, Value: program}
+	if mayWrite {
+		op.Floor = 1 // until begin knows the real floor
+	}
+	return op
+}
+
+// readsOnly reports whether op is a get or a read-only program.
+func readsOnly(op *node.Op) bool {
+	return op.Kind == node.OpGet || op.Kind == node.OpProgram && op.Floor == 0
+}
+
+// begin gives a write a request ID, which makes it safe to retry. The caller must call end after the last attempt.
+func (k *Keys) begin(op *node.Op) {
+	switch {
+	case readsOnly(op):
+	case op.Kind == node.OpProgram:
+		k.sender.Begin(op)
+	case op.Request == node.RequestID{}:
+		op.Request = newRequestID()
+	}
+}
+
+// end lets the owner drop the stored reply to a program.
+func (k *Keys) end(op *node.Op) {
+	if op.Kind == node.OpProgram && op.Floor != 0 {
+		k.sender.End(op)
+	}
+}
+
+// errUnconfirmed replaces an unknown outcome if the operation only read keys, since nothing can have been applied.
+var errUnconfirmed = errlike.New(node.ErrUnreachable, "the owner did not confirm that the keys are unchanged")
+
+// programError corrects the error of one attempt of a program. maybe says that an attempt may have taken effect.
+func programError(op *node.Op, err error, maybe bool) error {
+	switch unknown := errors.Is(err, node.ErrUnknown); {
+	case unknown && readsOnly(op):
+		return errUnconfirmed
+	case maybe && !unknown && errors.Is(err, node.ErrInvalid):
+		// An owner that cannot run programs has not looked for the receipt of the earlier attempt, and never will.
+		return fmt.Errorf("%w: %w: %w", node.ErrUnknown, node.ErrForgotten, err)
+	}
+	return err
+}
+
+type wantedKey struct{}
+
+// WhileWanted returns a copy of ctx for a program that should not start once wanted reports false, such as a pop for a
+// client that has disconnected. The program then fails with context.Canceled. Unlike canceling ctx, this never leaves
+// the outcome unknown: if an attempt may have taken effect, the retries continue.
+func WhileWanted(ctx context.Context, wanted func() bool) context.Context {
+	return context.WithValue(ctx, wantedKey{}, wanted)
+}
+
+var errWithdrawn = fmt.Errorf("the program was withdrawn: %w", context.Canceled)
+
+func withdrawn(ctx context.Context) bool {
+	wanted, _ := ctx.Value(wantedKey{}).(func() bool)
+	return wanted != nil && !wanted()
+}
+
+// Free deletes, in the background, the blocks or pages of a value that a committed program has replaced. It does not
+// block.
+func (k *Keys) Free(key, replaced []byte) {
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), freeTimeout)
+		defer cancel()
+		k.free(ctx, node.Op{Kind: node.OpPut, Key: key}, node.Result{Replaced: replaced, Fresh: true})
+	}()
+}
