@@ -50,7 +50,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	opts.MemTableBytes, opts.OpenTables = int64(e.budget.memTable), e.budget.tables
 	opts.Sync = sync
 	opts.Log = e.log.With().Str("part", "store").Logger()
-	opts.Fatal = e.fail
+	opts.Fatal, opts.BeforeReceipts = e.fail, d.dir.AllowReceipts
 	opts.FS = faults.Disk()
 	records, err := store.OpenPebble(d.dir.RecordsPath(), opts)
 	if errors.Is(err, node.ErrCorrupt) {

@@ -43,7 +43,7 @@ func (d *Dir) backup(records *Pebble, to string, now time.Time) error {
 	if err == nil {
 		err = noteFiles(to)
 	}
-	if err == nil { // last: without it, this is no data directory
+	if err == nil { // last, so that it marks a complete backup and its format covers all the records
 		d.mu.Lock()
 		id := d.id
 		d.mu.Unlock()

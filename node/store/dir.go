@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -43,6 +44,8 @@ type Dir struct {
 
 	mu sync.Mutex
 	id identity
+
+	receipts atomic.Bool // AllowReceipts has succeeded
 }
 
 // DirOptions configures OpenDir.
@@ -181,8 +184,8 @@ func (d *Dir) load(opts DirOptions) error {
 		return err
 	}
 	d.id.Incarnation++
-	if d.id.Cluster == (hexID{}) || d.id.Format >= foundedFormat {
-		d.id.Format = identityFormat
+	if d.id.Cluster == (hexID{}) {
+		d.id.Format = max(d.id.Format, identityFormat)
 	}
 	err = d.save(d.id)
 	if isNoSpace(err) && os.Remove(filepath.Join(d.RecordsPath(), ballastName)) == nil {
@@ -262,7 +265,9 @@ func (d *Dir) SetRing(cluster [16]byte, placement ring.Placement) error {
 	if ok {
 		return fmt.Errorf("data directory %s belongs to cluster %x, not %x", d.path, was, cluster)
 	}
-	return d.update(func(id *identity) { id.Cluster, id.Placement, id.Format = cluster, placement, identityFormat })
+	return d.update(func(id *identity) {
+		id.Cluster, id.Placement, id.Format = cluster, placement, max(id.Format, identityFormat)
+	})
 }
 
 // Peers returns the addresses saved by SetPeers, through which the server can rejoin its ring.
@@ -305,7 +310,7 @@ func (d *Dir) SetAside(now time.Time) (path string, err error) {
 	}
 	err = d.update(func(id *identity) { // which syncs the directory too
 		id.LastAlive, id.Contact = now.UTC(), nil
-		id.Cluster, id.Placement, id.Format = hexID{}, ring.BySHA256, identityFormat
+		id.Cluster, id.Placement, id.Format = hexID{}, ring.BySHA256, max(id.Format, identityFormat)
 	})
 	return path, errors.Join(err, d.forgetFounders())
 }

@@ -78,7 +78,7 @@ func (d *Dir) SetFounders(list []kv.Candidate) error {
 // Call Refound only after the server's store has saved the state of the elections that choose the owners of its key
 // ranges (see kv.Promise).
 func (d *Dir) Refound(cluster [16]byte) error {
-	return d.update(func(id *identity) { id.Cluster, id.Format = cluster, identityFormat })
+	return d.update(func(id *identity) { id.Cluster, id.Format = cluster, max(id.Format, identityFormat) })
 }
 
 // forgetFounders is for who leaves that ring.

@@ -26,11 +26,12 @@ import (
 //	6  where the process has promises, by which it keeps records: whoever does not know them would decide without those that others have
 //
 // A member of a ring that older versions have made is as it was until that has been founded anew: they can go back
-// until then.
+// until then. A directory reaches receiptsFormat only through Dir.AllowReceipts.
 const identityFormat = 6
 
-// foundedFormat is the first of directories with promises.
-const foundedFormat = 6
+// receiptsFormat is the format of a directory whose records may have receipts. Releases that support only format 6
+// would treat those records as corrupt.
+const receiptsFormat = 7
 
 // identity is the content of chord.json.
 type identity struct {
@@ -88,9 +89,9 @@ func decodeIdentity(raw []byte) (identity, error) {
 	if err := json.Unmarshal(raw, &head); err != nil {
 		return identity{}, damaged(err)
 	}
-	if head.Format > identityFormat {
+	if head.Format > receiptsFormat {
 		return identity{}, fmt.Errorf("it was written by a newer version of Chord (data format %d), and this version supports only formats up to %d; run the newer version",
-			head.Format, identityFormat)
+			head.Format, receiptsFormat)
 	}
 	var id identity
 	if err := json.Unmarshal(raw, &id); err != nil {

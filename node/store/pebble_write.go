@@ -201,13 +201,17 @@ func (p *Pebble) write(records []kv.Record, admit func(bytes int) error, choose 
 	if err := p.usable(); err != nil {
 		return err
 	}
-	bytes := 0
+	bytes, receipts := 0, false
 	for i := range records {
 		bytes += len(records[i].Key) + encodedBytes(&records[i])
+		receipts = receipts || records[i].Receipts != ""
 	}
 	err := admit(bytes)
 	if err != nil && modest(p, records) {
 		err = p.space.admitDrop()
+	}
+	if err == nil && receipts && p.opts.BeforeReceipts != nil {
+		err = p.opts.BeforeReceipts()
 	}
 	if err != nil {
 		return err

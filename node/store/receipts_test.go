@@ -1,7 +1,15 @@
 package store_test
 
 import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/chordkv/chord/node/kv"
@@ -36,4 +44,116 @@ func TestReceiptsCountAsMemory(t *testing.T) {
 	if stats := s.Stats(); stats.MemoryBytes > 1000 {
 		t.Errorf("without receipts: %+v", stats)
 	}
+}
+
+// openWithReceipts opens a data directory and its store as a server does.
+func openWithReceipts(t *testing.T, path string) (*store.Dir, *store.Pebble) {
+	t.Helper()
+	d, opts := openDir(t, path, dirOptions()), smallOptions()
+	opts.BeforeReceipts = d.AllowReceipts
+	return d, openPebble(t, d.RecordsPath(), opts)
+}
+
+func closeBoth(t *testing.T, d *store.Dir, p *store.Pebble) {
+	t.Helper()
+	if err := p.Close(); err != nil {
+		t.Fatal(err)
+	}
+	closeDir(t, d)
+}
+
+func wantFormat(t *testing.T, path string, want int) {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(path, "chord.json"))
+	if err != nil || !bytes.Contains(content, fmt.Appendf(nil, `"format": %d,`, want)) {
+		t.Errorf("%v, want format %d in %s", err, want, content)
+	}
+}
+
+func TestReceiptsRaiseFormat(t *testing.T) {
+	path := t.TempDir()
+	d, p := openWithReceipts(t, path)
+	apply(t, p, put("plain", "v", 1))
+	wantFormat(t, path, 6)
+	r := withReceipts(put("key", "v", 1), 10)
+	if _, err := p.Replace([]kv.Record{r}, []kv.Version{{}}); err != nil {
+		t.Fatal(err)
+	}
+	wantFormat(t, path, 7)
+
+	backup, restored := filepath.Join(path, "backup"), t.TempDir()
+	if err := errors.Join(d.Backup(p, backup, start), store.Restore(t.Context(), backup, restored, new(atomic.Int64))); err != nil {
+		t.Fatal(err)
+	}
+	d, p = openWithReceipts(t, restored)
+	if err := errors.Join(d.SetCluster([16]byte{1}), d.Refound([16]byte{2})); err != nil {
+		t.Fatal(err)
+	}
+	wantFormat(t, restored, 7)
+	if got, _ := get(t, p, "key"); !equal(got, r) {
+		t.Errorf("restored %+v, want %+v", got, r)
+	}
+}
+
+func TestReceiptsNeedFormat(t *testing.T) {
+	opts := smallOptions()
+	opts.BeforeReceipts = func() error { return syscall.ENOSPC }
+	p := openPebble(t, t.TempDir(), opts)
+	if _, err := p.Apply([]kv.Record{withReceipts(put("key", "v", 1), 10)}); !errors.Is(err, kv.ErrStoreFull) {
+		t.Errorf("got %v, want ErrStoreFull", err)
+	}
+	if got, ok := get(t, p, "key"); ok {
+		t.Errorf("stored %+v", got)
+	}
+}
+
+func TestDowngrade(t *testing.T) {
+	path, backup := t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	downgrade := func(path string) (bool, error) { return store.Downgrade(t.Context(), path, new(atomic.Int64)) }
+	d, p := openWithReceipts(t, path)
+	records := []kv.Record{put("plain", "v", 1), withReceipts(lease("expiring", "v", 2, 40), 10), withReceipts(tombstone("deleted", 3), 10)}
+	apply(t, p, records...)
+	if err := d.Backup(p, backup, start); err != nil {
+		t.Fatal(err)
+	}
+	for dir, want := range map[string]string{path: "in use", backup: "is a backup", t.TempDir(): "not a data directory"} {
+		if _, err := downgrade(dir); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	closeBoth(t, d, p)
+
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := store.Downgrade(canceled, path, new(atomic.Int64)); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want context.Canceled", err)
+	}
+	wantFormat(t, path, 7)
+	for _, want := range []bool{true, false} {
+		if converted, err := downgrade(path); converted != want || err != nil {
+			t.Errorf("got %v, %v, want %v", converted, err, want)
+		}
+		wantFormat(t, path, 6)
+	}
+	if r, err := store.Inspect(t.Context(), path, new(atomic.Int64)); err != nil || r.Corrupt != 0 || r.Tree != "" {
+		t.Errorf("got %+v, %v", r, err)
+	}
+	d, p = openWithReceipts(t, path)
+	for _, want := range records {
+		want.Receipts = ""
+		if got, _ := get(t, p, string(want.Key)); !equal(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+
+	// A record that cannot be read may have receipts.
+	apply(t, p, withReceipts(put("key", "v", 1), 10))
+	if err := p.SetRaw(store.DiskKey([]byte("key")), []byte("garbage")); err != nil {
+		t.Fatal(err)
+	}
+	closeBoth(t, d, p)
+	if _, err := downgrade(path); !errors.Is(err, kv.ErrCorrupt) {
+		t.Errorf("got %v, want ErrCorrupt", err)
+	}
+	wantFormat(t, path, 7)
 }
