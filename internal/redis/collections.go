@@ -27,6 +27,7 @@ func (v *Value) collection(form node.Form) (*collection.Collection, error) {
 	if !ok || v.found && len(bytes) == 0 {
 		return nil, ErrWrongType
 	}
+	c.SetMeter(v.backing.Memory)
 	if v.found && !c.Large() {
 		if err := v.charge(2 * sliceBytes * c.Len()); err != nil {
 			return nil, err

@@ -3,6 +3,8 @@ package redis
 import (
 	"bytes"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,6 +21,7 @@ type db struct {
 	clock   uint64
 	sizes   collection.Sizes
 	resp3   bool
+	moves   bool // see Backing.Moves
 	full    bool // puts are refused unless they shrink a collection
 
 	pageReads int // how many pages were read
@@ -80,7 +83,7 @@ func (d *db) run(words ...string) (string, error) {
 	load := func(keys ...[]byte) (values []*Value) {
 		for _, key := range keys {
 			if loaded[string(key)] == nil {
-				loaded[string(key)] = NewValue(Backing{Key: key, Ring: d.ring, Sizes: d.sizes}, new(d.records[string(key)]), 0)
+				loaded[string(key)] = NewValue(Backing{Key: key, Ring: d.ring, Sizes: d.sizes, Moves: d.moves}, new(d.records[string(key)]), 0)
 			}
 			values = append(values, loaded[string(key)])
 		}
@@ -107,6 +110,13 @@ func (d *db) run(words ...string) (string, error) {
 	for _, a := range d.ring(writes) {
 		if a.Err != nil {
 			return "", a.Err
+		}
+	}
+	if d.moves {
+		for _, v := range Orphans(slices.Collect(maps.Values(loaded))) {
+			if err := collection.Free(v.Key(), v.Stored().Value, d.ring); err != nil {
+				return "", err
+			}
 		}
 	}
 	return strings.TrimSpace(strings.ReplaceAll(string(w.Out), "\r\n", " ")), nil

@@ -3,7 +3,6 @@ package redis
 import (
 	"bytes"
 	"math"
-	"slices"
 
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
@@ -133,22 +132,14 @@ func listRemove(args [][]byte) (Change, error) {
 		return nil, ErrInteger
 	}
 	n = max(n, -math.MaxInt64) // the lowest has no opposite
-	s := search{element: args[2], rank: 1, count: max(n, -n)}
-	if n < 0 {
-		s.rank = -1
+	limit, element := int(min(max(n, -n), math.MaxInt)), args[2]
+	if n == 0 {
+		limit = math.MaxInt
 	}
 	return editCollection(node.List, func(list *collection.Collection, w *Reply) bool {
-		found := s.in(list)
-		slices.Sort(found)
-		for i := len(found); i > 0; { // from the end, so that earlier indexes stay valid
-			to := i
-			for i--; i > 0 && found[i-1] == found[i]-1; {
-				i--
-			}
-			list.Cut(found[i], found[to-1]+1)
-		}
-		w.Integer(int64(len(found)))
-		return len(found) > 0
+		removed := list.RemoveMatches(limit, n < 0, func(item []byte) bool { return bytes.Equal(item, element) })
+		w.Integer(int64(removed))
+		return removed > 0
 	}), nil
 }
 
@@ -201,30 +192,25 @@ func (s search) in(list *collection.Collection) (found []int) {
 	if s.most > 0 {
 		most = int(min(s.most, int64(most)))
 	}
-	const portion = 512
-	for seen := 0; seen < most && list.Err() == nil; seen += portion {
-		from, to := seen, min(seen+portion, most)
-		if s.rank < 0 {
-			from, to = list.Len()-to, list.Len()-from
-		}
-		some := list.Slice(from, to)
-		for i := range some {
-			if s.rank < 0 {
-				i = len(some) - 1 - i
-			}
-			switch {
-			case !bytes.Equal(some[i], s.element):
-			case skip > 0:
-				skip--
-			default:
-				if found = append(found, from+i); s.count != 0 && int64(len(found)) >= max(s.count, 1) {
-					return found
-				}
-			}
-		}
+	limit := max(s.count, 1)
+	if s.count == 0 || limit > maxPositions {
+		limit = maxPositions
 	}
+	list.Each(most, s.rank < 0, func(index int, item []byte) bool {
+		switch {
+		case !bytes.Equal(item, s.element):
+		case skip > 0:
+			skip--
+		default:
+			found = append(found, index)
+		}
+		return int64(len(found)) < limit
+	})
 	return found
 }
+
+// maxPositions is the number of matches at which LPOS fails, because its reply would approach MaxReply.
+const maxPositions = MaxReply / 16
 
 func listPositions(args [][]byte) (Change, error) {
 	s, err := parseSearch(args)
@@ -234,6 +220,9 @@ func listPositions(args [][]byte) (Change, error) {
 	return readCollection(node.List, func(list *collection.Collection, w *Reply) {
 		found := s.in(list)
 		switch {
+		case len(found) == maxPositions:
+			w.Fail(ErrReplyTooLarge)
+			return
 		case s.count >= 0:
 			w.Array(len(found))
 		case len(found) == 0:

@@ -206,8 +206,7 @@ func rename(none bool) func([][]byte) ([][]byte, Txn, error) {
 				w.Bool(false)
 			default:
 				if v[0] != v[1] {
-					v[1].CopyFrom(v[0])
-					v[0].remove()
+					v[1].moveFrom(v[0])
 				}
 				if none {
 					w.Bool(true)

@@ -286,6 +286,11 @@ func removeBy(by order) func([][]byte) (Change, error) {
 		if err != nil {
 			return nil, err
 		}
-		return cutScored(find, false, func(taken sorted, w *Reply) { w.Integer(int64(len(taken))) }), nil
+		return editCollection(node.SortedSet, func(set *collection.Collection, w *Reply) bool {
+			from, to := find(set, false)
+			set.Cut(from, to)
+			w.Integer(int64(to - from))
+			return from < to
+		}), nil
 	}
 }

@@ -17,6 +17,10 @@ type Backing struct {
 	Sizes collection.Sizes
 
 	Memory *quota.Scope // is charged for decoded and copied elements; may be nil
+
+	// Moves lets RENAME move a large collection without copying its pages. Set it only if all values are committed
+	// atomically and every server supports it, and use [Orphans] to find the pages that a commit leaves unused.
+	Moves bool
 }
 
 // Value is the state of one key while commands run on it. The caller loads it from the result of a get, applies any

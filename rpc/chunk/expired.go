@@ -80,7 +80,11 @@ func (o *orphan) free(ctx context.Context, ringOf Scanner, rule ring.Placement) 
 		}
 		return nil
 	})
-	if err != nil {
+	if err != nil || len(pages) == 0 {
+		return err
+	}
+	// A replica that has missed a rename reports the old key.
+	if renamed, err := collection.Renamed(pagesOf(ctx, ringOf), pages[0]); err != nil || renamed {
 		return err
 	}
 	return c.remove(ctx, pages)

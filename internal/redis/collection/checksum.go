@@ -30,6 +30,9 @@ func (p *pages) stamp(trees []*tree) {
 		for i := range of.below {
 			if child := of.below[i].page; child != nil {
 				visit(child)
+				if child.changed && p.spilled[of.below[i].id] {
+					p.renew(&of.below[i])
+				}
 				of.changed = of.changed || child.changed
 			}
 		}

@@ -22,6 +22,7 @@ type Collection struct {
 	sizes Sizes
 	ring  Ring // nil: there is none, and all is in memory
 	key   []byte
+	meter Meter // may be nil
 
 	// all has the elements in the order of a list, or of score and name, or of the hashes of names. A small hash or set
 	// has them as they came.
@@ -78,6 +79,8 @@ func (c *Collection) Clone() *Collection {
 	if c.pages != nil {
 		p := *c.pages
 		p.kept, p.versions, p.made, p.gone = maps.Clone(p.kept), maps.Clone(p.versions), maps.Clone(p.made), slices.Clone(p.gone)
+		p.spilled, p.anew = maps.Clone(p.spilled), slices.Clone(p.anew)
+		p.after.commit, p.after.abort = slices.Clone(p.after.commit), slices.Clone(p.after.abort)
 		clone.pages, clone.all.pages, clone.names.pages = &p, &p, &p
 	}
 	return &clone
@@ -241,6 +244,11 @@ func (c *Collection) Value() ([]byte, error) {
 		c.enlarge()
 	}
 	c.pages.shrinks = c.onlyRemoved
+	if !bytes.Equal(c.key, c.pages.key) {
+		if c.pages.forward(c.key); c.pages.err != nil {
+			return nil, c.pages.err
+		}
+	}
 	return c.pages.save(c.trees())
 }
 

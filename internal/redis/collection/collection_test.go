@@ -50,7 +50,7 @@ func (f *fakeRing) one(op node.Op) (a node.Answer) {
 	}
 	f.clock++
 	a.Result.Version = node.Version{Time: f.clock, Origin: 1}
-	f.records[string(op.Key)] = node.Result{Found: op.Kind == node.OpPut, Value: bytes.Clone(op.Value), Size: len(op.Value), Version: a.Result.Version}
+	f.records[string(op.Key)] = node.Result{Found: op.Kind == node.OpPut, Value: bytes.Clone(op.Value), Size: len(op.Value), Form: op.Form, Version: a.Result.Version}
 	if op.Kind == node.OpDelete {
 		delete(f.records, string(op.Key))
 	}

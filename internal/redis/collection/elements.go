@@ -29,26 +29,6 @@ func (c *Collection) Replace(at int, item []byte) {
 	})
 }
 
-// Cut removes the elements with indexes in [from, to) from a list or a sorted set.
-func (c *Collection) Cut(from, to int) {
-	if c.pages != nil && c.form == node.SortedSet {
-		var names [][]byte
-		for element := range slices.Chunk(c.Slice(from, to), 2) {
-			names = append(names, element[0])
-		}
-		c.forget(names)
-	}
-	c.all.cut(from, to)
-}
-
-// forget takes elements out of the names of a large sorted set.
-func (c *Collection) forget(names [][]byte) {
-	c.names.warm(c.keys(names))
-	for _, name := range names {
-		c.names.remove(byHash([][]byte{name}))
-	}
-}
-
 func (c *Collection) keys(names [][]byte) [][]byte {
 	keys := make([][]byte, len(names))
 	for i, name := range names {
@@ -254,7 +234,9 @@ func (c *Collection) Remove(names ...[]byte) (removed int) {
 			}
 		}
 		if c.pages != nil {
-			c.forget(names)
+			for _, key := range c.keys(names) {
+				c.names.remove(key)
+			}
 		}
 	case c.pages != nil:
 		c.all.warm(c.keys(names))

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -47,7 +48,7 @@ func SizesFor(most int) Sizes {
 type pages struct {
 	ring       Ring
 	sizes      Sizes
-	key        []byte // of the user
+	key        []byte // of the user, which stored pages name
 	id         uint64 // of the collection; a later collection at the same key uses different page keys
 	generation uint64
 	epoch      uint64 // of valid checksums; see checksum.go
@@ -57,11 +58,13 @@ type pages struct {
 	versions map[uint64]node.Version // the stored version of each page that was read
 	made     map[uint64]bool         // pages that are new with this change
 	anew     []uint64                // those that were written before its head
+	spilled  map[uint64]bool         // pages that were written and evicted before the update ended; see stream.go
 	gone     []uint64                // pages that are no longer in a tree; later updates delete them
 	older    int                     // how many of these the head has already
 
 	shrinks bool // the update only removes elements, so a full store must admit its writes
 
+	began time.Time // when the update first wrote a page outside the head
 	after followUp
 
 	dirty int // about how many bytes of pages the update has modified
@@ -138,7 +141,7 @@ func (p *pages) read(refs []*ref) bool {
 			p.fail(a.Err)
 		case !a.Result.Found:
 			p.fail(absentError{unread[i].id})
-		case generation > p.generation:
+		case generation > p.generation && (generation > p.generation+1 || !p.spilled[unread[i].id]):
 			p.fail(ErrStale)
 		case !ok:
 			p.fail(errCorrupt)

@@ -6,9 +6,10 @@ package collection
 func (p *pages) maxChanged() int { return p.sizes.Most / 4 }
 
 // Crowded reports whether the update should be stored before more commands join it. Otherwise the modified pages may
-// not fit in the head, and would move to other keys, which is slower and can leave tombstones.
+// not fit in the head, and would move to other keys, which is slower and can leave tombstones. The pages
+// that earlier commands have read also count toward the limit for later ones.
 func (c *Collection) Crowded() bool {
-	return c.pages != nil && c.pages.dirty > c.pages.maxChanged()*3/4
+	return c.pages != nil && (c.pages.dirty > c.pages.maxChanged()*3/4 || c.pages.bytes > c.window())
 }
 
 // ValueSize estimates the size of the result of [Collection.Value], without I/O.

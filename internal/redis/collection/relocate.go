@@ -33,11 +33,8 @@ type child struct {
 	parent *page
 }
 
-// relocate writes all modified pages below the roots. It works upward, because a parent contains the IDs of its
-// children, and a child's ID depends on whether its spare could be claimed.
-func (p *pages) relocate(trees []*tree) {
-	began := p.sizes.runtime().Now().Round(0) // the monotonic clock may stop while a machine is suspended
-	var levels [][]child
+// loaded returns the pages that are in memory, except for the roots, by level.
+func loaded(trees []*tree) (levels [][]child) {
 	var visit func(parent *page)
 	visit = func(parent *page) {
 		for len(levels) < parent.level {
@@ -53,25 +50,36 @@ func (p *pages) relocate(trees []*tree) {
 	for _, t := range trees {
 		visit(t.root)
 	}
-	for _, level := range levels {
-		var paired, others []child
-		for _, c := range level {
-			if !c.page.changed {
-				continue
-			}
-			c.parent.changed = true
-			if _, ok := spareOf(c.id); ok {
-				paired = append(paired, c)
-			} else {
-				others = append(others, c)
-			}
+	return levels
+}
+
+// relocate writes all modified pages below the roots. It works upward, because a parent contains the IDs of its
+// children, and a child's ID depends on whether its spare could be claimed.
+func (p *pages) relocate(trees []*tree) {
+	for _, level := range loaded(trees) {
+		p.relocateLevel(level)
+	}
+}
+
+// relocateLevel writes those of the pages that are modified.
+func (p *pages) relocateLevel(level []child) {
+	if p.began.IsZero() {
+		p.began = p.sizes.runtime().Now().Round(0) // the monotonic clock may stop while a machine is suspended
+	}
+	var paired, others []child
+	for _, c := range level {
+		if !c.page.changed {
+			continue
 		}
-		if p.err == nil {
-			p.moveToNewKeys(append(others, p.moveToSpares(paired)...))
+		c.parent.changed = true
+		if _, ok := spareOf(c.id); ok {
+			paired = append(paired, c)
+		} else {
+			others = append(others, c)
 		}
 	}
-	if p.sizes.runtime().Now().Sub(began) > AbandonedAfter/2 {
-		p.fail(errTooSlow)
+	if p.err == nil {
+		p.moveToNewKeys(append(others, p.moveToSpares(paired)...))
 	}
 }
 

@@ -33,6 +33,10 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 	p.writeBack(changed, size)
 	dropped := slices.Clone(p.gone[p.older:])
 	p.deleteGone()
+	p.gone = p.gone[:min(len(p.gone), p.sizes.Most/4/8)] // a Cleanup or a Sweep deletes the others
+	if !p.began.IsZero() && p.sizes.runtime().Now().Sub(p.began) > AbandonedAfter/2 {
+		p.fail(errTooSlow)
+	}
 	if p.err != nil {
 		return nil, p.err
 	}

@@ -55,7 +55,8 @@ func (s *PageSet) key(id uint64) []byte { return binary.BigEndian.AppendUint64([
 //   - The head does not refer to the page, and the page's generation is not higher than the head's. An update stores
 //     its pages with a higher generation than that of the head it has read, so no later head can refer to this version
 //     of the page.
-//   - The collection was committed, and its key now holds something else. A collection ID never returns to a key.
+//   - The collection was committed, and no key holds its head. The head can only be at the key that the pages name, or
+//     at a key in the forwarding record (see rename.go). A deleted collection never returns.
 //   - No head refers to the page, and it is older than Abandoned allows. Only this case depends on time, because the
 //     pages of an update in flight look exactly like those of a crashed update.
 type Sweep struct {
@@ -85,6 +86,7 @@ type storedPage struct {
 	id, generation uint64
 	version        node.Version
 	empty          bool
+	named          bool // the page names Findings.Key
 }
 
 // Examine finds the obsolete pages in a set, and changes nothing. It leaves a collection undecided if the collection is
@@ -98,13 +100,13 @@ func (s Sweep) Examine(set PageSet) (f Findings, err error) {
 			return f, err
 		}
 	}
-	head, live, err := s.head(&set, &f)
+	at, err := s.locate(&set, &f)
 	switch {
 	case err != nil:
-	case live:
-		err = s.examineLive(&set, head, &f)
+	case at.live:
+		err = s.examineLive(&set, at.head, &f)
 	default:
-		err = s.examineHeadless(&set, &f)
+		err = s.examineHeadless(&set, at.marked, &f)
 	}
 	if errors.Is(err, ErrStale) || errors.Is(err, node.ErrCorrupt) {
 		return Findings{Key: f.Key, Undecided: true}, nil
@@ -112,7 +114,7 @@ func (s Sweep) Examine(set PageSet) (f Findings, err error) {
 	return f, err
 }
 
-// peek returns those of the pages that exist and belong to f.Key. If f.Key is nil, the first page sets it.
+// peek returns those of the pages that exist. If f.Key is nil, the first page sets it.
 func (s Sweep) peek(set *PageSet, all []uint64, f *Findings) (found []storedPage, err error) {
 	for ids := range slices.Chunk(all, readAtOnce) {
 		gets := make([]node.Op, len(ids))
@@ -127,20 +129,23 @@ func (s Sweep) peek(set *PageSet, all []uint64, f *Findings) (found []storedPage
 			if ok && f.Key == nil && len(key) > 0 {
 				f.Key = bytes.Clone(key)
 			}
-			if ok && bytes.Equal(key, f.Key) {
-				found = append(found, storedPage{ids[i], generation, a.Result.Version, bytes.Equal(body, emptyLeaf)})
+			if ok {
+				found = append(found, storedPage{ids[i], generation, a.Result.Version, bytes.Equal(body, emptyLeaf), bytes.Equal(key, f.Key)})
 			}
 		}
 	}
 	return found, nil
 }
 
-// head reads the user's key, and reports whether it holds the head of the set's collection.
-func (s Sweep) head(set *PageSet, f *Findings) (r node.Result, live bool, err error) {
-	a := s.Ring([]node.Op{{Kind: node.OpGet, Key: f.Key}})[0]
-	id, ok := OfValue(a.Result.Value)
-	f.Head = a.Result.Version
-	return a.Result, ok && a.Result.Form != node.Plain && id == set.Collection(), a.Err
+// locate finds the head of the set's collection, and notes its key and version in f.
+func (s Sweep) locate(set *PageSet, f *Findings) (at location, err error) {
+	if err = at.look(s.Ring, f.Key, set.Collection()); err == nil && !at.live {
+		err = at.follow(s.Ring, set)
+	}
+	if f.Head = at.head.Version; at.live {
+		f.Key = at.key
+	}
+	return at, err
 }
 
 // Collection returns the ID of the collection that the pages belong to.
@@ -151,30 +156,25 @@ func (f *Findings) obsolete(set *PageSet, page storedPage) {
 }
 
 // examineHeadless examines a collection that has been deleted or replaced, or whose first head has not been stored.
-func (s Sweep) examineHeadless(set *PageSet, f *Findings) error {
+func (s Sweep) examineHeadless(set *PageSet, marked bool, f *Findings) error {
 	found, err := s.peek(set, set.IDs, f)
 	if err != nil {
 		return err
 	}
-	id := set.Collection()
-	markerID := binary.BigEndian.Uint64(id[:])
-	marker := s.Ring([]node.Op{{Kind: node.OpGet, Key: set.key(markerID), Bare: true}})[0]
-	if marker.Err != nil {
-		return marker.Err
-	}
-	wasCommitted := marker.Result.Found || slices.ContainsFunc(found, func(p storedPage) bool { return p.generation >= committed })
+	wasCommitted := marked || slices.ContainsFunc(found, func(p storedPage) bool { return p.named && p.generation >= committed })
 	if !wasCommitted && slices.ContainsFunc(found, func(p storedPage) bool { return !s.Abandoned(p.version) }) {
 		f.Undecided = true
 		return nil
 	}
 	// The first head may have been stored after the key was read, so only a read after the proof counts.
-	if _, live, err := s.head(set, f); err != nil || live {
+	at, err := s.locate(set, f)
+	if err != nil || at.live {
 		f.Undecided = true
 		return err
 	}
 	for _, proof := range []bool{false, true} { // the proof goes last, in case the deletion is interrupted
 		for _, page := range found {
-			if page.generation >= committed == proof {
+			if page.generation >= committed == proof && (page.named || at.renamed) {
 				f.obsolete(set, page)
 			}
 		}
@@ -197,7 +197,7 @@ func (s Sweep) examineLive(set *PageSet, head node.Result, f *Findings) error {
 	}
 	// An inner page is certain to belong to a head only while that head is current. See tree.read.
 	if len(p.versions) > 0 {
-		if _, _, err := s.head(set, f); err != nil {
+		if _, err := s.locate(set, f); err != nil {
 			return err
 		} else if f.Head != head.Version {
 			return ErrStale

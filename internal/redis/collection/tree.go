@@ -281,7 +281,8 @@ func (t *tree) cutBelow(p *page, from, to int) {
 
 // drop lets go of a page that is in no tree any more, and of all below.
 func (t *tree) drop(r *ref, level int) {
-	if level > 0 && t.open(r) != nil { // else the change fails
+	if read := t.pages.bytes; level > 0 && t.open(r) != nil { // else the change fails
+		t.pages.bytes = read // the page does not stay in memory
 		for i := range r.page.below {
 			t.drop(&r.page.below[i], level-1)
 		}

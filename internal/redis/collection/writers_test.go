@@ -221,6 +221,8 @@ func (c *client) anything() func(all *collection.Collection) (seen [][]byte) {
 			all.Insert([]int{0, all.Len(), from}[kind], items)
 		case c.form == node.List && kind == 3 && from < to:
 			all.Replace(from, []byte("another"))
+		case c.form == node.List && kind == 4:
+			all.RemoveMatches(count, from%2 == 0, func(item []byte) bool { return item[len(item)-1]%4 == 0 })
 		case c.form == node.List, c.form == node.SortedSet && kind == 5:
 			seen = all.Slice(from, to)
 			all.Cut(from, to)

@@ -71,6 +71,14 @@ func (s *Scope) Force(bytes int) {
 	}
 }
 
+// Taken returns how many bytes the scope holds.
+func (s *Scope) Taken() int {
+	if s == nil {
+		return 0
+	}
+	return int(s.taken.Load())
+}
+
 // Return undoes a Take.
 func (s *Scope) Return(bytes int) {
 	if s != nil {
