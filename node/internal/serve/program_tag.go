@@ -20,6 +20,7 @@ func (s *Server) drainTag(q *queue) {
 			continue
 		}
 		applied := s.runTagTurn(q, nil)
+		// Bound: as above.
 		for applied != nil && !q.empty() && !latch.contended() {
 			applied = s.runTagTurn(q, applied)
 		}

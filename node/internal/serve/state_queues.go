@@ -42,8 +42,8 @@ type queue struct {
 // shardIndex uses a byte of the ring position that all keys of a tag have in common.
 func shardIndex(place ring.ID) byte { return place[5] }
 
-// add appends a program to the queue with that name. If the queue is new, add returns it, and the caller must work on it
-// until release succeeds. ok is false if the queue is full.
+// add appends a program to the queue with that name. If the queue is new, add returns it, and the caller must work on
+// it until release succeeds. ok is false if the queue is full.
 func (qs *queues) add(name []byte, tagged bool, j *job) (created *queue, ok bool) {
 	if qs.shards.Load() == nil {
 		qs.shards.CompareAndSwap(nil, new([256]queueShard))

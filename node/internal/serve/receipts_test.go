@@ -1,0 +1,85 @@
+package serve
+
+import (
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/chordkv/chord/node/kv"
+)
+
+func requestsOf(sender uint64, n int) (requests []kv.RequestID) {
+	s := kv.NewSender(sender)
+	for range n {
+		op := kv.Op{Key: []byte("k")}
+		s.Begin(&op)
+		requests = append(requests, op.Request)
+	}
+	return requests
+}
+
+func sampleReceipts() (table receiptTable) {
+	for sender := range uint64(2) {
+		requests := requestsOf(sender, 5)
+		table.add(requests[4], 2, 1000+int64(sender), receipt{reply: "out of order"})
+		table.add(requests[1], 2, 1000, receipt{})
+		table.add(requests[2], 1, 1000, receipt{lost: true})
+		table.add(requests[3], 2, 1000, receipt{blob: blob{id: 7, size: 9000, chunk: 1 << 20}, offset: 4000, length: 5000})
+	}
+	return table
+}
+
+func TestReceiptsRoundTrip(t *testing.T) {
+	table := sampleReceipts()
+	encoded := table.encode()
+	if got, err := decodeReceipts(encoded); err != nil || !reflect.DeepEqual(got, table) {
+		t.Errorf("got %+v, %v; want %+v", got, err, table)
+	}
+	if got := lastReceipt(encoded); got != 1001 {
+		t.Errorf("the latest receipt is from %d, want 1001", got)
+	}
+	if _, err := decodeReceipts(encoded[:len(encoded)-1]); !errors.Is(err, kv.ErrCorrupt) {
+		t.Errorf("truncated: got %v, want %v", err, kv.ErrCorrupt)
+	}
+}
+
+// However little room there is, a request that was applied is never reported as new.
+func TestReceiptsWithinALimit(t *testing.T) {
+	requests := requestsOf(1, 1000)
+	for limit, replies := range map[int]int{200_000: 1000, 60_000: 500, 3000: 0, 100: 0} {
+		var table receiptTable
+		for _, r := range requests {
+			table.add(r, 1, 1000, receipt{reply: strings.Repeat("r", 100)})
+		}
+		encoded, err := table.encodeWithin(limit)
+		if err != nil || len(encoded) > limit {
+			t.Fatalf("limit %d: got %d bytes, %v", limit, len(encoded), err)
+		}
+		if table, err = decodeReceipts(encoded); err != nil {
+			t.Fatal(err)
+		}
+		for i, request := range requests {
+			if r, found := table.find(request); !found || r.lost != (i < len(requests)-replies) {
+				t.Fatalf("limit %d, request %d: got %+v, found: %v", limit, i, r, found)
+			}
+		}
+	}
+}
+
+func FuzzDecodeReceipts(f *testing.F) {
+	f.Add(string(sampleReceipts().encode()))
+	f.Fuzz(func(t *testing.T, encoded string) {
+		table, err := decodeReceipts(kv.Receipts(encoded))
+		if err != nil {
+			return
+		}
+		for _, s := range table {
+			for _, r := range s.receipts {
+				if r.offset+r.length > r.blob.size || r.blob.size > 0 && r.blob.chunk == 0 {
+					t.Errorf("the receipt %+v points outside its blob", r)
+				}
+			}
+		}
+	})
+}

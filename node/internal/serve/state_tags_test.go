@@ -1,0 +1,53 @@
+package serve
+
+import (
+	"slices"
+	"testing"
+)
+
+// Single operations and tasks that shut the latch alternate, and a ticket that is withdrawn holds up nobody.
+func TestTagLatchAlternates(t *testing.T) {
+	var l tagLatch
+	var granted []string
+	request := func(name string, shuts bool) *ticket {
+		its := &ticket{shuts: shuts, wake: func() { granted = append(granted, name) }}
+		l.request(its)
+		return its
+	}
+	want := func(names ...string) {
+		t.Helper()
+		if !slices.Equal(granted, names) {
+			t.Fatalf("granted %v, want %v", granted, names)
+		}
+		granted = nil
+	}
+	if !l.enter() || l.shut() {
+		t.Fatal("a single operation must keep the latch from being shut")
+	}
+	first := request("first turn", true)
+	request("second turn", true)
+	if l.enter() {
+		t.Fatal("a single operation has overtaken a waiting turn")
+	}
+	request("a", false)
+	request("b", false)
+	want()
+	l.leave()
+	want("first turn")
+	if l.withdraw(first) {
+		t.Fatal("a ticket was withdrawn after it had been granted")
+	}
+	l.open()
+	want("a", "b")
+	l.leave()
+	l.leave()
+	want("second turn")
+	l.open()
+
+	l.enter()
+	late := request("late turn", true)
+	request("c", false)
+	want()
+	l.withdraw(late)
+	want("c")
+}
