@@ -76,6 +76,8 @@ type Hello struct {
 	SubstituteTags bool
 	// Programs is true if the sender executes an OpProgram and stores Record.Receipts. It is false for older releases.
 	Programs bool
+	// RingUpgraded is true if the sender knows that every server of its ring sets Programs.
+	RingUpgraded bool
 }
 
 // OfOldRing reports whether the server belongs to a ring or holds data from an earlier ring.

@@ -1136,7 +1136,8 @@ type ChangeResponse struct {
 	Expires       int64                  `protobuf:"varint,6,opt,name=expires,proto3" json:"expires,omitempty"` // the expiry time, if the request set one; 0 for never
 	Replaced      []byte                 `protobuf:"bytes,7,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	Fresh         bool                   `protobuf:"varint,8,opt,name=fresh,proto3" json:"fresh,omitempty"`
-	Reply         []byte                 `protobuf:"bytes,9,opt,name=reply,proto3" json:"reply,omitempty"` // for a program
+	Reply         []byte                 `protobuf:"bytes,9,opt,name=reply,proto3" json:"reply,omitempty"`      // for a program
+	Ticket        uint64                 `protobuf:"fixed64,10,opt,name=ticket,proto3" json:"ticket,omitempty"` // for a program: replaces a large reply; see ProgramService.Claim
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1232,6 +1233,13 @@ func (x *ChangeResponse) GetReply() []byte {
 		return x.Reply
 	}
 	return nil
+}
+
+func (x *ChangeResponse) GetTicket() uint64 {
+	if x != nil {
+		return x.Ticket
+	}
+	return 0
 }
 
 // Served names the key's owner and that owner's key range, so that the client can send later operations directly to the
@@ -1753,7 +1761,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x06strict\x18\x10 \x01(\bR\x06strict\x12\x15\n" +
 	"\x06age_ms\x18\x11 \x01(\rR\x05ageMs\x12\x18\n" +
 	"\ashrinks\x18\x12 \x01(\bR\ashrinks\x12\x14\n" +
-	"\x05floor\x18\x13 \x01(\x04R\x05floor\"\x8f\x02\n" +
+	"\x05floor\x18\x13 \x01(\x04R\x05floor\"\xa7\x02\n" +
 	"\x0eChangeResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +
@@ -1763,7 +1771,9 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\aexpires\x18\x06 \x01(\x03R\aexpires\x12\x1a\n" +
 	"\breplaced\x18\a \x01(\fR\breplaced\x12\x14\n" +
 	"\x05fresh\x18\b \x01(\bR\x05fresh\x12\x14\n" +
-	"\x05reply\x18\t \x01(\fR\x05reply\"N\n" +
+	"\x05reply\x18\t \x01(\fR\x05reply\x12\x16\n" +
+	"\x06ticket\x18\n" +
+	" \x01(\x06R\x06ticket\"N\n" +
 	"\x06Served\x12#\n" +
 	"\x05owner\x18\x01 \x01(\v2\r.chord.v1.RefR\x05owner\x12\x1f\n" +
 	"\x03arc\x18\x02 \x01(\v2\r.chord.v1.ArcR\x03arc\"\xc2\x02\n" +

@@ -218,6 +218,18 @@ func (m *HelloResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.RingUpgraded {
+		i--
+		if m.RingUpgraded {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xe0
+	}
 	if m.Programs {
 		i--
 		if m.Programs {
@@ -1245,6 +1257,9 @@ func (m *HelloResponse) SizeVT() (n int) {
 		n += 3
 	}
 	if m.Programs {
+		n += 3
+	}
+	if m.RingUpgraded {
 		n += 3
 	}
 	n += len(m.unknownFields)
@@ -2625,6 +2640,26 @@ func (m *HelloResponse) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Programs = bool(v != 0)
+		case 28:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RingUpgraded", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.RingUpgraded = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -71,13 +71,30 @@ func (c *Client) send(ctx context.Context, s *server, op node.Op, direct bool, d
 	}
 	left := (time.Until(deadline) + time.Millisecond - 1).Milliseconds()
 	call := &wire.OpCall{Op: op, Direct: direct, LargeValueKey: largeValueOf(ctx, op.Key), Timeout: uint32(min(max(left, 1), math.MaxUint32))}
-	reply, err := s.ops.CallUntil(ctx, deadline, call, len(op.Key)+len(op.Value)+len(call.LargeValueKey)+wire.ItemOverhead)
-	var result node.Result
-	if err == nil {
-		result, err = wire.ResultOf(s.addr, &op, reply)
-		result.Value, result.Replaced = bytes.Clone(result.Value), bytes.Clone(result.Replaced) // who keeps them keeps no more
-	}
+	result, err := s.call(ctx, call, deadline)
 	c.judgeServer(ctx, s, err)
+	return result, err
+}
+
+// call sends an operation over the network.
+func (s *server) call(ctx context.Context, call *wire.OpCall, deadline time.Time) (node.Result, error) {
+	op := &call.Op
+	if wire.LargeProgram(op) {
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		return s.conn.RunLarge(ctx, call)
+	}
+	reply, err := s.ops.CallUntil(ctx, deadline, call, len(op.Key)+len(op.Value)+len(call.LargeValueKey)+wire.ItemOverhead)
+	if err != nil {
+		return node.Result{}, err
+	}
+	result, err := wire.ResultOf(s.addr, op, reply)
+	if err == nil && reply.Ticket != 0 {
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		return s.conn.Claim(ctx, result, reply.Ticket)
+	}
+	result.Value, result.Replaced = bytes.Clone(result.Value), bytes.Clone(result.Replaced) // who keeps them keeps no more
 	return result, err
 }
 

@@ -192,7 +192,7 @@ func (w *prefixWatch) lookOn(ctx context.Context) {
 	for len(w.backlog) > 0 && len(w.reading) < prefixReads {
 		e := w.backlog[0]
 		w.backlog = w.backlog[1:]
-		if bytes.HasPrefix(e.Key, w.prefix) && !node.IsJournal(e.Key) && (w.opts.Only == nil || w.opts.Only(e.Key)) {
+		if bytes.HasPrefix(e.Key, w.prefix) && !node.IsJournal(e.Key) && !wire.IsReplyKey(e.Key) && (w.opts.Only == nil || w.opts.Only(e.Key)) {
 			w.look(ctx, e)
 		}
 	}

@@ -365,7 +365,7 @@ func (s *scan) deliver(ctx context.Context, keys []listed) error {
 		}
 		i := next
 		next++
-		if !s.opts.Only(keys[i].key) || node.IsJournal(keys[i].key) {
+		if !s.opts.Only(keys[i].key) || node.IsJournal(keys[i].key) || wire.IsReplyKey(keys[i].key) {
 			return
 		}
 		answers[i] = make(chan answer, 1)

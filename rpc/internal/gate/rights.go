@@ -54,6 +54,9 @@ var rights = map[string]roles{
 	chordv1.KVService_Watch_FullMethodName:       users,
 	chordv1.KVService_WatchPrefix_FullMethodName: users,
 
+	chordv1.ProgramService_Run_FullMethodName:   processes,
+	chordv1.ProgramService_Claim_FullMethodName: processes,
+
 	chordv1.AdminService_Status_FullMethodName:    operators,
 	chordv1.AdminService_Ring_FullMethodName:      operators | audited,
 	chordv1.AdminService_Trace_FullMethodName:     operators | audited,
@@ -131,6 +134,8 @@ func IsClient(by *access.Grant) bool { return by == &Anybody || by.Role != acces
 // exists.
 func Allow(by *access.Grant, op *node.Op) error {
 	switch {
+	case by.Role != access.Process && wire.IsReplyKey(op.Key):
+		return &access.Refusal{Text: by.Who() + " may not use this key: it is reserved for servers", Err: access.ErrDenied}
 	case op.Kind == node.OpGet:
 		return by.AllowRead(op.Key)
 	case op.Kind == node.OpProgram && by.Role != access.Process:

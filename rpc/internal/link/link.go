@@ -16,6 +16,8 @@ type Link struct {
 	addr     string
 	liveness *liveness
 	frames   *Frames // nil: all goes by gRPC
+
+	programs, replies transfers // large ones
 }
 
 // Dial returns a link to the server at addr. ask sends a probe that the server can answer immediately, or a Hello if
@@ -23,6 +25,7 @@ type Link struct {
 // uses the gRPC connection that opts configure.
 func Dial(addr string, within time.Duration, ask func(ctx context.Context) error, frames *Frames, opts ...grpc.DialOption) (*Link, error) {
 	l := &Link{addr: addr, liveness: &liveness{within: within, ask: ask}, frames: frames}
+	l.programs, l.replies = make(transfers, maxTransfers), make(transfers, maxTransfers)
 	var err error
 	if l.ClientConn, err = NewConn(addr, append([]grpc.DialOption{grpc.WithContextDialer(l.liveness.connect)}, opts...)...); err != nil {
 		return nil, err

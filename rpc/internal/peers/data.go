@@ -2,9 +2,7 @@ package peers
 
 import (
 	"context"
-	"math"
 	"slices"
-	"time"
 
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -210,61 +208,4 @@ func (p *Peers) Exchange(ctx context.Context, to node.Member, parts []node.Part)
 		}
 	}
 	return answers
-}
-
-// Do implements node.Peers.
-func (p *Peers) Do(ctx context.Context, to ring.Ref, op node.Op) (node.Result, error) {
-	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
-	defer cancel()
-	r, err := p.acquire(to.Addr)
-	if err != nil {
-		return node.Result{}, err
-	}
-	defer r.release()
-	call := wire.Forward(&op, to.ID, timeoutMillis(ctx))
-	reply, err := r.ops.Call(ctx, &call, len(op.Key)+len(op.Value)+wire.ItemOverhead)
-	if err != nil {
-		return node.Result{}, err
-	}
-	return wire.ResultOf(to.Addr, &op, reply)
-}
-
-var _ node.Gatherer = (*Peers)(nil)
-
-// DoAll implements node.Gatherer.
-func (p *Peers) DoAll(ctx context.Context, to ring.Ref, ops []node.Op, answer func(i int, r node.Result, err error)) {
-	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
-	defer cancel()
-	r, err := p.acquire(to.Addr)
-	if err != nil {
-		for i := range ops {
-			answer(i, node.Result{}, err)
-		}
-		return
-	}
-	defer r.release()
-	backing, calls, bytes, timeout := make([]wire.OpCall, len(ops)), make([]*wire.OpCall, len(ops)), make([]int, len(ops)), timeoutMillis(ctx)
-	for i := range ops {
-		backing[i] = wire.OpCall{Node: to.ID, Timeout: timeout, Op: ops[i], Direct: true} // nobody passes on who has served them
-		calls[i], bytes[i] = &backing[i], len(ops[i].Key)+len(ops[i].Value)+wire.ItemOverhead
-	}
-	r.ops.CallAll(ctx, calls, bytes, func(i int, reply *wire.OpReply, err error) {
-		var result node.Result
-		if err == nil {
-			result, err = wire.ResultOf(to.Addr, &ops[i], reply)
-		}
-		answer(i, result, err)
-	})
-}
-
-// timeoutMillis is how long the owner may work on an operation: a little less than the caller waits, so that a live
-// owner whose replicas are slow has time to say that itself. 0 means no limit.
-func timeoutMillis(ctx context.Context) uint32 {
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		return 0
-	}
-	left := time.Until(deadline)
-	left -= min(left/10, 50*time.Millisecond)
-	return uint32(min(max(left.Milliseconds(), 1), math.MaxUint32))
 }

@@ -38,7 +38,8 @@ func HelloResponse(l *Local, member, newcomer bool) *chordv1.HelloResponse {
 		Replicas: uint32(l.Config.Replicas), WriteQuorum: uint32(write), ReadQuorum: uint32(read),
 		MaxKeyBytes: uint32(l.Config.MaxKeyBytes), MaxValueBytes: uint32(l.Config.MaxValueBytes),
 		Nodes: wire.RefsToProto(l.nodes()), ClockMs: uint64(l.now().UnixMilli()), Forms: true,
-		Followed: wire.FollowedToProto(h.Followed), Confirmed: h.Confirmed, SubstituteTags: true, Programs: true,
+		Followed: wire.FollowedToProto(h.Followed), Confirmed: h.Confirmed, SubstituteTags: true,
+		Programs: true, RingUpgraded: l.Upgraded != nil && l.Upgraded(),
 	}
 }
 

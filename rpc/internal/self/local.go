@@ -32,6 +32,9 @@ type Local struct {
 	Version    string // version of the program
 	Config     node.Config
 	Now        func() time.Time // clock used for record versions; nil selects the system clock
+	// Upgraded reports whether every server of the ring is known to set node.Hello.Programs. It must not block, and may
+	// be nil.
+	Upgraded func() bool
 
 	cluster  Mark
 	assembly atomic.Pointer[node.Assembly] // of who waits, or has waited, for others to bootstrap a ring

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -46,7 +47,7 @@ func (k kvService) Batch(stream grpc.BidiStreamingServer[chordv1.OpBatch, chordv
 			received(len(m.Items))
 		}
 		for calls := m.Items; len(calls) > 0; {
-			n, reserved, err := unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return calls[i].Op.Reads() })
+			n, reserved, err := unread.enter(ctx, min(len(calls), wire.MaxBatchCalls), func(i int) bool { return calls[i].Op.Kind == node.OpGet })
 			if err != nil {
 				return err
 			}
@@ -65,7 +66,7 @@ func (k kvService) Batch(stream grpc.BidiStreamingServer[chordv1.OpBatch, chordv
 // on a goroutine of its own, as it may wait for somebody else. For the reply to each get, room is held.
 func (k kvService) start(ctx context.Context, by *access.Grant, calls []*wire.OpCall, enter admission, reserved int, replies *opReplier) {
 	reservedFor := func(call *wire.OpCall) int {
-		if call.Op.Reads() {
+		if call.Op.Kind == node.OpGet {
 			return reserved
 		}
 		return 0
@@ -80,10 +81,10 @@ func (k kvService) start(ctx context.Context, by *access.Grant, calls []*wire.Op
 		reply.Seq = call.Seq
 		return opAnswer{reply, reply.Bytes(), enter, call.Bytes, reservedFor(call)}
 	}
-	own := &ownOps{s: k.s, replies: replies, reply: reply, calls: make([]*wire.OpCall, 0, len(calls)), ops: make([]node.Op, 0, len(calls))}
+	groups := make([]*ownOps, 0, 2)
 	deadlines := sharedDeadlines{s: k.s, ctx: ctx}
 	defer deadlines.release()
-	for _, call := range calls {
+	for i, call := range calls {
 		if enter == refuseCall {
 			replies.reply(reply(call, wire.Failed(node.ErrNotReady)))
 			continue
@@ -92,6 +93,18 @@ func (k kvService) start(ctx context.Context, by *access.Grant, calls []*wire.Op
 		case call.Err != nil:
 			replies.reply(reply(call, wire.Failed(call.Err)))
 		case call.Direct && k.s.checkOp(by, call.Op, call.LargeValueKey) == nil:
+			var deadline *deadlineGroup
+			if call.Op.Kind == node.OpProgram {
+				deadline = deadlines.get(call.Timeout)
+			}
+			g := slices.IndexFunc(groups, func(o *ownOps) bool { return o.deadline == deadline })
+			if g < 0 {
+				g, groups = len(groups), append(groups, &ownOps{s: k.s, replies: replies, reply: reply, deadline: deadline})
+				if g == 0 { // most messages have only one group
+					groups[0].calls, groups[0].ops = make([]*wire.OpCall, 0, len(calls)-i), make([]node.Op, 0, len(calls)-i)
+				}
+			}
+			own := groups[g]
 			own.calls, own.ops = append(own.calls, call), append(own.ops, call.Op)
 		default:
 			deadline := deadlines.get(call.Timeout)
@@ -102,7 +115,7 @@ func (k kvService) start(ctx context.Context, by *access.Grant, calls []*wire.Op
 			})
 		}
 	}
-	if len(own.ops) > 0 {
+	for _, own := range groups {
 		k.s.opts.Go(func() { own.run(ctx) })
 	}
 }
@@ -118,18 +131,27 @@ func (k kvService) execute(ctx context.Context, by *access.Grant, call *wire.OpC
 	if errors.Is(err, access.ErrDenied) {
 		k.s.gate.Done(ctx, chordv1.KVService_Batch_FullMethodName, err)
 	}
-	return outcome(call, r, err)
+	return k.s.outcome(ctx, call, r, err)
 }
 
 // outcome returns the reply to a call. Who calls the owner of a key knows who has served it.
-func outcome(call *wire.OpCall, r node.Result, err error) wire.OpReply {
+//
+// For the large reply of a program, it may wait for memory until ctx ends. Otherwise it does not use ctx.
+func (s *Server) outcome(ctx context.Context, call *wire.OpCall, r node.Result, err error) wire.OpReply {
+	var ticket uint64
+	if err == nil {
+		ticket, err = s.largeReplies.hold(ctx, &call.Op, &r)
+	}
 	if err != nil {
 		return wire.Failed(err)
 	}
-	return wire.ReplyTo(&call.Op, r, call.Direct && !call.WantServed)
+	reply := wire.ReplyTo(&call.Op, r, call.Direct && !call.WantServed)
+	reply.Ticket = ticket
+	return reply
 }
 
-// ownOps is the direct operations of a message.
+// ownOps is a group of direct operations from one message: either the programs that share a deadline, or all
+// operations that are not programs.
 type ownOps struct {
 	s        *Server
 	replies  *opReplier
@@ -138,9 +160,14 @@ type ownOps struct {
 	ops      []node.Op // of the calls
 	answered []atomic.Bool
 	start    time.Time
+	ctx      context.Context
+	deadline *deadlineGroup // nil unless the operations are programs; each holds it until it is answered
 }
 
 func (o *ownOps) run(ctx context.Context) {
+	if o.ctx = ctx; o.deadline != nil {
+		o.ctx = o.deadline // a program can wait in its tag's queue, and must not start after its sender has given up
+	}
 	o.start, o.answered = o.s.count.StartOps(len(o.ops)), make([]atomic.Bool, len(o.ops))
 	defer func() {
 		if r := recover(); r != nil {
@@ -152,7 +179,7 @@ func (o *ownOps) run(ctx context.Context) {
 		o.fail(err)
 		return
 	}
-	p.ServeAll(ctx, o.ops, o.answer)
+	p.ServeAll(o.ctx, o.ops, o.answer)
 }
 
 // fail answers all that have no answer yet.
@@ -171,9 +198,29 @@ func (o *ownOps) answer(answers []node.Answer) {
 		if o.answered[a.Index].Swap(true) {
 			continue
 		}
-		op := &o.ops[a.Index]
-		o.s.count.EndOp(op.Kind, true, o.start, now, a.Err)
-		replies = append(replies, o.reply(o.calls[a.Index], outcome(o.calls[a.Index], a.Result, a.Err)))
+		call := o.calls[a.Index]
+		o.s.count.EndOp(call.Op.Kind, true, o.start, now, a.Err)
+		if wire.LargeReply(&call.Op, &a.Result) {
+			// This reply may have to wait until the earlier ones have been claimed, so their tickets must go out first.
+			o.send(replies)
+			replies = replies[:0]
+		}
+		replies = append(replies, o.reply(call, o.s.outcome(o.ctx, call, a.Result, a.Err)))
+		if o.deadline != nil {
+			o.deadline.release()
+		}
 	}
-	o.replies.reply(replies...)
+	o.send(replies)
+}
+
+// send passes replies to the stream. The task that answers programs runs their tag's queue for all senders, so it must
+// not wait for the connection of one.
+func (o *ownOps) send(replies []opAnswer) {
+	switch {
+	case len(replies) == 0:
+	case o.deadline == nil:
+		o.replies.reply(replies...)
+	case o.replies.enqueue(replies, false):
+		o.s.opts.Go(o.replies.flush)
+	}
 }

@@ -94,11 +94,22 @@ func (k kvService) Change(ctx context.Context, m *chordv1.ChangeRequest) (*chord
 	if err != nil {
 		return nil, wire.Invalid(err)
 	}
-	r, err := k.s.execute(ctx, k.s.gate.Caller(ctx), op, nil, m.GetDirect())
+	return k.s.change(ctx, op, m.GetDirect(), m.GetDirect())
+}
+
+// change executes the operation of a ChangeRequest. If ownerKnown is true, the response does not name the owner.
+func (s *Server) change(ctx context.Context, op node.Op, direct, ownerKnown bool) (*chordv1.ChangeResponse, error) {
+	r, err := s.execute(ctx, s.gate.Caller(ctx), op, nil, direct)
 	if err != nil {
 		return nil, err
 	}
-	return wire.ChangeToProto(r, m.GetDirect()), nil
+	ticket, err := s.largeReplies.hold(ctx, &op, &r)
+	if err != nil {
+		return nil, err
+	}
+	m := wire.ChangeToProto(r, ownerKnown)
+	m.Ticket = ticket
+	return m, nil
 }
 
 func (k kvService) Delete(ctx context.Context, m *chordv1.DeleteRequest) (*chordv1.DeleteResponse, error) {

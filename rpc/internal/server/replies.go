@@ -44,24 +44,28 @@ func newReplier[R any](open *window, unread *backlog, write func([]*R) error, ob
 // reply queues replies and, if nobody else does, sends. It waits while the queue is full because the caller at the
 // other end does not read.
 func (r *replier[R]) reply(list ...pendingReply[R]) {
+	if r.enqueue(list, true) {
+		r.flush()
+	}
+}
+
+// enqueue queues replies. If wait is true, it first waits for room in the queue. If it returns true, nobody is sending
+// and the caller must run flush.
+func (r *replier[R]) enqueue(list []pendingReply[R], wait bool) (flush bool) {
 	reserved, bytes, longest := 0, 0, 0
 	for i := range list {
 		reserved, bytes, longest = reserved+list[i].reserved, bytes+list[i].bytes, max(longest, list[i].bytes)
 	}
 	r.unread.answered(reserved, bytes, longest)
 	r.mu.Lock()
-	for r.bytes > wire.MaxQueuedBytes && r.sending && !r.broken {
+	defer r.mu.Unlock()
+	for wait && r.bytes > wire.MaxQueuedBytes && r.sending && !r.broken {
 		r.changed.Wait()
 	}
 	r.queue = append(r.queue, list...)
 	r.bytes += bytes
-	if r.sending {
-		r.mu.Unlock()
-		return
-	}
-	r.sending = true
-	r.mu.Unlock()
-	r.flush()
+	flush, r.sending = !r.sending, true
+	return flush
 }
 
 // flush sends one message. If there are more replies by then, another goroutine goes on: this one may have work of its

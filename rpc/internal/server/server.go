@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
@@ -71,13 +72,13 @@ type ServerOptions struct {
 
 	DefaultTimeout time.Duration // timeout of an RPC that has no deadline; default 10s
 	MaxTimeout     time.Duration // longest timeout that a caller may request; default 1m
-	MaxUnread      int           // maximum bytes of unread responses; clients and servers each get this much; default 256 MiB
+	MaxUnread      int           // maximum bytes of unread responses; clients, servers, large programs and their replies each get this much; default 256 MiB
 	MaxLoad        int           // maximum total bytes of the client requests being executed; default 1 GiB
 	MaxClients     int           // maximum number of clients, not counting servers; a client uses one or two connections; default 10,000
 }
 
 // Server handles RPCs from other servers, clients and operators. It always serves RingService, ReplicaService,
-// KVService, gRPC health and reflection. ServerOptions enables the other services.
+// KVService, ProgramService, gRPC health and reflection. ServerOptions enables the other services.
 //
 // Until the Server has a Processor, all ring, replica and key RPCs other than Hello fail with node.ErrNotReady. Until
 // the Processor is ready, operations that must be forwarded to another server also fail with node.ErrNotReady.
@@ -95,6 +96,9 @@ type Server struct {
 	stopping chan struct{} // closed by GracefulStop and Stop
 	once     sync.Once
 	tasks    sync.WaitGroup // of its own, besides calls
+
+	largePrograms *semaphore.Weighted // bytes of those that ProgramService is receiving or running
+	largeReplies  *largeReplies
 }
 
 // Limits of what others may open.
@@ -127,6 +131,8 @@ func NewServer(local *self.Local, proc Processor, opts ServerOptions) *Server {
 	s := &Server{local: local, opts: opts, count: metrics.Into(opts.Metrics), stopping: make(chan struct{})}
 	limit := wire.MessageLimit(local.Config)
 	s.accounts.load = newLoad(opts.MaxLoad, limit)
+	programBytes := int64(max(opts.MaxUnread, node.MaxProgramBytes))
+	s.largePrograms, s.largeReplies = semaphore.NewWeighted(programBytes), newLargeReplies(programBytes, s.count)
 	s.gate = gate.New(local.Addr, opts.Access, opts.Creds, opts.MaxClients, opts.Logger)
 	s.SetProcess(proc)
 	serverOpts := []grpc.ServerOption{
@@ -150,6 +156,7 @@ func NewServer(local *self.Local, proc Processor, opts ServerOptions) *Server {
 	chordv1.RegisterRingServiceServer(s.grpc, ringService{s: s})
 	chordv1.RegisterReplicaServiceServer(s.grpc, replicaService{s: s})
 	chordv1.RegisterKVServiceServer(s.grpc, kvService{s: s})
+	chordv1.RegisterProgramServiceServer(s.grpc, programService{s: s})
 	if opts.Admin != nil {
 		s.RegisterAdmin(s.grpc, *opts.Admin)
 	}

@@ -27,7 +27,8 @@ func helloFields(m *chordv1.HelloResponse) (h node.Hello, err error) {
 		AdminAddr: m.GetAdminAddr(), GossipAddr: m.GetGossipAddr(),
 		Replicas: int(m.GetReplicas()), WriteQuorum: int(m.GetWriteQuorum()), ReadQuorum: int(m.GetReadQuorum()),
 		MaxKeyBytes: int(m.GetMaxKeyBytes()), MaxValueBytes: int(m.GetMaxValueBytes()),
-		Forms: m.GetForms(), SubstituteTags: m.GetSubstituteTags(), Confirmed: m.GetConfirmed(), Programs: m.GetPrograms(),
+		Forms: m.GetForms(), SubstituteTags: m.GetSubstituteTags(), Confirmed: m.GetConfirmed(),
+		Programs: m.GetPrograms(), RingUpgraded: m.GetRingUpgraded(),
 	}
 	for _, b := range m.GetFollowed() {
 		r, err := readRange(b)

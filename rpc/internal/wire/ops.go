@@ -29,6 +29,7 @@ type OpCall struct {
 type OpReply struct {
 	Seq    uint64
 	Result node.Result
+	Ticket uint64 // stands for Result.Value if that is a large reply; see LargeReply
 	Error  *chordv1.ItemError
 	Err    error // why a reply that has come makes no sense
 
@@ -230,7 +231,8 @@ func (r *OpReply) appendTo(b []byte) []byte {
 	if r.field == fieldGot {
 		return end(appendGot(b, &r.Result), at)
 	}
-	return end(appendWritten(b, &r.Result, r.field == fieldHasChanged), at)
+	b = appendWritten(b, &r.Result, r.field == fieldHasChanged)
+	return end(appendFixed(b, 10, r.Ticket), at)
 }
 
 func appendGot(b []byte, r *node.Result) []byte {
@@ -357,6 +359,8 @@ func (r *OpReply) readWritten(message []byte, change bool) (err error) {
 			got.Fresh = f.uint != 0
 		case 9:
 			got.Value = f.bytes
+		case 10:
+			r.Ticket = f.uint
 		}
 	}
 	return cmp.Or(f.err, err)

@@ -246,6 +246,8 @@ func (Wire) DoRequest(op node.Op) (node.Op, int, error) {
 func (Wire) DoResponse(r node.Result) (node.Result, int, error) {
 	op := &node.Op{Kind: node.OpPut}
 	switch {
+	case r.Value != nil && (!r.Found || r.Fresh): // which no get returns
+		op.Kind = node.OpProgram
 	case r.Value != nil, r.Size != 0, r.Flags != 0, r.Form != node.Plain, r.Left != 0, r.Manifest, r.Expires != 0 && r.Number == 0 && r.Replaced == nil:
 		op.Kind, op.Bare = node.OpGet, r.Value == nil
 	case r.Number != 0, r.Expires != 0:

@@ -1,0 +1,115 @@
+package peers
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/internal/wire"
+)
+
+// Do implements node.Peers.
+func (p *Peers) Do(ctx context.Context, to ring.Ref, op node.Op) (node.Result, error) {
+	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
+	defer cancel()
+	r, err := p.acquire(to.Addr)
+	if err != nil {
+		return node.Result{}, err
+	}
+	defer r.release()
+	call := wire.Forward(&op, to.ID, timeoutMillis(ctx))
+	if wire.LargeProgram(&op) {
+		return r.conn.RunLarge(ctx, &call)
+	}
+	reply, err := r.ops.Call(ctx, &call, len(op.Key)+len(op.Value)+wire.ItemOverhead)
+	if err != nil {
+		return node.Result{}, err
+	}
+	result, err := wire.ResultOf(to.Addr, &op, reply)
+	if err == nil && reply.Ticket != 0 {
+		return r.conn.Claim(ctx, result, reply.Ticket)
+	}
+	return result, err
+}
+
+var _ node.Gatherer = (*Peers)(nil)
+
+// DoAll implements node.Gatherer.
+func (p *Peers) DoAll(ctx context.Context, to ring.Ref, ops []node.Op, answer func(i int, r node.Result, err error)) {
+	ctx, cancel := withDeadline(ctx, p.local.Config.ReplicaTimeout)
+	defer cancel()
+	r, err := p.acquire(to.Addr)
+	if err != nil {
+		for i := range ops {
+			answer(i, node.Result{}, err)
+		}
+		return
+	}
+	defer r.release()
+	all := answers{deliver: answer}
+	defer all.transfers.Wait()
+	backing, calls, bytes, timeout := make([]indexedCall, 0, len(ops)), make([]*wire.OpCall, 0, len(ops)), make([]int, 0, len(ops)), timeoutMillis(ctx)
+	for i := range ops {
+		call := wire.OpCall{Node: to.ID, Timeout: timeout, Op: ops[i], Direct: true} // nobody passes on who has served them
+		if wire.LargeProgram(&ops[i]) {
+			large := call // so that only a large call is allocated by itself
+			all.transfer(i, func() (node.Result, error) { return r.conn.RunLarge(ctx, &large) })
+			continue
+		}
+		backing = append(backing, indexedCall{call, i})
+		calls, bytes = append(calls, &backing[len(calls)].OpCall), append(bytes, len(ops[i].Key)+len(ops[i].Value)+wire.ItemOverhead)
+	}
+	r.ops.CallAll(ctx, calls, bytes, func(n int, reply *wire.OpReply, err error) {
+		i := backing[n].index
+		if err != nil {
+			all.answer(i, node.Result{}, err)
+		} else if result, err := wire.ResultOf(to.Addr, &ops[i], reply); err != nil || reply.Ticket == 0 {
+			all.answer(i, result, err)
+		} else {
+			rest := result // as above
+			all.transfer(i, func() (node.Result, error) { return r.conn.Claim(ctx, rest, reply.Ticket) })
+		}
+	})
+}
+
+// indexedCall is a call with the position of its operation in the argument of DoAll.
+type indexedCall struct {
+	wire.OpCall
+	index int
+}
+
+// answers delivers the outcomes of DoAll one at a time.
+type answers struct {
+	mu        sync.Mutex
+	deliver   func(i int, r node.Result, err error)
+	transfers sync.WaitGroup
+}
+
+func (a *answers) answer(i int, r node.Result, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.deliver(i, r, err)
+}
+
+// transfer completes an operation with a large program or reply in the background, so that the others need not wait.
+func (a *answers) transfer(i int, run func() (node.Result, error)) {
+	a.transfers.Go(func() {
+		r, err := run()
+		a.answer(i, r, err)
+	})
+}
+
+// timeoutMillis is how long the owner may work on an operation: a little less than the caller waits, so that a live
+// owner whose replicas are slow has time to say that itself. 0 means no limit.
+func timeoutMillis(ctx context.Context) uint32 {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return 0
+	}
+	left := time.Until(deadline)
+	left -= min(left/10, 50*time.Millisecond)
+	return uint32(min(max(left.Milliseconds(), 1), math.MaxUint32))
+}

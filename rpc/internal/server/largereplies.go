@@ -1,0 +1,85 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/metrics"
+	"github.com/chordkv/chord/rpc/internal/wire"
+)
+
+// ticketGrace is how long a ticket outlives the program's deadline, which is a little earlier than its sender's.
+const ticketGrace = time.Second
+
+// largeReplies holds the replies to programs that are too large for a batch, until their senders claim them.
+type largeReplies struct {
+	memory *semaphore.Weighted // bytes of the replies that are held or being sent
+	count  metrics.Counter
+
+	mu       sync.Mutex
+	byTicket map[uint64]heldReply
+}
+
+type heldReply struct {
+	value  []byte
+	expiry *time.Timer
+}
+
+func newLargeReplies(maxBytes int64, count metrics.Counter) *largeReplies {
+	return &largeReplies{memory: semaphore.NewWeighted(maxBytes), count: count, byTicket: make(map[uint64]heldReply)}
+}
+
+// hold removes a large reply from the result of op and returns its ticket. It returns 0 for any other result.
+//
+// When the memory for replies is used up, hold waits until ctx ends, which slows down whatever produces them. The
+// context must have a deadline.
+func (l *largeReplies) hold(ctx context.Context, op *node.Op, r *node.Result) (ticket uint64, err error) {
+	if !wire.LargeReply(op, r) {
+		return 0, nil
+	}
+	size := len(r.Value)
+	if size > node.MaxProgramBytes {
+		return 0, fmt.Errorf("%w: the program has run, but its reply has %d bytes, and the limit is %d", node.ErrUnknown, size, node.MaxProgramBytes)
+	}
+	if !l.memory.TryAcquire(int64(size)) {
+		l.count.Slowed()
+		if l.memory.Acquire(ctx, int64(size)) != nil {
+			return 0, fmt.Errorf("%w: the program has run, but the server has too many unread replies to keep another", node.ErrUnknown)
+		}
+	}
+	l.count.Holds(size)
+	ticket = rand.Uint64() | 1 // random, so that a ticket from before a restart matches nothing
+	deadline, _ := ctx.Deadline()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.byTicket[ticket] = heldReply{r.Value, time.AfterFunc(max(time.Until(deadline), 0)+ticketGrace, func() {
+		if value, ok := l.take(ticket); ok {
+			l.release(value)
+		}
+	})}
+	r.Value = nil
+	return ticket, nil
+}
+
+// take returns a reply and invalidates its ticket. The caller must release the reply.
+func (l *largeReplies) take(ticket uint64) (value []byte, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	held, ok := l.byTicket[ticket]
+	if ok {
+		held.expiry.Stop()
+		delete(l.byTicket, ticket)
+	}
+	return held.value, ok
+}
+
+func (l *largeReplies) release(value []byte) {
+	l.count.Holds(-len(value))
+	l.memory.Release(int64(len(value)))
+}
