@@ -2,5 +2,5 @@
 // reads directly from nearby replicas.
 //
 // It knows nothing about elections. Start with Server.Do. batch.count acknowledges a write, and batch.confirm or
-// batch.finish responds to a read.
+// batch.finish responds to a read. program.go describes how programs run.
 package serve
