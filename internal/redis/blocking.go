@@ -88,6 +88,15 @@ func parseTimeout(arg []byte) (time.Duration, error) {
 	}
 }
 
+// Len returns the number of elements in a key, or an error if the key has the wrong type.
+func (b *Blocking) Len(v *Value) (int, error) {
+	c, err := v.collection(b.Form)
+	if err != nil {
+		return 0, err
+	}
+	return c.Len(), nil
+}
+
 // Check is a [Change] that pops nothing, and replies only if the key has the wrong type.
 func (b *Blocking) Check(v *Value, w *Reply) {
 	if _, err := v.collection(b.Form); err != nil {

@@ -106,6 +106,19 @@ func (f Flags) Names() []string {
 // Accepts reports whether n arguments, including the name, satisfy the command's arity.
 func (c *Command) Accepts(n int) bool { return n == c.Arity || c.Arity < 0 && n >= -c.Arity }
 
+// AcceptsPart reports whether the command has a ParseKey, and [Command.EachKey] can pass n arguments for one key.
+func (c *Command) AcceptsPart(n int) bool {
+	switch {
+	case c.ParseKey == nil:
+		return false
+	case c.numKeysAt > 0:
+		return c.Accepts(n - 1)
+	case c.merge == singleKey:
+		return c.Accepts(n + c.Keys.First)
+	}
+	return n == c.Keys.Step
+}
+
 // SingleKey reports whether the command always uses exactly one key, which is its first.
 func (c *Command) SingleKey() bool {
 	return c.ParseKey != nil && c.merge == singleKey && c.numKeysAt == 0

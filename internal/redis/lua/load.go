@@ -3,17 +3,21 @@ package lua
 import (
 	"errors"
 	"strings"
-	"time"
 
 	lua "github.com/yuin/gopher-lua"
 )
 
 // osLib has what scripts of Redis can call of Lua's os.
 var osLib = map[string]lua.LGFunction{
-	"clock": func(L *lua.LState) int { L.Push(lua.LNumber(time.Since(started).Seconds())); return 1 },
+	"clock": func(L *lua.LState) int {
+		r := of(L)
+		L.Push(lua.LNumber(float64(r.limit-r.steps) * stepSeconds))
+		return 1
+	},
 }
 
-var started = time.Now()
+// stepSeconds is the typical duration of a step. os.clock is derived from it, so that runs are reproducible.
+const stepSeconds = 30e-9
 
 // Compiling takes so much for each byte of the source.
 const (

@@ -2,7 +2,9 @@ package lua
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -66,11 +68,11 @@ func (m *machine) open(name string, functions map[string]lua.LGFunction, values 
 		t = m.table()
 		m.globals.RawSetString(name, t)
 	}
-	for key, f := range functions {
-		t.RawSetString(key, m.state.NewFunction(f))
+	for _, key := range slices.Sorted(maps.Keys(functions)) { // the order shows in pairs
+		t.RawSetString(key, m.state.NewFunction(functions[key]))
 	}
-	for key, v := range values {
-		t.RawSetString(key, v)
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		t.RawSetString(key, values[key])
 	}
 	return t
 }

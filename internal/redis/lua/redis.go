@@ -134,6 +134,12 @@ func command(L *lua.LState) lua.LValue {
 	}
 	r.work(L, 100)
 	r.reply = r.command(r.reply[:0], r.resp, args)
+	if r.stop != nil {
+		if err := r.stop(); err != nil {
+			r.steps, r.stopped = 0, err
+			fail(L, "%s", err.Error())
+		}
+	}
 	reply, rest := value(L, r.reply)
 	if len(rest) > 0 {
 		fail(L, "the command %s produced more than one reply; the extra output is %.40q", bytes.ToUpper(args[0]), rest)

@@ -24,6 +24,7 @@ type run struct {
 	context.Context // the caller's
 
 	steps, bytes int   // that are left
+	limit        int   // the steps that the run started with
 	stopped      error // why nothing goes on: whatever pcall catches, the next step fails too
 
 	reserve  func(bytes int) error // see Call.Reserve
@@ -31,11 +32,12 @@ type run struct {
 
 	machine *machine
 	command Command
-	resp    int    // the version of the protocol in which commands answer
-	random  uint64 // the state of math.random
-	reply   []byte // of the last command
-	nested  int    // pcalls, one in another
-	unsound bool   // the machine is not to be used again
+	stop    func() error // see Call.Stop
+	resp    int          // the version of the protocol in which commands answer
+	random  uint64       // the state of math.random
+	reply   []byte       // of the last command
+	nested  int          // pcalls, one in another
+	unsound bool         // the machine is not to be used again
 }
 
 // of returns the run that a function is called in.

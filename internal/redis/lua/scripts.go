@@ -13,10 +13,15 @@ const (
 	maxSources = 4 << 20 // total bytes of source
 )
 
-// Scripts caches compiled scripts and runs them. It has one interpreter per CPU, which bounds the total memory of
-// running scripts. It is safe for concurrent use.
+// minIdle is how many unused interpreters are kept at least. Each script that waits for a key holds one, and an
+// interpreter is expensive to create.
+const minIdle = 32
+
+// Scripts caches compiled scripts and runs them. At most one script per CPU executes at a time, so that scripts cannot
+// starve the rest of the server. It is safe for concurrent use.
 type Scripts struct {
-	machines     chan *machine // nil: not made yet
+	running      chan struct{} // semaphore for the scripts that execute
+	idle         chan *machine // interpreters that no script uses
 	steps, bytes int           // for each run
 
 	mu       sync.Mutex
@@ -33,13 +38,11 @@ type known struct {
 
 // New returns an empty Scripts.
 func New() *Scripts {
-	s := &Scripts{
-		machines: make(chan *machine, runtime.GOMAXPROCS(0)), steps: maxSteps, bytes: maxBytes, programs: map[string]*known{},
+	cpus := runtime.GOMAXPROCS(0)
+	return &Scripts{
+		running: make(chan struct{}, cpus), idle: make(chan *machine, max(2*cpus, minIdle)),
+		steps: maxSteps, bytes: maxBytes, programs: map[string]*known{},
 	}
-	for range cap(s.machines) {
-		s.machines <- nil
-	}
-	return s
 }
 
 // Load compiles and caches a script for SCRIPT LOAD. The client may never send the source again, so a full cache evicts
@@ -118,28 +121,44 @@ type Call struct {
 	Keys, Args [][]byte
 	Command    Command
 	Reserve    func(bytes int) error // if not nil, is asked before the script uses more memory; an error stops the script
+	Stop       func() error          // if not nil, is asked after each command; an error stops the script
 	RESP       int                   // the client's protocol version, 2 or 3
 	Seed       uint32                // seeds math.random; a retry must use the same seed
 }
 
-// Run executes a program and appends its reply, which may be an error, to out. It waits while all interpreters are
-// busy. If the result ended is false, the program exceeded its step or memory limit, or ctx ended, and the caller
-// should discard the effects of its commands.
+// Run executes a program and appends its reply, which may be an error, to out. It waits while all CPUs execute other
+// scripts. If the result ended is false, the program exceeded its step or memory limit, Call.Stop stopped it, or ctx
+// ended, and the caller should discard the effects of its commands.
 func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (reply []byte, ended bool) {
-	var m *machine
 	select {
-	case m = <-s.machines:
+	case s.running <- struct{}{}:
 	case <-ctx.Done():
 		return fmt.Appendf(out, "-ERR %v\r\n", errTime), false
 	}
-	if m == nil {
+	defer func() { <-s.running }()
+	var m *machine
+	select {
+	case m = <-s.idle:
+	default:
 		m = newMachine()
 	}
-	r := &run{Context: ctx, steps: s.steps, bytes: s.bytes, command: c.Command, reserve: c.Reserve, resp: 2, random: seeded(c.Seed)}
-	out = m.run(r, p, c, out)
-	if r.unsound {
-		m = nil
+	r := &run{
+		Context: ctx, steps: s.steps, limit: s.steps, bytes: s.bytes, command: c.Command, reserve: c.Reserve, stop: c.Stop,
+		resp: 2, random: seeded(c.Seed),
 	}
-	s.machines <- m
+	out = m.run(r, p, c, out)
+	if !r.unsound {
+		select {
+		case s.idle <- m:
+		default:
+		}
+	}
 	return out, r.stopped == nil
 }
+
+// Pause lets another script execute while the caller, which must be a [Command], waits for I/O. The caller must call
+// Resume before it returns or panics.
+func (s *Scripts) Pause() { <-s.running }
+
+// Resume undoes Pause.
+func (s *Scripts) Resume() { s.running <- struct{}{} }

@@ -177,11 +177,11 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	if out, ended := s.Run(ctx, nil, p, Call{Command: stop}); ended || !strings.Contains(string(out), errTime.Error()) {
 		t.Errorf("got %q, %v", out, ended)
 	}
-	for range cap(s.machines) {
-		<-s.machines
+	for range cap(s.running) {
+		s.Resume()
 	}
 	if out, ended := s.Run(ctx, nil, p, Call{Command: stop}); ended || !strings.Contains(string(out), errTime.Error()) {
-		t.Errorf("without a machine: got %q, %v", out, ended)
+		t.Errorf("with all CPUs busy: got %q, %v", out, ended)
 	}
 }
 

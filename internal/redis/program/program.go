@@ -65,6 +65,9 @@ type Step struct {
 	Source   []byte
 	ReadOnly bool   // the script may not call commands that write
 	Seed     uint32 // seeds the script's math.random
+
+	// Ticket identifies the blocked client of an Attempt or a Check to [Config.Turn]. It may be empty.
+	Ticket []byte
 }
 
 // format is the first byte of a program.
@@ -96,6 +99,8 @@ func (p *Program) Encode() []byte {
 		b = appendList(appendList(appendBytes(appendBytes(b, s.Prefix), s.Name), s.Keys), s.Args)
 		if s.Kind == Script {
 			b = binary.AppendUvarint(b, uint64(s.Seed))
+		} else if s.Kind == Attempt || s.Kind == Check {
+			b = appendBytes(b, s.Ticket)
 		}
 		if s.Source != nil {
 			b = appendBytes(b, s.Source)
@@ -112,7 +117,7 @@ func (p *Program) size() int {
 	}
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		n += 16 + len(s.Prefix) + len(s.Name) + len(s.Source)
+		n += 16 + len(s.Prefix) + len(s.Name) + len(s.Source) + len(s.Ticket)
 		for _, list := range [][][]byte{s.Keys, s.Args} {
 			for _, b := range list {
 				n += 3 + len(b)
@@ -142,11 +147,13 @@ func (p *Program) decode(b []byte) error {
 		s.Prefix, s.Name, s.Keys, s.Args = string(d.bytes()), string(d.bytes()), d.list(), d.list()
 		if s.Kind == Script {
 			s.Seed = uint32(d.number())
+		} else if s.Kind == Attempt || s.Kind == Check {
+			s.Ticket = d.bytes()
 		}
 		if first&flagSource != 0 {
 			s.Source = d.bytes()
 		}
-		if s.Kind >= kinds || s.Kind != Script && len(s.Args) == 0 {
+		if s.Kind >= kinds || !validPrefix(s.Prefix) || s.Kind != Script && len(s.Args) == 0 {
 			return ErrMalformed
 		}
 		p.Steps = append(p.Steps, s)

@@ -35,6 +35,7 @@ var (
 	ErrDenied        = errors.New("the client lacks permission")
 	ErrReplyTooLarge = errors.New("the replies exceed the size limit")
 	ErrTooSlow       = errors.New("the commands took too long")
+	ErrInvalidKey    = errors.New("the owner has rejected a key")
 	ErrPanic         = errors.New("internal error while executing the command")
 )
 
@@ -51,6 +52,7 @@ const (
 var failures = []error{
 	ErrMalformed, ErrChanged, ErrNoSource, ErrDenied, ErrReplyTooLarge, ErrTooSlow, ErrPanic,
 	collection.ErrTooMuch, quota.ErrTooLarge, quota.ErrExhausted, node.ErrCorrupt, node.ErrApart, node.ErrStoreFull,
+	ErrInvalidKey,
 }
 
 // failure is one of failures, with a more specific text.
@@ -85,8 +87,9 @@ func appendMessages(b []byte, messages []Message) []byte {
 //
 // If the program has failed as a whole, it had no effect, and the error matches one of this package's errors or
 // [collection.ErrTooMuch], [quota.ErrTooLarge], [quota.ErrExhausted], [node.ErrCorrupt], [node.ErrApart] or
-// [node.ErrStoreFull]. An [ErrDenied] has the text of the error that [Rights] returned. If b cannot be decoded, the
-// error matches both [ErrMalformed] and [node.ErrUnknown].
+// [node.ErrStoreFull]. An [ErrDenied] has the text of the error that [Rights] returned, and an
+// [ErrInvalidKey] says which limit the key exceeds. If b cannot be decoded, the error matches both
+// [ErrMalformed] and [node.ErrUnknown].
 func DecodeResult(b []byte) (Result, error) {
 	d := decoder{rest: b}
 	first := int(d.byte())

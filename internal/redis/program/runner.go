@@ -2,6 +2,8 @@ package program
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
@@ -30,6 +32,11 @@ type Config struct {
 	// [node.Result.Replaced].
 	Free func(key, replaced []byte)
 
+	// Turn lets the frontend serve the blocked clients of all servers in order. It is called for each key that an
+	// [Attempt] or a [Check] with a [Step.Ticket] tries, unless the key has the wrong type. The key includes its
+	// prefix, and elements is its length, or 0 for a Check. If Turn returns false, the key is treated as empty. Turn
+	// may be called again for the same step, and for steps that are never committed. It may be nil.
+	Turn func(key, ticket []byte, elements int, now time.Time) bool
 	// Receivers returns the reply to a script's PUBLISH. If it is nil, the reply is 0.
 	Receivers func(Message) int
 	// Command handles a script's call of a command that this package does not know, which is any but those of package
@@ -66,21 +73,80 @@ func NewRunner(cfg Config) *Runner {
 	return &Runner{cfg: cfg}
 }
 
-// Run implements [node.Runner].
+// maxMemoryWait limits how long a program, and so its tag, waits for memory.
+const maxMemoryWait = 500 * time.Millisecond
+
+// Run implements [node.Runner]. If a page of a collection is missing, the error matches both [node.ErrCondition] and
+// [collection.ErrStale]. An error that does not come from [node.Tag.Get] concerns only the first program.
 func (r *Runner) Run(t node.Tag, programs [][]byte) (node.Batch, error) {
-	return r.RunContext(context.Background(), t, programs)
+	if r.cfg.Memory == nil {
+		return r.RunContext(context.Background(), t, programs)
+	}
+	account, done := r.cfg.Memory.NewAccount(), node.Batch{}
+	defer func() {
+		if done.Done == nil {
+			account.Settle(0)
+		}
+	}()
+	var patience context.Context
+	for {
+		scope := account.Attempt()
+		b := r.newBatch(scope, t)
+		b.account = account
+		var err error
+		if done, err = b.run(programs); !quota.Refused(err) {
+			return done, err
+		}
+		if scope.Release(); patience == nil {
+			var cancel context.CancelFunc
+			patience, cancel = context.WithTimeout(account.Context(), maxMemoryWait)
+			defer cancel()
+		}
+		if !quota.Await(patience, err) {
+			return node.Batch{Replies: []node.Reply{{Value: encodeFailure(err)}}}, nil
+		}
+	}
 }
 
-// RunContext is like Run for a caller that commits the batch itself. It charges the [quota.Scope] of ctx, and never
-// waits for memory: if the first program lacks memory, RunContext returns the error of package quota. A program fails
-// with [ErrTooSlow] once ctx has ended.
+// RunContext is like Run for a caller that commits the batch itself. It charges the [quota.Scope] of ctx for all that
+// it reads through t, and never waits for memory: if the first program lacks memory, RunContext returns the error of
+// package quota. A program fails with [ErrTooSlow] once ctx has ended.
 func (r *Runner) RunContext(ctx context.Context, t node.Tag, programs [][]byte) (node.Batch, error) {
-	return node.Batch{}, node.ErrInvalid
+	return r.newBatch(ctx, t).run(programs)
 }
 
 // Probe runs a program whose keys are not known in advance, such as a script without declared keys, until it first
 // uses a key. It returns that key, with its database prefix, and the caller must send the program to the key's owner.
 // If the program uses no key, Probe returns its encoded result instead. Memory is charged as by [Runner.RunContext].
 func (r *Runner) Probe(ctx context.Context, program []byte, now time.Time) (key, result []byte, err error) {
-	return nil, nil, node.ErrInvalid
+	t := probe{now: now}
+	done, err := r.RunContext(ctx, &t, [][]byte{program})
+	if t.key != nil {
+		return t.key, nil, nil
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return nil, done.Replies[0].Value, nil
 }
+
+// probe is a [node.Tag] that stops the runner at its first read. No collection is ever opened, so the runner needs
+// neither pages nor random numbers.
+type probe struct {
+	now time.Time
+	key []byte
+}
+
+var errProbed = errors.New("the program uses a key")
+
+func (p *probe) Get(key []byte) (node.Result, error) {
+	p.key = key
+	return node.Result{}, errProbed
+}
+
+func (p *probe) Pages(ops []node.Op) []node.Answer {
+	return slices.Repeat([]node.Answer{{Err: errProbed}}, len(ops))
+}
+
+func (p *probe) Now() time.Time { return p.now }
+func (p *probe) Uint64() uint64 { return 0 }

@@ -48,6 +48,11 @@ func (p *Pool) NewAccount() *Account {
 // Context returns a context that never ends and that charges the account.
 func (a *Account) Context() context.Context { return &a.root }
 
+// Attempt returns a scope like those of [Do], for a caller that decides by itself how long to wait for memory.
+func (a *Account) Attempt() *Scope {
+	return &Scope{Context: context.Background(), account: a, attempt: true}
+}
+
 // Attach returns a copy of ctx that charges the account.
 func (a *Account) Attach(ctx context.Context) context.Context {
 	return &Scope{Context: ctx, account: a}

@@ -1,0 +1,193 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/node"
+)
+
+// A batch takes no further program once it has reached one of these limits. The times start when the first program
+// ends, so that opening a large collection or compiling a script does not reduce every batch to one program.
+const (
+	maxExecution    = 2 * time.Millisecond  // without the time spent waiting for reads
+	maxElapsed      = 50 * time.Millisecond // with that time
+	maxBatchReplies = 256 << 10             // bytes
+)
+
+// batch is one call of the runner.
+//
+// Programs modify the values in place, so a program that fails partway cannot be undone. The batch then drops all
+// values, runs the programs before the failed one again, and ends there. A failure therefore costs at most one more
+// run of each program, and programs that succeed pay nothing for it.
+type batch struct {
+	cfg     *Config
+	ctx     context.Context
+	tag     node.Tag
+	memory  *quota.Scope
+	account *quota.Account // if not nil, is settled after the commit
+	now     time.Time      // the time that all commands see
+
+	keys
+	waited  time.Duration // in calls of the tag
+	waiting bool          // a call of the tag is in progress
+
+	out     redis.Reply // the results of the programs so far
+	results []span
+	current execution
+	stopped stoppedScripts
+	script  script
+}
+
+// span locates the result of one program in batch.out. It starts where the previous one ends.
+type span struct {
+	end   int
+	wrote bool
+}
+
+func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
+	b := &batch{cfg: &r.cfg, ctx: ctx, tag: t, memory: quota.From(ctx), now: t.Now()}
+	b.out.Memory = b.memory
+	b.backing = redis.Backing{Ring: b.pages, Sizes: *r.cfg.Sizes, Memory: b.memory}
+	b.backing.Sizes.Runtime = t
+	return b
+}
+
+// run executes as many of the programs as fit in a batch.
+func (b *batch) run(programs [][]byte) (node.Batch, error) {
+	var failed []byte // the result of the program that follows programs, if that has failed
+	for first := true; ; first = false {
+		err := b.executeAll(programs, first)
+		n, writing := len(b.results), err == nil
+		if writing {
+			var writes []node.Op
+			if writes, err = b.writes(); err == nil {
+				return node.Batch{Replies: b.replies(failed), Writes: writes, Done: b.done}, nil
+			}
+		}
+		b.discard()
+		failed = nil
+		switch {
+		case b.readErr != nil:
+			return node.Batch{}, b.readErr
+		case errors.Is(err, errScriptStopped):
+			programs = programs[:n+1]
+		case writing && n > 1: // any of the programs may be the cause
+			programs = programs[:n/2]
+		case !writing && n > 0 && !concernsOnlyProgram(err): // it gets another try as the first of the next batch
+			programs = programs[:n]
+		case quota.Refused(err):
+			return node.Batch{}, err
+		case errors.Is(err, collection.ErrStale):
+			return node.Batch{}, fmt.Errorf("%w: %w", node.ErrCondition, err)
+		default:
+			if failed = encodeFailure(err); failed == nil || errors.Is(err, node.ErrUnknown) {
+				return node.Batch{}, err
+			}
+			if writing {
+				n = 0
+			}
+			programs = programs[:n]
+		}
+	}
+}
+
+// concernsOnlyProgram reports whether a program would have failed with err in any batch. Other failures may be due to
+// limits that it shares with the programs before it.
+func concernsOnlyProgram(err error) bool {
+	own := []error{ErrMalformed, ErrDenied, ErrInvalidKey, ErrReplyTooLarge, ErrTooSlow, ErrPanic, node.ErrApart}
+	return slices.ContainsFunc(own, func(kind error) bool { return errors.Is(err, kind) })
+}
+
+// executeAll executes programs in order and records their results. If mayEnd is set, it stops when the batch is full.
+// If it returns an error, the program after those with a result has failed, and the values are unusable.
+func (b *batch) executeAll(programs [][]byte, mayEnd bool) error {
+	var began time.Time
+	for i, encoded := range programs {
+		if i > 0 && mayEnd {
+			now := b.tag.Now()
+			if i == 1 {
+				began, b.waited = now, 0
+			}
+			if elapsed := now.Sub(began); elapsed-b.waited > maxExecution || elapsed > maxElapsed || b.full() {
+				break
+			}
+		}
+		wrote, err := b.execute(encoded)
+		if err != nil {
+			return err
+		}
+		b.results = append(b.results, span{len(b.out.Out), wrote})
+	}
+	return nil
+}
+
+// full reports whether the batch has become expensive to write or to answer. The writes of several keys go through a
+// journal, whose limit is twice that of a value.
+func (b *batch) full() bool {
+	return b.crowded || len(b.out.Out) > maxBatchReplies || len(b.entries) > 1 && b.journalBytes > b.backing.Sizes.Most/2
+}
+
+// replies returns the results of the programs, followed by failed unless that is nil.
+func (b *batch) replies(failed []byte) []node.Reply {
+	replies, from := make([]node.Reply, 0, len(b.results)+1), 0
+	for _, r := range b.results {
+		replies, from = append(replies, node.Reply{Value: b.out.Out[from:r.end:r.end], Wrote: r.wrote}), r.end
+	}
+	if failed != nil {
+		replies = append(replies, node.Reply{Value: failed})
+	}
+	return replies
+}
+
+// discard drops all results and changes, and releases their memory.
+func (b *batch) discard() {
+	b.discardValues()
+	b.out.Free()
+	b.results = b.results[:0]
+	b.memory.Release()
+}
+
+// done implements [node.Batch.Done].
+func (b *batch) done(err error) {
+	if b.account != nil {
+		defer b.account.Settle(0)
+	}
+	switch {
+	case err == nil:
+		b.commitValues()
+	case !errors.Is(err, node.ErrUnknown): // otherwise the new pages may be in use, and a sweep must decide
+		b.discardValues()
+	}
+}
+
+// wait makes a call of the tag that may block. If the call panics, b.waiting stays set.
+func (b *batch) wait(call func()) {
+	if b.script.running {
+		b.cfg.Scripts.Pause()
+		defer b.cfg.Scripts.Resume()
+	}
+	began := b.tag.Now()
+	b.waiting = true
+	call()
+	b.waiting = false
+	b.waited += b.tag.Now().Sub(began)
+}
+
+// recovered returns the failure for a panic. A panic of the tag is not the program's fault, and is passed on: the
+// simulator ends the tasks of a crashed server that way.
+func (b *batch) recovered(cause any) error {
+	if b.waiting {
+		panic(cause)
+	}
+	if b.cfg.Panicked != nil {
+		b.cfg.Panicked(cause)
+	}
+	return ErrPanic
+}

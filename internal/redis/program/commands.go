@@ -1,0 +1,253 @@
+package program
+
+import (
+	"bytes"
+	"errors"
+	"sync"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/node"
+)
+
+// This file runs one command of package redis, for a step or for a script. If a function here returns a [redis.Error],
+// it has changed nothing and that error is the reply. Any other error fails the whole program.
+
+// commands maps lowercase names to commands.
+var commands = sync.OnceValue(func() map[string]*redis.Command {
+	all := make(map[string]*redis.Command)
+	for _, cmd := range redis.Commands() {
+		all[cmd.Name] = &cmd
+	}
+	return all
+})
+
+// maxName exceeds the length of every command name.
+const maxName = 32
+
+// lower returns a command's name in lower case, or nil if it is too long to be one.
+func lower(name []byte, buf *[maxName]byte) []byte {
+	if len(name) > maxName {
+		return nil
+	}
+	for i, c := range name {
+		if c >= 'A' && c <= 'Z' {
+			c |= 0x20
+		}
+		buf[i] = c
+	}
+	return buf[:len(name)]
+}
+
+// lookup returns the command that args name, or nil.
+func lookup(args [][]byte) *redis.Command {
+	var buf [maxName]byte
+	name := lower(args[0], &buf)
+	if string(name) == "memory" && len(args) > 1 && bytes.EqualFold(args[1], []byte("usage")) {
+		return &redis.MemoryUsage
+	}
+	return commands()[string(name)]
+}
+
+// outcome ends a command that has returned err. It returns the error that fails the program, if there is one.
+func (b *batch) outcome(w *redis.Reply, err error) error {
+	x := &b.current
+	operands := x.operands
+	x.operands = operands[:0]
+	for _, v := range operands {
+		if err := v.Err(); err != nil {
+			return err
+		}
+	}
+	if _, isReply := errors.AsType[redis.Error](err); isReply {
+		w.Fail(err)
+		return w.Err()
+	} else if err != nil {
+		return err
+	}
+	return w.Err()
+}
+
+// value returns the value of a key in the step's database.
+func (b *batch) value(name []byte) (*redis.Value, error) {
+	x := &b.current
+	if err := checkKey(x.step.Prefix, name); err != nil {
+		return nil, err
+	}
+	if !b.script.admits(name) {
+		return nil, redis.ErrCrossSlot
+	}
+	x.key = append(append(x.key[:0], x.step.Prefix...), name...)
+	if err := b.allowRead(x.key); err != nil {
+		return nil, err
+	}
+	e, err := b.entry(x.key)
+	if err != nil {
+		if b.script.running && b.script.anchor == nil && errors.Is(err, node.ErrApart) {
+			err = redis.ErrCrossSlot
+		}
+		return nil, err
+	}
+	if b.script.running && b.script.anchor == nil {
+		b.script.anchor = e.key[len(x.step.Prefix):]
+	}
+	if !e.used {
+		e.used, e.mark, x.used = true, e.value.Mark(), append(x.used, e)
+	}
+	x.operands = append(x.operands, &e.value)
+	return &e.value, nil
+}
+
+// values is value for several keys. The result is valid until the command ends.
+func (b *batch) values(names ...[]byte) ([]*redis.Value, error) {
+	from := len(b.current.operands)
+	for _, name := range names {
+		if _, err := b.value(name); err != nil {
+			return nil, err
+		}
+	}
+	return b.current.operands[from:], nil
+}
+
+// command runs a command whose number of arguments is valid.
+func (b *batch) command(w *redis.Reply, cmd *redis.Command, args [][]byte) error {
+	switch {
+	case cmd.ParseTxn != nil:
+		keys, do, err := cmd.ParseTxn(args)
+		if err != nil {
+			return err
+		}
+		values, err := b.values(keys...)
+		if err == nil {
+			do(values, w)
+		}
+		return err
+	case cmd.ParseQuery != nil:
+		keys, query, err := cmd.ParseQuery(args)
+		if err != nil {
+			return err
+		}
+		values, err := b.values(keys...)
+		if err != nil {
+			return err
+		}
+		return query(values, w)
+	case cmd.ParseBlocking != nil:
+		return b.popFirst(w, cmd, args)
+	case cmd.SingleKey():
+		return b.part(w, cmd, args[cmd.Keys.First:])
+	}
+	return b.eachKey(w, cmd, args)
+}
+
+// part runs a command's ParseKey on the arguments for one key.
+func (b *batch) part(w *redis.Reply, cmd *redis.Command, args [][]byte) error {
+	do, err := cmd.ParseKey(args)
+	if err != nil {
+		return err
+	}
+	v, err := b.value(args[0])
+	if err != nil {
+		return err
+	}
+	b.count(cmd, v)
+	do(v, w)
+	return nil
+}
+
+// eachKey runs a command that treats several keys separately, and combines the replies.
+func (b *batch) eachKey(w *redis.Reply, cmd *redis.Command, args [][]byte) (err error) {
+	var names [][]byte
+	var changes []redis.Change
+	if !cmd.EachKey(args, func(args [][]byte) {
+		if err == nil {
+			var do redis.Change
+			do, err = cmd.ParseKey(args)
+			names, changes = append(names, args[0]), append(changes, do)
+		}
+	}) {
+		return redis.WrongArity(cmd.Name)
+	}
+	if err != nil {
+		return err
+	}
+	values, err := b.values(names...)
+	if err != nil {
+		return err
+	}
+	all := cmd.Merger(w, len(changes))
+	for i, do := range changes {
+		at := len(w.Out)
+		b.count(cmd, values[i])
+		do(values[i], w)
+		all.Add(w, at)
+	}
+	all.End(w)
+	return nil
+}
+
+// count records whether a read-only command has found its key.
+func (b *batch) count(cmd *redis.Command, v *redis.Value) {
+	switch {
+	case cmd.Flags&redis.ReadOnly == 0 || b.script.running:
+	case v.Exists():
+		b.current.hits++
+	default:
+		b.current.misses++
+	}
+}
+
+// popFirst pops from the first of a command's keys that has an element, without waiting.
+func (b *batch) popFirst(w *redis.Reply, cmd *redis.Command, args [][]byte) error {
+	pop, err := cmd.ParseBlocking(args[cmd.Keys.First:])
+	if err != nil {
+		return err
+	}
+	values, err := b.values(pop.Keys...)
+	if err != nil {
+		return err
+	}
+	from := len(w.Out)
+	for i, v := range values {
+		if pop.Take(pop.Keys[i])(v, w); len(w.Out) > from {
+			return nil
+		}
+	}
+	w.NullArray()
+	return nil
+}
+
+// attempt runs an [Attempt] or a [Check].
+func (b *batch) attempt(w *redis.Reply, cmd *redis.Command, s *Step) error {
+	pop, err := cmd.ParseBlocking(s.Args[cmd.Keys.First:])
+	if err != nil {
+		return err
+	}
+	from := len(w.Out)
+	for _, key := range s.Keys {
+		v, err := b.value(key)
+		if err != nil {
+			return err
+		}
+		elements, err := pop.Len(v)
+		if err != nil {
+			return err
+		}
+		if s.Kind == Check {
+			elements = 0
+		}
+		if len(s.Ticket) > 0 && b.cfg.Turn != nil && !b.cfg.Turn(v.Key(), s.Ticket, elements, b.now) || elements == 0 {
+			continue
+		}
+		if pop.Move == nil {
+			pop.Take(key)(v, w)
+		} else if to, err := b.value(pop.Destination); err != nil {
+			return err
+		} else {
+			pop.Move([]*redis.Value{v, to}, w)
+		}
+		if len(w.Out) > from {
+			break
+		}
+	}
+	return nil
+}

@@ -1,0 +1,201 @@
+package program
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/lua"
+	"github.com/chordkv/chord/node"
+)
+
+// execution is the state of the program that a batch is running. Its slices are reused by the next program.
+type execution struct {
+	Program
+	rights     Rights // nil if everything is allowed
+	began      time.Time
+	scripts    []*lua.Program // of the script steps, in order
+	nextScript int
+
+	step     *Step
+	index    int            // of step
+	used     []*entry       // by the program
+	operands []*redis.Value // of the current command
+	key      []byte         // scratch space for a key with its prefix
+
+	hits, misses int
+	messages     []Message
+	published    int // bytes that count against maxPublished
+}
+
+// execute runs one program and appends its result to b.out. An error leaves the values unusable.
+func (b *batch) execute(encoded []byte) (wrote bool, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = b.recovered(cause)
+		}
+	}()
+	if err := b.prepare(encoded); err != nil {
+		if _, final := err.(*failure); !final {
+			return false, err
+		}
+		b.out.Append(encodeFailure(err)) // nothing has changed yet, so the batch can continue
+		return false, nil
+	}
+	x, w := &b.current, &b.out
+	start, room := len(w.Out), cmp.Or(x.ReplyLimit, MaxReplyBytes)
+	w.Out = binary.AppendUvarint(append(w.Out, unmodified), uint64(len(x.Steps)))
+	for i := range x.Steps {
+		x.step, x.index = &x.Steps[i], i
+		w.Out, w.RESP3 = append(w.Out, 0, 0, 0, 0), x.step.RESP3
+		from := len(w.Out)
+		if err := b.step(w); err != nil {
+			return false, err
+		}
+		if w.Reserve(0); w.Err() != nil {
+			return false, w.Err()
+		}
+		if room -= len(w.Out) - from; !w.Finish(from) || room < 0 {
+			return false, ErrReplyTooLarge
+		}
+		binary.BigEndian.PutUint32(w.Out[from-4:], uint32(len(w.Out)-from))
+	}
+	if !w.Reserve(x.published) {
+		return false, w.Err()
+	}
+	w.Out = binary.AppendUvarint(binary.AppendUvarint(w.Out, uint64(x.hits)), uint64(x.misses))
+	if w.Out = appendMessages(w.Out, x.messages); len(w.Out)-start > node.MaxProgramBytes {
+		return false, ErrReplyTooLarge
+	}
+	if wrote, err = b.finish(); wrote {
+		w.Out[start] = modified
+	}
+	return wrote, err
+}
+
+// prepare decodes a program, and makes the checks that precede its first step. If one of them fails, the error is a
+// *failure.
+func (b *batch) prepare(encoded []byte) error {
+	x := &b.current
+	*x = execution{Program: x.Program, scripts: x.scripts[:0], used: x.used[:0], operands: x.operands[:0], key: x.key}
+	if err := x.decode(encoded); err != nil {
+		return &failure{ErrMalformed, err.Error()}
+	}
+	if x.Timeout > 0 {
+		x.began = b.tag.Now()
+	}
+	if b.stopped.concerns(len(b.results)) {
+		x.began = b.stopped.began
+	}
+	if len(x.Rights) > 0 {
+		if b.cfg.Rights == nil {
+			return &failure{ErrDenied, "the owner of the key cannot check permissions"}
+		}
+		var err error
+		if x.rights, err = b.cfg.Rights(x.Rights); err != nil {
+			return &failure{ErrDenied, err.Error()}
+		}
+	}
+	for i := range x.Steps {
+		if s := &x.Steps[i]; s.Kind == Script {
+			p, err := b.findScript(s)
+			if err != nil {
+				return err
+			}
+			x.scripts = append(x.scripts, p)
+		}
+	}
+	return b.checkWatched()
+}
+
+// checkWatched fails if a watched key was changed before the batch, or by an earlier program of the batch.
+func (b *batch) checkWatched() error {
+	for _, w := range b.current.Watch {
+		if err := checkKey("", w.Key); err != nil && !bytes.HasPrefix(w.Key, []byte(databasePrefix)) {
+			return &failure{ErrDenied, "a watched key is empty or reserved"}
+		}
+		if err := b.allowRead(w.Key); err != nil {
+			return err
+		}
+		e, err := b.entry(w.Key)
+		if err != nil {
+			return err
+		}
+		if e.modified || e.stored.Found != w.Found || e.stored.Version != w.Version {
+			return &failure{ErrChanged, ErrChanged.Error()}
+		}
+	}
+	return nil
+}
+
+func (b *batch) allowRead(key []byte) error {
+	if rights := b.current.rights; rights != nil {
+		if err := rights.AllowRead(key); err != nil {
+			return &failure{ErrDenied, err.Error()}
+		}
+	}
+	return nil
+}
+
+// finish records which keys the program has modified, and checks that the client may write them.
+func (b *batch) finish() (wrote bool, err error) {
+	x := &b.current
+	for _, e := range x.used {
+		e.used = false
+		if !e.value.Unmark(e.mark) {
+			continue
+		}
+		if x.rights != nil {
+			if err := x.rights.AllowWrite(e.key); err != nil {
+				return false, &failure{ErrDenied, err.Error()}
+			}
+		}
+		wrote, e.modified = true, true
+		b.resize(e)
+	}
+	return wrote, nil
+}
+
+// checkTime fails once the program has run for too long.
+func (b *batch) checkTime() error {
+	if x := &b.current; b.ctx.Err() != nil || x.Timeout > 0 && b.tag.Now().Sub(x.began) > x.Timeout {
+		return ErrTooSlow
+	}
+	return nil
+}
+
+// step runs the current step and writes its reply. An error fails the whole program.
+func (b *batch) step(w *redis.Reply) error {
+	s := b.current.step
+	if s.Kind == Script {
+		return b.runScript(w)
+	}
+	if err := b.checkTime(); err != nil {
+		return err
+	}
+	if s.Kind == Part {
+		cmd := commands()[s.Name]
+		if s.Name == redis.MemoryUsage.Name {
+			cmd = &redis.MemoryUsage
+		}
+		if cmd == nil || !cmd.AcceptsPart(len(s.Args)) {
+			return fmt.Errorf("%w: invalid part of %.32q", ErrMalformed, s.Name)
+		}
+		return b.outcome(w, b.part(w, cmd, s.Args))
+	}
+	switch cmd := lookup(s.Args); {
+	case cmd == nil:
+		return b.outcome(w, redis.UnknownCommand(s.Args))
+	case !cmd.Accepts(len(s.Args)):
+		return b.outcome(w, redis.WrongArity(cmd.Name))
+	case s.Kind == Command:
+		return b.outcome(w, b.command(w, cmd, s.Args))
+	case cmd.ParseBlocking == nil:
+		return fmt.Errorf("%w: invalid attempt of %s", ErrMalformed, cmd.Name)
+	default:
+		return b.outcome(w, b.attempt(w, cmd, s))
+	}
+}

@@ -1,0 +1,214 @@
+package program
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+// keys holds the keys that a batch has read, with the changes of its programs.
+type keys struct {
+	backing redis.Backing // of all values, apart from the key
+	entries []*entry      // in the order of their first use
+	byKey   map[string]*entry
+	readErr error // of Tag.Get; it fails the whole batch
+
+	pageBytes    int  // of the pages that have been read
+	journalBytes int  // an estimate of the journal that would commit the batch
+	crowded      bool // a collection should be written before it changes further
+}
+
+// entry is one key of a batch.
+type entry struct {
+	key    []byte // with its database prefix
+	stored node.Result
+
+	value    redis.Value
+	loaded   bool       // value is valid
+	used     bool       // by the current program
+	mark     redis.Mark // of the current program
+	modified bool       // by an earlier program
+	size     int        // its share of journalBytes
+	orphaned bool       // the write leaves the stored pages or blocks unused
+}
+
+const (
+	// maxScanned is the number of keys up to which a linear search is cheaper than a map.
+	maxScanned = 8
+	// entryBytes is the memory of an entry.
+	entryBytes = 768
+	// journalEntryBytes is what a journal needs for each key, besides the key and the value.
+	journalEntryBytes = 32
+)
+
+// The replies to a command with a key that no database can have.
+const (
+	ErrEmptyKey    redis.Error = "ERR empty keys are not supported"
+	ErrReservedKey redis.Error = "ERR keys that begin with \\x00chord. are reserved for internal use"
+)
+
+const (
+	reserved       = "\x00chord."
+	databasePrefix = reserved + "db\x00" // followed by the number of the database and a zero byte
+)
+
+// validPrefix reports whether prefix is that of a database.
+func validPrefix(prefix string) bool {
+	return prefix == "" || len(prefix) > len(databasePrefix) && strings.HasPrefix(prefix, databasePrefix)
+}
+
+// checkKey rejects a key that a client may not name in the database with that prefix.
+func checkKey(prefix string, key []byte) error {
+	switch {
+	case len(key) == 0:
+		return ErrEmptyKey
+	case prefix == "" && bytes.HasPrefix(key, []byte(reserved)):
+		return ErrReservedKey
+	}
+	return nil
+}
+
+func (k *keys) find(key []byte) *entry {
+	if k.byKey != nil {
+		return k.byKey[string(key)]
+	}
+	for _, e := range k.entries {
+		if bytes.Equal(e.key, key) {
+			return e
+		}
+	}
+	return nil
+}
+
+func (k *keys) add(e *entry) {
+	k.entries = append(k.entries, e)
+	if k.byKey != nil {
+		k.byKey[string(e.key)] = e
+	} else if len(k.entries) > maxScanned {
+		k.byKey = make(map[string]*entry)
+		for _, e := range k.entries {
+			k.byKey[string(e.key)] = e
+		}
+	}
+}
+
+// entry returns the entry of a key with its prefix, and reads the key if necessary. It does not keep key.
+func (b *batch) entry(key []byte) (*entry, error) {
+	e := b.find(key)
+	if e == nil {
+		e = &entry{key: bytes.Clone(key)}
+		var err error
+		b.wait(func() { e.stored, err = b.tag.Get(e.key) })
+		switch {
+		case err == nil:
+			b.add(e)
+		case errors.Is(err, node.ErrApart):
+			return nil, err
+		case errors.Is(err, node.ErrInvalid):
+			return nil, &failure{ErrInvalidKey, strings.TrimPrefix(err.Error(), node.ErrInvalid.Error()+": ")}
+		default:
+			b.readErr = err
+			return nil, err
+		}
+	}
+	if !e.loaded {
+		if err := b.memory.Take(entryBytes + len(e.key) + len(e.stored.Value)); err != nil {
+			return nil, err
+		}
+		backing := b.backing
+		backing.Key = e.key
+		e.value.Load(backing, &e.stored, b.now.UnixMilli())
+		e.loaded = true
+		b.resize(e)
+	}
+	return e, nil
+}
+
+// resize updates the estimates of what the batch will write, after an entry was loaded or modified.
+func (k *keys) resize(e *entry) {
+	size := journalEntryBytes + len(e.key) + e.value.WriteSize()
+	if e.modified && e.value.Exists() && e.value.WriteSize() == 0 { // a journal holds the value of a key that it touches
+		size += e.stored.Size
+	}
+	k.journalBytes, e.size = k.journalBytes+size-e.size, size
+	k.crowded = k.crowded || e.value.Crowded()
+}
+
+// pages is the [collection.Ring] of the values. Each collection limits what it reads, but a program can use any number
+// of collections, so the batch as a whole may read only twice as much.
+func (b *batch) pages(ops []node.Op) (answers []node.Answer) {
+	if b.pageBytes > 2*b.backing.Sizes.Read && ops[0].Reads() {
+		return slices.Repeat([]node.Answer{{Err: collection.ErrTooMuch}}, len(ops))
+	}
+	b.wait(func() { answers = b.tag.Pages(ops) })
+	for i := range answers {
+		if a := &answers[i]; a.Err == nil && ops[i].Reads() {
+			b.pageBytes += len(a.Result.Value)
+			a.Err = b.memory.Take(len(a.Result.Value) + redis.ItemBytes*collection.ItemsIn(a.Result.Value))
+		}
+	}
+	return answers
+}
+
+// writes returns the operations that commit the batch, after it has written the pages that they refer to.
+func (b *batch) writes() (ops []node.Op, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = b.recovered(cause)
+		}
+	}()
+	for _, e := range b.entries {
+		if !e.modified {
+			continue
+		}
+		op, err := e.value.Write()
+		if err != nil {
+			return nil, err
+		}
+		if op != nil {
+			op.Key = e.key
+			ops = append(ops, *op)
+			e.orphaned = op.Kind != node.OpTouch && (e.stored.Manifest || e.stored.Form != node.Plain && collection.Large(e.stored.Value) && !sameCollection(e.stored.Value, op))
+		}
+	}
+	return ops, nil
+}
+
+func sameCollection(head []byte, op *node.Op) bool {
+	was, _ := collection.OfValue(head)
+	is, large := collection.OfValue(op.Value)
+	return op.Form != node.Plain && large && was == is
+}
+
+// commitValues frees the pages and blocks that the committed batch has made obsolete.
+func (b *batch) commitValues() {
+	for _, e := range b.entries {
+		if !e.modified {
+			continue
+		}
+		if e.value.HasCollection() {
+			if cleanup := e.value.Commit(b.tag.Pages); cleanup != nil && b.cfg.Cleanup != nil {
+				b.cfg.Cleanup(cleanup)
+			}
+		}
+		if e.orphaned && b.cfg.Free != nil {
+			b.cfg.Free(e.key, e.stored.Value)
+		}
+	}
+}
+
+// discardValues deletes the pages that were written for changes which will not take effect. It keeps what was read.
+func (b *batch) discardValues() {
+	for _, e := range b.entries {
+		if e.value.HasCollection() {
+			e.value.Discard(b.tag.Pages)
+		}
+		*e = entry{key: e.key, stored: e.stored}
+	}
+	b.pageBytes, b.journalBytes, b.crowded = 0, 0, false
+}
