@@ -141,3 +141,83 @@ func TestCutDoesNotReadWhatItRemoves(t *testing.T) {
 		}
 	}
 }
+
+// A page that a long operation has written early may change again in the same update. Neither version may take the
+// other's place, or that of the page that the current head refers to.
+func TestPagesWrittenEarly(t *testing.T) {
+	remove := func(c *collection.Collection, digit byte) {
+		c.RemoveMatches(1<<30, false, func(item []byte) bool { return item[len(item)-1] == digit })
+	}
+	for name, update := range map[string]func(c *collection.Collection) (commit bool){
+		"modified again": func(c *collection.Collection) bool {
+			remove(c, '1')
+			c.Replace(3, []byte("another"))
+			return true
+		},
+		"written again and abandoned": func(c *collection.Collection) bool {
+			remove(c, '1')
+			remove(c, '2')
+			return false
+		},
+		"modified again and abandoned": func(c *collection.Collection) bool {
+			remove(c, '1')
+			for i := 0; i < 200; i += 5 {
+				c.Replace(i, []byte("another"))
+			}
+			if _, err := c.Value(); err != nil {
+				t.Error(err)
+			}
+			return false
+		},
+		"new and taken back": func(c *collection.Collection) bool {
+			c.Insert(0, slices.Repeat([][]byte{[]byte("a long element 1"), []byte("a long element 2")}, 10))
+			before := c.Clone()
+			remove(c, '1')
+			*c = *before
+			return true
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			collection.SeedIDs(t, 1)
+			f := &fakeRing{records: make(map[string]node.Result)}
+			want := collection.Of(node.List, nil, nil, nil, collection.SizesFor(1<<30))
+			both := func(sizes collection.Sizes, do func(c *collection.Collection)) {
+				do(want)
+				f.change(t, node.List, sizes, do)
+			}
+			both(wide, func(c *collection.Collection) { c.Insert(0, slices.Repeat([][]byte{make([]byte, 16)}, 1000)) })
+			both(wide, func(c *collection.Collection) { // gives each page a spare
+				for i := range c.Len() {
+					c.Replace(i, fmt.Appendf(nil, "%16d", i))
+				}
+			})
+			c, _ := collection.Open(node.List, []byte(key), f.records[key].Value, f.do, narrow)
+			if update(c) {
+				update(want)
+				head, err := c.Value()
+				if err != nil {
+					t.Fatal(err)
+				}
+				f.one(node.Op{Kind: node.OpPut, Key: []byte(key), Value: head})
+			}
+			// The next update writes the head's pages to their keys, and its first attempt is lost.
+			lost := false
+			c, _ = collection.Open(node.List, []byte(key), f.records[key].Value, func(ops []node.Op) []node.Answer {
+				if !lost && !ops[0].Reads() {
+					lost = true
+					return slices.Repeat([]node.Answer{{Err: node.ErrUnknown}}, len(ops))
+				}
+				return f.do(ops)
+			}, narrow)
+			more := slices.Repeat([][]byte{make([]byte, 16)}, 40)
+			c.Insert(c.Len(), more)
+			want.Insert(want.Len(), more)
+			head, err := c.Value()
+			if err != nil || !lost {
+				t.Fatalf("got %v; pages were written: %t", err, lost)
+			}
+			f.one(node.Op{Kind: node.OpPut, Key: []byte(key), Value: head})
+			f.compare(t, node.List, want)
+		})
+	}
+}
