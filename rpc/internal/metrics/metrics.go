@@ -43,7 +43,7 @@ func NewMetrics() *Metrics {
 			Name: "chord_rpc_requests_total", Help: "RPCs received from servers and clients, by method and gRPC code. A stream is counted when it ends.",
 		}, []string{"method", "code"}),
 		opSeconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "chord_rpc_op_seconds", Help: "Latency of client operations on this server, by operation. direct is true if the sender ruled out forwarding.",
+			Name: "chord_rpc_op_seconds", Help: "Latency of client operations on this server, by operation. The operation program is a group of Redis commands that another server has sent to the owner of their keys. direct is true if the sender ruled out forwarding.",
 			NativeHistogramBucketFactor: 1.1, Buckets: prometheus.ExponentialBuckets(100e-6, 4, 9),
 		}, []string{"op", "direct"}),
 		opErrors: prometheus.NewCounterVec(prometheus.CounterOpts{

@@ -104,6 +104,7 @@ func (g generator) record() node.Record {
 	}
 	if g.IntN(3) == 0 {
 		r.History = "\x01" + node.History(g.bytes(41*g.IntN(17)))
+		r.Receipts = node.Receipts(g.bytes(g.IntN(3) * 20))
 		r.Manifest = !r.Tombstone && g.IntN(2) == 0
 	}
 	if g.IntN(3) == 0 {
@@ -378,6 +379,8 @@ func FuzzMessages(f *testing.F) {
 	g := generator{rand.New(rand.NewPCG(1, 1))}
 	f.Add((&ReplicaCalls{Items: []*ReplicaCall{{Seq: 1, Records: []node.Record{g.record(), g.record()}}}}).AppendTo(nil))
 	f.Add((&OpCalls{Items: []*OpCall{{Op: g.op(), Direct: true, Timeout: 5}, {Op: g.op()}}}).AppendTo(nil))
+	f.Add((&OpCalls{Items: []*OpCall{{Op: sampleProgram, Direct: true}}}).AppendTo(nil))
+	f.Add((&OpReplies{Items: []*OpReply{{Result: node.Result{Value: []byte("reply")}, Ticket: 9, field: fieldHasChanged}}}).AppendTo(nil))
 	neighbors, err := proto.Marshal(ViewToProto(ring.View{Self: g.ref(), Pred: g.ref(), Succs: g.refs()}))
 	if err != nil {
 		f.Fatal(err)
