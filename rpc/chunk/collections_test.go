@@ -59,6 +59,32 @@ func TestCollectPages(t *testing.T) {
 	}
 }
 
+// The pages of a renamed collection still name the old key. Neither a search for leftovers nor the expiry of the old key
+// deletes them while the collection exists.
+func TestRenamedPagesStay(t *testing.T) {
+	f := newRing(128 << 10)
+	f.clock = uint64(time.Now().Add(-time.Hour).UnixMilli()) << 16
+	old, renamed := []byte("{t}old"), []byte("{t}new")
+	do := func(ops []node.Op) []node.Answer { return rpc.DoAll(t.Context(), f.Do, ops) }
+	c, _ := collection.Open(node.Set, old, spread(t, f, string(old), 10_000).Value, do, collection.SizesFor(128<<10))
+	c.Rename(renamed, do)
+	head, err := c.Value()
+	if err != nil {
+		t.Fatal(err)
+	}
+	put(t, f, node.Op{Kind: node.OpPut, Key: renamed, Value: head, Form: node.Set})
+	pages := len(f.own())
+	id, _ := c.ID()
+	collect(t, f, time.Minute, 0)
+	if err := chunk.FreeExpired(t.Context(), f, old, id); err != nil || len(f.own()) != pages {
+		t.Fatalf("%d of %d pages are left, %v", len(f.own()), pages, err)
+	}
+	put(t, f, node.Op{Kind: node.OpDelete, Key: renamed})
+	if err := chunk.FreeExpired(t.Context(), f, renamed, id); err != nil || len(f.own()) > 0 {
+		t.Errorf("%d pages of the deleted collection are left, %v", len(f.own()), err)
+	}
+}
+
 // Who puts something else in the place of a large collection frees its pages.
 func TestReplaceFreesPages(t *testing.T) {
 	f := newRing(128 << 10)
