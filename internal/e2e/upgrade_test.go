@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -56,24 +59,29 @@ func sourceOf(t *testing.T, commit string) string {
 }
 
 // TestUpgradeAndBack upgrades a ring of each release that shares today's protocol, one server at a time, and then
-// downgrades it. Clients read and write throughout: no response may be wrong, and no write may be lost. The
-// default tombstone grace period is short only while all servers are upgraded.
+// downgrades it. Clients read and write throughout: no response may be wrong, and no write may be lost or applied
+// twice. Only while all servers are upgraded is the default tombstone grace period short, and do commands run at the
+// owner, which raises the data format.
 func TestUpgradeAndBack(t *testing.T) {
 	fullTier(t)
 	for _, commit := range []string{"8c8b22b", "a0ab3395"} {
 		t.Run(commit, func(t *testing.T) {
 			was := chorddOf(t, commit) // before Parallel, so that the compiler does not starve other rings
 			t.Parallel()
-			upgradeAndBack(t, was)
+			upgradeAndBack(t, was, commit == "a0ab3395")
 		})
 	}
 }
 
-func upgradeAndBack(t *testing.T, was string) {
+// upgradeAndBack starts with the program was. If collections is true, that program supports lists and scripts.
+func upgradeAndBack(t *testing.T, was string, collections bool) {
 	ring := make([]*chordd, 3)
 	for i := range ring {
 		ring[i] = newChordd(t, []string{"first", "second", "third"}[i], "--vnodes", "4", "--repair-interval", "2s")
 		ring[i].program = was
+		if collections {
+			ring[i].enableFrontends()
+		}
 	}
 	startAll(t, ring)
 	work := startWorkload(t, 1, ring, nil)
@@ -81,26 +89,88 @@ func upgradeAndBack(t *testing.T, was string) {
 	waitSettled(t, ring...)
 	mustChord(t, "put", "deleted", "value", "--server", ring[0].listen)
 	mustChord(t, "del", "deleted", "--server", ring[0].listen)
+	var lists *listClients
+	if collections {
+		lists = startListClients(t, ring)
+	}
 	for _, program := range []string{"", was} {
 		for i, d := range ring {
 			if code := d.terminate(20 * time.Second); code != 0 {
 				t.Fatalf("%s: exit code %d after SIGTERM, want 0", d.name, code)
 			}
+			if program == was {
+				downgrade(t, d, was)
+			}
 			d.program = program
 			d.start("--join", ring[(i+1)%len(ring)].listen)
 			waitReady(t, ring...)
 			waitSettled(t, ring...)
+			if collections {
+				lists.waitForProgress(t)
+			}
 			switch {
 			case program == "" && i == len(ring)-1:
+				if collections {
+					waitForPrograms(t, ring)
+				}
 				waitTombstoneGrace(t, ring[0], 5*time.Minute)
-			case program == "" && i == 0:
+			case program == "":
 				waitTombstoneGrace(t, ring[0], time.Hour)
+				if format := dataFormat(t, ring[0]); format != 6 {
+					t.Errorf("an upgraded server has data format %d while another server is old", format)
+				}
 			case program == was && i == 0:
 				waitTombstoneGrace(t, ring[1], time.Hour)
 			}
 		}
 	}
+	if collections {
+		lists.end(t)
+	}
 	work.end(t, true)
+}
+
+// dataFormat returns the format of a server's data directory.
+func dataFormat(t *testing.T, d *chordd) int {
+	t.Helper()
+	var identity struct{ Format int }
+	text, err := os.ReadFile(filepath.Join(d.data, "chord.json"))
+	if err = cmp.Or(err, json.Unmarshal(text, &identity)); err != nil {
+		t.Fatal(err)
+	}
+	return identity.Format
+}
+
+// waitForPrograms waits until every server sends commands to the owner, and has stored the receipt of such a command.
+func waitForPrograms(t *testing.T, ring []*chordd) {
+	t.Helper()
+	for _, d := range ring {
+		eventually(t, time.Minute, d.name+" runs commands at the owner", func() error {
+			log, err := os.ReadFile(d.log)
+			if format := dataFormat(t, d); format != 7 || !bytes.Contains(log, []byte("all servers are upgraded; Redis")) {
+				return errors.Join(err, fmt.Errorf("its data format is %d, or its log does not report the upgrade", format))
+			}
+			return nil
+		})
+	}
+}
+
+// downgrade converts the directory of a stopped server, which the program was must refuse if it has format 7.
+func downgrade(t *testing.T, d *chordd, was string) {
+	t.Helper()
+	if dataFormat(t, d) == 7 {
+		d.program = was
+		d.start()
+		if code := d.wait(20 * time.Second); code == 0 || !strings.Contains(d.tail(1<<10), "format 7") {
+			t.Fatalf("the old build exits with code %d on data format 7", code)
+		}
+	}
+	if out, err := exec.Command(filepath.Join(binDir, "chordd"), "downgrade", d.data).CombinedOutput(); err != nil {
+		t.Fatalf("chordd downgrade: %v\n%s", err, out)
+	}
+	if out, err := exec.Command(was, "inspect", d.data).CombinedOutput(); err != nil {
+		t.Fatalf("the old build cannot read all records: %v\n%s", err, out)
+	}
 }
 
 // waitTombstoneGrace waits until a server reports that the given grace period is in effect.

@@ -8,6 +8,7 @@
 //   - leave.go, left.go: leaving the ring, and staying out after a restart
 //   - gossip.go: failure detection
 //   - clock.go: comparing the clock with those of other servers
+//   - upgraded.go: finding out whether all servers run a current release
 //   - localclient.go: operations from inside the program
 //   - doors.go: the Redis and memcached listeners
 //   - admin.go, adminhttp.go, dashboard.go: the endpoints for operators

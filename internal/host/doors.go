@@ -81,7 +81,7 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	protocols := frontend.Protocols{
 		Keys: keys, Channels: d.channels, MaxValue: d.cfg.MaxValueBytes, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
 		RespTimeout: d.cfg.RespTimeout, MemcachedTimeout: d.cfg.MemcachedTimeout,
-		Status: d.core.Status, Directory: d.directory, Upgrade: &d.localClient.upgrade, Registry: registry,
+		Status: d.core.Status, Directory: d.directory, Upgrade: d.upgrade, Programs: d.upgrade.Complete, Registry: registry,
 	}
 	for _, a := range d.cfg.doors() {
 		server := protocols.At(a.setting)

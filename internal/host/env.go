@@ -8,6 +8,7 @@ import (
 
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/telemetry"
+	"github.com/chordkv/chord/internal/host/upgrade"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )
@@ -25,6 +26,8 @@ type env struct {
 	live  *node.Live
 	local *rpc.Local    // who the process is; nil until its data is open
 	core  *node.Process // the protocol; nil until its data and its peers are there
+
+	upgrade *upgrade.Tracker // whether all servers run a current release; nil until the data is open
 
 	directory *frontend.Directory // the topology reported to Redis Cluster clients; nil without frontends
 

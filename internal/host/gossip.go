@@ -183,7 +183,7 @@ func (c *gossiper) start(ctx context.Context) (*gossip.Gossip, error) {
 	cluster, _ := c.local.Cluster()
 	cfg := gossip.PacedConfig(c.cfg.GossipPace)
 	cfg.Cluster, cfg.Advertise = cluster.String(), c.local.GossipAddr
-	cfg.Self = gossip.Member{Identity: c.local.Identity, Addr: c.local.Addr, Zone: c.cfg.Zone, Version: c.local.Version, Launch: c.options.Launch, Door: c.directory.Door()}
+	cfg.Self = gossip.Member{Identity: c.local.Identity, Addr: c.local.Addr, Zone: c.cfg.Zone, Version: c.local.Version, Launch: c.options.Launch, Door: c.directory.Door(), Programs: true}
 	if guard := c.member.encryption.guard; guard != nil {
 		cfg.Certificates = guard.Certificates()
 	}
@@ -207,6 +207,7 @@ func (c *gossiper) events() gossip.Events {
 			said(m).Msg("gossip: a server is alive")
 			c.witness.Hear(journal.Alive, m)
 			c.counted.Back(m.Addr)
+			c.upgrade.Gossiped(m.Addr, m.Identity.String(), m.Programs)
 			c.core.HearAlive(ctx, m.Nodes())
 		},
 		Dead: func(ctx context.Context, m gossip.Member) {
@@ -218,6 +219,7 @@ func (c *gossiper) events() gossip.Events {
 			said(m).Bool("left", m.Left).Msg("gossip: a server is stopping")
 			if m.Left {
 				c.witness.Hear(journal.Left, m)
+				c.upgrade.Left(m.Identity.String())
 				c.core.HearLeft(ctx, m.Nodes())
 			} else {
 				c.witness.Hear(journal.Stopped, m)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"sync"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -37,7 +38,9 @@ func StartRing(ctx context.Context, cfgs []Config, o Options) (r Ring, err error
 		members = append(members, p.core.Nodes()...)
 	}
 	if len(r) == 1 {
-		err = r[0].member.joiner().Enter(ctx) // as one that waits for no others: it serves alone
+		if err = r[0].member.joiner().Enter(ctx); err == nil { // as one that waits for no others: it serves alone
+			r[0].checkUpgrade(ctx)
+		}
 	} else {
 		err = r.assemble(members)
 	}
@@ -74,6 +77,7 @@ func (r Ring) assemble(members []ring.Ref) error {
 		if err := p.core.Bootstrap(all); err != nil {
 			return err
 		}
+		p.upgrade.Assume()
 	}
 	return nil
 }
@@ -86,6 +90,9 @@ func (p *process) Run(stop, now context.Context) error { return p.run(stop, now,
 
 // runGossip is the main task of a server that knows all its peers from the start.
 func (p *process) runGossip(life context.Context) error {
+	var tasks sync.WaitGroup
+	tasks.Go(func() { p.upgrade.Run(life) })
 	p.gossiper.run(life)
+	tasks.Wait()
 	return nil
 }

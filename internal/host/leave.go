@@ -80,6 +80,7 @@ const leaveProgress = 2 * time.Second
 func (m *member) connectionLost(addr string) {
 	if !m.shuttingDown() {
 		m.core.HearLost(addr)
+		m.upgrade.Hint(addr)
 		m.missed(addr)
 	}
 }

@@ -24,7 +24,6 @@ type localClient struct {
 	encryption *encryption
 	listener   *bufconn.Listener
 
-	upgrade     upgrade
 	largeValues *semaphore.Weighted // bounds the bytes of large values that are being stored
 
 	mu     sync.Mutex
@@ -35,12 +34,10 @@ type localClient struct {
 var _ door.Local = (*localClient)(nil)
 
 func newLocalClient(e *env, encryption *encryption) *localClient {
-	c := &localClient{
+	return &localClient{
 		env: e, encryption: encryption, listener: bufconn.Listen(maxInMemory),
 		largeValues: semaphore.NewWeighted(int64(max(e.budget.frontends, e.cfg.MaxValueBytes))),
 	}
-	c.upgrade.localClient = c
-	return c
 }
 
 // here returns the server's entry points for clients in the same program.

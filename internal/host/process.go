@@ -101,8 +101,9 @@ func startProcess(ctx context.Context, cfg Config, o Options, over bool) (_ *pro
 func (p *process) connect(ctx context.Context, identity node.Identity, registry *prometheus.Registry, metrics *rpc.Metrics) (err error) {
 	identity.Zone = ring.ZoneOf(p.cfg.Zone)
 	machine := faults.Runtime(p.live)
+	p.upgrade = p.newUpgradeTracker()
 	p.local = &rpc.Local{
-		Identity: identity, Addr: p.cfg.Advertise, Version: p.options.Version, Config: p.cfg.nodeConfig(),
+		Identity: identity, Addr: p.cfg.Advertise, Version: p.options.Version, Config: p.cfg.nodeConfig(), Upgraded: p.upgrade.Complete,
 		AdminAddr: p.admin.addr(), GossipAddr: p.gossiper.advertised(), Now: machine.Now, // others compare the clocks of machines
 	}
 	if p.local.Addr == "" {
@@ -123,6 +124,7 @@ func (p *process) connect(ctx context.Context, identity node.Identity, registry 
 	p.gossiper.witness, p.gossiper.counted = p.admin.witness, counted
 	p.member.report(&events)
 	p.fallbacks.watch(&events)
+	p.watchReleases(&events)
 	p.selfCheck = p.newSelfCheck()
 	p.admin.selfCheck = p.selfCheck
 	p.selfCheck.Watch(&events)

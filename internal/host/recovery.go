@@ -54,7 +54,7 @@ func (p *process) mendCollections(ctx context.Context, arc ring.Arc, snapshots [
 	defer c.Close()
 	live := func(ops []node.Op) []node.Answer { return rpc.DoAll(ctx, c.Do, ops) }
 	sizes := collection.SizesFor(p.cfg.MaxValueBytes)
-	sizes.Upgrade = &p.localClient.upgrade
+	sizes.Upgrade = p.upgrade
 	return p.eachHead(ctx, arc, func(key []byte) error {
 		_, err := p.core.Serve(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: true})
 		if errors.Is(err, node.ErrNotOwner) || errors.As(err, new(*node.ClosedError)) {

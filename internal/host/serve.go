@@ -35,12 +35,13 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 	}
 }
 
-// joinAndServe joins the ring, opens the doors, and then runs gossip and the clock check until life ends.
+// joinAndServe joins the ring, opens the doors, and then runs gossip and the background checks until life ends.
 func (p *process) joinAndServe(life context.Context) error {
 	if err := p.member.enter(life); err != nil {
 		return err
 	}
 	p.member.joiner().Remember()
+	p.checkUpgrade(life)
 	if err := p.doors.open(); err != nil {
 		return err
 	}
@@ -54,6 +55,7 @@ func (p *process) joinAndServe(life context.Context) error {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { p.gossiper.run(life) })
 	tasks.Go(func() { p.clock.run(life) })
+	tasks.Go(func() { p.upgrade.Run(life) })
 	tasks.Wait()
 	return nil
 }

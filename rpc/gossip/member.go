@@ -23,6 +23,7 @@ type Member struct {
 	Left     bool          // the server has handed off its data and left the ring permanently
 	Launch   Launch        // how the server was started; empty if unknown or too long for the metadata
 	Door     Door          // the server's Redis listener
+	Programs bool          // the server sets node.Hello.Programs
 }
 
 // Door describes a server's Redis listener, as advertised to Redis Cluster clients. The zero value means that the
@@ -48,8 +49,9 @@ const (
 // skips it.
 const metaFormat = 1
 
-// What follows the texts: whether the member is about to stop, then Launch, then Door, a byte and a text. The first
-// release had nothing after that first byte, and the byte only if it was; others end with Launch.
+// What follows the texts: whether the member is about to stop, then Launch, then Door, a byte and a text, and
+// then metaPrograms if it applies. The first release had nothing after that first byte, and the byte only if it was;
+// others end with Launch or Door.
 const (
 	metaStays = 0
 	metaStops = 1
@@ -61,6 +63,9 @@ const (
 	doorPlain   = 0
 	doorCluster = 1
 )
+
+// metaPrograms is the bit for Member.Programs in the byte after Door.
+const metaPrograms = 1 << 0
 
 var errMeta = errors.New("a server's gossip metadata is invalid")
 
@@ -92,14 +97,18 @@ func (m Member) meta() ([]byte, error) {
 	}
 	b = append(b, stops)
 	launch, kind := m.Launch, byte(doorPlain)
-	if len(b)+binary.MaxVarintLen16+len(launch)+2+len(m.Door.Addr) > memberlist.MetaMaxSize {
+	if len(b)+binary.MaxVarintLen16+len(launch)+3+len(m.Door.Addr) > memberlist.MetaMaxSize {
 		launch = ""
 	}
 	if m.Door.Cluster {
 		kind = doorCluster
 	}
 	b = append(binary.AppendUvarint(b, uint64(len(launch))), launch...)
-	return append(append(b, kind, byte(len(m.Door.Addr))), m.Door.Addr...), nil
+	b = append(append(b, kind, byte(len(m.Door.Addr))), m.Door.Addr...)
+	if m.Programs {
+		b = append(b, metaPrograms)
+	}
+	return b, nil
 }
 
 func (m Member) validate() error {
@@ -150,6 +159,9 @@ func memberOf(n *memberlist.Node) (m Member, err error) {
 	if len(r.rest) > 0 {
 		m.Door.Cluster = r.byte() == doorCluster
 		m.Door.Addr = r.text()
+	}
+	if len(r.rest) > 0 {
+		m.Programs = r.byte()&metaPrograms != 0
 	}
 	if r.err != nil {
 		return Member{}, r.err

@@ -23,6 +23,7 @@ func TestMetadata(t *testing.T) {
 	started.Door.Addr = ":6379"
 	started.Launch = LaunchedByHand(77, "/srv", nil, []string{"chordd", "--data", strings.Repeat("d", 300)})
 	for _, m := range []Member{number(1), longest, started} {
+		m.Programs = true
 		meta := mustMeta(t, m)
 		if len(meta) >= memberlist.MetaMaxSize {
 			t.Errorf("%d bytes, want less than %d", len(meta), memberlist.MetaMaxSize)
@@ -34,8 +35,12 @@ func TestMetadata(t *testing.T) {
 			}
 		}
 		older := m
+		older.Programs = false
+		if got, err := memberOf(&memberlist.Node{Name: m.name(), Meta: meta[:len(meta)-1]}); err != nil || got != older {
+			t.Errorf("without programs: got %+v, error %v; want %+v", got, err, older)
+		}
 		older.Door = Door{}
-		launched := len(meta) - 2 - len(m.Door.Addr)
+		launched := len(meta) - 3 - len(m.Door.Addr)
 		texts := launched - 2 - len(m.Launch)
 		if m.Launch != "" {
 			texts-- // its length takes two bytes

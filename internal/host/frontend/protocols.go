@@ -44,6 +44,7 @@ type Protocols struct {
 	Status    func() node.Status
 	Directory *Directory
 	Upgrade   interface{ Complete() bool } // see resp.Config
+	Programs  func() bool                  // see resp.Config
 	Registry  *prometheus.Registry
 
 	redis   *resp.Door // of both its doors
@@ -66,7 +67,7 @@ func (p *Protocols) At(setting string) door.Config {
 		p.metrics = p.count(Resp)
 		p.redis = resp.New(resp.Config{
 			Keys: p.Keys, Channels: p.Channels, MaxValue: p.MaxValue, AllowFlush: p.AllowFlush, Version: p.Version, Ring: p.Directory, Status: p.Status, Metrics: p.metrics,
-			Upgrade: p.Upgrade,
+			Upgrade: p.Upgrade, Programs: p.Programs,
 		})
 	}
 	open := func(c net.Conn) door.Session { return p.redis.Session(c) }

@@ -1,0 +1,210 @@
+package upgrade
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chordkv/chord/node"
+)
+
+// Ring is a server's access to its ring.
+type Ring interface {
+	// Greet performs a handshake with each address.
+	Greet(ctx context.Context, addrs []string) []node.Greeting
+	// Known returns the addresses of some other servers.
+	Known() []string
+	// Surveys reports whether this server should call Members, or wait for another server's result.
+	Surveys() bool
+	// Members returns the addresses of all other servers, including replicas that are down. It is expensive.
+	Members(ctx context.Context) ([]string, error)
+	// Changed is called when the State has changed. It should save the State for the next run.
+	Changed(State)
+}
+
+// State is what a server remembers across restarts.
+type State struct {
+	Complete bool     `json:"complete"`
+	Old      []Server `json:"old,omitempty"` // sorted by address
+}
+
+// Server identifies an old server.
+type Server struct {
+	Addr string `json:"addr"`
+	ID   string `json:"id"`
+}
+
+// Tracker follows the releases of a ring's servers. It is safe for concurrent use, except that calls of Check and Run
+// must not overlap.
+type Tracker struct {
+	ring  Ring
+	state atomic.Pointer[State] // immutable
+	wake  chan struct{}
+
+	surveyAt time.Time // the earliest time of the next survey
+
+	mu    sync.Mutex
+	peers map[string]*peer // by address
+}
+
+// release is what is known about the software at an address.
+type release uint8
+
+const (
+	unknown release = iota
+	old
+	current
+)
+
+// peer is the server at one address.
+type peer struct {
+	id      string
+	release release
+	hinted  bool      // it may have changed since the last handshake
+	asked   time.Time // the start of the last handshake
+	silent  time.Time // the start of the first handshake that failed; zero if the last one succeeded
+}
+
+// forgetAfter is how long a server must be down before it no longer delays the upgrade. Without a limit, a machine that
+// is lost during the upgrade would delay it forever.
+const forgetAfter = time.Hour
+
+// gone reports whether the server has been down for too long to count.
+func (p *peer) gone() bool { return !p.silent.IsZero() && time.Since(p.silent) >= forgetAfter }
+
+// New returns a Tracker that starts from the given State.
+func New(ring Ring, from State) *Tracker {
+	t := &Tracker{ring: ring, wake: make(chan struct{}, 1), peers: make(map[string]*peer)}
+	for _, s := range from.Old {
+		t.peers[s.Addr] = &peer{id: s.ID, release: old, hinted: true}
+	}
+	t.state.Store(&from)
+	return t
+}
+
+// Complete reports whether every server of the ring is upgraded. It never blocks.
+func (t *Tracker) Complete() bool { return t.state.Load().Complete }
+
+// Outdated reports whether the server at addr is known to be old. It never blocks.
+func (t *Tracker) Outdated(addr string) bool {
+	_, found := slices.BinarySearchFunc(t.state.Load().Old, addr, func(s Server, addr string) int { return strings.Compare(s.Addr, addr) })
+	return found
+}
+
+// Assume declares the upgrade complete, for a new ring whose servers all run in this program. Call it before Run.
+func (t *Tracker) Assume() {
+	t.mu.Lock()
+	clear(t.peers)
+	t.mu.Unlock()
+	t.publish(true)
+}
+
+// Hint reports that the server at addr is new to this server, or may have restarted. It never blocks.
+func (t *Tracker) Hint(addr string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.hint(addr)
+}
+
+// hint requires mu.
+func (t *Tracker) hint(addr string) {
+	t.at(addr).hinted = true
+	t.wakeUp()
+}
+
+// at returns the entry for an address, which it creates if necessary. It requires mu.
+func (t *Tracker) at(addr string) *peer {
+	if t.peers[addr] == nil {
+		t.peers[addr] = new(peer)
+	}
+	return t.peers[addr]
+}
+
+func (t *Tracker) wakeUp() {
+	select {
+	case t.wake <- struct{}{}:
+	default:
+	}
+}
+
+// maxRumors limits the old servers that gossip adds. One is enough to delay the upgrade, and a survey finds the rest.
+const maxRumors = 32
+
+// Gossiped reports what gossip says about a server. Gossip can be stale, so it only prompts a handshake, and only if it
+// contradicts the current State.
+func (t *Tracker) Gossiped(addr, id string, upgraded bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if upgraded {
+		if slices.ContainsFunc(t.state.Load().Old, func(s Server) bool { return s.Addr == addr || s.ID == id }) {
+			t.hint(addr)
+		}
+		return
+	}
+	rumors := 0
+	for _, p := range t.peers {
+		if p.release == old || p.hinted {
+			rumors++
+		}
+	}
+	if rumors < maxRumors && !t.Outdated(addr) {
+		t.hint(addr)
+	}
+}
+
+// Left reports that a server has left the ring permanently.
+func (t *Tracker) Left(id string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.peers, func(_ string, p *peer) bool { return p.id == id })
+	t.wakeUp()
+}
+
+// record stores the outcome of a handshake that started at the given time.
+func (t *Tracker) record(g *node.Greeting, began time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.at(g.Asked)
+	p.asked = began
+	if g.Err != nil || !g.Programs && !g.Member { // an old server outside the ring may have left it permanently
+		if p.silent.IsZero() {
+			p.silent = began
+		}
+		if g.Err == nil && p.release == current {
+			p.release = unknown
+		}
+		return
+	}
+	p.id, p.silent, p.release = g.Process.String(), time.Time{}, old
+	if g.Programs {
+		p.release = current
+		// The server may have moved to this address while it was upgraded.
+		maps.DeleteFunc(t.peers, func(_ string, q *peer) bool { return q.id == p.id && q.release == old })
+	}
+}
+
+// publish updates the State. The upgrade is complete if no old server is known, and if either it was already complete
+// or confirmed is true.
+func (t *Tracker) publish(confirmed bool) {
+	was, now := t.state.Load(), new(State)
+	t.mu.Lock()
+	for addr, p := range t.peers {
+		if p.release == old && !p.gone() {
+			now.Old = append(now.Old, Server{Addr: addr, ID: p.id})
+		}
+	}
+	slices.SortFunc(now.Old, func(a, b Server) int { return strings.Compare(a.Addr, b.Addr) })
+	if now.Complete = len(now.Old) == 0 && (was.Complete || confirmed); now.Complete {
+		maps.DeleteFunc(t.peers, func(_ string, p *peer) bool { return p.gone() && !p.hinted })
+	}
+	t.state.Store(now)
+	t.mu.Unlock()
+	if now.Complete != was.Complete || !slices.Equal(now.Old, was.Old) {
+		t.surveyAt = time.Time{}
+		t.ring.Changed(*now)
+	}
+}

@@ -1,0 +1,53 @@
+package host
+
+import (
+	"errors"
+	"testing"
+)
+
+// upgraded returns an error unless the server at addr knows that its ring is upgraded.
+func upgraded(t *testing.T, addr string) error {
+	t.Helper()
+	c := client(t, addr)
+	defer c.Close()
+	h, err := c.Hello(t.Context())
+	if err == nil && !h.RingUpgraded {
+		err = errors.New(addr + " does not know that the ring is upgraded")
+	}
+	return err
+}
+
+func TestRingInOneProgramIsUpgraded(t *testing.T) {
+	t.Parallel()
+	for _, p := range runRing(t, []Config{inMemory(), inMemory()}, Options{}) {
+		if !p.upgrade.Complete() {
+			t.Errorf("%s does not know that the ring is upgraded", p.Addr())
+		}
+	}
+}
+
+// A ring without gossip finds out that it is upgraded, and a server remembers that while it cannot ask anyone.
+func TestUpgradeIsRemembered(t *testing.T) {
+	t.Parallel()
+	one, two := onDisk(t), onDisk(t)
+	one.Gossip, two.Gossip, two.Join = Off, Off, []string{one.Listen}
+	servers := []running{mustStart(t, one), mustStart(t, two)}
+	for _, s := range servers {
+		eventually(t, func() error { return upgraded(t, s.addr) })
+	}
+	for _, s := range servers {
+		if err := s.end(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p, err := startProcess(t.Context(), two, Options{}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !p.upgrade.Complete() {
+		t.Error("the restarted server has forgotten that the ring is upgraded")
+	}
+	if err := p.release(); err != nil {
+		t.Error(err)
+	}
+}
