@@ -34,9 +34,15 @@ type Process struct {
 // the test ends.
 func New(t testing.TB) *Process {
 	t.Helper()
+	return NewWithCapacity(t, nil)
+}
+
+// NewWithCapacity is New with a store that can become full.
+func NewWithCapacity(t testing.TB, capacity *store.Capacity) *Process {
+	t.Helper()
 	const addr = "127.0.0.1:1" // never dialed
 	l := bufconn.Listen(1 << 20)
-	p := start(t, addr, l, l.DialContext, nil)
+	p := start(t, addr, l, l.DialContext, nil, capacity)
 	if err := p.Core.Create(); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +71,7 @@ func StartOn(t testing.TB, listeners []net.Listener, dial func(ctx context.Conte
 	keys := access.NewKeys([]access.Secret{access.NewSecret()})
 	for i, l := range listeners {
 		addr := l.Addr().String()
-		p := start(t, addr, l, func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", addr) }, keys)
+		p := start(t, addr, l, func(ctx context.Context) (net.Conn, error) { return dial(ctx, "tcp", addr) }, keys, nil)
 		processes[i], members = p, append(members, p.Core.Nodes()...)
 	}
 	all, err := node.NewMembership(members)
@@ -82,7 +88,9 @@ func StartOn(t testing.TB, listeners []net.Listener, dial func(ctx context.Conte
 }
 
 // start returns a server that has not joined a ring yet. If keys is not nil, the server uses encryption.
-func start(t testing.TB, addr string, l net.Listener, dial func(context.Context) (net.Conn, error), keys *access.Keys) *Process {
+func start(
+	t testing.TB, addr string, l net.Listener, dial func(context.Context) (net.Conn, error), keys *access.Keys, capacity *store.Capacity,
+) *Process {
 	t.Helper()
 	identity := node.Identity{VNodes: 4, Incarnation: 1}
 	rand.Read(identity.Process[:]) // never fails
@@ -99,7 +107,7 @@ func start(t testing.TB, addr string, l net.Listener, dial func(context.Context)
 	}
 	p.peers = rpc.NewPeers(p.local, peering...)
 	var err error
-	if p.Core, err = node.New(p.local.Config, identity, addr, p.peers, p.live, store.NewMemory(), node.Events{
+	if p.Core, err = node.New(p.local.Config, identity, addr, p.peers, p.live, store.NewMemoryIn(capacity), node.Events{
 		Gone: func(key []byte, expired bool) { p.Channels.Gone(key, expired) }, GoneMatters: func() bool { return p.Channels.Heeded() },
 	}); err != nil {
 		t.Fatal(err)

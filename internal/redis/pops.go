@@ -11,10 +11,10 @@ import (
 // This file has the commands that pop from the first nonempty one of several lists or sorted sets.
 
 // popDiffers describes the blocking pops.
-const popDiffers = "blocked clients are served in arrival order only if they are connected to the same server. The clients of one server can block on at most 5,000 keys in total. Inside MULTI or a script, the command accepts only one key"
+const popDiffers = "blocked clients of different servers are served only approximately in arrival order. The clients of one server can block on at most 5,000 keys in total. Inside MULTI or a script, all keys must have the same hash tag"
 
 // oneAtOnce describes LMPOP and ZMPOP.
-const oneAtOnce = "only one key is allowed inside MULTI and scripts"
+const oneAtOnce = "inside MULTI or a script, all keys must have the same hash tag"
 
 // popping returns the command LMPOP, ZMPOP, BLMPOP or BZMPOP.
 func popping(name, group string, ends [2]string, take func(key []byte, last bool, count int64) Change) Command {

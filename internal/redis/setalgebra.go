@@ -13,7 +13,7 @@ import (
 func setsCommand(name string, how mergeKind) Command {
 	return Command{
 		Name: name, Syntax: "key [key ...]", Arity: -2, Flags: ReadOnly, Keys: allKeys, Group: "set", Since: "1.0.0",
-		Differs:  oneByOne,
+		Differs:  NotAtomicAcrossTags,
 		ParseKey: always(listMembers), merge: how,
 	}
 }

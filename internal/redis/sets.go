@@ -51,7 +51,7 @@ var setCommands = []Command{
 	{
 		Name: "sintercard", Syntax: "numkeys key [key ...] [LIMIT limit]", Arity: -3, Flags: ReadOnly | MovableKeys, Group: "set", Since: "7.0.0",
 		ParseQuery: countCommon,
-		Differs:    oneByOne,
+		Differs:    NotAtomicAcrossTags,
 	},
 }
 

@@ -119,23 +119,23 @@ var sortedSetCommands = []Command{
 	{
 		Name: "zunion", Arity: -3, Flags: ReadOnly | MovableKeys, Group: "sorted-set", Since: "6.2.0",
 		Syntax:     "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX] [WITHSCORES]",
-		Differs:    oneByOne,
+		Differs:    NotAtomicAcrossTags,
 		ParseQuery: unionSorted.parseQuery,
 	},
 	{
 		Name: "zinter", Arity: -3, Flags: ReadOnly | MovableKeys, Group: "sorted-set", Since: "6.2.0",
 		Syntax:     "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX] [WITHSCORES]",
-		Differs:    oneByOne,
+		Differs:    NotAtomicAcrossTags,
 		ParseQuery: interSorted.parseQuery,
 	},
 	{
 		Name: "zdiff", Syntax: "numkeys key [key ...] [WITHSCORES]", Arity: -3, Flags: ReadOnly | MovableKeys, Group: "sorted-set", Since: "6.2.0",
-		Differs:    oneByOne,
+		Differs:    NotAtomicAcrossTags,
 		ParseQuery: diffSorted.parseQuery,
 	},
 	{
 		Name: "zintercard", Syntax: "numkeys key [key ...] [LIMIT limit]", Arity: -3, Flags: ReadOnly | MovableKeys, Group: "sorted-set", Since: "7.0.0",
-		Differs:    oneByOne,
+		Differs:    NotAtomicAcrossTags,
 		ParseQuery: interCount.parseQuery,
 	},
 }

@@ -43,7 +43,7 @@ var stringCommands = []Command{
 	},
 	{
 		Name: "mget", Syntax: "key [key ...]", Arity: -2, Flags: ReadOnly | Fast, Keys: allKeys, Group: "string", Since: "1.0.0",
-		Differs:  oneByOne,
+		Differs:  NotAtomicAcrossTags,
 		ParseKey: always(getOrNull), merge: mergeArray,
 	},
 	{

@@ -125,8 +125,8 @@ func (g Grant) String() string {
 // escape leaves alone the separator that most keys have.
 func escape(prefix string) string { return strings.ReplaceAll(url.PathEscape(prefix), "%2F", "/") }
 
-// parseGrant reads what String writes.
-func parseGrant(s string) (g Grant, err error) {
+// ParseGrant parses the output of [Grant.String].
+func ParseGrant(s string) (g Grant, err error) {
 	words := strings.Split(s, " ")
 	if words[0] == "login" {
 		g.Login, words = true, words[1:]

@@ -105,7 +105,7 @@ func parseToken(text string) (t Token, b []byte, err error) {
 	if ends := binary.BigEndian.Uint32(b[4:]); ends != 0 {
 		t.Ends = time.Unix(int64(ends), 0)
 	}
-	if t.Grant, err = parseGrant(string(b[tokenHead : len(b)-macSize])); err != nil {
+	if t.Grant, err = ParseGrant(string(b[tokenHead : len(b)-macSize])); err != nil {
 		return Token{}, nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return t, b, nil

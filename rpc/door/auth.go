@@ -39,6 +39,15 @@ func (k *Keys) Visitor(c net.Conn) *Visitor {
 	return v
 }
 
+// VisitorWith returns a Visitor that has no connection, for commands that run on behalf of another server's client. It
+// has the given permissions, or all permissions if rights is nil. It cannot log in or out.
+func VisitorWith(rights *Rights) *Visitor {
+	if rights == nil {
+		return new(Visitor)
+	}
+	return &Visitor{guard: new(access.Guard), visit: &access.Visit{Token: access.Token{Grant: *rights}}}
+}
+
 // Asked reports whether the ring requires clients to log in.
 func (v *Visitor) Asked() bool { return v.guard != nil }
 

@@ -27,7 +27,7 @@ type LocalRunner func(ctx context.Context, t node.Tag, programs [][]byte) (node.
 // returns [ErrBusy].
 //
 // others lists the keys besides op.Key that the program is known to use. Concurrent programs on the same keys share one
-// commit, so all callers must pass equivalent runners. The runner must free the pages and blocks of replaced values.
+// commit, so all callers must pass equivalent runners. CompareAndSet frees the pages and blocks of replaced values.
 func (k *Keys) CompareAndSet(ctx context.Context, op node.Op, others [][]byte, run LocalRunner) (node.Result, error) {
 	if err := k.allow(ctx, &op); err != nil {
 		return node.Result{}, err
@@ -210,13 +210,19 @@ func (t *casTag) commit(batch *node.Batch) (r node.Result, err error) {
 	for i := range batch.Writes {
 		writes[t.index[string(batch.Writes[i].Key)]] = &batch.Writes[i]
 	}
-	switch parts := guardAll(t.names, t.old, writes); {
+	parts := guardAll(t.names, t.old, writes)
+	switch {
 	case len(parts) > 1:
 		r, err = t.keys.doTxn(t.ctx, parts)
 	case len(parts) == 1 && !parts[0].Reads():
 		r, err = t.keys.doConditional(t.ctx, parts[0], t.old[0].Found)
 	case len(parts) == 1:
 		r = t.old[0]
+	}
+	for i := range parts {
+		if err == nil && frees(&t.old[i], &parts[i]) {
+			t.keys.Free(t.names[i], t.old[i].Value)
+		}
 	}
 	if batch.Done != nil {
 		// The batch deletes its pages after a failure. That gets its own time, because the deadline may be the cause.

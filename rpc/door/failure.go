@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -56,6 +57,7 @@ var failures = []struct {
 	{access.ErrDenied, Denied},
 	{access.ErrLogin, Denied},
 	{ErrTooMuch, TooMuch},
+	{program.ErrReplyTooLarge, TooMuch},
 	{collection.ErrTooMuch, TooMuch},
 	{quota.ErrTooLarge, TooMuch},
 	{quota.ErrExhausted, TooMuch},

@@ -1,30 +1,37 @@
 package resp
 
 import (
-	"cmp"
+	"bytes"
 	"context"
-	"sync/atomic"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/rpc/door"
 )
+
+// A blocking command waits on the server that has received it, and only its attempts run at the key's owner. A command
+// that waited at the owner could take an element for a client that has left, and would have to survive failovers.
 
 // blockedCommand is a blocking command in progress.
 type blockedCommand struct {
 	*redis.Blocking
+	client context.Context // ends when the client disconnects or the server stops
+	args   [][]byte
+	prefix string
+	resp3  bool
 	began  time.Time
 	busy   time.Duration // spent on attempts, as opposed to waiting
-	failed door.Failure
 }
 
 // wait schedules a blocking command. It runs after the replies to earlier commands have been sent.
 func (s *session) wait(cmd *command, args [][]byte) {
-	b, err := cmd.ParseBlocking(copied(args[cmd.Keys.First:]))
+	args = copied(args)
+	b, err := cmd.ParseBlocking(args[cmd.Keys.First:])
 	if err == nil {
-		for _, key := range b.Keys {
-			err = cmp.Or(err, s.checkKey(key))
-		}
+		err = s.checkBlocking(b)
 	}
 	if err != nil {
 		s.pipeline.addError(err)
@@ -34,132 +41,179 @@ func (s *session) wait(cmd *command, args [][]byte) {
 		s.pipeline.add(s, cmd, args)
 		return
 	}
-	c := &blockedCommand{Blocking: b, began: time.Now()}
+	c := &blockedCommand{Blocking: b, args: args, prefix: s.prefix(), resp3: s.RESP3, began: time.Now()}
 	s.waits = func(ctx context.Context) []byte {
-		s.await(s.visitor.Context(ctx), c)
+		c.client = ctx
+		reply, err := s.await(c)
+		switch {
+		case errors.Is(err, context.Canceled) && ctx.Err() != nil:
+			err = nil
+		case err != nil:
+			s.Fail(failureOf(err))
+		case len(reply) > 0:
+			s.Append(reply)
+		default:
+			s.NullArray()
+		}
 		s.door.stats.commands.Add(1)
-		cmd.count(c.busy, c.failed, s.Out)
+		cmd.count(c.busy, door.FailureOf(err), s.Out)
 		s.suppress(0)
-		reply := s.Out
+		reply = s.Out
 		s.Reply = s.newReply()
 		return reply
 	}
 }
 
-// await tries each key in order. If all are empty, the client joins their wait queues and tries again whenever it is
-// woken. await writes no reply if the client disconnects or the server stops.
-func (s *session) await(ctx context.Context, c *blockedCommand) {
+// checkBlocking checks the keys of a blocking command. It also checks the client's permissions, because the attempts of
+// several clients share a program.
+func (s *session) checkBlocking(b *redis.Blocking) error {
+	keys := b.Keys
+	if b.Move != nil {
+		keys = append(slices.Clip(keys), b.Destination)
+	}
+	for _, key := range keys {
+		if err := s.checkKey(key); err != nil {
+			return err
+		}
+		if rights := s.visitor.Rights(); rights != nil {
+			if err := rights.AllowWrite(append([]byte(s.prefix()), key...)); err != nil {
+				return failureOf(err)
+			}
+		}
+	}
+	return nil
+}
+
+// await tries each key in order. If all are empty, the client joins their wait queues. await returns an empty reply if
+// the timeout expires, and context.Canceled if the client disconnects or the server stops.
+func (s *session) await(c *blockedCommand) ([]byte, error) {
 	queues, names := &s.door.waitQueues, make([]string, len(c.Keys))
 	for i, key := range c.Keys {
-		names[i] = s.prefix() + string(key)
-		take := c.takes(key)
-		if !c.NoWait && queues.busy(names[i], c.Form) { // earlier clients go first, so only check the type
-			take = c.Check
+		names[i] = c.prefix + string(key)
+		step := c.step(program.Attempt, key, queues.server)
+		if busy, rightType := queues.busy(names[i], c.Form); busy && !c.NoWait { // earlier clients go first
+			if rightType {
+				continue
+			}
+			step.Kind, step.Ticket = program.Check, nil
 		}
-		if s.tryKey(ctx, c, names[i], take) {
-			return
+		replies, err := s.attempt(names[i], []*blockedCommand{c}, []program.Step{step})
+		if err != nil {
+			return nil, err
+		} else if len(replies[0]) > 0 {
+			return replies[0], nil
 		}
 	}
 	if c.NoWait {
-		s.NullArray()
-		return
+		return nil, nil
 	}
 	var late <-chan time.Time
 	if c.Timeout > 0 {
 		late = time.After(c.Timeout - time.Since(c.began))
 	}
-	w, err := queues.join(names, c.Form)
+	w := queues.join(c, names)
 	defer queues.leave(w)
-	for err == nil {
+	for {
+		r, finished := queues.next(w)
+		if finished {
+			return w.reply, w.err
+		}
+		if r != nil {
+			s.lead(r)
+		}
 		s.releaseMemory()
 		select {
-		case <-ctx.Done():
-			return
+		case <-c.client.Done():
+			queues.withdraw(w, context.Canceled)
 		case <-late:
-			s.NullArray()
-			return
+			queues.withdraw(w, nil)
 		case <-w.wake:
 		}
-		var ready []int
-		ready, err = queues.turn(w)
-		for _, i := range ready {
-			if s.tryKey(ctx, c, names[i], c.takes(c.Keys[i])) {
-				return
-			}
+	}
+}
+
+// step returns the step that tries one key for the command.
+func (c *blockedCommand) step(kind program.Kind, key []byte, server uint64) program.Step {
+	step := program.Step{Kind: kind, RESP3: c.resp3, Prefix: c.prefix, Keys: [][]byte{key}, Args: c.args}
+	if !c.NoWait {
+		step.Ticket = ticket{server: server, waited: time.Since(c.began), timeout: c.Timeout}.encode()
+	}
+	return step
+}
+
+// errRoundPanicked is the outcome of a round whose leader has panicked.
+var errRoundPanicked error = redis.ErrUnknown
+
+// lead makes the attempts of a round, in one program.
+func (s *session) lead(r *round) {
+	queues, kind := &s.door.waitQueues, program.Attempt
+	if r.announces {
+		kind = program.Check
+	}
+	var replies [][]byte
+	err := errRoundPanicked
+	defer func() { queues.finish(r, replies, err) }()
+	if r.announces && !s.door.atOwner() {
+		err = nil
+		return
+	}
+	commands, steps := make([]*blockedCommand, len(r.waiters)), make([]program.Step, len(r.waiters))
+	for i, w := range r.waiters {
+		commands[i], steps[i] = w.command, w.command.step(kind, []byte(r.queue.key[len(w.command.prefix):]), queues.server)
+	}
+	replies, err = s.attempt(r.queue.key, commands, steps)
+}
+
+const (
+	// popTimeout is how long a blocking pop waits for the outcome of an attempt. It is much longer than the timeout of
+	// other commands, because the client is prepared to wait and giving up could lose the element.
+	popTimeout = 30 * time.Second
+	// announceTimeout limits an announcement, which is only a hint to the owner.
+	announceTimeout = 100 * time.Millisecond
+)
+
+// attempt runs one step for each command on a key, and returns their replies. It fails with context.Canceled, and has
+// no effect, if one of the clients disconnects before the program can start.
+//
+// A popped element is neither lost nor delivered twice. If the owner dies before it responds, the program is retried
+// with the same request ID until the next owner returns its reply. Neither the client's timeout nor a shutdown
+// interrupts that. As in Redis, an element is lost only if this server or the connection fails while the pop or its
+// reply is in flight.
+//
+// The client gets UNKNOWN in two cases: no owner responds within popTimeout, or no replica remembers whether the
+// program was applied.
+func (s *session) attempt(key string, commands []*blockedCommand, steps []program.Step) ([][]byte, error) {
+	connected := func() bool {
+		return !slices.ContainsFunc(commands, func(c *blockedCommand) bool { return c.client.Err() != nil })
+	}
+	if !connected() {
+		return nil, context.Canceled
+	}
+	g := &group{keys: [][]byte{[]byte(key)}, program: program.Program{Steps: steps}, mayWrite: steps[0].Kind == program.Attempt}
+	for _, c := range commands {
+		if c.Move != nil && g.mayWrite {
+			g.keys = append(g.keys, append([]byte(c.prefix), c.Destination...))
 		}
 	}
-	s.Fail(failureOf(err))
-}
-
-// takes returns the change for one key, or nil if the command moves an element to another key.
-func (c *blockedCommand) takes(key []byte) redis.Change {
-	if c.Move != nil {
-		return nil
+	began, timeout := time.Now(), popTimeout
+	if !g.mayWrite && steps[0].Ticket != nil {
+		timeout = announceTimeout
 	}
-	return c.Take(key)
-}
-
-// popTimeout is how long a blocking pop waits for the outcome of its write. It is much longer than the timeout of other
-// commands, because the client is prepared to wait and giving up could lose the element.
-const popTimeout = 30 * time.Second
-
-// tryKey makes one attempt on one key. It reports whether the command is finished, because there is a reply or the
-// client has disconnected.
-//
-// A popped element is neither lost nor delivered twice. The pop is one write that is conditional on the version that
-// was read, so only one of the clients that saw the element gets it, on whichever server. If the owner dies before it
-// responds, the write is retried with the same request ID until the next owner reports its outcome. Neither the
-// client's timeout nor a shutdown interrupts that. As in Redis, an element is lost only if this server or the
-// connection fails while the reply is in flight.
-//
-// The client gets UNKNOWN in two cases: no owner responds within popTimeout, or no replica remembers whether the write
-// was applied.
-func (s *session) tryKey(ctx context.Context, c *blockedCommand, key string, take redis.Change) bool {
-	if ctx.Err() != nil {
-		return true
-	}
-	began, client := time.Now(), ctx
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), popTimeout)
+	ctx, cancel := context.WithTimeout(door.Own(context.WithoutCancel(commands[0].client)), timeout)
 	defer cancel()
-	if take == nil {
-		return s.tryMove(ctx, client, c, key)
+	x := s.newDispatch(door.WhileWanted(ctx, connected), s.door.atOwner())
+	x.rights = nil // see checkBlocking
+	x.run(g)
+	for _, c := range commands {
+		c.busy += time.Since(began)
 	}
-	still := func(v *redis.Value, w *redis.Reply) {
-		if client.Err() == nil { // do not pop for a client that has disconnected
-			take(v, w)
-		}
-	}
-	g := keySteps{key: []byte(key), steps: []*step{{do: still}}, reply: s.newReply(), blocking: true}
-	g.run(ctx, s.door, new(atomic.Int64))
-	c.busy += time.Since(began)
-	if g.err != nil {
-		c.failed = door.FailureOf(g.err)
-		s.Fail(failureOf(g.err))
-		return true
-	}
-	s.Append(g.reply.Out)
-	return len(g.reply.Out) > 0
+	return g.result.Replies, g.err
 }
 
-// tryMove is tryKey for a command that moves an element to another key.
-func (s *session) tryMove(ctx, client context.Context, c *blockedCommand, from string) bool {
-	began, w := time.Now(), redis.Reply{RESP3: s.RESP3}
-	keys := [][]byte{[]byte(from)}
-	if to := append([]byte(s.prefix()), c.Destination...); string(to) != from {
-		keys = append(keys, to)
+func copied(args [][]byte) [][]byte {
+	own := make([][]byte, len(args))
+	for i, a := range args {
+		own[i] = bytes.Clone(a)
 	}
-	_, err := s.door.transact(ctx, keys, func(values []*redis.Value) error {
-		if w.Out = w.Out[:0]; client.Err() == nil {
-			c.Move([]*redis.Value{values[0], values[len(values)-1]}, &w)
-		}
-		return nil
-	})
-	c.busy += time.Since(began)
-	if err != nil {
-		c.failed = door.FailureOf(err)
-		s.Fail(failureOf(err))
-		return true
-	}
-	s.Append(w.Out)
-	return len(w.Out) > 0
+	return own
 }

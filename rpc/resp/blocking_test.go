@@ -48,6 +48,7 @@ func TestWaitingAtOnce(t *testing.T) {
 			{"brpoplpush b b 0", "+QUEUED"},
 			{"exec", "*4 *2 $1 b $1 3 *-1 -" + string(redis.ErrCrossSlot) + " $-1"},
 			{`eval "return redis.call('blpop', KEYS[1], 0)" 1 b`, "$-1"},
+			{"rpush {t}b x\r\nmulti\r\nblpop {t}a {t}b 0\r\nexec", ":1 +OK +QUEUED *1 *2 $4 {t}b $1 x"},
 			{"command getkeys blpop a b 0", "*2 $1 a $1 b"},
 		}...)
 	})
@@ -127,9 +128,9 @@ func TestWaitingIsBounded(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		d := start(t)
 		keys := slices.Repeat([]string{"k"}, 3)
-		w, err := d.waitQueues.join(keys, node.List)
-		if err != nil || len(d.waitQueues.byKey["k"].clients) != 1 {
-			t.Errorf("%v, %d clients", err, len(d.waitQueues.byKey["k"].clients))
+		w := d.waitQueues.join(&blockedCommand{Blocking: &redis.Blocking{Form: node.List}}, keys)
+		if w.err != nil || len(d.waitQueues.byKey["k"].clients) != 1 {
+			t.Errorf("%v, %d clients", w.err, len(d.waitQueues.byKey["k"].clients))
 		}
 		for i := range maxWaitQueues - 1 {
 			d.waitQueues.byKey[fmt.Sprint(i)] = &waitQueue{end: func() {}}
@@ -142,7 +143,7 @@ func TestWaitingIsBounded(t *testing.T) {
 }
 
 // A client that goes while its pop waits for the key's turn takes nothing with it.
-func TestGoneBeforeItsTurn(t *testing.T) {
+func TestCompareAndSetForClientThatLeft(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		d := start(t)
 		c := d.talk(t)

@@ -20,9 +20,8 @@ type listener struct {
 }
 
 // open has clients of Redis come in, and returns what lets one in.
-func open(t *testing.T, cfg Config) func() listener {
-	cfg.MaxValue = 1 << 20
-	return openPort(t, New(cfg).Session)
+func open(t *testing.T, p *doortest.Process, cfg Config) func() listener {
+	return openPort(t, newDoor(t, p, cfg).Session)
 }
 
 func openPort(t *testing.T, session func(net.Conn) door.Session) func() listener {
@@ -72,7 +71,7 @@ func TestChannels(t *testing.T) {
 		ring := startRing(t, 3)
 		var enter []func() listener
 		for _, p := range ring {
-			enter = append(enter, open(t, Config{Keys: door.NewKeys(p), Channels: p.Channels}))
+			enter = append(enter, open(t, p, Config{Channels: p.Channels}))
 		}
 		a, b, c := enter[0](), enter[1](), enter[2]()
 		a.say("unsubscribe", "*3 $11 unsubscribe $-1 :0")
@@ -116,7 +115,7 @@ func TestChannels(t *testing.T) {
 		d.say("multi", "+OK")
 		d.say("subscribe c", "-ERR Command not allowed inside a transaction")
 		d.say("exec", "-EXECABORT Transaction discarded because of previous errors.")
-		d.say(`eval "redis.call('set', KEYS[1], 'w'); return redis.call('publish', 'c1', 'l')" 1 k`, ":1") // of the three
+		d.say(`eval "redis.call('set', KEYS[1], 'w'); redis.call('publish', 'c1', 'l') return 1" 1 k`, ":1")
 		a.hears("eval", "*3 $7 message $2 c1 $1 l *4 $8 pmessage $2 c* $2 c1 $1 l")
 		c.hears("eval", ">3 $7 message $2 c1 $1 l")
 		d.say("watch k\r\nset k x\r\nmulti\r\nset k y\r\npublish c2 never\r\nexec", "+OK +OK +OK +QUEUED +QUEUED *-1")
@@ -135,7 +134,7 @@ func TestChannels(t *testing.T) {
 // No way to publish takes what the processes could not tell each other.
 func TestLargeMessages(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := open(t, Config{Keys: door.NewKeys(doortest.New(t))})()
+		c := open(t, doortest.New(t), Config{})()
 		const large = "-ERR string exceeds maximum allowed size (proto-max-bulk-len)"
 		name := strings.Repeat("c", maxChannel+1)
 		c.say("publish "+name+" x", "-"+string(errChannel))
@@ -154,9 +153,10 @@ func TestLargeMessages(t *testing.T) {
 func TestChannelRights(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		keys := access.NewKeys([]access.Secret{{1}})
-		k := door.NewKeys(doortest.New(t))
+		p := doortest.New(t)
+		k := door.NewKeys(p)
 		k.Guard = access.NewGuard(access.NewCertificates(keys, access.CertificateOptions{Now: time.Now}))
-		enter := open(t, Config{Keys: k})
+		enter := open(t, p, Config{Keys: k})
 		login := func(g access.Grant) listener {
 			g.Role, g.Name = access.Client, "web"
 			token, err := keys.NewToken(g, time.Now(), time.Hour)

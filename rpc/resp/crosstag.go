@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync/atomic"
+	"time"
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
@@ -114,13 +114,30 @@ func storeAcrossTags(ctx context.Context, s *session, args [][]byte) {
 			}
 			do(values, w)
 		}
-		g := keySteps{key: append([]byte(s.prefix()), keys[0]...), steps: []*step{{do: store}}, reply: s.newReply()}
-		if g.run(ctx, s.door, new(atomic.Int64)); g.err == nil { // the reply is computed before the write can fail
-			s.Append(g.reply.Out)
-		}
-		return g.err
+		return s.updateHere(ctx, append([]byte(s.prefix()), keys[0]...), store)
 	})
 	if err != nil {
 		s.Fail(failureOf(err))
 	}
+}
+
+// updateHere applies a change to a key by compare-and-set, and writes its reply unless it returns an error. The change
+// cannot travel to the key's owner, because it refers to values that this server has read.
+func (s *session) updateHere(ctx context.Context, key []byte, change redis.Change) error {
+	d, v, w := s.door, new(redis.Value), redis.Reply{RESP3: s.RESP3}
+	r, err := d.keys.Update(ctx, key, func(old *node.Result) (*node.Op, error) {
+		d.discard(ctx, v) // in case an earlier attempt wrote pages
+		v.Load(d.backing(ctx, key), old, time.Now().UnixMilli())
+		w.Truncate(0)
+		change(v, &w)
+		return v.Write()
+	})
+	if err == nil {
+		d.commit(ctx, v)
+		s.replicas = int16(r.Acks - 1)
+		s.Append(w.Out)
+	} else if !errors.Is(err, node.ErrUnknown) {
+		d.discard(ctx, v)
+	}
+	return err
 }

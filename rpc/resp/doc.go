@@ -5,12 +5,14 @@
 // Package internal/redis implements the effect of each command on a value. This package turns commands into operations
 // on the ring:
 //
-//   - A read is sent as a single operation. A write that needs no prior read, such as SET or INCR, is also a single
-//     operation (pipeline.go).
-//   - Other commands read the key, compute its new value, and write it if the key has not changed meanwhile.
-//     Concurrent commands on one key are combined into a single write (keysteps.go, batch.go).
-//   - MULTI, scripts and commands such as LMOVE change several keys atomically if the keys share a hash tag
-//     (txn.go, multi.go).
+//   - A read of a string is sent as a single operation. A write that needs no prior read, such as SET or INCR, is also
+//     a single operation (pipeline.go, flush.go).
+//   - Commands on collections, transactions and scripts are grouped into programs, by key or by hash tag (plan.go,
+//     atomic.go, multi.go). A program is sent to the owner of its keys (dispatch.go), which executes it with the
+//     runner of its own Door (runner.go).
+//   - While some server cannot run programs, the receiving server runs them with [door.Keys.CompareAndSet].
+//   - Blocking commands wait on the receiving server, and only their attempts are programs (blocking.go,
+//     waitqueues.go, turns.go).
 //
 // The supported commands are listed at https://github.com/chordkv/chord/blob/main/docs/redis.md#commands. That list is
 // generated from the table in command.go.

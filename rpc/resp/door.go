@@ -1,13 +1,17 @@
 package resp
 
 import (
+	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
+	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
@@ -35,6 +39,8 @@ type Config struct {
 	// must not block. If Programs is nil or reports false, this server runs commands itself and commits them by
 	// compare-and-set, which is slow when several servers change the same key.
 	Programs func() bool
+
+	Log zerolog.Logger // receives panics in programs
 }
 
 // Door is the Redis frontend of one server. It holds the state that connections share, and is safe for concurrent use.
@@ -50,7 +56,8 @@ type Door struct {
 	cleanups    chan struct{} // semaphore for the deletion of obsolete pages
 
 	waitQueues waitQueues
-	batches    batchQueues
+	turns      turns
+	local      *program.Runner // for scripts without keys, and for compare-and-set
 	scripts    *lua.Scripts
 	queued     atomic.Int64 // bytes of commands queued by MULTI, across all connections
 	table      atomic.Pointer[slots]
@@ -69,10 +76,13 @@ func New(cfg Config) *Door {
 	}
 	limits := collection.SizesFor(cfg.MaxValue)
 	limits.Upgrade = cfg.Upgrade
-	return &Door{
-		cfg: cfg, keys: cfg.Keys, collections: limits, commands: newCommands(tables, cfg.Metrics), waitQueues: waitQueues{keys: cfg.Keys}, batches: batchQueues{queues: make(map[queueKey][]*keySteps)}, scripts: lua.New(), started: time.Now(),
+	d := &Door{
+		cfg: cfg, keys: cfg.Keys, collections: limits, commands: newCommands(tables, cfg.Metrics),
+		waitQueues: waitQueues{keys: cfg.Keys, server: rand.Uint64()}, scripts: lua.New(), started: time.Now(),
 		cleanups: make(chan struct{}, maxCleanups),
 	}
+	d.local = program.NewRunner(d.runnerConfig())
+	return d
 }
 
 // ClusterSession is like [Door.Session], but for a connection to the Redis Cluster port. If a command's slot belongs to

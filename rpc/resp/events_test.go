@@ -18,7 +18,7 @@ func TestEvents(t *testing.T) {
 		ring := startRing(t, 3)
 		var enter []func() listener
 		for _, p := range ring {
-			enter = append(enter, open(t, Config{Keys: door.NewKeys(p), Channels: p.Channels}))
+			enter = append(enter, open(t, p, Config{Channels: p.Channels}))
 		}
 		// elsewhere returns the name of a new key that the process with the listener does not own.
 		elsewhere := func(what string) string {
@@ -84,7 +84,7 @@ func TestEventRights(t *testing.T) {
 		p := doortest.New(t)
 		k := door.NewKeys(p)
 		k.Guard = access.NewGuard(access.NewCertificates(keys, access.CertificateOptions{Now: time.Now}))
-		enter := open(t, Config{Keys: k, Channels: p.Channels})
+		enter := open(t, p, Config{Keys: k, Channels: p.Channels})
 		login := func(g access.Grant) listener {
 			g.Role, g.Name = access.Client, "web"
 			token, err := keys.NewToken(g, time.Now(), time.Hour)
@@ -113,7 +113,7 @@ func TestPubSubOnClusterPort(t *testing.T) {
 		servers := startRing(t, 2)
 		d := New(Config{Keys: door.NewKeys(servers[0]), Channels: servers[0].Channels, MaxValue: 1 << 20, Ring: thirds()})
 		cluster, plain := openPort(t, d.ClusterSession), openPort(t, d.Session)()
-		remote := open(t, Config{Keys: door.NewKeys(servers[1]), Channels: servers[1].Channels})()
+		remote := open(t, servers[1], Config{Channels: servers[1].Channels})()
 		remote.say("subscribe c r", "*3 $9 subscribe $1 c :1 *3 $9 subscribe $1 r :2")
 		cluster().say("subscribe c", "*3 $9 subscribe $1 c :1")
 		cluster().say("pubsub numsub c\r\npubsub channels", "*2 $1 c :1 *1 $1 c")

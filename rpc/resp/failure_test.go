@@ -12,6 +12,7 @@ import (
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -32,7 +33,7 @@ func (r faulty) Do(ctx context.Context, op node.Op) (node.Result, error) {
 func withFaults(t *testing.T, hook func(op *node.Op) error) (c, healthy talk) {
 	p := doortest.New(t)
 	connect := func(r door.Ring) talk {
-		return New(Config{Keys: door.NewKeys(r), MaxValue: 1 << 20, AllowFlush: true}).talk(t)
+		return newDoor(t, p, Config{Keys: door.NewKeys(r), AllowFlush: true}).talk(t)
 	}
 	return connect(faulty{p, hook}), connect(p)
 }
@@ -88,7 +89,8 @@ func TestExecThatAppliesNothingIsOneError(t *testing.T) {
 
 func TestAbortedExecPublishesNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		enter := open(t, Config{Keys: door.NewKeys(faulty{doortest.New(t), failWrites(node.ErrStoreFull)})})
+		p := doortest.New(t)
+		enter := open(t, p, Config{Keys: door.NewKeys(faulty{p, failWrites(node.ErrStoreFull)})})
 		subscriber, c := enter(), enter()
 		subscriber.say("subscribe c", "*3 $9 subscribe $1 c :1")
 		request, queued := transactionOf("publish c lost; set bad 1")
@@ -100,7 +102,7 @@ func TestAbortedExecPublishesNothing(t *testing.T) {
 }
 
 // In a ring without transactions, an EXEC with watched keys is not split into separate writes.
-func TestWatchWithoutTransactions(t *testing.T) {
+func TestCompareAndSetWatchWithoutTransactions(t *testing.T) {
 	for _, commands := range []string{"decrby {t}a 100; incrby {t}b 100", "incr {t}b", "rename {t}b {t}c", "sunionstore {t}b {t}c"} {
 		inBubble(t, func(t *testing.T) {
 			c, other := withFaults(t, func(op *node.Op) error {
@@ -119,6 +121,23 @@ func TestWatchWithoutTransactions(t *testing.T) {
 			c.exec("incr {t}a; incr {t}b", "*2 :6 :1")
 		})
 	}
+}
+
+// With SHA-256 placement, keys of one tag have different owners. Only what needs them together fails.
+func TestTagsWithoutCommonOwner(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := doortest.New(t)
+		p.Core.SetPlacement(ring.BySHA256)
+		c, apart := newDoor(t, p, Config{}).talk(t), "-"+string(errNoTxn)
+		c.exec("incr {t}a; incr {t}b; rpush {t}l x; lmove {t}l {t}m left left", "*4 :1 :1 :1 "+apart)
+		c.steps([][2]string{
+			{"mget {t}a {t}b\r\nrename {t}l {t}m\r\nzunion 2 {t}y {t}z", "*2 $1 1 $1 1 +OK *0"},
+			{"blmove {t}m {t}l left left 1", apart},
+			{"watch {t}a", "+OK"},
+		}...)
+		c.exec("incr {t}a; incr {t}b", "-EXECABORT Transaction discarded because of: "+apart[1:])
+		c.want("*2 $1 1 $1 1", "mget", "{t}a", "{t}b")
+	})
 }
 
 // A multi-key command within one tag works even if the transaction also has keys with other tags.

@@ -2,10 +2,14 @@ package resp
 
 import (
 	"context"
-	"sync/atomic"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 // List commands on two keys, in MULTI and in scripts.
@@ -43,16 +47,30 @@ func TestLists(t *testing.T) {
 // Changes that have used up their time are not made, and are not said to be the ring's fault.
 func TestSlowChanges(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		d := start(t)
-		ctx, cancel := context.WithCancel(t.Context())
-		write, _ := d.commands["set"].ParseKey([][]byte{[]byte("l"), []byte("x")})
-		j := keySteps{key: []byte("l"), steps: []*step{{do: write}, {do: func(*redis.Value, *redis.Reply) { cancel() }}, {do: write}}}
-		j.run(ctx, d, new(atomic.Int64))
-		if j.err != errSlow {
-			t.Errorf("got %v, want %v", j.err, errSlow)
+		p := doortest.New(t)
+		d := newDoor(t, p, Config{})
+		run := d.Runner(nil)
+		p.Core.SetRunner(func(tag node.Tag, programs [][]byte) (node.Batch, error) {
+			return run(&hasty{Tag: tag}, programs)
+		}, nil)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		var r door.Run
+		d.talk(t).s.Serve(ctx, []byte(strings.Repeat("rpush l x\r\n", 10)), &r)
+		if want := strings.Repeat("-"+string(errSlow)+"\r\n", 10); string(r.Out) != want {
+			t.Errorf("got %q, want %q", r.Out, want)
 		}
-		if got := d.talk(t).say("exists l\r\n"); got != ":0" {
-			t.Errorf("exists: %s", got)
-		}
+		d.talk(t).want(":0", "exists", "l")
 	})
+}
+
+// hasty is a tag whose clock advances by a second whenever it is read.
+type hasty struct {
+	node.Tag
+	ahead time.Duration
+}
+
+func (h *hasty) Now() time.Time {
+	h.ahead += time.Second
+	return h.Tag.Now().Add(h.ahead)
 }

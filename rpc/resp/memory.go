@@ -36,14 +36,11 @@ func (s *session) tryReserve(ctx context.Context, n int) {
 	}
 }
 
-// stringBytes returns the size of the replies of GET and MGET, given the answers to the steps that are in no group.
+// stringBytes returns the size of the replies of the GET and MGET steps that are in no group.
 func (p *pipeline) stringBytes(answers []node.Answer) (size int) {
 	for i := range p.steps {
-		if st := &p.steps[i]; st.group == nil {
-			if st.cmd.Name == "get" || st.cmd.Name == "mget" {
-				size += len(answers[0].Result.Value) + len("$9999999\r\n\r\n")
-			}
-			answers = answers[1:]
+		if st := &p.steps[i]; st.group == nil && (st.cmd.Name == "get" || st.cmd.Name == "mget") {
+			size += len(answers[i].Result.Value) + len("$9999999\r\n\r\n")
 		}
 	}
 	return size

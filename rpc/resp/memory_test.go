@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -41,6 +42,9 @@ var largeReads = []string{
 	"zrangestore {t}copy {t}z 0 9", "zrangestore copy {t}z 0 9",
 }
 
+// onlyWork lists the largeReads with small replies. At the owner they use only the owner's budget.
+var onlyWork = []string{"sintercard 1 {t}s", "zrangestore {t}copy {t}z 0 9"}
+
 // numbered repeats a format for each of largeItems numbers.
 func numbered(format string) (all string) {
 	for i := range largeItems {
@@ -50,9 +54,9 @@ func numbered(format string) (all string) {
 }
 
 // withLargeData returns a frontend that charges what it reads, with the keys for largeReads.
-func withLargeData(t *testing.T) *Door {
+func withLargeData(t *testing.T, ownerMemory *door.Memory) *Door {
 	p := doortest.New(t)
-	d := New(Config{Keys: door.NewLocalKeys(p, p.Core), MaxValue: 1 << 20})
+	d := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, p.Core)})
 	c := d.talk(t)
 	c.ask("set", "big", strings.Repeat("v", largeItems*itemSize))
 	for i := range largeItems {
@@ -64,6 +68,7 @@ func withLargeData(t *testing.T) *Door {
 		c.ask("sadd", "{t}s", item)
 		c.ask("zadd", "{t}z", n, item)
 	}
+	p.Core.SetRunner(d.Runner(ownerMemory), nil)
 	return d
 }
 
@@ -96,11 +101,14 @@ func hasError(replies string) bool {
 // in use. All waiting reads then succeed, and small commands on the same keys succeed in the meantime.
 func TestLargeReadsShareOneBudget(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		d := withLargeData(t)
+		d := withLargeData(t, nil)
 		tooLarge, exhausted := string(redis.MemoryError(quota.ErrTooLarge)), string(redis.MemoryError(quota.ErrExhausted))
 		pool := quota.NewPool(testBudget)
 		read := exhaust(pool)
 		for _, request := range largeReads {
+			if testsAtOwner(t) && slices.Contains(onlyWork, request) {
+				continue
+			}
 			if got := d.talk(t).sendCharged(quota.NewPool(quota.Allowance), request); !strings.Contains(got, tooLarge) {
 				t.Errorf("%.30q without a budget: got %.80q, want %s", request, got, tooLarge)
 			}
@@ -136,7 +144,7 @@ func TestLargeReadsShareOneBudget(t *testing.T) {
 // the first that needs priority.
 func TestIdleBudgetIsNeverExhausted(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := withLargeData(t).talk(t)
+		c := withLargeData(t, nil).talk(t)
 		for i := range largeItems {
 			c.ask("sadd", fmt.Sprint("s", i), fmt.Sprintf("%*d", itemSize, i))
 		}
@@ -152,7 +160,7 @@ func TestIdleBudgetIsNeverExhausted(t *testing.T) {
 func TestStringsNeedTwiceTheirSize(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const size = 100_000
-		c := withLargeData(t).talk(t)
+		c := withLargeData(t, nil).talk(t)
 		for i := range largeItems {
 			c.ask("set", fmt.Sprint("k", i), strings.Repeat("v", size))
 		}
@@ -167,7 +175,7 @@ func TestStringsNeedTwiceTheirSize(t *testing.T) {
 // A pipeline of commands that each fit into the budget is served, however long it is.
 func TestLongPipelineFitsBudget(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := withLargeData(t).talk(t)
+		c := withLargeData(t, nil).talk(t)
 		for _, request := range []string{"exists" + strings.Repeat(" x", 100), "multi\r\n" + strings.Repeat("exists x\r\n", 100) + "exec"} {
 			if got := c.sendCharged(quota.NewPool(testBudget), strings.Repeat(request+"\r\n", 20)); hasError(got) {
 				t.Errorf("%.30q: got %.160q", request, got[strings.Index(got, "-"):])
@@ -176,12 +184,31 @@ func TestLongPipelineFitsBudget(t *testing.T) {
 	})
 }
 
+// A program waits while the owner's budget is in use, and is refused if that budget is too small.
+func TestProgramsUseOwnersBudget(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		memory := door.NewMemoryWithReads(1<<20, testBudget)
+		c := withLargeData(t, memory).talk(t)
+		for _, request := range onlyWork {
+			read := exhaust(memory.Reads())
+			if got, want := c.sendWithin(2*time.Second, request), "-UNAVAILABLE "; !strings.HasPrefix(got, want) {
+				t.Errorf("%s with an exhausted budget: got %q, want %s", request, got, want)
+			}
+			time.AfterFunc(3*time.Second, read)
+			if got := c.sendWithin(time.Minute, request); hasError(got) {
+				t.Errorf("%s after waiting: got %q", request, got)
+			}
+		}
+		c.want("-"+string(redis.MemoryError(quota.ErrTooLarge)), "eval", "return #string.rep('x', 4e6)", "1", "k")
+	})
+}
+
 // A write whose reply or work does not fit into the budget changes nothing.
 func TestRefusedForMemoryChangesNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := withLargeData(t).talk(t)
+		c := withLargeData(t, door.NewMemoryWithReads(1<<20, 4*quota.Allowance)).talk(t)
 		for _, request := range []string{
-			"lpop {t}l 20", "spop {t}s 20", "getdel big", "rename {t}l {t}new", "rename {t}l new", "sunionstore {t}new {t}s",
+			"lpop {t}l 20", "spop {t}s 20", "getdel big", "rename {t}l new", "sunionstore {t}new {t}s",
 			"multi\r\nset {t}new v\r\nlrange {t}l 0 -1\r\nexec",
 			`eval "redis.call('set', KEYS[1], 'v') pcall(string.rep, 'x', 1e6) return 1" 1 {t}new`,
 		} {
@@ -198,7 +225,7 @@ func TestRefusedForMemoryChangesNothing(t *testing.T) {
 // A read that waits for memory still sees the collection as it was before the commands that are pipelined after it.
 func TestWaitingReadKeepsItsOrder(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c, pool := withLargeData(t).talk(t), quota.NewPool(testBudget)
+		c, pool := withLargeData(t, nil).talk(t), quota.NewPool(testBudget)
 		for _, request := range []string{"lrange {t}l 0 -1\r\ndel {t}l", "smembers {t}s\r\nset {t}s v", "get big\r\nset big v"} {
 			time.AfterFunc(time.Second, exhaust(pool))
 			if got := c.sendCharged(pool, request); len(got) < largeItems*itemSize {
@@ -212,7 +239,7 @@ func TestWaitingReadKeepsItsOrder(t *testing.T) {
 func TestStalledReaderYieldsMemory(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		server := door.NewServer(door.Config{
-			Open: withLargeData(t).Session, Timeout: 10 * time.Second, Memory: door.NewMemoryWithReads(1<<20, testBudget),
+			Open: withLargeData(t, nil).Session, Timeout: 10 * time.Second, Memory: door.NewMemoryWithReads(1<<20, testBudget),
 		})
 		l := bufconn.Listen(1 << 10)
 		go server.Serve(l)

@@ -41,10 +41,6 @@ const (
 	maxAllQueued = 256 << 20 // of all clients; at most a quarter of the budget for reads
 )
 
-const (
-	errChanged redis.Error = "the watched key has changed" // not a reply: EXEC answers null
-)
-
 // transaction is the state of a connection between WATCH or MULTI and EXEC.
 type transaction struct {
 	open   bool
@@ -60,10 +56,8 @@ type watched struct {
 	key     []byte // in the ring
 	found   bool
 	version node.Version
-	group   *keySteps // during EXEC
+	group   *group // during EXEC
 }
-
-func (w *watched) same(r *node.Result) bool { return w.found == r.Found && w.version == r.Version }
 
 // add queues a command until EXEC.
 func (t *transaction) add(s *session, cmd *command, args [][]byte) error {
@@ -202,7 +196,7 @@ func (s *session) sharesWatchedTag(watch []*watched, queue [][][]byte) bool {
 			continue
 		}
 		keys := cmd.keysIn(args)
-		if len(keys) == 0 || cmd.serve != nil && cmd.ParseTxn == nil { // it would run outside the transaction
+		if len(keys) == 0 || cmd.serve != nil && cmd.ParseTxn == nil && cmd.ParseQuery == nil { // it would run outside the transaction
 			return false
 		}
 		for _, k := range keys {

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"testing"
@@ -44,14 +45,71 @@ func (l memListener) Accept() (net.Conn, error) {
 }
 
 // startRing starts a ring of n servers on an in-memory network.
-func startRing(t *testing.T, n int) []*doortest.Process {
+func startRing(t *testing.T, n int) []*doortest.Process { return startSlowRing(t, n, 0) }
+
+// startSlowRing is startRing with the given round-trip time.
+func startSlowRing(t *testing.T, n int, roundTrip time.Duration) []*doortest.Process {
 	var listeners []net.Listener
 	byAddr := make(map[string]memListener)
 	for i := range n {
 		l := listen(1 + i)
 		listeners, byAddr[l.addr.String()] = append(listeners, l), l
 	}
-	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return byAddr[addr].DialContext(ctx) }
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
+		c, err := byAddr[addr].DialContext(ctx)
+		if err != nil || roundTrip == 0 {
+			return c, err
+		}
+		return delay(c, roundTrip), nil
+	}
 	t.Cleanup(link.ReplaceNetwork(dial))
 	return doortest.StartOn(t, listeners, dial)
+}
+
+// delayed is a connection whose writes arrive after a delay.
+type delayed struct {
+	net.Conn
+	by     time.Duration
+	queue  chan packet
+	closed context.Context
+	close  context.CancelFunc
+}
+
+type packet struct {
+	bytes []byte
+	due   time.Time
+}
+
+func delay(c net.Conn, by time.Duration) net.Conn {
+	d := &delayed{Conn: c, by: by, queue: make(chan packet, 1024)}
+	d.closed, d.close = context.WithCancel(context.Background())
+	go func() {
+		defer d.Close()
+		for {
+			select {
+			case p := <-d.queue:
+				time.Sleep(time.Until(p.due))
+				if _, err := c.Write(p.bytes); err != nil {
+					return
+				}
+			case <-d.closed.Done():
+				return
+			}
+		}
+	}()
+	return d
+}
+
+func (d *delayed) Write(b []byte) (int, error) {
+	select {
+	case d.queue <- packet{bytes.Clone(b), time.Now().Add(d.by)}:
+		return len(b), nil
+	case <-d.closed.Done():
+		return 0, net.ErrClosed
+	}
+}
+
+func (d *delayed) Close() error {
+	d.close()
+	return d.Conn.Close()
 }

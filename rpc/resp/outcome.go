@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -24,16 +25,14 @@ func (o *execOutcome) aborted() bool {
 	return o.watchChanged || o.failure != "" && !o.applied && !o.unknown
 }
 
-// addSteps records the outcome of a pipeline's steps. answers belong to the steps that are in no group.
+// addSteps records the outcome of a pipeline's steps.
 func (o *execOutcome) addSteps(p *pipeline, answers []node.Answer) {
 	for i := range p.steps {
-		st := &p.steps[i]
-		if st.group != nil {
-			o.add(st.group.err, st.group.modified)
-			continue
+		if st := &p.steps[i]; st.group != nil {
+			o.add(st.group.err, st.group.result.Modified)
+		} else {
+			o.add(answers[i].Err, st.answer != nil)
 		}
-		o.add(answers[0].Err, st.answer != nil)
-		answers = answers[1:]
 	}
 	for _, w := range p.watch { // a watched key need not have steps
 		o.add(w.group.err, false)
@@ -44,7 +43,7 @@ func (o *execOutcome) add(err error, writes bool) {
 	switch is := door.FailureOf(err); {
 	case err == nil:
 		o.applied = o.applied || writes
-	case errors.Is(err, errChanged):
+	case errors.Is(err, program.ErrChanged):
 		o.watchChanged = true
 	case is == door.Unknown:
 		o.unknown = true

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,7 +41,7 @@ func TestPagesShared(t *testing.T) {
 		each := testtier.Pick(20, 60)
 		var doors []*Door
 		for _, p := range startRing(t, 3) {
-			d := New(Config{Keys: door.NewKeys(p), MaxValue: 1 << 20, Version: "test"})
+			d := newDoor(t, p, Config{})
 			d.collections.Small, d.collections.Page = 300, 128
 			doors = append(doors, d)
 		}
@@ -170,17 +169,16 @@ func (s stuck) Do(ctx context.Context, op node.Op) (node.Result, error) {
 }
 
 // What was written for a change that comes too late does not stay.
-func TestPagesTooLate(t *testing.T) {
+func TestCompareAndSetTooLate(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		d := smallPages(t)
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
 		d.keys.Ring = stuck{d.keys.Ring, "list"}
-		elements := slices.Repeat([][]byte{[]byte("element")}, 1000)
-		do, _ := d.commands["rpush"].ParseKey(append([][]byte{[]byte("list")}, elements...))
-		j := keySteps{key: []byte("list"), steps: []*step{{do: do}}}
-		if j.run(ctx, d, new(atomic.Int64)); j.err == nil {
-			t.Fatal("the list was written")
+		var r door.Run
+		d.talk(t).s.Serve(ctx, []byte("rpush list"+strings.Repeat(" element", 1000)+"\r\n"), &r)
+		if !bytes.HasPrefix(r.Out, []byte("-UNAVAILABLE")) {
+			t.Fatalf("got %q", r.Out)
 		}
 		if n := pagesIn(t, d.keys); n > 0 {
 			t.Errorf("%d pages are left", n)

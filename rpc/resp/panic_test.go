@@ -23,7 +23,8 @@ func (r buggy) Do(ctx context.Context, op node.Op) (node.Result, error) {
 // A panic comes out where the server of the connections catches it, on whatever goroutine it was.
 func TestPanic(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		d := New(Config{Keys: door.NewKeys(buggy{doortest.New(t)}), MaxValue: 1 << 20, Version: "test"})
+		p := doortest.New(t)
+		d := newDoor(t, p, Config{Keys: door.NewKeys(buggy{p})})
 		for _, send := range []string{
 			"get bug\r\n",
 			"mget a bug\r\n",

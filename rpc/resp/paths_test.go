@@ -8,7 +8,6 @@ import (
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/testtier"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 // There are three ways to carry out a command: as a single operation of the ring, as a change of the value, and as one
@@ -22,8 +21,8 @@ func TestWaysAreTheSame(t *testing.T) {
 }
 
 func waysAreTheSame(t *testing.T, seed uint64) {
-	cfg := Config{Keys: door.NewKeys(doortest.New(t)), MaxValue: 1 << 20}
-	slow := New(cfg)
+	p := doortest.New(t)
+	slow := newDoor(t, p, Config{})
 	for name, cmd := range slow.commands {
 		if cmd.ParseOp != nil {
 			c := *cmd
@@ -31,7 +30,7 @@ func waysAreTheSame(t *testing.T, seed uint64) {
 			slow.commands[name] = &c
 		}
 	}
-	operation, change, txnKeys := New(cfg).talk(t), slow.talk(t), New(cfg).talk(t)
+	operation, change, txnKeys := newDoor(t, p, Config{}).talk(t), slow.talk(t), newDoor(t, p, Config{}).talk(t)
 	change.say("select 1\r\n")
 	txnKeys.say("select 2\r\n")
 	r := rand.New(rand.NewPCG(seed, 0))

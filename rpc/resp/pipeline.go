@@ -1,14 +1,10 @@
 package resp
 
 import (
-	"cmp"
-	"context"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/chordkv/chord/internal/redis"
-	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -16,9 +12,8 @@ import (
 // pipeline holds the commands on keys that a client sent together. Commands on the same key run in order, and commands
 // on different keys run concurrently.
 //
-// Reads and many writes are single operations, and all of those go to the ring in one batch. Any other command must
-// read the value before it can write. If one command on a key needs that, all commands on that key become part of the
-// same write (see keySteps).
+// Reads of strings and many writes are single operations. Other commands are grouped into programs (plan.go), which run
+// at the owners of their keys (dispatch.go). Operations and programs go to the ring in one batch (flush.go).
 type pipeline struct {
 	calls []call
 	steps []step
@@ -53,24 +48,44 @@ type call struct {
 	out   *outgoing // what it publishes
 }
 
-// step is the part of a command that concerns one key.
+// step is the part of a command that concerns one key, or a whole command that needs all of its keys at once.
 type step struct {
 	cmd    *command
 	args   [][]byte     // from the key on
-	do     redis.Change // set unless the step is a single write
+	do     redis.Change // set for a step on one key, unless it is a single write
 	answer redis.Answer // set if the step is a single write
-	txn    redis.Txn    // set for a multi-key command
-	others [][]byte     // the other keys of txn, with their database prefix
-	inTxn  bool         // the step is part of a txn
-	group  *keySteps    // set if the step is part of a read-modify-write
-	end    int          // where the step's reply ends in group.reply
+	whole  *wholeCommand
+
+	group *group // set if the step is part of a program
+	index int    // of the step in its group, or of its operation in the plan
 }
 
-// add appends a command. The bytes of its arguments must not change until flush returns.
-func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
+// wholeCommand is a script, or a command that uses several keys of one hash tag together.
+type wholeCommand struct {
+	program.Step
+	keys     [][]byte // in the ring; a script may use others too
+	readOnly bool
+}
+
+// readOnly reports whether the step certainly changes nothing.
+func (st *step) readOnly() bool {
+	if st.whole != nil {
+		return st.whole.readOnly
+	}
+	return st.cmd.Flags&redis.ReadOnly != 0
+}
+
+// keep returns a copy of args that is valid until the pipeline is reset, because the parser reuses the slice. The bytes
+// of the arguments must not change until flush returns.
+func (p *pipeline) keep(args [][]byte) [][]byte {
 	from := len(p.args)
-	p.args = append(p.args, args...) // the parser uses args again
-	args = p.args[from:]
+	p.args = append(p.args, args...)
+	return p.args[from:]
+}
+
+// add appends a command that treats each of its keys separately.
+func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
+	args = p.keep(args)
 	c := call{cmd: cmd}
 	again := cmd.Repeats(args)
 	if whole := cmd.EachKey(args, func(args [][]byte) {
@@ -110,43 +125,22 @@ func (p *pipeline) step(s *session, cmd *command, args [][]byte) error {
 	return err
 }
 
-// addChange appends a command that is given as a change of one key. out receives the messages that it publishes.
-func (p *pipeline) addChange(s *session, cmd *command, key []byte, do redis.Change, out *outgoing) {
-	if err := s.checkKey(key); err != nil {
-		p.addError(err)
-		return
+// addWhole appends a command as a single step. It has at least one key, and its keys share a hash tag.
+func (p *pipeline) addWhole(s *session, cmd *command, keys [][]byte, whole *wholeCommand) {
+	whole.RESP3, whole.Prefix = s.RESP3, s.prefix()
+	for _, key := range keys {
+		whole.keys = append(whole.keys, append([]byte(s.prefix()), key...))
 	}
-	p.put(s, step{cmd: cmd, args: [][]byte{key}, do: do}, node.Op{Kind: node.OpGet, Level: s.level})
-	p.calls = append(p.calls, call{cmd: cmd, steps: 1, out: out})
+	p.steps, p.ops = append(p.steps, step{cmd: cmd, whole: whole}), append(p.ops, node.Op{Key: whole.keys[0]})
+	p.calls = append(p.calls, call{cmd: cmd, steps: 1})
+	p.size, p.reads = p.size+totalLen(whole.Keys)+totalLen(whole.Args), p.reads+1
 }
 
-// addTxnChange is addChange for several keys. Outside EXEC, it flushes the pipeline before and after the command.
-func (p *pipeline) addTxnChange(ctx context.Context, s *session, cmd *command, keys [][]byte, do redis.Txn, out *outgoing) {
-	st := step{cmd: cmd, args: keys, txn: do}
-	for i, key := range keys {
-		err := s.checkKey(key)
-		if err == nil && !redis.OneTag(keys) {
-			err = redis.ErrCrossSlot
-		}
-		if err != nil {
-			p.addError(err)
-			return
-		}
-		if i > 0 {
-			st.others = append(st.others, append([]byte(s.prefix()), key...))
-		}
+func totalLen(list [][]byte) (n int) {
+	for _, b := range list {
+		n += len(b)
 	}
-	inExec := p.atomic
-	if !inExec {
-		p.flush(ctx, s)
-	}
-	p.put(s, st, node.Op{Kind: node.OpGet, Level: s.level})
-	p.calls = append(p.calls, call{cmd: cmd, steps: 1, out: out})
-	if !inExec {
-		p.atomic = true
-		p.flush(ctx, s)
-		p.atomic = false
-	}
+	return n
 }
 
 // put appends a step. It copies the key and the value, because the ring may still use them after the reply.
@@ -161,253 +155,8 @@ func (p *pipeline) put(s *session, st step, op node.Op) {
 	}
 	p.steps, p.ops, p.size = append(p.steps, st), append(p.ops, op), p.size+len(own)
 	if st.answer == nil && !op.Bare {
-		p.reads++
+		p.reads, p.size = p.reads+1, p.size+totalLen(st.args[1:])
 	}
-}
-
-// flush runs the commands in the pipeline and writes their replies.
-func (p *pipeline) flush(ctx context.Context, s *session) {
-	if len(p.calls) == 0 && p.watch == nil {
-		return
-	}
-	var txns []*txn
-	if p.atomic {
-		txns = p.planTxns(ctx, s.door)
-	}
-	began, ops, groups := time.Now(), p.ops, p.groupByKey(s)
-	if groups != nil {
-		ops = nil
-		for i := range p.steps {
-			if p.steps[i].group == nil {
-				ops = append(ops, p.ops[i])
-			}
-		}
-	}
-	var updates door.Tasks
-	defer updates.Wait() // also after a panic, because the updates use the client's input buffer
-	if groups != nil {
-		p.startUpdates(ctx, s.door, &updates, txns, groups)
-	}
-	var answers []node.Answer
-	if len(ops) > 0 {
-		answers = s.door.keys.DoAll(ctx, ops)
-	}
-	updates.Wait()
-	known := p.buffered
-	for _, g := range groups {
-		if g.err == nil {
-			s.replicas, known = int16(g.result.Acks-1), known+len(g.reply.Out)
-		} else if !p.atomic && door.FailureOf(g.err) == door.Full {
-			g.runSeparately(ctx, s)
-		}
-	}
-	if p.exec != nil {
-		p.exec.addSteps(p, answers)
-	}
-	p.publish(s.door.cfg.Channels)
-	if values := p.stringBytes(answers); values > quota.Allowance {
-		s.tryReserve(ctx, known+values)
-	}
-	s.MustReserve(known)
-	p.reply(ctx, s, answers, began)
-	for _, g := range groups {
-		g.reply.Free()
-	}
-	s.door.stats.add(p)
-	p.reset()
-}
-
-// startUpdates runs the transactions, one after the other, and then starts the groups that were not part of one.
-func (p *pipeline) startUpdates(ctx context.Context, d *Door, updates *door.Tasks, txns []*txn, groups map[string]*keySteps) {
-	var replyBytes atomic.Int64
-	for _, t := range txns {
-		t.run(ctx, d, groups, &replyBytes)
-	}
-	turns := make(chan struct{}, min(maxUpdates, len(groups)))
-	for _, g := range groups {
-		if g.done {
-			continue
-		}
-		turns <- struct{}{}
-		updates.Go(func() {
-			defer func() { <-turns }()
-			g.run(ctx, d, &replyBytes)
-		})
-	}
-}
-
-// groupByKey groups the steps of each key that needs a read-modify-write: one of the steps must read before it writes,
-// the steps must be atomic, several of them read the same value, or a write would free pages that an earlier step has
-// yet to read.
-func (p *pipeline) groupByKey(s *session) map[string]*keySteps {
-	var groups map[string]*keySteps
-	join := func(key []byte) {
-		if groups == nil {
-			groups = make(map[string]*keySteps)
-		}
-		if groups[string(key)] == nil {
-			groups[string(key)] = &keySteps{key: key, reply: s.newReply()}
-		}
-	}
-	var seen map[string]bool // whether a step on the key may read pages
-	for i := range p.steps {
-		st, key := &p.steps[i], p.ops[i].Key
-		if st.inTxn || st.answer == nil && st.cmd.Flags&redis.ReadOnly == 0 {
-			join(key)
-		}
-		readsPages, again := seen[string(key)]
-		if !p.atomic && st.answer != nil && !readsPages {
-			continue
-		}
-		if again {
-			join(key)
-		}
-		if seen == nil {
-			seen = make(map[string]bool)
-		}
-		seen[string(key)] = !p.ops[i].Bare && st.cmd.Group != "string"
-	}
-	for _, w := range p.watch {
-		join(w.key)
-		w.group = groups[string(w.key)]
-		w.group.watch = w
-	}
-	if groups == nil {
-		return nil
-	}
-	for i := range p.steps {
-		st := &p.steps[i]
-		if st.group = groups[string(p.ops[i].Key)]; st.group == nil {
-			continue
-		}
-		if st.txn != nil && !st.inTxn {
-			st.do = st.asSingleKey(st.group.key)
-		}
-		if st.do == nil && st.txn == nil {
-			st.do, _ = st.cmd.ParseKey(st.args) // the arguments are good: they made an operation
-		}
-		st.group.steps = append(st.group.steps, st)
-	}
-	return groups
-}
-
-// maxUpdates limits how many keys an EXEC updates concurrently, because each update holds a value and its reply in
-// memory.
-const maxUpdates = 32
-
-// reply writes the replies to all commands, in order.
-func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer, began time.Time) {
-	w, now, steps, ops := &s.Reply, time.Now(), p.steps, p.ops
-	for _, c := range p.calls {
-		from := len(w.Out)
-		switch {
-		case c.err != nil:
-			w.Fail(c.err)
-		case c.reply != nil:
-			w.Append(c.reply)
-		default:
-			merger := c.cmd.Merger(w, c.steps)
-			for i := range steps[:c.steps] {
-				at := len(w.Out)
-				if st := &steps[i]; st.group != nil {
-					p.next(w, st)
-				} else {
-					p.answer(ctx, s, st, ops[i].Key, &answers[0], now.UnixMilli())
-					answers = answers[1:]
-				}
-				merger.Add(w, at)
-			}
-			end := len(w.Out)
-			for merger.End(w); quota.Await(ctx, w.Err()); merger.End(w) {
-				w.Truncate(end)
-			}
-			w.Finish(from) // only reads can be incomplete: the replies of writes are small or were checked by their group
-			steps, ops = steps[c.steps:], ops[c.steps:]
-		}
-		if c.cmd != nil {
-			c.cmd.count(now.Sub(began), p.failed, w.Out[from:])
-		}
-		p.failed = 0
-		s.suppress(from)
-	}
-}
-
-// next writes the reply to the next step of a group.
-func (p *pipeline) next(w *redis.Reply, st *step) {
-	g := st.group
-	if g.err != nil {
-		p.fail(w, g.err)
-		return
-	}
-	w.Append(g.reply.Out[g.sent:st.end])
-	g.sent = st.end
-}
-
-// fail writes the reply for an error from the ring.
-func (p *pipeline) fail(w *redis.Reply, err error) {
-	if p.failed != door.Unknown {
-		p.failed = door.FailureOf(err)
-	}
-	w.Fail(failureOf(err))
-}
-
-// answer writes the reply to a step that was a single operation.
-func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte, a *node.Answer, now int64) {
-	w := &s.Reply
-	switch {
-	case a.Err == nil && st.answer == nil:
-		if err := p.read(ctx, s, st, key, &a.Result, now); quota.Refused(err) {
-			p.fail(w, err)
-			return
-		} else if err != nil {
-			p.readAgain(ctx, s, st, key)
-			return
-		}
-		if a.Result.Found {
-			p.hits++
-		} else {
-			p.misses++
-		}
-	case a.Err == nil:
-		s.replicas = int16(a.Result.Acks - 1)
-		st.answer(w, &a.Result, false)
-	case door.FailureOf(a.Err) == door.Refused && st.answer != nil:
-		st.answer(w, &a.Result, true)
-	default:
-		p.fail(w, a.Err)
-	}
-}
-
-// read runs a read-only step on the result of its get, and waits for memory if necessary. If read returns an error, it
-// has written no reply.
-func (p *pipeline) read(ctx context.Context, s *session, st *step, key []byte, r *node.Result, now int64) error {
-	from := len(s.Out)
-	run := func(backing redis.Backing) error {
-		p.v.Load(backing, r, now)
-		st.do(&p.v, &s.Reply)
-		err := cmp.Or(p.v.Err(), s.Err())
-		if p.v = (redis.Value{}); err != nil {
-			s.Truncate(from)
-		}
-		return err
-	}
-	if r.Form == node.Plain { // a scope and a backing allocate, and a string rarely needs them
-		if err := run(redis.Backing{}); err == nil {
-			return nil
-		}
-	}
-	return quota.Do(ctx, func(ctx context.Context) error { return run(s.door.backing(ctx, key)) })
-}
-
-// readAgain retries a read-only step whose collection could not be read completely.
-func (p *pipeline) readAgain(ctx context.Context, s *session, st *step, key []byte) {
-	g := keySteps{key: key, steps: []*step{st}, reply: s.newReply()}
-	if g.run(ctx, s.door, new(atomic.Int64)); g.err != nil {
-		p.fail(&s.Reply, g.err)
-		return
-	}
-	s.Append(g.reply.Out)
-	g.reply.Free()
 }
 
 // maxKept is the largest capacity, in commands, that a pipeline keeps for reuse.

@@ -7,11 +7,12 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
 )
 
-const publishDiffers = "in a pipeline, the message is sent only after the other commands have run. In a script, the reply counts only the subscribers on the server that runs the script"
+const publishDiffers = "in a pipeline, the message is sent only after the other commands have run. In a script, the reply counts only the subscribers on the server that runs the script, which is the owner of its keys"
 
 var publishCommands = []command{
 	{
@@ -62,8 +63,7 @@ type outgoing struct {
 	counts   bool // the reply is how many clients have received it
 }
 
-// message validates PUBLISH or SPUBLISH and returns the message. A script can build a message that is larger than a
-// value, which would not fit in an RPC.
+// message validates PUBLISH or SPUBLISH and returns the message.
 func (d *Door) message(v *door.Visitor, args [][]byte) (*channels.Message, error) {
 	if err := v.MayPublish(args[1]); err != nil {
 		return nil, failureOf(err)
@@ -96,9 +96,11 @@ func (p *pipeline) publish(b *channels.Bus) {
 	var all []*channels.Message
 	steps := p.steps
 	for _, c := range p.calls {
-		if c.out != nil && (c.steps == 0 || steps[0].group == nil || steps[0].group.err == nil) {
+		if c.out != nil {
 			c.out.first = len(all)
 			all = append(all, c.out.messages...)
+		} else if c.steps > 0 && steps[0].whole != nil {
+			all = append(all, messagesOf(&steps[0].group.result, steps[0].index)...)
 		}
 		steps = steps[c.steps:]
 	}
@@ -107,7 +109,7 @@ func (p *pipeline) publish(b *channels.Bus) {
 	}
 	if p.exec != nil && p.exec.aborted() {
 		for i := range p.calls {
-			if c := &p.calls[i]; c.out != nil && c.steps == 0 && len(c.out.messages) > 0 {
+			if c := &p.calls[i]; c.out != nil && len(c.out.messages) > 0 {
 				c.err = p.exec.failure // the reply, should a later command of this EXEC succeed
 			}
 		}
@@ -124,19 +126,14 @@ func (p *pipeline) publish(b *channels.Bus) {
 	}
 }
 
-// publish defers a message until the script's writes are committed. The reply counts only this server's subscribers,
-// because asking other servers would hold up the script's keys.
-func (r *scriptRun) publish(w *redis.Reply, args [][]byte) error {
-	m, err := r.door.message(r.visitor, args)
-	if err != nil {
-		return err
+// messagesOf returns what one step of a program has published.
+func messagesOf(r *program.Result, step int) (list []*channels.Message) {
+	for _, m := range r.Messages {
+		if m.Step == step {
+			list = append(list, &channels.Message{Channel: m.Channel, Text: m.Text, Shard: m.Shard})
+		}
 	}
-	if r.published += len(args[1]) + len(args[2]) + 100; r.published > maxQueued {
-		return redis.Error("ERR the script has published more than 32 MiB")
-	}
-	r.out.messages = append(r.out.messages, m)
-	w.Integer(int64(r.door.cfg.Channels.Receivers(m)))
-	return nil
+	return list
 }
 
 // topicNames returns a command that lists the active channels which the client may subscribe to.

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/doortest"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 // The recipes in docs/redis.md work, one after the other.
@@ -24,7 +23,7 @@ func TestRecipes(t *testing.T) {
 		if strings.Count(commands, "\n") < 10 {
 			t.Fatalf("found only %q", commands)
 		}
-		c := open(t, Config{Keys: door.NewKeys(doortest.New(t))})()
+		c := open(t, doortest.New(t), Config{})()
 		if _, err := c.Write([]byte(strings.ReplaceAll(commands, "\n", "\r\n") + "PING end\r\n")); err != nil {
 			t.Fatal(err)
 		}

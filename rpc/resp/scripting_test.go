@@ -186,9 +186,7 @@ func TestScriptsFindKeys(t *testing.T) {
 		}
 		c.want("*2 $-1 $-1", "mget", "{r}:n", "k")
 		// One that hides it.
-		if got := c.say(bulks("eval", "KEYS[1] = '{q}:o' return redis.call('GET', KEYS[1])", "1", "{q}:n")); !strings.HasPrefix(got, "-CROSSSLOT") {
-			t.Errorf("got %s", got)
-		}
+		c.want("$-1", "eval", "KEYS[1] = '{q}:o' return redis.call('GET', KEYS[1])", "1", "{q}:n")
 
 		c.want("+OK", "multi")
 		c.want("+QUEUED", "set", "{q}:n", "5")

@@ -1,11 +1,13 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/rpc/door"
@@ -18,8 +20,25 @@ type talk struct {
 }
 
 func start(t *testing.T) *Door {
-	return New(Config{Keys: door.NewKeys(doortest.New(t)), MaxValue: 1 << 20, AllowFlush: true, Version: "test"})
+	return newDoor(t, doortest.New(t), Config{AllowFlush: true, Version: "test"})
 }
+
+// newDoor returns a frontend for a server. Its commands run at the owner, except within TestCompareAndSet.
+func newDoor(t *testing.T, p *doortest.Process, cfg Config) *Door {
+	if cfg.Keys == nil {
+		cfg.Keys = door.NewKeys(p)
+	}
+	cfg.MaxValue = cmp.Or(cfg.MaxValue, 1<<20)
+	if !testsAtOwner(t) {
+		return New(cfg)
+	}
+	cfg.Programs = func() bool { return true }
+	d := New(cfg)
+	p.Core.SetRunner(d.Runner(nil), nil)
+	return d
+}
+
+func testsAtOwner(t *testing.T) bool { return !strings.HasPrefix(t.Name(), "TestCompareAndSet") }
 
 func (d *Door) talk(t *testing.T) talk {
 	ours, theirs := net.Pipe()
@@ -51,6 +70,15 @@ func (c talk) send(in string) string {
 			r.Out = append(r.Out, r.Wait(context.Background())...)
 		}
 	}
+	return string(r.Out)
+}
+
+// sendWithin sends commands that do not block, with a timeout, and returns the replies.
+func (c talk) sendWithin(timeout time.Duration, in string) string {
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
+	defer cancel()
+	var r door.Run
+	c.s.Serve(ctx, []byte(in+"\r\n"), &r)
 	return string(r.Out)
 }
 

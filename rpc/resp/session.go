@@ -133,11 +133,11 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	case cmd.ParseBlocking != nil && !s.pipeline.atomic:
 		s.client.cmd.Store(cmd)
 		s.wait(cmd, args)
+	case s.addAtomic(ctx, cmd, args):
+		s.client.cmd.Store(cmd)
 	case cmd.ParseKey != nil:
 		s.client.cmd.Store(cmd)
 		s.pipeline.add(s, cmd, args)
-	case cmd.ParseTxn != nil && s.addTxn(ctx, cmd, args):
-		s.client.cmd.Store(cmd)
 	case cmd.plan != nil:
 		s.client.cmd.Store(cmd)
 		cmd.plan(ctx, s, args)

@@ -10,7 +10,6 @@ import (
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/ring"
-	"github.com/chordkv/chord/rpc/door"
 )
 
 // few is a Ring of processes that a test chooses.
@@ -33,7 +32,7 @@ func thirds() *few {
 }
 
 func (f *few) door(t *testing.T) *Door {
-	return New(Config{Keys: door.NewKeys(doortest.New(t)), MaxValue: 1 << 20, AllowFlush: true, Version: "test", Ring: f})
+	return newDoor(t, doortest.New(t), Config{AllowFlush: true, Version: "test", Ring: f})
 }
 
 const (

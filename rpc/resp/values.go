@@ -70,10 +70,13 @@ func (d *Door) commit(ctx context.Context, v *redis.Value) {
 	if !v.HasCollection() {
 		return
 	}
-	cleanup := v.Commit(d.backing(ctx, nil).Ring)
-	if cleanup == nil {
-		return
+	if cleanup := v.Commit(d.backing(ctx, nil).Ring); cleanup != nil {
+		d.cleanUp(cleanup)
 	}
+}
+
+// cleanUp frees obsolete pages in the background.
+func (d *Door) cleanUp(cleanup *collection.Cleanup) {
 	time.AfterFunc(cleanup.Delay, func() {
 		ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 		defer cancel()
@@ -128,7 +131,7 @@ func (d *Door) tryReadAll(ctx context.Context, gets []node.Op, do func(values []
 	}
 }
 
-// serveQuery runs a read-only command that combines several keys, such as ZUNION.
+// serveQuery runs a read-only command that combines several keys, such as ZUNION, if it cannot run at one owner.
 func serveQuery(ctx context.Context, s *session, args [][]byte) {
 	keys, query, err := s.door.commands.find(args[0]).ParseQuery(args)
 	var gets []node.Op

@@ -2,8 +2,10 @@ package resp
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
@@ -15,11 +17,22 @@ const maxWaitQueues = 5000
 
 const errTooManyWaits redis.Error = "UNAVAILABLE this server's clients are already blocked on 5,000 keys, which is the limit"
 
-// waitQueues holds the blocked clients of each key. One goroutine watches the key and wakes the first client, and each
-// client that leaves wakes the next. An element therefore causes two reads of the key, however many clients wait. On
-// one server, the client that has waited longest gets the element. Between servers, the fastest wins.
+const (
+	// The number of clients in a round is twice the number that the previous round has served, within these bounds.
+	minRound = 16
+	maxRound = 128
+	// If the key has elements but a round got none, the owner has kept them for another server's clients. The next round
+	// starts when the key changes, or else after a pause that doubles within these bounds.
+	minRoundPause = 5 * time.Millisecond
+	maxRoundPause = time.Second
+)
+
+// waitQueues holds the blocked clients of each key, in order of arrival. One goroutine watches the key. When the key
+// has elements, the first client leads a round, which is one program with the attempts of the first few clients. Rounds
+// continue for as long as they find elements. See turns for the order among servers.
 type waitQueues struct {
-	keys *door.Keys
+	keys   *door.Keys
+	server uint64 // identifies this server in tickets
 
 	mu    sync.Mutex
 	byKey map[string]*waitQueue
@@ -28,52 +41,78 @@ type waitQueues struct {
 
 // waitQueue holds the clients that are blocked on one key.
 type waitQueue struct {
-	clients []*waiter // in order of arrival
-	has     node.Form // the key's type as last reported by the watch; Plain if there is nothing to pop
-	err     error     // why the watch has ended
+	key     string // in the ring
+	clients []*waiter
 	end     context.CancelFunc
+
+	// What the watch has reported last.
+	known, found bool
+	form         node.Form
+
+	changed bool // the watch has reported a change since the last round started
+	due     bool // a round should start
+	running bool // a round is in flight
+	size    int  // of the next round
+	pause   time.Duration
+	timer   *time.Timer // makes a round due after the pause
 }
 
 // waiter is a blocked client. It is in the queue of each of its keys.
 type waiter struct {
-	keys   []string // in the ring
-	form   node.Form
-	queues []*waitQueue // of the keys
-	wake   chan struct{}
+	command *blockedCommand
+	queues  []*waitQueue
+	wake    chan struct{}
+
+	inRound  bool // an attempt is in flight, so the client may neither leave nor try another key
+	leaving  bool // it is finished as soon as that attempt has found nothing
+	finished bool
+	reply    []byte
+	err      error
 }
 
-// first returns the first client that waits for the key's current type, or nil.
-func (l *waitQueue) first() *waiter {
-	for _, w := range l.clients {
-		if w.form == l.has {
+// round is one attempt for each of the first clients of a queue.
+type round struct {
+	queue   *waitQueue
+	waiters []*waiter
+	// announces is set if the key does not exist. The round then only tells the owner how long the first client has
+	// waited, because the owner could otherwise give every element to a nearer server before this one sees it.
+	announces bool
+}
+
+func (w *waiter) signal() {
+	select {
+	case w.wake <- struct{}{}:
+	default: // it is about to look
+	}
+}
+
+// first returns the first client that waits for the key's current type, or for any type if the key does not exist.
+func (q *waitQueue) first() *waiter {
+	for _, w := range q.clients {
+		if !q.found || w.command.Form == q.form {
 			return w
 		}
 	}
 	return nil
 }
 
-// wake wakes the first client if there is something to pop, or all clients if the watch has ended.
-func (l *waitQueue) wake() {
-	called := l.clients
-	if w := l.first(); l.err == nil && w == nil {
-		called = nil
-	} else if l.err == nil {
-		called = []*waiter{w}
-	}
-	for _, w := range called {
-		select {
-		case w.wake <- struct{}{}:
-		default: // it is about to look
-		}
+// schedule makes a round due.
+func (q *waitQueue) schedule() {
+	q.due = q.known
+	if w := q.first(); w != nil && q.due {
+		w.signal()
 	}
 }
 
-// busy reports whether a client is waiting for the key to hold that type.
-func (l *waitQueues) busy(key string, form node.Form) bool {
+// busy reports whether a client is waiting for the key to hold that type, and whether the key is known to hold it.
+func (l *waitQueues) busy(key string, form node.Form) (busy, rightType bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	its := l.byKey[key]
-	return its != nil && slices.ContainsFunc(its.clients, func(w *waiter) bool { return w.form == form })
+	q := l.byKey[key]
+	if q == nil {
+		return false, false
+	}
+	return slices.ContainsFunc(q.clients, func(w *waiter) bool { return w.command.Form == form }), q.found && q.form == form
 }
 
 // waiting returns the number of blocked clients.
@@ -83,87 +122,199 @@ func (l *waitQueues) waiting() int {
 	return l.wait
 }
 
-// join appends a client to the queues of its keys. The caller must call leave, even after an error.
-func (l *waitQueues) join(keys []string, form node.Form) (*waiter, error) {
-	w := &waiter{keys: keys, form: form, wake: make(chan struct{}, 1)}
+// join appends a client to the queues of its keys. The caller must call leave.
+func (l *waitQueues) join(c *blockedCommand, keys []string) *waiter {
+	w := &waiter{command: c, wake: make(chan struct{}, 1)}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.wait++
 	for _, key := range keys {
-		its := l.byKey[key]
-		if its == nil {
-			if len(l.byKey) >= maxWaitQueues {
-				return w, errTooManyWaits
-			}
-			its = l.open(key)
+		q := l.byKey[key]
+		if q == nil && len(l.byKey) >= maxWaitQueues {
+			w.err = errTooManyWaits
+			l.remove(w)
+			break
+		} else if q == nil {
+			q = l.open(key)
 		}
-		w.queues = append(w.queues, its)
-		if n := len(its.clients); n == 0 || its.clients[n-1] != w { // a command may name a key twice
-			its.clients = append(its.clients, w)
-			its.wake() // those before may wait for something else
+		if n := len(q.clients); n == 0 || q.clients[n-1] != w { // a command may name a key twice
+			w.queues, q.clients = append(w.queues, q), append(q.clients, w)
+			if q.first() == w { // the clients before it wait for another type
+				q.schedule()
+			}
 		}
 	}
-	return w, nil
+	return w
 }
 
-// leave removes a client and wakes the next in each queue.
+// leave ends the wait of a client.
 func (l *waitQueues) leave(w *waiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.wait--
-	for i, its := range w.queues {
-		its.clients = slices.DeleteFunc(its.clients, func(other *waiter) bool { return other == w })
-		if len(its.clients) > 0 {
-			its.wake()
-			continue
-		}
-		its.end()
-		if l.byKey[w.keys[i]] == its {
-			delete(l.byKey, w.keys[i])
-		}
+	l.remove(w)
+}
+
+// withdraw finishes a client with err. If an attempt for the client is in flight, withdraw waits for it, and an element
+// that it has found takes precedence.
+func (l *waitQueues) withdraw(w *waiter, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.stop(w, err); !w.finished; {
+		l.mu.Unlock()
+		<-w.wake
+		l.mu.Lock()
 	}
 }
 
-// turn returns the indexes of the keys from which the client may pop now.
-func (l *waitQueues) turn(w *waiter) (ready []int, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for i, its := range w.queues {
-		switch {
-		case its.err != nil:
-			return nil, its.err
-		case its.first() == w:
-			ready = append(ready, i)
+// stop is withdraw without the wait. The caller holds the lock.
+func (l *waitQueues) stop(w *waiter, err error) {
+	if !w.finished && !w.leaving {
+		w.leaving, w.err = true, err
+	}
+	if !w.inRound {
+		l.remove(w)
+	}
+}
+
+// remove finishes a client and takes it out of its queues. The caller holds the lock.
+func (l *waitQueues) remove(w *waiter) {
+	w.finished = true
+	w.signal()
+	for _, q := range w.queues {
+		wasFirst := q.first() == w
+		q.clients = slices.DeleteFunc(q.clients, func(other *waiter) bool { return other == w })
+		if len(q.clients) == 0 {
+			l.close(q)
+		} else if wasFirst {
+			q.schedule()
 		}
 	}
-	return ready, nil
+	w.queues = nil
+}
+
+// next reports whether the client is finished. Otherwise it returns a round that the client must lead, or nil.
+func (l *waitQueues) next(w *waiter) (r *round, finished bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if w.finished || w.inRound {
+		return nil, w.finished
+	}
+	for _, q := range w.queues { // in the client's order of preference, but announcements last
+		if q.due && !q.running && q.first() == w && (r == nil || r.announces && q.found) {
+			r = &round{queue: q, announces: !q.found}
+		}
+	}
+	if r == nil {
+		return nil, false
+	}
+	q := r.queue
+	q.due, q.changed, q.running = false, false, true
+	for _, other := range q.clients {
+		if other.command.Form != w.command.Form {
+			continue
+		}
+		if other.inRound || len(r.waiters) == q.size || len(r.waiters) > 0 && r.announces {
+			break
+		}
+		other.inRound, r.waiters = true, append(r.waiters, other)
+	}
+	return r, false
+}
+
+// finish hands out the outcome of a round.
+func (l *waitQueues) finish(r *round, replies [][]byte, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	q, served := r.queue, 0
+	unknown := errors.Is(err, node.ErrUnknown) || errors.Is(err, redis.ErrUnknown)
+	for i, w := range r.waiters {
+		w.inRound = false
+		switch {
+		case r.announces:
+		case err == nil && len(replies[i]) > 0:
+			w.reply, w.err, w.leaving = replies[i], nil, true
+			served++
+		case unknown, err != nil && len(r.waiters) == 1:
+			w.err, w.leaving = err, true
+		}
+		if w.leaving {
+			l.remove(w)
+		} else {
+			w.signal() // another of its keys may be due
+		}
+	}
+	q.running = false
+	switch {
+	case r.announces:
+	case err != nil: // the cause may be one of the clients, such as a move to a full store
+		q.size, q.due = 1, true
+	case served == len(r.waiters):
+		q.size = min(max(2*served, minRound), maxRound)
+	default: // the remaining clients have found nothing, and the owner knows how long they have waited
+		q.size, q.due = max(2*served, minRound), q.changed
+		l.scheduleLater(q)
+	}
+	if q.due {
+		q.schedule()
+	}
+}
+
+// scheduleLater makes a round due after a pause, if the key still has elements by then. The caller holds the lock.
+func (l *waitQueues) scheduleLater(q *waitQueue) {
+	if q.timer != nil {
+		q.timer.Stop()
+	}
+	if !q.found || len(q.clients) == 0 {
+		return
+	}
+	q.pause = min(max(2*q.pause, minRoundPause), maxRoundPause)
+	q.timer = time.AfterFunc(q.pause, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if q.found {
+			q.schedule()
+		}
+	})
 }
 
 // open starts watching a key. The caller holds the lock.
 func (l *waitQueues) open(key string) *waitQueue {
-	ctx, end := context.WithCancel(door.Own(context.Background())) // each client's permissions are checked when it pops
-	its := &waitQueue{end: end}
+	ctx, end := context.WithCancel(door.Own(context.Background())) // see checkBlocking
+	q := &waitQueue{key: key, end: end, size: minRound}
 	if l.byKey == nil {
 		l.byKey = make(map[string]*waitQueue)
 	}
-	l.byKey[key] = its
+	l.byKey[key] = q
 	go func() {
 		// Start with the current value, because the key may have changed since the client read it.
 		err := l.keys.Watch(ctx, []byte(key), node.Version{}, func(r node.Result) error {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if its.has = node.Plain; r.Found {
-				its.has = r.Form
+			news := q.known || r.Found // the first client has just told the owner that it waits
+			q.known, q.found, q.form, q.pause = true, r.Found, r.Form, 0
+			if news {
+				q.changed = true
+				q.schedule()
 			}
-			its.wake()
 			return nil
 		})
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if its.err = err; l.byKey[key] == its {
-			delete(l.byKey, key) // the next client starts a new watch
+		l.close(q) // the next client starts a new watch
+		for _, w := range slices.Clone(q.clients) {
+			l.stop(w, err)
 		}
-		its.wake()
 	}()
-	return its
+	return q
+}
+
+// close stops watching a key. The caller holds the lock.
+func (l *waitQueues) close(q *waitQueue) {
+	if q.end(); q.timer != nil {
+		q.timer.Stop()
+	}
+	if l.byKey[q.key] == q {
+		delete(l.byKey, q.key)
+	}
 }

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +16,9 @@ import (
 
 	"github.com/chordkv/chord/internal/doortest"
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -33,10 +38,11 @@ func (r slow) Do(ctx context.Context, op node.Op) (node.Result, error) {
 
 // Clients that change a key at the same time share writes, and each gets its own reply: also the one whose change
 // fails, and the one that watches the key.
-func TestWriteBatch(t *testing.T) {
+func TestCompareAndSetSharesWrites(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		var writes atomic.Int64
-		d := New(Config{Keys: door.NewKeys(slow{doortest.New(t), &writes}), MaxValue: 1000, Version: "test"})
+		p := doortest.New(t)
+		d := newDoor(t, p, Config{Keys: door.NewKeys(slow{p, &writes}), MaxValue: 1000})
 		watcher := d.talk(t)
 		watcher.say("watch l\r\nmulti\r\nrpush l watched\r\n")
 		says := []string{"set l2 x", "exec", "hset l f v"}
@@ -83,7 +89,7 @@ func TestWriteBatch(t *testing.T) {
 
 // A full store admits a client's pop even if it is batched with another client's push, unless the outcome of the
 // batch is unknown.
-func TestBatchOnFullStore(t *testing.T) {
+func TestCompareAndSetOnFullStore(t *testing.T) {
 	full, unknown := "-"+string(failures[door.Full]), "-"+string(failures[door.Unknown])
 	for _, test := range []struct {
 		err  error
@@ -122,14 +128,11 @@ func TestBatchOnFullStore(t *testing.T) {
 // The workers of a queue can drain a full store, but no combination of commands adds data to it.
 func TestDrainFullStore(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c, healthy := withFaults(t, func(op *node.Op) error {
-			if (op.Kind == node.OpPut || op.Kind == node.OpTxn) && !op.Shrinks {
-				return node.ErrStoreFull
-			}
-			return nil
-		})
-		healthy.ask("rpush", "{q}", "a", "b", "c", "d", "e", "f", "g")
-		healthy.ask("sadd", "{q}s", "m", "n")
+		c := newDoor(t, doortest.NewWithCapacity(t, store.NewCapacity(1<<20)), Config{}).talk(t)
+		c.ask("rpush", "{q}", "a", "b", "c", "d", "e", "f", "g")
+		c.ask("sadd", "{q}s", "m", "n")
+		for i := 0; c.say(bulks("set", fmt.Sprint("filler", i), strings.Repeat("x", 100_000))) == "+OK"; i++ {
+		}
 		full := string(failures[door.Full])
 		smuggle, queued := transactionOf("rpush {q}new x; rpoplpush {q}new {q}w")
 		for _, step := range [][2]string{
@@ -147,4 +150,20 @@ func TestDrainFullStore(t *testing.T) {
 			}
 		}
 	})
+}
+
+// In a mixed ring, commands have the same effects and replies. See testsAtOwner.
+func TestCompareAndSet(t *testing.T) {
+	tests := []func(*testing.T){
+		TestScripts, TestScriptsFindKeys, TestTransactions, TestWatch, TestSeveralKeys, TestExecOnSeveralKeys,
+		TestWaitingAtOnce, TestWaitingInLine, TestExecThatAppliesNothingIsOneError,
+		TestExecWithSeveralTags, TestFailedWriteHasOneReply, TestDrainFullStore, TestPageLost, TestStoreAfterFailedRead,
+		TestRefusedForMemoryChangesNothing, TestWaitingReadKeepsItsOrder, TestPanic, TestProgramRights,
+	}
+	if testtier.Pick(false, true) {
+		tests = append(tests, TestPagesShared, TestTransactionsAreAtomic, TestLargeReadsShareOneBudget, TestRemovalFreesSpace)
+	}
+	for _, test := range tests {
+		t.Run(path.Ext(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name())[1:], test)
+	}
 }

@@ -1,0 +1,271 @@
+package resp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/access"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+const (
+	// maxReplyBytes limits the replies to the programs of one pipeline. A program that would exceed it has no effect.
+	maxReplyBytes = program.MaxReplyBytes
+	// maxConcurrent limits how many programs of a pipeline run or are sent again at the same time.
+	maxConcurrent = 32
+	// shortScript is the size up to which a script's source is always sent. A longer one is sent when the owner asks.
+	shortScript = 256
+	// memoryPause is the time after which a program is sent again if its owner was short of memory.
+	memoryPause = 20 * time.Millisecond
+	// memoryWait is the time that a command must have left for that, because the owner waits for memory too.
+	memoryWait = time.Second
+)
+
+const (
+	errSlow         redis.Error = "ERR the commands took too long and nothing was applied; send fewer at a time"
+	errLargeProgram redis.Error = "ERR the commands on one key or hash tag exceed the size limit of 40 MiB; nothing was applied"
+)
+
+// dispatch sends the programs of one pipeline to their owners, and sends a program again if it has failed without
+// effect for a reason that can be cured.
+//
+// The size of a reply is not known in advance, and the reply to a write cannot be refused once it arrives. Each program
+// therefore starts with a small reply limit. If that is not enough, dispatch reserves memory and raises the limit.
+type dispatch struct {
+	ctx     context.Context
+	s       *session
+	atOwner bool
+	rights  []byte
+
+	replyBytes atomic.Int64
+	large      sync.Mutex // held by the program whose limit has been raised
+}
+
+func (s *session) newDispatch(ctx context.Context, atOwner bool) *dispatch {
+	return &dispatch{ctx: ctx, s: s, atOwner: atOwner, rights: s.encodedRights()}
+}
+
+// atOwner reports whether programs run at the owners of their keys.
+func (d *Door) atOwner() bool { return d.cfg.Programs != nil && d.cfg.Programs() }
+
+// runAll executes single operations and programs in one batch. It returns the answers to the operations.
+func (x *dispatch) runAll(ops []node.Op, groups []*group) []node.Answer {
+	if len(ops) == 0 && len(groups) == 1 {
+		x.run(groups[0])
+		return nil
+	}
+	var tasks door.Tasks
+	defer tasks.Wait() // also after a panic, because the programs refer to the client's input buffer
+	var running chan struct{}
+	start := func(task func()) {
+		if running == nil {
+			running = make(chan struct{}, maxConcurrent)
+		}
+		running <- struct{}{}
+		tasks.Go(func() {
+			defer func() { <-running }()
+			task()
+		})
+	}
+	singles := len(ops)
+	var sent []*group
+	for _, g := range groups {
+		if !x.atOwner {
+			start(func() { x.run(g) })
+			continue
+		}
+		x.prepare(g)
+		var op node.Op
+		if op, g.err = x.encode(g); g.err == nil {
+			ops, sent = append(ops, op), append(sent, g)
+		}
+	}
+	if len(ops) == 0 {
+		return nil
+	}
+	answers := x.s.door.keys.DoAll(x.ctx, ops)
+	for i, g := range sent {
+		if a := &answers[singles+i]; !x.accept(g, a.Result, a.Err) {
+			start(func() { x.retry(g) })
+		}
+	}
+	return answers[:singles]
+}
+
+// run executes one program, and sets its outcome.
+func (x *dispatch) run(g *group) {
+	if x.prepare(g); !x.send(g) {
+		x.retry(g)
+	}
+}
+
+// runSeparately runs each step of a failed program as a program of its own, in order, and returns the new groups. A
+// full store, for example, admits a pop but not the push that was pipelined with it.
+func (x *dispatch) runSeparately(failed *group) (groups []*group) {
+	for _, st := range failed.steps {
+		g, key := new(group), []byte(nil)
+		if st.whole == nil {
+			key = append([]byte(x.s.prefix()), st.args[0]...)
+		}
+		g.add(x.s, st, key)
+		x.run(g)
+		groups = append(groups, g)
+	}
+	return groups
+}
+
+// mayWorkSeparately reports whether a program has failed, without effect, for a reason that need not hold for each of
+// its steps.
+func mayWorkSeparately(err error) bool {
+	switch door.FailureOf(err) {
+	case door.Full, door.Invalid, door.Denied, door.TooMuch, door.Broken:
+		return !errors.Is(err, quota.ErrExhausted)
+	case 0:
+		causes := []error{errLargeProgram, node.ErrApart, program.ErrInvalidKey, program.ErrPanic}
+		return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+	}
+	return false
+}
+
+// prepare sets up a program for its first attempt.
+func (x *dispatch) prepare(g *group) {
+	g.local, g.program.Rights, g.program.ReplyLimit = !x.atOwner, x.rights, quota.Allowance
+	if !g.mayWrite { // door.Keys charges such a reply when it arrives, and drops it if necessary, as it does for a get
+		g.program.ReplyLimit = x.oneValue()
+	}
+}
+
+// oneValue returns the size of a reply with the largest possible value.
+func (x *dispatch) oneValue() int { return min(x.s.door.cfg.MaxValue+quota.Allowance, maxReplyBytes) }
+
+// encode returns the operation for the next attempt of a program.
+func (x *dispatch) encode(g *group) (node.Op, error) {
+	p := g.program
+	if deadline, ok := x.ctx.Deadline(); ok {
+		p.Timeout = max(time.Until(deadline), 1)
+	}
+	isLong := func(st program.Step) bool { return len(st.Source) > shortScript }
+	if slices.ContainsFunc(p.Steps, isLong) && !g.withSources && !g.local {
+		p.Steps = slices.Clone(p.Steps)
+		for i := range p.Steps {
+			if isLong(p.Steps[i]) {
+				p.Steps[i].Source = nil
+			}
+		}
+	}
+	code := p.Encode()
+	if len(code) > node.MaxProgramBytes {
+		return node.Op{}, errLargeProgram
+	}
+	return door.Program(g.keys[0], code, g.mayWrite), nil
+}
+
+// send makes one attempt, and reports whether it has succeeded.
+func (x *dispatch) send(g *group) bool {
+	op, err := x.encode(g)
+	var r node.Result
+	switch d := x.s.door; {
+	case err != nil:
+	case x.replyBytes.Load() >= maxReplyBytes:
+		err = door.ErrTooMuch
+	case g.local:
+		r, err = d.keys.CompareAndSet(x.ctx, op, g.keys[1:], d.local.RunContext)
+	default:
+		r, err = d.keys.Do(x.ctx, op)
+	}
+	return x.accept(g, r, err)
+}
+
+// accept records the outcome of an attempt, and reports whether it has succeeded.
+func (x *dispatch) accept(g *group, r node.Result, err error) bool {
+	if g.err = err; err == nil {
+		g.result, g.err = decodeResult(r.Value, len(g.program.Steps))
+		g.acks = int(r.Acks)
+		x.replyBytes.Add(int64(len(r.Value)))
+	}
+	return g.err == nil
+}
+
+// retry sends a program whose attempt has failed again, for as long as that is safe and may help. Each of these
+// attempts is a new request, unlike the retries of door.Keys.
+func (x *dispatch) retry(g *group) {
+	for locked := false; ; {
+		switch err := g.err; {
+		case errors.Is(err, node.ErrUnknown):
+			return
+		case errors.Is(err, program.ErrNoSource) && !g.withSources:
+			g.withSources = true
+		case errors.Is(err, node.ErrInvalid) && !g.local: // the owner, or one of its replicas, cannot run programs
+			g.local = true
+		case errors.Is(err, quota.ErrExhausted) && !g.local && x.pause():
+		case errors.Is(err, program.ErrReplyTooLarge):
+			if !locked {
+				x.large.Lock()
+				defer x.large.Unlock()
+				locked = true
+			}
+			if g.program.ReplyLimit, g.err = x.raise(g.program.ReplyLimit); g.err != nil {
+				return
+			}
+		default:
+			return
+		}
+		if x.send(g) {
+			return
+		}
+	}
+}
+
+// pause waits for memoryPause, and reports whether there is time for another attempt.
+func (x *dispatch) pause() bool {
+	if deadline, ok := x.ctx.Deadline(); ok && time.Until(deadline) < memoryWait {
+		return false
+	}
+	select {
+	case <-time.After(memoryPause):
+		return true
+	case <-x.ctx.Done():
+		return false
+	}
+}
+
+// raise returns a higher reply limit, and reserves the memory for such a reply and for its copy in the output buffer.
+func (x *dispatch) raise(limit int) (int, error) {
+	next := min(max(8*limit, x.oneValue()), maxReplyBytes-int(x.replyBytes.Load()))
+	if next <= limit {
+		return 0, door.ErrTooMuch
+	}
+	for {
+		err := quota.Acquire(x.ctx, 2*next)
+		if err == nil {
+			quota.From(x.ctx).Return(2 * next) // the account keeps holding the memory, until the reply takes it
+			return next, nil
+		}
+		if next = limit + (next-limit)/4*3; !errors.Is(err, quota.ErrTooLarge) || next < limit+quota.Allowance {
+			return 0, err
+		}
+	}
+}
+
+// decodeResult decodes the reply to a program with that many steps. It gives failures the classes of door.FailureOf.
+func decodeResult(b []byte, steps int) (program.Result, error) {
+	r, err := program.DecodeResult(b)
+	switch {
+	case err == nil && len(r.Replies) != steps:
+		return program.Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, program.ErrMalformed)
+	case errors.Is(err, program.ErrDenied):
+		err = &access.Refusal{Text: err.Error(), Err: access.ErrDenied}
+	case errors.Is(err, program.ErrTooSlow):
+		err = errSlow
+	}
+	return r, err
+}

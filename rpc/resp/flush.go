@@ -1,0 +1,187 @@
+package resp
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// flush runs the commands in the pipeline and writes their replies.
+func (p *pipeline) flush(ctx context.Context, s *session) {
+	if len(p.calls) == 0 && p.watch == nil {
+		return
+	}
+	began := time.Now()
+	var answers []node.Answer // one for each step; those of the steps in a group are unused
+	known := p.buffered
+	if plan := p.plan(ctx, s); plan != nil {
+		answers = p.runPlan(ctx, s, plan)
+		known += p.countGroups(s, plan.groups)
+	} else if len(p.ops) > 0 {
+		answers = s.door.keys.DoAll(ctx, p.ops)
+	}
+	if p.exec != nil {
+		p.exec.addSteps(p, answers)
+	}
+	p.publish(s.door.cfg.Channels)
+	if size := known + p.stringBytes(answers); size-p.buffered > quota.Allowance {
+		s.tryReserve(ctx, min(size, redis.MaxReply))
+	}
+	s.MustReserve(known)
+	p.reply(ctx, s, answers, began)
+	s.door.stats.add(p)
+	p.reset()
+}
+
+// runPlan executes the operations and programs of a plan, and returns the answer for each step that is in no group.
+func (p *pipeline) runPlan(ctx context.Context, s *session, plan *plan) []node.Answer {
+	x := s.newDispatch(ctx, plan.atOwner)
+	got := x.runAll(plan.ops, plan.groups)
+	for _, g := range plan.groups {
+		if !p.atomic && len(g.steps) > 1 && mayWorkSeparately(g.err) {
+			plan.groups = append(plan.groups, x.runSeparately(g)...)
+		}
+	}
+	if len(got) == 0 {
+		return nil
+	}
+	answers := make([]node.Answer, len(p.steps))
+	for i := range p.steps {
+		if st := &p.steps[i]; st.group == nil {
+			answers[i] = got[st.index]
+		}
+	}
+	return answers
+}
+
+// countGroups updates the statistics and the reply to WAIT. It returns the size of the groups' replies.
+func (p *pipeline) countGroups(s *session, groups []*group) (size int) {
+	for _, g := range groups {
+		if g.err != nil {
+			continue
+		}
+		if g.result.Modified && g.acks > 0 {
+			s.replicas = int16(g.acks - 1)
+		}
+		p.hits, p.misses = p.hits+int64(g.result.Hits), p.misses+int64(g.result.Misses)
+		size += totalLen(g.result.Replies)
+	}
+	return size
+}
+
+// reply writes the replies to all commands, in order.
+func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer, began time.Time) {
+	w, now, next := &s.Reply, time.Now(), 0
+	for _, c := range p.calls {
+		from := len(w.Out)
+		switch {
+		case c.err != nil:
+			w.Fail(c.err)
+		case c.reply != nil:
+			w.Append(c.reply)
+		case p.steps[next].whole != nil:
+			p.groupReply(w, &p.steps[next])
+		default:
+			merger := c.cmd.Merger(w, c.steps)
+			for i := next; i < next+c.steps; i++ {
+				at := len(w.Out)
+				if st := &p.steps[i]; st.group != nil {
+					p.groupReply(w, st)
+				} else {
+					p.answer(ctx, s, st, p.ops[i].Key, &answers[i], now.UnixMilli())
+				}
+				merger.Add(w, at)
+			}
+			end := len(w.Out)
+			for merger.End(w); quota.Await(ctx, w.Err()); merger.End(w) {
+				w.Truncate(end)
+			}
+			w.Finish(from) // only reads can be incomplete: the replies of writes are small or were limited by their program
+		}
+		next += c.steps
+		if c.cmd != nil {
+			c.cmd.count(now.Sub(began), p.failed, w.Out[from:])
+		}
+		p.failed = 0
+		s.suppress(from)
+	}
+}
+
+// groupReply writes the reply to a step that was part of a program.
+func (p *pipeline) groupReply(w *redis.Reply, st *step) {
+	if g := st.group; g.err != nil {
+		p.fail(w, g.err)
+	} else {
+		w.Append(g.result.Replies[st.index])
+	}
+}
+
+// fail writes the reply for an error from the ring.
+func (p *pipeline) fail(w *redis.Reply, err error) {
+	if p.failed != door.Unknown {
+		p.failed = door.FailureOf(err)
+	}
+	w.Fail(failureOf(err))
+}
+
+// answer writes the reply to a step that was a single operation.
+func (p *pipeline) answer(ctx context.Context, s *session, st *step, key []byte, a *node.Answer, now int64) {
+	w := &s.Reply
+	switch {
+	case a.Err == nil && st.answer == nil:
+		if err := p.read(ctx, s, st, key, &a.Result, now); quota.Refused(err) {
+			p.fail(w, err)
+			return
+		} else if err != nil {
+			p.readAgain(ctx, s, st, key)
+			return
+		}
+		if a.Result.Found {
+			p.hits++
+		} else {
+			p.misses++
+		}
+	case a.Err == nil:
+		s.replicas = int16(a.Result.Acks - 1)
+		st.answer(w, &a.Result, false)
+	case door.FailureOf(a.Err) == door.Refused && st.answer != nil:
+		st.answer(w, &a.Result, true)
+	default:
+		p.fail(w, a.Err)
+	}
+}
+
+// read runs a read-only step on the result of its get, and waits for memory if necessary. If read returns an error, it
+// has written no reply.
+func (p *pipeline) read(ctx context.Context, s *session, st *step, key []byte, r *node.Result, now int64) error {
+	from := len(s.Out)
+	run := func(backing redis.Backing) error {
+		p.v.Load(backing, r, now)
+		st.do(&p.v, &s.Reply)
+		err := cmp.Or(p.v.Err(), s.Err())
+		if p.v = (redis.Value{}); err != nil {
+			s.Truncate(from)
+		}
+		return err
+	}
+	if r.Form == node.Plain { // a scope and a backing allocate, and a string rarely needs them
+		if err := run(redis.Backing{}); err == nil {
+			return nil
+		}
+	}
+	return quota.Do(ctx, func(ctx context.Context) error { return run(s.door.backing(ctx, key)) })
+}
+
+// readAgain retries, as a program, a read-only step whose collection could not be read completely.
+func (p *pipeline) readAgain(ctx context.Context, s *session, st *step, key []byte) {
+	g := new(group)
+	g.add(s, st, key)
+	s.newDispatch(ctx, s.door.atOwner()).run(g)
+	p.countGroups(s, []*group{g})
+	p.groupReply(&s.Reply, st)
+}

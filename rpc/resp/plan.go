@@ -1,0 +1,185 @@
+package resp
+
+import (
+	"context"
+	"slices"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+)
+
+// plan divides the steps of a pipeline into single operations and programs. All steps on a key are either in one
+// program or in none, so their order survives retries.
+type plan struct {
+	atOwner bool      // see Config.Programs
+	ops     []node.Op // step.index refers to them
+	groups  []*group
+}
+
+// group is the steps of one pipeline that form one program. They use one key, or several keys of one hash tag.
+type group struct {
+	steps    []*step
+	program  program.Program
+	keys     [][]byte // those that are known in advance; the program goes to the owner of the first
+	mayWrite bool
+
+	local       bool // the program must run on this server, by compare-and-set
+	withSources bool // the owner does not have all of the scripts
+
+	result program.Result
+	acks   int
+	err    error
+}
+
+// add appends a step, whose first key in the ring is key.
+func (g *group) add(s *session, st *step, key []byte) {
+	st.group, st.index = g, len(g.steps)
+	g.steps, g.mayWrite = append(g.steps, st), g.mayWrite || !st.readOnly()
+	if st.whole != nil {
+		g.program.Steps, g.keys = append(g.program.Steps, st.whole.Step), append(g.keys, st.whole.keys...)
+		return
+	}
+	part := program.Step{Kind: program.Part, RESP3: s.RESP3, Prefix: s.prefix(), Name: st.cmd.Name, Args: st.args}
+	g.program.Steps, g.keys = append(g.program.Steps, part), append(g.keys, key)
+}
+
+// keyUse summarizes the steps on one key, or on a hash tag whose steps must be in one program.
+type keyUse struct {
+	reads, writes int
+	readsPages    bool
+	inProgram     bool
+	group         *group
+	get           int // one more than the index of the operation that its reads share
+}
+
+// plan returns nil if each step is simply its own operation.
+func (p *pipeline) plan(ctx context.Context, s *session) *plan {
+	atOwner := s.door.atOwner()
+	switch {
+	case p.watch != nil:
+	case len(p.steps) == 1 && p.needsProgram(0, atOwner):
+		g := new(group)
+		g.add(s, &p.steps[0], p.ops[0].Key)
+		return &plan{atOwner: atOwner, groups: []*group{g}}
+	case len(p.steps) <= 1, !p.atomic && !slices.ContainsFunc(p.steps, func(st step) bool { return st.answer == nil }):
+		return nil
+	}
+	uses, useOf, simple := p.keyUses(ctx, s, atOwner)
+	if simple {
+		return nil
+	}
+	pl := &plan{atOwner: atOwner}
+	groupOf := func(u *keyUse) *group {
+		if u.group == nil {
+			u.group = new(group)
+			pl.groups = append(pl.groups, u.group)
+		}
+		return u.group
+	}
+	for _, w := range p.watch { // EXEC has checked that all keys have one hash tag
+		w.group = groupOf(&uses[0])
+		w.group.keys = append(w.group.keys, w.key)
+		w.group.program.Watch = append(w.group.program.Watch, program.Watch{Key: w.key, Found: w.found, Version: w.version})
+	}
+	for i := range p.steps {
+		switch st, u := &p.steps[i], &uses[useOf[i]]; {
+		case u.inProgram:
+			groupOf(u).add(s, st, p.ops[i].Key)
+		case u.writes == 0 && u.get > 0:
+			st.index = u.get - 1
+			pl.ops[st.index].Bare = pl.ops[st.index].Bare && p.ops[i].Bare
+		default:
+			st.index, pl.ops = len(pl.ops), append(pl.ops, p.ops[i])
+			u.get = len(pl.ops)
+		}
+	}
+	return pl
+}
+
+// keyUses returns the uses of the pipeline's keys, and the index of the use for each step. simple reports that no step
+// is in a program or shares an operation.
+func (p *pipeline) keyUses(ctx context.Context, s *session, atOwner bool) (uses []keyUse, useOf []int, simple bool) {
+	useOf = make([]int, len(p.steps))
+	if p.watch != nil {
+		return []keyUse{{inProgram: true}}, useOf, false
+	}
+	uses, simple = make([]keyUse, 0, len(p.steps)), true
+	byKey, byTag := make(map[string]int), p.atomicTags(ctx, s)
+	for i := range p.steps {
+		st, key := &p.steps[i], p.ops[i].Key
+		index, name, wholeTag := byKey, key, false
+		if byTag != nil {
+			tag := ring.Tag(key)
+			if _, wholeTag = byTag[string(tag)]; wholeTag && len(tag) < len(key) {
+				index, name = byTag, tag
+			} else {
+				wholeTag = false
+			}
+		}
+		if index[string(name)] == 0 {
+			uses = append(uses, keyUse{})
+			index[string(name)] = len(uses)
+		}
+		useOf[i] = index[string(name)] - 1
+		u := &uses[useOf[i]]
+		if st.readOnly() {
+			u.reads, u.readsPages = u.reads+1, u.readsPages || p.readsPages(i)
+		} else {
+			u.writes++
+			u.inProgram = u.inProgram || u.readsPages // the write would free pages that the read has yet to fetch
+		}
+		u.inProgram = u.inProgram || wholeTag || p.needsProgram(i, atOwner) ||
+			p.atomic && u.reads+u.writes > 1 ||
+			u.reads > 1 && u.writes > 0 // as single operations, they would each take a round trip
+		simple = simple && !u.inProgram && u.reads <= 1
+	}
+	return uses, useOf, simple
+}
+
+// atomicTags returns, as the keys of a map, the hash tags whose steps must all be in one program. Those are the tags of
+// scripts and multi-key commands, and the tag of an EXEC that uses no other.
+func (p *pipeline) atomicTags(ctx context.Context, s *session) (tags map[string]int) {
+	var some []byte
+	add := func(key []byte) {
+		if tag := ring.Tag(key); len(tag) < len(key) {
+			if tags == nil {
+				tags = make(map[string]int)
+			}
+			tags[string(tag)], some = 0, key
+		}
+	}
+	var keys [][]byte
+	for i := range p.steps {
+		if p.steps[i].whole != nil {
+			add(p.ops[i].Key)
+		}
+		if p.atomic {
+			keys = append(keys, p.ops[i].Key)
+		}
+	}
+	if severalKeys(keys) && redis.OneTag(keys) {
+		add(keys[0])
+	}
+	if tags == nil || !s.door.keys.SupportsTxn(ctx, some) {
+		return nil
+	}
+	return tags
+}
+
+// needsProgram reports whether a step cannot be a single operation, or is better off at the owner. The owner can read a
+// large collection while it changes, and sends only the reply instead of the value.
+func (p *pipeline) needsProgram(i int, atOwner bool) bool {
+	st := &p.steps[i]
+	if st.whole != nil || !st.readOnly() {
+		return st.answer == nil
+	}
+	return atOwner && p.ops[i].Level == node.LevelQuorum && p.readsPages(i)
+}
+
+// readsPages reports whether a read-only step looks at the elements of a collection.
+func (p *pipeline) readsPages(i int) bool {
+	group := p.steps[i].cmd.Group
+	return !p.ops[i].Bare && group != "string" && group != "bitmap"
+}

@@ -1,0 +1,69 @@
+package resp
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"strings"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/access"
+	"github.com/chordkv/chord/rpc/channels"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// Runner returns the function that executes the Redis commands which any server sends to this one, because it owns
+// their keys. Pass it to node.Process.SetRunner, even if this server accepts no Redis clients itself. The commands are
+// charged to the budget for reads of memory, which may be nil.
+func (d *Door) Runner(memory *door.Memory) node.Runner {
+	cfg := d.runnerConfig()
+	cfg.Memory, cfg.Free = memory.Reads(), d.keys.Free
+	return program.NewRunner(cfg).Run
+}
+
+// runnerConfig returns what the runner at the owner has in common with the runner for compare-and-set.
+func (d *Door) runnerConfig() program.Config {
+	return program.Config{
+		Sizes: &d.collections, Scripts: d.scripts, Rights: decodeRights,
+		Cleanup: d.cleanUp, Command: d.scriptCommand, Turn: d.turns.allow,
+		Receivers: func(m program.Message) int {
+			return d.cfg.Channels.Receivers(&channels.Message{Channel: m.Channel, Text: m.Text, Shard: m.Shard})
+		},
+		Panicked: func(cause any) {
+			d.cfg.Log.Error().Str("panic", fmt.Sprint(cause)).Bytes("stack", debug.Stack()).Msg("a Redis command has panicked")
+		},
+	}
+}
+
+// encodedRights returns the client's permissions for program.Program.Rights.
+func (s *session) encodedRights() []byte {
+	if rights := s.visitor.Rights(); rights != nil && !rights.WritesAll() {
+		return []byte(rights.String())
+	}
+	return nil
+}
+
+func decodeRights(encoded []byte) (program.Rights, error) {
+	grant, err := access.ParseGrant(string(encoded))
+	return &grant, err
+}
+
+// scriptCommand runs a command that a script has called and that does not use keys.
+func (d *Door) scriptCommand(w *redis.Reply, rights program.Rights, args [][]byte) error {
+	cmd, err := d.commands.resolve(args)
+	switch {
+	case err != nil && strings.HasPrefix(err.Error(), "ERR wrong number"):
+		return program.ErrArity
+	case err != nil:
+		return program.ErrUnknownCommand
+	case cmd.Flags&redis.NoScript != 0 || cmd.mode&stateless == 0 || cmd.serve == nil:
+		return program.ErrNotAllowed
+	}
+	grant, _ := rights.(*access.Grant)
+	s := session{door: d, visitor: door.VisitorWith(grant), Reply: *w}
+	cmd.serve(context.Background(), &s, args)
+	*w = s.Reply
+	return nil
+}

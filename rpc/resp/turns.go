@@ -1,0 +1,137 @@
+package resp
+
+import (
+	"encoding/binary"
+	"slices"
+	"sync"
+	"time"
+)
+
+// turns runs at the owner of a key, and gives its elements to the servers whose clients have been blocked longest.
+// Without it, the owner's own clients or those of the nearest server would get every element of a slow producer.
+//
+// Each attempt of a blocked client carries a ticket, which says how long the client has waited. If the attempt finds
+// nothing, the owner remembers a claim for the client's server. A later attempt gets an element only if there are more
+// elements than older claims of other servers. Claims are only hints: losing them, as in a failover, costs no more than
+// one element that is served out of order.
+type turns struct {
+	mu    sync.Mutex
+	byKey map[string]*claims
+}
+
+const (
+	// claimGrace is how long elements are kept for a server that does not fetch them. Its clients may have left.
+	claimGrace = 50 * time.Millisecond
+	// Bounds on the memory of claims.
+	maxClaimedKeys  = 4 * maxWaitQueues
+	maxClaimsPerKey = 64
+)
+
+// claims holds the servers whose clients wait for one key.
+type claims struct {
+	list []claim
+	kept time.Time // since when elements have been kept without being fetched; zero if none are
+}
+
+type claim struct {
+	server  uint64
+	since   time.Time // when the server's first client began to wait
+	until   time.Time // when that client's timeout expires; zero if it has none
+	renewed time.Time
+}
+
+// ticket describes a blocked client to the owner. It holds durations, because the servers' clocks may differ.
+type ticket struct {
+	server          uint64
+	waited, timeout time.Duration
+}
+
+const ticketBytes = 24
+
+func (t ticket) encode() []byte {
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, ticketBytes), t.server)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(t.waited)), uint64(t.timeout))
+}
+
+// claimOf decodes a ticket. Later releases may append to it.
+func claimOf(b []byte, now time.Time) (c claim, ok bool) {
+	if len(b) < ticketBytes {
+		return c, false
+	}
+	c = claim{server: binary.BigEndian.Uint64(b), since: now.Add(-time.Duration(binary.BigEndian.Uint64(b[8:]))), renewed: now}
+	if timeout := time.Duration(binary.BigEndian.Uint64(b[16:])); timeout > 0 {
+		c.until = c.since.Add(timeout)
+	}
+	return c, true
+}
+
+// allow implements program.Config.Turn.
+func (t *turns) allow(key, ticket []byte, elements int, now time.Time) bool {
+	mine, ok := claimOf(ticket, now)
+	if !ok {
+		return true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := t.byKey[string(key)]
+	switch {
+	case c == nil && elements > 0:
+		return true
+	case c == nil:
+		c = t.add(string(key))
+	}
+	allowed := c.allow(mine, elements, now)
+	if len(c.list) == 0 {
+		delete(t.byKey, string(key))
+	}
+	return allowed
+}
+
+// add starts the claims of a key. The caller holds the lock.
+func (t *turns) add(key string) *claims {
+	if t.byKey == nil {
+		t.byKey = make(map[string]*claims)
+	}
+	if len(t.byKey) >= maxClaimedKeys { // clients that leave do not withdraw their claims
+		for other := range t.byKey {
+			delete(t.byKey, other)
+			break
+		}
+	}
+	c := new(claims)
+	t.byKey[key] = c
+	return c
+}
+
+// allow reports whether the client may take one of the elements. Otherwise it records the client's claim.
+func (c *claims) allow(mine claim, elements int, now time.Time) bool {
+	abandoned := !c.kept.IsZero() && now.Sub(c.kept) >= claimGrace
+	older, first := 0, mine
+	c.list = slices.DeleteFunc(c.list, func(other claim) bool {
+		switch {
+		case other.server == mine.server:
+			if other.renewed.Equal(now) && other.since.Before(mine.since) {
+				first = other // an earlier client of the same round
+			}
+			return true
+		case !other.until.IsZero() && now.After(other.until), abandoned && !other.renewed.After(c.kept):
+			return true
+		case other.since.Before(mine.since):
+			older++
+		}
+		return false
+	})
+	switch {
+	case elements > older:
+		c.kept = time.Time{}
+		return true
+	case elements == 0:
+		c.kept = time.Time{}
+	case c.kept.IsZero() || abandoned:
+		c.kept = now
+	}
+	if len(c.list) < maxClaimsPerKey {
+		c.list = append(c.list, first)
+	}
+	return false
+}
