@@ -18,5 +18,8 @@ func (v *Value) Unmark(m Mark) (modified bool) {
 	return modified
 }
 
+// Chunked reports whether the value is, after the commands so far, the manifest of a value that is stored in blocks.
+func (v *Value) Chunked() bool { return v.chunked }
+
 // Exists reports whether the key exists after the commands so far.
 func (v *Value) Exists() bool { return v.found }

@@ -127,6 +127,13 @@ func (m *machine) run(r *run, p *Program, c Call, out []byte) (reply []byte) {
 	return append(append(append(out, '-'), oneLine.Replace(text)...), '\r', '\n')
 }
 
+// reset drops the references to the last run, so that an idle machine does not keep its arguments and values alive.
+func (m *machine) reset() {
+	m.state.RemoveContext()
+	m.globals.RawSetString("KEYS", lua.LFalse)
+	m.globals.RawSetString("ARGV", lua.LFalse)
+}
+
 // inScript finds the innermost function of the script in the list of those that were running.
 var inScript = regexp.MustCompile(sourceName + ":[0-9]+")
 

@@ -120,16 +120,23 @@ func command(L *lua.LState) lua.LValue {
 		return failed(L, "Please specify at least one argument for this redis lib call")
 	}
 	r := of(L)
-	args := make([][]byte, L.GetTop())
+	args, size := make([][]byte, L.GetTop()), 0
 	for i := range args {
 		switch v := L.Get(i + 1).(type) {
 		case lua.LString:
 			r.take(L, len(v))
-			args[i] = []byte(v)
+			size += len(v)
 		case lua.LNumber:
 			args[i] = exact(float64(v))
 		default:
 			return failed(L, "Lua redis lib command arguments must be strings or integers")
+		}
+	}
+	all := make([]byte, size) // one allocation for all strings
+	for i := range args {
+		if s, ok := L.Get(i + 1).(lua.LString); ok {
+			n := copy(all, s)
+			args[i], all = all[:n:n], all[n:]
 		}
 	}
 	r.work(L, 100)

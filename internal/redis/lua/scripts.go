@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // Limits of the script cache.
@@ -13,15 +14,19 @@ const (
 	maxSources = 4 << 20 // total bytes of source
 )
 
-// minIdle is how many unused interpreters are kept at least. Each script that waits for a key holds one, and an
-// interpreter is expensive to create.
-const minIdle = 32
+// Any number of scripts can wait for keys, each with its own interpreter. Beyond freeMachines, a script must reserve
+// the memory of that interpreter.
+const (
+	freeMachines = 64
+	machineBytes = 100 << 10
+)
 
 // Scripts caches compiled scripts and runs them. At most one script per CPU executes at a time, so that scripts cannot
 // starve the rest of the server. It is safe for concurrent use.
 type Scripts struct {
 	running      chan struct{} // semaphore for the scripts that execute
-	idle         chan *machine // interpreters that no script uses
+	idle         sync.Pool     // of *machine; each script that waits for a key holds one
+	started      atomic.Int64  // scripts that hold a machine
 	steps, bytes int           // for each run
 
 	mu       sync.Mutex
@@ -38,9 +43,8 @@ type known struct {
 
 // New returns an empty Scripts.
 func New() *Scripts {
-	cpus := runtime.GOMAXPROCS(0)
 	return &Scripts{
-		running: make(chan struct{}, cpus), idle: make(chan *machine, max(2*cpus, minIdle)),
+		running: make(chan struct{}, runtime.GOMAXPROCS(0)), idle: sync.Pool{New: func() any { return newMachine() }},
 		steps: maxSteps, bytes: maxBytes, programs: map[string]*known{},
 	}
 }
@@ -136,22 +140,19 @@ func (s *Scripts) Run(ctx context.Context, out []byte, p *Program, c Call) (repl
 		return fmt.Appendf(out, "-ERR %v\r\n", errTime), false
 	}
 	defer func() { <-s.running }()
-	var m *machine
-	select {
-	case m = <-s.idle:
-	default:
-		m = newMachine()
+	defer s.started.Add(-1)
+	if s.started.Add(1) > freeMachines && c.Reserve != nil && c.Reserve(machineBytes) != nil {
+		return fmt.Appendf(out, "-ERR %v\r\n", errMemory), false
 	}
+	m := s.idle.Get().(*machine)
 	r := &run{
 		Context: ctx, steps: s.steps, limit: s.steps, bytes: s.bytes, command: c.Command, reserve: c.Reserve, stop: c.Stop,
 		resp: 2, random: seeded(c.Seed),
 	}
 	out = m.run(r, p, c, out)
 	if !r.unsound {
-		select {
-		case s.idle <- m:
-		default:
-		}
+		m.reset()
+		s.idle.Put(m)
 	}
 	return out, r.stopped == nil
 }

@@ -185,6 +185,33 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	}
 }
 
+func TestManyWaitingScriptsReserveTheirInterpreters(t *testing.T) {
+	s := New()
+	p, err := s.Load([]byte("return redis.call('wait')"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	waiting := 0
+	call := Call{Reserve: func(bytes int) error {
+		if bytes >= machineBytes {
+			return errMemory
+		}
+		return nil
+	}}
+	call.Command = func(out []byte, _ int, _ [][]byte) []byte {
+		s.Pause()
+		defer s.Resume()
+		if waiting++; waiting <= freeMachines {
+			out, _ = s.Run(context.Background(), out, p, call)
+			return out
+		}
+		return append(out, "+OK\r\n"...)
+	}
+	if out, _ := s.Run(context.Background(), nil, p, call); waiting != freeMachines || !strings.Contains(string(out), errMemory.Error()) {
+		t.Errorf("%d scripts have started, and the reply is %.80q", waiting, out)
+	}
+}
+
 // A script that is run again, because its key has changed meanwhile, draws the same numbers.
 func TestRandomNumbersAreThoseOfTheSeed(t *testing.T) {
 	s := New()

@@ -54,7 +54,7 @@ type span struct {
 func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
 	b := &batch{cfg: &r.cfg, ctx: ctx, tag: t, memory: quota.From(ctx), now: t.Now()}
 	b.out.Memory = b.memory
-	b.backing = redis.Backing{Ring: b.pages, Sizes: *r.cfg.Sizes, Memory: b.memory}
+	b.backing = redis.Backing{Ring: b.pages, Sizes: *r.cfg.Sizes, Memory: b.memory, Moves: r.cfg.Free != nil}
 	b.backing.Sizes.Runtime = t
 	return b
 }

@@ -186,16 +186,20 @@ func TestLimitsOfAProgram(t *testing.T) {
 // A limit that programs share must not fail one that would succeed alone.
 func TestProgramGetsItsOwnTryAtSharedLimits(t *testing.T) {
 	o := newOwner(t, Config{})
+	push := command("rpush l")
+	push.Args = append(push.Args, slices.Repeat(words(strings.Repeat("v", 100)), 1000)...)
+	o.batch(steps(push))
+	const length = "return #redis.call('lrange', 'l', ARGV[1], ARGV[2])"
 	var reads []Program
-	for i := range 4 {
-		key := fmt.Sprintf("{t}%d", i)
-		o.batch(fill(key, 1000))
-		reads = append(reads, steps(eval("return #redis.call('hkeys', KEYS[1])", key, "")))
+	for i := 0; i < 1000; i += 100 {
+		reads = append(reads, steps(eval(length, "", fmt.Sprint(i, i+99))))
 	}
 	o.sizes.Read = 40 << 10
-	o.expect(":1000 | :1000", reads...)
-	o.sizes.Read = 10 << 10
-	o.expect("failed: "+collection.ErrTooMuch.Error(), reads...)
+	replies := o.batch(reads...)
+	if last := show(replies[len(replies)-1].Value); len(replies) == len(reads) || last != ":100" {
+		t.Errorf("%d replies, the last of which is %s", len(replies), last)
+	}
+	o.expect("failed: "+collection.ErrTooMuch.Error(), lines("lrange l 0 -1"), reads[0])
 }
 
 func TestFullStoreFailsOnlyTheProgramThatNeedsPages(t *testing.T) {
@@ -238,11 +242,21 @@ func TestNoPagesLeak(t *testing.T) {
 		for queue := c; len(queue) > 0; {
 			queue = queue[len(o.batch(queue...)):]
 		}
-		o.batch(lines("hgetall {t}h", "hgetall {t}g", "del {t}h {t}g")) // fails if pages were freed too early
+		o.batch(lines("hgetall {t}h", "hgetall {t}g", "del {t}h {t}g")) // Run fails if pages were freed too early
 		if len(o.records) > 0 {
 			t.Errorf("%q and more: %d keys are left", c[0].Steps[0].Args[0], len(o.records))
 		}
 	}
+}
+
+func TestRenameKeepsThePages(t *testing.T) {
+	o := newOwner(t, Config{})
+	o.batch(fill("{t}h", 2000))
+	before := o.version
+	if o.expect("+OK", lines("rename {t}h {t}g")); o.version-before > 10 {
+		t.Errorf("RENAME has written %d of %d keys", o.version-before, len(o.records))
+	}
+	o.expect(":2000", steps(eval("return #redis.call('hkeys', KEYS[1])", "{t}g", "")))
 }
 
 func TestPagesOfAnUncommittedBatch(t *testing.T) {

@@ -3,7 +3,6 @@ package program
 import (
 	"bytes"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/chordkv/chord/internal/redis"
@@ -18,7 +17,6 @@ type keys struct {
 	byKey   map[string]*entry
 	readErr error // of Tag.Get; it fails the whole batch
 
-	pageBytes    int  // of the pages that have been read
 	journalBytes int  // an estimate of the journal that would commit the batch
 	crowded      bool // a collection should be written before it changes further
 }
@@ -34,7 +32,6 @@ type entry struct {
 	mark     redis.Mark // of the current program
 	modified bool       // by an earlier program
 	size     int        // its share of journalBytes
-	orphaned bool       // the write leaves the stored pages or blocks unused
 }
 
 const (
@@ -139,16 +136,11 @@ func (k *keys) resize(e *entry) {
 	k.crowded = k.crowded || e.value.Crowded()
 }
 
-// pages is the [collection.Ring] of the values. Each collection limits what it reads, but a program can use any number
-// of collections, so the batch as a whole may read only twice as much.
+// pages is the [collection.Ring] of the values. It charges the memory of the pages that it reads.
 func (b *batch) pages(ops []node.Op) (answers []node.Answer) {
-	if b.pageBytes > 2*b.backing.Sizes.Read && ops[0].Reads() {
-		return slices.Repeat([]node.Answer{{Err: collection.ErrTooMuch}}, len(ops))
-	}
 	b.wait(func() { answers = b.tag.Pages(ops) })
 	for i := range answers {
 		if a := &answers[i]; a.Err == nil && ops[i].Reads() {
-			b.pageBytes += len(a.Result.Value)
 			a.Err = b.memory.Take(len(a.Result.Value) + redis.ItemBytes*collection.ItemsIn(a.Result.Value))
 		}
 	}
@@ -173,20 +165,14 @@ func (b *batch) writes() (ops []node.Op, err error) {
 		if op != nil {
 			op.Key = e.key
 			ops = append(ops, *op)
-			e.orphaned = op.Kind != node.OpTouch && (e.stored.Manifest || e.stored.Form != node.Plain && collection.Large(e.stored.Value) && !sameCollection(e.stored.Value, op))
 		}
 	}
 	return ops, nil
 }
 
-func sameCollection(head []byte, op *node.Op) bool {
-	was, _ := collection.OfValue(head)
-	is, large := collection.OfValue(op.Value)
-	return op.Form != node.Plain && large && was == is
-}
-
 // commitValues frees the pages and blocks that the committed batch has made obsolete.
 func (b *batch) commitValues() {
+	replaced := false // a value that refers to pages may have been replaced
 	for _, e := range b.entries {
 		if !e.modified {
 			continue
@@ -196,19 +182,32 @@ func (b *batch) commitValues() {
 				b.cfg.Cleanup(cleanup)
 			}
 		}
-		if e.orphaned && b.cfg.Free != nil {
+		if e.stored.Found && e.stored.Manifest && !e.value.Chunked() && b.cfg.Free != nil {
 			b.cfg.Free(e.key, e.stored.Value)
 		}
+		replaced = replaced || e.stored.Form != node.Plain && collection.Large(e.stored.Value)
+	}
+	if !replaced || b.cfg.Free == nil {
+		return
+	}
+	var values []*redis.Value
+	for _, e := range b.entries {
+		if e.modified {
+			values = append(values, &e.value)
+		}
+	}
+	for _, v := range redis.Orphans(values) {
+		b.cfg.Free(v.Key(), v.Stored().Value)
 	}
 }
 
 // discardValues deletes the pages that were written for changes which will not take effect. It keeps what was read.
 func (b *batch) discardValues() {
 	for _, e := range b.entries {
-		if e.value.HasCollection() {
+		if e.loaded {
 			e.value.Discard(b.tag.Pages)
 		}
 		*e = entry{key: e.key, stored: e.stored}
 	}
-	b.pageBytes, b.journalBytes, b.crowded = 0, 0, false
+	b.journalBytes, b.crowded = 0, false
 }

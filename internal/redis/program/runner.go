@@ -29,7 +29,7 @@ type Config struct {
 	Cleanup func(*collection.Cleanup)
 	// Free receives a value that a committed batch has overwritten or deleted, if that value refers to pages or blocks.
 	// It must delete them in the background. If it is nil, whoever commits the batch must do so; see
-	// [node.Result.Replaced].
+	// [node.Result.Replaced]. RENAME then copies a large collection, because deleting the old key frees its pages.
 	Free func(key, replaced []byte)
 
 	// Turn lets the frontend serve the blocked clients of all servers in order. It is called for each key that an
