@@ -59,16 +59,16 @@ type doors struct {
 	channels *channels.Bus // between the clients of all processes; there without doors, too
 }
 
-// build creates the configured doors. They accept no connections until open is called.
+// build creates the configured doors, which accept no connections until open is called. Even without any, it makes the
+// server run the Redis commands that other servers send to it.
 func (d *doors) build(registry *prometheus.Registry) (err error) {
-	if !d.cfg.HasDoors() {
-		return nil
-	}
 	if d.client, err = d.localClient.client(); err != nil {
 		return err
 	}
-	d.directory = &frontend.Directory{
-		Identity: d.local.Identity, Addr: d.local.Addr, Advertise: d.cfg.RespAdvertise, Core: d.core, Gossip: d.gossiper.running, Ask: d.gossiper.member.serves, Live: d.live,
+	if d.cfg.HasDoors() {
+		d.directory = &frontend.Directory{
+			Identity: d.local.Identity, Addr: d.local.Addr, Advertise: d.cfg.RespAdvertise, Core: d.core, Gossip: d.gossiper.running, Ask: d.gossiper.member.serves, Live: d.live,
+		}
 	}
 	keys := door.NewLocalKeys(d.client, d.localClient)
 	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.encryption.guard
@@ -82,12 +82,14 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 		Keys: keys, Channels: d.channels, MaxValue: d.cfg.MaxValueBytes, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
 		RespTimeout: d.cfg.RespTimeout, MemcachedTimeout: d.cfg.MemcachedTimeout,
 		Status: d.core.Status, Directory: d.directory, Upgrade: d.upgrade, Programs: d.upgrade.Complete, Registry: registry,
+		Log: d.log.With().Str("part", frontend.Resp).Logger(),
 	}
 	for _, a := range d.cfg.doors() {
 		server := protocols.At(a.setting)
 		server.MaxConns, server.Memory, server.Log = conns, memory, d.log.With().Str("part", a.setting).Logger()
 		d.all = append(d.all, &Door{Setting: a.setting, Addr: a.addr, server: door.NewServer(server)})
 	}
+	d.core.SetRunner(protocols.Runner(memory), d.upgrade.Outdated)
 	return nil
 }
 

@@ -2,6 +2,7 @@ package host
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 )
 
@@ -49,5 +50,36 @@ func TestUpgradeIsRemembered(t *testing.T) {
 	}
 	if err := p.release(); err != nil {
 		t.Error(err)
+	}
+}
+
+// A server without a Redis port runs the commands on its keys, from the ring's first command on.
+func TestEveryServerRunsPrograms(t *testing.T) {
+	t.Parallel()
+	front := inMemory()
+	front.Resp = "127.0.0.1:0"
+	r := runRing(t, []Config{front, inMemory()}, Options{})
+	push := say(visit(t, r[0].Doors()[0]), "RPUSH %s element\r\n", ":1\r\n")
+	for _, owner := range r {
+		key := keyOwnedBy(owner)
+		if err := push(key); err != nil {
+			t.Fatal(err)
+		}
+		record, _, err := owner.data.records.GetAt(owner.core.Placement().Of([]byte(key)), []byte(key))
+		if err != nil || record.Receipts == "" {
+			t.Errorf("the command did not run at %s: got %+v, %v", owner.Addr(), record, err)
+		}
+	}
+}
+
+func keyOwnedBy(p *process) string {
+	nodes := p.core.Status().Nodes
+	for i := 0; ; i++ {
+		key := fmt.Sprint("key-", i)
+		for _, n := range nodes {
+			if n.View.Arc().Contains(p.core.Placement().Of([]byte(key))) {
+				return key
+			}
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/channels"
@@ -46,6 +47,7 @@ type Protocols struct {
 	Upgrade   interface{ Complete() bool } // see resp.Config
 	Programs  func() bool                  // see resp.Config
 	Registry  *prometheus.Registry
+	Log       zerolog.Logger
 
 	redis   *resp.Door // of both its doors
 	metrics *door.Metrics
@@ -65,10 +67,7 @@ func (p *Protocols) At(setting string) door.Config {
 	}
 	if p.redis == nil {
 		p.metrics = p.count(Resp)
-		p.redis = resp.New(resp.Config{
-			Keys: p.Keys, Channels: p.Channels, MaxValue: p.MaxValue, AllowFlush: p.AllowFlush, Version: p.Version, Ring: p.Directory, Status: p.Status, Metrics: p.metrics,
-			Upgrade: p.Upgrade, Programs: p.Programs,
-		})
+		p.redis = p.newRedis()
 	}
 	open := func(c net.Conn) door.Session { return p.redis.Session(c) }
 	if setting == RespCluster {
@@ -79,6 +78,26 @@ func (p *Protocols) At(setting string) door.Config {
 		Full: "-ERR max number of clients reached\r\n", Timeout: cmp.Or(p.RespTimeout, DefaultRespTimeout),
 		Metrics: p.metrics, Open: open,
 	}
+}
+
+// Runner returns the function that runs Redis commands on the keys that this server owns. Call it after At, so that it
+// shares the script cache and the statistics of the Redis listeners.
+func (p *Protocols) Runner(memory *door.Memory) node.Runner {
+	if p.redis == nil {
+		p.redis = p.newRedis()
+	}
+	return p.redis.Runner(memory)
+}
+
+func (p *Protocols) newRedis() *resp.Door {
+	cfg := resp.Config{
+		Keys: p.Keys, Channels: p.Channels, MaxValue: p.MaxValue, AllowFlush: p.AllowFlush, Version: p.Version, Status: p.Status, Metrics: p.metrics,
+		Upgrade: p.Upgrade, Programs: p.Programs, Log: p.Log,
+	}
+	if p.Directory != nil {
+		cfg.Ring = p.Directory
+	}
+	return resp.New(cfg)
 }
 
 func (p *Protocols) count(protocol string) *door.Metrics {
