@@ -92,7 +92,7 @@ func (k kvService) start(ctx context.Context, by *access.Grant, calls []*wire.Op
 		switch {
 		case call.Err != nil:
 			replies.reply(reply(call, wire.Failed(call.Err)))
-		case call.Direct && k.s.checkOp(by, call.Op, call.LargeValueKey) == nil:
+		case call.Direct && !deletesPage(by, &call.Op) && k.s.checkOp(by, call.Op, call.LargeValueKey) == nil:
 			var deadline *deadlineGroup
 			if call.Op.Kind == node.OpProgram {
 				deadline = deadlines.get(call.Timeout)

@@ -7,9 +7,11 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
+	"github.com/chordkv/chord/rpc/internal/client"
 	"github.com/chordkv/chord/rpc/internal/gate"
 	"github.com/chordkv/chord/rpc/internal/wire"
 )
@@ -32,6 +34,12 @@ func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valu
 	if err != nil {
 		return node.Result{}, err
 	}
+	if deletesPage(by, &op) {
+		do := func(ops []node.Op) []node.Answer { return client.DoAll(ctx, p.Do, ops) }
+		if err := collection.CheckDelete(do, op.Key); err != nil {
+			return node.Result{}, err
+		}
+	}
 	if direct {
 		// Not even when draining is it refused: nobody else could serve it.
 		return p.Serve(ctx, op)
@@ -40,6 +48,11 @@ func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valu
 		return node.Result{}, node.ErrNotReady
 	}
 	return p.Do(ctx, op)
+}
+
+// deletesPage reports whether op must pass collection.CheckDelete. A server that forwards op has already checked it.
+func deletesPage(by *access.Grant, op *node.Op) bool {
+	return collection.NeedsCheck(op) && gate.IsClient(by)
 }
 
 // checkOp refuses an operation that the caller may not do, or that is above the limits for keys and values.

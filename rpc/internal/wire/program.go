@@ -40,8 +40,8 @@ func (c *OpCall) readChange(message []byte) (err error) {
 	return err
 }
 
-// readProgram decodes a ChangeRequest without allocating. It returns false unless the message is a program that has only
-// the fields that appendProgram writes.
+// readProgram decodes a ChangeRequest without allocating. It returns false unless the message is a program that has
+// only the fields that appendProgram writes.
 func readProgram(message []byte, m *chordv1.ChangeRequest) bool {
 	f := fields{rest: message}
 	for f.next() {
