@@ -61,6 +61,17 @@ type casProgram struct {
 	batch  chan *casBatch // receives the program's batch when the program must lead it, or when the batch is done
 }
 
+// current returns the latest revision of the program.
+func (p *casProgram) current() []byte {
+	if revise := revisions(p.ctx); revise != nil {
+		code, stop := revise(func() {})
+		if stop(); code != nil {
+			return code
+		}
+	}
+	return p.code
+}
+
 // casCommitter runs and commits programs that are known to use the same keys.
 type casCommitter struct {
 	keys  *Keys
@@ -120,15 +131,9 @@ func (c *casCommitter) commit(ctx context.Context, programs []*casProgram) (n in
 		quota.From(leader).Release() // the values of the previous round
 		t := &casTag{ctx: ctx, keys: c.keys, first: c.known[0], index: make(map[string]int)}
 		t.prefetch(c.known)
-		var codes [][]byte
-		for _, p := range programs {
-			if withdrawn(p.ctx) {
-				break
-			}
-			codes = append(codes, p.code)
-		}
-		if len(codes) == 0 {
-			return 1, errWithdrawn
+		codes := make([][]byte, len(programs))
+		for i, p := range programs {
+			codes[i] = p.current()
 		}
 		batch, err := c.run(runCtx, t, codes)
 		if err = stale.Check(err, t.old...); errors.Is(err, collection.ErrStale) {

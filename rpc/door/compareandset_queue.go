@@ -30,7 +30,7 @@ const maxCASBatch = 256
 
 // share runs p in the next batch of its keys. It reports whether that batch had other programs.
 func (q *casQueues) share(c *casCommitter, p *casProgram) bool {
-	at := casQueueKey{string(bytes.Join(c.known, []byte{0})), p.ctx.Value(wantedKey{}) != nil}
+	at := casQueueKey{string(bytes.Join(c.known, []byte{0})), revisions(p.ctx) != nil}
 	b := q.enter(at, p)
 	if b == nil {
 		p.err = fmt.Errorf("%w: %w", ErrBusy, p.ctx.Err())

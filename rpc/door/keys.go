@@ -84,7 +84,7 @@ func (k *Keys) do(ctx context.Context, op node.Op) (node.Result, error) {
 	k.begin(&op)
 	defer k.end(&op)
 	began := time.Now()
-	r, err := k.Ring.Do(ctx, op)
+	r, err := k.attempt(ctx, op)
 	return k.retry(ctx, began, op, r, err)
 }
 
@@ -114,10 +114,8 @@ func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Re
 		}
 		if maybe {
 			op.Again(node.Elapsed(began, time.Now())) // so that the owner asks whether the first attempt took effect elsewhere
-		} else if withdrawn(ctx) {
-			return r, errWithdrawn
 		}
-		r, err = k.Ring.Do(ctx, op)
+		r, err = k.attempt(ctx, op)
 	}
 }
 

@@ -41,7 +41,7 @@ var _ BatchRing = (*localRing)(nil)
 func isLarge(op node.Op) bool { return len(op.Value) >= LargeValue }
 
 func (l *localRing) Do(ctx context.Context, op node.Op) (node.Result, error) {
-	if isLarge(op) {
+	if isLarge(op) || op.Kind == node.OpProgram && revisions(ctx) != nil { // a batch cannot be interrupted
 		return l.doUnbatched(ctx, op)
 	}
 	return l.batcher.Do(ctx, op)

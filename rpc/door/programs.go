@@ -62,20 +62,37 @@ func programError(op *node.Op, err error, maybe bool) error {
 	return err
 }
 
-type wantedKey struct{}
+// Revise lets a program change while it is being retried, for example to drop the pop of a client that has
+// disconnected. It is called before each attempt, and returns the program to send, or nil for the original. Until stop
+// is called, it may call interrupt to end that attempt early. All revisions have the same request ID, so at most one of
+// them takes effect, and the caller gets the reply to that one.
+type Revise func(interrupt func()) (program []byte, stop func())
 
-// WhileWanted returns a copy of ctx for a program that should not start once wanted reports false, such as a pop for a
-// client that has disconnected. The program then fails with context.Canceled. Unlike canceling ctx, this never leaves
-// the outcome unknown: if an attempt may have taken effect, the retries continue.
-func WhileWanted(ctx context.Context, wanted func() bool) context.Context {
-	return context.WithValue(ctx, wantedKey{}, wanted)
+type reviseKey struct{}
+
+// WithRevisions returns a copy of ctx with which [Keys.Do] and [Keys.CompareAndSet] revise a program.
+func WithRevisions(ctx context.Context, revise Revise) context.Context {
+	return context.WithValue(ctx, reviseKey{}, revise)
 }
 
-var errWithdrawn = fmt.Errorf("the program was withdrawn: %w", context.Canceled)
+func revisions(ctx context.Context) Revise {
+	revise, _ := ctx.Value(reviseKey{}).(Revise)
+	return revise
+}
 
-func withdrawn(ctx context.Context) bool {
-	wanted, _ := ctx.Value(wantedKey{}).(func() bool)
-	return wanted != nil && !wanted()
+// attempt sends an operation once.
+func (k *Keys) attempt(ctx context.Context, op node.Op) (node.Result, error) {
+	if op.Kind != node.OpProgram || revisions(ctx) == nil {
+		return k.Ring.Do(ctx, op)
+	}
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	program, stop := revisions(ctx)(interrupt)
+	defer stop()
+	if program != nil {
+		op.Value = program
+	}
+	return k.Ring.Do(ctx, op)
 }
 
 // Free deletes, in the background, the blocks or pages of a value that a committed program has replaced. It does not

@@ -104,8 +104,8 @@ func (s *session) await(c *blockedCommand) ([]byte, error) {
 			return replies[0], nil
 		}
 	}
-	if c.NoWait {
-		return nil, nil
+	if c.NoWait || c.client.Err() != nil {
+		return nil, c.client.Err()
 	}
 	var late <-chan time.Time
 	if c.Timeout > 0 {
@@ -172,8 +172,8 @@ const (
 	announceTimeout = 100 * time.Millisecond
 )
 
-// attempt runs one step for each command on a key, and returns their replies. It fails with context.Canceled, and has
-// no effect, if one of the clients disconnects before the program can start.
+// attempt runs one step for each command on a key, and returns their replies. If a client disconnects meanwhile, the
+// program is sent again without that client's pop.
 //
 // A popped element is neither lost nor delivered twice. If the owner dies before it responds, the program is retried
 // with the same request ID until the next owner returns its reply. Neither the client's timeout nor a shutdown
@@ -183,10 +183,7 @@ const (
 // The client gets UNKNOWN in two cases: no owner responds within popTimeout, or no replica remembers whether the
 // program was applied.
 func (s *session) attempt(key string, commands []*blockedCommand, steps []program.Step) ([][]byte, error) {
-	connected := func() bool {
-		return !slices.ContainsFunc(commands, func(c *blockedCommand) bool { return c.client.Err() != nil })
-	}
-	if !connected() {
+	if !slices.ContainsFunc(commands, func(c *blockedCommand) bool { return c.client.Err() == nil }) {
 		return nil, context.Canceled
 	}
 	g := &group{keys: [][]byte{[]byte(key)}, program: program.Program{Steps: steps}, mayWrite: steps[0].Kind == program.Attempt}
@@ -201,13 +198,38 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 	}
 	ctx, cancel := context.WithTimeout(door.Own(context.WithoutCancel(commands[0].client)), timeout)
 	defer cancel()
-	x := s.newDispatch(door.WhileWanted(ctx, connected), s.door.atOwner())
+	x := s.newDispatch(ctx, s.door.atOwner())
 	x.rights = nil // see checkBlocking
+	if g.mayWrite {
+		x.ctx = door.WithRevisions(ctx, withoutDisconnected(g, commands))
+	}
 	x.run(g)
 	for _, c := range commands {
 		c.busy += time.Since(began)
 	}
 	return g.result.Replies, g.err
+}
+
+// withoutDisconnected revises a program of attempts, so that it pops nothing for clients that have disconnected.
+func withoutDisconnected(g *group, commands []*blockedCommand) door.Revise {
+	return func(interrupt func()) (revised []byte, stop func()) {
+		var stops []func() bool
+		for i, c := range commands {
+			if c.client.Err() == nil {
+				stops = append(stops, context.AfterFunc(c.client, interrupt))
+			} else {
+				g.program.Steps[i].Kind, g.program.Steps[i].Ticket = program.Check, nil
+			}
+		}
+		if len(stops) < len(commands) {
+			revised = g.program.Encode()
+		}
+		return revised, func() {
+			for _, stop := range stops {
+				stop()
+			}
+		}
+	}
 }
 
 func copied(args [][]byte) [][]byte {

@@ -152,23 +152,50 @@ func TestProgramRetries(t *testing.T) {
 	}
 }
 
-// A pop is not sent again for a client that has disconnected while the owner was unreachable.
-func TestPopIsWithdrawn(t *testing.T) {
+// hung is a server whose programs wait for an owner that does not respond, until the next owner takes over.
+type hung struct {
+	*node.Process
+	failover chan struct{}
+}
+
+func (h *hung) Do(ctx context.Context, op node.Op) (node.Result, error) {
+	if op.Kind == node.OpProgram && op.Floor != 0 {
+		select {
+		case <-h.failover:
+		case <-ctx.Done():
+			return node.Result{}, fmt.Errorf("%w: %w", node.ErrUnknown, ctx.Err())
+		}
+	}
+	return h.Process.Do(ctx, op)
+}
+
+// Nothing is popped for a client that disconnects during a failover. A client in the same round gets the element.
+func TestDisconnectDuringFailover(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		s, c := startSpy(t)
-		c.ask("rpush", "l", "job")
-		s.fail(notSent, notSent)
+		p := doortest.New(t)
+		server := &hung{p.Core, make(chan struct{})}
+		close(server.failover)
+		d, producer := newDoor(t, p, Config{Keys: door.NewLocalKeys(p, server)}), newDoor(t, p, Config{}).talk(t)
 		ctx, leave := context.WithCancel(t.Context())
 		var r door.Run
-		c.s.door.talk(t).s.Serve(ctx, []byte("blpop l 0\r\n"), &r)
-		done := make(chan []byte)
-		go func() { done <- r.Wait(ctx) }()
+		d.talk(t).s.Serve(ctx, []byte("blpop l 0\r\n"), &r)
+		first := make(chan []byte)
+		go func() { first <- r.Wait(ctx) }()
 		synctest.Wait()
+		second := d.talk(t).waits("blpop l 20")
+
+		failover := make(chan struct{})
+		d.waitQueues.mu.Lock() // orders the change before the next round
+		server.failover = failover
+		d.waitQueues.mu.Unlock()
+		producer.ask("rpush", "l", "job")
+		time.Sleep(time.Second)
 		leave()
-		if got := <-done; len(got) > 0 {
-			t.Errorf("nobody got %q", got)
+		time.Sleep(time.Second)
+		close(failover)
+		if lost, got := <-first, <-second; len(lost) > 0 || got != "*2 $1 l $3 job" {
+			t.Errorf("the client that has left got %q, and the other %q", lost, got)
 		}
-		c.want(":1", "llen", "l")
 	})
 }
 

@@ -180,7 +180,7 @@ func TestWorkersLeaveNoBacklog(t *testing.T) {
 			}
 			all.Wait()
 			t.Logf("workers on %d servers: the queue had up to %d jobs", len(at), slices.Max(longest))
-			if slices.Max(longest) > producers*each/4 {
+			if slices.Max(longest) > producers*each/5 {
 				t.Error("the workers fell behind")
 			}
 			stop()

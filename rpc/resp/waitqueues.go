@@ -252,7 +252,7 @@ func (l *waitQueues) finish(r *round, replies [][]byte, err error) {
 	case served == len(r.waiters):
 		q.size = min(max(2*served, minRound), maxRound)
 	default: // the remaining clients have found nothing, and the owner knows how long they have waited
-		q.size, q.due = max(2*served, minRound), q.changed
+		q.size, q.due = min(max(2*served, minRound), maxRound), q.changed
 		l.scheduleLater(q)
 	}
 	if q.due {
