@@ -28,7 +28,7 @@ func (p *ackedWrites) begin(op *Operation) {
 
 func (p *ackedWrites) end(op *Operation) {
 	switch {
-	case op.Kind == OpLookup:
+	case op.Kind == OpLookup || isCommand(op.Kind):
 	case op.Kind == OpGet && op.Outcome == Done:
 		r, owed := &op.Result, &op.owed
 		expired := owed.expires != 0 && millis(op.End+p.ahead) >= owed.expires

@@ -176,21 +176,32 @@ func (w *World) send(c *call) {
 	from, to := w.hosts[c.from], w.hosts[c.to]
 	at, ok := w.net.transmit(from, to, size)
 	if ok {
+		twice := w.net.duplicate > 0 && w.net.duplicated.chance(w.net.duplicate)
+		if twice && c.hasProgram() && w.net.duplicated.chance(0.5) {
+			at, twice = at+w.net.lateness(), false
+		}
 		c.pending++
 		w.queue.add(at, StepRequest, c.to, c.ref)
-		if w.net.duplicate > 0 && w.net.duplicated.chance(w.net.duplicate) {
-			if again, ok := w.net.transmit(from, to, size); ok {
-				if c.arrivesLate() { // from a millisecond to 16 seconds, so that copies land in every phase of a commit
-					again += time.Millisecond << w.net.duplicated.IntN(15)
-				}
-				c.pending++
-				w.queue.add(again, StepRequest, c.to, c.ref)
-			}
+		if twice {
+			w.sendCopy(c, size)
 		}
 	}
 	if !ok || at >= c.deadline {
 		w.expire(c)
 	}
+}
+
+// sendCopy puts a duplicate of a call's request on the network.
+func (w *World) sendCopy(c *call, size int) {
+	at, ok := w.net.transmit(w.hosts[c.from], w.hosts[c.to], size)
+	if !ok {
+		return
+	}
+	if c.hasProgram() {
+		at += w.net.lateness()
+	}
+	c.pending++
+	w.queue.add(at, StepRequest, c.to, c.ref)
 }
 
 // expire makes the caller learn at its deadline that it gets no answer in time.
@@ -245,7 +256,7 @@ func (w *World) arrive(h *Host, c *call) {
 			c.answer.err = errRefused
 			w.reply(c)
 		}
-	case c.method == MethodDo && c.executed && !c.arrivesLate(): // whoever sends an operation again, such as a proxy, has had no answer
+	case c.method == MethodDo && c.executed && !c.hasProgram(): // whoever sends an operation again, such as a proxy, has had no answer
 	case w.options.Sections || c.method.waits() || c.method.waitsForDisk() && w.options.SyncLatency > 0:
 		w.serve(h, c)
 		return

@@ -24,6 +24,8 @@ type Violation struct {
 // Some checks apply only while the checker is armed. "Armed" means that the run currently meets the assumptions of the
 // protocol's correctness proof. Other checks apply only in a stable ring, where all predecessors and successor lists
 // are correct and all replicas are in sync. See [Checker] for details.
+//
+// For the workloads of Redis commands, the checks Value, Once, Count, Refused and Stale apply throughout a run.
 const (
 	// CheckLocalState verifies the invariants of each node's routing state, by calling ring.State.Check. The check
 	// applies throughout a run.
@@ -100,6 +102,15 @@ const (
 	// CheckAnswers verifies that the quorum reads and writes of each key are linearizable: they must behave like
 	// operations on a single variable. The check applies whenever the configured quorums are majorities.
 	CheckAnswers = "Answers"
+	// CheckQueue verifies that a queue loses, repeats and reorders no element. Like the other checks of Redis commands,
+	// it applies whenever the configured quorums are majorities.
+	CheckQueue = "Queue"
+	// CheckAtomic verifies that no reader sees part of a transaction, or part of a change of a collection.
+	CheckAtomic = "Atomic"
+	// CheckReply verifies that every program gets a reply, unless its own server stops; see Checks.Replies.
+	CheckReply = "Reply"
+	// CheckJournal verifies that no transaction journal is left after the ring has recovered and all keys have been read.
+	CheckJournal = "Journal"
 	// CheckHeal verifies that the ring recovers within the allowed time after the faults end. All predecessors and
 	// successor lists must be correct, all replicas must be in sync, and every key must be stored on the servers of its
 	// replica set and on no others.

@@ -2,6 +2,8 @@ package sim
 
 import (
 	"context"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
 
@@ -13,6 +15,8 @@ import (
 type frontend struct {
 	h       *Host
 	process *node.Process
+	rand    *Rand
+	sender  *node.Sender
 	waiting []*submitted
 }
 
@@ -28,7 +32,8 @@ type submitted struct {
 func (r *runner) frontend(host int) *frontend {
 	h, f := r.w.Host(host), r.frontends[host]
 	if f == nil || f.process != h.process {
-		f = &frontend{h: h, process: h.process}
+		rand := NewRand(r.s.Seed, "frontend", host|int(h.incarnation)<<32)
+		f = &frontend{h: h, process: h.process, rand: rand, sender: node.NewSender(rand.Uint64())}
 		r.frontends[host] = f
 	}
 	return f
@@ -65,4 +70,75 @@ func (f *frontend) flush() {
 		batch[i].answer = node.Answer{Result: r, Err: err}
 		batch[i].wake()
 	})
+}
+
+// The retry policy of door.Keys.
+const (
+	minPause        = 10 * time.Millisecond
+	maxPause        = 160 * time.Millisecond
+	fewTries        = 5
+	minFailoverWait = 500 * time.Millisecond
+)
+
+// settle executes an operation, and retries it until its outcome is certain or ctx ends. The argument writes is true if
+// the operation may change a key. The error matches node.ErrUnknown if any attempt may have taken effect.
+func (f *frontend) settle(ctx context.Context, op node.Op, writes bool) (r node.Result, tries int, err error) {
+	switch {
+	case writes && op.Kind == node.OpProgram:
+		f.sender.Begin(&op)
+		defer f.sender.End(&op)
+	case writes:
+		binary.BigEndian.PutUint64(op.Request[:8], f.rand.Uint64())
+		binary.BigEndian.PutUint64(op.Request[8:], f.rand.Uint64())
+	}
+	w, maybe := f.h.w, false
+	began := w.now
+	for pause := minPause; ; pause = min(2*pause, maxPause) {
+		tries++
+		if r, err = f.do(ctx, op); err == nil {
+			return r, tries, nil
+		}
+		unknown := errors.Is(err, node.ErrUnknown)
+		maybe = maybe || writes && unknown
+		switch {
+		case unknown:
+		case errors.Is(err, node.ErrInvalid) && maybe && op.Kind == node.OpProgram: // the owner has not looked for a receipt
+			return r, tries, fmt.Errorf("%w: %w", node.ErrUnknown, err)
+		case errors.Is(err, node.ErrInvalid), errors.Is(err, node.ErrCondition):
+			return r, tries, err
+		}
+		if errors.Is(err, node.ErrForgotten) || !maybe && permanent(err, tries, deadlineOf(ctx, w)-w.now) || (hostRuntime{f.h}).Sleep(ctx, pause) != nil {
+			if maybe && !unknown {
+				err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
+			}
+			return r, tries, err
+		}
+		if maybe {
+			op.Again(w.now - began)
+		}
+	}
+}
+
+// permanent reports whether an operation that has failed without effect cannot succeed in the time that is left.
+func permanent(err error, tries int, left time.Duration) bool {
+	if errors.Is(err, node.ErrSilent) {
+		return left < minFailoverWait
+	}
+	for _, final := range []error{node.ErrKeysClosed, node.ErrMinority, node.ErrStoreFull, node.ErrApart} {
+		if errors.Is(err, final) {
+			return true
+		}
+	}
+	return errors.Is(err, node.ErrConsistency) && tries >= fewTries
+}
+
+// settleAll is settle for several operations at once. None of them may be a program.
+func (f *frontend) settleAll(ctx context.Context, ops []node.Op) []node.Answer {
+	answers := make([]node.Answer, len(ops))
+	hostRuntime{f.h}.Gather(len(ops), func(i int) error {
+		r, _, err := f.settle(ctx, ops[i], !ops[i].Reads())
+		answers[i] = node.Answer{Index: i, Result: r, Err: err}
+		return nil
+	}, nil, func(int, error) (enough bool) { return false })
+	return answers
 }

@@ -36,6 +36,9 @@ func (h *Host) start() *node.Process {
 	p.SetPlacement(w.options.Placement)
 	p.RecallClock(h.noted(), h.noteClock)
 	h.process = p
+	if w.options.started != nil {
+		w.options.started(h)
+	}
 	return p
 }
 

@@ -42,7 +42,8 @@ func (n *Net) SetLoss(p float64) { n.loss = p }
 
 // SetDuplicate sets the probability that a request arrives twice. The receiver normally executes both copies. However,
 // if the request is a client operation that has already been answered, the second copy is not executed. Programs are
-// the exception: their second copy is delayed by up to 16 seconds, and is always executed.
+// the exception: a server that has run a program also gets its copy, up to 16 seconds later. Half of the affected
+// programs are not duplicated, but arrive that late themselves.
 func (n *Net) SetDuplicate(p float64) { n.duplicate = p }
 
 // Partition assigns a host to a group, a small non-negative number. Hosts in different groups cannot reach each other,

@@ -73,7 +73,8 @@ type Options struct {
 	// World.Fail, and do anything else that is allowed between two calls of World.Run.
 	AfterStep func(Step)
 
-	spare *spare // nil: the world makes what it needs, and leaves nothing
+	started func(h *Host) // if not nil, called when a server has been created
+	spare   *spare        // nil: the world makes what it needs, and leaves nothing
 }
 
 // defaultConfig returns chordd's settings with two changes. Each finger is the first node of its interval, as in the

@@ -2,8 +2,10 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -50,9 +52,11 @@ func (h *Host) handleExchange(q *dataRequest) []node.PartAnswer {
 // opBatch is the state of a DoAll. The owner responds to each operation as soon as it knows the outcome, so one request
 // can have several responses, which the network delays and loses independently. The last one ends the call.
 type opBatch struct {
-	ops    []node.Op
-	sent   []bool // the owner has responded to the operation
-	copies int    // of the request that have arrived
+	ops          []node.Op
+	sent         []bool          // the owner has responded to the operation
+	rememberedBy []*node.Process // the server that executes a copy of the operation even after its response, if any
+	timeout      time.Duration   // that the caller had left when it sent the request
+	copies       int             // of the request that have arrived
 
 	// The remaining fields belong to the caller.
 	incarnation uint32
@@ -65,7 +69,8 @@ type opBatch struct {
 // DoAll implements node.Gatherer.
 func (p hostPeers) DoAll(ctx context.Context, to ring.Ref, ops []node.Op, answer func(i int, r node.Result, err error)) {
 	b := &opBatch{
-		ops: slices.Clone(ops), sent: make([]bool, len(ops)),
+		ops: slices.Clone(ops), sent: make([]bool, len(ops)), rememberedBy: make([]*node.Process, len(ops)),
+		timeout:     deadlineOf(ctx, p.h.w) - p.h.w.now,
 		incarnation: p.h.incarnation, answer: answer, answered: make([]bool, len(ops)), left: len(ops),
 	}
 	last, err := p.data(ctx, MethodDo, to, dataRequest{batch: b})
@@ -100,7 +105,7 @@ func (h *Host) handleBatch(c *call) (last []node.Answer) {
 	var ops []node.Op
 	var index []int
 	for i, op := range b.ops {
-		if !b.sent[i] || arrivesLate(op) {
+		if !b.sent[i] || b.rememberedBy[i] == h.process {
 			ops, index = append(ops, op), append(index, i)
 		}
 	}
@@ -108,13 +113,17 @@ func (h *Host) handleBatch(c *call) (last []node.Answer) {
 	if left == 0 {
 		return nil
 	}
+	ctx, cancel := h.w.withTimeout(context.Background(), b.timeout)
+	defer cancel()
 	_ = hostRuntime{h}.Await(context.Background(), func(wake func()) { // the context never ends
 		h.Go(func() {
-			h.process.ServeAll(context.Background(), ops, func(answers []node.Answer) {
+			h.process.ServeAll(ctx, ops, func(answers []node.Answer) {
 				var response []node.Answer
 				for _, a := range answers {
 					if a.Index = index[a.Index]; !b.sent[a.Index] {
-						b.sent[a.Index] = true
+						if b.sent[a.Index] = true; remembers(&b.ops[a.Index], a.Err) {
+							b.rememberedBy[a.Index] = h.process
+						}
 						response = append(response, a)
 					}
 				}
@@ -157,12 +166,21 @@ func (h *Host) respondEarly(to *Host, b *opBatch, answers []node.Answer) {
 	})
 }
 
-// arrivesLate reports whether the network may deliver a copy of the operation after the original has been answered.
-// Only programs are protected against that: see node.Sender.
-func arrivesLate(op node.Op) bool { return op.Kind == node.OpProgram }
+// A real connection never repeats a message, but a sender that has timed out retries while its first attempt may still
+// be on the way. The network's duplicates stand for such attempts, and a request with a program gets them in both
+// forms: a copy that follows the original, or an original that is late itself.
 
-// arrivesLate reports whether the call carries an operation whose copy may arrive after the response.
-func (c *call) arrivesLate() bool {
+// hasProgram reports whether the call carries a program.
+func (c *call) hasProgram() bool {
 	d := c.request.data
-	return d != nil && d.batch != nil && slices.ContainsFunc(d.batch.ops, arrivesLate)
+	return d != nil && d.batch != nil && slices.ContainsFunc(d.batch.ops, func(op node.Op) bool { return op.Kind == node.OpProgram })
+}
+
+// lateness draws a delay between a millisecond and 16 seconds, so that messages arrive in every phase of a failover.
+func (n *Net) lateness() time.Duration { return time.Millisecond << n.duplicated.IntN(15) }
+
+// remembers reports whether the server that has given this answer must also reject a later copy of the operation. That
+// is true if it has run a program. A server that has merely lacked a quorum, for example, has no record of the request.
+func remembers(op *node.Op, err error) bool {
+	return op.Kind == node.OpProgram && (err == nil || errors.Is(err, node.ErrUnknown) || errors.Is(err, node.ErrStoreFull))
 }

@@ -33,11 +33,12 @@ type Totals struct {
 
 	Joins, Leaves, Crashes int
 
-	Lookups LookupTotals
-	Puts    OpTotals
-	Gets    OpTotals
-	Deletes OpTotals
-	Changes OpTotals // compare-and-swap, increment and touch operations
+	Lookups  LookupTotals
+	Puts     OpTotals
+	Gets     OpTotals
+	Deletes  OpTotals
+	Changes  OpTotals // compare-and-swap, increment and touch operations
+	Commands OpTotals // operations of the workloads of Redis commands, such as OpQueue
 }
 
 // MessagesPerNode returns the mean number of messages that a live server sent per second.
@@ -106,9 +107,9 @@ func (o Outcome) String() string {
 type Operation struct {
 	Number   int    // sequence number by start time, from 0
 	Workload int    // index into Scenario.Workload
-	Kind     string // OpLookup, OpPut, OpGet, OpDelete, OpCas, OpIncr or OpTouch
+	Kind     string // the value of Workload.Op
 	From     int    // number of the host that issues it
-	Key      []byte // nil for a lookup of a random identifier
+	Key      []byte // nil for a lookup of a random identifier; for a bank, the prefix of its keys
 	ID       ring.ID
 	Value    []byte // the value that a put or compare-and-swap writes; unique in the run
 	TTL      time.Duration

@@ -48,6 +48,7 @@ type runner struct {
 	faults  faultState
 
 	frontends map[int]*frontend // by host number
+	commands  *commands         // nil if the workload has no Redis commands
 
 	calm bool // Duration is over: no churn, no faults, no new operations
 	over bool // the world is being closed
@@ -83,6 +84,9 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	o.Gossip, o.Bare = s.Gossip, !s.hasData()
 	if s.Zones {
 		o.Zones = s.Groups
+	}
+	if s.hasCommands() {
+		r.commands, o.started = newCommands(r), r.installRunner
 	}
 	events := r.events()
 	if s.Checks.Answers && s.hasData() && s.linearizable() {
@@ -145,7 +149,11 @@ func (r *runner) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.heal(ctx)
+	if err := r.heal(ctx); err != nil || r.commands == nil {
+		return err
+	}
+	r.commands.audit()
+	return r.w.err
 }
 
 // begin makes the hosts of the start and sets everything going.
@@ -251,6 +259,9 @@ func (r *runner) heal(ctx context.Context) error {
 	done := false
 	r.w.Go(func() {
 		r.checker.Heal(r.s.Heal)
+		if r.commands != nil && r.checker.found == nil {
+			r.commands.readBack()
+		}
 		done = true
 	})
 	for !done {

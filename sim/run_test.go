@@ -47,6 +47,8 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"churn-storm": func(s *sim.Scenario) {
 		s.Nodes, s.Churn[0].Joins, s.Churn[0].Crashes, s.Workload[0].Rate = 100, 0.6, 0.6, 10
 	},
+	"commands":          func(*sim.Scenario) {},
+	"failover":          func(*sim.Scenario) {},
 	"crash-during-sync": func(s *sim.Scenario) { s.Duration = time.Minute },
 	"trace":             func(*sim.Scenario) {},
 	"matrix":            func(s *sim.Scenario) { s.Nodes, s.Duration = 25, 6*time.Minute },
@@ -76,9 +78,9 @@ func cutFaults(s *sim.Scenario, duration time.Duration) {
 }
 
 // Every shipped scenario runs to its end without a violation. The full tier runs each one a second time on goroutines
-// and requires the same checksum. The quick tier parses all scenarios and runs four.
+// and requires the same checksum. The quick tier parses all scenarios and runs five.
 func TestShippedScenarios(t *testing.T) {
-	quick := []string{"first", "standard-faults", "gossip", "crash-during-sync"}
+	quick := []string{"first", "standard-faults", "gossip", "crash-during-sync", "commands"}
 	for _, name := range sim.Shipped() {
 		t.Run(name, func(t *testing.T) {
 			s, err := sim.ReadScenario("shipped:" + name + ".yaml")
@@ -108,7 +110,7 @@ func TestShippedScenarios(t *testing.T) {
 			if got, want := total.Measured, s.Duration-s.Warmup; got != want {
 				t.Errorf("measured: got %v, want %v", got, want)
 			}
-			if total.Lookups.Right+total.Puts.Done == 0 || total.Sent.Messages == 0 || total.NodeSeconds == 0 {
+			if total.Lookups.Right+total.Puts.Done+total.Commands.Done == 0 || total.Sent.Messages == 0 || total.NodeSeconds == 0 {
 				t.Errorf("nothing was done: %+v", total)
 			}
 			if !testtier.Full() {

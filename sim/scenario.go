@@ -168,7 +168,7 @@ const (
 
 // Workload issues one kind of operation as a Poisson process. Use several entries for a mixed workload.
 type Workload struct {
-	Op    string  // lookup, put, get, delete, cas, incr or touch
+	Op    string  // lookup, put, get, delete, cas, incr, touch, or Redis commands: queue, bank, hash, zset or counter
 	Style string  // for lookup: iterative (default) or recursive
 	Rate  float64 // operations per second
 	// Per says whether the Rate field is a total or a per-server rate. With "global" (the default), the rate is the
@@ -180,6 +180,9 @@ type Workload struct {
 	// Batch makes a server start that many operations at once, and pass them to node.Process.DoEach together. Rate still
 	// counts operations. If Batch is 0, each operation is a call of node.Process.Do.
 	Batch int
+	// Clients replaces Rate with that many clients, each of which starts an operation when its previous one has ended.
+	// They are assigned to the initial servers round-robin.
+	Clients int
 
 	// Keys is the number of distinct keys. The keys are named key-0, key-1 and so on. If Op is "incr", the keys are named
 	// count-0, count-1 and so on. If Keys is 0, lookups use random identifiers.
@@ -192,6 +195,9 @@ type Workload struct {
 	Timeout      time.Duration // total time for all attempts; default 10s
 	TTL          time.Duration `yaml:"ttl"` // for put and touch; 0 means no expiry
 	Preload      time.Duration // for put: length of an initial phase that writes every key once
+	// Tagged gives the keys of Redis commands the hash tags {tag-0}, {tag-1} and so on, which all workloads share. The
+	// keys of a bank always have these tags.
+	Tagged bool
 }
 
 // The values of Workload.Op, Per and Distribution.
@@ -207,6 +213,16 @@ const (
 	PerNode   = "node"
 	Uniform   = "uniform"
 	Zipf      = "zipf"
+)
+
+// The values of Workload.Op for Redis commands. Each is a mix of reads and writes, which the owners of the keys execute
+// with the same code as chordd. Operations are batched and retried as in chordd's Redis frontend.
+const (
+	OpQueue   = "queue"   // push unique elements to a list, pop them, and read the whole list
+	OpBank    = "bank"    // transfer amounts between keys of one hash tag by MULTI, WATCH, Lua and node.OpTxn, and read them
+	OpHash    = "hash"    // transfer amounts between the fields of a large hash, and read them
+	OpZset    = "zset"    // the same with the scores of a large sorted set
+	OpCounter = "counter" // increment, overwrite and read one key, both in programs and by single operations
 )
 
 // Fault is a fault to inject, once or repeatedly.
@@ -261,6 +277,9 @@ type Checks struct {
 	Lookups bool // every lookup returns the correct owner; if false, wrong lookups are only counted
 	Data    bool // acknowledged writes stay readable, deleted keys stay deleted, reads return written values
 	Answers bool // quorum operations are linearizable, if the settings guarantee that; default true
+	// Replies requires a reply to every program of a server that keeps running. Enable it only if the faults always
+	// leave a quorum, and the workload's timeout is longer than a failover.
+	Replies bool
 }
 
 // DefaultScenario returns the defaults for omitted fields: an idle ring of 100 servers that runs for 10 minutes.

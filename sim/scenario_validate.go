@@ -16,6 +16,10 @@ const (
 	maxVNodes = 1024
 	maxBatch  = 4096
 	maxKeys   = 100_000_000
+
+	// The workloads of Redis commands need room for the journals and the internal keys of their objects.
+	minCommandValueBytes = 32 << 10
+	minCommandKeyBytes   = 128
 )
 
 // Validate returns a *ScenarioError that lists all problems of the scenario, or nil. Validate does not read the files
@@ -72,6 +76,9 @@ func (s Scenario) problems() []Problem {
 		v.fault(fmt.Sprintf("faults[%d]", i), f, s)
 	}
 	v.duration("checks.every", s.Checks.Every, 0)
+	if s.Checks.Replies && !s.hasCommands() {
+		v.bad("checks.replies", "this check has no effect unless the workload has Redis commands, such as op: queue")
+	}
 	return v.problems
 }
 
@@ -184,15 +191,17 @@ func (v *validator) distribution(path string, d Distribution, required bool) {
 }
 
 func (v *validator) workload(path string, w Workload, s Scenario) {
-	if !v.oneOf(path+".op", w.Op, OpLookup, OpPut, OpGet, OpDelete, OpCas, OpIncr, OpTouch) {
+	if !v.oneOf(path+".op", w.Op, OpLookup, OpPut, OpGet, OpDelete, OpCas, OpIncr, OpTouch, OpQueue, OpBank, OpHash, OpZset, OpCounter) {
 		return
 	}
-	fields := []string{"op", "rate", "per", "from", "until", "keys", "distribution", "exponent", "retries", "timeout"}
+	fields := []string{"op", "rate", "per", "clients", "from", "until", "keys", "distribution", "exponent", "timeout"}
 	if w.Op == OpLookup {
-		fields = append(fields, "style")
+		fields = append(fields, "retries", "style")
 		v.oneOf(path+".style", w.Style, node.Iterative.String(), node.Recursive.String(), "")
 	} else {
-		fields = append(fields, "level", "batch")
+		if fields = append(fields, "batch"); !isCommand(w.Op) {
+			fields = append(fields, "retries", "level")
+		}
 		v.count(path+".batch", w.Batch, 0, maxBatch)
 		if w.Keys < 1 {
 			v.bad(path+".keys", "the number of keys must be at least 1, but is %d", w.Keys)
@@ -208,10 +217,19 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 		}
 	case OpCas:
 		fields = append(fields, "value-bytes")
+	case OpQueue, OpHash, OpZset, OpCounter:
+		fields = append(fields, "tagged")
 	}
 	v.only(path, "op: "+w.Op, w, fields...)
 	v.window(path, w.From, w.Until, s)
-	if v.positive(path+".rate", w.Rate); w.Per == PerNode && w.Rate*float64(s.Nodes) > 1e9 {
+	if isCommand(w.Op) {
+		v.commands(path, s)
+	}
+	if v.count(path+".clients", w.Clients, 0, maxNodes); w.Clients > 0 {
+		if w.Rate != 0 || w.Per != "" || w.Batch != 0 {
+			v.bad(path+".clients", `this field replaces the fields "rate", "per" and "batch"`)
+		}
+	} else if v.positive(path+".rate", w.Rate); w.Per == PerNode && w.Rate*float64(s.Nodes) > 1e9 {
 		v.bad(path+".rate", "a rate of %v per node per second is too high for %d nodes", w.Rate, s.Nodes)
 	}
 	v.oneOf(path+".per", w.Per, PerGlobal, PerNode, "")
@@ -239,6 +257,16 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	}
 	if w.From+w.Preload >= s.Duration {
 		v.bad(path+".preload", "%v is too long: preloading must finish before the run ends at %v", w.Preload, s.Duration)
+	}
+}
+
+// commands checks the settings that a workload of Redis commands depends on.
+func (v *validator) commands(path string, s Scenario) {
+	if s.placement() != ring.BySlot {
+		v.bad(path+".op", `Redis commands need the setting "placement: slot" at the top level of the scenario`)
+	}
+	if s.Node.MaxValueBytes < minCommandValueBytes || s.Node.MaxKeyBytes < minCommandKeyBytes {
+		v.bad(path+".op", "Redis commands need at least %d for node.max-value-bytes and %d for node.max-key-bytes", minCommandValueBytes, minCommandKeyBytes)
 	}
 }
 

@@ -47,7 +47,7 @@ func Swarm(s Scenario, seed uint64) Scenario {
 	}
 	if keys := scaled(r, 100, 4); keep() {
 		for i := range s.Workload {
-			if w := &s.Workload[i]; w.Keys > 0 {
+			if w := &s.Workload[i]; w.Keys > 0 && !isCommand(w.Op) {
 				w.Keys = keys // of all parts, or gets would ask for what nobody puts
 			}
 		}
@@ -102,7 +102,11 @@ func (s Scenario) Header() string {
 		}
 	}
 	for _, w := range s.Workload {
-		fmt.Fprintf(&b, "; %s %.3g/s", w.Op, w.Rate)
+		if w.Clients > 0 {
+			fmt.Fprintf(&b, "; %s by %d clients", w.Op, w.Clients)
+		} else {
+			fmt.Fprintf(&b, "; %s %.3g/s", w.Op, w.Rate)
+		}
 		if w.Keys > 0 {
 			fmt.Fprintf(&b, " of %d keys", w.Keys)
 		}

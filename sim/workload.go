@@ -19,6 +19,8 @@ const (
 	defaultExponent   = 0.99
 	// retryPause is between two attempts of an operation.
 	retryPause = 200 * time.Millisecond
+	// thinkTime separates the operations of one of Workload.Clients, because an operation may take no virtual time.
+	thinkTime = 100 * time.Microsecond
 	// preloadAttempts is how often the first write of a key is tried at most.
 	preloadAttempts = 20
 )
@@ -62,7 +64,12 @@ func (r *runner) startWorkload() {
 			c.zipf = zipfTable(w.Keys, w.Exponent)
 		}
 		c.preload()
-		c.after(w.From + w.Preload)
+		for i := range w.Clients {
+			r.w.At(w.From+w.Preload, func() { c.loop(i % r.s.Nodes) })
+		}
+		if w.Clients == 0 {
+			c.after(w.From + w.Preload)
+		}
 	}
 }
 
@@ -84,11 +91,30 @@ func (c *client) after(t time.Duration) {
 		who := c.when.Float64() // drawn in any case, so that the next draw does not depend on how many there are
 		if n := len(c.r.members); n > 0 {
 			for range batch {
-				c.issue(c.r.members[int(who*float64(n))], c.drawKey(), c.w.Retries)
+				c.issue(c.r.members[int(who*float64(n))], c.drawKey(), c.w.Retries, nil)
 			}
 		}
 		c.after(t)
 	})
+}
+
+// loop issues one operation after the other at a host, as a client with a connection to that server does.
+func (c *client) loop(host int) {
+	r := c.r
+	again := func(pause time.Duration) { r.w.At(r.w.Now()+pause, func() { c.loop(host) }) }
+	switch {
+	case r.calm || r.w.Now() >= c.until:
+	case !slices.Contains(r.members, host):
+		again(retryPause)
+	default:
+		c.issue(host, c.drawKey(), c.w.Retries, func(op *Operation) {
+			if op.Outcome == Done {
+				again(thinkTime)
+			} else {
+				again(retryPause)
+			}
+		})
+	}
 }
 
 // preload writes every key once.
@@ -103,7 +129,7 @@ func (c *client) preload() {
 		}
 		c.r.w.At(c.w.From+time.Duration(float64(c.w.Preload)*float64(i)/float64(c.w.Keys)), func() {
 			if n := len(c.r.members); n > 0 && !c.r.calm {
-				c.issue(c.r.members[c.when.IntN(n)], i, preloadAttempts-1)
+				c.issue(c.r.members[c.when.IntN(n)], i, preloadAttempts-1, nil)
 			}
 			write(i + 1)
 		})
@@ -137,12 +163,15 @@ func zipfTable(keys int, exponent float64) []float64 {
 	return table
 }
 
-// issue begins an operation at a member.
-func (c *client) issue(host, key, retries int) {
+// issue begins an operation at a member. If then is not nil, it is called when the operation has ended.
+func (c *client) issue(host, key, retries int, then func(*Operation)) {
 	r := c.r
 	op := &Operation{Number: r.ops, Workload: c.number, Kind: c.w.Op, From: host, Level: c.level, TTL: c.w.TTL, Begin: r.w.Now()}
 	r.ops++
-	if key >= 0 {
+	if isCommand(op.Kind) {
+		op.Key = []byte(r.commands.object(c.w, key))
+		op.ID = r.w.options.Placement.Of(op.Key)
+	} else if key >= 0 {
 		name := "key-"
 		if op.Kind == OpIncr {
 			name = "count-"
@@ -162,11 +191,11 @@ func (c *client) issue(host, key, retries int) {
 		r.observer.Begin(op)
 	}
 	r.ackedWrites.begin(op)
-	if r.checker != nil {
+	if r.checker != nil && !isCommand(op.Kind) {
 		r.checker.Begin(op)
 	}
 	h := r.w.Host(host)
-	h.Go(func() { c.perform(h, op, retries) })
+	h.Go(func() { c.perform(h, op, retries, then) })
 }
 
 // value returns the value of a put: the number of the operation, which makes it unlike any other, and dots.
@@ -183,16 +212,22 @@ func (c *client) value(number int) []byte {
 }
 
 // perform makes the attempts of an operation on a task of the process that issues it.
-func (c *client) perform(h *Host, op *Operation, retries int) {
+func (c *client) perform(h *Host, op *Operation, retries int, then func(*Operation)) {
 	p := h.Process()
 	defer func() {
 		if op.Outcome == 0 { // the process has ended, and this task with it
 			op.Outcome = Aborted
 		}
-		c.r.finish(op)
+		if c.r.finish(op); then != nil && !c.r.over {
+			then(op)
+		}
 	}()
 	ctx, cancel := c.r.w.WithTimeout(context.Background(), c.w.timeout())
 	defer cancel()
+	if isCommand(op.Kind) {
+		c.r.commands.perform(ctx, op, c.what, object.act)
+		return
+	}
 	outcome := c.attempt(ctx, p, op)
 	for range retries {
 		if outcome == Done || outcome == Wrong || errors.Is(op.Err, node.ErrCondition) || (hostRuntime{h}).Sleep(ctx, retryPause) != nil {
@@ -331,7 +366,7 @@ func (r *runner) finish(op *Operation) {
 	op.End = r.w.Now()
 	r.open--
 	r.ackedWrites.end(op)
-	if r.checker != nil {
+	if r.checker != nil && !isCommand(op.Kind) {
 		r.checker.End(op)
 	}
 	r.meter.count(op)

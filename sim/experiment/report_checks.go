@@ -48,12 +48,17 @@ type Answers struct {
 	Gets          int `json:"gets"`
 	GetsFailed    int `json:"gets_failed"`
 	GetsStale     int `json:"gets_stale"` // reads that missed a write that was acknowledged before the read began
+
+	Commands        int `json:"commands,omitempty"` // of the workloads of Redis commands
+	CommandsFailed  int `json:"commands_failed,omitempty"`
+	CommandsUnknown int `json:"commands_unknown,omitempty"`
 }
 
 // AnswersOf extracts the response counts from the totals of a run.
 func AnswersOf(t *sim.Totals) Answers {
 	return Answers{
 		t.Lookups.Done(), t.Lookups.Wrong, t.Lookups.Failed, t.Puts.Done + t.Changes.Done, t.Gets.Done + t.Gets.Failed, t.Gets.Failed, t.Gets.Stale,
+		t.Commands.Done + t.Commands.Failed + t.Commands.Unknown, t.Commands.Failed, t.Commands.Unknown,
 	}
 }
 
@@ -62,6 +67,7 @@ func (a *Answers) Add(b Answers) {
 	*a = Answers{
 		a.Lookups + b.Lookups, a.LookupsWrong + b.LookupsWrong, a.LookupsFailed + b.LookupsFailed, a.Writes + b.Writes, a.Gets + b.Gets,
 		a.GetsFailed + b.GetsFailed, a.GetsStale + b.GetsStale,
+		a.Commands + b.Commands, a.CommandsFailed + b.CommandsFailed, a.CommandsUnknown + b.CommandsUnknown,
 	}
 }
 
@@ -77,6 +83,9 @@ func (a Answers) String() string {
 		parts = append(parts, fmt.Sprintf("Of %s gets, %s failed and %s missed an acknowledged write.", number(a.Gets), number(a.GetsFailed), number(a.GetsStale)))
 	} else if a.Writes > 0 {
 		parts = append(parts, "The workload has no gets, so it did not read the writes back.")
+	}
+	if a.Commands > 0 {
+		parts = append(parts, fmt.Sprintf("Of %s Redis commands, %s failed and %s had an unknown outcome.", number(a.Commands), number(a.CommandsFailed), number(a.CommandsUnknown)))
 	}
 	return strings.Join(parts, " ")
 }

@@ -67,7 +67,7 @@ func MetricsOf(res *sim.Result) []Metric {
 	for _, op := range []struct {
 		name string
 		of   *sim.OpTotals
-	}{{"put", &t.Puts}, {"get", &t.Gets}, {"delete", &t.Deletes}, {"change", &t.Changes}} {
+	}{{"put", &t.Puts}, {"get", &t.Gets}, {"delete", &t.Deletes}, {"change", &t.Changes}, {"command", &t.Commands}} {
 		all := float64(op.of.Done + op.of.Unknown + op.of.Failed)
 		m = append(m,
 			Metric{op.name + "s", "", "finished " + op.name + "s", 0, all},

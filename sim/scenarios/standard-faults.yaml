@@ -5,6 +5,7 @@
 name: standard-faults
 nodes: 50
 groups: 5
+placement: slot
 node: {grace: 1m}
 duration: 30m
 heal: 5m
@@ -38,5 +39,11 @@ workload:
   - {op: get, rate: 4, keys: 200, distribution: zipf}
   - {op: delete, rate: 0.2, keys: 200}
   - {op: lookup, rate: 2}
+  # Redis commands. The scenario "commands" concentrates on these.
+  - {op: queue, rate: 0.3, keys: 2, batch: 2}
+  - {op: queue, rate: 0.1, keys: 2, tagged: true}
+  - {op: bank, rate: 0.3, keys: 2}
+  - {op: hash, rate: 0.05, keys: 1}
+  - {op: counter, rate: 0.3, keys: 2}
 
 checks: {every: 10s, ring: true, lookups: true, data: true}

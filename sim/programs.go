@@ -1,0 +1,80 @@
+package sim
+
+import (
+	"context"
+	"encoding/binary"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/node"
+)
+
+// smallSizes are the size limits of simulated collections. With chordd's limits, a run would need thousands of elements
+// to split a collection into pages, write pages back from the head, and relocate them.
+var smallSizes = collection.Sizes{Small: 256, Page: 192, Most: 6 << 10, Read: 32 << 20}
+
+// freeTimeout limits the deletion of pages that a collection no longer uses.
+const freeTimeout = time.Minute
+
+// installRunner makes the server that has just started on a host run programs, with the runner of chordd.
+func (r *runner) installRunner(h *Host) {
+	f, rt := r.frontend(h.Number()), hostRuntime{h}
+	inBackground := func(delay time.Duration, work func(collection.Ring)) {
+		rt.AfterFunc(delay, func() {
+			ctx, cancel := rt.WithTimeout(context.Background(), freeTimeout)
+			defer cancel()
+			work(func(ops []node.Op) []node.Answer { return f.settleAll(ctx, ops) })
+		})
+	}
+	sizes := smallSizes
+	redis := program.NewRunner(program.Config{
+		Sizes: &sizes, Scripts: r.commands.scripts,
+		Cleanup: func(c *collection.Cleanup) { inBackground(c.Delay, c.Run) },
+		Free: func(key, replaced []byte) {
+			inBackground(0, func(ring collection.Ring) { _ = collection.Free(key, replaced, ring) }) // a failure only wastes space
+		},
+	})
+	h.process.SetRunner(r.commands.observed(h, redis.Run), nil)
+}
+
+// numberBytes is the length of the prefix that identifies a simulated program. Two pops would otherwise look the same
+// to the checks. The owner treats programs as opaque, and the runner never sees the prefix.
+const numberBytes = 8
+
+func numbered(number int, p *program.Program) []byte {
+	return append(binary.BigEndian.AppendUint64(nil, uint64(number)), p.Encode()...)
+}
+
+// observed wraps a runner, so that the checks learn of every execution of a program and of the outcome of its commit.
+func (s *commands) observed(h *Host, run node.Runner) node.Runner {
+	return func(t node.Tag, programs [][]byte) (node.Batch, error) {
+		bare := make([][]byte, len(programs))
+		for i, p := range programs {
+			bare[i] = p[numberBytes:]
+		}
+		batch, err := run(t, bare)
+		if err != nil {
+			return batch, err
+		}
+		var runs []*programRun
+		for i, reply := range batch.Replies {
+			if c := s.writers[int(binary.BigEndian.Uint64(programs[i]))]; c != nil {
+				runs = append(runs, c.ran(h, reply))
+			}
+		}
+		done := batch.Done
+		batch.Done = func(err error) {
+			if !h.Running() { // a deferred call while the task is unwound, which a real crash would not make
+				return
+			}
+			for _, run := range runs {
+				run.ended(err)
+			}
+			if done != nil {
+				done(err)
+			}
+		}
+		return batch, nil
+	}
+}
