@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
 )
 
@@ -136,6 +137,22 @@ func TestProgramsInAFullStore(t *testing.T) {
 			r.wantValue(owner, key, "b")
 		})
 	}
+}
+
+// A move that has committed its journal in the reserve of the owner's store can also write its keys there. Otherwise
+// the unfinished journal would block the tag.
+func TestMoveAtAnOwnerThatIsShortOfMemory(t *testing.T) {
+	inCluster(t, 52, node.DefaultConfig(), func(c *cluster) {
+		r, capacity := &programRing{cluster: c, sender: node.NewSender(1)}, store.NewCapacity(1<<20)
+		p := c.restart(node.Identity{Process: [16]byte{1}, VNodes: 1}, "10.0.0.1:7400", store.NewMemoryIn(capacity))
+		p.SetPlacement(ring.BySlot)
+		p.SetRunner(runLists, nil)
+		c.assemble([]*process{p})
+		r.wantRun(p, "push {t}from a; push {t}from b", "")
+		capacity.SetShort(true)
+		r.wantRun(p, "get {t}to; move {t}from {t}to", "")
+		r.want(p, readOnly("get {t}to; get {t}from"), "ab")
+	})
 }
 
 // Programs that fit in a journal one by one succeed, even if they do not fit together.

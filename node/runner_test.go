@@ -20,6 +20,7 @@ import (
 //
 //	push KEY WORD   appends a word
 //	pop KEY         removes the first word, and replies with it
+//	move KEY TO     moves the first word to a key that the program has read, which counts as shrinking
 //	get KEY         replies with all words
 //	page KEY WORD   stores a word with Tag.Pages, and replies with what it then reads
 //	sleep DURATION
@@ -52,6 +53,9 @@ func runLists(tag node.Tag, programs [][]byte) (b node.Batch, err error) {
 				reply.Value = append(reply.Value, read.Result.Value...)
 			case name == "get":
 				reply.Value = append(reply.Value, strings.Join(lists[key], " ")...)
+			case name == "move":
+				lists[args[2]], written = append(lists[args[2]], lists[key][0]), append(written, args[2])
+				lists[key] = lists[key][1:]
 			case name == "push":
 				lists[key], grown[key] = append(lists[key], args[2]), true
 			case before > 0:

@@ -25,7 +25,7 @@ type turn struct {
 	by        authority // of the commit
 	blob      blob      // that holds the turn's large replies
 	unused    []blob    // that no receipt refers to after the commit
-	outcome   error
+	outcome   error     // unknown until reply sets it
 }
 
 // maxConflicts is how many turns in a row may be discarded because their keys have changed. Only writes that began
@@ -33,7 +33,7 @@ type turn struct {
 const maxConflicts = 8
 
 func (s *Server) newTurn(q *queue) *turn {
-	return &turn{view: view{server: s, name: q.name, tagged: q.tagged}, queue: q, jobs: q.take()}
+	return &turn{view: view{server: s, name: q.name, tagged: q.tagged}, queue: q, jobs: q.take(), outcome: kv.ErrUnknown}
 }
 
 // run runs the programs and prepares their commit. If it returns false there is nothing to commit, and every program

@@ -133,7 +133,8 @@ func (w *write) begin() error {
 	w.stage = ordered
 	l := w.latch()
 	before := l.Begun.Load()
-	if w.Conditional() || !l.Enter() {
+	needsReserve := w.Shrinks && w.server.replica.Store.Writable() != nil // which only Store.Replace is sure to use
+	if w.Conditional() || needsReserve || !l.Enter() {
 		return nil
 	}
 	if w.turn = before + 1; l.Underway.Load() > 1 {
