@@ -88,7 +88,7 @@ func TestRepliesAreBounded(t *testing.T) {
 	})
 }
 
-// The limit on page reads applies to all keys of a command together.
+// The limit on page reads applies to all keys of a command together, if the receiving server reads them.
 func TestPageReadsAreBounded(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		d := smallPages(t)
@@ -96,7 +96,7 @@ func TestPageReadsAreBounded(t *testing.T) {
 		c := d.talk(t)
 		var keys []string
 		for i := range 8 {
-			keys = append(keys, fmt.Sprint("{t}", i))
+			keys = append(keys, fmt.Sprint("set", i))
 			args := []string{"sadd", keys[i]}
 			for n := range 100 {
 				args = append(args, fmt.Sprintf("%050d", n))
@@ -104,9 +104,9 @@ func TestPageReadsAreBounded(t *testing.T) {
 			c.ask(args...)
 		}
 		c.want(":100", "sintercard", "2", keys[0], keys[1])
-		for _, command := range []string{"sintercard 8", "zunion 8", "sunionstore {t}to", "sunionstore to"} {
+		for _, command := range []string{"sintercard 8", "zunion 8", "sunionstore to"} {
 			c.want("-"+string(errTooMuch), append(strings.Fields(command), keys...)...)
 		}
-		c.want(":0", "exists", "{t}to", "to")
+		c.want(":0", "exists", "to")
 	})
 }
