@@ -97,7 +97,7 @@ func TestProgramsTravelOnEveryPath(t *testing.T) {
 				return node.Result{Value: pattern(size), Acks: 2, Fresh: true}, nil
 			}
 			do := connect(t, &stub{do: run, serve: run})
-			const large = 4<<20 + 1 // above the limit of a message
+			large := wire.MessageLimit(node.DefaultConfig()) + 1
 			for _, sizes := range [][2]int{{10, 10}, {1 << 20, 64 << 10}, {10, large}, {large, 10}, {large, large}} {
 				op := program(sizes[0], sizes[1])
 				op.Request, op.Floor, op.Retry, op.Age, op.Level = node.RequestID{1, 2}, 7, true, time.Second, node.LevelAll
@@ -284,7 +284,7 @@ func TestLargestJournalsTravel(t *testing.T) {
 			}, rpc.ServerOptions{})
 			peers := rpc.NewPeers(sender)
 			defer peers.Close()
-			const n = 8
+			n := 2 * wire.MessageLimit(local.Config) / journal.Size()
 			if _, err := peers.Apply(t.Context(), memberAt(s.node()), node.Ballot{}, slices.Repeat([]node.Record{journal}, n), nil); err != nil {
 				t.Error(err)
 			}
