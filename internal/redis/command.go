@@ -6,8 +6,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Change applies a command to one key and writes the reply. It must have no other effects, because the caller runs it
-// again if another client writes the key first. Any number of changes to one [Value] add up to a single write.
+// Change applies a command to one key and writes the reply. It must have no other effects, because the caller may
+// discard the value and run it again. Any number of changes to one [Value] add up to a single write.
 type Change func(v *Value, w *Reply)
 
 // Txn is a [Change] of several keys. It gets their values in the order in which its parser returned the keys. A key

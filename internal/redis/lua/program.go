@@ -22,7 +22,8 @@ type Program struct {
 	ReadOnly bool   // its shebang line has the flag no-writes
 
 	// Plain reports that, according to a simple scan of the source, every command in the script operates on a declared
-	// key, such as KEYS[1]. Commands lists the names of those commands.
+	// key, such as KEYS[1]. Commands lists the names of those commands. The server does not use either field, but package
+	// rpc/resp/script exports them.
 	Plain    bool
 	Commands []string
 

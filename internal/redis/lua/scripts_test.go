@@ -185,6 +185,17 @@ func TestRunEndsWithItsContext(t *testing.T) {
 	}
 }
 
+func TestScriptCannotCatchStop(t *testing.T) {
+	s := New()
+	p, err := s.Load([]byte("pcall(redis.call, 'ping') return 1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out, ended := s.Run(context.Background(), nil, p, Call{Command: store, Stop: func() error { return errTime }}); ended || out[0] != '-' {
+		t.Errorf("got %q, %v", out, ended)
+	}
+}
+
 func TestManyWaitingScriptsReserveTheirInterpreters(t *testing.T) {
 	s := New()
 	p, err := s.Load([]byte("return redis.call('wait')"))

@@ -157,7 +157,7 @@ func (b *batch) discard() {
 // done implements [node.Batch.Done].
 func (b *batch) done(err error) {
 	if b.account != nil {
-		defer b.account.Settle(0)
+		defer func() { b.account.Settle(0) }()
 	}
 	switch {
 	case err == nil:

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/chordkv/chord/internal/raced"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/quota"
@@ -249,6 +249,17 @@ func TestNoPagesLeak(t *testing.T) {
 	}
 }
 
+func TestDroppedPagesAreDeleted(t *testing.T) {
+	o := newOwner(t, Config{})
+	push := command("rpush l")
+	push.Args = append(push.Args, slices.Repeat(words(strings.Repeat("v", 100)), 1000)...)
+	o.batch(steps(push))
+	before := len(o.records)
+	if o.expect("+OK", lines("ltrim l 0 499")); len(o.records) > before*2/3 {
+		t.Errorf("%d of %d keys are left after half of the list was removed", len(o.records), before)
+	}
+}
+
 func TestRenameKeepsThePages(t *testing.T) {
 	o := newOwner(t, Config{})
 	o.batch(fill("{t}h", 2000))
@@ -287,7 +298,7 @@ func TestBlocksAreFreedAfterTheCommit(t *testing.T) {
 }
 
 func TestMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
 		pool := quota.NewPool(8 << 20)
 		o := newOwner(t, Config{Memory: pool})
 		use := func(bytes int) Program {
@@ -331,7 +342,7 @@ func TestRunsAreReproducible(t *testing.T) {
 			"local t = {tostring(os.clock()), math.random(1e9)} for k in pairs(string) do t[#t+1] = k end return t", "", "")))
 		return fmt.Sprint(show(reply[0].Value), o.records)
 	}
-	if run() != run() {
+	if first, second := run(), run(); first != second {
 		t.Error("two runs differ")
 	}
 }

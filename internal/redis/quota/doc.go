@@ -1,9 +1,9 @@
 // Package quota bounds the memory that the commands of all Redis and memcached clients use together: for the values and
 // pages that they read, for scripts, and for replies until the client has read them.
 //
-// A server has one [Pool], and each connection has an [Account]. Code that is about to allocate memory calls
-// [Scope.Take] on the scope in its context. The first [Allowance] bytes of an account are free, so small commands never
-// lock the pool and never wait.
+// A server has one [Pool]. Each connection has an [Account], and so has each batch of programs that the server runs as
+// an owner. Code that is about to allocate memory calls [Scope.Take] on the scope in its context. The first [Allowance]
+// bytes of an account are free, so small commands never lock the pool and never wait.
 //
 // The size of a read is not known in advance, so commands take memory step by step. Two rules keep them from
 // deadlocking:
