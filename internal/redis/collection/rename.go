@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 
-	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -161,8 +161,8 @@ func Renamed(ring Ring, pageKey []byte) (bool, error) {
 	return l.live, err
 }
 
-var errRenamed = errlike.New(node.ErrInvalid, "the page belongs to a collection that was renamed and is still in use; "+
-	`"chord gc-chunks" of an earlier release mistakes such pages for garbage, so upgrade the chord program`)
+var errRenamed = fmt.Errorf("%w: the page belongs to a collection that was renamed and is still in use; "+
+	`"chord gc-chunks" of an earlier release mistakes such pages for garbage, so upgrade the chord program`, node.ErrInvalid)
 
 // NeedsCheck reports whether a server must pass a client's operation to [CheckDelete] before it executes it.
 func NeedsCheck(op *node.Op) bool {
