@@ -1,7 +1,9 @@
 package node_test
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -161,5 +163,35 @@ func TestRetryFinishesTheJournal(t *testing.T) {
 		r.want(via, op, "x")
 		r.want(via, readOnly("get {t}a; get {t}b"), "x")
 		r.wantValue(via, "{t}b", "x")
+	})
+}
+
+// losesRange is a network on which the first operation is applied, but its owner then reports that it has lost the key
+// range halfway. All later operations are refused.
+type losesRange struct {
+	*wire
+	calls *int
+}
+
+func (n losesRange) Do(ctx context.Context, to ring.Ref, op node.Op) (node.Result, error) {
+	if op.Reads() {
+		return n.wire.Do(ctx, to, op)
+	}
+	if *n.calls++; *n.calls > 1 {
+		return node.Result{}, node.ErrStoreFull
+	}
+	_, err := n.wire.Do(ctx, to, op)
+	return node.Result{}, errors.Join(err, fmt.Errorf("%w: %w", node.ErrUnknown, &node.NotOwnerError{}))
+}
+
+// A server that forwards a transaction does not forget an unknown outcome when it goes on to look for the next owner.
+func TestUnknownOutcomeFromAFormerOwner(t *testing.T) {
+	calls := 0
+	inTaggedCluster(t, 1, 3, func(c *cluster) { c.peers = func(w *wire) node.Peers { return losesRange{w, &calls} } }, func(c *cluster, _ []*process) {
+		_, via := (&programRing{cluster: c}).roles("{t}a")
+		if err := c.txn(via, putOp("{t}a", "x"), putOp("{t}b", "y")); !errors.Is(err, node.ErrUnknown) {
+			c.t.Errorf("got %v, want %v", err, node.ErrUnknown)
+		}
+		c.wantValue(via, "{t}b", "y")
 	})
 }

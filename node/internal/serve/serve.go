@@ -323,6 +323,8 @@ approaching:
 			case err == nil:
 				return r, true, nil
 			case errors.As(err, &other):
+				f.maybe = f.maybe || errors.Is(err, kv.ErrUnknown) // c may have lost the key in the middle of a transaction
+				f.again()
 				// c names another node: one that has joined before c, or one that is dead, which c does not know yet.
 				if !f.worthAsking(other.Hint, candidates[:i+1]) {
 					if f.walk.FromRoster {
