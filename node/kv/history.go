@@ -59,6 +59,9 @@ func (h History) doubtful() History {
 	return History([]byte{h[0] | historyLost}) + h[1:]
 }
 
+// HistoryOf returns a history that holds one outcome, and is marked as having discarded all earlier ones.
+func HistoryOf(o Outcome) History { return History("").doubtful().With(o) }
+
 // Len returns the number of outcomes in the history.
 func (h History) Len() int { return len(h) / outcomeBytes }
 

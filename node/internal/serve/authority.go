@@ -12,6 +12,9 @@ type authority struct {
 	ballot       kv.Ballot
 	receipts     kv.Receipts
 	setsReceipts bool // the write stores receipts instead of inheriting those of the key
+	// brief cuts the key's History down to this write. It is for pages and journals, which are written often, and whose
+	// writers never need an old outcome.
+	brief bool
 }
 
 // under returns the authority of operations that have nothing but a ballot.

@@ -184,7 +184,11 @@ func (w *write) decide(latest kv.Record) error {
 	if w.was.Frees(&w.record) {
 		w.replaced = w.was.Value
 	}
-	if w.Conditional() || latest.History != "" {
+	switch {
+	case !w.Conditional() && latest.History == "":
+	case w.by != nil && w.by.brief:
+		w.record.History = kv.HistoryOf(w.answer)
+	default:
 		if latest.History == "" { // begin it with the write before
 			w.record.History = w.record.History.With(kv.Outcome{Request: latest.Request, Version: latest.Version, Existed: latest.Exists()})
 		}

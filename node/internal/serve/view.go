@@ -187,7 +187,7 @@ func (v *view) Pages(ops []kv.Op) []kv.Answer {
 		if !op.Reads() {
 			op.Request = s.newRequest()
 		}
-		own, ownAt, by = append(own, op), append(ownAt, i), append(by, authority{ballot: e.Ballot})
+		own, ownAt, by = append(own, op), append(ownAt, i), append(by, authority{ballot: e.Ballot, brief: true})
 	}
 	for i, a := range s.serveOwn(own, func(i int) *authority { return &by[i] }) {
 		answers[ownAt[i]].Result, answers[ownAt[i]].Err = a.Result, a.Err
