@@ -25,6 +25,8 @@ const (
 	MaxProgramBytes = kv.MaxProgramBytes
 	// MaxReceiptsBytes limits the size of a record's Receipts.
 	MaxReceiptsBytes = kv.MaxReceiptsBytes
+	// ReplyPrefix begins the keys in which an owner stores replies that are too large for Receipts.
+	ReplyPrefix = kv.ReplyPrefix
 )
 
 // NewSender returns a Sender. The ID must be random, and must be drawn again whenever the server starts.

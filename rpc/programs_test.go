@@ -210,7 +210,7 @@ func TestOnlyServersUsePrograms(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		runner := newProgramRunner()
 		s := serveSecure(t, runner)
-		replyKey := []byte(wire.ReplyPrefix + "{a}1")
+		replyKey := []byte(node.ReplyPrefix + "{a}1")
 		txn, err := node.Txn([]node.Op{{Kind: node.OpPut, Key: replyKey}, {Kind: node.OpGet, Key: []byte("{a}")}})
 		if err != nil {
 			t.Fatal(err)
@@ -244,7 +244,7 @@ func TestOnlyServersUsePrograms(t *testing.T) {
 func TestClientsSkipReplyKeys(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newFakeRing(t, 3).client(nil)
-		for _, k := range []string{wire.ReplyPrefix + "1", "a"} {
+		for _, k := range []string{node.ReplyPrefix + "1", "a"} {
 			if _, err := c.Put(t.Context(), []byte(k), []byte("of "+k), node.LevelQuorum); err != nil {
 				t.Fatal(err)
 			}

@@ -7,3 +7,6 @@ type Receipts string
 
 // MaxReceiptsBytes limits the size of a record's Receipts.
 const MaxReceiptsBytes = 256 << 10
+
+// ReplyPrefix begins the keys in which an owner stores replies that are too large for Receipts.
+const ReplyPrefix = "\x00chord.reply\x00"

@@ -17,17 +17,15 @@ type blob struct {
 	chunk int // bytes per key
 }
 
-const (
-	blobPrefix = "\x00chord.reply\x00"
-	maxBlobTag = 512
-)
+// maxBlobTag is how much of a hash tag the key of a blob contains.
+const maxBlobTag = 512
 
 func (b blob) chunks() int { return (b.size + b.chunk - 1) / b.chunk }
 
 // key returns the key of a chunk. It has the hash tag of the queue with that name, so it normally has the same owner.
 func (b blob) key(name []byte, chunk int) []byte {
 	tag := ring.Tag(name)
-	key := append(append([]byte(blobPrefix+"{"), tag[:min(len(tag), maxBlobTag)]...), '}')
+	key := append(append([]byte(kv.ReplyPrefix+"{"), tag[:min(len(tag), maxBlobTag)]...), '}')
 	return binary.AppendUvarint(binary.BigEndian.AppendUint64(key, b.id), uint64(chunk))
 }
 

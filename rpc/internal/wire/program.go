@@ -79,11 +79,8 @@ const (
 	PartBytes = 128 << 10
 )
 
-// ReplyPrefix begins the keys in which an owner keeps large replies for retries. Package node defines the rest.
-const ReplyPrefix = "\x00chord.reply\x00"
-
-// IsReplyKey reports whether key begins with ReplyPrefix.
-func IsReplyKey(key []byte) bool { return bytes.HasPrefix(key, []byte(ReplyPrefix)) }
+// IsReplyKey reports whether key begins with node.ReplyPrefix.
+func IsReplyKey(key []byte) bool { return bytes.HasPrefix(key, []byte(node.ReplyPrefix)) }
 
 // LargeProgram reports whether op is a program that must be sent with ProgramService.Run.
 func LargeProgram(op *node.Op) bool {
