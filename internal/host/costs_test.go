@@ -1,6 +1,7 @@
 package host
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"net"
@@ -39,6 +40,11 @@ const (
 	opsOfMany   = 20 // in a round by each of them
 )
 
+const (
+	oneKeyScript = "redis.call('hset', KEYS[1], 'at', 1) return redis.call('hincrby', KEYS[1], 'n', 1)"
+	twoKeyScript = "redis.call('incr', KEYS[1]) return redis.call('hincrby', KEYS[2], 'n', 1)"
+)
+
 var costValue = strings.Repeat("v", 100)
 
 // An operation costs no more than the table says. None of that is time, so slow and busy machines need no other bounds.
@@ -75,6 +81,11 @@ func TestCosts(t *testing.T) {
 		{"get of memcached", r.byOne, say(memcached, "get %s\r\n", "VALUE key-0000 0 100\r\n"+costValue+"\r\nEND\r\n"), cost{88, 2.1, 2.1, 8.5, 4.5}},
 		{"put by many", r.byMany, put, cost{messages: 1.5}},
 		{"get by many", r.byMany, get, cost{messages: 1}},
+		// These come last, because they replace the strings that the rows above read. A command on one key takes no more
+		// messages than SET. On two keys it takes three rounds: the journal, the keys, and the journal's deletion.
+		{"LPUSH of Redis", r.onDeletedKeys, askInteger(redis, "LPUSH %s element\r\n"), cost{270, 5.4, 5.4, 15.2, 7.8}},
+		{"EVAL on one key", r.onDeletedKeys, askInteger(redis, `EVAL "`+oneKeyScript+`" 1 %s`+"\r\n"), cost{315, 5.4, 5.4, 15.2, 7.8}},
+		{"EVAL on two keys", r.byOne, askInteger(redis, `EVAL "`+twoKeyScript+`" 2 {%[1]s}a {%[1]s}b`+"\r\n"), cost{580, 13.6, 13.6, 32, 16.4}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			// Whatever else goes on in the program only adds to a round, and the first one warms up.
@@ -113,6 +124,7 @@ func startCosts(t *testing.T) *costRing {
 	for i := range cfgs {
 		cfgs[i] = inMemory()
 		cfgs[i].Resp, cfgs[i].Memcached, cfgs[i].GossipPace = "127.0.0.1:0", "127.0.0.1:0", time.Minute
+		cfgs[i].RespTimeout = time.Minute
 	}
 	r.Ring = runRing(t, cfgs, Options{Registerer: r.metrics})
 	eventually(t, func() error {
@@ -148,6 +160,31 @@ func say(c net.Conn, command, reply string) func(key string) error {
 		_, err := io.ReadFull(c, got)
 		return err
 	}
+}
+
+// askInteger is like say, for a Redis command that may return any integer.
+func askInteger(c net.Conn, command string) func(key string) error {
+	replies := bufio.NewReader(c)
+	return func(key string) error {
+		if _, err := fmt.Fprintf(c, command, key); err != nil {
+			return err
+		}
+		reply, err := replies.ReadSlice('\n')
+		if err == nil && reply[0] != ':' {
+			err = fmt.Errorf("got %q, want an integer", reply)
+		}
+		return err
+	}
+}
+
+// onDeletedKeys is byOne after deleting the keys, so that every round works on collections of the same size.
+func (r *costRing) onDeletedKeys(t *testing.T, do func(key string) error) cost {
+	for _, key := range r.owned {
+		if _, err := r.Ring[0].core.Do(t.Context(), node.Op{Kind: node.OpDelete, Key: []byte(key)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return r.byOne(t, do)
 }
 
 // byOne has one client make operations one after the other. Each process owns as many of the keys.
