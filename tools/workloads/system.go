@@ -112,7 +112,8 @@ func (s *system) measure(w workload, clients int, duration time.Duration, seed u
 		end = time.Now().Add(duration)
 		time.AfterFunc(duration, func() { busiest <- largestIncrease(before, s.cpuTimes()) })
 	}, func(i int, c *conn) (err error) {
-		tallies[i], err = s.drive(c, w, &client{Rand: rand.New(rand.NewPCG(seed, uint64(i)))}, end)
+		_ = c.SetDeadline(end.Add(replyTimeout)) // fails only on a closed connection
+		tallies[i], err = s.drive(c, w, &client{Rand: rand.New(rand.NewPCG(seed, uint64(i)))}, time.Now, end)
 		return err
 	})
 	if err != nil {
@@ -130,9 +131,8 @@ type tally struct {
 }
 
 // drive sends one operation at a time until the end of the round.
-func (s *system) drive(c *conn, w workload, state *client, end time.Time) (t tally, err error) {
-	_ = c.SetDeadline(end.Add(replyTimeout)) // fails only on a closed connection
-	for began := time.Now(); began.Before(end); state.done++ {
+func (s *system) drive(c *conn, w workload, state *client, clock func() time.Time, end time.Time) (t tally, err error) {
+	for began := clock(); began.Before(end); state.done++ {
 		commands := w.next(state)
 		if !w.readOnly && len(s.after) > 0 {
 			commands = append(commands, s.after)
@@ -141,7 +141,7 @@ func (s *system) drive(c *conn, w workload, state *client, end time.Time) (t tal
 		if err != nil {
 			return t, err
 		}
-		now := time.Now()
+		now := clock()
 		t.latencies, began = append(t.latencies, now.Sub(began)), now
 		switch {
 		case o.failure != "" || w.readOnly && o.null:

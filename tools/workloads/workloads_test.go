@@ -2,13 +2,11 @@ package main
 
 import (
 	"bufio"
-	"io"
 	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -32,7 +30,20 @@ func TestOutcomeOfReplies(t *testing.T) {
 	}
 }
 
-// The server takes 300 ms for each operation, so the fourth operation finishes after the end of the round.
+// recorder is a connection with a clock that advances by 300 ms for each request.
+type recorder struct {
+	net.Conn
+	requests []string
+}
+
+func (r *recorder) Write(p []byte) (int, error) {
+	r.requests = append(r.requests, string(p))
+	return len(p), nil
+}
+
+func (r *recorder) now() time.Time { return time.UnixMilli(300 * int64(len(r.requests))) }
+
+// The fourth operation finishes after the end of the round.
 func TestDriveCountsOperations(t *testing.T) {
 	for _, test := range []struct {
 		readOnly       bool
@@ -44,27 +55,18 @@ func TestDriveCountsOperations(t *testing.T) {
 		{false, "*1\r\n$2\r\nOP\r\n*1\r\n$4\r\nWAIT\r\n", "$-1\r\n:1\r\n", 3, 0},
 		{false, "*1\r\n$2\r\nOP\r\n*1\r\n$4\r\nWAIT\r\n", "+OK\r\n-ERR no\r\n", 0, 4},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			near, far := net.Pipe()
-			defer near.Close()
-			go func() {
-				defer far.Close()
-				for got := make([]byte, len(test.request)); ; {
-					if _, err := io.ReadFull(far, got); err != nil || string(got) != test.request {
-						return
-					}
-					time.Sleep(300 * time.Millisecond)
-					_, _ = io.WriteString(far, test.reply)
-				}
-			}()
-			s := system{after: command{"WAIT"}}
-			w := workload{readOnly: test.readOnly, next: func(*client) []command { return []command{{"OP"}} }}
-			got, err := s.drive(&conn{Conn: near, in: bufio.NewReader(near)}, w, new(client), time.Now().Add(time.Second))
-			latencies := slices.Repeat([]time.Duration{300 * time.Millisecond}, 4)
-			if err != nil || got.inTime != test.inTime || got.failed != test.failed || !slices.Equal(got.latencies, latencies) {
-				t.Errorf("%+v: got %+v, %v", test, got, err)
-			}
-		})
+		server := new(recorder)
+		c := &conn{Conn: server, in: bufio.NewReader(strings.NewReader(strings.Repeat(test.reply, 4)))}
+		s := system{after: command{"WAIT"}}
+		w := workload{readOnly: test.readOnly, next: func(*client) []command { return []command{{"OP"}} }}
+		got, err := s.drive(c, w, new(client), server.now, server.now().Add(time.Second))
+		latencies := slices.Repeat([]time.Duration{300 * time.Millisecond}, 4)
+		if err != nil || got.inTime != test.inTime || got.failed != test.failed || !slices.Equal(got.latencies, latencies) {
+			t.Errorf("%+v: got %+v, %v", test, got, err)
+		}
+		if !slices.Equal(server.requests, slices.Repeat([]string{test.request}, 4)) {
+			t.Errorf("%+v: sent %q", test, server.requests)
+		}
 	}
 }
 
