@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -47,7 +46,7 @@ type dispatch struct {
 	rights  []byte
 
 	replyBytes atomic.Int64
-	large      sync.Mutex // held by the program whose limit has been raised
+	large      chan struct{} // held by the program whose limit has been raised; nil unless programs run concurrently
 }
 
 func (s *session) newDispatch(ctx context.Context, atOwner bool) *dispatch {
@@ -68,7 +67,7 @@ func (x *dispatch) runAll(ops []node.Op, groups []*group) []node.Answer {
 	var running chan struct{}
 	start := func(task func()) {
 		if running == nil {
-			running = make(chan struct{}, maxConcurrent)
+			running, x.large = make(chan struct{}, maxConcurrent), make(chan struct{}, 1)
 		}
 		running <- struct{}{}
 		tasks.Go(func() {
@@ -208,9 +207,9 @@ func (x *dispatch) retry(g *group) {
 			g.local = true
 		case errors.Is(err, quota.ErrExhausted) && !g.local && x.pause():
 		case errors.Is(err, program.ErrReplyTooLarge):
-			if !locked {
-				x.large.Lock()
-				defer x.large.Unlock()
+			if !locked && x.large != nil {
+				x.large <- struct{}{}
+				defer func() { <-x.large }()
 				locked = true
 			}
 			if g.program.ReplyLimit, g.err = x.raise(g.program.ReplyLimit); g.err != nil {
