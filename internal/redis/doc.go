@@ -14,5 +14,6 @@
 // [Replay] runs commands with no store at all.
 //
 // Start reading at command.go and value.go. Each data type has a file with its rows of the command table, such as
-// hashes.go. Subpackage collection encodes collections, and subpackage lua runs scripts.
+// hashes.go. Subpackage collection encodes collections, subpackage lua runs scripts, and subpackage program runs
+// batches of commands at the owner of their keys.
 package redis

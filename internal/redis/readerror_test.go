@@ -92,16 +92,13 @@ func TestEveryCollectionCommandHasAnExample(t *testing.T) {
 	}
 }
 
-// Neither deleting the value nor undoing a script hides a failed read.
+// Deleting the value does not hide a failed read.
 func TestReadErrorIsSticky(t *testing.T) {
 	d := withLargeCollections(t)
 	d.pageReads, d.failRead = 0, 1
 	v := NewValue(Backing{Key: []byte("l"), Ring: d.ring, Sizes: d.sizes}, new(d.records["l"]), 0)
-	before := v.Snapshot()
 	_ = v.Preload()
 	del(v, new(Reply))
-	v.Restore(before)
-	v.SetErr(nil)
 	if op, err := v.Write(); op != nil || !errors.Is(err, node.ErrUnreachable) {
 		t.Errorf("got %v, %v, want the read error", op, err)
 	}

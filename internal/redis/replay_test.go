@@ -57,9 +57,6 @@ func TestStringEditsCopyOnce(t *testing.T) {
 	var other Value
 	other.CopyFrom(&r.v)
 	edit("setrange k 2 z")
-	before := r.v.Snapshot()
-	edit("setrange k 3 !")
-	r.v.Restore(before)
 	if got, want := fmt.Sprintf("%s %s %s", stored, other.bytes, r.Value()), "abcd xycd xyzd"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -34,9 +34,8 @@ type Value struct {
 
 	// A collection remembers a failed page read, and Err asks it. Commands therefore need no check of their own, and
 	// none can hide a failure by replacing or deleting the value.
-	opened    *collection.Collection // the latest collection that was opened from the stored bytes
-	readErr   error                  // the failure of an earlier one
-	callerErr error                  // see SetErr
+	opened  *collection.Collection // the latest collection that was opened from the stored bytes
+	readErr error                  // the failure of an earlier one
 }
 
 // contents is the part of a Value that commands modify.
@@ -87,9 +86,9 @@ func (v *Value) Modified() bool { return v.written || v.timed }
 // replies of all commands that ran on v. After [collection.ErrStale] it can read the key again and retry them.
 func (v *Value) Err() error {
 	if v.opened == nil {
-		return cmp.Or(v.readErr, v.callerErr)
+		return v.readErr
 	}
-	return cmp.Or(v.readErr, v.opened.Err(), v.callerErr)
+	return cmp.Or(v.readErr, v.opened.Err())
 }
 
 // track makes Err report the failures of c, in addition to any so far.
@@ -98,30 +97,6 @@ func (v *Value) track(c *collection.Collection) {
 		v.readErr = cmp.Or(v.readErr, v.opened.Err())
 	}
 	v.opened = c
-}
-
-// SetErr invalidates v for a reason of the caller's, or withdraws that reason if err is nil. A failed read takes
-// precedence and cannot be withdrawn.
-func (v *Value) SetErr(err error) { v.callerErr = err }
-
-// Snapshot is the state of a [Value] at one moment.
-type Snapshot struct{ contents }
-
-// Snapshot returns the current state of v, which later commands do not affect.
-func (v *Value) Snapshot() Snapshot {
-	v.private = false
-	s := Snapshot{v.contents}
-	if v.elements != nil {
-		s.elements = v.elements.Clone()
-	}
-	return s
-}
-
-// Restore undoes the commands that ran on v since it returned s. It does not clear Err. A snapshot can be
-// restored only once.
-func (v *Value) Restore(s Snapshot) {
-	v.contents = s.contents
-	v.track(s.elements)
 }
 
 // set replaces the value, whatever its type, with a string that does not expire.
