@@ -59,8 +59,8 @@ func TestCollectPages(t *testing.T) {
 	}
 }
 
-// The pages of a renamed collection still name the old key. Neither a search for leftovers nor the expiry of the old key
-// deletes them while the collection exists.
+// The pages of a renamed collection still name the old key. Neither a search for leftovers nor the expiry of the old
+// key deletes them while the collection exists.
 func TestRenamedPagesStay(t *testing.T) {
 	f := newRing(128 << 10)
 	f.clock = uint64(time.Now().Add(-time.Hour).UnixMilli()) << 16

@@ -22,6 +22,9 @@ const checksumMark = "\xff\xff\xff\xff\xff\xff\xff\xff"
 
 func checksum(body []byte) uint32 { return uint32(xxh3.Hash(body)) | 1 }
 
+// checksumsSize is an upper bound on the bytes that the checksums of n children take.
+func checksumsSize(n int) int { return len(checksumMark) + 3*binary.MaxVarintLen64 + 4*n }
+
 // stamp prepares the trees for encoding. The parent of a changed page changes too, because it holds the checksum.
 func (p *pages) stamp(trees []*tree) {
 	var visit func(of *page)
@@ -42,17 +45,19 @@ func (p *pages) stamp(trees []*tree) {
 	}
 }
 
+// seal encodes a modified page, and records its checksum for the parent. Its modified children must have been sealed.
+func (r *ref) seal() []byte {
+	body := r.page.encode()
+	r.sum = checksum(body)
+	return body
+}
+
 // encodeChecksums returns what an inner page stores as its first least key.
 func (p *page) encodeChecksums(generation uint64) []byte {
-	b := append(make([]byte, 0, 28+4*len(p.below)), checksumMark...)
+	b := append(make([]byte, 0, checksumsSize(len(p.below))), checksumMark...)
 	b = binary.AppendUvarint(binary.AppendUvarint(b, generation), p.epoch)
 	for i := range p.below {
-		r := &p.below[i]
-		sum := r.sum
-		if r.page != nil && r.page.changed {
-			sum = checksum(r.page.encode())
-		}
-		b = binary.BigEndian.AppendUint32(b, sum)
+		b = binary.BigEndian.AppendUint32(b, p.below[i].sum)
 	}
 	return b
 }

@@ -186,7 +186,7 @@ func asNames(t *testing.T, rng *rand.Rand, f *fakeRing, form node.Form) {
 	want := make(map[string]string)
 	for range 150 {
 		var names, items [][]byte
-		for range rng.IntN(40) {
+		for range max(rng.IntN(50)-10, 1) { // a single member is a special case
 			name := number(rng, 300)
 			names, items = append(names, name), append(items, name)
 			switch form {

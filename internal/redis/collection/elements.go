@@ -187,6 +187,10 @@ func (c *Collection) putSmall(items, names [][]byte) {
 // putScored is Put for a sorted set. old holds the existing elements with the same names, whose rank may change.
 func (c *Collection) putScored(items [][]byte, old [][][]byte) {
 	c.warmScores(append(slices.Collect(slices.Chunk(items, 2)), old...))
+	if len(old) == 1 && old[0] != nil {
+		c.all.rescoring, c.names.rescoring = true, true
+		defer func() { c.all.rescoring, c.names.rescoring = false, false }()
+	}
 	now := make(map[string][][]byte) // if a name comes again
 	for i := range old {
 		element := items[2*i : 2*i+2]

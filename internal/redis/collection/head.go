@@ -30,7 +30,11 @@ func Large(value []byte) bool { return len(value) > headBytes && value[0] == lar
 
 // encode writes the head.
 func (p *pages) encode(trees []*tree) []byte {
-	head := binary.BigEndian.AppendUint64([]byte{large}, p.id)
+	size := 64 + len(trees)*p.sizes.Page + 8*len(p.gone)
+	for _, k := range p.kept {
+		size += 24 + itemSize(len(k.body))
+	}
+	head := binary.BigEndian.AppendUint64(append(make([]byte, 0, size), large), p.id)
 	head = append(binary.AppendUvarint(head, p.generation), byte(len(trees)))
 	for _, t := range trees {
 		head = appendItem(head, t.root.encodeIn(p.generation))
@@ -104,7 +108,7 @@ func (p *page) encode() []byte { return p.encodeIn(0) }
 
 // encodeIn is encode for the root of a head with the given generation.
 func (p *page) encodeIn(generation uint64) []byte {
-	b := append(make([]byte, 0, p.size()+1), byte(p.level))
+	b := append(make([]byte, 0, p.size()+1+checksumsSize(len(p.below))), byte(p.level))
 	for _, item := range p.items {
 		b = appendItem(b, item)
 	}
@@ -131,6 +135,15 @@ func (p *page) size() int {
 
 func (r *ref) size() int { return 8 + numberSize(r.count) + itemSize(len(r.least)) }
 
+// countRefs returns how many references an inner page has behind its level, if the page is valid.
+func countRefs(b []byte) (n int) {
+	for ; len(b) > 8; n++ {
+		_, size := binary.Uvarint(b[8:])
+		_, b, _ = cut(b[8+max(size, 0):])
+	}
+	return n
+}
+
 // parsePage reads what encode writes, and shares its bytes. It returns nil if that is no page.
 func parsePage(b []byte) *page {
 	if len(b) == 0 {
@@ -144,6 +157,7 @@ func parsePage(b []byte) *page {
 		}
 		return p
 	}
+	p.below = make([]ref, 0, countRefs(b[1:])+1) // with room for a split
 	for b = b[1:]; len(b) > 0; {
 		if len(b) < 8 {
 			return nil

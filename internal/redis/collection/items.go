@@ -25,7 +25,7 @@ func parseItems(b []byte) (items [][]byte, ok bool) {
 			return nil, false
 		}
 	}
-	items = make([][]byte, count)
+	items = make([][]byte, count, count+2) // with room for another element
 	for i := range items {
 		items[i], b, _ = cut(b)
 	}
@@ -34,6 +34,10 @@ func parseItems(b []byte) (items [][]byte, ok bool) {
 
 // cut returns the first item, and what is behind it.
 func cut(b []byte) (item, rest []byte, ok bool) {
+	if len(b) > 0 && b[0] < 0x80 && int(b[0]) < len(b) { // most items are short
+		end := 1 + int(b[0])
+		return b[1:end:end], b[end:], true
+	}
 	n, size := binary.Uvarint(b)
 	if size <= 0 || n > uint64(len(b)-size) {
 		return nil, nil, false

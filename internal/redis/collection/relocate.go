@@ -109,7 +109,7 @@ func (p *pages) moveToSpares(children []child) (left []child) {
 			left = append(left, c)
 			continue
 		}
-		claims = append(claims, p.put(c.id^sideBit, p.generation+1, c.page.encode(), a.Result.Version))
+		claims = append(claims, p.put(c.id^sideBit, p.generation+1, c.seal(), a.Result.Version))
 		claiming = append(claiming, c)
 	}
 	for i, a := range p.doInBatches(claims) {
@@ -152,7 +152,7 @@ func (p *pages) moveToNewKeys(children []child) {
 			}
 		}
 		p.anew = append(p.anew, c.id)
-		ops = append(ops, p.put(c.id, p.generation+1, c.page.encode(), node.Version{}))
+		ops = append(ops, p.put(c.id, p.generation+1, c.seal(), node.Version{}))
 	}
 	p.create(ops)
 }

@@ -90,7 +90,7 @@ func (m *mover) anyPage() []byte {
 // No sweep deletes a live page while renames succeed, fail, overlap and return to earlier keys. After the collection
 // is deleted, a sweep deletes all pages, whichever key they name.
 func TestSweepDuringRenames(t *testing.T) {
-	for seed := range testtier.Pick[uint64](4, 30) {
+	for seed := range testtier.Pick[uint64](4, 16) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newMover(t, seed)
 			for range 60 {

@@ -24,7 +24,7 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 		changed, size = nil, 0
 	}
 	for _, r := range changed {
-		k := kept{body: r.page.encode(), version: p.versions[r.id]}
+		k := kept{body: r.seal(), version: p.versions[r.id]}
 		if old, ok := p.kept[r.id]; ok {
 			k.version = old.version
 		}
@@ -50,7 +50,7 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 	return value, nil
 }
 
-// changedBelow returns the pages that were changed, but for the roots, and their size.
+// changedBelow returns the pages that were changed, but for the roots, and their size. Children precede their parent.
 func changedBelow(trees []*tree) (changed []*ref, size int) {
 	var look func(p *page)
 	look = func(p *page) {

@@ -79,7 +79,7 @@ func (p *pages) evict(trees []*tree) {
 	for _, c := range changed {
 		delete(p.made, c.id)
 		p.spilled[c.id] = true
-		c.sum, c.page = checksum(c.page.encode()), nil
+		c.page = nil
 	}
 }
 

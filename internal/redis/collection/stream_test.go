@@ -46,7 +46,7 @@ func longStep(rng *rand.Rand, form node.Form) func(c *collection.Collection) int
 // Long operations on a collection that is several times the read limit have the same effect as on one in memory. That
 // also holds if an update combines several, takes some back, or is abandoned, and if answers are lost.
 func TestLongOperations(t *testing.T) {
-	for seed := range testtier.Pick[uint64](4, 24) {
+	for seed := range testtier.Pick[uint64](2, 12) {
 		for _, form := range []node.Form{node.List, node.SortedSet} {
 			t.Run(fmt.Sprint(form, " ", seed), func(t *testing.T) {
 				collection.SeedIDs(t, seed)

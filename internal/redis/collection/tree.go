@@ -15,6 +15,8 @@ type tree struct {
 	root  *page
 	pages *pages // where those are that were not read; nil if there is none but the root
 	size  int    // bytes of the items, unless some were taken out that nobody had read
+
+	rescoring bool // the current edit changes the score of one member; see limit
 }
 
 // page is a node of a tree.
@@ -56,11 +58,7 @@ type route func(p *page) int
 // toKey is the way to the elements that are about as great as a key.
 func toKey(key []byte) route {
 	return func(p *page) int {
-		i := len(p.below) - 1
-		for i > 0 && bytes.Compare(p.below[i].least, key) > 0 {
-			i--
-		}
-		return i
+		return sort.Search(len(p.below)-1, func(i int) bool { return bytes.Compare(p.below[i+1].least, key) > 0 })
 	}
 }
 
@@ -223,7 +221,7 @@ func (t *tree) editBelow(p *page, first, last bool, way route, do func(leaf *pag
 		p.below = slices.Delete(p.below, i, i+1)
 		return
 	}
-	if pieces := t.split(child, first, last); len(pieces) > 1 {
+	if pieces := t.split(child, t.limit(child), first, last); len(pieces) > 1 {
 		pieces[0].id, pieces[0].least = r.id, r.least
 		p.below = slices.Replace(p.below, i, i+1, pieces...)
 	}
@@ -235,7 +233,7 @@ func (t *tree) grow() {
 	if t.pages == nil {
 		return
 	}
-	for pieces := t.split(t.root, true, true); len(pieces) > 1 || len(pieces) == 1 && t.root.level == 0; pieces = t.split(t.root, true, true) {
+	for pieces := t.split(t.root, t.pages.sizes.Page, true, true); len(pieces) > 1 || len(pieces) == 1 && t.root.level == 0; pieces = t.split(t.root, t.pages.sizes.Page, true, true) {
 		t.root = &page{level: t.root.level + 1, below: pieces}
 	}
 	for t.root.level > 0 && len(t.root.below) < 2 {
@@ -291,82 +289,4 @@ func (t *tree) drop(r *ref, level int) {
 		t.size -= sizeOf(r.page.items)
 	}
 	t.pages.drop(r.id)
-}
-
-// split returns the pages that replace a page, which is the page itself unless it is too large.
-func (t *tree) split(p *page, first, last bool) []ref {
-	if t.pages == nil || p.size() <= t.pages.sizes.Page {
-		return nil
-	}
-	var sizes []int
-	if p.level > 0 {
-		for i := range p.below {
-			sizes = append(sizes, p.below[i].size())
-		}
-	} else {
-		for element := range slices.Chunk(p.items, t.width) {
-			sizes = append(sizes, sizeOf(element))
-		}
-	}
-	var pieces []ref
-	from := 0
-	least := 1
-	if p.level > 0 {
-		least = 2 // however long the keys between them are, or there would be no end of levels
-	}
-	for _, n := range parts(sizes, least, t.pages.sizes.Page, first, last) {
-		piece := &page{level: p.level, changed: true}
-		r := ref{id: t.pages.newID(), page: piece}
-		if to := from + n; p.level > 0 {
-			piece.below, r.least = slices.Clone(p.below[from:to]), p.below[from].least
-		} else {
-			piece.items = slices.Clone(p.items[from*t.width : to*t.width])
-			if t.order != nil && from > 0 {
-				r.least = between(t.order(p.items[(from-1)*t.width:from*t.width]), t.order(piece.items[:t.width]))
-			}
-		}
-		r.count = t.count(piece)
-		pieces, from = append(pieces, r), from+n
-	}
-	return pieces
-}
-
-// between returns the shortest key that is greater than one and not greater than another.
-func between(less, key []byte) []byte {
-	n := 0
-	for n < len(less) && n < len(key) && less[n] == key[n] {
-		n++
-	}
-	return key[:min(n+1, len(key))]
-}
-
-// parts says how many elements, of these sizes, each page gets: as many as the least, but for what is left over. Where
-// a tree grows at one end, as that of a queue does, the pages behind are full; elsewhere there is room for more
-// everywhere.
-func parts(sizes []int, least, most int, first, last bool) []int {
-	total := 0
-	for _, size := range sizes {
-		total += size
-	}
-	enough := most
-	if first == last {
-		enough = total/(total/most+1) + 1
-	}
-	reverse := first && !last // then what is left over is in front
-	if reverse {
-		sizes = slices.Clone(sizes)
-		slices.Reverse(sizes)
-	}
-	parts, filled := []int{0}, 0
-	for _, size := range sizes {
-		if parts[len(parts)-1] >= least && filled+size > enough {
-			parts, filled = append(parts, 0), 0
-		}
-		parts[len(parts)-1]++
-		filled += size
-	}
-	if reverse {
-		slices.Reverse(parts)
-	}
-	return parts
 }
