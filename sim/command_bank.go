@@ -14,8 +14,15 @@ type bank struct{ *sequence }
 
 const accounts = 4
 
-// transferScript deletes an account that becomes empty, so that journals contain deletes too.
+// transferScript also deletes keys, because an owner may apply the deletes of a transaction after its puts. Each run
+// creates a ticket, deletes the previous ticket, and stores the name of that one in KEYS[6].
 const transferScript = `
+local previous = redis.call('getset', KEYS[5], ARGV[2])
+redis.call('set', ARGV[2], '')
+if previous then
+	redis.call('del', previous)
+	redis.call('set', KEYS[6], previous)
+end
 if redis.call('decrby', KEYS[3], ARGV[1]) == 0 then redis.call('del', KEYS[3]) end
 redis.call('incrby', KEYS[4], ARGV[1])
 redis.call('incr', KEYS[2])
@@ -36,13 +43,16 @@ func (b *bank) act(c *command) {
 		}})
 	case draw < 8:
 		c.what = "a transfer in a script"
-		b.increment(c, home, program.Program{Steps: []program.Step{script(transferScript, keys, amount)}})
+		step := script(transferScript, append(keys, b.name+":newest", b.name+":deleted"), amount, b.name+":ticket-"+strconv.Itoa(c.Number))
+		b.increment(c, home, program.Program{Steps: []program.Step{step}})
 	case draw < 10:
 		b.transferWatched(c, keys, amount)
 	case draw < 12:
 		b.transferTxn(c, keys, amount)
-	case draw < 17:
+	case draw < 15:
 		b.get(c, keys[c.rand.IntN(2)])
+	case draw < 17:
+		b.getTicket(c)
 	default:
 		b.read(c)
 	}
@@ -85,6 +95,17 @@ func (b *bank) transferTxn(c *command, keys []string, amount int64) {
 	c.effects = func([]any) []int64 { return []int64{n} }
 	if b.changes = append(b.changes, c); c.do(txn, true) {
 		b.drew(c, floor, n)
+	}
+}
+
+// getTicket reads the name of a ticket that a script has deleted, and then the ticket.
+func (b *bank) getTicket(c *command) {
+	c.what = "a get of a deleted ticket"
+	if !c.do(node.Op{Kind: node.OpGet, Key: []byte(b.name + ":deleted")}, false) || !c.Result.Found {
+		return
+	}
+	if ticket := c.Result.Value; c.do(node.Op{Kind: node.OpGet, Key: ticket}, false) && c.Result.Found {
+		c.fail(CheckAtomic, "%v saw part of a transfer: the script has recorded the deletion of %s, but the key exists", c, ticket)
 	}
 }
 

@@ -1,0 +1,13 @@
+# One replica is full, so owners apply the deletes of a transaction after its puts. Meanwhile other servers read single
+# keys from the replicas, without the owner.
+name: one-full
+nodes: 5
+placement: slot
+duration: 20s
+network: {latency: {model: exponential, mean: 5ms}}
+gossip: {on: true}
+faults:
+  - {kind: full, nodes: [0]}
+workload:
+  - {op: bank, rate: 100, keys: 5}
+checks: {data: true}
