@@ -91,7 +91,7 @@ func (f *frontend) settle(ctx context.Context, op node.Op, writes bool) (r node.
 		binary.BigEndian.PutUint64(op.Request[:8], f.rand.Uint64())
 		binary.BigEndian.PutUint64(op.Request[8:], f.rand.Uint64())
 	}
-	w, maybe := f.h.w, false
+	w, maybe, refusals := f.h.w, false, 0
 	began := w.now
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		tries++
@@ -100,6 +100,9 @@ func (f *frontend) settle(ctx context.Context, op node.Op, writes bool) (r node.
 		}
 		unknown := errors.Is(err, node.ErrUnknown)
 		maybe = maybe || writes && unknown
+		if errors.Is(err, node.ErrConsistency) {
+			refusals++
+		}
 		switch {
 		case unknown:
 		case errors.Is(err, node.ErrInvalid) && maybe && op.Kind == node.OpProgram: // the owner has not looked for a receipt
@@ -107,7 +110,7 @@ func (f *frontend) settle(ctx context.Context, op node.Op, writes bool) (r node.
 		case errors.Is(err, node.ErrInvalid), errors.Is(err, node.ErrCondition):
 			return r, tries, err
 		}
-		if errors.Is(err, node.ErrForgotten) || !maybe && permanent(err, tries, deadlineOf(ctx, w)-w.now) || (hostRuntime{f.h}).Sleep(ctx, pause) != nil {
+		if errors.Is(err, node.ErrForgotten) || !maybe && permanent(err, refusals, deadlineOf(ctx, w)-w.now) || (hostRuntime{f.h}).Sleep(ctx, pause) != nil {
 			if maybe && !unknown {
 				err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
 			}
@@ -120,7 +123,8 @@ func (f *frontend) settle(ctx context.Context, op node.Op, writes bool) (r node.
 }
 
 // permanent reports whether an operation that has failed without effect cannot succeed in the time that is left.
-func permanent(err error, tries int, left time.Duration) bool {
+// refusals counts its attempts that have failed with node.ErrConsistency.
+func permanent(err error, refusals int, left time.Duration) bool {
 	if errors.Is(err, node.ErrSilent) {
 		return left < minFailoverWait
 	}
@@ -129,7 +133,7 @@ func permanent(err error, tries int, left time.Duration) bool {
 			return true
 		}
 	}
-	return errors.Is(err, node.ErrConsistency) && tries >= fewTries
+	return errors.Is(err, node.ErrConsistency) && refusals >= fewTries
 }
 
 // settleAll is settle for several operations at once. None of them may be a program.

@@ -144,7 +144,7 @@ func (p hostPeers) List(ctx context.Context, to ring.Ref, arc ring.Arc, from nod
 
 // Do implements node.Peers.
 func (p hostPeers) Do(ctx context.Context, to ring.Ref, op node.Op) (r node.Result, err error) {
-	if op.Kind == node.OpProgram { // a real owner gets even a single program through ServeAll
+	if op.Kind == node.OpProgram || op.Kind == node.OpTxn { // a real owner gets even a single one through ServeAll
 		p.DoAll(ctx, to, []node.Op{op}, func(_ int, result node.Result, failure error) { r, err = result, failure })
 		return r, err
 	}

@@ -123,6 +123,8 @@ func (h *Host) handleBatch(c *call) (last []node.Answer) {
 					if a.Index = index[a.Index]; !b.sent[a.Index] {
 						if b.sent[a.Index] = true; remembers(&b.ops[a.Index], a.Err) {
 							b.rememberedBy[a.Index] = h.process
+						} else if b.copies > 1 && outlivesRefusal(&b.ops[a.Index], a.Err) {
+							a.Err = fmt.Errorf("%w: %w", node.ErrUnknown, a.Err)
 						}
 						response = append(response, a)
 					}
@@ -183,4 +185,11 @@ func (n *Net) lateness() time.Duration { return time.Millisecond << n.duplicated
 // is true if it has run a program. A server that has merely lacked a quorum, for example, has no record of the request.
 func remembers(op *node.Op, err error) bool {
 	return op.Kind == node.OpProgram && (err == nil || errors.Is(err, node.ErrUnknown) || errors.Is(err, node.ErrStoreFull))
+}
+
+// outlivesRefusal reports whether a second copy of the operation, which waits for its turn, can still take effect after
+// the first has failed with err. A sender that has sent an operation twice knows that, and treats the outcome as
+// unknown.
+func outlivesRefusal(op *node.Op, err error) bool {
+	return err != nil && (op.Floor != 0 || op.Kind == node.OpTxn && !errors.Is(err, node.ErrCondition))
 }
