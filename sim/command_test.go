@@ -10,6 +10,7 @@ import (
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/internal/testtier"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -100,4 +101,37 @@ func otherSide(key []byte) []byte {
 	other := slices.Clone(key)
 	other[len(other)-1] ^= 1
 	return other
+}
+
+const threeServers = `
+nodes: 3
+placement: slot
+duration: 20s
+heal: 1m
+workload: [{op: counter, rate: 2, keys: 1}]
+`
+
+func wantViolation(t *testing.T, check string, s sim.Scenario, o sim.Observer) {
+	t.Helper()
+	var v *sim.Violation
+	if _, err := sim.Run(t.Context(), s, o); !errors.As(err, &v) || v.Check != check {
+		t.Errorf("got %v, want a violation of %s", err, check)
+	}
+}
+
+func TestMissingReplyIsReported(t *testing.T) {
+	s := parse(t, threeServers+"faults: [{kind: stall, share: 1}]\nchecks: {replies: true}")
+	wantViolation(t, sim.CheckReply, s, sim.Observer{})
+}
+
+func TestLeftJournalIsReported(t *testing.T) {
+	key := []byte("\x00chord.journal\x00{unused}")
+	journal := node.Record{Place: ring.BySlot.Of(key), Key: key, Value: []byte("x"), Version: node.Version{Time: 1, Origin: 1}}
+	wantViolation(t, sim.CheckJournal, parse(t, threeServers+"checks: {data: true}"), sim.Observer{Start: func(w *sim.World) {
+		for _, h := range w.Hosts() {
+			if _, err := h.Store().Apply([]node.Record{journal}); err != nil {
+				t.Error(err)
+			}
+		}
+	}})
 }

@@ -12,6 +12,7 @@ type faultState struct {
 	mutes      int          // faults of that kind
 	slow       []*slowness
 	slowDisks  []*slowness
+	stalls     []*slowness
 	loss       []*override
 	duplicate  []*override
 	ends       []*func() // of all that is under way
@@ -67,6 +68,7 @@ func (r *runner) inject(f Fault, rng *Rand) {
 	begins := map[string]func(f Fault, hosts []*Host, rng *Rand) (end func()){
 		FaultPartition: r.partition, FaultOneWay: r.mute, FaultLoss: r.lose, FaultDuplicate: r.duplicate,
 		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultCrash: r.crashHosts, FaultClock: r.setClocks,
+		FaultStall: r.stall,
 	}
 	end := begins[f.Kind](f, hosts, rng)
 	number, note := -1, strconv.Itoa(len(hosts))+" servers"
@@ -203,6 +205,17 @@ func (r *runner) healNet() bool {
 	}
 	r.w.Net().Heal()
 	return true
+}
+
+// stall keeps the programs that run on hosts from finishing.
+func (r *runner) stall(_ Fault, hosts []*Host, _ *Rand) func() {
+	s := &slowness{hosts: hosts}
+	r.faults.stalls = append(r.faults.stalls, s)
+	return func() { r.faults.stalls = slices.DeleteFunc(r.faults.stalls, func(o *slowness) bool { return o == s }) }
+}
+
+func (r *runner) stalled(h *Host) bool {
+	return slices.ContainsFunc(r.faults.stalls, func(s *slowness) bool { return slices.Contains(s.hosts, h) })
 }
 
 // mute makes the messages of hosts vanish.

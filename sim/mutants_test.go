@@ -73,6 +73,26 @@ var mutants = []mutant{
 	{node: "read-unrepaired", scenario: "rough", seed: 1, check: sim.CheckAnswers},
 	{node: "requests-left", scenario: "rough", seed: 9, check: sim.CheckAnswers},
 	{node: "newcomers-witness", scenario: "rough", seed: 3, check: sim.CheckAnswers},
+
+	// Journals.
+	{node: "unjournaled", scenario: "commands", seed: 1, check: sim.CheckOnce},
+	{node: "journal-missed", scenario: "commands", seed: 1, check: sim.CheckCount},
+	{node: "tag-open", scenario: "busy-tag", seed: 1, check: sim.CheckCount},
+	{node: "several-anew", scenario: "filling", seed: 1, check: sim.CheckOnce},
+	{node: "near-halfway", scenario: "one-full", seed: 1, check: sim.CheckAtomic},
+
+	// Programs.
+	{node: "receipts-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
+	{node: "receipts-ignored", scenario: "failover", seed: 1, check: sim.CheckOnce},
+	{node: "receipts-dropped", scenario: "commands", seed: 1, check: sim.CheckOnce},
+	{node: "floor-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
+	{node: "messages-overlap", scenario: "commands", seed: 1, check: sim.CheckOnce},
+	{node: "canceled-unwritten", scenario: "busy-tag", seed: 1, check: sim.CheckOnce},
+	{node: "program-reads-underway", scenario: "commands", seed: 1, check: sim.CheckQueue},
+	{node: "retry-unrecorded", scenario: "late-pops", seed: 4, check: sim.CheckOnce},
+	{node: "abort-keeps-receipts", scenario: "filling", seed: 1, check: sim.CheckOnce},
+	{node: "program-unconfirmed", scenario: "deposed", seed: 1, check: sim.CheckStale},
+	{node: "ballot-per-commit", scenario: "regained", seed: 1, check: sim.CheckOnce},
 }
 
 // take takes the safeguards of a mutant away until the test ends.
@@ -100,7 +120,8 @@ func TestMutants(t *testing.T) {
 			m.take(t)
 			err := m.run(t)
 			// A seed finds what it finds until the code behaves differently. Bound: each mutant is caught within 1,000 seeds.
-			for tried := 1; err == nil && m.drill == "" && tried < 1000; tried++ {
+			// With some seeds, another check notices the mutant first.
+			for tried := 1; (err == nil || m.otherCheck(err)) && m.drill == "" && tried < 1000; tried++ {
 				m.seed++
 				err = m.run(t)
 			}
@@ -110,6 +131,12 @@ func TestMutants(t *testing.T) {
 			}
 		})
 	}
+}
+
+// otherCheck reports whether err is a violation of a check other than the expected one.
+func (m mutant) otherCheck(err error) bool {
+	var v *sim.Violation
+	return errors.As(err, &v) && v.Check != m.check
 }
 
 // run searches the drill of a mutant, or runs its scenario, and returns what a check finds.

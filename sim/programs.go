@@ -14,8 +14,12 @@ import (
 // to split a collection into pages, write pages back from the head, and relocate them.
 var smallSizes = collection.Sizes{Small: 256, Page: 192, Most: 6 << 10, Read: 32 << 20}
 
-// freeTimeout limits the deletion of pages that a collection no longer uses.
-const freeTimeout = time.Minute
+const (
+	// freeTimeout limits the deletion of pages that a collection no longer uses.
+	freeTimeout = time.Minute
+	// stallPoll is how often a stalled runner checks whether the fault has ended.
+	stallPoll = 50 * time.Millisecond
+)
 
 // installRunner makes the server that has just started on a host run programs, with the runner of chordd.
 func (r *runner) installRunner(h *Host) {
@@ -47,6 +51,7 @@ func numbered(number int, p *program.Program) []byte {
 }
 
 // observed wraps a runner, so that the checks learn of every execution of a program and of the outcome of its commit.
+// The wrapper also implements FaultStall.
 func (s *commands) observed(h *Host, run node.Runner) node.Runner {
 	return func(t node.Tag, programs [][]byte) (node.Batch, error) {
 		bare := make([][]byte, len(programs))
@@ -56,6 +61,9 @@ func (s *commands) observed(h *Host, run node.Runner) node.Runner {
 		batch, err := run(t, bare)
 		if err != nil {
 			return batch, err
+		}
+		for s.r.stalled(h) {
+			_ = hostRuntime{h}.Sleep(context.Background(), stallPoll) // the context never ends
 		}
 		var runs []*programRun
 		for i, reply := range batch.Replies {

@@ -198,6 +198,8 @@ type Workload struct {
 	// Tagged gives the keys of Redis commands the hash tags {tag-0}, {tag-1} and so on, which all workloads share. The
 	// keys of a bank always have these tags.
 	Tagged bool
+	// ReadOnly limits Redis commands to reads of a whole queue, bank and so on, which other workloads write.
+	ReadOnly bool
 }
 
 // The values of Workload.Op, Per and Distribution.
@@ -266,6 +268,7 @@ const (
 	FaultPause     = "pause" // servers are paused, as by SIGSTOP
 	FaultCrash     = "crash" // servers crash, and restart when the fault ends
 	FaultClock     = "clock" // wall clocks get an offset or drift
+	FaultStall     = "stall" // programs do not finish, like long scripts; the servers keep running
 )
 
 // Checks selects what is verified during a run. A failed check ends the run and is reported in Result.Violation.

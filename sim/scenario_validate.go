@@ -201,6 +201,8 @@ func (v *validator) workload(path string, w Workload, s Scenario) {
 	} else {
 		if fields = append(fields, "batch"); !isCommand(w.Op) {
 			fields = append(fields, "retries", "level")
+		} else {
+			fields = append(fields, "read-only")
 		}
 		v.count(path+".batch", w.Batch, 0, maxBatch)
 		if w.Keys < 1 {
@@ -280,11 +282,12 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		FaultSlow:      append(who, "factor"),
 		FaultDisk:      append(who, "factor"),
 		FaultFull:      who,
+		FaultStall:     who,
 		FaultPause:     who,
 		FaultCrash:     append(who, "return"),
 		FaultClock:     append(who, "offset", "drift"),
 	}
-	if !v.oneOf(path+".kind", f.Kind, FaultPartition, FaultOneWay, FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock) {
+	if !v.oneOf(path+".kind", f.Kind, FaultPartition, FaultOneWay, FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall) {
 		return
 	}
 	v.only(path, "kind: "+f.Kind, f, append([]string{"kind", "at", "for", "every", "until"}, fields[f.Kind]...)...)
@@ -320,6 +323,10 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		if f.Kind == FaultDisk && s.Disk.SyncLatency == 0 {
 			v.bad(path, "a disk fault has no effect unless disk.sync-latency is set")
 		}
+	case FaultStall:
+		if !s.hasCommands() {
+			v.bad(path, "a stall has no effect unless the workload has Redis commands, such as op: queue")
+		}
 	case FaultClock:
 		if f.Offset == 0 && f.Drift == 0 {
 			v.bad(path, "set the field \"offset\" or the field \"drift\"")
@@ -344,7 +351,7 @@ func (v *validator) victims(path string, f Fault, s Scenario) {
 	if ways > 1 {
 		v.bad(path, "set only one of the fields \"nodes\", \"count\", \"share\", \"group\" and \"shares\"")
 	}
-	if ways == 0 && (f.Kind == FaultCrash || f.Kind == FaultPause || f.Kind == FaultOneWay || f.Kind == FaultFull) {
+	if ways == 0 && (f.Kind == FaultCrash || f.Kind == FaultPause || f.Kind == FaultOneWay || f.Kind == FaultFull || f.Kind == FaultStall) {
 		v.bad(path, "select the affected servers with one of the fields \"nodes\", \"count\", \"share\" and \"group\"")
 	}
 	for i, n := range f.Nodes {

@@ -225,7 +225,11 @@ func (c *client) perform(h *Host, op *Operation, retries int, then func(*Operati
 	ctx, cancel := c.r.w.WithTimeout(context.Background(), c.w.timeout())
 	defer cancel()
 	if isCommand(op.Kind) {
-		c.r.commands.perform(ctx, op, c.what, object.act)
+		do := object.act
+		if c.w.ReadOnly {
+			do = object.read
+		}
+		c.r.commands.perform(ctx, op, c.what, do)
 		return
 	}
 	outcome := c.attempt(ctx, p, op)

@@ -18,6 +18,7 @@ faults:
   - {kind: crash, every: 1m, for: 8s, count: 2}
   - {kind: pause, every: 15s, for: 800ms, count: 1}
   - {kind: pause, every: 30s, for: 5s, count: 1}
+  - {kind: stall, every: 30s, for: 6s, count: 1}
   - {kind: partition, every: 40s, for: 5s, shares: [0.5, 0.5]}
   - {kind: oneway, every: 40s, for: 4s, count: 1}
   - {kind: loss, every: 30s, for: 4s, probability: 0.05}

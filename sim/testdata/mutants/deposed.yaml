@@ -1,12 +1,13 @@
-# Owners are paused until they have been replaced, and then serve the reads that have waited for them.
+# An owner is isolated and replaced, while its own clients keep reading. Writes are rare, because a failed write would
+# tell the owner that it has lost its quorum.
 name: deposed
-nodes: 5
+nodes: 8
 placement: slot
-duration: 1m
+duration: 30s
 network: {latency: {model: exponential, mean: 5ms}}
-gossip: {on: true}
 faults:
-  - {kind: pause, every: 8s, for: 6s, count: 1}
+  - {kind: partition, at: 10s, count: 3}
 workload:
-  - {op: counter, rate: 20, keys: 5}
+  - {op: counter, rate: 2, keys: 4}
+  - {op: counter, rate: 20, keys: 4, read-only: true}
 checks: {data: true}

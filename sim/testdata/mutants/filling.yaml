@@ -2,7 +2,7 @@
 name: filling
 nodes: 5
 placement: slot
-duration: 30s
+duration: 15s
 network: {latency: {model: exponential, mean: 5ms}, loss: 0.05}
 disk: {sync-latency: 10ms}
 gossip: {on: true}

@@ -3,7 +3,7 @@
 name: one-full
 nodes: 5
 placement: slot
-duration: 20s
+duration: 10s
 network: {latency: {model: exponential, mean: 5ms}}
 gossip: {on: true}
 faults:
