@@ -7,8 +7,8 @@ import (
 )
 
 // Placement is the rule that maps keys to ring positions. All servers of a ring use the same rule, and a ring's rule
-// never changes. The zero value is BySHA256, which is used by the simulator and by rings that were created before Chord
-// supported BySlot.
+// never changes. The zero value is BySHA256, which is the simulator's default and is used by rings that were created
+// before Chord supported BySlot.
 type Placement uint8
 
 // The placement rules.
