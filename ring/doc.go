@@ -1,7 +1,8 @@
 // Package ring is the core logic of the Chord protocol, without any I/O. It defines identifiers, key ranges ([Arc]) and
 // one node's view of the ring, and it makes every decision that depends on that view: which successor and predecessor
 // to adopt or drop, how to route a lookup, and which servers replicate a key. As in the papers, a node is one position
-// on the ring. A server can host several nodes, which the rest of the documentation calls virtual nodes.
+// on the ring. A server can host several nodes, which the rest of the documentation calls virtual nodes. A [Layout]
+// models a whole ring, and chooses the positions of new servers.
 //
 // Nothing in this package blocks, reads a clock, uses randomness, takes a lock or starts a goroutine. The input is a
 // [View] that a node has received from a peer, and the output is an updated [State] or a [Step]. The same code

@@ -46,3 +46,20 @@ func Example() {
 	// wrong neighbors: <nil>
 	// owner after: d
 }
+
+// A Layout predicts how evenly a ring divides its keys when servers choose their IDs as chordd does.
+func ExampleLayout() {
+	random, chosen := ring.NewLayout(3, 16, nil), ring.NewLayout(3, 16, nil)
+	for i := range 5 {
+		s := ring.Server{ID: ring.ServerID{byte(1 + i)}, VNodes: 8}
+		random.Add(s)
+		chosen.Join(s)
+	}
+	for _, l := range []*ring.Layout{random, chosen} {
+		owned, stored := l.Imbalance()
+		fmt.Printf("the busiest server owns %.2f times the mean, and the fullest stores %.2f times the mean\n", owned, stored)
+	}
+	// Output:
+	// the busiest server owns 1.69 times the mean, and the fullest stores 1.13 times the mean
+	// the busiest server owns 1.12 times the mean, and the fullest stores 1.05 times the mean
+}

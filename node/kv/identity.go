@@ -7,10 +7,10 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// Identity identifies a server. The server ID and the number of virtual nodes are chosen once and never change. The
-// data directory stores every field except Zone.
+// Identity identifies a server. The server ID and the number of virtual nodes never change once the server has entered
+// a ring. The data directory stores every field except Zone.
 type Identity struct {
-	Process     [16]byte  // random server ID
+	Process     [16]byte  // server ID; see ring.ServerID
 	VNodes      int       // number of virtual nodes, at least 1
 	Incarnation uint64    // number of times that the server has been started
 	Zone        ring.Zone // the zone in which the server currently runs
@@ -30,9 +30,7 @@ func (id Identity) Nodes() []ring.ID {
 }
 
 // Node returns the identifier of virtual node i, counting from 0.
-func (id Identity) Node(i int) ring.ID {
-	return ring.Hash(binary.BigEndian.AppendUint32(id.Process[:len(id.Process):len(id.Process)], uint32(i)))
-}
+func (id Identity) Node(i int) ring.ID { return ring.ServerID(id.Process).Node(i) }
 
 // Refs returns a reference to each of the server's virtual nodes. Every reference has the address addr.
 func (id Identity) Refs(addr string) []ring.Ref {

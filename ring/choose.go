@@ -1,0 +1,84 @@
+package ring
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+)
+
+const (
+	// The search draws candidates in rounds. It stops after minRounds if the ring is even, and otherwise after
+	// maxRounds. A new server takes keys from at most one server per node, so it cannot even out a large ring by itself,
+	// and stops there after largeRingRounds.
+	minRounds, largeRingRounds, maxRounds = 2, 4, 60
+
+	// maxWork bounds the steps of a search, whatever the size of the ring. Counting steps instead of time keeps the
+	// result reproducible. A step takes about 12 ns, and deriving and placing one node counts as hashWork steps.
+	maxWork  = 30_000_000
+	hashWork = 20
+)
+
+// Join chooses an ID for a new server, adds the server to the layout, and returns the server with that ID. The ID is
+// one of the candidates that have the same seed as s.ID: the one that brings the owned and stored shares of all servers
+// closest to their fair shares. The result depends only on the layout and on s.
+func (l *Layout) Join(s Server) Server { return l.join(s, maxWork) }
+
+func (l *Layout) join(s Server, work int) Server {
+	limit := l.work + work
+	c, rounds := newChoice(l, s), maxRounds
+	if len(l.servers) > 2*s.VNodes {
+		rounds = largeRingRounds
+	}
+	for round := 0; round < rounds && l.work < limit && (round < minRounds || !c.even); round++ {
+		c.round(limit)
+	}
+	s.ID = s.ID.candidate(c.best.number)
+	l.place(s, c.own[0])
+	return s
+}
+
+// Found adds servers that start a ring together, and returns them in the same order with their final IDs. It replaces
+// only provisional IDs, and takes at most twice as long as the slowest Join.
+//
+// The result does not depend on the order of the servers. It also stays the same if some of the servers already have
+// the IDs from that result. Each founder can therefore call Found on its own, before or after the others.
+func (l *Layout) Found(servers []Server) []Server {
+	again := *l
+	again.servers, again.loads, again.zones = slices.Clone(l.servers), slices.Clone(l.loads), slices.Clone(l.zones)
+	planned := l.plan(servers, ServerID.seeded)
+	for i, s := range servers {
+		if !s.ID.Provisional() && s.ID != planned[i].ID { // it has chosen its ID when it knew other founders
+			again.work = l.work
+			*l = again
+			return l.plan(servers, ServerID.Provisional)
+		}
+	}
+	return planned
+}
+
+// plan adds the servers whose IDs are not free, and then chooses IDs for the others, one after another.
+func (l *Layout) plan(servers []Server, free func(ServerID) bool) []Server {
+	order := make([]int, len(servers))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return bytes.Compare(servers[a].ID[:], servers[b].ID[:]) })
+	var waiting []int
+	turn, inZone := make([]int, len(servers)), map[Zone]int{}
+	for _, i := range order {
+		s := servers[i]
+		if turn[i] = inZone[s.Zone]; free(s.ID) {
+			waiting = append(waiting, i)
+		} else {
+			l.Add(s)
+		}
+		inZone[s.Zone]++
+	}
+	// The zones take turns, so that each choice sees a ring that resembles the final one.
+	slices.SortStableFunc(waiting, func(a, b int) int { return cmp.Compare(turn[a], turn[b]) })
+	planned, limit := slices.Clone(servers), l.work+maxWork
+	for done, i := range waiting {
+		planned[i] = l.join(servers[i], (limit-l.work)/(len(waiting)-done))
+	}
+	return planned
+}
