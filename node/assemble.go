@@ -97,6 +97,9 @@ func (a *Assembly) gather(
 		if base = a.started(base); base != nil {
 			return base, nil
 		}
+		if a.provisional && a.complete() {
+			return nil, errGathered
+		}
 		if err := rt.Sleep(ctx, assembleInterval); err != nil {
 			return nil, errors.Join(err, failed)
 		}

@@ -40,6 +40,9 @@ type Joiner struct {
 	// Legacy describes an earlier ring whose records are in the server's store. Set it if the store contains records
 	// but has no state from owner elections, for example after a restore from a backup.
 	Legacy *Legacy
+	// Choose, if positive, lets a server with a provisional ID choose its final ID instead of entering a ring; see
+	// [ChosenError]. The value limits the time for learning the positions of a running ring's nodes.
+	Choose time.Duration
 }
 
 // Surroundings is the environment that a Joiner depends on. It provides handshakes, peer discovery, and the state that
@@ -97,7 +100,8 @@ const (
 //
 // Enter retries until it succeeds, and returns an error only if retrying cannot help. The error is ctx's error,
 // ErrWrongCluster, ErrEncryption or ErrLeftOut. ErrLeftOut means that the other servers have started the ring without
-// this server. After that error, the caller can retry with an empty store.
+// this server. After that error, the caller can retry with an empty store. If Choose is set, the error can
+// also be a [ChosenError].
 func (j *Joiner) Enter(ctx context.Context) error {
 	if j.Legacy != nil && j.Process.replica != nil {
 		return j.refound(ctx)
@@ -140,7 +144,7 @@ var errGone = errors.New("the servers of the existing ring have stopped respondi
 func (j *Joiner) bootstrap(ctx context.Context) error {
 	p := j.Process
 	a := NewAssembly(Candidate{Process: p.env.Identity, Addr: p.env.Address}, j.Expect)
-	a.Placement = j.Placement
+	a.Placement, a.provisional = j.Placement, j.choosing()
 	p.env.SetPlacement(j.Placement) // others may start the ring first, and send records here at once
 	j.Around.Announce(a)
 	// Bound: the end of ctx, and for each turn a process that had a ring and has gone.
@@ -148,6 +152,9 @@ func (j *Joiner) bootstrap(ctx context.Context) error {
 		_, _, err := a.Gather(ctx, p.env.Runtime, p.env.Config.RingTimeout, j.helloToElders, j.seeds, p.env.Events.Gathering)
 		if err == nil {
 			return j.foundRing(ClusterID{}, a.started(nil))
+		}
+		if errors.Is(err, errGathered) {
+			return j.chooseAsFounder(a.list())
 		}
 		var exists *RingExistsError
 		if !errors.As(err, &exists) {
@@ -198,6 +205,9 @@ func (j *Joiner) foundRing(old ClusterID, base []Candidate) error {
 // join it when they come back, or merge with it; and if it has nothing of its ring left, it owns nothing until then.
 func (j *Joiner) begin() error {
 	p := j.Process
+	if j.choosing() {
+		return j.chooseAsFounder(nil)
+	}
 	cluster, known := j.Around.Cluster()
 	if known {
 		if err := p.openStore(); err != nil {
@@ -245,6 +255,9 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 						return j.foundRing(ClusterID{}, base)
 					}
 				}
+			}
+			if j.choosing() {
+				return j.chooseAsJoiner(ctx, s.members)
 			}
 			if err := j.belong(s.members); err != nil {
 				return err

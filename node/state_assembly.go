@@ -21,6 +21,8 @@ type Assembly struct {
 	old    ClusterID // the ring that they found anew; zero: they start a new one
 	self   Candidate
 
+	provisional bool // self is about to replace its ID, and therefore never agrees to a list
+
 	followed  []OwnedRange // see Legacy.Followed
 	confirmed bool         // see Legacy.Confirmed
 
@@ -103,6 +105,13 @@ func (a *Assembly) list() []Candidate {
 	return slices.Clone(a.known)
 }
 
+// complete reports whether enough servers are known to start a new ring.
+func (a *Assembly) complete() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return !a.yields && len(a.known) >= a.expect
+}
+
 // missing returns the addresses of members of the old ring for which no known process stands: none is there, or was
 // there when it was a member.
 func (a *Assembly) missing() []string {
@@ -149,7 +158,7 @@ func (a *Assembly) hash(list []Candidate) uint64 {
 // agree notes in this process's own entry whether it would start the ring with the known processes; the caller holds
 // mu. It returns the hash of their list, 0 if it would not.
 func (a *Assembly) agree() (list uint64) {
-	if list = a.hash(a.known); a.old.IsZero() && (a.yields || len(a.known) < a.expect) || !a.old.IsZero() && list != a.ready {
+	if list = a.hash(a.known); a.old.IsZero() && (a.provisional || a.yields || len(a.known) < a.expect) || !a.old.IsZero() && list != a.ready {
 		list = 0
 	}
 	if at, found := slices.BinarySearchFunc(a.known, a.self, compareCandidates); found {
@@ -183,6 +192,9 @@ func (a *Assembly) merge(list []Candidate) {
 			a.known[at] = c // c has started again, perhaps elsewhere
 		case found && c.Agrees != 0 && c.Agrees == own:
 			a.known[at].Agrees = own
+		case !found && at < len(a.known) && replaces(a.known[at], c): // the sender has not heard of the final ID yet
+		case !found && at > 0 && replaces(c, a.known[at-1]):
+			a.known[at-1] = c
 		case !found && len(a.known) < maxCandidates:
 			a.known = slices.Insert(a.known, at, c)
 		}
@@ -248,6 +260,12 @@ func (a *Assembly) dropSilent(answers []Greeting, now time.Time, patience time.D
 		a.gone[c.Process.Process] = c.Process.Incarnation
 		a.known = slices.DeleteFunc(a.known, func(k Candidate) bool { return compareCandidates(k, c) == 0 })
 	}
+}
+
+// replaces reports whether chosen is the server that was known as provisional, with its final ID. The two IDs are
+// adjacent in a sorted list.
+func replaces(chosen, provisional Candidate) bool {
+	return chosen.Addr == provisional.Addr && ring.ServerID(chosen.Process.Process).Seed() == provisional.Process.Process
 }
 
 func compareCandidates(a, b Candidate) int {

@@ -46,6 +46,9 @@ type encryption struct {
 // open finds out whether the ring of the process is encrypted, and by which secrets. It draws one only where
 // nobody else can be in the ring. Nothing is written before it is certain that the process may start.
 func (e *encryption) open(ctx context.Context) error {
+	if e.keys != nil { // from before the server chose its ID
+		return nil
+	}
 	known := access.File{}
 	if e.data.dir != nil {
 		var err error

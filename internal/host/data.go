@@ -1,10 +1,12 @@
 package host
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/internal/host/faults"
@@ -17,13 +19,16 @@ import (
 type data struct {
 	dir     *store.Dir // nil in memory
 	records node.Store
+	user    *atomic.Pointer[env] // the server that a fatal error of the store stops
 }
 
 // open opens the store and returns who the process is. If it starts over, the records that are there are moved away.
 func (d *data) open(e *env, over bool) (node.Identity, error) {
+	d.user = new(atomic.Pointer[env])
+	d.user.Store(e)
+	id := cmp.Or(e.options.id, randomID())
 	if e.cfg.Store == StoreMemory {
-		identity := node.Identity{VNodes: e.cfg.VNodes, Incarnation: 1}
-		_, _ = rand.Read(identity.Process[:]) // never fails
+		identity := node.Identity{Process: id, VNodes: e.cfg.VNodes, Incarnation: 1}
 		if e.options.capacity == nil {
 			e.options.capacity = e.cfg.capacity()
 		}
@@ -34,7 +39,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	if err != nil {
 		return node.Identity{}, err
 	}
-	d.dir, err = store.OpenDir(e.cfg.Data, store.DirOptions{VNodes: e.cfg.VNodes, Random: rand.Reader, Now: time.Now})
+	d.dir, err = store.OpenDir(e.cfg.Data, store.DirOptions{VNodes: e.cfg.VNodes, Random: bytes.NewReader(id[:]), Now: time.Now})
 	if err != nil {
 		return node.Identity{}, err
 	}
@@ -50,7 +55,7 @@ func (d *data) open(e *env, over bool) (node.Identity, error) {
 	opts.MemTableBytes, opts.OpenTables = int64(e.budget.memTable), e.budget.tables
 	opts.Sync = sync
 	opts.Log = e.log.With().Str("part", "store").Logger()
-	opts.Fatal, opts.BeforeReceipts = e.fail, d.dir.AllowReceipts
+	opts.Fatal, opts.BeforeReceipts = func(err error) { d.user.Load().fail(err) }, d.dir.AllowReceipts
 	opts.FS = faults.Disk()
 	records, err := store.OpenPebble(d.dir.RecordsPath(), opts)
 	if errors.Is(err, node.ErrCorrupt) {

@@ -5,6 +5,7 @@
 //   - budget.go: the limits on memory and open files
 //   - access.go: the secrets of an encrypted ring
 //   - source.go, member.go, joinenv.go: resolving --join, and joining the ring
+//   - serverid.go, relay.go: choosing a server ID that keeps the ring even
 //   - leave.go, left.go: leaving the ring, and staying out after a restart
 //   - gossip.go: failure detection
 //   - clock.go: comparing the clock with those of other servers

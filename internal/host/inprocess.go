@@ -29,8 +29,9 @@ func StartRing(ctx context.Context, cfgs []Config, o Options) (r Ring, err error
 	}
 	o.processes = len(cfgs)
 	var members []ring.Ref
-	for _, cfg := range cfgs {
-		p, err := startInProcess(ctx, cfg, o)
+	for i, id := range founderIDs(cfgs, o) {
+		o.id = id
+		p, err := startInProcess(ctx, cfgs[i], o)
 		if err != nil {
 			return r, err
 		}

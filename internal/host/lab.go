@@ -98,13 +98,15 @@ func (l *Lab) Start() (id, addr string, err error) {
 	case len(seeds) >= maxLab:
 		return "", "", ErrLabFull
 	}
+	options := l.options
+	options.id = l.nextID()
 	for index := range maxLab {
 		if index < len(l.members) && l.members[index] != nil {
 			continue
 		}
 		cfg := l.settings(index)
 		cfg.Join = seeds
-		p, err := startInProcess(l.stop, cfg, l.options)
+		p, err := startInProcess(l.stop, cfg, options)
 		if errors.Is(err, syscall.EADDRINUSE) {
 			continue // by another program
 		}

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +48,7 @@ func (m *member) enter(ctx context.Context) error {
 		return err
 	}
 	joiner := m.joiner()
-	joiner.Legacy = m.legacy
+	joiner.Legacy, joiner.Choose = m.legacy, cmp.Or(m.options.walkTime, maxWalkTime)
 	err := joiner.Enter(ctx)
 	if errors.Is(err, node.ErrWrongCluster) {
 		return fmt.Errorf("%w; point --join at the ring that this server already belongs to, or use a different --data directory", err)

@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/node/store"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/gossip"
@@ -26,6 +27,7 @@ type Options struct {
 	Listener   net.Listener          // replaces Config.Listen, and is closed with the server
 	SpareDoors bool                  // skip a door whose address is in use
 	AnyGossip  bool                  // use a free gossip port if the default one is in use
+	RandomIDs  bool                  // in a Ring or Lab, keep random server IDs instead of choosing even ones
 	Registerer prometheus.Registerer // also receives the metrics, labeled with the server's address; may be nil
 	Outside    func(err error)       // called after each failed attempt to join; may be nil
 	Listening  func()                // called once the server accepts connections; may be nil
@@ -42,4 +44,6 @@ type Options struct {
 	capacity  *store.Capacity // shared by all in-memory servers of a Ring
 	processes int             // servers that share this program's memory and open files
 	ringStop  context.Context // ends when the whole Ring stops; nil outside a Ring
+	id        ring.ServerID   // for a server that has no ID yet; zero means a random one
+	walkTime  time.Duration   // replaces maxWalkTime if it is not zero
 }

@@ -88,13 +88,24 @@ func startProcess(ctx context.Context, cfg Config, o Options, over bool) (_ *pro
 	if err != nil {
 		return nil, err
 	}
-	registry := prometheus.NewRegistry() // of its own, for one process of possibly several in this program
-	registry.MustRegister(o.Collectors...)
-	metrics := rpc.NewMetrics()
-	if err = p.connect(ctx, identity, registry, metrics); err != nil {
+	if ring.ServerID(identity.Process).Provisional() {
+		p.listener, p.admin.listener = newRelay(p.listener), newRelay(p.admin.listener)
+	}
+	if err = p.start(ctx, identity); err != nil {
 		return nil, err
 	}
-	return p, p.answer(registry, metrics)
+	return p, nil
+}
+
+// start creates the components that depend on the server's identity, and starts serving RPCs.
+func (p *process) start(ctx context.Context, identity node.Identity) error {
+	registry := prometheus.NewRegistry() // of its own, for one process of possibly several in this program
+	registry.MustRegister(p.options.Collectors...)
+	metrics := rpc.NewMetrics()
+	if err := p.connect(ctx, identity, registry, metrics); err != nil {
+		return err
+	}
+	return p.answer(registry, metrics)
 }
 
 // connect creates the protocol core on top of the store and the peer connections.

@@ -7,12 +7,16 @@ import (
 	"sync"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 )
 
 // Run runs a server until stop ends, an operator makes it leave, or it fails. The shutdown is graceful until
 // Config.StopTimeout has passed or now ends. If the ring was re-created without this server, it restarts with an empty
 // store.
 func Run(stop, now context.Context, cfg Config, o Options) error {
+	if o.id == (ring.ServerID{}) {
+		o.id = firstID(cfg)
+	}
 	for over := false; ; over = true {
 		p, err := startProcess(stop, cfg, o, over)
 		if err != nil {
@@ -21,11 +25,17 @@ func Run(stop, now context.Context, cfg Config, o Options) error {
 		if o.Listening != nil {
 			o.Listening()
 		}
-		if err := p.run(stop, now, p.joinAndServe); !errors.Is(err, node.ErrLeftOut) || stop.Err() != nil {
+		err = p.run(stop, now, p.joinAndServe)
+		if chosen := (*node.ChosenError)(nil); errors.As(err, &chosen) {
+			if p, err = p.adopt(stop, chosen); err == nil {
+				err = p.run(stop, now, p.joinAndServe)
+			}
+		}
+		if !errors.Is(err, node.ErrLeftOut) || stop.Err() != nil {
 			return err
 		}
 		// Restart on the addresses that the peers and the hosting program already know.
-		o.Listener, cfg.Listen = nil, p.listener.Addr().String()
+		o.Listener, cfg.Listen, o.id = nil, p.listener.Addr().String(), firstID(cfg)
 		if p.gossiper.listener != nil {
 			cfg.Gossip = p.gossiper.listener.Addr()
 		}
@@ -61,7 +71,8 @@ func (p *process) joinAndServe(life context.Context) error {
 }
 
 // run runs the server's background tasks and live until stop ends, the server leaves, or a component fails. Then it
-// shuts down, gracefully until StopTimeout has passed or now ends.
+// shuts down, gracefully until StopTimeout has passed or now ends. After a node.ChosenError the server is still up, and
+// the caller must call adopt.
 func (p *process) run(stop, now context.Context, live func(life context.Context) error) error {
 	life, end := context.WithCancel(stop)
 	defer end()
@@ -97,6 +108,11 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 		tasks.Wait()
 		return p.release()
 	case broken = <-p.failed:
+		if errors.As(broken, new(*node.ChosenError)) {
+			end()
+			tasks.Wait()
+			return broken
+		}
 		if errors.Is(broken, node.ErrLeftOut) {
 			p.log.Warn().Err(broken).Msg("the ring was re-created without this server, so the server is restarting with an empty store")
 			break
@@ -159,12 +175,24 @@ func (p *process) leaveForOperator(context.Context) error {
 
 // release stops and closes everything that was started, in reverse order.
 func (p *process) release() error {
+	p.gossiper.close()
+	p.halt()
+	err := p.data.close(p.core)
+	for _, l := range []net.Listener{p.listener, p.admin.listener} {
+		if l != nil {
+			_ = l.Close() // unless its server was faster
+		}
+	}
+	return err
+}
+
+// halt stops the components that process.start has created.
+func (p *process) halt() {
 	p.end()
 	p.doors.stop(p.ending)
 	p.doors.channels.Close()
 	p.localClient.close()
 	p.admin.unpublish()
-	p.gossiper.close()
 	p.admin.close()
 	if p.server != nil {
 		p.server.Stop()
@@ -177,11 +205,4 @@ func (p *process) release() error {
 		p.member.peers.Close()
 	}
 	p.live.Close()
-	err := p.data.close(p.core)
-	for _, l := range []net.Listener{p.listener, p.admin.listener} {
-		if l != nil {
-			_ = l.Close() // unless its server was faster
-		}
-	}
-	return err
 }
