@@ -137,6 +137,7 @@ func TestBadSettings(t *testing.T) {
 		{"partition-heal", "splits", "100"},
 		{"partition-heal", "splits", "a/b"},
 		{"partition-heal", "splits", "100/0"},
+		{"load-balance", "chosen-nodes", "0"},
 		{"sessions", "models", "eternal"},
 		{"stretch", "networks", "ether"},
 		{"churn-p2psim", "ways", "crooked"},

@@ -57,12 +57,16 @@ func loadBalance() *Experiment {
 			"In theory, the total size of the key ranges of a server with v virtual nodes follows a gamma " +
 			"distribution with shape v, so the server's key count follows a negative binomial distribution. For v = " +
 			"1, the 99th percentile is ln 100 = 4.6 times the mean.\n\n" +
+			"The paper's identifiers are random. chordd instead tries many identities and keeps the one that evens out " +
+			"the ring most (ring.Layout). The results for chosen IDs come from a smaller ring with the same number of " +
+			"keys per server, which the servers join one by one.\n\n" +
 			"Difference from the paper: identifiers are SHA-256 truncated to 160 bits, instead of SHA-1.",
 		Params: []Param{
 			{"nodes", "servers in the ring", 10_000, 10_000},
 			{"keys", "key counts to test with one virtual node per server", rangeOf(100_000, 1_000_000, 100_000), []int{500_000}},
 			{"vnodes", "virtual nodes per server", []int{1, 2, 5, 10, 20}, []int{1, 20}},
 			{"vnode-keys", "key count when the number of virtual nodes varies", 1_000_000, 500_000},
+			{"chosen-nodes", "servers in the ring whose IDs are chosen as chordd chooses them", 100, 20},
 			{"seeds", "independent rings", 20, 1},
 		},
 		Run: runLoadBalance,
@@ -83,10 +87,14 @@ type load struct {
 	ArcP99                  float64 // 99th percentile of the part of the ring, as multiple of the mean
 }
 
-// loadPoint is what one seed gives: for each number of keys, and for each number of nodes a process.
-type loadPoint struct{ Keys, VNodes []load }
+// loadPoint is what one seed gives: for each number of keys, and for each number of virtual nodes with random and
+// with chosen server IDs.
+type loadPoint struct{ Keys, VNodes, Chosen []load }
 
 func runLoadBalance(ctx context.Context, p Params, progress *Progress) (*Report, error) {
+	if n := p.Int("chosen-nodes"); n < 1 {
+		return nil, fmt.Errorf("chosen-nodes must be at least 1, but is %d", n)
+	}
 	points, err := Points(ctx, p, progress, "ring", p.Int("seeds"), func(ctx context.Context, i int, _ *Point) (loadPoint, error) {
 		return measureLoad(ctx, p, p.Seed+uint64(i))
 	})
@@ -136,6 +144,13 @@ func measureLoad(ctx context.Context, p Params, seed uint64) (loadPoint, error) 
 		pl := tokensOf(processes, v)
 		pl.count(keys[:p.Int("vnode-keys")])
 		out.VNodes = append(out.VNodes, pl.load())
+		chosen, err := chosenIdentities(ctx, processes[:min(p.Int("chosen-nodes"), len(processes))], v)
+		if err != nil {
+			return out, err
+		}
+		pl = tokensOf(chosen, v)
+		pl.count(keys[:p.Int("vnode-keys")*len(chosen)/len(processes)])
+		out.Chosen = append(out.Chosen, pl.load())
 	}
 	single, counted := tokensOf(processes, 1), 0
 	for _, n := range p.Ints("keys") {
@@ -161,6 +176,19 @@ func randomIdentities(n int, rng *rand.Rand) []node.Identity {
 		binary.BigEndian.PutUint64(ids[i].Process[8:], rng.Uint64())
 	}
 	return ids
+}
+
+// chosenIdentities returns the identities that servers with v virtual nodes choose when they join one by one.
+func chosenIdentities(ctx context.Context, random []node.Identity, v int) ([]node.Identity, error) {
+	cfg := node.DefaultConfig()
+	layout, chosen := ring.NewLayout(cfg.Replicas, cfg.Successors, nil), make([]node.Identity, len(random))
+	for i, id := range random {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		chosen[i].Process = layout.Join(ring.Server{ID: id.Process, VNodes: v}).ID
+	}
+	return chosen, nil
 }
 
 // tokens are the virtual nodes of a ring in clockwise order, each with the index of its server.
@@ -272,12 +300,18 @@ func reportVNodes(r *Report, p Params, done []loadPoint) {
 		Column{Name: "theory_p99", Of: Theory, Digits: 2, Doc: "from the negative binomial distribution"},
 		Column{Name: "paper_p99", Of: Paper, Digits: 2, Doc: "read from the paper's figure; the values for 1 and 20 virtual nodes are stated in the paper's text"},
 		Column{Name: "arc_p99", Head: "99th percentile of ring share", Digits: 2, Doc: "fraction of the ring that a server owns, relative to the mean"},
+		Column{Name: "chosen_p99", Head: "99th percentile, chosen IDs", Digits: 2, Doc: "with server IDs chosen as chordd chooses them, instead of at random"},
+		Column{Name: "chosen_arc_p99", Head: "99th percentile of ring share, chosen IDs", Digits: 2},
 		Column{Name: "verdict", Doc: "the 99th percentile is within 10% of the paper's, or of theory where the paper has no value"},
 	)
 	f := r.AddFigure("vnodes", "Keys per server", Axis{Label: "virtual nodes per server"}, Axis{Label: "keys per server / mean", FromZero: true})
 	high, paperHigh := f.AddLine("99th percentile", Ours, Curve), f.AddLine("99th percentile, paper", Paper, Dots)
 	low, paperLow := f.AddLine("1st percentile", Ours, Curve), f.AddLine("1st percentile, paper", Paper, Dots)
+	even := f.AddLine("99th percentile, chosen IDs", Ours, Curve)
 	for i, v := range p.Ints("vnodes") {
+		chosen := across(done, func(pt loadPoint) float64 { return pt.Chosen[i].P99 / mean })
+		chosenArc := across(done, func(pt loadPoint) float64 { return pt.Chosen[i].ArcP99 })
+		even.AddEstimate(float64(v), chosen)
 		get := func(f func(load) float64) Estimate {
 			return across(done, func(pt loadPoint) float64 { return f(pt.VNodes[i]) })
 		}
@@ -294,7 +328,7 @@ func reportVNodes(r *Report, p Params, done []loadPoint) {
 			}
 		}
 		t.Add(v, p1, float64(loadQuantile(0.01, mean, v))/mean, paper1, p99, quantile, paper99,
-			get(func(l load) float64 { return l.ArcP99 }), verdict)
+			get(func(l load) float64 { return l.ArcP99 }), chosen, chosenArc, verdict)
 		high.AddEstimate(float64(v), p99)
 		low.AddEstimate(float64(v), p1)
 	}
