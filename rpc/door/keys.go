@@ -92,7 +92,11 @@ func (k *Keys) do(ctx context.Context, op node.Op) (node.Result, error) {
 func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Result, err error) (node.Result, error) {
 	writes := !readsOnly(&op)
 	maybe := false // an attempt may have taken effect: only an answer to the same request can tell
-	for try, wait := 1, minPause; ; try, wait = try+1, min(2*wait, maxPause) {
+	tooFew := 0    // attempts that have failed for lack of replicas
+	for wait := minPause; ; wait = min(2*wait, maxPause) {
+		if errors.Is(err, node.ErrConsistency) {
+			tooFew++
+		}
 		maybe = maybe || writes && errors.Is(err, node.ErrUnknown)
 		if err != nil && op.Kind == node.OpProgram {
 			err = programError(&op, err, maybe)
@@ -106,7 +110,7 @@ func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Re
 			}
 		case certain(err):
 			return r, err
-		case errors.Is(err, node.ErrForgotten), !maybe && permanent(ctx, err, try), client.Pause(ctx, wait) != nil:
+		case errors.Is(err, node.ErrForgotten), !maybe && permanent(ctx, err, tooFew), client.Pause(ctx, wait) != nil:
 			if maybe && !errors.Is(err, node.ErrUnknown) {
 				err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
 			}
@@ -192,7 +196,7 @@ func certain(err error) bool {
 }
 
 // permanent reports whether an operation that failed without effect cannot succeed within a command's deadline.
-func permanent(ctx context.Context, err error, tries int) bool {
+func permanent(ctx context.Context, err error, tooFew int) bool {
 	if errors.Is(err, node.ErrSilent) {
 		deadline, ok := ctx.Deadline()
 		return ok && time.Until(deadline) < minFailoverWait
@@ -204,7 +208,7 @@ func permanent(ctx context.Context, err error, tries int) bool {
 			return true
 		}
 	}
-	return errors.Is(err, node.ErrConsistency) && tries >= fewTries
+	return errors.Is(err, node.ErrConsistency) && tooFew >= fewTries
 }
 
 // free deletes the blocks or pages of an overwritten value in the background. If maxFreeing deletions are running, it

@@ -135,6 +135,7 @@ func TestProgramRetries(t *testing.T) {
 		{"lost reply", []fault{lostReply, notSent, lostReply}, "lpop l", "$1 a", "*1 $1 b"},
 		{"pipeline", []fault{lostReply, lostReply}, "lpop l\r\nrpush l c\r\nget k\r\nrpop l", "$1 a :2 $-1 $1 c", "*1 $1 b"},
 		{"blocking", []fault{lostReply}, "blpop l 1", "*2 $1 l $1 a", "*1 $1 b"},
+		{"long failover", append(slices.Repeat([]fault{notSent}, 10), fault{false, node.ErrConsistency}), "lpop l", "$1 a", "*1 $1 b"},
 		{"old owner", []fault{notSent, oldOwner}, "lpop l", "$1 a", "*1 $1 b"},
 		{"old owner in a batch", []fault{oldOwner}, "lpop l\r\nget k", "$1 a $-1", "*1 $1 b"},
 		{"old owner after a lost reply", []fault{lostReply, oldOwner}, "lpop l", unknown, "*1 $1 b"},
