@@ -74,7 +74,7 @@ func (p *Process) noteSoon() {
 // noted, and that the process does not know.
 func (r *reunion) meet(ctx context.Context) {
 	p := r.Process
-	if !p.env.Ready() {
+	if !p.env.Ready() || p.env.Config.PlainMaintenance {
 		return
 	}
 	named, known := r.Around.Look(ctx).Addrs, p.ring.Known()

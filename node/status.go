@@ -92,3 +92,13 @@ func (s *Status) Shut() bool {
 	}
 	return len(s.Nodes) > 0
 }
+
+// Fingers returns the distinct fingers of one of the server's virtual nodes, as in NodeStatus.Fingers, or nil if the
+// server has no such node. The caller must not modify the slice.
+func (p *Process) Fingers(node ring.ID) []ring.Ref {
+	n, err := p.ring.Node(node)
+	if err != nil {
+		return nil
+	}
+	return n.Fingers()
+}

@@ -45,7 +45,7 @@ func (s *State) RouteNear(x ID, avoid func(ID) bool, toll Toll) Step {
 	}
 	var nodes []Ref
 	if toll == nil {
-		nodes = s.preceding(x, avoid)
+		nodes = s.preceding(x, avoid, maxAlternatives)
 	} else {
 		nodes = s.cheapest(x, avoid, toll)
 	}
@@ -55,6 +55,15 @@ func (s *State) RouteNear(x ID, avoid func(ID) bool, toll Toll) Step {
 		return Step{Covered: true, Nodes: append(appendLive(nodes, []Ref{s.pred}, avoid), s.self)}
 	}
 	return Step{Nodes: nodes}
+}
+
+// RouteToPredecessor is like Route, but names the owner only if this node knows no node between itself and x, as
+// find_successor does in [ToN] Fig. 5. Route already names the owner if any entry of the successor list covers x.
+func (s *State) RouteToPredecessor(x ID, avoid func(ID) bool) Step {
+	if nodes := s.preceding(x, avoid, maxAlternatives); len(nodes) > 0 {
+		return Step{Nodes: nodes}
+	}
+	return s.Route(x, avoid)
 }
 
 // from returns the part of the successor list that begins with the first node at or behind x. There must be one in the
@@ -67,11 +76,11 @@ func (s *State) from(x ID) []Ref {
 	return s.succs[i:]
 }
 
-// preceding returns up to maxAlternatives nodes strictly between self and x, the closest to x first.
-func (s *State) preceding(x ID, avoid func(ID) bool) []Ref {
-	nodes := make([]Ref, 0, maxAlternatives)
+// preceding returns up to limit nodes strictly between self and x, the closest to x first.
+func (s *State) preceding(x ID, avoid func(ID) bool, limit int) []Ref {
+	nodes := make([]Ref, 0, limit)
 	for _, table := range [2][]Ref{s.fingers, s.succs} {
-		for i := len(table) - 1; i >= 0 && len(nodes) < maxAlternatives; i-- {
+		for i := len(table) - 1; i >= 0 && len(nodes) < limit; i-- {
 			if n := table[i]; Between(s.self.ID, n.ID, x) && (avoid == nil || !avoid(n.ID)) {
 				nodes = append(nodes, n)
 			}

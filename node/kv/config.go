@@ -130,6 +130,16 @@ type Config struct {
 	// the future than this duration.
 	MaxClockAhead time.Duration
 
+	// PlainMaintenance restricts ring maintenance to the periodic procedures of the Chord paper. It is meant for
+	// simulations. A node does not stabilize early when it notices a failure, does not tell its predecessor about
+	// changes, does not pause between passes over its fingers, and does not search for other parts of a split ring.
+	// StabilizeQuiet still applies.
+	PlainMaintenance bool
+	// PlainLookups makes lookups work as in the Chord paper. It is meant for simulations. A lookup travels to the node
+	// just before the identifier and returns that node's successor without contacting it, so the result can be a failed
+	// node, and its view has no successor list. FingerCandidates must not exceed 1.
+	PlainLookups bool
+
 	PinTime       time.Duration // Deprecated: ignored
 	ServeMinority bool          // Deprecated: ignored, because a majority of a key's replicas decides who may write
 	CatchUp       int           // Deprecated: ignored, because the previous owners keep serving while a joining server copies its data
@@ -203,6 +213,9 @@ func (c Config) Validate() error {
 	}
 	if b := c.FingerBase; b < 2 || b > ring.MaxFingerBase || b&(b-1) != 0 {
 		bad("finger-base must be a power of two from 2 to %d, but is %d", ring.MaxFingerBase, b)
+	}
+	if c.PlainLookups && c.FingerCandidates > 1 {
+		bad("finger-candidates must be at most 1 if plain-lookups is set, but is %d", c.FingerCandidates)
 	}
 	if c.RoutingPeers < 0 {
 		bad("routing-peers must not be negative, but is %d", c.RoutingPeers)

@@ -20,7 +20,9 @@ func (o *Overlay) Suspect(ref ring.Ref, err error) {
 	if o.Events.PeerFailed != nil {
 		o.Events.PeerFailed(ref, err)
 	}
-	o.recheck(ref.Addr)
+	if !o.Config.PlainMaintenance {
+		o.recheck(ref.Addr)
+	}
 }
 
 // recheck has each own node stabilize at once whose first successor is hosted by the process at addr.

@@ -70,7 +70,7 @@ func (o *Overlay) Route(node, id ring.ID, avoid []ring.ID) (ring.Step, error) {
 	if err != nil {
 		return ring.Step{}, err
 	}
-	if succs := s.View.Succs; len(avoid) > 0 && len(succs) > 0 && slices.Contains(avoid, succs[0].ID) {
+	if succs := s.View.Succs; len(avoid) > 0 && len(succs) > 0 && slices.Contains(avoid, succs[0].ID) && !o.Config.PlainMaintenance {
 		n.stabilizeSoon() // the caller got no answer from the successor: find out whether it is dead
 	}
 	return n.route(id, kv.Avoiding(avoid)), nil

@@ -30,7 +30,7 @@ func (o *Overlay) LookupBy(ctx context.Context, style kv.Style, id ring.ID) (kv.
 		w.Hops, w.avoid = append(w.Hops, hops...), (&kv.Query{Hops: hops}).Avoid()
 	}
 	w.start(ring.Ref{})
-	owner, err := w.find(ctx)
+	owner, err := w.resolve(ctx)
 	return kv.Lookup{ID: id, Owner: owner, Hops: slices.Clone(w.Hops)}, err
 }
 

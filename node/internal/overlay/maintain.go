@@ -145,19 +145,25 @@ func (n *Node) rectify(ctx context.Context) {
 }
 
 // FixFinger looks up one finger and returns how long to wait before the next: Config.FixFingersInterval within a
-// pass over the fingers, ten times as long after it.
+// pass over the fingers, ten times as long after it unless Config.PlainMaintenance is set.
 func (n *Node) FixFinger(ctx context.Context) time.Duration {
-	idle := 10 * n.overlay.Config.FixFingersInterval
+	idle, plain := 10*n.overlay.Config.FixFingersInterval, n.overlay.Config.PlainMaintenance
+	if plain {
+		idle = n.overlay.Config.FixFingersInterval
+	}
 	s := n.Snap.Load()
 	if len(s.View.Succs) < n.overlay.Config.Successors {
 		return idle // the successor list goes round the whole ring: no finger is needed
 	}
 	target, behind, ok := n.nextFinger()
+	if !ok && plain {
+		target, behind, ok = n.nextFinger() // the first finger of the next pass
+	}
 	if !ok {
 		n.comeRound(ctx)
 		return idle
 	}
-	owner, err := n.overlay.Locate(ctx, target, ring.Ref{})
+	owner, err := n.fingerOwner(ctx, target)
 	if err != nil {
 		return n.overlay.Config.FixFingersInterval
 	}
@@ -192,7 +198,9 @@ func (n *Node) change(op func(st *ring.State) bool) (done bool) {
 	// newcomer gets into all r lists that it belongs to by r calls, one after the other, instead of in r intervals. The
 	// call is in vain if the predecessor is dead or has another successor.
 	if pred := before.View.Pred; pred != n.Self {
-		n.overlay.Runtime.Go(func() { _ = n.overlay.CallChanged(n.overlay.Context, pred, n.Self) })
+		if !n.overlay.Config.PlainMaintenance {
+			n.overlay.Runtime.Go(func() { _ = n.overlay.CallChanged(n.overlay.Context, pred, n.Self) })
+		}
 	} else if len(after.View.Succs) == 0 {
 		n.stabilizeSoon() // n was alone: its new predecessor is its successor, too
 	}
@@ -228,7 +236,11 @@ func stirred(before, after ring.View) bool {
 const healDoublings = 4
 
 // HealAfter makes the next heal happen after d at the latest.
-func (o *Overlay) HealAfter(d time.Duration) { o.After(&o.nextHeal, d, o.heal) }
+func (o *Overlay) HealAfter(d time.Duration) {
+	if !o.Config.PlainMaintenance {
+		o.After(&o.nextHeal, d, o.heal)
+	}
+}
 
 // healSoon makes heals frequent again. If they have become rarer, the next one comes early: where two rings merge, a
 // change at one node stirs a dozen others, and they should not wait.

@@ -12,6 +12,7 @@ import (
 // Overlay is the process's part of the Chord ring: its nodes, and the other processes that it knows.
 type Overlay struct {
 	*env.Env
+	Rules            *ring.Rules  // nil unless a simulation replaces routing decisions
 	Nodes            []*Node      // by identifier
 	first            Node         // the memory of one of them: most processes have no more
 	healsSinceChange atomic.Int32 // heals since a change last stirred an own node

@@ -86,6 +86,9 @@ func (o *Overlay) onward(n *Node, named bool, q *kv.Query) (owner ring.View, nex
 	}
 	step := o.localStep(q.ID, avoid)
 	q.Last = step.Covered
+	if step.Covered && o.Config.PlainLookups {
+		return ring.View{Self: step.Nodes[0], Pred: o.lastBefore(q.ID)}, ring.Ref{}
+	}
 	if !step.Covered {
 		step.Nodes = o.SuspectsLast(step.Nodes)
 	}

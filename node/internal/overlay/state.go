@@ -95,14 +95,34 @@ func (n *Node) SetServing(serving bool) {
 	n.publish()
 }
 
-// route returns the way to id by the node's state, without the nodes that avoid matches.
-func (n *Node) route(id ring.ID, avoid func(ring.ID) bool) ring.Step {
+// usualRoute is route without Overlay.Rules.
+func (n *Node) usualRoute(id ring.ID, avoid func(ring.ID) bool) ring.Step {
 	n.lock()
 	defer n.mu.Unlock()
 	if n.overlay.near() {
 		return n.State.RouteNear(id, avoid, n.overlay.toll)
 	}
+	if n.overlay.Config.PlainLookups {
+		return n.State.RouteToPredecessor(id, avoid)
+	}
 	return n.State.Route(id, avoid)
+}
+
+// nodesBefore returns the fingers and successors between the node and id, without those that avoid matches.
+func (n *Node) nodesBefore(id ring.ID, avoid func(ring.ID) bool) []ring.Ref {
+	n.lock()
+	defer n.mu.Unlock()
+	return n.State.Preceding(id, avoid)
+}
+
+// intervalEnd returns the first identifier after the finger interval that begins at start.
+func (n *Node) intervalEnd(start ring.ID) ring.ID {
+	n.lock()
+	defer n.mu.Unlock()
+	if end, ok := n.State.NextFinger(start); ok {
+		return end
+	}
+	return n.Self.ID
 }
 
 // Fingers returns the finger table, which the caller must not change.

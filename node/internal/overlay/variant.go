@@ -1,0 +1,52 @@
+package overlay
+
+import (
+	"context"
+
+	"github.com/chordkv/chord/ring"
+)
+
+// This file contains the variants of routing that only the simulator uses: Config.PlainLookups and ring.Rules.
+
+// guess returns the owner that the last node before the identifier names, without asking that owner [ToN, Fig. 5].
+func (w *Walk) guess(ctx context.Context) (ring.View, error) {
+	candidates, err := w.Approach(ctx)
+	if err != nil {
+		return ring.View{}, err
+	}
+	before := w.from
+	if before.IsZero() {
+		before = w.overlay.lastBefore(w.ID)
+	}
+	return ring.View{Self: candidates[0], Pred: before}, nil
+}
+
+// resolve is guess if Config.PlainLookups is set, and otherwise find. Joins always use find, because they need the
+// owner's own view.
+func (w *Walk) resolve(ctx context.Context) (ring.View, error) {
+	if w.overlay.Config.PlainLookups {
+		return w.guess(ctx)
+	}
+	return w.find(ctx)
+}
+
+// route returns the way to id by the node's state, without the nodes that avoid matches.
+func (n *Node) route(id ring.ID, avoid func(ring.ID) bool) ring.Step {
+	step := n.usualRoute(id, avoid)
+	if rules := n.overlay.Rules; rules != nil && rules.NextHop != nil && !step.Covered {
+		step.Nodes = rules.NextHops(n.Self, id, n.nodesBefore(id, avoid))
+	}
+	return step
+}
+
+// fingerOwner looks up the node that fills the finger interval that begins at start.
+func (n *Node) fingerOwner(ctx context.Context, start ring.ID) (ring.View, error) {
+	target := start
+	if rules := n.overlay.Rules; rules != nil && rules.Finger != nil {
+		target = rules.FingerTarget(n.Self, start, n.intervalEnd(start))
+	}
+	w := n.overlay.walk(target)
+	defer w.end()
+	w.start(ring.Ref{})
+	return w.resolve(ctx)
+}
