@@ -24,6 +24,7 @@ type call struct {
 	executed bool  // what executes it again is not answered
 	timed    bool  // there is an event for the deadline
 	refused  bool  // the answer is that no process listens
+	lookup   bool  // it is part of a lookup of the workload
 
 	request request
 	answer  answer
@@ -123,6 +124,7 @@ func (h *Host) open(ctx context.Context, method Method, to ring.Ref) (*call, err
 	c.method, c.from, c.to = method, h.number, number
 	c.caller, c.deadline = h.w.current, deadlineOf(ctx, h.w)
 	c.open, c.executed, c.timed, c.refused = true, false, false, false
+	c.lookup = c.caller.lookup || method == MethodForward || method == MethodArrived // maintenance is never recursive
 	c.request.to = to
 	return c, nil
 }
@@ -173,6 +175,9 @@ func (w *World) release(c *call) {
 func (w *World) send(c *call) {
 	size, wired := w.requestSize(c)
 	w.stats.Requests[c.method].add(size, wired)
+	if c.lookup {
+		w.stats.Lookups.add(size, wired)
+	}
 	from, to := w.hosts[c.from], w.hosts[c.to]
 	at, ok := w.net.transmit(from, to, size)
 	if ok {
@@ -217,6 +222,9 @@ func (w *World) expire(c *call) {
 func (w *World) reply(c *call) {
 	size, wired := w.answerSize(c)
 	w.stats.Answers[c.method].add(size, wired)
+	if c.lookup {
+		w.stats.Lookups.add(size, wired)
+	}
 	at, ok := w.net.transmit(w.hosts[c.to], w.hosts[c.from], size)
 	switch {
 	case !c.open: // nobody waits for it any more

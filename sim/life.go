@@ -34,6 +34,7 @@ func (h *Host) start() *node.Process {
 		panic(err) // the options were validated
 	}
 	p.SetPlacement(w.options.Placement)
+	p.SetRules(w.options.Rules)
 	p.RecallClock(h.noted(), h.noteClock)
 	h.process = p
 	if w.options.started != nil {

@@ -21,6 +21,10 @@ type Options struct {
 	// Placement maps keys to ring positions. Transactions, and programs on several keys, need ring.BySlot.
 	Placement ring.Placement
 
+	// Rules, if not nil, replaces the finger rule or the next-hop rule of every node. The ring of World.Bootstrap starts
+	// with Chord's usual fingers, and a finger rule replaces them as the nodes refresh their tables.
+	Rules *ring.Rules
+
 	Latency   Latency // nil means 50 ms for every message
 	Loss      float64 // probability that a message is lost; Net.SetLoss changes it later
 	Duplicate float64 // probability that a request arrives twice; Net.SetDuplicate changes it later

@@ -20,6 +20,7 @@ type Result struct {
 	Healed   time.Duration // time from the end of the faults until recovery, if Scenario.Heal is set
 	Checksum uint64        // hash of all steps; equal for two runs of the same scenario
 	Checked  []Coverage    // how long each enabled check was active during Scenario.Duration
+	Ring     RingState     // the ring at the end of Scenario.Duration; empty if the run ended earlier
 
 	Violation *Violation // the failed check, which Run also returns as its error
 }
@@ -63,6 +64,8 @@ type LookupTotals struct {
 	Wrong   int // returned a node that was not the owner at any time during the lookup
 	Failed  int // returned no owner
 	Aborted int
+
+	Sent Count // messages of all lookups; a subset of Totals.Sent
 
 	Retries  int                     // attempts after the first
 	Hops     Tally                   // successful RPCs in all attempts of each lookup that returned an owner

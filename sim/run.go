@@ -56,6 +56,7 @@ type runner struct {
 	ops  int  // begun so far
 
 	checked     []Coverage // by the end of Duration
+	ring        RingState  // at the same time
 	ackedWrites ackedWrites
 
 	meter meter
@@ -142,6 +143,7 @@ func (r *runner) run(ctx context.Context) error {
 		return err
 	}
 	r.meter.stop(r.w)
+	r.ring = r.ringState()
 	r.settle()
 	// What is under way ends by its deadlines, now that nothing is in its way.
 	for last := r.w.Now() + r.s.longestTimeout(); r.open > 0 && r.w.Now() < last; {
@@ -280,6 +282,7 @@ func (r *runner) result() *Result {
 	}
 	res := &Result{
 		Scenario: r.s, Rows: r.meter.rows, Totals: r.meter.totals, Stats: r.w.Stats(), End: r.w.Now(), Healed: r.meter.healed, Checksum: r.w.Checksum(),
+		Ring: r.ring,
 	}
 	if r.checker != nil {
 		if !r.calm {

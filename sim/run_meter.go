@@ -25,6 +25,7 @@ type meter struct {
 	rowSent   Count  // by the beginning of the interval
 	rowSteps  uint64 // by the same
 	totalSent Count  // by the end of the warm-up
+	lookups   Count  // the part of totalSent that belongs to the workload's lookups
 }
 
 func (m *meter) init(s Scenario) {
@@ -79,7 +80,7 @@ func (m *meter) pass(w *World, observe func(Row)) {
 	if now == m.warmup && m.warmsUp() {
 		m.measures = true
 		s := w.Stats()
-		m.totalSent = s.Total()
+		m.totalSent, m.lookups = s.Total(), s.Lookups
 	}
 	if now < m.rowStart+m.series {
 		return
@@ -106,6 +107,7 @@ func (m *meter) stop(w *World) {
 	m.sum(w.Now())
 	s := w.Stats()
 	m.totals.Sent = s.Total().minus(m.totalSent)
+	m.totals.Lookups.Sent = s.Lookups.minus(m.lookups)
 	m.totals.Measured = w.Now() - m.warmup
 	m.measures = false
 }

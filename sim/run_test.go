@@ -47,6 +47,7 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"churn-storm": func(s *sim.Scenario) {
 		s.Nodes, s.Churn[0].Joins, s.Churn[0].Crashes, s.Workload[0].Rate = 100, 0.6, 0.6, 10
 	},
+	"paper":             func(s *sim.Scenario) { s.Nodes, s.Duration = 60, 7*time.Minute },
 	"commands":          func(*sim.Scenario) {},
 	"failover":          func(*sim.Scenario) {},
 	"crash-during-sync": func(s *sim.Scenario) { s.Duration = time.Minute },

@@ -33,6 +33,10 @@ type Scenario struct {
 	Crash        string        // what a crash stops: machine (default, Host.Crash) or process (Host.Kill)
 	Placement    string        // how keys map to ring positions: sha256 (default) or slot, which keeps hash tags together
 
+	// Preset selects the defaults of Node in a scenario file: default or paper. In Go, call UsePreset, because assigning
+	// to this field does not change Node.
+	Preset string
+
 	Node     node.Config // default: chordd's settings, but FingerCandidates is 1 and Grace is 0
 	Network  Network
 	Disk     Disk

@@ -1,22 +1,26 @@
 package sim
 
 import (
+	"cmp"
 	"os"
 	"reflect"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
-// The scenario reference lists every protocol parameter with its actual default, and none that has no effect.
+// The scenario reference lists every protocol parameter with its actual default and its value in the preset
+// paper, and none that has no effect.
 func TestProtocolParametersAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("scenarios/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defaults := reflect.ValueOf(DefaultScenario().Node)
+	paper := reflect.ValueOf(presetConfig(PresetPaper))
 	for i, name := range fieldNames(defaults.Type()) {
-		row := regexp.MustCompile("(?m)^\\| `" + name + "` \\| (\\S+) \\|").FindSubmatch(page)
+		row := regexp.MustCompile("(?m)^\\| `" + name + "` \\| (\\S+) \\|([^|]*)\\|").FindSubmatch(page)
 		if ignored := slices.Contains(ignoredSettings, name); ignored || row == nil {
 			if ignored != (row == nil) {
 				t.Errorf("%s: documented: %v, has an effect: %v", name, row != nil, !ignored)
@@ -27,6 +31,10 @@ func TestProtocolParametersAreDocumented(t *testing.T) {
 		got := reflect.New(want.Type()).Elem()
 		if err := setScalar(got, string(row[1]), name); err != nil || !got.Equal(want) {
 			t.Errorf("%s: the documented default is %s (%v), want %v", name, row[1], err, want)
+		}
+		text := cmp.Or(strings.TrimSpace(string(row[2])), string(row[1]))
+		if err := setScalar(got, text, name); err != nil || !got.Equal(paper.Field(i)) {
+			t.Errorf("%s: the documented value in the preset paper is %s (%v), want %v", name, text, err, paper.Field(i))
 		}
 	}
 }

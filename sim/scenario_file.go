@@ -52,8 +52,7 @@ func ReadScenario(name string) (Scenario, error) {
 // ParseScenario is like ReadScenario, but parses text instead of reading a file. The first argument is the file name to
 // use in errors. Relative paths in the scenario are resolved against the directory part of that file name.
 func ParseScenario(name string, text []byte) (Scenario, error) {
-	s := DefaultScenario()
-	d := decodeYAML(text, &s)
+	s, d := decodeScenario(text)
 	problems := d.problems
 	if err := s.resolve(name); err != nil {
 		return Scenario{}, fmt.Errorf("scenario: %w", err)

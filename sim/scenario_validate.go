@@ -59,6 +59,7 @@ func (s Scenario) problems() []Problem {
 	}
 	v.oneOf("crash", s.Crash, CrashMachine, CrashProcess)
 	v.oneOf("placement", s.Placement, ring.BySHA256.String(), ring.BySlot.String(), "")
+	v.oneOf("preset", s.Preset, PresetDefault, PresetPaper, "")
 	v.nodeConfig(s.Node)
 	v.network(s.Network)
 	v.duration("disk.sync-interval", s.Disk.SyncInterval, 0)

@@ -6,6 +6,7 @@ type Stats struct {
 	Requests [Methods]Count // requests sent, by method
 	Answers  [Methods]Count // responses sent, by method
 	Timeouts [Methods]uint64
+	Lookups  Count  // subset of Requests and Answers: messages of the lookups in a scenario's workload
 	Refused  uint64 // requests to a host whose server was not running
 	Lost     uint64 // messages lost at random
 	Cut      uint64 // messages dropped by partitions, blocks and mutes

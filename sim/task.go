@@ -80,6 +80,7 @@ type task struct {
 	active bool  // it runs, or runs another one
 	killed bool  // its process has ended: the next wait unwinds it
 	inform bool  // it leaves its stack when it is unwound
+	lookup bool  // it performs a lookup of the workload
 	stack  []byte
 }
 

@@ -315,6 +315,9 @@ func hadNoEffect(err error) bool {
 // lookup looks an identifier up once, counts the calls, and judges the answer.
 func (c *client) lookup(ctx context.Context, p *node.Process, op *Operation) Outcome {
 	r := c.r
+	task := r.w.current
+	task.lookup = true
+	defer func() { task.lookup = false }()
 	l, err := p.LookupBy(ctx, c.style, op.ID)
 	for i := range l.Hops {
 		if hop := l.Hops[i].Err; hop == nil {

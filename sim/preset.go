@@ -1,0 +1,74 @@
+package sim
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/node"
+)
+
+// The values of Scenario.Preset.
+const (
+	PresetDefault = "default" // chordd's protocol
+	PresetPaper   = "paper"   // the protocol of the Chord papers: fixed timers and no shortcuts
+)
+
+// UsePreset selects a preset, and replaces all protocol parameters (Scenario.Node) with the preset's values. Validate
+// reports an unknown name.
+func (s *Scenario) UsePreset(name string) { s.Preset, s.Node = name, presetConfig(name) }
+
+// presetConfig returns the protocol parameters of a preset, or the defaults if the name is unknown.
+func presetConfig(name string) node.Config {
+	c := defaultConfig()
+	if name == PresetPaper {
+		c.PlainMaintenance, c.PlainLookups = true, true
+		c.Successors, c.RoutingPeers = 20, 0
+		c.StabilizeInterval, c.FixFingersInterval, c.StabilizeQuiet = 30*time.Second, 30*time.Second, 0
+		c.MinTimeout = c.RingTimeout // one attempt per RPC
+	}
+	return c
+}
+
+// decodeScenario reads a scenario without validating it. The preset provides the defaults, wherever it stands in the
+// text, so a text that names a preset is read twice.
+func decodeScenario(text []byte) (Scenario, *decoder) {
+	s := DefaultScenario()
+	d := decodeYAML(text, &s)
+	if preset := s.Preset; preset != "" {
+		s = DefaultScenario()
+		s.UsePreset(preset)
+		d = decodeYAML(text, &s)
+	}
+	return s, d
+}
+
+// Parameter is a protocol parameter, with its values written as in a scenario file.
+type Parameter struct {
+	Name    string // the field in the section "node"
+	Value   string
+	Default string // the value without a preset
+}
+
+// Parameters lists every protocol parameter in c, except the deprecated ones, which have no effect.
+func Parameters(c node.Config) []Parameter {
+	values, defaults := reflect.ValueOf(c), reflect.ValueOf(defaultConfig())
+	var list []Parameter
+	for i, name := range fieldNames(values.Type()) {
+		if !slices.Contains(ignoredSettings, name) {
+			list = append(list, Parameter{name, fmt.Sprint(values.Field(i)), fmt.Sprint(defaults.Field(i))})
+		}
+	}
+	return list
+}
+
+// ParseConfig returns the protocol parameters of the scenario in text. Unlike ParseScenario, it does not validate the
+// scenario, and does not need the files that the scenario refers to.
+func ParseConfig(text []byte) (node.Config, error) {
+	s, d := decodeScenario(text)
+	if len(d.problems) > 0 {
+		return node.Config{}, &ScenarioError{File: "scenario", Problems: d.problems, text: text}
+	}
+	return s.Node, nil
+}
