@@ -100,6 +100,7 @@ type resultJSON struct {
 	Dir      string                 `json:"dir"`
 	Complete bool                   `json:"complete"`
 	Earlier  bool                   `json:"earlier,omitempty"` // finished by an earlier run; nothing was run
+	Headline string                 `json:"headline,omitempty"`
 	Summary  string                 `json:"summary,omitempty"`
 	OK       int                    `json:"ok"`     // comparisons as demanded
 	Missed   int                    `json:"missed"` // comparisons not as demanded
@@ -116,7 +117,7 @@ func (a *app) show(m experiment.Meta, d *experiment.Dir, r *experiment.Report, c
 	if a.JSON() {
 		ok, missed := r.Verdicts()
 		return a.PrintJSON(resultJSON{
-			Kind: m.Kind, Name: m.Name, Seed: m.Seed, Dir: d.Path, Complete: d.Complete, Summary: r.Summary, OK: ok, Missed: missed,
+			Kind: m.Kind, Name: m.Name, Seed: m.Seed, Dir: d.Path, Complete: d.Complete, Headline: r.Headline, Summary: r.Summary, OK: ok, Missed: missed,
 			Checksum: checksum, Tables: r.JSON(), Notes: r.Notes,
 		})
 	}

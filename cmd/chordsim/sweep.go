@@ -14,7 +14,8 @@ import (
 )
 
 const sweepLong = `Run a scenario with every combination of the values given by --set, once per seed, in parallel. The report
-shows the means over the seeds with 95% confidence intervals.
+shows the means over the seeds with 95% confidence intervals. The first --set with several numbers becomes the x-axis of
+the plots, and the other fields select the curves.
 
 Finished runs are saved. To resume after an interruption, run the same command again. If you widen the --seeds
 range, only the new seeds are run.
@@ -38,7 +39,11 @@ func newSweep(a *app) *cobra.Command {
 		Use:   "sweep [SCENARIO] --set PATH=A,B,...",
 		Short: "Run a scenario over a grid of settings and seeds",
 		Long:  sweepLong,
-		Example: `  chordsim sweep --set nodes=100,1000,10000 --seeds 1..5
+		Example: `  # Frequent stabilization costs traffic, but fewer lookups fail under churn:
+  chordsim sweep paper --set 'churn[0].crashes=0.02,0.05,0.1,0.2' \
+    --set node.stabilize-interval=10s,30s,60s --seeds 1..5
+
+  chordsim sweep --set nodes=100,1000,10000 --seeds 1..5
   chordsim sweep first --set network.loss=0,0.01 --set node.successors=4,16
   chordsim sweep my.yaml --seeds 1..20 --shard 0/4 --out /data/parts`,
 		ValidArgsFunction: completeScenarios,

@@ -124,12 +124,15 @@ func verdictStyle(st cli.Style, cell any, text string) string {
 
 // printReport shows what a person would read of a report.
 func (a *app) printReport(r *experiment.Report) {
+	width := min(a.Width(), 100)
+	if r.Headline != "" {
+		a.Printf("%s\n", wrap(r.Headline, width))
+	}
 	for _, t := range r.Tables {
-		if !t.FileOnly && len(t.Rows) > 0 {
-			a.printTable(t)
+		if !t.FileOnly && len(t.Brief().Rows) > 0 {
+			a.printTable(t.Brief())
 		}
 	}
-	width := min(a.Width(), 100)
 	for _, n := range r.Notes {
 		a.Printf("\n%s\n", wrap(n, width))
 	}

@@ -114,6 +114,9 @@ func (f *Figure) draw(c draw.Canvas, title string) error {
 		a.axis.Label.Text, a.axis.Color, a.axis.Tick.Color = a.of.Label, ink, ink
 		a.axis.Padding = 4
 		a.axis.Tick.Marker = numberTicks{}
+		if a.of.Percent {
+			a.axis.Label.Text, a.axis.Tick.Marker = strings.TrimSuffix(a.of.Label, fractionUnit), percentTicks{}
+		}
 		if a.of.Log || a.of.Log2 {
 			a.axis.Scale, a.axis.Tick.Marker = plot.LogScale{}, logTicks{base: 10}
 			if a.of.Log2 {
@@ -142,9 +145,13 @@ func (f *Figure) draw(c draw.Canvas, title string) error {
 		c = draw.Crop(c, 0, 0, 0, -style.Height(title)-p.Title.Padding)
 		p.Title.Text = ""
 	}
+	style := p.Title.TextStyle
+	style.Font.Size = 9
+	if f.round {
+		f.drawRing(c, style)
+		return nil
+	}
 	if len(legend) > 1 || len(legend) == 1 && legend[0].of != Ours {
-		style := p.Title.TextStyle
-		style.Font.Size = 9
 		c = draw.Crop(c, 0, 0, 0, -drawLegend(c, style, legend))
 	}
 	p.Draw(c)

@@ -29,6 +29,20 @@ func (numberTicks) Ticks(low, high float64) []plot.Tick {
 	return ticks
 }
 
+// percentTicks are the ticks of a linear axis of fractions, labeled as percentages.
+type percentTicks struct{}
+
+// Ticks implements plot.Ticker.
+func (percentTicks) Ticks(low, high float64) []plot.Tick {
+	ticks := numberTicks{}.Ticks(100*low, 100*high)
+	for i := range ticks {
+		if ticks[i].Value /= 100; ticks[i].Label != "" {
+			ticks[i].Label += "%"
+		}
+	}
+	return ticks
+}
+
 // decimalsOf returns how many decimals a number has that was computed from a few digits.
 func decimalsOf(x float64) int {
 	const most = 9

@@ -6,12 +6,13 @@ import "fmt"
 // names, so they must be lower-case words with hyphens. Tables and series share one namespace, and figures have their
 // own. Names must be unique within each namespace.
 type Report struct {
-	Summary string // the outcome in one or two sentences
-	Tables  []*Table
-	Series  []*Series
-	Figures []*Figure
-	Notes   []string // caveats for interpreting the results, one paragraph each
-	Failed  int      // number of a sweep's runs in which a check failed or was never active
+	Headline string // the main result in one or two sentences, shown first; may be empty
+	Summary  string // the outcome of the checks or comparisons
+	Tables   []*Table
+	Series   []*Series
+	Figures  []*Figure
+	Notes    []string // caveats for interpreting the results, one paragraph each
+	Failed   int      // number of a sweep's runs in which a check failed or was never active
 }
 
 // Origin says where a value in a report comes from, for example from a measurement or from a published paper.
@@ -46,7 +47,16 @@ type Table struct {
 
 	FileOnly bool // written to data files but not displayed
 
-	metrics bool // the columns, or else the rows, are named after the metrics of a run
+	metrics bool   // the columns, or else the rows, are named after the metrics of a run
+	brief   *Table // see Brief
+}
+
+// Brief returns the part of the table that is worth printing in a terminal. For most tables, that is the whole table.
+func (t *Table) Brief() *Table {
+	if t.brief != nil {
+		return t.brief
+	}
+	return t
 }
 
 // AddTable appends an empty table to the report.
@@ -115,6 +125,8 @@ type Figure struct {
 	Caption string // shown below the chart; may be empty
 	X, Y    Axis
 	Lines   []*Line
+
+	round bool // a picture of the ring; see drawRing
 }
 
 // Axis is an axis of a Figure.
@@ -127,7 +139,13 @@ type Axis struct {
 	// Words is true if the axis is categorical. Its tick labels are then category names, and the ticks' numeric values
 	// only determine where the names are drawn.
 	Words bool
+	// Percent is true if the values are fractions that a linear axis displays as percentages. Data files keep the
+	// fractions.
+	Percent bool
 }
+
+// fractionUnit ends the label of an axis whose values are fractions.
+const fractionUnit = " [fraction]"
 
 // Tick is a mark on an axis.
 type Tick struct {

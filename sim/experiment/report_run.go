@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,13 +42,15 @@ type Metric struct {
 	Value  float64 // NaN if the run has no such value
 }
 
-// plotted are the metrics that sweeps draw: what one looks at first. The others are in their tables.
+// plotted are the metrics that sweeps draw, the most important first. The others are only in the tables.
 var plotted = []string{
-	"lookups_right", "hops", "timeouts", "lookup_p50", "lookup_p99", "puts_done", "gets_done", "get_p50", "put_p50", "bytes", "healed",
+	"lookup_failures", "lookups_rerouted", "maintenance", "hops", "lookup_p50", "lookup_p99", "timeouts",
+	"commands_done", "puts_done", "gets_done", "get_p50", "put_p50", "puts_failed", "puts_unknown", "gets_failed", "gets_stale",
+	"bytes", "healed", "lookups_right", "lookups_wrong", "lookups_failed",
 }
 
-// failures are the metrics of what went wrong, which sweeps draw too.
-var failures = []string{"lookups_wrong", "lookups_failed", "puts_failed", "puts_unknown", "gets_failed", "gets_stale"}
+// failures are the metrics of what went wrong, which a sweep lists even if they are 0.
+var failures = []string{"lookup_failures", "lookups_rerouted", "lookups_wrong", "lookups_failed", "puts_failed", "puts_unknown", "gets_failed", "gets_stale"}
 
 // MetricsOf returns the metrics of a run. Every run has the same metrics in the same order. A metric excludes the run's
 // warm-up and final recovery period, unless the metric's Doc field says otherwise. Proportions are given as fractions
@@ -90,7 +93,27 @@ func MetricsOf(res *sim.Result) []Metric {
 		Metric{"healed", "s", "time to recover after the faults ended", 1, healedSeconds(res)},
 		Metric{"steps", "", "events executed in the whole run", 0, float64(res.Stats.Steps)},
 	)
-	return append(m, coverageMetrics(res.Checked)...)
+	return append(append(m, coverageMetrics(res.Checked)...),
+		Metric{"lookup_failures", "", "share of lookups that returned a wrong node or no owner", 5, float64(t.Lookups.Wrong+t.Lookups.Failed) / lookups},
+		Metric{"lookups_rerouted", "", "share of answered lookups with at least one unanswered RPC", 5, rerouted(t.Lookups.Timeouts)},
+		Metric{"maintenance", "1/s", "messages sent per live server, excluding the workload's lookups", 3, maintenance(res)},
+	)
+}
+
+func rerouted(timeouts sim.Tally) float64 {
+	if timeouts.Count() == 0 {
+		return math.NaN()
+	}
+	return float64(timeouts.Count()-timeouts[0]) / float64(timeouts.Count())
+}
+
+// maintenance returns NaN for a workload that has operations on keys, because their messages are not counted apart.
+func maintenance(res *sim.Result) float64 {
+	if slices.ContainsFunc(res.Scenario.Workload, func(w sim.Workload) bool { return w.Op != sim.OpLookup }) {
+		return math.NaN()
+	}
+	t := &res.Totals
+	return float64(t.Sent.Messages-t.Lookups.Sent.Messages) / t.NodeSeconds
 }
 
 func latencyMetrics(op string, h *hdrhistogram.Histogram) []Metric {
@@ -117,7 +140,15 @@ func healedSeconds(res *sim.Result) float64 {
 // OfRun builds the report for a simulator run. The second argument is the error that the run returned, or nil if all
 // checks passed.
 func OfRun(res *sim.Result, failed error) *Report {
-	r := &Report{Summary: runSummary(res, failed)}
+	r := &Report{Headline: runHeadline(res), Summary: runSummary(res, failed)}
+	var unchecked *sim.UncheckedError
+	switch {
+	case errors.Is(failed, context.Canceled):
+	case errors.As(failed, &unchecked):
+		r.Headline = "A check was never active. " + r.Headline
+	case failed != nil:
+		r.Headline = "A check failed. " + r.Headline
+	}
 	t := r.AddTable("totals", "Totals",
 		Column{Name: "metric", Of: Given, Doc: "name of the metric"},
 		Column{Name: "value", Digits: -5, Doc: "value over the measured part of the run"},
@@ -134,6 +165,9 @@ func OfRun(res *sim.Result, failed error) *Report {
 		r.AddNote("Cut short by the end of the run: " + note + ".")
 	}
 	addMessages(r, res)
+	addParameters(r, res.Scenario.Node)
+	addHops(r, res)
+	addRing(r, res.Ring)
 	addRows(r, res)
 	return r
 }

@@ -96,12 +96,17 @@ func (s Sweep) values(setting int) []string {
 // Scenario returns the scenario for the run (point) with the given number. It returns the same errors as
 // sim.ParseScenario.
 func (s Sweep) Scenario(point int) (sim.Scenario, error) {
+	seed := s.First + uint64(point%s.seeds())
+	return With(s.Base, append(s.changes(point/s.seeds()), "seed="+strconv.FormatUint(seed, 10))...)
+}
+
+// changes returns a setting in the form that With accepts.
+func (s Sweep) changes(setting int) []string {
 	var changes []string
-	for i, v := range s.values(point / s.seeds()) {
+	for i, v := range s.values(setting) {
 		changes = append(changes, s.Axes[i].Path+"="+v)
 	}
-	seed := s.First + uint64(point%s.seeds())
-	return With(s.Base, append(changes, "seed="+strconv.FormatUint(seed, 10))...)
+	return changes
 }
 
 // maxPoints bounds a sweep, against grids that nobody meant.
@@ -174,29 +179,38 @@ func With(s sim.Scenario, changes ...string) (sim.Scenario, error) {
 	if len(changes) == 0 {
 		return s, nil
 	}
+	text, err := changeYAML(s.YAML(), changes)
+	if err != nil {
+		return s, err
+	}
+	return sim.ParseScenario(changedName, text)
+}
+
+// changeYAML applies changes, as for With, to the text of a scenario.
+func changeYAML(base []byte, changes []string) ([]byte, error) {
 	var tree any
-	if err := yaml.UnmarshalWithOptions(s.YAML(), &tree, yaml.UseOrderedMap()); err != nil {
-		return s, fmt.Errorf("scenario %s: %w", s.Name, err)
+	if err := yaml.UnmarshalWithOptions(base, &tree, yaml.UseOrderedMap()); err != nil {
+		return nil, fmt.Errorf("scenario: %w", err)
 	}
 	for _, change := range changes {
 		path, text, ok := strings.Cut(change, "=")
 		if !ok {
-			return s, fmt.Errorf("%q must have the form PATH=VALUE", change)
+			return nil, fmt.Errorf("%q must have the form PATH=VALUE", change)
 		}
 		var value any
 		if err := yaml.UnmarshalWithOptions([]byte(text), &value, yaml.UseOrderedMap()); err != nil {
-			return s, fmt.Errorf("%s: %q is not valid YAML", path, text)
+			return nil, fmt.Errorf("%s: %q is not valid YAML", path, text)
 		}
 		var err error
 		if tree, err = setPath(tree, path, value); err != nil {
-			return s, fmt.Errorf("%s: %w", path, err)
+			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 	}
 	text, err := yaml.MarshalWithOptions(tree, yaml.IndentSequence(true))
 	if err != nil {
-		return s, fmt.Errorf("scenario %s: %w", s.Name, err)
+		return nil, fmt.Errorf("scenario: %w", err)
 	}
-	return sim.ParseScenario(changedName, text)
+	return text, nil
 }
 
 // changedName stands in errors for a scenario that is in no file.

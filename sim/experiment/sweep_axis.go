@@ -65,6 +65,9 @@ func (s Sweep) axisOf(axis int, positions []float64, numeric bool) Axis {
 	if least, most := a.Ticks[0].At, a.Ticks[len(positions)-1].At; numeric {
 		a.Log = least > 0 && most > 30*least
 	}
+	if strings.HasPrefix(swept.Path, "churn[") && unitOf(swept) == "1/s" {
+		a.Label = "churn rate: " + a.Label
+	}
 	if unit := unitOf(swept); unit != "" {
 		a.Label += " [" + unit + "]"
 	}
@@ -77,7 +80,7 @@ func unitOf(a Sweeping) string {
 	if _, derr := typed.Duration(a.Values[0]); err != nil && derr == nil {
 		return "s"
 	}
-	switch field := a.Path[strings.LastIndexByte(a.Path, '.')+1:]; {
+	switch field := a.field(); {
 	case slices.Contains([]string{"rate", "joins", "leaves", "crashes"}, field):
 		return "1/s"
 	case field == "bandwidth":
@@ -87,3 +90,6 @@ func unitOf(a Sweeping) string {
 	}
 	return ""
 }
+
+// field returns the last element of the path.
+func (a Sweeping) field() string { return a.Path[strings.LastIndexByte(a.Path, '.')+1:] }

@@ -194,7 +194,8 @@ func Merge(out string, fresh bool, paths ...string) (*Dir, *Report, error) {
 			results[at] = finished[i]
 		}
 	}
-	report, err := s.report(results)
+	base := []byte(setting(parts[0].params, settingScenario))
+	report, err := s.report(results, base)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -202,7 +203,7 @@ func Merge(out string, fresh bool, paths ...string) (*Dir, *Report, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return dir, report, dir.Write(report, true, File{"scenario.yaml", []byte(setting(parts[0].params, settingScenario))})
+	return dir, report, dir.Write(report, true, File{"scenario.yaml", base})
 }
 
 // wholeMeta describes the sweep that a part belongs to.

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// report makes a report of the points that there are.
-func (s Sweep) report(results []*Outcome) (*Report, error) {
+// report makes a report of the points that there are. base is the text of the scenario that was swept.
+func (s Sweep) report(results []*Outcome, base []byte) (*Report, error) {
 	first := slices.IndexFunc(results, func(o *Outcome) bool { return o != nil })
 	if first < 0 {
 		return nil, nil
@@ -23,6 +23,11 @@ func (s Sweep) report(results []*Outcome) (*Report, error) {
 	r := &Report{}
 	r.Failed = s.addRuns(r, results, shape)
 	done := s.addMeans(r, results, shape)
+	configs, err := s.configs(base)
+	if err != nil {
+		return nil, err
+	}
+	addParameters(r, configs...)
 	r.Summary = fmt.Sprintf("Finished %s of %s runs.", groupDigits(int64(done)), groupDigits(int64(len(results))))
 	if r.Failed > 0 {
 		r.Summary += fmt.Sprintf(" In %s of them a check failed or was never active; the table of failed runs lists their seeds.", groupDigits(int64(r.Failed)))
@@ -129,12 +134,19 @@ func (s Sweep) addMeans(r *Report, results []*Outcome, shape []Value) (done int)
 		t.Add(cells...)
 	}
 	dropEmpty(t)
+	t.brief = s.briefMeans(t)
 	r.Tables = slices.Insert(r.Tables, 0, t)
+	byName := make(means)
 	for m, v := range shape {
-		if slices.Contains(plotted, v.Name) || slices.Contains(failures, v.Name) {
-			s.addFigure(r, v, estimates[m])
+		byName[v.Name] = estimates[m]
+	}
+	for _, name := range plotted {
+		if m := slices.IndexFunc(shape, func(v Value) bool { return v.Name == name }); m >= 0 {
+			s.addFigure(r, shape[m], estimates[m])
 		}
 	}
+	s.addTradeOff(r, byName)
+	r.Headline = s.headline(byName)
 	return done
 }
 
@@ -164,35 +176,22 @@ func (s Sweep) addFigure(r *Report, v Value, estimates []Estimate) {
 	}
 	title := Column{Name: v.Name}.Title()
 	f := &Figure{Name: "by-" + strings.ReplaceAll(v.Name, "_", "-"), Title: title, Caption: v.Doc, X: s.axisOf(axis, positions, numeric)}
-	f.Y = Axis{Label: title + " [" + cmp.Or(v.Unit, "fraction") + "]", FromZero: true}
+	f.Y = Axis{Label: title + " [" + cmp.Or(v.Unit, "fraction") + "]", FromZero: true, Percent: isShare(v.Name)}
+	if s.seeds() > 1 {
+		f.Caption += "; the bars are 95% confidence intervals over the seeds"
+	}
 	drawn, mark := false, Curve
 	if !numeric {
 		mark = Dots // there is nothing between two words
 	}
 	for setting, e := range estimates {
-		if math.IsNaN(e.Mean) {
-			continue
-		}
-		drawn = drawn || e.Mean != 0
+		drawn = drawn || e.Mean > 0
 		values := s.values(setting)
-		x := positions[slices.Index(s.Axes[axis].Values, values[axis])]
-		name := lineName(s.Axes, values, axis)
-		i := slices.IndexFunc(f.Lines, func(l *Line) bool { return l.Name == name })
-		if i < 0 {
-			i = len(f.Lines)
-			f.AddLine(name, Ours, mark)
-		}
-		f.Lines[i].AddEstimate(x, e)
-		last := &f.Lines[i].Points[len(f.Lines[i].Points)-1]
-		last.Low = max(0, last.Low) // no metric is below
+		f.addMean(lineName(s.Axes, values, axis), mark, positions[slices.Index(s.Axes[axis].Values, values[axis])], e)
 	}
-	if !drawn {
-		return
+	if drawn {
+		r.Figures = append(r.Figures, f)
 	}
-	for _, l := range f.Lines {
-		slices.SortStableFunc(l.Points, func(a, b XY) int { return cmp.Compare(a.X, b.X) })
-	}
-	r.Figures = append(r.Figures, f)
 }
 
 // lineName names a combination of the values but for that of one axis.

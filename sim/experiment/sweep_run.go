@@ -101,7 +101,7 @@ func (s Sweep) Run(ctx context.Context, dir *Dir, workers int, progress *Progres
 	if shard.Of > 0 {
 		return nil, errors.Join(err, dir.mark(complete))
 	}
-	report, reportErr := s.report(results)
+	report, reportErr := s.report(results, s.Base.YAML())
 	if reportErr == nil {
 		reportErr = dir.Write(report, complete, s.scenarioFile())
 	}
