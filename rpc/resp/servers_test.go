@@ -20,7 +20,13 @@ const roundTrip = time.Millisecond
 
 // startDoors returns the frontends of a ring of n servers. Their collections have pages from about 50 elements on.
 func startDoors(t *testing.T, n int) (doors []*Door) {
-	for _, p := range startSlowRing(t, n, roundTrip) {
+	servers := startSlowRing(t, n, roundTrip)
+	for _, p := range servers {
+		for _, other := range servers { // as gossip would, so that no server needs more hops than another to find an owner
+			if other != p {
+				p.Core.HearAlive(t.Context(), other.Core.Nodes())
+			}
+		}
 		d := newDoor(t, p, Config{})
 		d.collections.Small, d.collections.Page = 1000, 500
 		doors = append(doors, d)
