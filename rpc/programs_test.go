@@ -121,9 +121,13 @@ func TestUnaryProgram(t *testing.T) {
 		if err != nil || string(r.GetReply()) != "01234" {
 			t.Errorf("got %v, %v", r, err)
 		}
+		c := chordv1.NewKVServiceClient(conn)
+		if _, err := c.Change(t.Context(), &chordv1.ChangeRequest{Kind: chordv1.ChangeKind_CHANGE_KIND_PROGRAM, Key: []byte("5"), Floor: 1, Request: bytes.Repeat([]byte{1}, 16)}); err != nil {
+			t.Errorf("a program that may write: %v", err)
+		}
 		counted := map[string]uint64{}
 		m.Operations(func(kind node.Kind, durations *dto.Histogram) { counted[kind.String()] += durations.GetSampleCount() })
-		if counted["program"] != 1 {
+		if counted["program"] != 1 || counted["get"] != 1 { // the read-only program counts as a read
 			t.Errorf("the metrics count %v", counted)
 		}
 	})

@@ -31,10 +31,14 @@ type Metrics struct {
 	slow      prometheus.Counter
 
 	ops        [node.OpProgram + 1][2]prometheus.Observer // opSeconds, looked up once
+	readOnly   [2]prometheus.Observer                     // the same for read-only programs
 	collectors []prometheus.Collector
 	open       atomic.Int64 // client operations under way
 	held       atomic.Int64 // bytes for answers
 }
+
+// readProgram is the label of a program that cannot write.
+const readProgram = "read_program"
 
 // NewMetrics returns a new set of metrics. Register it once.
 func NewMetrics() *Metrics {
@@ -43,7 +47,7 @@ func NewMetrics() *Metrics {
 			Name: "chord_rpc_requests_total", Help: "RPCs received from servers and clients, by method and gRPC code. A stream is counted when it ends.",
 		}, []string{"method", "code"}),
 		opSeconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "chord_rpc_op_seconds", Help: "Latency of client operations on this server, by operation. The operation program is a group of Redis commands that another server has sent to the owner of their keys. direct is true if the sender ruled out forwarding.",
+			Name: "chord_rpc_op_seconds", Help: "Latency of client operations on this server, by operation. The operation program is a group of Redis commands that another server has sent to the owner of their keys, and read_program is such a group that cannot write. direct is true if the sender ruled out forwarding.",
 			NativeHistogramBucketFactor: 1.1, Buckets: prometheus.ExponentialBuckets(100e-6, 4, 9),
 		}, []string{"op", "direct"}),
 		opErrors: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -74,6 +78,7 @@ func NewMetrics() *Metrics {
 			m.opSeconds.WithLabelValues(kind.String(), "false"), m.opSeconds.WithLabelValues(kind.String(), "true"),
 		}
 	}
+	m.readOnly = [2]prometheus.Observer{m.opSeconds.WithLabelValues(readProgram, "false"), m.opSeconds.WithLabelValues(readProgram, "true")}
 	m.unread = prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "chord_rpc_unread_bytes", Help: "Bytes reserved for responses that are being prepared or that clients and other servers have not read yet.",
 	})
@@ -126,11 +131,12 @@ func (c Counter) StartOps(n int) (start time.Time) {
 }
 
 // EndOp counts a client operation that ended, of those that StartOps counted.
-func (c Counter) EndOp(kind node.Kind, direct bool, start, end time.Time, err error) {
+func (c Counter) EndOp(op *node.Op, direct bool, start, end time.Time, err error) {
 	if c.m == nil {
 		return
 	}
 	c.m.open.Add(-1)
+	kind := op.Kind
 	if kind < node.OpGet || kind > node.OpProgram {
 		return // refused before it was understood
 	}
@@ -138,10 +144,14 @@ func (c Counter) EndOp(kind node.Kind, direct bool, start, end time.Time, err er
 	if direct {
 		by = 1
 	}
-	c.m.ops[kind][by].Observe(end.Sub(start).Seconds())
+	label, seconds := kind.String(), c.m.ops[kind][by]
+	if kind == node.OpProgram && op.Floor == 0 {
+		label, seconds = readProgram, c.m.readOnly[by]
+	}
+	seconds.Observe(end.Sub(start).Seconds())
 	if err != nil {
 		code, _, _ := wire.Classify(err)
-		c.m.opErrors.WithLabelValues(kind.String(), code.String()).Inc()
+		c.m.opErrors.WithLabelValues(label, code.String()).Inc()
 	}
 }
 
@@ -254,16 +264,21 @@ func (t *Traffic) HandleConn(_ context.Context, s stats.ConnStats) {
 // other servers.
 //
 // Each kind of operation has two histograms. One counts direct operations, for which the sender disallowed forwarding.
-// The other counts all remaining operations.
+// The other counts all remaining operations. Read-only programs have two more histograms, which are reported as
+// node.OpGet.
 func (m *Metrics) Operations(fn func(kind node.Kind, durations *dto.Histogram)) {
-	for kind := range m.ops {
-		for _, o := range m.ops[kind] {
+	report := func(kind node.Kind, histograms [2]prometheus.Observer) {
+		for _, o := range histograms {
 			var figures dto.Metric
 			if o, ok := o.(interface{ Write(*dto.Metric) error }); ok && o.Write(&figures) == nil {
-				fn(node.Kind(kind), figures.GetHistogram())
+				fn(kind, figures.GetHistogram())
 			}
 		}
 	}
+	for kind := range m.ops {
+		report(node.Kind(kind), m.ops[kind])
+	}
+	report(node.OpGet, m.readOnly)
 }
 
 // Failures returns the numbers of failed client operations and of RPCs that panicked.

@@ -199,7 +199,7 @@ func (o *ownOps) answer(answers []node.Answer) {
 			continue
 		}
 		call := o.calls[a.Index]
-		o.s.count.EndOp(call.Op.Kind, true, o.start, now, a.Err)
+		o.s.count.EndOp(&call.Op, true, o.start, now, a.Err)
 		if wire.LargeReply(&call.Op, &a.Result) {
 			// This reply may have to wait until the earlier ones have been claimed, so their tickets must go out first.
 			o.send(replies)
