@@ -11,7 +11,10 @@ type Step struct {
 	// the Nodes field lists possible next hops. These nodes precede the identifier, and the one closest to the
 	// identifier comes first.
 	Covered bool
-	Nodes   []Ref
+	// Fingers and Successors are bit sets that explain a step that is not covered. Bit i says that Nodes[i] comes from
+	// the finger table or from the successor list. [State.WithSources] fills them in, and [Step.Via] reads them.
+	Fingers, Successors uint8
+	Nodes               []Ref
 }
 
 // maxAlternatives bounds the nodes that a step offers: one to go to and some to fall back on if it does not answer.

@@ -25,6 +25,7 @@ type Hop struct {
 	// Covered is true if the node that received the RPC knew the owner of the position being looked up. That is the
 	// case if the node is the owner itself, or if the owner is in the node's successor list.
 	Covered bool
+	Via     ring.Via // how the lookup learned of Node
 	// RTT is the round-trip time of the RPC. A recursive lookup also includes RPCs in which one node forwarded the
 	// query to the next. If a forwarding RPC succeeded, its RTT is 0. If it failed, its RTT is the time that the
 	// forwarding node waited.

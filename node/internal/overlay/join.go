@@ -109,7 +109,7 @@ func (n *Node) preceding(ctx context.Context, seed ring.Ref) (ring.View, error) 
 		w := Walk{overlay: n.overlay, ID: owner.Pred.ID}
 		w.start(owner.Self)
 		if _, err = w.Approach(ctx); err == nil {
-			v, err = n.overlay.CallNeighbors(ctx, w.from)
+			v, err = n.overlay.CallNeighbors(ctx, w.from.Ref)
 		}
 	}
 	for range n.overlay.Config.MaxHops {

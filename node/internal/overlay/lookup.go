@@ -66,16 +66,22 @@ const (
 type Walk struct {
 	overlay     *Overlay
 	ID          ring.ID
-	open        []ring.Ref // nodes to ask next, the best last
-	avoid       []ring.ID  // nodes that did not answer, or not soon, or know no way but through such nodes
-	Dead        []ring.ID  // those of avoid that did not answer within the full timeout
-	slow        bool       // several nodes did not answer soon: all get the full timeout
-	again       bool       // the walk has started over, because only nodes to avoid were left
-	askedRoster bool       // the roster has named the owner once
-	FromRoster  bool       // the candidates are from the roster: it may not know all nodes between them
-	from        ring.Ref   // the node whose successor list covers ID; zero for an own node
+	open        []lead    // nodes to ask next, the best last
+	avoid       []ring.ID // nodes that did not answer, or not soon, or know no way but through such nodes
+	Dead        []ring.ID // those of avoid that did not answer within the full timeout
+	slow        bool      // several nodes did not answer soon: all get the full timeout
+	again       bool      // the walk has started over, because only nodes to avoid were left
+	askedRoster bool      // the roster has named the owner once
+	FromRoster  bool      // the candidates are from the roster: it may not know all nodes between them
+	from        lead      // the node whose successor list covers ID; zero for an own node
 	Hops        []kv.Hop
 	via         ring.Ref // the process to start over at; zero for the own nodes
+}
+
+// lead is a node that a lookup may ask, and how the lookup learned of it.
+type lead struct {
+	ring.Ref
+	via ring.Via
 }
 
 // LookFor returns a lookup of the owner of id that has not begun.
@@ -84,7 +90,7 @@ func (o *Overlay) LookFor(id ring.ID) Walk { return Walk{overlay: o, ID: id} }
 // start makes the walk begin at the process via, or at the own nodes if via is zero.
 func (w *Walk) start(via ring.Ref) {
 	if w.via = via; !via.IsZero() {
-		w.open = append(w.open, via)
+		w.open = append(w.open, lead{via, ring.ViaStart})
 	}
 }
 
@@ -159,10 +165,10 @@ func (w *Walk) Approach(ctx context.Context) ([]ring.Ref, error) {
 				w.askedRoster, w.FromRoster = true, true
 				return w.overlay.SuspectsLast(owners), nil
 			}
-			w.push(step.Nodes)
-			w.push(slices.DeleteFunc(w.overlay.Contacts.Consult((*Roster).preceding, w.ID), func(r ring.Ref) bool {
-				return slices.Contains(w.avoid, r.ID) || len(step.Nodes) > 0 && !ring.Between(step.Nodes[0].ID, r.ID, w.ID)
-			}))
+			w.push(step.Nodes, step.Via, func(ring.Ref) bool { return true })
+			w.push(w.overlay.Contacts.Consult((*Roster).preceding, w.ID), viaGossip, func(r ring.Ref) bool {
+				return !slices.Contains(w.avoid, r.ID) && (len(step.Nodes) == 0 || ring.Between(step.Nodes[0].ID, r.ID, w.ID))
+			})
 		}
 		if len(w.open) == 0 && len(w.avoid) > len(w.Dead) && !w.again { // some were only late: ask them again and wait longer
 			w.avoid, w.slow, w.again = slices.Clone(w.Dead), true, true
@@ -179,8 +185,8 @@ func (w *Walk) Approach(ctx context.Context) ([]ring.Ref, error) {
 		}
 		var step ring.Step
 		entrance := next.ID.IsZero() // next is via: there is no other way in, and any of its nodes may answer
-		err := w.Hop(ctx, next, func() (covered bool, err error) {
-			step, err = w.overlay.callRoute(ctx, next, w.ID, w.avoid, !w.slow && !entrance)
+		err := w.hop(ctx, next, func() (covered bool, err error) {
+			step, err = w.overlay.callRoute(ctx, next.Ref, w.ID, w.avoid, !w.slow && !entrance)
 			return step.Covered, err
 		})
 		if ctx.Err() != nil {
@@ -201,33 +207,39 @@ func (w *Walk) Approach(ctx context.Context) ([]ring.Ref, error) {
 			return step.Nodes, nil
 		}
 		// Take only nodes that are closer to the identifier, or a hostile answer could send the lookup in circles.
-		w.push(slices.DeleteFunc(step.Nodes, func(r ring.Ref) bool {
-			return !entrance && !ring.Between(next.ID, r.ID, w.ID)
-		}))
+		w.push(step.Nodes, step.Via, func(r ring.Ref) bool { return entrance || ring.Between(next.ID, r.ID, w.ID) })
 	}
 	return nil, fmt.Errorf("%w: the lookup gave up after %d hops", kv.ErrNoRoute, len(w.Hops))
 }
 
-// push adds refs, the best of which comes first, to the nodes to ask next, the best of which comes last. Nodes of
-// suspected processes are asked after the others.
-func (w *Walk) push(refs []ring.Ref) {
+func viaGossip(ring.Ref) ring.Via { return ring.ViaGossip }
+
+// push adds the useful nodes of refs, the best of which comes first, to the nodes to ask next, the best of which comes
+// last. Nodes of suspected servers are asked after the others.
+func (w *Walk) push(refs []ring.Ref, via func(ring.Ref) ring.Via, useful func(ring.Ref) bool) {
 	refs = w.overlay.SuspectsLast(refs)
 	if w.open == nil {
-		w.open = make([]ring.Ref, 0, openCapacity)
+		w.open = make([]lead, 0, openCapacity)
 	}
 	for i := len(refs) - 1; i >= 0; i-- {
-		w.open = append(w.open, refs[i])
+		if useful(refs[i]) {
+			w.open = append(w.open, lead{refs[i], via(refs[i])})
+		}
 	}
 }
 
 // Hop makes one call and records it. The walk avoids a node that has failed.
 func (w *Walk) Hop(ctx context.Context, to ring.Ref, call func() (covered bool, err error)) error {
+	return w.hop(ctx, lead{Ref: to}, call)
+}
+
+func (w *Walk) hop(ctx context.Context, to lead, call func() (covered bool, err error)) error {
 	began := w.overlay.Runtime.Now()
 	covered, err := call()
 	if w.Hops == nil {
 		w.Hops = make([]kv.Hop, 0, hopsCapacity)
 	}
-	w.Hops = append(w.Hops, kv.Hop{Node: to, Covered: covered, RTT: w.overlay.Runtime.Now().Sub(began), Err: err})
+	w.Hops = append(w.Hops, kv.Hop{Node: to.Ref, Covered: covered, Via: to.via, RTT: w.overlay.Runtime.Now().Sub(began), Err: err})
 	if err != nil && ctx.Err() == nil && !to.ID.IsZero() && !mutant.AvoidNone.On() {
 		w.avoid = append(w.avoid, to.ID)
 		if !errors.Is(err, env.ErrNotSoon) {
@@ -246,6 +258,7 @@ const maxBack = 8
 // after the last live node before the identifier. It gives up after maxBack such predecessors, because there are
 // shorter ways, and on a guess whose predecessor is dead, because a live node may stand before that one.
 func (w *Walk) confirm(ctx context.Context, candidates []ring.Ref) (ring.View, bool) {
+	var preds []ring.ID // candidates that a predecessor pointer has named
 	for back := 0; len(candidates) > 0 && len(w.Hops) < w.overlay.Config.MaxHops && back < maxBack; {
 		c := candidates[0]
 		candidates = candidates[1:]
@@ -253,7 +266,7 @@ func (w *Walk) confirm(ctx context.Context, candidates []ring.Ref) (ring.View, b
 			continue
 		}
 		var v ring.View
-		err := w.ask(ctx, c, &v)
+		err := w.ask(ctx, lead{c, w.candidateVia(c, preds)}, &v)
 		if err != nil {
 			continue
 		}
@@ -269,11 +282,34 @@ func (w *Walk) confirm(ctx context.Context, candidates []ring.Ref) (ring.View, b
 			if between, ok = w.next(ctx); !ok || between == c {
 				return v, ok
 			}
+		} else {
+			preds = append(preds, between.ID)
 		}
 		candidates = append([]ring.Ref{between, c}, candidates...)
 		back++
 	}
 	return ring.View{}, false
+}
+
+// candidateVia returns how the lookup learned of a candidate for the owner.
+func (w *Walk) candidateVia(c ring.Ref, preds []ring.ID) ring.Via {
+	switch {
+	case slices.Contains(preds, c.ID):
+		return ring.ViaPredecessor
+	case w.FromRoster:
+		return ring.ViaGossip
+	case w.from.IsZero():
+		return w.overlay.neighborVia(c)
+	}
+	return ring.ViaSuccessor
+}
+
+// neighborVia returns the source of a node in a covered result of localStep.
+func (o *Overlay) neighborVia(r ring.Ref) ring.Via {
+	if slices.ContainsFunc(o.Nodes, func(n *Node) bool { return slices.Contains(n.Snap.Load().View.Succs, r) }) {
+		return ring.ViaSuccessor
+	}
+	return ring.ViaPredecessor
 }
 
 // next returns the first node behind the identifier that is not known to be dead, by the successor list of the last
@@ -283,7 +319,7 @@ func (w *Walk) next(ctx context.Context) (ring.Ref, bool) {
 	var before ring.View
 	from := w.from
 	if from.IsZero() {
-		from = w.overlay.lastBefore(w.ID)
+		from.Ref = w.overlay.lastBefore(w.ID)
 	}
 	if w.ask(ctx, from, &before) != nil {
 		return ring.Ref{}, false
@@ -305,7 +341,7 @@ func (w *Walk) next(ctx context.Context) (ring.Ref, bool) {
 		// Bound: each turn comes closer to the identifier, or finds one more node dead.
 		for _, s := range slices.Backward(before.Succs[:i]) {
 			var v ring.View
-			if !slices.Contains(w.Dead, s.ID) && w.ask(ctx, s, &v) == nil {
+			if !slices.Contains(w.Dead, s.ID) && w.ask(ctx, lead{s, ring.ViaSuccessor}, &v) == nil {
 				before = v
 				break
 			}
@@ -321,7 +357,7 @@ func (o *Overlay) lastBefore(id ring.ID) ring.Ref {
 }
 
 // ask reads the view of the node to into v. That is a hop, unless it is an own node.
-func (w *Walk) ask(ctx context.Context, to ring.Ref, v *ring.View) error {
+func (w *Walk) ask(ctx context.Context, to lead, v *ring.View) error {
 	if to.Addr == w.overlay.Address {
 		own, err := w.overlay.Neighbors(to.ID)
 		if err != nil {
@@ -331,8 +367,8 @@ func (w *Walk) ask(ctx context.Context, to ring.Ref, v *ring.View) error {
 		*v = own
 		return nil
 	}
-	return w.Hop(ctx, to, func() (covered bool, err error) {
-		*v, err = w.overlay.CallNeighbors(ctx, to)
+	return w.hop(ctx, to, func() (covered bool, err error) {
+		*v, err = w.overlay.CallNeighbors(ctx, to.Ref)
 		return err == nil && v.Arc().Contains(w.ID), err
 	})
 }

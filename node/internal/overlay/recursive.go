@@ -58,9 +58,9 @@ func (o *Overlay) forward(ctx context.Context, n *Node, q kv.Query) {
 			o.answer(ctx, kv.Arrival{Number: q.Number, Owner: owner, Hops: q.Hops}, q.Asker)
 			return
 		}
-		q.Hops = append(q.Hops, kv.Hop{Node: next})
+		q.Hops = append(q.Hops, kv.Hop{Node: next.Ref, Via: next.via})
 		began := o.Runtime.Now()
-		if err := o.callForward(ctx, next, q); err == nil || ctx.Err() != nil {
+		if err := o.callForward(ctx, next.Ref, q); err == nil || ctx.Err() != nil {
 			return
 		}
 		failed := &q.Hops[len(q.Hops)-1]
@@ -72,35 +72,36 @@ func (o *Overlay) forward(ctx context.Context, n *Node, q kv.Query) {
 // onward returns the node next to which a query goes on from n. If next is zero, owner is the view of the owner, or
 // zero if there is no way on. onward notes in q.Last whether next is the owner, as far as this process knows. If the
 // sender has named n as the owner, but n is not, the query goes on to n's predecessor, as in Walk.confirm.
-func (o *Overlay) onward(n *Node, named bool, q *kv.Query) (owner ring.View, next ring.Ref) {
+func (o *Overlay) onward(n *Node, named bool, q *kv.Query) (owner ring.View, next lead) {
 	avoid := q.Avoid()
 	if named {
 		v := n.Snap.Load().View
 		switch {
 		case v.Arc().Contains(q.ID):
-			return v, ring.Ref{}
+			return v, lead{}
 		case slices.Contains(avoid, v.Pred.ID) || q.Back() > maxBack:
-			return ring.View{}, ring.Ref{} // n may own it by now, or there are shorter ways: the asker goes on iteratively
+			return ring.View{}, lead{} // n may own it by now, or there are shorter ways: the asker goes on iteratively
 		}
-		return ring.View{}, v.Pred
+		return ring.View{}, lead{v.Pred, ring.ViaPredecessor}
 	}
 	step := o.localStep(q.ID, avoid)
 	q.Last = step.Covered
 	if step.Covered && o.Config.PlainLookups {
-		return ring.View{Self: step.Nodes[0], Pred: o.lastBefore(q.ID)}, ring.Ref{}
+		return ring.View{Self: step.Nodes[0], Pred: o.lastBefore(q.ID)}, lead{}
 	}
+	nodes, via := step.Nodes, o.neighborVia
 	if !step.Covered {
-		step.Nodes = o.SuspectsLast(step.Nodes)
+		nodes, via = o.SuspectsLast(nodes), step.Via
 	}
-	for _, next := range step.Nodes {
+	for _, next := range nodes {
 		if next.Addr != o.Address {
-			return ring.View{}, next
+			return ring.View{}, lead{next, via(next)}
 		}
 		if v, err := o.Neighbors(next.ID); err == nil && v.Arc().Contains(q.ID) {
-			return v, ring.Ref{}
+			return v, lead{}
 		}
 	}
-	return ring.View{}, ring.Ref{}
+	return ring.View{}, lead{}
 }
 
 // answer tells the asker, the process that has sent the query. If that gets no answer, it looks the owner up itself.

@@ -100,12 +100,12 @@ func (n *Node) usualRoute(id ring.ID, avoid func(ring.ID) bool) ring.Step {
 	n.lock()
 	defer n.mu.Unlock()
 	if n.overlay.near() {
-		return n.State.RouteNear(id, avoid, n.overlay.toll)
+		return n.State.WithSources(n.State.RouteNear(id, avoid, n.overlay.toll))
 	}
 	if n.overlay.Config.PlainLookups {
-		return n.State.RouteToPredecessor(id, avoid)
+		return n.State.WithSources(n.State.RouteToPredecessor(id, avoid))
 	}
-	return n.State.Route(id, avoid)
+	return n.State.WithSources(n.State.Route(id, avoid))
 }
 
 // nodesBefore returns the fingers and successors between the node and id, without those that avoid matches.
@@ -113,6 +113,13 @@ func (n *Node) nodesBefore(id ring.ID, avoid func(ring.ID) bool) []ring.Ref {
 	n.lock()
 	defer n.mu.Unlock()
 	return n.State.Preceding(id, avoid)
+}
+
+// stepTo returns the step that offers the given fingers and successors as next hops.
+func (n *Node) stepTo(nodes []ring.Ref) ring.Step {
+	n.lock()
+	defer n.mu.Unlock()
+	return n.State.WithSources(ring.Step{Nodes: nodes})
 }
 
 // intervalEnd returns the first identifier after the finger interval that begins at start.

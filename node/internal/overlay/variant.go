@@ -14,7 +14,7 @@ func (w *Walk) guess(ctx context.Context) (ring.View, error) {
 	if err != nil {
 		return ring.View{}, err
 	}
-	before := w.from
+	before := w.from.Ref
 	if before.IsZero() {
 		before = w.overlay.lastBefore(w.ID)
 	}
@@ -34,7 +34,7 @@ func (w *Walk) resolve(ctx context.Context) (ring.View, error) {
 func (n *Node) route(id ring.ID, avoid func(ring.ID) bool) ring.Step {
 	step := n.usualRoute(id, avoid)
 	if rules := n.overlay.Rules; rules != nil && rules.NextHop != nil && !step.Covered {
-		step.Nodes = rules.NextHops(n.Self, id, n.nodesBefore(id, avoid))
+		step = n.stepTo(rules.NextHops(n.Self, id, n.nodesBefore(id, avoid)))
 	}
 	return step
 }

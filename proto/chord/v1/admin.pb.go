@@ -993,6 +993,7 @@ type Hop struct {
 	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`               // set if the node did not respond
 	Covered       bool                   `protobuf:"varint,4,opt,name=covered,proto3" json:"covered,omitempty"`          // the node's successor list covers the key
 	Arc           *Arc                   `protobuf:"bytes,5,opt,name=arc,proto3" json:"arc,omitempty"`                   // the node's key range; set only for the owner
+	Via           Via                    `protobuf:"varint,6,opt,name=via,proto3,enum=chord.v1.Via" json:"via,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1060,6 +1061,13 @@ func (x *Hop) GetArc() *Arc {
 		return x.Arc
 	}
 	return nil
+}
+
+func (x *Hop) GetVia() Via {
+	if x != nil {
+		return x.Via
+	}
+	return Via_VIA_UNKNOWN
 }
 
 type TraceResponse struct {
@@ -1867,13 +1875,14 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\bproblems\x18\x02 \x03(\tR\bproblems\"M\n" +
 	"\fTraceRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12+\n" +
-	"\x05style\x18\x02 \x01(\x0e2\x15.chord.v1.LookupStyleR\x05style\"\x90\x01\n" +
+	"\x05style\x18\x02 \x01(\x0e2\x15.chord.v1.LookupStyleR\x05style\"\xb1\x01\n" +
 	"\x03Hop\x12!\n" +
 	"\x04node\x18\x01 \x01(\v2\r.chord.v1.RefR\x04node\x12\x15\n" +
 	"\x06rtt_ns\x18\x02 \x01(\x03R\x05rttNs\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12\x18\n" +
 	"\acovered\x18\x04 \x01(\bR\acovered\x12\x1f\n" +
-	"\x03arc\x18\x05 \x01(\v2\r.chord.v1.ArcR\x03arc\"\xe6\x01\n" +
+	"\x03arc\x18\x05 \x01(\v2\r.chord.v1.ArcR\x03arc\x12\x1f\n" +
+	"\x03via\x18\x06 \x01(\x0e2\r.chord.v1.ViaR\x03via\"\xe6\x01\n" +
 	"\rTraceResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12#\n" +
 	"\x05owner\x18\x02 \x01(\v2\r.chord.v1.RefR\x05owner\x12\x1f\n" +
@@ -1975,6 +1984,7 @@ var file_chord_v1_admin_proto_goTypes = []any{
 	(*ClosedArc)(nil),         // 28: chord.v1.ClosedArc
 	(*CheckStatus)(nil),       // 29: chord.v1.CheckStatus
 	(*Arc)(nil),               // 30: chord.v1.Arc
+	(Via)(0),                  // 31: chord.v1.Via
 }
 var file_chord_v1_admin_proto_depIdxs = []int32{
 	27, // 0: chord.v1.NodeStatus.self:type_name -> chord.v1.Ref
@@ -1996,40 +2006,41 @@ var file_chord_v1_admin_proto_depIdxs = []int32{
 	0,  // 16: chord.v1.TraceRequest.style:type_name -> chord.v1.LookupStyle
 	27, // 17: chord.v1.Hop.node:type_name -> chord.v1.Ref
 	30, // 18: chord.v1.Hop.arc:type_name -> chord.v1.Arc
-	27, // 19: chord.v1.TraceResponse.owner:type_name -> chord.v1.Ref
-	30, // 20: chord.v1.TraceResponse.arc:type_name -> chord.v1.Arc
-	27, // 21: chord.v1.TraceResponse.group:type_name -> chord.v1.Ref
-	12, // 22: chord.v1.TraceResponse.hops:type_name -> chord.v1.Hop
-	30, // 23: chord.v1.RepairRequest.within:type_name -> chord.v1.Arc
-	16, // 24: chord.v1.RepairProgress.repaired:type_name -> chord.v1.RepairedArc
-	5,  // 25: chord.v1.RepairProgress.status:type_name -> chord.v1.RepairStatus
-	27, // 26: chord.v1.RepairedArc.node:type_name -> chord.v1.Ref
-	27, // 27: chord.v1.RepairedArc.peer:type_name -> chord.v1.Ref
-	30, // 28: chord.v1.RepairedArc.arc:type_name -> chord.v1.Arc
-	30, // 29: chord.v1.RecoverRequest.within:type_name -> chord.v1.Arc
-	1,  // 30: chord.v1.AdminService.Status:input_type -> chord.v1.StatusRequest
-	8,  // 31: chord.v1.AdminService.Ring:input_type -> chord.v1.RingRequest
-	11, // 32: chord.v1.AdminService.Trace:input_type -> chord.v1.TraceRequest
-	14, // 33: chord.v1.AdminService.Repair:input_type -> chord.v1.RepairRequest
-	17, // 34: chord.v1.AdminService.Recover:input_type -> chord.v1.RecoverRequest
-	19, // 35: chord.v1.AdminService.Backup:input_type -> chord.v1.BackupRequest
-	21, // 36: chord.v1.AdminService.Dashboard:input_type -> chord.v1.DashboardRequest
-	23, // 37: chord.v1.AdminService.Leave:input_type -> chord.v1.LeaveRequest
-	25, // 38: chord.v1.AdminService.Drain:input_type -> chord.v1.DrainRequest
-	3,  // 39: chord.v1.AdminService.Status:output_type -> chord.v1.StatusResponse
-	10, // 40: chord.v1.AdminService.Ring:output_type -> chord.v1.RingResponse
-	13, // 41: chord.v1.AdminService.Trace:output_type -> chord.v1.TraceResponse
-	15, // 42: chord.v1.AdminService.Repair:output_type -> chord.v1.RepairProgress
-	18, // 43: chord.v1.AdminService.Recover:output_type -> chord.v1.RecoverResponse
-	20, // 44: chord.v1.AdminService.Backup:output_type -> chord.v1.BackupResponse
-	22, // 45: chord.v1.AdminService.Dashboard:output_type -> chord.v1.DashboardResponse
-	24, // 46: chord.v1.AdminService.Leave:output_type -> chord.v1.LeaveResponse
-	26, // 47: chord.v1.AdminService.Drain:output_type -> chord.v1.DrainResponse
-	39, // [39:48] is the sub-list for method output_type
-	30, // [30:39] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	31, // 19: chord.v1.Hop.via:type_name -> chord.v1.Via
+	27, // 20: chord.v1.TraceResponse.owner:type_name -> chord.v1.Ref
+	30, // 21: chord.v1.TraceResponse.arc:type_name -> chord.v1.Arc
+	27, // 22: chord.v1.TraceResponse.group:type_name -> chord.v1.Ref
+	12, // 23: chord.v1.TraceResponse.hops:type_name -> chord.v1.Hop
+	30, // 24: chord.v1.RepairRequest.within:type_name -> chord.v1.Arc
+	16, // 25: chord.v1.RepairProgress.repaired:type_name -> chord.v1.RepairedArc
+	5,  // 26: chord.v1.RepairProgress.status:type_name -> chord.v1.RepairStatus
+	27, // 27: chord.v1.RepairedArc.node:type_name -> chord.v1.Ref
+	27, // 28: chord.v1.RepairedArc.peer:type_name -> chord.v1.Ref
+	30, // 29: chord.v1.RepairedArc.arc:type_name -> chord.v1.Arc
+	30, // 30: chord.v1.RecoverRequest.within:type_name -> chord.v1.Arc
+	1,  // 31: chord.v1.AdminService.Status:input_type -> chord.v1.StatusRequest
+	8,  // 32: chord.v1.AdminService.Ring:input_type -> chord.v1.RingRequest
+	11, // 33: chord.v1.AdminService.Trace:input_type -> chord.v1.TraceRequest
+	14, // 34: chord.v1.AdminService.Repair:input_type -> chord.v1.RepairRequest
+	17, // 35: chord.v1.AdminService.Recover:input_type -> chord.v1.RecoverRequest
+	19, // 36: chord.v1.AdminService.Backup:input_type -> chord.v1.BackupRequest
+	21, // 37: chord.v1.AdminService.Dashboard:input_type -> chord.v1.DashboardRequest
+	23, // 38: chord.v1.AdminService.Leave:input_type -> chord.v1.LeaveRequest
+	25, // 39: chord.v1.AdminService.Drain:input_type -> chord.v1.DrainRequest
+	3,  // 40: chord.v1.AdminService.Status:output_type -> chord.v1.StatusResponse
+	10, // 41: chord.v1.AdminService.Ring:output_type -> chord.v1.RingResponse
+	13, // 42: chord.v1.AdminService.Trace:output_type -> chord.v1.TraceResponse
+	15, // 43: chord.v1.AdminService.Repair:output_type -> chord.v1.RepairProgress
+	18, // 44: chord.v1.AdminService.Recover:output_type -> chord.v1.RecoverResponse
+	20, // 45: chord.v1.AdminService.Backup:output_type -> chord.v1.BackupResponse
+	22, // 46: chord.v1.AdminService.Dashboard:output_type -> chord.v1.DashboardResponse
+	24, // 47: chord.v1.AdminService.Leave:output_type -> chord.v1.LeaveResponse
+	26, // 48: chord.v1.AdminService.Drain:output_type -> chord.v1.DrainResponse
+	40, // [40:49] is the sub-list for method output_type
+	31, // [31:40] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_admin_proto_init() }

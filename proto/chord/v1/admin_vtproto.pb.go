@@ -925,6 +925,11 @@ func (m *Hop) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Via != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Via))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Arc != nil {
 		size, err := m.Arc.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -2023,6 +2028,9 @@ func (m *Hop) SizeVT() (n int) {
 	if m.Arc != nil {
 		l = m.Arc.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Via != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Via))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4693,6 +4701,25 @@ func (m *Hop) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Via", wireType)
+			}
+			m.Via = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Via |= Via(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

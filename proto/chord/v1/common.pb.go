@@ -28,6 +28,65 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Via says how a lookup learned of the virtual node that it contacted in one hop.
+type Via int32
+
+const (
+	Via_VIA_UNKNOWN     Via = 0 // older servers do not report it
+	Via_VIA_START       Via = 1 // the virtual node at which a client entered the ring
+	Via_VIA_FINGER      Via = 2 // a finger table
+	Via_VIA_SUCCESSOR   Via = 3 // a successor list
+	Via_VIA_GOSSIP      Via = 4 // the member list that the server has learned through gossip
+	Via_VIA_PREDECESSOR Via = 5 // a predecessor pointer
+)
+
+// Enum value maps for Via.
+var (
+	Via_name = map[int32]string{
+		0: "VIA_UNKNOWN",
+		1: "VIA_START",
+		2: "VIA_FINGER",
+		3: "VIA_SUCCESSOR",
+		4: "VIA_GOSSIP",
+		5: "VIA_PREDECESSOR",
+	}
+	Via_value = map[string]int32{
+		"VIA_UNKNOWN":     0,
+		"VIA_START":       1,
+		"VIA_FINGER":      2,
+		"VIA_SUCCESSOR":   3,
+		"VIA_GOSSIP":      4,
+		"VIA_PREDECESSOR": 5,
+	}
+)
+
+func (x Via) Enum() *Via {
+	p := new(Via)
+	*p = x
+	return p
+}
+
+func (x Via) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Via) Descriptor() protoreflect.EnumDescriptor {
+	return file_chord_v1_common_proto_enumTypes[0].Descriptor()
+}
+
+func (Via) Type() protoreflect.EnumType {
+	return &file_chord_v1_common_proto_enumTypes[0]
+}
+
+func (x Via) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Via.Descriptor instead.
+func (Via) EnumDescriptor() ([]byte, []int) {
+	return file_chord_v1_common_proto_rawDescGZIP(), []int{0}
+}
+
 // Ref identifies a virtual node and the server that hosts it.
 type Ref struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -625,7 +684,16 @@ const file_chord_v1_common_proto_rawDesc = "" +
 	"\bconflict\x18\x05 \x01(\v2\x12.chord.v1.ConflictR\bconflict\x12\x14\n" +
 	"\x05epoch\x18\x06 \x01(\x06R\x05epoch\x12\x14\n" +
 	"\x05owner\x18\a \x01(\fR\x05owner\x12+\n" +
-	"\x06closed\x18\b \x01(\v2\x13.chord.v1.ClosedArcR\x06closedB1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
+	"\x06closed\x18\b \x01(\v2\x13.chord.v1.ClosedArcR\x06closed*m\n" +
+	"\x03Via\x12\x0f\n" +
+	"\vVIA_UNKNOWN\x10\x00\x12\r\n" +
+	"\tVIA_START\x10\x01\x12\x0e\n" +
+	"\n" +
+	"VIA_FINGER\x10\x02\x12\x11\n" +
+	"\rVIA_SUCCESSOR\x10\x03\x12\x0e\n" +
+	"\n" +
+	"VIA_GOSSIP\x10\x04\x12\x13\n" +
+	"\x0fVIA_PREDECESSOR\x10\x05B1Z/github.com/chordkv/chord/proto/chord/v1;chordv1b\x06proto3"
 
 var (
 	file_chord_v1_common_proto_rawDescOnce sync.Once
@@ -639,23 +707,25 @@ func file_chord_v1_common_proto_rawDescGZIP() []byte {
 	return file_chord_v1_common_proto_rawDescData
 }
 
+var file_chord_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_chord_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_chord_v1_common_proto_goTypes = []any{
-	(*Ref)(nil),       // 0: chord.v1.Ref
-	(*Arc)(nil),       // 1: chord.v1.Arc
-	(*Version)(nil),   // 2: chord.v1.Version
-	(*Record)(nil),    // 3: chord.v1.Record
-	(*Conflict)(nil),  // 4: chord.v1.Conflict
-	(*ClosedArc)(nil), // 5: chord.v1.ClosedArc
-	(*ItemError)(nil), // 6: chord.v1.ItemError
+	(Via)(0),          // 0: chord.v1.Via
+	(*Ref)(nil),       // 1: chord.v1.Ref
+	(*Arc)(nil),       // 2: chord.v1.Arc
+	(*Version)(nil),   // 3: chord.v1.Version
+	(*Record)(nil),    // 4: chord.v1.Record
+	(*Conflict)(nil),  // 5: chord.v1.Conflict
+	(*ClosedArc)(nil), // 6: chord.v1.ClosedArc
+	(*ItemError)(nil), // 7: chord.v1.ItemError
 }
 var file_chord_v1_common_proto_depIdxs = []int32{
-	2, // 0: chord.v1.Record.version:type_name -> chord.v1.Version
-	2, // 1: chord.v1.Conflict.version:type_name -> chord.v1.Version
-	1, // 2: chord.v1.ClosedArc.arc:type_name -> chord.v1.Arc
-	0, // 3: chord.v1.ItemError.hint:type_name -> chord.v1.Ref
-	4, // 4: chord.v1.ItemError.conflict:type_name -> chord.v1.Conflict
-	5, // 5: chord.v1.ItemError.closed:type_name -> chord.v1.ClosedArc
+	3, // 0: chord.v1.Record.version:type_name -> chord.v1.Version
+	3, // 1: chord.v1.Conflict.version:type_name -> chord.v1.Version
+	2, // 2: chord.v1.ClosedArc.arc:type_name -> chord.v1.Arc
+	1, // 3: chord.v1.ItemError.hint:type_name -> chord.v1.Ref
+	5, // 4: chord.v1.ItemError.conflict:type_name -> chord.v1.Conflict
+	6, // 5: chord.v1.ItemError.closed:type_name -> chord.v1.ClosedArc
 	6, // [6:6] is the sub-list for method output_type
 	6, // [6:6] is the sub-list for method input_type
 	6, // [6:6] is the sub-list for extension type_name
@@ -673,13 +743,14 @@ func file_chord_v1_common_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_common_proto_rawDesc), len(file_chord_v1_common_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_chord_v1_common_proto_goTypes,
 		DependencyIndexes: file_chord_v1_common_proto_depIdxs,
+		EnumInfos:         file_chord_v1_common_proto_enumTypes,
 		MessageInfos:      file_chord_v1_common_proto_msgTypes,
 	}.Build()
 	File_chord_v1_common_proto = out.File

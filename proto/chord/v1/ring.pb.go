@@ -767,9 +767,13 @@ func (x *RouteRequest) GetNewest() uint32 {
 }
 
 type RouteResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Covered       bool                   `protobuf:"varint,1,opt,name=covered,proto3" json:"covered,omitempty"` // if true, nodes are the successors of id, owner first; otherwise they precede id, closest first
-	Nodes         []*Ref                 `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Covered bool                   `protobuf:"varint,1,opt,name=covered,proto3" json:"covered,omitempty"` // if true, nodes are the successors of id, owner first; otherwise they precede id, closest first
+	Nodes   []*Ref                 `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// Bit sets for traces, set only if covered is false. Bit i says that nodes[i] comes from the finger table or from
+	// the successor list. Older servers set neither.
+	Fingers       uint32 `protobuf:"varint,3,opt,name=fingers,proto3" json:"fingers,omitempty"`
+	Successors    uint32 `protobuf:"varint,4,opt,name=successors,proto3" json:"successors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -818,6 +822,20 @@ func (x *RouteResponse) GetNodes() []*Ref {
 	return nil
 }
 
+func (x *RouteResponse) GetFingers() uint32 {
+	if x != nil {
+		return x.Fingers
+	}
+	return 0
+}
+
+func (x *RouteResponse) GetSuccessors() uint32 {
+	if x != nil {
+		return x.Successors
+	}
+	return 0
+}
+
 // PassedHop is one hop of a recursive lookup.
 type PassedHop struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -825,6 +843,7 @@ type PassedHop struct {
 	Covered       bool                   `protobuf:"varint,2,opt,name=covered,proto3" json:"covered,omitempty"`                   // the node's successor list covers the ID, or the node is the owner
 	Failed        bool                   `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`                     // the node did not accept the lookup
 	WaitedNs      int64                  `protobuf:"varint,4,opt,name=waited_ns,json=waitedNs,proto3" json:"waited_ns,omitempty"` // duration of a failed call
+	Via           Via                    `protobuf:"varint,5,opt,name=via,proto3,enum=chord.v1.Via" json:"via,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -885,6 +904,13 @@ func (x *PassedHop) GetWaitedNs() int64 {
 		return x.WaitedNs
 	}
 	return 0
+}
+
+func (x *PassedHop) GetVia() Via {
+	if x != nil {
+		return x.Via
+	}
+	return Via_VIA_UNKNOWN
 }
 
 type ForwardRequest struct {
@@ -1193,15 +1219,20 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x14\n" +
 	"\x05avoid\x18\x03 \x03(\fR\x05avoid\x12\x16\n" +
-	"\x06newest\x18\x04 \x01(\rR\x06newest\"N\n" +
+	"\x06newest\x18\x04 \x01(\rR\x06newest\"\x88\x01\n" +
 	"\rRouteResponse\x12\x18\n" +
 	"\acovered\x18\x01 \x01(\bR\acovered\x12#\n" +
-	"\x05nodes\x18\x02 \x03(\v2\r.chord.v1.RefR\x05nodes\"}\n" +
+	"\x05nodes\x18\x02 \x03(\v2\r.chord.v1.RefR\x05nodes\x12\x18\n" +
+	"\afingers\x18\x03 \x01(\rR\afingers\x12\x1e\n" +
+	"\n" +
+	"successors\x18\x04 \x01(\rR\n" +
+	"successors\"\x9e\x01\n" +
 	"\tPassedHop\x12!\n" +
 	"\x04node\x18\x01 \x01(\v2\r.chord.v1.RefR\x04node\x12\x18\n" +
 	"\acovered\x18\x02 \x01(\bR\acovered\x12\x16\n" +
 	"\x06failed\x18\x03 \x01(\bR\x06failed\x12\x1b\n" +
-	"\twaited_ns\x18\x04 \x01(\x03R\bwaitedNs\"\x9f\x01\n" +
+	"\twaited_ns\x18\x04 \x01(\x03R\bwaitedNs\x12\x1f\n" +
+	"\x03via\x18\x05 \x01(\x0e2\r.chord.v1.ViaR\x03via\"\x9f\x01\n" +
 	"\x0eForwardRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x06R\x06number\x12\x0e\n" +
@@ -1256,6 +1287,7 @@ var file_chord_v1_ring_proto_goTypes = []any{
 	(*ArrivedRequest)(nil),    // 12: chord.v1.ArrivedRequest
 	(*ArrivedResponse)(nil),   // 13: chord.v1.ArrivedResponse
 	(*Ref)(nil),               // 14: chord.v1.Ref
+	(Via)(0),                  // 15: chord.v1.Via
 }
 var file_chord_v1_ring_proto_depIdxs = []int32{
 	0,  // 0: chord.v1.HelloRequest.self:type_name -> chord.v1.Process
@@ -1268,28 +1300,29 @@ var file_chord_v1_ring_proto_depIdxs = []int32{
 	14, // 7: chord.v1.NotifyRequest.from:type_name -> chord.v1.Ref
 	14, // 8: chord.v1.RouteResponse.nodes:type_name -> chord.v1.Ref
 	14, // 9: chord.v1.PassedHop.node:type_name -> chord.v1.Ref
-	9,  // 10: chord.v1.ForwardRequest.hops:type_name -> chord.v1.PassedHop
-	9,  // 11: chord.v1.ArrivedRequest.hops:type_name -> chord.v1.PassedHop
-	14, // 12: chord.v1.ArrivedRequest.owner:type_name -> chord.v1.Ref
-	14, // 13: chord.v1.ArrivedRequest.predecessor:type_name -> chord.v1.Ref
-	14, // 14: chord.v1.ArrivedRequest.successors:type_name -> chord.v1.Ref
-	1,  // 15: chord.v1.RingService.Hello:input_type -> chord.v1.HelloRequest
-	3,  // 16: chord.v1.RingService.Neighbors:input_type -> chord.v1.NeighborsRequest
-	5,  // 17: chord.v1.RingService.Notify:input_type -> chord.v1.NotifyRequest
-	7,  // 18: chord.v1.RingService.Route:input_type -> chord.v1.RouteRequest
-	10, // 19: chord.v1.RingService.Forward:input_type -> chord.v1.ForwardRequest
-	12, // 20: chord.v1.RingService.Arrived:input_type -> chord.v1.ArrivedRequest
-	2,  // 21: chord.v1.RingService.Hello:output_type -> chord.v1.HelloResponse
-	4,  // 22: chord.v1.RingService.Neighbors:output_type -> chord.v1.NeighborsResponse
-	6,  // 23: chord.v1.RingService.Notify:output_type -> chord.v1.NotifyResponse
-	8,  // 24: chord.v1.RingService.Route:output_type -> chord.v1.RouteResponse
-	11, // 25: chord.v1.RingService.Forward:output_type -> chord.v1.ForwardResponse
-	13, // 26: chord.v1.RingService.Arrived:output_type -> chord.v1.ArrivedResponse
-	21, // [21:27] is the sub-list for method output_type
-	15, // [15:21] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	15, // 10: chord.v1.PassedHop.via:type_name -> chord.v1.Via
+	9,  // 11: chord.v1.ForwardRequest.hops:type_name -> chord.v1.PassedHop
+	9,  // 12: chord.v1.ArrivedRequest.hops:type_name -> chord.v1.PassedHop
+	14, // 13: chord.v1.ArrivedRequest.owner:type_name -> chord.v1.Ref
+	14, // 14: chord.v1.ArrivedRequest.predecessor:type_name -> chord.v1.Ref
+	14, // 15: chord.v1.ArrivedRequest.successors:type_name -> chord.v1.Ref
+	1,  // 16: chord.v1.RingService.Hello:input_type -> chord.v1.HelloRequest
+	3,  // 17: chord.v1.RingService.Neighbors:input_type -> chord.v1.NeighborsRequest
+	5,  // 18: chord.v1.RingService.Notify:input_type -> chord.v1.NotifyRequest
+	7,  // 19: chord.v1.RingService.Route:input_type -> chord.v1.RouteRequest
+	10, // 20: chord.v1.RingService.Forward:input_type -> chord.v1.ForwardRequest
+	12, // 21: chord.v1.RingService.Arrived:input_type -> chord.v1.ArrivedRequest
+	2,  // 22: chord.v1.RingService.Hello:output_type -> chord.v1.HelloResponse
+	4,  // 23: chord.v1.RingService.Neighbors:output_type -> chord.v1.NeighborsResponse
+	6,  // 24: chord.v1.RingService.Notify:output_type -> chord.v1.NotifyResponse
+	8,  // 25: chord.v1.RingService.Route:output_type -> chord.v1.RouteResponse
+	11, // 26: chord.v1.RingService.Forward:output_type -> chord.v1.ForwardResponse
+	13, // 27: chord.v1.RingService.Arrived:output_type -> chord.v1.ArrivedResponse
+	22, // [22:28] is the sub-list for method output_type
+	16, // [16:22] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_ring_proto_init() }

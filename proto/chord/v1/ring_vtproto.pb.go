@@ -759,6 +759,16 @@ func (m *RouteResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Successors != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Successors))
+		i--
+		dAtA[i] = 0x20
+	}
+	if m.Fingers != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Fingers))
+		i--
+		dAtA[i] = 0x18
+	}
 	if len(m.Nodes) > 0 {
 		for iNdEx := len(m.Nodes) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Nodes[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -813,6 +823,11 @@ func (m *PassedHop) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Via != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Via))
+		i--
+		dAtA[i] = 0x28
 	}
 	if m.WaitedNs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.WaitedNs))
@@ -1389,6 +1404,12 @@ func (m *RouteResponse) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.Fingers != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Fingers))
+	}
+	if m.Successors != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Successors))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1411,6 +1432,9 @@ func (m *PassedHop) SizeVT() (n int) {
 	}
 	if m.WaitedNs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.WaitedNs))
+	}
+	if m.Via != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Via))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3415,6 +3439,44 @@ func (m *RouteResponse) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Fingers", wireType)
+			}
+			m.Fingers = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Fingers |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Successors", wireType)
+			}
+			m.Successors = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Successors |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3557,6 +3619,25 @@ func (m *PassedHop) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.WaitedNs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Via", wireType)
+			}
+			m.Via = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Via |= Via(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

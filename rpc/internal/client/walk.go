@@ -14,6 +14,7 @@ import (
 // Hop is one RPC of a lookup, as the client observed it.
 type Hop struct {
 	Node    ring.Ref      // the virtual node contacted; the ID is zero if the client could not list the server's virtual nodes
+	Via     ring.Via      // how the client learned of the node
 	Settled bool          // true if the RPC checked that the node is the owner, false if it asked the node for a route
 	Covered bool          // the target is in the node's own key range (if Settled) or covered by its successor list (if not)
 	Arc     ring.Arc      // the key range that the node owns; set only if Settled
@@ -59,9 +60,15 @@ type walker struct {
 	visit func(Hop)
 	start time.Time
 	trace Trace
-	avoid []ring.ID  // nodes that did not answer
-	ways  []ring.Ref // nodes to ask for the way, the best last
-	tried []string   // servers through which the ring was entered
+	avoid []ring.ID // nodes that did not answer
+	ways  []lead    // nodes to ask for the way, the best last
+	tried []string  // servers through which the ring was entered
+}
+
+// lead is a node that a lookup may ask, and how the lookup learned of it.
+type lead struct {
+	ring.Ref
+	via ring.Via
 }
 
 func (w *walker) run(ctx context.Context) (ring.View, error) {
@@ -77,7 +84,7 @@ func (w *walker) run(ctx context.Context) (ring.View, error) {
 		if err != nil {
 			continue
 		}
-		nodes := slices.DeleteFunc(step.Nodes, w.avoided)
+		nodes := w.leads(at, step)
 		switch {
 		case len(nodes) == 0:
 			// All that at knows was tried in vain: back to an alternative.
@@ -95,51 +102,65 @@ func (w *walker) run(ctx context.Context) (ring.View, error) {
 	return ring.View{}, fmt.Errorf("%w: %w", node.ErrNoRoute, ctx.Err())
 }
 
+// leads returns the nodes of a response from the node at that have not failed yet.
+func (w *walker) leads(at lead, step ring.Step) (leads []lead) {
+	for _, n := range step.Nodes {
+		switch {
+		case w.avoided(n):
+		case n == at.Ref: // the node owns the identifier itself
+			leads = append(leads, at)
+		default:
+			leads = append(leads, lead{n, step.Via(n)})
+		}
+	}
+	return leads
+}
+
 // next takes the best node to ask; with none left, the ring is entered again through another server.
-func (w *walker) next(ctx context.Context) (ring.Ref, bool) {
+func (w *walker) next(ctx context.Context) (lead, bool) {
 	for len(w.ways) > 0 {
 		at := w.ways[len(w.ways)-1]
 		w.ways = w.ways[:len(w.ways)-1]
-		if !w.avoided(at) {
+		if !w.avoided(at.Ref) {
 			return at, true
 		}
 	}
 	for ctx.Err() == nil {
 		s := w.c.servers.pick(w.tried)
 		if s == nil || slices.Contains(w.tried, s.addr) {
-			return ring.Ref{}, false
+			return lead{}, false
 		}
 		w.tried = append(w.tried, s.addr)
 		asked := time.Now()
 		hello, err := w.c.askHello(ctx, s.addr)
 		if err != nil {
-			w.hop(Hop{Node: ring.Ref{Addr: s.addr}, RTT: time.Since(asked), Err: err})
+			w.hop(Hop{Node: ring.Ref{Addr: s.addr}, Via: ring.ViaStart, RTT: time.Since(asked), Err: err})
 			continue
 		}
 		if nodes := slices.DeleteFunc(slices.Clone(hello.Nodes), w.avoided); len(nodes) > 0 {
-			return slices.MinFunc(nodes, func(a, b ring.Ref) int {
+			return lead{slices.MinFunc(nodes, func(a, b ring.Ref) int {
 				return ring.Distance(a.ID, w.trace.ID).Compare(ring.Distance(b.ID, w.trace.ID))
-			}), true
+			}), ring.ViaStart}, true
 		}
 	}
-	return ring.Ref{}, false
+	return lead{}, false
 }
 
-func (w *walker) route(ctx context.Context, at ring.Ref) (ring.Step, error) {
+func (w *walker) route(ctx context.Context, at lead) (ring.Step, error) {
 	asked := time.Now()
-	step, err := w.c.askRoute(ctx, at, w.trace.ID, w.avoid)
-	w.hop(Hop{Node: at, Covered: step.Covered, RTT: time.Since(asked), Err: err})
+	step, err := w.c.askRoute(ctx, at.Ref, w.trace.ID, w.avoid)
+	w.hop(Hop{Node: at.Ref, Via: at.via, Covered: step.Covered, RTT: time.Since(asked), Err: err})
 	return step, err
 }
 
 // settle asks the successors of the identifier, in order, which one owns it. A node that answers but has a predecessor
 // between the identifier and itself is not the owner yet if that one lives.
-func (w *walker) settle(ctx context.Context, nodes []ring.Ref) (ring.View, bool) {
+func (w *walker) settle(ctx context.Context, nodes []lead) (ring.View, bool) {
 	for _, n := range nodes {
 		view, err := w.neighbors(ctx, n)
 		for err == nil && !view.Arc().Contains(w.trace.ID) && !w.avoided(view.Pred) && len(w.trace.Hops) < w.c.cfg.MaxHops {
 			var before ring.View
-			if before, err = w.neighbors(ctx, view.Pred); err == nil {
+			if before, err = w.neighbors(ctx, lead{view.Pred, ring.ViaPredecessor}); err == nil {
 				view = before
 			}
 		}
@@ -150,10 +171,10 @@ func (w *walker) settle(ctx context.Context, nodes []ring.Ref) (ring.View, bool)
 	return ring.View{}, false
 }
 
-func (w *walker) neighbors(ctx context.Context, n ring.Ref) (ring.View, error) {
+func (w *walker) neighbors(ctx context.Context, n lead) (ring.View, error) {
 	asked := time.Now()
-	view, err := w.c.askNeighbors(ctx, n)
-	hop := Hop{Node: n, Settled: true, RTT: time.Since(asked), Err: err}
+	view, err := w.c.askNeighbors(ctx, n.Ref)
+	hop := Hop{Node: n.Ref, Via: n.via, Settled: true, RTT: time.Since(asked), Err: err}
 	if err == nil {
 		hop.Arc = view.Arc()
 		hop.Covered = hop.Arc.Contains(w.trace.ID)

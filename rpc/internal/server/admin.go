@@ -226,7 +226,7 @@ func (a adminService) Trace(ctx context.Context, request *chordv1.TraceRequest) 
 		m.History = a.opts.HistoryName(request.GetKey())
 	}
 	for _, hop := range found.Hops {
-		h := &chordv1.Hop{Node: wire.RefToProto(hop.Node), RttNs: hop.RTT.Nanoseconds(), Covered: hop.Covered}
+		h := &chordv1.Hop{Node: wire.RefToProto(hop.Node), RttNs: hop.RTT.Nanoseconds(), Covered: hop.Covered, Via: chordv1.Via(hop.Via)}
 		if hop.Err != nil {
 			h.Error = wire.Clip(hop.Err.Error())
 		}

@@ -229,20 +229,20 @@ func ViewFromProto(id ring.ID, m *chordv1.NeighborsResponse) (ring.View, error) 
 
 // StepToProto makes the answer to Route.
 func StepToProto(s ring.Step) *chordv1.RouteResponse {
-	return &chordv1.RouteResponse{Covered: s.Covered, Nodes: RefsToProto(s.Nodes)}
+	return &chordv1.RouteResponse{Covered: s.Covered, Nodes: RefsToProto(s.Nodes), Fingers: uint32(s.Fingers), Successors: uint32(s.Successors)}
 }
 
 // StepFromProto reads the answer to Route.
 func StepFromProto(m *chordv1.RouteResponse) (ring.Step, error) {
 	nodes, err := refsFromProto("nodes", m.Nodes)
-	return ring.Step{Covered: m.Covered, Nodes: nodes}, err
+	return ring.Step{Covered: m.Covered, Nodes: nodes, Fingers: uint8(m.Fingers), Successors: uint8(m.Successors)}, err
 }
 
 func hopsToProto(hops []node.Hop) []*chordv1.PassedHop {
 	list := make([]*chordv1.PassedHop, len(hops))
 	for i := range hops {
 		h := &hops[i]
-		list[i] = &chordv1.PassedHop{Node: RefToProto(h.Node), Covered: h.Covered, Failed: h.Err != nil, WaitedNs: h.RTT.Nanoseconds()}
+		list[i] = &chordv1.PassedHop{Node: RefToProto(h.Node), Covered: h.Covered, Failed: h.Err != nil, WaitedNs: h.RTT.Nanoseconds(), Via: chordv1.Via(h.Via)}
 	}
 	return list
 }
@@ -257,7 +257,7 @@ func hopsFromProto(field string, list []*chordv1.PassedHop) ([]node.Hop, error) 
 		if err != nil {
 			return nil, err
 		}
-		hops[i] = node.Hop{Node: at, Covered: m.GetCovered(), RTT: time.Duration(m.GetWaitedNs())}
+		hops[i] = node.Hop{Node: at, Covered: m.GetCovered(), Via: ring.Via(m.GetVia()), RTT: time.Duration(m.GetWaitedNs())}
 		if m.GetFailed() {
 			hops[i].Err = node.ErrPassedOver
 		}

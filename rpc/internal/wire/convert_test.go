@@ -57,7 +57,7 @@ func (g generator) refs() []ring.Ref {
 func (g generator) hops() []node.Hop {
 	hops := make([]node.Hop, g.IntN(9))
 	for i := range hops {
-		hops[i] = node.Hop{Node: g.ref(), Covered: g.IntN(2) == 0}
+		hops[i] = node.Hop{Node: g.ref(), Covered: g.IntN(2) == 0, Via: ring.Via(i % 6)}
 		if g.IntN(3) == 0 {
 			hops[i].RTT, hops[i].Err = time.Duration(g.IntN(1e9)), node.ErrPassedOver
 		}
@@ -199,7 +199,7 @@ func TestConvertRoundTrip(t *testing.T) {
 		gotView, err := ViewFromProto(view.Self.ID, wire(t, ViewToProto(view)))
 		check("view", gotView, view, err)
 
-		step := ring.Step{Covered: seed%2 == 0, Nodes: g.refs()}
+		step := ring.Step{Covered: seed%2 == 0, Fingers: uint8(seed), Successors: ^uint8(seed), Nodes: g.refs()}
 		gotStep, err := StepFromProto(wire(t, StepToProto(step)))
 		check("step", gotStep, step, err)
 
