@@ -235,10 +235,10 @@ func testTrace() rpc.Trace {
 	return rpc.Trace{
 		Owner: m[3].View, Group: []ring.Ref{m[3].Node, m[4].Node, m[5].Node}, Elapsed: 987 * time.Microsecond,
 		Hops: []rpc.Hop{
-			{Node: m[0].Node, RTT: 310 * time.Microsecond},
-			{Node: m[1].Node, RTT: time.Second, Err: node.ErrUnreachable},
-			{Node: m[2].Node, Covered: true, RTT: 290 * time.Microsecond},
-			{Node: m[3].Node, Settled: true, Covered: true, Arc: m[3].View.Arc(), RTT: 200 * time.Microsecond},
+			{Node: m[0].Node, Via: ring.ViaStart, RTT: 310 * time.Microsecond},
+			{Node: m[1].Node, Via: ring.ViaFinger, RTT: time.Second, Err: node.ErrUnreachable},
+			{Node: m[2].Node, Via: ring.ViaFinger, Covered: true, RTT: 290 * time.Microsecond},
+			{Node: m[3].Node, Via: ring.ViaSuccessor, Settled: true, Covered: true, Arc: m[3].View.Arc(), RTT: 200 * time.Microsecond},
 		},
 	}
 }
@@ -254,9 +254,9 @@ func testWireTrace() *chordv1.TraceResponse {
 	return &chordv1.TraceResponse{
 		Id: id[:], Owner: refToWire(m[3].Node), Arc: arc, Group: []*chordv1.Ref{refToWire(m[3].Node), refToWire(m[4].Node)}, ElapsedNs: 612_000,
 		Hops: []*chordv1.Hop{
-			{Node: refToWire(m[1].Node), RttNs: 100_000_000, Error: node.ErrPassedOver.Error()},
+			{Node: refToWire(m[1].Node), Via: chordv1.Via_VIA_FINGER, RttNs: 100_000_000, Error: node.ErrPassedOver.Error()},
 			{Node: refToWire(m[2].Node), Covered: true},
-			{Node: refToWire(m[3].Node), Covered: true, Arc: arc},
+			{Node: refToWire(m[3].Node), Via: chordv1.Via_VIA_SUCCESSOR, Covered: true, Arc: arc},
 		},
 	}
 }

@@ -27,7 +27,15 @@ func newLookup(a *app) *cobra.Command {
 		Short: "Find a key's owner and replicas",
 		Long: `Find the virtual node that owns a key, and list the key's other replicas. A virtual node is one of a
 server's positions on the ring. The lookup proceeds in hops, and each hop reaches a virtual node
-closer to the key. --trace prints every hop.
+closer to the key. --trace prints every hop, and its column "via" says how the lookup learned of
+that virtual node:
+
+  start        chord entered the ring here
+  finger       from the finger table of the previous hop (see "chord fingers")
+  successor    from the successor list of the previous hop
+  gossip       from the member list of the server that started the lookup
+  predecessor  the previous hop named its predecessor as a closer owner
+  unknown      the previous hop runs an older version, which does not report this
 
 The key does not have to exist, because its position on the ring is a hash of its name. As in Redis
 Cluster, keys with the same {tag} are stored together. Tags have no effect if the ring was created
@@ -36,7 +44,8 @@ with "chordd --placement sha256", or if the ring is older than the --placement f
 By default the lookup is iterative: chord contacts each hop itself. With --style recursive, the
 server at --server starts the lookup, each virtual node forwards it to the next, and the owner
 responds directly to the server that started the lookup. A recursive trace shows no round-trip times
-for forwarded hops.`,
+for forwarded hops. Only --style recursive can use gossip: a server that knows all members contacts
+the owner directly.`,
 		Example: `  chord lookup hello
   chord lookup hello --trace
   chord lookup hello --trace --style recursive
@@ -55,7 +64,7 @@ for forwarded hops.`,
 		},
 	}
 	key.add(cmd)
-	cmd.Flags().BoolVar(&trace, "trace", false, "print each hop: virtual node, server, round-trip time and result")
+	cmd.Flags().BoolVar(&trace, "trace", false, "print each hop: virtual node, server, source, round-trip time and result")
 	cmd.Flags().StringVar(&style, "style", node.Iterative.String(), "lookup style: iterative (chord contacts each hop) or recursive (each hop forwards the lookup)")
 	cli.CompleteWith(cmd, "style", node.Iterative.String(), node.Recursive.String())
 	return cmd
@@ -91,6 +100,7 @@ func arcOf(a ring.Arc) *arcJSON {
 
 type hopJSON struct {
 	Node  refJSON  `json:"node"`
+	Via   string   `json:"via"`
 	Arc   *arcJSON `json:"arc,omitempty"`
 	RTTNS int64    `json:"rtt_ns"`
 	Ends  bool     `json:"covered"`
@@ -167,7 +177,7 @@ func traceOfWire(m *chordv1.TraceResponse) rpc.Trace {
 	copy(t.ID[:], m.GetId())
 	copy(t.Owner.Pred.ID[:], m.GetArc().GetAfter())
 	for _, h := range m.GetHops() {
-		hop := rpc.Hop{Node: refOfWire(h.GetNode()), Covered: h.GetCovered(), RTT: time.Duration(h.GetRttNs())}
+		hop := rpc.Hop{Node: refOfWire(h.GetNode()), Via: ring.Via(h.GetVia()), Covered: h.GetCovered(), RTT: time.Duration(h.GetRttNs())}
 		if h.GetArc() != nil {
 			hop.Settled, hop.Arc = true, t.Owner.Arc()
 		}
@@ -186,7 +196,7 @@ func lookupResult(key []byte, t rpc.Trace) lookupJSON {
 	}
 	out.Key, out.KeyBase64 = format.TextOrBase64(key)
 	for i, h := range t.Hops {
-		out.Hops[i] = hopJSON{Node: refOf(h.Node), Arc: arcOf(h.Arc), RTTNS: int64(h.RTT), Ends: h.Covered}
+		out.Hops[i] = hopJSON{Node: refOf(h.Node), Via: h.Via.String(), Arc: arcOf(h.Arc), RTTNS: int64(h.RTT), Ends: h.Covered}
 		if h.Err != nil {
 			out.Hops[i].Error = h.Err.Error()
 		}
@@ -203,7 +213,7 @@ func (a *app) printHops(t rpc.Trace) {
 		return
 	}
 	tw := a.Page().Columns()
-	fmt.Fprintln(tw, "hop\tvnode\tserver\trtt\tresult")
+	fmt.Fprintln(tw, "hop\tvnode\tserver\tvia\trtt\tresult")
 	for i, h := range t.Hops {
 		id, rtt := h.Node.ID.Short(), "-"
 		if h.Node.ID.IsZero() {
@@ -212,7 +222,7 @@ func (a *app) printHops(t rpc.Trace) {
 		if h.RTT > 0 {
 			rtt = roundDuration(h.RTT)
 		}
-		fmt.Fprintf(tw, "%d\t%s\t%s\t%s\t%s\n", i+1, id, h.Node.Addr, rtt, hopResult(h))
+		fmt.Fprintf(tw, "%d\t%s\t%s\t%s\t%s\t%s\n", i+1, id, h.Node.Addr, h.Via, rtt, hopResult(h))
 	}
 	tw.Flush()
 }

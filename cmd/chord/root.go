@@ -70,7 +70,7 @@ func newRoot(a *app) *cobra.Command {
 	for _, c := range slices.Concat(data, bulk) {
 		c.Flags().DurationVar(&a.globals.wait, "wait", 0, "how long to wait for a key that is unavailable because it has no quorum; this time does not count toward --timeout")
 	}
-	cli.AddGroup(root, "ring", "Ring:", newLookup(a), newRing(a), newStatus(a), newDoctor(a), newDashboard(a))
+	cli.AddGroup(root, "ring", "Ring:", newLookup(a), newFingers(a), newRing(a), newStatus(a), newDoctor(a), newDashboard(a))
 	cli.AddGroup(root, "bulk", "Bulk:", bulk...)
 	cli.AddGroup(root, "measure", "Benchmarks:", newBench(a))
 	cli.AddGroup(root, "access", "Access to an encrypted ring:", newLogin(a), newContext(a), newAccess(a), newRevoke(a))

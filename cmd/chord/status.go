@@ -27,7 +27,8 @@ func newStatus(a *app) *cobra.Command {
 
 A virtual node is one of the server's positions on the ring. Each is listed with its share of the
 key space, the IDs of its neighbors, the size of its finger table (its routing shortcuts), and
-whether its replicas are in sync. To see which server an ID belongs to, run "chord ring".`,
+whether its replicas are in sync. To see which server an ID belongs to, run "chord ring". To see a
+finger table, run "chord fingers".`,
 		Example: `  chord status
   chord status --server 10.0.0.3:7400
   chord status --check -q || echo unhealthy`,
