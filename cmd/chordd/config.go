@@ -14,7 +14,7 @@ type Config struct {
 	LogLevel  string
 	LogFormat string // auto, json or console
 
-	Dev      bool
+	Dev      devMode
 	DevNodes int
 }
 
@@ -26,7 +26,7 @@ func DefaultConfig() Config {
 // Validate reports every problem at once, each beginning with the name of the setting.
 func (c Config) Validate() error {
 	errs := []error{c.Config.Validate()}
-	if c.Dev {
+	if c.Dev.on() {
 		errs = append(errs, c.validateDev())
 	}
 	return errors.Join(errs...)

@@ -27,6 +27,8 @@ const (
 	devAdminOffset = 2
 	// devDoorStep separates the Redis or memcached ports of two --dev servers.
 	devDoorStep = 1
+	// bannerServers is how many servers the banner of --dev=chord lists before it skips to the last one.
+	bannerServers = 2
 )
 
 // runDev implements chordd --dev. It runs several servers in this process until it receives a signal.
@@ -40,7 +42,7 @@ func runDev(ctx context.Context, s *settings, env environment) error {
 	}
 	stdout := cli.NewSpool(env.stdout)
 	defer stdout.Flush()
-	printBanner(cli.Page{Writer: stdout, Width: env.columns}, d.Ring, s.cfg.VNodes)
+	printBanner(cli.Page{Writer: stdout, Width: env.columns}, d.Ring, s.cfg)
 	return runInterruptibly(now, func() error { return d.Run(stop, now) })
 }
 
@@ -100,23 +102,32 @@ func (c Config) devDoor(usual int) string {
 }
 
 // printBanner lists the addresses of the ring, and suggests commands to try.
-func printBanner(w io.Writer, d host.Ring, nodes int) {
+func printBanner(w io.Writer, d host.Ring, cfg Config) {
 	var b strings.Builder
 	each := " each"
 	if len(d) == 1 {
 		each = ""
 	}
 	fmt.Fprintf(&b, "Started a Chord ring of %s with %s%s.\n", cli.Plural(int64(len(d)), "server"),
-		cli.Plural(int64(nodes), "virtual node"), each)
+		cli.Plural(int64(cfg.VNodes), "virtual node"), each)
+	classroom := cfg.Dev == devClassroom
+	if classroom && cfg.RoutingPeers == 0 {
+		b.WriteString("Lookups use only finger tables and successor lists, as in the Chord paper.\n")
+	}
 	b.WriteString("Data is kept in memory and is lost on exit.\n\n")
 	doors := map[string][]string{} // open addresses, by setting
 	var taken []string
 	for i, p := range d {
-		fmt.Fprintf(&b, "  server %d   %s", i+1, p.Addr())
-		if admin := p.AdminAddr(); admin != "" {
-			fmt.Fprintf(&b, "   http://%s/", admin)
+		switch {
+		case !classroom || i < bannerServers || i == len(d)-1:
+			fmt.Fprintf(&b, "  server %-*d   %s", len(strconv.Itoa(len(d))), i+1, p.Addr())
+			if admin := p.AdminAddr(); admin != "" {
+				fmt.Fprintf(&b, "   http://%s/", admin)
+			}
+			b.WriteString("\n")
+		case i == bannerServers:
+			b.WriteString("  ...\n")
 		}
-		b.WriteString("\n")
 		for _, door := range p.Doors() {
 			if door.Taken {
 				taken = append(taken, door.Addr)
@@ -125,7 +136,9 @@ func printBanner(w io.Writer, d host.Ring, nodes int) {
 			}
 		}
 	}
-	b.WriteString("\n")
+	if len(doors)+len(taken) > 0 {
+		b.WriteString("\n")
+	}
 	for _, door := range []struct{ setting, name string }{{flagResp, "Redis"}, {flagCluster, "Redis Cluster"}, {flagMemcached, "memcached"}} {
 		if at := doors[door.setting]; len(at) > 0 {
 			fmt.Fprintf(&b, "  %-13s  %s\n", door.name, portsOf(at))
@@ -135,7 +148,11 @@ func printBanner(w io.Writer, d host.Ring, nodes int) {
 		fmt.Fprintf(&b, "  already in use, so skipped: %s\n", portsOf(taken))
 	}
 	if admin := d[0].AdminAddr(); admin != "" {
-		fmt.Fprintf(&b, "\nDashboard (kill a server and watch the ring recover): http://%s/\n", admin)
+		what := "kill a server and watch the ring recover"
+		if classroom {
+			what = "open a server to see its fingers"
+		}
+		fmt.Fprintf(&b, "\nDashboard (%s): http://%s/\n", what, admin)
 	}
 	server := ""
 	used, err := access.UserContexts().InUse() // without --server, chord would call the ring of that
@@ -145,7 +162,11 @@ func printBanner(w io.Writer, d host.Ring, nodes int) {
 	program, _ := os.Executable() // "" finds no neighbor
 	client := clientCommand(program)
 	fmt.Fprint(&b, "\nTry it from another shell:\n\n")
-	for _, command := range []string{"put hello world", "get hello", "lookup hello --trace", "ring"} {
+	commands := []string{"put hello world", "get hello", "lookup hello --trace", "ring"}
+	if classroom {
+		commands = []string{"ring", "fingers", "lookup hello --trace", "lookup hello --trace --style recursive"}
+	}
+	for _, command := range commands {
 		fmt.Fprintf(&b, "  %s%s %s\n", client, server, command)
 	}
 	if at := doors[flagResp]; len(at) > 0 {

@@ -88,7 +88,7 @@ func TestDevWelcome(t *testing.T) {
 	defer other.Close()
 	d := startDevForTest(t, "--resp", other.Addr().String())
 	var b bytes.Buffer
-	printBanner(&b, d, DefaultConfig().VNodes)
+	printBanner(&b, d, DefaultConfig())
 	server := " --server " + d[0].Addr()
 	for _, want := range []string{
 		"5 servers with 8 virtual nodes each.", "memcached      " + d[0].Doors()[2].Addr, "already in use, so skipped: " + other.Addr().String(), d[4].Addr(), "http://" + d[4].AdminAddr() + "/", "Ctrl-C",
@@ -102,7 +102,7 @@ func TestDevWelcome(t *testing.T) {
 
 func TestBannerOfOneServer(t *testing.T) {
 	var b bytes.Buffer
-	printBanner(&b, startDevForTest(t, "--dev-servers", "1", "--vnodes", "1"), 1)
+	printBanner(&b, startDevForTest(t, "--dev-servers", "1", "--vnodes", "1"), Config{Config: host.Config{VNodes: 1}})
 	if want := "Started a Chord ring of 1 server with 1 virtual node.\n"; !strings.HasPrefix(b.String(), want) {
 		t.Errorf("got %q, want it to begin with %q", b.String(), want)
 	}

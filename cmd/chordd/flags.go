@@ -114,7 +114,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.Var(newChoice(&cfg.LogLevel, "debug", "info", "warn", "error"), flagLogLevel, "minimum level of messages to log")
 	f.Var(newChoice(&cfg.LogFormat, "auto", "json", "console"), flagLogFormat, "log format; \"auto\" selects \"console\" on a terminal and \"json\" otherwise")
 
-	f.BoolVar(&cfg.Dev, "dev", d.Dev, "run a local in-memory ring for experiments. The first server listens on the --listen port, and each further server listens 10 ports higher")
+	f.VarPF(&cfg.Dev, "dev", "", "run a local in-memory ring for experiments. The first server listens on the --listen port, and each further server listens 10 ports higher. With --dev=chord, the ring has 32 servers that route as in the Chord paper").NoOptDefVal = "true"
 	f.IntVar(&cfg.DevNodes, flagDevServers, d.DevNodes, "number of servers that --dev starts")
 	f.IntVar(&cfg.DevNodes, flagDevNodes, d.DevNodes, "same as --dev-servers")
 	f.StringVar(file, flagConfig, "", "YAML configuration `FILE` whose keys are flag names, for example write-quorum: 2")

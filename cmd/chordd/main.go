@@ -95,13 +95,17 @@ share of the keys.
 
 Every setting can be a flag, an environment variable (--write-quorum is CHORDD_WRITE_QUORUM; separate list items with commas), or a key in
 the YAML file given by --config. Flags override the environment, which overrides the file. "chordd config" shows the result.`,
-		Example: `  chordd --dev     # five in-memory servers, for experiments
-  chordd           # a single server, with its data in ./chord-data
+		Example: `  chordd --dev         # five in-memory servers, for experiments
+  chordd --dev=chord   # 32 servers that route as in the Chord paper
+  chordd               # a single server, with its data in ./chord-data
 
   # add a second server on the same machine
   chordd --listen 127.0.0.1:7410 --admin 127.0.0.1:7412 \
          --data ./data2 --join 127.0.0.1:7400`,
 		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && args[0] == classroomName && s.cfg.Dev.on() {
+				return cli.Usagef("the value of --dev needs an equals sign").WithHint("Did you mean %q?", "chordd --dev="+classroomName)
+			}
 			if len(args) > 0 {
 				return cli.UnknownCommand(cmd, args[0])
 			}
@@ -112,7 +116,7 @@ the YAML file given by --config. Flags override the environment, which overrides
 			if err := s.load(env.environ); err != nil {
 				return err
 			}
-			if s.cfg.Dev {
+			if s.cfg.Dev.on() {
 				return runDev(cmd.Context(), s, env)
 			}
 			return runServe(cmd.Context(), s, env)

@@ -198,7 +198,7 @@ func setFlag(flags *pflag.FlagSet, name string, values []string) error {
 
 // adjustForDev replaces the defaults that are different for --dev.
 func (s *settings) adjustForDev() {
-	if !s.cfg.Dev {
+	if !s.cfg.Dev.on() {
 		return
 	}
 	adjust := func(name string, field *string, value string) {
@@ -216,6 +216,10 @@ func (s *settings) adjustForDev() {
 	if _, given := s.origins[flagGrace]; !given { // what is killed there never comes back
 		s.cfg.Grace, s.origins[flagGrace] = 0, originDev
 	}
+	if s.cfg.Dev == devClassroom {
+		s.adjustForClassroom()
+		return // dozens of servers would take a hundred ports for Redis and memcached
+	}
 	adjust(flagResp, &s.cfg.Resp, s.cfg.devDoor(6379))
 	if s.cfg.Gossip != host.Off {
 		adjust(flagCluster, &s.cfg.RespCluster, s.cfg.devDoor(7000))
@@ -226,7 +230,7 @@ func (s *settings) adjustForDev() {
 // listenAsBefore replaces the default address of a process of an encrypted ring: it comes back where it was, and for
 // the first time it is where it reaches the others from.
 func (s *settings) listenAsBefore() {
-	if _, given := s.origins[flagListen]; given || s.cfg.Dev || s.cfg.Store == host.StoreMemory {
+	if _, given := s.origins[flagListen]; given || s.cfg.Dev.on() || s.cfg.Store == host.StoreMemory {
 		return
 	}
 	if last, err := access.ReadFile(s.cfg.Data); err == nil && last.Listen != "" { // whoever starts it reports what is wrong with the file
@@ -257,7 +261,7 @@ func (s *settings) contradictions() (problems []error) {
 	if !s.cfg.HasDoors() {
 		refuse("allow-flush", "has no effect without --resp or --memcached")
 	}
-	if !s.cfg.Dev {
+	if !s.cfg.Dev.on() {
 		refuse(flagDevServers, "has no effect without --dev")
 		return problems
 	}

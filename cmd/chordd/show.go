@@ -100,7 +100,9 @@ func flagValue(f *pflag.Flag) any {
 			return n
 		}
 	case "bool":
-		return text == "true"
+		if on, err := strconv.ParseBool(text); err == nil { // --dev also accepts a word
+			return on
+		}
 	}
 	return text
 }

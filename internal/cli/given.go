@@ -102,7 +102,9 @@ func (g given) wanted(refused error) error {
 	case "float64":
 		return errors.New("the value must be a number")
 	case "bool":
-		return errors.New("the value must be true or false")
+		if errors.Is(refused, strconv.ErrSyntax) { // a switch that also accepts words has its own message
+			return errors.New("the value must be true or false")
+		}
 	}
 	return refused
 }
