@@ -33,6 +33,8 @@ type nodeDetail struct {
 	Successors  []ref   `json:"successors"`
 	Fingers     []ref   `json:"fingers"`
 	Group       []ref   `json:"group"`
+
+	FingerTable []fingerRun `json:"finger_table"`
 }
 
 func refOf(m *chordv1.Ref) ref { return ref{idOf(m.GetId()), m.GetAddr()} }
@@ -68,6 +70,7 @@ func (d *Dashboard) serveProcess(w http.ResponseWriter, r *http.Request) error {
 		answer.Nodes = append(answer.Nodes, nodeDetail{
 			ref: refOf(n.GetSelf()), Share: n.GetShare(), Serving: n.GetServing(), Settled: n.GetSettled(),
 			Predecessor: refOf(n.GetPredecessor()), Successors: refsOf(n.GetSuccessors()), Fingers: refsOf(n.GetFingers()), Group: refsOf(n.GetGroup()),
+			FingerTable: fingerTableOf(n),
 		})
 	}
 	return writeJSON(w, answer)

@@ -25,6 +25,7 @@ type hop struct {
 	Arc     *arc    `json:"arc"`
 	Left    float64 `json:"left"` // part of the ring between the node and the key
 	Kind    string  `json:"kind"`
+	Via     string  `json:"via"` // how the lookup learned of the node
 	Why     string  `json:"why"`
 	Error   string  `json:"error"`
 }
@@ -61,7 +62,7 @@ func (d *Dashboard) find(ctx context.Context, client *rpc.Client, key []byte, st
 		}
 		owner = found.Owner
 		for _, h := range found.Hops {
-			t.add(id, owner, node.Hop{Node: h.Node, Covered: h.Covered, RTT: h.RTT, Err: h.Err}, h.Settled, style)
+			t.add(id, owner, node.Hop{Node: h.Node, Covered: h.Covered, Via: h.Via, RTT: h.RTT, Err: h.Err}, h.Settled, style)
 		}
 	default:
 		return ring.View{}, invalid(`the parameter "trace" must be %s or %s, but is %q`, byProcess, byFingers, style)
@@ -73,9 +74,22 @@ func (d *Dashboard) find(ctx context.Context, client *rpc.Client, key []byte, st
 	return owner, nil
 }
 
+// tableOf names the table from which a hop was taken.
+func tableOf(via ring.Via) string {
+	switch via {
+	case ring.ViaFinger:
+		return "finger table"
+	case ring.ViaSuccessor:
+		return "successor list"
+	case ring.ViaGossip:
+		return "member list"
+	}
+	return "routing tables"
+}
+
 // add appends a hop, with the reason why the lookup took it.
 func (t *trace) add(id ring.ID, owner ring.View, h node.Hop, settles bool, style string) {
-	out := hop{Node: ref{h.Node.ID.String(), h.Node.Addr}, RTT: h.RTT.Nanoseconds(), Covered: h.Covered}
+	out := hop{Node: ref{h.Node.ID.String(), h.Node.Addr}, RTT: h.RTT.Nanoseconds(), Covered: h.Covered, Via: h.Via.String()}
 	if h.Node.ID != id {
 		out.Left = ring.Arc{After: h.Node.ID, Through: id}.Share()
 	}
@@ -99,13 +113,16 @@ func (t *trace) add(id ring.ID, owner ring.View, h node.Hop, settles bool, style
 	case settles:
 		out.Kind = "successor"
 		out.Why = "This node was expected to own the key, but it reports that another node now lies between the key and itself."
-	case before == nil:
+	case h.Via == ring.ViaStart:
 		out.Kind = "start"
 		out.Why = fmt.Sprintf("The lookup starts at whichever of this server's virtual nodes most closely precedes the key. The distance to the key is %s of the ring.", left(out.Left))
+	case before == nil:
+		out.Kind = "start"
+		out.Why = fmt.Sprintf("This is the best first hop in this server's %s. The distance to the key is %s of the ring.", tableOf(h.Via), left(out.Left))
 	default:
 		out.Kind = "finger"
-		out.Why = fmt.Sprintf("This is the best next hop in the previous node's routing tables (its fingers and successors). The distance to the key drops from %s to %s of the ring.",
-			left(before.Left), left(out.Left))
+		out.Why = fmt.Sprintf("This is the best next hop in the previous node's %s. The distance to the key drops from %s to %s of the ring.",
+			tableOf(h.Via), left(before.Left), left(out.Left))
 	}
 	if out.Covered && out.Kind != "owner" && out.Kind != "successor" {
 		out.Why += " This node's successor list extends past the key, so the node knows the owner."

@@ -76,10 +76,10 @@ func TestCollection(t *testing.T) {
 	must(t, page.Until(says("tbody", "sorted set")+` && `+says("tbody", "hash")+` && !`+says("tbody", "?")))
 }
 
-// TestFingers traces a lookup in a ring with short successor lists, so that it takes several hops.
+// TestFingers traces a lookup and draws a finger table in a ring that routes as in the paper.
 func TestFingers(t *testing.T) {
 	t.Parallel()
-	r := ring(t, "--dev-nodes", "12", "--vnodes", "1", "--successors", "3")
+	r := ring(t, "--dev=chord", "--dev-servers", "12")
 	page := tab(t, r.Page, 1240, 1000)
 	must(t, page.Until(well))
 	// Node IDs are random, so look for a key that the first server does not own.
@@ -97,6 +97,15 @@ func TestFingers(t *testing.T) {
 	if silent > 0 {
 		t.Errorf("%d hops have no explanation", silent)
 	}
+	must(t, page.Until(says(".hops li:last-child", "via successor list")))
+
+	_, err = browser.Eval[string](page, `fetch("api/v1/ring").then(r => r.json()).then(r => location.hash = "#/process/" + r.processes[0].id)`)
+	must(t, err)
+	must(t, page.Until(says(".fingers tbody tr", "successor")+` && `+says(".fingers tbody tr:last-child td", "160")))
+	must(t, page.Until(`document.querySelectorAll(".fingers .interval").length === document.querySelectorAll(".fingers tbody tr").length &&
+		document.querySelectorAll(".fingers .pointer").length === document.querySelectorAll(".fingers tr.finger, .fingers tr.successor").length`))
+	must(t, page.Do(chromedp.Click(chromedp.CSS(`.fingers tbody tr:last-child td`))))
+	must(t, page.Until(`document.querySelector(".fingers g.on title")?.textContent.endsWith("160")`))
 }
 
 // TestTour completes the guided tour using only the keyboard.

@@ -60,14 +60,21 @@ function Trace({ trace }) {
   return html`
     <section>
       <h2>${plural(trace.hops.length, "hop")} in ${millis(trace.elapsed_ns / 1e6)}</h2>
+      ${!trace.hops.length && html`<p>This server owns the key itself.</p>`}
       <ol class="hops">${trace.hops.map((h, i) => html`<${Step} h=${h} n=${i + 1} />`)}</ol>
       <cite>${trace.style === "fingers" ? "Chord paper, section IV-D, Scalable Key Location"
         : "A server that knows the ring's members from gossip can skip the finger table."}</cite>
     </section>`;
 }
 
+const sources = {
+  finger: "via finger", successor: "via successor list", gossip: "via gossip", predecessor: "via predecessor",
+};
+
 function Step({ h, n }) {
-  const facts = [h.rtt_ns > 0 && millis(h.rtt_ns / 1e6), h.left > 0 && `${percent(h.left)} of the ring left`];
+  const facts = [
+    sources[h.via], h.rtt_ns > 0 && millis(h.rtt_ns / 1e6), h.left > 0 && `${percent(h.left)} of the ring left`,
+  ];
   return html`
     <li class=${h.kind}>
       <i>${n}</i>

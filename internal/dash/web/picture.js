@@ -109,7 +109,7 @@ function Hop({ hops, i }) {
   const turns = hops.map(h => turn(h.node.id)), at = turns[i];
   const before = hops.slice(0, i).findLastIndex(h => h.kind !== "failed");
   return html`
-    <g class=${`hop ${hops[i].kind}`}>
+    <g class=${`hop ${hops[i].kind} via-${hops[i].via}`}>
       ${before >= 0 && html`<path d=${bow(turns[before], inner, at, inner)} />`}
       <${Dot} at=${at} from=${inner} size="5" />
       <${Dot} at=${at} from=${ring + 34} size="13" />

@@ -1,5 +1,7 @@
 // One server: its load, its storage, and the routing state of its virtual nodes.
+import { useState } from "preact/hooks";
 import { get } from "chord/api.js";
+import { Fingers } from "chord/fingers.js";
 import { bytes, clock, count, duration, millis, percent, plural, rate } from "chord/format.js";
 import { Happened } from "chord/happened.js";
 import { html } from "chord/html.js";
@@ -38,7 +40,7 @@ export function ProcessPage({ state, args, now }) {
       </div>
     </div>
     ${failure && html`<${Problem} of=${failure} />`}
-    ${answer && html`<${Nodes} nodes=${answer.nodes} />`}`;
+    ${answer && html`<${Nodes} state=${state} nodes=${answer.nodes} />`}`;
 }
 
 function Facts({ p, now }) {
@@ -71,25 +73,28 @@ function answers({ answers, keys, wrong, latest, off }) {
 }
 
 /** The server's virtual nodes, each with its predecessor, successor list, fingers and replica set. */
-function Nodes({ nodes }) {
+function Nodes({ state, nodes }) {
   return html`
     <section class="processes">
       <h2>Virtual nodes</h2>
       <p class="soft">A server takes several positions on the ring, called virtual nodes, to even out its share of the
         keys. Each virtual node has its own predecessor, successor list and finger table.</p>
-      ${nodes.map(n => html`<${Node} key=${n.id} n=${n} />`)}
+      ${nodes.map((n, i) => html`<${Node} key=${n.id} n=${n} ring=${state.nodes} first=${i === 0} />`)}
     </section>`;
 }
 
-function Node({ n }) {
+function Node({ n, ring, first }) {
+  const [shown, show] = useState(first);
+  const extra = n.fingers.filter(f => !n.finger_table.some(r => r.node?.id === f.id));
   const state = !n.serving ? "not serving" : n.settled ? "replicas in sync" : "syncing replicas";
   return html`
-    <details class="node">
+    <details class="node" open=${shown} onToggle=${e => show(e.currentTarget.open)}>
       <summary><${Id} of=${n.id} /> <b>${percent(n.share)}</b> <span class="soft">of the ring, ${state}</span></summary>
+      ${shown && html`<${Fingers} n=${n} nodes=${ring} />`}
       <div class="known">
         <${Refs} title="Predecessor" refs=${n.predecessor ? [n.predecessor] : []} />
         <${Refs} title="Successors" refs=${n.successors} />
-        <${Refs} title="Fingers" refs=${n.fingers} />
+        ${extra.length > 0 && html`<${Refs} title="Extra fingers" refs=${extra} />`}
         <${Refs} title="Replica set" refs=${n.group} />
       </div>
     </details>`;
