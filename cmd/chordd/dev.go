@@ -49,6 +49,7 @@ func runDev(ctx context.Context, s *settings, env environment) error {
 func startDev(stop context.Context, cfg Config, log zerolog.Logger) (*host.Lab, error) {
 	options := hostOptions(log)
 	options.SpareDoors = true // a Redis on the usual port, for example, is no reason not to start
+	options.RandomIDs = cfg.Dev == devClassroom
 	return host.StartLab(stop, cfg.DevNodes, cfg.forDev, options)
 }
 
