@@ -196,7 +196,7 @@ func TestWireChangesNothing(t *testing.T) {
 	if got := read(t, "wired", "messages.csv"); !strings.Contains(got, "wire_bytes") {
 		t.Errorf("messages.csv: %s", got)
 	}
-	if plain.Dir != "plain" || plain.Kind != "run" || plain.Name != "small" || !plain.Complete || len(plain.Tables) != 2 {
+	if plain.Dir != "plain" || plain.Kind != "run" || plain.Name != "small" || !plain.Complete || len(plain.Tables) != 3 {
 		t.Errorf("got %+v", plain)
 	}
 }

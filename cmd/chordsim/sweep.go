@@ -41,7 +41,7 @@ func newSweep(a *app) *cobra.Command {
 		Long:  sweepLong,
 		Example: `  # Frequent stabilization costs traffic, but fewer lookups fail under churn:
   chordsim sweep paper --set 'churn[0].crashes=0.02,0.05,0.1,0.2' \
-    --set node.stabilize-interval=10s,30s,60s --seeds 1..5
+    --set node.stabilize-interval=10s,30s,60s --seeds 1..10
 
   chordsim sweep --set nodes=100,1000,10000 --seeds 1..5
   chordsim sweep first --set network.loss=0,0.01 --set node.successors=4,16

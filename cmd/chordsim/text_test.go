@@ -27,7 +27,8 @@ func TestReportsAreReadable(t *testing.T) {
 		{read(t, "run", "report.html"), `lookups_right</td><td[^>]*>100%<`},
 		{read(t, "run", "totals.csv"), `lookups_right,1,`},
 		{sweep, `(?m)^  10s .* 100%`},
-		{sweep, `(?m)^  node.stabilize-interval .* steps$`}, // the last block repeats the swept field
+		{sweep, `(?m)^  stabilize-interval .*messages`}, // the last block repeats the swept field
+		{read(t, "sweep", "means.csv"), `^node_stabilize_interval,churn,runs,.*,steps,`},
 	} {
 		if !regexp.MustCompile(c.want).MatchString(c.text) {
 			t.Errorf("no match for %s in\n%.3000s", c.want, c.text)

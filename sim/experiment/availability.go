@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/chordkv/chord/node"
 )
 
 func availability() *Experiment {
@@ -82,6 +84,12 @@ func runAvailability(ctx context.Context, p Params, progress *Progress) (*Report
 		lines[label].Add(s.Down.Hours(), pt.hidden())
 		lines[label+" theory"].Add(s.Down.Hours(), 100*s.theory(*pt).Hidden)
 	}
+	configs := make([]node.Config, len(points))
+	for i := range configs {
+		_, s, _ := setting(i)
+		configs[i] = s.config()
+	}
+	addParameters(r, configs...)
 	r.Summary = summarize(r)
 	return r, err
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -80,33 +80,29 @@ func measured(p Params, name string) sim.Scenario {
 	return s
 }
 
-// grid runs one scenario for each setting and seed, and returns the runs by setting; a setting whose runs did not all
-// finish may have fewer.
+// grid runs one scenario for each setting and seed, and passes the runs, by setting, to tell. A setting whose runs did
+// not all finish may have fewer. The report is nil if no run has finished.
 func grid(ctx context.Context, p Params, progress *Progress, label string, settings int,
-	scenario func(setting int) sim.Scenario,
-) ([][]churnPoint, error) {
+	scenario func(setting int) sim.Scenario, tell func(r *Report, runs [][]churnPoint),
+) (*Report, error) {
 	seeds := p.Int("seeds")
 	points, err := Points(ctx, p, progress, label, settings*seeds, func(ctx context.Context, i int, at *Point) (churnPoint, error) {
 		s := scenario(i / seeds)
 		s.Seed = p.Seed + uint64(i%seeds)
 		return runLookups(ctx, s, at)
 	})
-	runs := make([][]churnPoint, settings)
-	for i := range runs {
-		runs[i] = finished(points[i*seeds : (i+1)*seeds])
+	if len(finished(points)) == 0 {
+		return nil, err
 	}
-	return runs, err
-}
-
-// reportOf makes the report of a grid; nil if no run has finished.
-func reportOf(runs [][]churnPoint, tell func(r *Report)) *Report {
-	if !slices.ContainsFunc(runs, func(of []churnPoint) bool { return len(of) > 0 }) {
-		return nil
+	runs, configs := make([][]churnPoint, settings), make([]node.Config, settings)
+	for i := range runs {
+		runs[i], configs[i] = finished(points[i*seeds:(i+1)*seeds]), scenario(i).Node
 	}
 	r := &Report{}
-	tell(r)
+	tell(r, runs)
+	addParameters(r, configs...)
 	r.Summary = summarize(r)
-	return r
+	return r, err
 }
 
 // pooled adds up distributions over runs.

@@ -53,7 +53,7 @@ func minutes(list ...int) (times []time.Duration) {
 
 func runChurnBamboo(ctx context.Context, p Params, progress *Progress) (*Report, error) {
 	medians := p.Durations("sessions")
-	runs, err := grid(ctx, p, progress, "session", len(medians), func(i int) sim.Scenario {
+	return grid(ctx, p, progress, "session", len(medians), func(i int) sim.Scenario {
 		s := measured(p, "churn-bamboo")
 		s.Node = routing(s.Node.Successors)
 		s.Churn = []sim.Churn{{
@@ -61,8 +61,7 @@ func runChurnBamboo(ctx context.Context, p Params, progress *Progress) (*Report,
 		}}
 		s.Workload = []sim.Workload{{Op: sim.OpLookup, Rate: p.Float("lookups"), Per: sim.PerNode}}
 		return s
-	})
-	return reportOf(runs, func(r *Report) { reportChurnBamboo(r, medians, runs) }), err
+	}, func(r *Report, runs [][]churnPoint) { reportChurnBamboo(r, medians, runs) })
 }
 
 func reportChurnBamboo(r *Report, medians []time.Duration, runs [][]churnPoint) {

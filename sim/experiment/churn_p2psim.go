@@ -79,8 +79,9 @@ func runChurnP2PSim(ctx context.Context, p Params, progress *Progress) (*Report,
 			}
 		}
 	}
-	runs, err := grid(ctx, p, progress, "interval", len(settings), func(i int) sim.Scenario { return settings[i].scenario(p) })
-	return reportOf(runs, func(r *Report) { reportChurnP2PSim(r, settings, runs) }), err
+	return grid(ctx, p, progress, "interval", len(settings),
+		func(i int) sim.Scenario { return settings[i].scenario(p) },
+		func(r *Report, runs [][]churnPoint) { reportChurnP2PSim(r, settings, runs) })
 }
 
 // p2psimSetting is one point of the sweep.

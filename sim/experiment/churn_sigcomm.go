@@ -38,7 +38,7 @@ func churnSIGCOMM() *Experiment {
 
 func runChurnSIGCOMM(ctx context.Context, p Params, progress *Progress) (*Report, error) {
 	rates := p.Floats("rates")
-	runs, err := grid(ctx, p, progress, "rate", len(rates), func(i int) sim.Scenario {
+	return grid(ctx, p, progress, "rate", len(rates), func(i int) sim.Scenario {
 		s := measured(p, "churn-sigcomm")
 		s.Node = paperNode(p.Int("successors"))
 		// A pass over the five fingers beyond the list and the pause after it, ten times as long as a step, take 30 s
@@ -48,8 +48,7 @@ func runChurnSIGCOMM(ctx context.Context, p Params, progress *Progress) (*Report
 		s.Churn = []sim.Churn{{Kind: sim.ChurnPoisson, Joins: rates[i], Crashes: rates[i]}}
 		s.Workload = []sim.Workload{{Op: sim.OpLookup, Rate: 1}}
 		return s
-	})
-	return reportOf(runs, func(r *Report) { reportChurnSIGCOMM(r, rates, runs) }), err
+	}, func(r *Report, runs [][]churnPoint) { reportChurnSIGCOMM(r, rates, runs) })
 }
 
 func reportChurnSIGCOMM(r *Report, rates []float64, runs [][]churnPoint) {

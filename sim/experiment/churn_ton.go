@@ -58,8 +58,9 @@ func churnToN() *Experiment {
 
 func runChurnToN(ctx context.Context, p Params, progress *Progress) (*Report, error) {
 	rates := p.Floats("rates")
-	runs, err := grid(ctx, p, progress, "rate", len(rates), func(i int) sim.Scenario { return tonScenario(p, rates[i]) })
-	return reportOf(runs, func(r *Report) { reportChurnToN(r, rates, runs) }), err
+	return grid(ctx, p, progress, "rate", len(rates),
+		func(i int) sim.Scenario { return tonScenario(p, rates[i]) },
+		func(r *Report, runs [][]churnPoint) { reportChurnToN(r, rates, runs) })
 }
 
 func tonScenario(p Params, rate float64) sim.Scenario {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/chordkv/chord/node"
 )
 
 func durability() *Experiment {
@@ -108,6 +110,15 @@ func runDurability(ctx context.Context, p Params, progress *Progress) (*Report, 
 		}
 	}
 	reportAbsence(r, replicas, finished(away))
+	configs := make([]node.Config, len(points))
+	for i := range configs {
+		_, s, _ := setting(i)
+		configs[i] = s.config()
+	}
+	for _, n := range replicas {
+		configs = append(configs, absence(p, n).config())
+	}
+	addParameters(r, configs...)
 	r.Summary = summarize(r)
 	return r, err
 }

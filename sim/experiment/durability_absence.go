@@ -6,21 +6,28 @@ import (
 	"time"
 )
 
+// absences is the number of servers that oneAbsence takes down.
+const absences = 12
+
+func absence(p Params, replicas int) storage {
+	const servers = 24
+	return storage{
+		departures: departures{Slots: servers, Up: never, Down: time.Hour, Shape: 1, Duration: (2*absences + 1) * time.Hour},
+		Replicas:   replicas, Keys: 100 * servers, Value: p.Int("value"), Look: 12 * time.Hour,
+	}
+}
+
 // oneAbsence measures, by number of replicas, what it costs that a process goes away for an hour and comes back with
 // its disk, when repair is not held back: of twelve processes, one after the other.
 func oneAbsence(ctx context.Context, p Params, progress *Progress, replicas []int) ([]*storagePoint, error) {
 	return Points(ctx, p, progress, "absence", len(replicas), func(ctx context.Context, i int, at *Point) (storagePoint, error) {
-		const processes, going = 24, 12
-		s := storage{
-			departures: departures{Slots: processes, Up: never, Down: time.Hour, Shape: 1, Duration: (2*going + 1) * time.Hour},
-			Replicas:   replicas[i], Keys: 100 * processes, Value: p.Int("value"), Look: 12 * time.Hour,
-		}
-		present := make([]bool, processes)
+		s := absence(p, replicas[i])
+		present := make([]bool, s.Slots)
 		for slot := range present {
 			present[slot] = true
 		}
 		var changes []change
-		for slot := range going {
+		for slot := range absences {
 			at := time.Duration(2*slot) * time.Hour
 			changes = append(changes, change{At: at + time.Hour/2, Slot: slot}, change{At: at + 3*time.Hour/2, Slot: slot, Up: true})
 		}

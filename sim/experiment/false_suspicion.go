@@ -68,6 +68,7 @@ func runFalseSuspicion(ctx context.Context, p Params, progress *Progress) (*Repo
 		t.Add(yesNo(pt.Gossip.On), 100*pt.Gossip.Wrong, 100*pt.Gossip.Late, pt.Right+pt.Wrong+pt.Failed, pt.Failed, 100*pt.AtOnce, pt.Hops, pt.Timeouts,
 			milli(pt.P50), milli(pt.P95), pt.Bytes, pt.Wrong, Demand(pt.Wrong == 0, "%d of %d", pt.Wrong, pt.Right+pt.Wrong+pt.Failed))
 	}
+	addParameters(r, hopsConfig(0, paperNode(16).RoutingPeers))
 	r.Summary = summarize(r)
 	return r, err
 }

@@ -57,6 +57,7 @@ func runNearReads(ctx context.Context, p Params, progress *Progress) (*Report, e
 	}
 	r := &Report{}
 	reportReads(r, done)
+	addParameters(r, sim.DefaultScenario().Node)
 	r.Summary = summarize(r)
 	return r, err
 }

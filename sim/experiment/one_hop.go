@@ -79,8 +79,16 @@ func runOneHop(ctx context.Context, p Params, progress *Progress) (*Report, erro
 	}
 	r := &Report{}
 	reportHops(r, p, done)
+	addParameters(r, hopsConfig(p.Duration("quiet"), p.Int("routing-peers")))
 	r.Summary = summarize(r)
 	return r, err
+}
+
+func hopsConfig(quiet time.Duration, peers int) node.Config {
+	c := paperNode(16)
+	c.MinTimeout = node.DefaultConfig().MinTimeout
+	c.StabilizeQuiet, c.RoutingPeers = quiet, peers
+	return c
 }
 
 func measureHops(ctx context.Context, p Params, nodes int, session time.Duration, gossip sim.Gossip, quiet time.Duration, peers int, at *Point) (hopPoint, error) {
@@ -88,9 +96,7 @@ func measureHops(ctx context.Context, p Params, nodes int, session time.Duration
 	s.Seed, s.Nodes = p.Seed, nodes
 	s.Warmup = 2 * time.Minute
 	s.Duration = s.Warmup + p.Duration("duration")
-	s.Node = paperNode(16)
-	s.Node.MinTimeout = node.DefaultConfig().MinTimeout
-	s.Node.StabilizeQuiet, s.Node.RoutingPeers = quiet, peers
+	s.Node = hopsConfig(quiet, peers)
 	s.Gossip = gossip
 	s.Churn = []sim.Churn{{Kind: sim.ChurnSessions, On: sim.Distribution{Mean: session}, Return: sim.ReturnNew}}
 	s.Workload = []sim.Workload{{Op: sim.OpLookup, Rate: p.Float("lookups"), Per: sim.PerNode}}

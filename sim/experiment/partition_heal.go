@@ -84,6 +84,7 @@ func runPartitionHeal(ctx context.Context, p Params, progress *Progress) (*Repor
 	}
 	r := &Report{}
 	reportHealing(r, p, parts, points)
+	addParameters(r, sim.DefaultOptions().Config)
 	r.Summary = summarize(r)
 	return r, err
 }

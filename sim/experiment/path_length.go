@@ -6,6 +6,7 @@ import (
 	"math"
 	"math/rand/v2"
 
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -80,6 +81,8 @@ type pathPoint struct {
 	Calls, Model      Counts // lookups by the number of calls
 }
 
+func (pt *pathPoint) config() node.Config { return frozen(routing(pt.Successors)) }
+
 func runPathLength(ctx context.Context, p Params, progress *Progress) (*Report, error) {
 	sizes, lists := p.Ints("nodes"), p.Ints("successors")
 	points, err := Points(ctx, p, progress, "path", len(sizes)*len(lists), func(ctx context.Context, i int, at *Point) (pathPoint, error) {
@@ -92,6 +95,7 @@ func runPathLength(ctx context.Context, p Params, progress *Progress) (*Report, 
 	r := &Report{}
 	reportPaths(r, done)
 	reportPathPDF(r, done)
+	addParameters(r, configsOf(done, func(pt pathPoint) node.Config { return pt.config() })...)
 	r.Summary = summarize(r)
 	return r, err
 }
@@ -122,7 +126,7 @@ const pathWorkers = 64
 // measureRing makes lookups in one ring.
 func (pt *pathPoint) measureRing(ctx context.Context, seed uint64, lookups int) error {
 	o := sim.DefaultOptions()
-	o.Seed, o.Config = seed, frozen(routing(pt.Successors))
+	o.Seed, o.Config = seed, pt.config()
 	return inWorld(o, func(w *sim.World) error {
 		if err := w.Bootstrap(pt.Nodes); err != nil {
 			return err

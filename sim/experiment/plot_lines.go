@@ -225,7 +225,7 @@ func drawLegend(c draw.Canvas, style draw.TextStyle, entries []legendEntry) vg.L
 	height := style.Height("Ag") + 4
 	x, y := c.Min.X, c.Max.Y-height
 	for _, e := range entries {
-		width := thumb + gap + style.Width(e.text)
+		width := thumb + gap + 1.08*style.Width(e.text) // a browser may substitute a wider font
 		if x > c.Min.X && x+width > c.Max.X {
 			x, y = c.Min.X, y-height
 		}

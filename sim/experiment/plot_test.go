@@ -53,7 +53,7 @@ func TestSweptAxis(t *testing.T) {
 		{"node.successors=8,2,4", "node.successors", "2 4 8", false, false},
 		{"gossip.on=true,false nodes=100,1000,10000", "nodes", "100 1,000 10,000", true, false},
 		{"churn[0].on.mean=30s,1m", "churn[0].on.mean [s]", "30 60", false, false},
-		{"churn[0].joins=0.5,1", "churn[0].joins [1/s]", "0.5 1", false, false},
+		{"churn[0].joins=0.5,1", "churn rate: churn[0].joins [1/s]", "0.5 1", false, false},
 		{"nodes=10 crash=process,machine", "crash", "process machine", false, true},
 	} {
 		var s Sweep

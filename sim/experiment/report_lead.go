@@ -71,7 +71,7 @@ func addRing(r *Report, state sim.RingState) {
 		Axis{Label: "position on the ring, clockwise from the top" + fractionUnit}, Axis{Label: "distance from the center of the picture"})
 	f.round = true
 	add := func(l *Line, id ring.ID) { l.Add(float64(binary.BigEndian.Uint64(id[:]))/(1<<64), 1) }
-	right, stale := f.AddLine("node with the correct successor", Ours, Dots), f.AddLine("node with a wrong successor", Ours, Dots)
+	right, stale := f.AddLine("correct successor", Ours, Dots), f.AddLine("wrong successor", Ours, Dots)
 	for _, n := range state.Sample {
 		if n.Stale {
 			add(stale, n.ID)
@@ -80,13 +80,13 @@ func addRing(r *Report, state sim.RingState) {
 		}
 	}
 	if len(state.Fingers) > 0 {
-		fingers := f.AddLine("fingers of node "+state.Sample[0].ID.Short(), Ours, Curve)
+		fingers := f.AddLine("fingers of "+state.Sample[0].ID.Short(), Ours, Curve)
 		add(fingers, state.Sample[0].ID)
 		for _, finger := range state.Fingers {
 			add(fingers, finger.ID)
 		}
 	}
-	f.Caption = fmt.Sprintf("Nodes with a wrong successor: %s of %s, before any heal period. Identifiers increase clockwise. "+
+	f.Caption = fmt.Sprintf("Each dot is a node, and identifiers increase clockwise. Nodes with a wrong successor, before any heal period: %s of %s. "+
 		"Fingers that the successor list covers are not drawn.", groupDigits(int64(state.Stale)), groupDigits(int64(state.Nodes)))
 	if len(state.Sample) < state.Nodes {
 		f.Caption += fmt.Sprintf(" The picture shows a sample of %s nodes.", groupDigits(int64(len(state.Sample))))

@@ -35,6 +35,15 @@ func addParameters(r *Report, configs ...node.Config) {
 	}
 }
 
+// configsOf returns the protocol parameters of each of an experiment's points.
+func configsOf[T any](points []T, config func(T) node.Config) []node.Config {
+	configs := make([]node.Config, len(points))
+	for i, pt := range points {
+		configs[i] = config(pt)
+	}
+	return configs
+}
+
 // configs returns the distinct protocol parameters of the sweep's runs. The base scenario is passed as text, because
 // Merge must work without the files that the scenario refers to.
 func (s Sweep) configs(base []byte) ([]node.Config, error) {

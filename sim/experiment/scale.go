@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim"
 )
 
@@ -54,6 +55,7 @@ func runScale(ctx context.Context, p Params, progress *Progress) (*Report, error
 	}
 	r := &Report{}
 	reportScale(r, p, done)
+	addParameters(r, scaleConfig(p))
 	r.Summary = summarize(r)
 	return r, err
 }
@@ -61,9 +63,7 @@ func runScale(ctx context.Context, p Params, progress *Progress) (*Report, error
 func measureScale(ctx context.Context, p Params, n int, at *Point) (scalePoint, error) {
 	s := sim.DefaultScenario()
 	s.Name, s.Seed, s.Nodes, s.Duration = "scale", p.Seed, n, p.Duration("duration")
-	s.Node = routing(p.Int("successors"))
-	s.Node.StabilizeInterval, s.Node.FixFingersInterval = 30*time.Second, 30*time.Second
-	s.Node.HealInterval, s.Node.RepairInterval, s.Node.SweepInterval = never, never, never
+	s.Node = scaleConfig(p)
 	s.Workload = []sim.Workload{{Op: sim.OpLookup, Rate: p.Float("lookups")}}
 	at.Span(s.Duration)
 	pt := scalePoint{Nodes: n}
@@ -129,4 +129,11 @@ func reportScale(r *Report, p Params, done []scalePoint) {
 		speed.Add(float64(pt.Nodes), perSecond)
 		memory.Add(float64(pt.Nodes), perNode)
 	}
+}
+
+func scaleConfig(p Params) node.Config {
+	c := routing(p.Int("successors"))
+	c.StabilizeInterval, c.FixFingersInterval = 30*time.Second, 30*time.Second
+	c.HealInterval, c.RepairInterval, c.SweepInterval = never, never, never
+	return c
 }

@@ -67,14 +67,13 @@ func runSessions(ctx context.Context, p Params, progress *Progress) (*Report, er
 		}
 		models = append(models, m)
 	}
-	runs, err := grid(ctx, p, progress, "model", len(models), func(i int) sim.Scenario {
+	return grid(ctx, p, progress, "model", len(models), func(i int) sim.Scenario {
 		s := onOff(p.Int("nodes"), models[i].d, p.Duration("duration"))
 		s.Name = "sessions"
 		s.Node.StabilizeInterval, s.Node.FixFingersInterval = p.Duration("interval"), p.Duration("interval")
 		s.Workload = []sim.Workload{{Op: sim.OpLookup, Rate: p.Float("lookups"), Per: sim.PerNode}}
 		return s
-	})
-	return reportOf(runs, func(r *Report) { reportSessions(r, models, runs) }), err
+	}, func(r *Report, runs [][]churnPoint) { reportSessions(r, models, runs) })
 }
 
 func findModel(name string) (sessionModel, error) {

@@ -84,6 +84,7 @@ func runSimultaneousFailures(ctx context.Context, p Params, progress *Progress) 
 	}
 	r := &Report{}
 	reportFailures(r, p, done)
+	addParameters(r, failuresConfig(p))
 	r.Summary = summarize(r)
 	return r, err
 }
@@ -91,8 +92,7 @@ func runSimultaneousFailures(ctx context.Context, p Params, progress *Progress) 
 // measure makes a ring, breaks it and looks up.
 func (pt *failurePoint) measure(ctx context.Context, p Params, seed uint64) error {
 	o := sim.DefaultOptions()
-	o.Seed, o.Config = seed, frozen(routing(p.Int("successors")))
-	o.Config.RingTimeout, o.Config.MinTimeout = packetTimeout, packetTimeout // one attempt, as in the paper
+	o.Seed, o.Config = seed, failuresConfig(p)
 	o.Latency = sim.Exponential(packetDelay)
 	return inWorld(o, func(w *sim.World) error {
 		if err := w.Bootstrap(p.Int("nodes")); err != nil {
@@ -197,3 +197,9 @@ func reportFailures(r *Report, p Params, done []failurePoint) {
 func ends(c Counts) string { return between(c.Quantile(0.01), c.Quantile(0.99)) }
 
 func between(low, high int) string { return fmt.Sprintf("(%d, %d)", low, high) }
+
+func failuresConfig(p Params) node.Config {
+	c := frozen(routing(p.Int("successors")))
+	c.RingTimeout, c.MinTimeout = packetTimeout, packetTimeout // one attempt, as in the paper
+	return c
+}

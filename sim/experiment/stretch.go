@@ -111,6 +111,7 @@ func runStretch(ctx context.Context, p Params, progress *Progress) (*Report, err
 		return nil, err
 	}
 	reportStretch(r, p, done)
+	addParameters(r, configsOf(done, func(pt stretchPoint) node.Config { return pt.config() })...)
 	r.Summary = summarize(r)
 	return r, err
 }
@@ -131,9 +132,7 @@ const patient = 30 * time.Second
 
 func (pt *stretchPoint) measure(ctx context.Context, p Params, at *Point) error {
 	o := sim.DefaultOptions()
-	o.Seed, o.Config = p.Seed, frozen(routing(16))
-	o.Config.FingerCandidates, o.Config.FingerBase = pt.Candidates, pt.Base
-	o.Config.RingTimeout, o.Config.MinTimeout = patient, patient
+	o.Seed, o.Config = p.Seed, pt.config()
 	var err error
 	if o.Latency, err = pt.latency(p); err != nil {
 		return err
@@ -223,4 +222,11 @@ func (m *stretchMeter) untilNamed(from int, hops []node.Hop) (took time.Duration
 		took += m.latency.OneWay(last, from, nil)
 	}
 	return took
+}
+
+func (pt *stretchPoint) config() node.Config {
+	c := frozen(routing(16))
+	c.FingerCandidates, c.FingerBase = pt.Candidates, pt.Base
+	c.RingTimeout, c.MinTimeout = patient, patient
+	return c
 }

@@ -31,13 +31,13 @@ func (s Sweep) headline(m means) string {
 }
 
 var subjects = map[string]string{
-	"lookup_failures": "The share of lookups that failed",
+	"lookup_failures": "Lookup failures",
 	"commands_done":   "The share of Redis commands that succeeded",
 	"gets_done":       "The share of gets that succeeded",
 	"puts_done":       "The share of puts that succeeded",
 	"changes_done":    "The share of changes that succeeded",
-	"maintenance":     "Maintenance traffic, in messages per server per second,",
-	"messages":        "Traffic, in messages per server per second,",
+	"maintenance":     "Maintenance messages per server per second",
+	"messages":        "Messages per server per second",
 }
 
 func (m means) has(metric string) bool {
@@ -60,11 +60,10 @@ func (s Sweep) rangeOf(subject string, estimates []Estimate, text func(float64) 
 	}
 	low, high := text(estimates[least].Mean), text(estimates[most].Mean)
 	if low == high {
-		return fmt.Sprintf("%s was %s.", subject, low)
+		return fmt.Sprintf("%s: %s with every setting.", subject, low)
 	}
 	if named {
-		low += " (" + lineName(s.Axes, s.values(least), -1) + ")"
-		high += " (" + lineName(s.Axes, s.values(most), -1) + ")"
+		low, high = low+" ("+s.settingName(least)+")", high+" ("+s.settingName(most)+")"
 	}
 	return fmt.Sprintf("%s ranged from %s to %s.", subject, low, high)
 }
@@ -134,9 +133,23 @@ func (s Sweep) briefMeans(t *Table) *Table {
 		}
 	}
 	for i, a := range s.Axes {
-		if !slices.ContainsFunc(s.Axes, func(b Sweeping) bool { return b.Path != a.Path && b.field() == a.field() }) {
-			brief.Columns[i].Head = a.field()
-		}
+		brief.Columns[i].Head = s.shortName(a)
 	}
 	return brief
+}
+
+// shortName returns the last element of an axis's path, or the whole path if that element is ambiguous.
+func (s Sweep) shortName(a Sweeping) string {
+	if slices.ContainsFunc(s.Axes, func(b Sweeping) bool { return b.Path != a.Path && b.field() == a.field() }) {
+		return a.Path
+	}
+	return a.field()
+}
+
+func (s Sweep) settingName(setting int) string {
+	values := s.values(setting)
+	for i, a := range s.Axes {
+		values[i] = s.shortName(a) + " " + values[i]
+	}
+	return strings.Join(values, ", ")
 }

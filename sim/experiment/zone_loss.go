@@ -74,6 +74,7 @@ func runZoneLoss(ctx context.Context, p Params, progress *Progress) (*Report, er
 			addZoneRow(t, p, done)
 		}
 	}
+	addParameters(r, zoneConfig())
 	r.Summary = summarize(r)
 	return r, err
 }
@@ -93,7 +94,7 @@ type zoneLosing struct {
 func (l *zoneLosing) run() error {
 	o := sim.DefaultOptions()
 	o.Seed, o.Latency = l.seed, sim.NewInternet(l.seed)
-	o.Config.ForgetDead = forgetZone
+	o.Config = zoneConfig()
 	if l.out.Spread {
 		o.Zones = l.out.Zones
 	}
@@ -223,4 +224,10 @@ func addZoneRow(t *Table, p Params, runs []lossPoint) {
 		verdict = Within(0.6).Slack(2).Judge(percent(lost), expect)
 	}
 	t.Add(zones, yesNo(spread), keys, percent(failed), percent(denied), EstimateOf(closed), percent(lost), expect, EstimateOf(copies), thin, percent(oneZone), verdict)
+}
+
+func zoneConfig() node.Config {
+	c := sim.DefaultOptions().Config
+	c.ForgetDead = forgetZone
+	return c
 }
