@@ -43,6 +43,9 @@ func TestLookup(t *testing.T) {
 			if !last.Settled || !last.Covered || last.Arc != trace.Owner.Arc() {
 				t.Errorf("lookup %v: last hop %+v, want the owner's", id.Short(), last)
 			}
+			if first := trace.Hops[0]; first.Via != ring.ViaStart || (last.Via == ring.ViaSuccessor) == (last.Node == first.Node) {
+				t.Errorf("lookup %v: the first hop is via %v, and the last via %v", id.Short(), first.Via, last.Via)
+			}
 			most = max(most, len(trace.Hops))
 		}
 		if most < 3 || most > 8 {
