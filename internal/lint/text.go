@@ -111,6 +111,9 @@ func packageDoc(path, rel string) ([]Finding, error) {
 
 // printing checks that libraries do not print. They must return information or report it through Events.
 func printing(p *pass) {
+	if p.Types.Name() == "main" {
+		return // an example program beside a library
+	}
 	p.inspect(func(n ast.Node) {
 		id, ok := n.(*ast.Ident)
 		if !ok {
