@@ -153,8 +153,16 @@ type Observer struct {
 	Row     func(Row)                        // after each interval of the time series (Scenario.Series)
 	Event   func(Event)                      // on each churn or fault event
 	Begin   func(op *Operation)              // when an operation starts
+	Lookup  func(LookupAttempt)              // after each attempt of a lookup
 	End     func(op *Operation)              // when an operation ends
 	Tick    func(now time.Duration, s Stats) // several times per second of real time
+}
+
+// LookupAttempt is one finished attempt of a lookup of the workload.
+type LookupAttempt struct {
+	Op    *Operation
+	Begin time.Duration
+	Hops  []node.Hop
 }
 
 // Event is a churn or fault event.

@@ -44,6 +44,7 @@ var shortForms = map[string]func(s *sim.Scenario){
 	"flash-crowd": func(s *sim.Scenario) {
 		s.Nodes, s.Churn[0].Count, s.Churn[0].From, s.Duration = 30, 60, 40*time.Second, 2*time.Minute
 	},
+	"classroom": func(*sim.Scenario) {},
 	"churn-storm": func(s *sim.Scenario) {
 		s.Nodes, s.Churn[0].Joins, s.Churn[0].Crashes, s.Workload[0].Rate = 100, 0.6, 0.6, 10
 	},

@@ -318,7 +318,11 @@ func (c *client) lookup(ctx context.Context, p *node.Process, op *Operation) Out
 	task := r.w.current
 	task.lookup = true
 	defer func() { task.lookup = false }()
+	began := r.w.Now()
 	l, err := p.LookupBy(ctx, c.style, op.ID)
+	if r.observer.Lookup != nil {
+		r.observer.Lookup(LookupAttempt{op, began, l.Hops})
+	}
 	for i := range l.Hops {
 		if hop := l.Hops[i].Err; hop == nil {
 			op.Hops++

@@ -79,7 +79,7 @@ func (a *app) replay(ctx context.Context, file string, wire float64, search bool
 		return err
 	}
 	a.noteCut(s)
-	res, err := a.simulate(ctx, s, withWire(wire))
+	res, err := a.simulate(ctx, s, sim.Observer{Prepare: withWire(wire)})
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}

@@ -123,6 +123,9 @@ func (a *app) show(m experiment.Meta, d *experiment.Dir, r *experiment.Report, c
 	}
 	a.printReport(r)
 	a.Printf("\n%s\n", filepath.Join(d.Path, "report.html"))
+	if r.Replay != "" {
+		a.Printf("%s\n", filepath.Join(d.Path, r.Replay))
+	}
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/sim"
 	"github.com/chordkv/chord/sim/experiment"
+	"github.com/chordkv/chord/sim/replay"
 )
 
 const runLong = `Run a scenario. SCENARIO is a file or the name of a built-in scenario. Without SCENARIO, the command
@@ -32,6 +33,7 @@ type runFlags struct {
 	scenario scenarioFlags
 	seed     uint64
 	wire     bool
+	record   bool
 }
 
 func newRun(a *app) *cobra.Command {
@@ -41,6 +43,7 @@ func newRun(a *app) *cobra.Command {
 		Short: "Run a scenario",
 		Long:  runLong,
 		Example: `  chordsim run first
+  chordsim run first --record
   chordsim run my.yaml --seed 7
   chordsim run --nodes 1000000 --duration 60s
   chordsim run first --set churn[0].crashes=0.5
@@ -56,6 +59,7 @@ func newRun(a *app) *cobra.Command {
 	fl.Uint64Var(&f.seed, "seed", 0, "random seed (default: the scenario's)")
 	f.scenario.add(cmd, "override a scenario field, as `PATH=VALUE`, e.g. network.loss=0.01 or churn[0].joins=2; repeatable")
 	fl.BoolVar(&f.wire, "wire", false, "encode and decode every message as protobuf, and also report the encoded size")
+	fl.BoolVar(&f.record, "record", false, "also write replay.html, which plays the run in a browser")
 	f.results.add(cmd, defaultOut+"/NAME-SEED")
 	return cmd
 }
@@ -83,13 +87,24 @@ func (a *app) runScenario(cmd *cobra.Command, args []string, f runFlags) error {
 	if err != nil {
 		return err
 	}
-	res, failed := a.simulate(cmd.Context(), s, f.prepare())
+	observer := sim.Observer{Prepare: f.prepare()}
+	var recorder *replay.Recorder
+	if f.record {
+		recorder = replay.NewRecorder(s)
+		observer = recorder.Observe(observer)
+	}
+	res, failed := a.simulate(cmd.Context(), s, observer)
 	if res == nil {
 		return failed
 	}
 	canceled := errors.Is(failed, context.Canceled)
 	report := experiment.OfRun(res, failed)
-	if err := d.Write(report, !canceled, experiment.File{Name: "scenario.yaml", Data: s.YAML()}); err != nil {
+	files := []experiment.File{{Name: "scenario.yaml", Data: s.YAML()}}
+	if f.record {
+		report.Replay = "replay.html"
+		files = append(files, experiment.File{Name: report.Replay, Data: recorder.Page(res)})
+	}
+	if err := d.Write(report, !canceled, files...); err != nil {
 		return errors.Join(failed, err)
 	}
 	if canceled {
@@ -118,12 +133,12 @@ func runMeta(s sim.Scenario, wire bool) experiment.Meta {
 }
 
 // simulate runs a scenario with a progress bar.
-func (a *app) simulate(ctx context.Context, s sim.Scenario, prepare func(*sim.Options)) (*sim.Result, error) {
+func (a *app) simulate(ctx context.Context, s sim.Scenario, observer sim.Observer) (*sim.Result, error) {
 	a.spareHeap(s)
 	progress := &experiment.Progress{}
 	progress.Expect(1)
 	at := progress.Begin(s.Name, 0)
 	bar := a.startProgress(s.Name, "events", func() cli.Gauge { return gaugeOf(progress) })
 	defer bar.Stop()
-	return experiment.Simulate(ctx, s, at, prepare)
+	return experiment.SimulateObserved(ctx, s, at, observer)
 }

@@ -12,6 +12,7 @@ type Report struct {
 	Series   []*Series
 	Figures  []*Figure
 	Notes    []string // caveats for interpreting the results, one paragraph each
+	Replay   string   // name of the file in the same directory that plays the run; may be empty
 	Failed   int      // number of a sweep's runs in which a check failed or was never active
 }
 

@@ -19,11 +19,14 @@ import (
 // scenario's invariant checks was enabled but never or almost never active, Simulate returns the result together with a
 // *sim.UncheckedError.
 func Simulate(ctx context.Context, s sim.Scenario, at *Point, prepare func(*sim.Options)) (*sim.Result, error) {
+	return SimulateObserved(ctx, s, at, sim.Observer{Prepare: prepare})
+}
+
+// SimulateObserved is like [Simulate], but takes a whole observer. It replaces the observer's Tick callback.
+func SimulateObserved(ctx context.Context, s sim.Scenario, at *Point, observer sim.Observer) (*sim.Result, error) {
 	at.Span(s.Duration + s.Heal)
-	res, err := sim.Run(ctx, s, sim.Observer{
-		Prepare: prepare,
-		Tick:    func(now time.Duration, stats sim.Stats) { at.At(now, stats.Steps) },
-	})
+	observer.Tick = func(now time.Duration, stats sim.Stats) { at.At(now, stats.Steps) }
+	res, err := sim.Run(ctx, s, observer)
 	if res != nil {
 		at.At(res.End, res.Stats.Steps)
 		if err == nil {

@@ -3,5 +3,7 @@
 //
 //	go -C tools run ./browser/screenshot
 //
+// With the argument "replay", it updates docs/replay.png instead, which shows the replay of a simulator run.
+//
 // The page is rendered with the machine's fonts and looks best with Inter (Debian package fonts-inter).
 package main

@@ -24,7 +24,16 @@ import (
 const picture = "docs/dashboard.png"
 
 func main() {
-	if err := run(); err != nil {
+	var err error
+	switch args := os.Args[1:]; {
+	case len(args) == 0:
+		err = run()
+	case slices.Equal(args, []string{"replay"}):
+		err = replay()
+	default:
+		err = fmt.Errorf("unknown arguments %q; the only argument is \"replay\"", args)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "screenshot:", err)
 		os.Exit(1)
 	}

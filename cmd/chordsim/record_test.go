@@ -1,0 +1,26 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chordkv/chord/internal/cli"
+)
+
+func TestRecord(t *testing.T) {
+	t.Chdir(t.TempDir())
+	w := newWorld()
+	w.must(t, cli.ExitOK, "run", "classroom", "-o", "json", "--out", "out", "--record")
+	recorded := w.result(t)
+	const link = `href="replay.html"`
+	if !strings.Contains(read(t, "out", "report.html"), link) || !strings.Contains(read(t, "out", "replay.html"), "<canvas") {
+		t.Error("the report does not link to a replay")
+	}
+	w.must(t, cli.ExitOK, "run", "classroom", "-o", "json", "--out", "out")
+	if plain := w.result(t); plain.Checksum == "" || plain.Checksum != recorded.Checksum {
+		t.Errorf("checksum %q with --record, and %q without", recorded.Checksum, plain.Checksum)
+	}
+	if _, ok := files(t, "out")["replay.html"]; ok || strings.Contains(read(t, "out", "report.html"), link) {
+		t.Error("a run without --record has a replay")
+	}
+}
