@@ -276,3 +276,17 @@ func TestTurnKeepsItsBallot(t *testing.T) {
 		r.wantValue(other, "{t}a", "single")
 	})
 }
+
+// A journal may be larger than a value. That holds for programs, and for transactions on a tag that programs have used.
+func TestJournalLargerThanAValue(t *testing.T) {
+	inProgramRing(t, ring.BySlot, func(r *programRing) {
+		_, via := r.roles("{t}a")
+		word := strings.Repeat("x", r.cfg.MaxValueBytes*3/4)
+		r.wantRun(via, "push {t}a small; push {t}b small", "")
+		if err := r.txn(via, putOp("{t}a", word), putOp("{t}b", word)); err != nil {
+			r.t.Errorf("the transaction: %v", err)
+		}
+		r.wantRun(via, fmt.Sprintf("push {t}c %s; push {t}d %[1]s", word), "")
+		r.want(via, readOnly("get {t}b; get {t}d"), word+word)
+	})
+}

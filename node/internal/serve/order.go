@@ -160,7 +160,7 @@ func (w *write) decide(latest kv.Record) error {
 	if w.record.Flags, w.record.Form = w.Flags, w.Form; w.Kind.Builds() && latest.Exists() {
 		w.record.Flags, w.record.Form = latest.Flags, latest.Form
 	}
-	if n := len(w.record.Value); n > s.Config.MaxValueBytes {
+	if n := len(w.record.Value); n > s.Config.MaxValueBytes && !kv.IsJournal(w.Key) { // txn.resolve limits a journal
 		return fmt.Errorf("%w: the value would have %d bytes, but the limit is %d", kv.ErrInvalid, n, s.Config.MaxValueBytes)
 	}
 	began := s.Turn(w.place)
