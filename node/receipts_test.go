@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -111,6 +112,26 @@ func TestReceiptsExpire(t *testing.T) {
 		if _, err := via.Do(r.t.Context(), op); !errors.Is(err, node.ErrForgotten) {
 			r.t.Errorf("got %v, want %v", err, node.ErrForgotten)
 		}
+	})
+}
+
+// A retry that waits in the queue until its receipt has been dropped must not run again.
+func TestRetryOutwaitsItsReceipt(t *testing.T) {
+	inProgramRing(t, ring.BySlot, func(r *programRing) {
+		owner, _ := r.roles("k")
+		op := r.begin("push k a")
+		r.want(owner, op, "")
+		slow := readOnly(fmt.Sprintf("push k b; sleep %v", 2*time.Minute+2*r.cfg.MaxClockAhead+time.Second))
+		node.NewSender(2).Begin(&slow)
+		var running sync.WaitGroup
+		running.Go(func() { r.want(owner, slow, "") })
+		time.Sleep(time.Second)
+		op.Again(time.Second)
+		if _, err := owner.Do(r.t.Context(), op); !errors.Is(err, node.ErrForgotten) {
+			r.t.Errorf("got %v, want %v", err, node.ErrForgotten)
+		}
+		running.Wait()
+		r.wantValue(owner, "k", "a b")
 	})
 }
 

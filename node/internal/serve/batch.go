@@ -32,7 +32,7 @@ func (s *Server) serveAll(ctx context.Context, ops []kv.Op, by func(i int) *auth
 			if from == nil {
 				from, programs = &caller{ctx, answer}, make([]job, 0, len(ops)-i)
 			}
-			programs = append(programs, job{o, from})
+			programs = append(programs, job{owned: o, from: from})
 			continue
 		}
 		if b := slices.IndexFunc(batches, func(b *batch) bool { return b.suits(&o, exchanges) }); b >= 0 {

@@ -78,7 +78,7 @@ func (t *turn) deduplicate(out *replies) error {
 		}
 		_, answered := t.server.replica.Requests().Find(j.Request)
 		switch {
-		case j.Retry && (j.Age == 0 || j.Age >= replica.RequestMemory):
+		case j.Retry && (j.Age == 0 || j.age() >= replica.RequestMemory || t.server.tooLate(j.age())):
 			out.fail(j, errForgotten)
 		case answered && !j.Retry: // a duplicate, whose sender has been told that the program had no effect
 			out.fail(j, fmt.Errorf("%w: the request has been answered already", kv.ErrUnknown))

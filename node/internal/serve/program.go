@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/kv"
@@ -28,8 +29,12 @@ func (s *Server) SetRunner(run kv.Runner, outdated func(addr string) bool) {
 // job is a program that waits for its reply.
 type job struct {
 	owned
-	from *caller
+	from    *caller
+	arrived time.Time // set only for a retry
 }
+
+// age returns the time since the first attempt of a retried program, including its wait in the queue.
+func (j *job) age() time.Duration { return j.Age + kv.Elapsed(j.arrived, j.server.Steady()) }
 
 // caller is one call of ServeAll or Serve.
 type caller struct {
@@ -52,6 +57,9 @@ func (s *Server) enqueue(jobs []job) {
 	var keys []*queue
 	for i := range jobs {
 		j := &jobs[i]
+		if j.Retry {
+			j.arrived = s.Steady()
+		}
 		name, tagged := j.Key, false
 		if journal := s.journalOf(j.Key); journal != nil {
 			name, tagged = journal, true
@@ -75,7 +83,7 @@ func (s *Server) serveProgram(ctx context.Context, o owned) (kv.Result, error) {
 	t := newBatchAnswers(1)
 	ended := s.Runtime.Await(ctx, func(wake func()) {
 		t.wake = wake
-		s.enqueue([]job{{o, &caller{ctx, t.putAll}}})
+		s.enqueue([]job{{owned: o, from: &caller{ctx, t.putAll}}})
 	})
 	a := t.end(func(int) error { return fmt.Errorf("%w: %w", kv.ErrUnknown, ended) })[0]
 	return a.Result, a.Err
