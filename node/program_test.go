@@ -290,3 +290,17 @@ func TestJournalLargerThanAValue(t *testing.T) {
 		r.want(via, readOnly("get {t}b; get {t}d"), word+word)
 	})
 }
+
+// Of two keys that expire together, a program sees both or neither.
+func TestKeysExpireDuringATurn(t *testing.T) {
+	inProgramRing(t, ring.BySlot, func(r *programRing) {
+		owner, _ := r.roles("{t}a")
+		expires := time.Now().Add(time.Minute).UnixMilli()
+		for _, key := range []string{"{t}a", "{t}b"} {
+			put := putOp(key, "x")
+			put.Expires = expires
+			r.want(owner, put, "")
+		}
+		r.want(owner, readOnly("get {t}a; sleep 61s; get {t}b"), "")
+	})
+}

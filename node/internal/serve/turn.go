@@ -32,6 +32,10 @@ type turn struct {
 // before the queue existed, and expiry, can cause that.
 const maxConflicts = 8
 
+// maxExpiryConflicts is how many of those may be discarded for view.straddlesExpiry. Without a limit, a long program
+// could never finish on a tag whose keys keep expiring.
+const maxExpiryConflicts = 2
+
 func (s *Server) newTurn(q *queue) *turn {
 	return &turn{view: view{server: s, name: q.name, tagged: q.tagged}, queue: q, jobs: q.take(), outcome: kv.ErrUnknown}
 }
@@ -106,6 +110,9 @@ func (t *turn) execute() (err error) {
 	}
 	t.queue.putBack(t.jobs[n:])
 	t.jobs = t.jobs[:n]
+	if t.queue.conflicts < maxExpiryConflicts && t.straddlesExpiry() {
+		return fmt.Errorf("%w: keys expired while they were being read", kv.ErrCondition)
+	}
 	for i, r := range t.batch.Replies {
 		if r.Wrote && t.jobs[i].Floor == 0 {
 			return fmt.Errorf("%w: a read-only program tried to write", kv.ErrInvalid)

@@ -3,6 +3,7 @@ package serve
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/node/internal/mutant"
@@ -109,6 +110,18 @@ func (v *view) read(key []byte) (*cell, error) {
 	r, err := v.server.replica.ReadBy(v.e.Ballot, place, key)
 	c.Result, c.receipts = a.Result, r.Receipts
 	return c, err
+}
+
+// straddlesExpiry reports whether the turn has found one key expired, and another alive that expires no later. The keys
+// were never in that state at the same time.
+func (v *view) straddlesExpiry() bool {
+	var passed int64
+	for _, c := range v.cells {
+		if !c.Found {
+			passed = max(passed, c.Expires)
+		}
+	}
+	return slices.ContainsFunc(v.cells, func(c *cell) bool { return c.Found && c.Expires != 0 && c.Expires <= passed })
 }
 
 // change notes a write that the Runner has returned.
