@@ -17,13 +17,15 @@ class Sheet {
     if (canvas.width !== width || canvas.height !== height) Object.assign(canvas, { width, height });
     g.setTransform(scale, 0, 0, scale, 0, 0);
     g.clearRect(0, 0, this.width, this.height);
-    this.style = getComputedStyle(canvas), this.colors = {}, this.labels = [];
+    this.style = getComputedStyle(canvas), this.colors = {}, this.color = null, this.labels = [];
   }
 
   pen(color, width = 1, alpha = 1, dash = []) {
     const value = this.colors[color] ??= this.style.getPropertyValue(`--${color}`);
-    Object.assign(this.g, { strokeStyle: value, fillStyle: value, lineWidth: width, globalAlpha: alpha });
-    this.g.setLineDash(dash);
+    const { g } = this;
+    if (value !== this.color) g.strokeStyle = g.fillStyle = this.color = value; // parsing a color is slow
+    if (dash.length || this.dashed) g.setLineDash(dash);
+    g.lineWidth = width, g.globalAlpha = alpha, this.dashed = dash.length > 0;
   }
 
   line(a, b) { this.g.beginPath(); this.g.moveTo(...a); this.g.lineTo(...b); this.g.stroke(); }
@@ -201,6 +203,7 @@ class RingPicture extends Sheet {
     const pointedAt = new Set(wrong.map(n => model.successor(n))), r = Math.max(2.4, this.dot);
     for (const n of model.tracked) {
       const status = model.status(n), since = model.since(n);
+      if (status === SERVING && since === 0) continue;
       const lasting = status === JOINING || status === PAUSED || status !== SERVING && pointedAt.has(n);
       const fresh = since > 0 ? 1 - (model.time - since) / memory : 0;
       if (status === ABSENT || !lasting && fresh <= 0) continue;
@@ -331,7 +334,7 @@ function drawTimeline(sheet, model, history) {
   g.fill();
   const drawn = new Set();
   for (const e of model.events) {
-    const [color, top, size] = e.kind === "fault" || e.kind === "violation" ? ["wait", 0, height]
+    const [color, top, size] = e.kind === "fault" || e.kind === "violation" ? ["wait", 17, height]
       : e.kind !== "status" ? [] : e.to === SERVING ? ["good", floor + 2, 5]
         : e.to >= CRASHED ? [e.to === CRASHED ? "bad" : "soft", floor + 8, 5] : [];
     const left = Math.round(x(e.at)), key = color + left;

@@ -16,7 +16,7 @@ class Player {
     this.followed = null;
     this.selected = model.judge().live[0] ?? -1;
     $("speed").append(...SPEEDS.map(s => new Option(`${s}×`, s)));
-    $("speed").value = SPEEDS.find(s => model.end / s <= 150 * SECOND) ?? SPEEDS.at(-1);
+    $("speed").value = SPEEDS.find(s => s >= 1 && model.end / s <= 150 * SECOND) ?? SPEEDS.at(-1);
     $("scrub").max = model.end;
     $("follow").disabled = model.lookups.length === 0;
     this.ring.spread($("spread").checked = model.size <= DETAILED);
