@@ -105,7 +105,7 @@ func TestMemoryOfLargePrograms(t *testing.T) {
 			running.Add(1)
 			<-proceed
 			return node.Result{}, nil
-		}}, rpc.ServerOptions{MaxUnread: node.MaxProgramBytes})
+		}}, rpc.ServerOptions{MaxUnread: 4 * node.MaxProgramBytes})
 		peers, done := newPeers(t), make(chan []node.Answer)
 		go func() {
 			done <- doAll(t.Context(), peers, s.node(), slices.Repeat([]node.Op{program(node.MaxProgramBytes/3, 0)}, 4)...)

@@ -22,9 +22,9 @@ type budget struct {
 	cache     int // what was read from disk: --cache-bytes, unless that is set
 	memTable  int // what is not in a table yet, up to five times
 	load      int // operations of Chord's clients under way
-	unread    int // replies that those have not read, and as many that other processes have not
+	unread    int // unread replies to those, and again to servers; a quarter more each for large programs and their replies
 	frontends int // limit for each of: Redis and memcached commands in flight, and their backlog of unread replies
-	reads     int // values, pages, scripts and large replies of all Redis and memcached clients
+	reads     int // values, pages, scripts and large replies of Redis and memcached clients; see also quota.CreditFor
 
 	// Open files. Other processes, operators and gossip have a quarter, which nobody else can take.
 
@@ -48,7 +48,7 @@ func newBudget(memory int64, files int) budget {
 		cache:     share(16, 1<<20, 64<<20),
 		memTable:  share(64, 1<<20, 32<<20),
 		load:      share(32, 4<<20, 1<<30),
-		unread:    share(16, 8<<20, 256<<20),
+		unread:    share(20, 8<<20, 256<<20),
 		frontends: share(64, 4<<20, 256<<20),
 		reads:     share(4, 16<<20, 2<<30-1),
 		tables:    min(max(files/4, 64), 1000),

@@ -1,6 +1,10 @@
 package host
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/chordkv/chord/internal/redis/quota"
+)
 
 // Whatever clients do, all shares together fit into the memory and the files that there are, and each is of some use.
 func TestBudgetFits(t *testing.T) {
@@ -12,6 +16,8 @@ func TestBudgetFits(t *testing.T) {
 	for _, memory := range []int64{256 * mib, 512 * mib, 1 << 30, 4 << 30, 64 << 30} {
 		b := newBudget(memory, 1024)
 		all := program + b.cache + 5*b.memTable + copies*b.load + 2*b.unread + 3*b.frontends
+		all += b.reads + quota.CreditFor(b.reads)
+		all += 2 * (b.unread / 4) // large programs, and their replies
 		if int64(all) > memory {
 			t.Errorf("%d MiB: the shares are %d MiB: %+v", memory/mib, all/mib, b)
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/chordkv/chord/internal/redis/quota"
 )
 
 // maxReadAhead is how many bytes a client may send after a blocking command without delaying the detection of its
@@ -31,6 +33,7 @@ func (c *conn) await(wait func(ctx context.Context) (reply []byte)) bool {
 		}
 	})
 	reply := wait(ctx)
+	quota.From(ctx).Force(cap(reply)) // so that it counts as unread
 	c.replies.send(&buffer{bytes: reply, ended: c.account.Settle(cap(reply))})
 	return ctx.Err() == nil
 }

@@ -105,7 +105,7 @@ func (k *Keys) retry(ctx context.Context, began time.Time, op node.Op, r node.Re
 		case err == nil:
 			return r, nil
 		case quota.Refused(err): // only the result of a read is refused
-			if !quota.Await(ctx, err) {
+			if op.Kind == node.OpProgram || !quota.Await(ctx, err) { // for a program, see quota.Borrow
 				return r, err
 			}
 		case certain(err):

@@ -14,6 +14,9 @@ import (
 //
 // Keys checks only that the client may read the key. The program must carry the client's permissions to the owner.
 //
+// If there is no memory for the reply to a read-only program, the operation fails at once with an error of package
+// quota.
+//
 // If the operation fails with node.ErrInvalid and without node.ErrUnknown, the program has had no effect, and the
 // caller may pass it to [Keys.CompareAndSet].
 func Program(key, program []byte, mayWrite bool) node.Op {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -198,6 +199,8 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 	}
 	ctx, cancel := context.WithTimeout(door.Own(context.WithoutCancel(commands[0].client)), timeout)
 	defer cancel()
+	ctx, settle := quota.Detach(ctx) // a client that stays blocked must not keep the memory that was reserved for a reply
+	defer settle()
 	x := s.newDispatch(ctx, s.door.atOwner())
 	x.rights = nil // see checkBlocking
 	if g.mayWrite {

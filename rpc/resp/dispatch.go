@@ -46,10 +46,13 @@ type dispatch struct {
 	rights  []byte
 
 	replyBytes atomic.Int64
-	large      chan struct{} // held by the program whose limit has been raised; nil unless programs run concurrently
+	large      chan struct{} // held by the program that reserves memory; nil unless programs run concurrently
 }
 
 func (s *session) newDispatch(ctx context.Context, atOwner bool) *dispatch {
+	if atOwner {
+		quota.From(ctx).Yield()
+	}
 	return &dispatch{ctx: ctx, s: s, atOwner: atOwner, rights: s.encodedRights()}
 }
 
@@ -140,6 +143,9 @@ func (x *dispatch) prepare(g *group) {
 	g.local, g.program.Rights, g.program.ReplyLimit = !x.atOwner, x.rights, quota.Allowance
 	if !g.mayWrite { // door.Keys charges such a reply when it arrives, and drops it if necessary, as it does for a get
 		g.program.ReplyLimit = x.oneValue()
+		if x.atOwner { // otherwise large reads would fill the tag's queue with attempts whose replies are all dropped
+			g.program.ReadLimit = x.oneValue()
+		}
 	}
 }
 
@@ -197,22 +203,35 @@ func (x *dispatch) accept(g *group, r node.Result, err error) bool {
 // retry sends a program whose attempt has failed again, for as long as that is safe and may help. Each of these
 // attempts is a new request, unlike the retries of door.Keys.
 func (x *dispatch) retry(g *group) {
-	for locked := false; ; {
+	locked := false
+	lock := func() {
+		if !locked && x.large != nil {
+			x.large <- struct{}{}
+			locked = true
+		}
+	}
+	defer func() {
+		if locked {
+			<-x.large
+		}
+	}()
+	for {
 		switch err := g.err; {
 		case errors.Is(err, node.ErrUnknown):
 			return
 		case errors.Is(err, program.ErrNoSource) && !g.withSources:
 			g.withSources = true
 		case errors.Is(err, node.ErrInvalid) && !g.local: // the owner, or one of its replicas, cannot run programs
-			g.local = true
+			g.local, g.program.ReadLimit = true, 0
+		case quota.Short(err) && !g.local: // the reply to a read has arrived, and was dropped
+			if lock(); !x.makeRoom(err) {
+				return
+			}
 		case errors.Is(err, quota.ErrExhausted) && !g.local && x.pause():
 		case errors.Is(err, program.ErrReplyTooLarge):
-			if !locked && x.large != nil {
-				x.large <- struct{}{}
-				defer func() { <-x.large }()
-				locked = true
-			}
-			if g.program.ReplyLimit, g.err = x.raise(g.program.ReplyLimit); g.err != nil {
+			lock()
+			g.program.ReadLimit = 0
+			if g.program.ReplyLimit, g.err = x.raise(g); g.err != nil {
 				return
 			}
 		default:
@@ -234,24 +253,6 @@ func (x *dispatch) pause() bool {
 		return true
 	case <-x.ctx.Done():
 		return false
-	}
-}
-
-// raise returns a higher reply limit, and reserves the memory for such a reply and for its copy in the output buffer.
-func (x *dispatch) raise(limit int) (int, error) {
-	next := min(max(8*limit, x.oneValue()), maxReplyBytes-int(x.replyBytes.Load()))
-	if next <= limit {
-		return 0, door.ErrTooMuch
-	}
-	for {
-		err := quota.Acquire(x.ctx, 2*next)
-		if err == nil {
-			quota.From(x.ctx).Return(2 * next) // the account keeps holding the memory, until the reply takes it
-			return next, nil
-		}
-		if next = limit + (next-limit)/4*3; !errors.Is(err, quota.ErrTooLarge) || next < limit+quota.Allowance {
-			return 0, err
-		}
 	}
 }
 

@@ -158,6 +158,23 @@ func TestBatchEndsBeforePagesMove(t *testing.T) {
 	}
 }
 
+// A program that exceeds its ReadLimit stops reading. One that stays below it gets all of its pages.
+func TestReadLimit(t *testing.T) {
+	const items, itemSize = 100, 10_000 // each item fills a page
+	o, item := newOwner(t, Config{}), strings.Repeat("v", itemSize)
+	for range items {
+		o.batch(lines("rpush l " + item))
+	}
+	reads, all := 0, lines("lrange l 0 -1")
+	o.onPages = func(node.Op) error { reads++; return nil }
+	all.ReadLimit = 2 * itemSize
+	if o.expect("failed: "+ErrReplyTooLarge.Error(), all); reads > 2*samplePages {
+		t.Errorf("read %d pages", reads)
+	}
+	all.ReadLimit = items * itemSize * 11 / 10
+	o.expect("*100"+strings.Repeat(" $10000 "+item, items), all)
+}
+
 func TestLimitsOfAProgram(t *testing.T) {
 	o := newOwner(t, Config{})
 	talkative := lines("incr {t}n", "setrange {t}s 99 v", "get {t}s")

@@ -27,6 +27,7 @@ type execution struct {
 	key      []byte         // scratch space for a key with its prefix
 
 	hits, misses int
+	pageBytes    int // that count against ReadLimit
 	messages     []Message
 	published    int // bytes that count against maxPublished
 }
@@ -34,6 +35,7 @@ type execution struct {
 // execute runs one program and appends its result to b.out. An error leaves the values unusable.
 func (b *batch) execute(encoded []byte) (wrote bool, err error) {
 	defer func() {
+		b.current.ReadLimit = 0 // the commit reads pages for the whole batch
 		if cause := recover(); cause != nil {
 			err = b.recovered(cause)
 		}

@@ -136,15 +136,45 @@ func (k *keys) resize(e *entry) {
 	k.crowded = k.crowded || e.value.Crowded()
 }
 
-// pages is the [collection.Ring] of the values. It charges the memory of the pages that it reads.
-func (b *batch) pages(ops []node.Op) (answers []node.Answer) {
+// samplePages is how many pages a program with a ReadLimit reads before it knows their size.
+const samplePages = 16
+
+// pages is the [collection.Ring] of the values. Under a ReadLimit, it reads no more pages at once than are likely to
+// reach that limit.
+func (b *batch) pages(ops []node.Op) []node.Answer {
+	x := &b.current
+	if x.ReadLimit == 0 || len(ops) <= samplePages {
+		return b.pagesAtOnce(ops)
+	}
+	answers, before := make([]node.Answer, 0, len(ops)), x.pageBytes
+	for n := samplePages; len(answers) < len(ops) && x.pageBytes <= x.ReadLimit; {
+		rest := ops[len(answers):]
+		answers = append(answers, b.pagesAtOnce(rest[:min(n, len(rest))])...)
+		n = samplePages + (x.ReadLimit-x.pageBytes)/((x.pageBytes-before)/len(answers)+1)
+	}
+	for len(answers) < len(ops) {
+		answers = append(answers, node.Answer{Err: ErrReplyTooLarge})
+	}
+	return answers
+}
+
+// pagesAtOnce executes operations on pages, and charges the memory of those that it reads.
+func (b *batch) pagesAtOnce(ops []node.Op) (answers []node.Answer) {
 	b.wait(func() { answers = b.tag.Pages(ops) })
 	for i := range answers {
 		if a := &answers[i]; a.Err == nil && ops[i].Reads() {
-			a.Err = b.memory.Take(len(a.Result.Value) + redis.ItemBytes*collection.ItemsIn(a.Result.Value))
+			a.Err = b.admitPage(a.Result.Value)
 		}
 	}
 	return answers
+}
+
+func (b *batch) admitPage(page []byte) error {
+	x := &b.current
+	if x.pageBytes += len(page); x.ReadLimit > 0 && x.pageBytes > x.ReadLimit {
+		return ErrReplyTooLarge
+	}
+	return b.memory.Take(len(page) + redis.ItemBytes*collection.ItemsIn(page))
 }
 
 // writes returns the operations that commit the batch, after it has written the pages that they refer to.

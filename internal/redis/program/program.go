@@ -2,6 +2,7 @@ package program
 
 import (
 	"encoding/binary"
+	"math"
 	"time"
 
 	"github.com/chordkv/chord/node"
@@ -16,6 +17,9 @@ type Program struct {
 	Timeout time.Duration
 	// ReplyLimit limits the total size of the replies, in bytes. 0 means [MaxReplyBytes], which it cannot exceed.
 	ReplyLimit int
+	// ReadLimit makes the program fail with [ErrReplyTooLarge] as soon as it has read more bytes of pages. It keeps an
+	// attempt cheap whose replies would probably exceed ReplyLimit. 0 disables the limit.
+	ReadLimit int
 	// Watch lists the keys that must not have changed. If one has, the program fails with [ErrChanged].
 	Watch []Watch
 	Steps []Step
@@ -87,6 +91,7 @@ func (p *Program) Encode() []byte {
 	b = appendBytes(b, p.Rights)
 	b = binary.AppendUvarint(b, uint64(max(p.Timeout, 0)))
 	b = binary.AppendUvarint(b, uint64(max(p.ReplyLimit, 0)))
+	b = binary.AppendUvarint(b, uint64(max(p.ReadLimit, 0)))
 	b = binary.AppendUvarint(b, uint64(len(p.Watch)))
 	for _, w := range p.Watch {
 		b = append(appendBytes(b, w.Key), flag(w.Found, 1))
@@ -111,7 +116,7 @@ func (p *Program) Encode() []byte {
 
 // size estimates the length of the encoding, so that Encode rarely allocates twice.
 func (p *Program) size() int {
-	n := 16 + len(p.Rights)
+	n := 20 + len(p.Rights)
 	for _, w := range p.Watch {
 		n += 24 + len(w.Key)
 	}
@@ -135,6 +140,7 @@ func (p *Program) decode(b []byte) error {
 	}
 	p.Rights, p.Timeout = d.bytes(), time.Duration(d.number())
 	p.ReplyLimit = int(min(d.number(), MaxReplyBytes))
+	p.ReadLimit = int(min(d.number(), math.MaxInt32))
 	p.Watch, p.Steps = p.Watch[:0], p.Steps[:0]
 	for n := d.count(); n > 0 && !d.failed; n-- {
 		w := Watch{Key: d.bytes(), Found: d.byte() != 0}

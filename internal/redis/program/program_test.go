@@ -15,7 +15,7 @@ func sample() Program {
 	script := eval(callArgs, "{t}a", "publish c m")
 	script.Seed, script.ReadOnly = 7, true
 	return Program{
-		Rights: []byte("rights"), Timeout: time.Second, ReplyLimit: 1000,
+		Rights: []byte("rights"), Timeout: time.Second, ReplyLimit: 1000, ReadLimit: 2000,
 		Watch: []Watch{{Key: []byte("{t}a"), Found: true, Version: node.Version{Time: 1 << 50, Origin: 1 << 63}}},
 		Steps: []Step{
 			{Args: [][]byte{[]byte("set"), []byte("{t}a"), {}}, RESP3: true, Prefix: "\x00chord.db\x001\x00"},

@@ -3,7 +3,6 @@ package quota
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 )
 
@@ -22,6 +21,12 @@ func Refused(err error) bool {
 	return err != nil && (errors.Is(err, ErrExhausted) || errors.Is(err, ErrTooLarge))
 }
 
+// Short reports whether err comes from an account of this server, so that waiting here can cure it.
+func Short(err error) bool {
+	_, ok := errors.AsType[shortage](err)
+	return ok
+}
+
 // shortage is an ErrExhausted that records how many bytes the account would have used.
 type shortage struct{ bytes int }
 
@@ -32,8 +37,9 @@ func (shortage) Unwrap() error { return ErrExhausted }
 // before [Account.Settle] is called.
 type Account struct {
 	pool    *Pool
-	used    atomic.Int64 // bytes that commands have taken
+	used    atomic.Int64 // bytes that commands have taken, less the credit
 	held    atomic.Int64 // bytes that the pool has granted; written under the lock of the pool
+	credit  atomic.Int64 // see Borrow; written under the lock of the pool
 	engaged atomic.Bool  // the account has locked the pool since it was last settled
 	root    Scope
 }
@@ -95,21 +101,11 @@ func (a *Account) await(ctx context.Context, bytes int) error {
 	w := &waiter{account: a, bytes: max(holdingFor(bytes), min(holdingFor(2*bytes), p.maxHeld()/2)), granted: make(chan struct{})}
 	p.mu.Lock()
 	p.set(a, min(a.holds(), holdingFor(int(a.used.Load()))))
-	p.queue = append(p.queue, w)
-	p.wake()
 	p.mu.Unlock()
-	select {
-	case <-w.granted:
-		if ctx.Err() == nil {
-			return nil
-		}
-	case <-ctx.Done():
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.queue = slices.DeleteFunc(p.queue, func(other *waiter) bool { return other == w })
-		p.wake()
+	if p.wait(ctx, w); ctx.Err() != nil {
+		return ErrExhausted
 	}
-	return ErrExhausted
+	return nil
 }
 
 // Settle gives back all memory of the account, except for a reply of the given size. If that reply draws on the pool,
@@ -127,6 +123,7 @@ func (a *Account) Settle(reply int) (written func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.set(a, 0)
+	p.lent -= int(a.credit.Swap(0))
 	if p.priority == a {
 		p.priority = nil
 	}

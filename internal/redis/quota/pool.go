@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"context"
 	"slices"
 	"sync"
 )
@@ -12,14 +13,16 @@ const modest = 512 << 10
 //
 // The pool has three parts. A quarter is shared by all accounts. An eighth is a reserve for modest accounts, so that
 // large reads cannot starve them. The remaining five eighths hold unread replies and the account with priority.
+// Credit comes on top of these; see [Borrow].
 type Pool struct {
 	size int
 
 	mu       sync.Mutex
 	shared   int      // bytes held by the accounts without priority
 	unread   int      // bytes of replies that clients have not read yet
+	lent     int      // bytes of credit
 	priority *Account // nil if no account needs it
-	starved  bool     // the account with priority is waiting
+	starved  bool     // the account with priority, or a borrower, is waiting for unread replies
 	queue    []*waiter
 }
 
@@ -27,17 +30,18 @@ type Pool struct {
 type waiter struct {
 	account *Account
 	bytes   int
+	borrows bool // the bytes are a credit
 	granted chan struct{}
 }
 
 // NewPool returns a pool of size bytes.
 func NewPool(size int) *Pool { return &Pool{size: size} }
 
-// Used returns how many bytes the accounts and the unread replies hold.
+// Used returns how many bytes the accounts and the unread replies hold, including credit.
 func (p *Pool) Used() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.used()
+	return p.used() + p.lent
 }
 
 // Starved reports whether a command is waiting for memory that unread replies hold.
@@ -49,6 +53,22 @@ func (p *Pool) Starved() bool {
 
 // maxHeld returns the most that one account can hold.
 func (p *Pool) maxHeld() int { return p.size / 8 * 5 }
+
+// wait returns when w has been served or ctx has ended.
+func (p *Pool) wait(ctx context.Context, w *waiter) {
+	p.mu.Lock()
+	p.queue = append(p.queue, w)
+	p.wake()
+	p.mu.Unlock()
+	select {
+	case <-w.granted:
+	case <-ctx.Done():
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.queue = slices.DeleteFunc(p.queue, func(other *waiter) bool { return other == w })
+		p.wake()
+	}
+}
 
 // The caller of the methods below holds the lock.
 
@@ -91,7 +111,14 @@ func (p *Pool) set(a *Account, bytes int) {
 // gets it.
 func (p *Pool) wake() {
 	p.starved = false
+	lending := true
 	p.queue = slices.DeleteFunc(p.queue, func(w *waiter) bool {
+		if w.borrows {
+			if lending = lending && p.lend(w); lending {
+				close(w.granted)
+			}
+			return lending
+		}
 		granted := p.grant(w.account, w.bytes)
 		if !granted && p.priority == nil {
 			p.priority, p.shared = w.account, p.shared-w.account.holds()

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/internal/metrics"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -19,7 +17,7 @@ const ticketGrace = time.Second
 
 // largeReplies holds the replies to programs that are too large for a batch, until their senders claim them.
 type largeReplies struct {
-	memory *semaphore.Weighted // bytes of the replies that are held or being sent
+	memory transferMemory // bytes of the replies that are held or being sent
 	count  metrics.Counter
 
 	mu       sync.Mutex
@@ -31,8 +29,8 @@ type heldReply struct {
 	expiry *time.Timer
 }
 
-func newLargeReplies(maxBytes int64, count metrics.Counter) *largeReplies {
-	return &largeReplies{memory: semaphore.NewWeighted(maxBytes), count: count, byTicket: make(map[uint64]heldReply)}
+func newLargeReplies(maxUnread int, count metrics.Counter) *largeReplies {
+	return &largeReplies{memory: newTransferMemory(maxUnread), count: count, byTicket: make(map[uint64]heldReply)}
 }
 
 // hold removes a large reply from the result of op and returns its ticket. It returns 0 for any other result.
@@ -47,9 +45,9 @@ func (l *largeReplies) hold(ctx context.Context, op *node.Op, r *node.Result) (t
 	if size > node.MaxProgramBytes {
 		return 0, fmt.Errorf("%w: the program has run, but its reply has %d bytes, and the limit is %d", node.ErrUnknown, size, node.MaxProgramBytes)
 	}
-	if !l.memory.TryAcquire(int64(size)) {
+	if !l.memory.tryAcquire(size) {
 		l.count.Slowed()
-		if l.memory.Acquire(ctx, int64(size)) != nil {
+		if l.memory.acquire(ctx, size) != nil {
 			return 0, fmt.Errorf("%w: the program has run, but the server has too many unread replies to keep another", node.ErrUnknown)
 		}
 	}
@@ -81,5 +79,5 @@ func (l *largeReplies) take(ticket uint64) (value []byte, ok bool) {
 
 func (l *largeReplies) release(value []byte) {
 	l.count.Holds(-len(value))
-	l.memory.Release(int64(len(value)))
+	l.memory.release(len(value))
 }

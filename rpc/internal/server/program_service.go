@@ -44,10 +44,10 @@ func (p programService) Run(stream chordv1.ProgramService_RunServer) error {
 	}
 	ctx, cancel := p.s.bounded(stream.Context(), first.GetTimeoutMs())
 	defer cancel()
-	if err := p.s.largePrograms.Acquire(ctx, int64(first.GetSize())); err != nil {
+	if err := p.s.largePrograms.acquire(ctx, int(first.GetSize())); err != nil {
 		return err
 	}
-	defer p.s.largePrograms.Release(int64(first.GetSize()))
+	defer p.s.largePrograms.release(int(first.GetSize()))
 	if op.Value, err = wire.JoinParts(first, stream.Recv); err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
@@ -72,7 +71,7 @@ type ServerOptions struct {
 
 	DefaultTimeout time.Duration // timeout of an RPC that has no deadline; default 10s
 	MaxTimeout     time.Duration // longest timeout that a caller may request; default 1m
-	MaxUnread      int           // maximum bytes of unread responses; clients, servers, large programs and their replies each get this much; default 256 MiB
+	MaxUnread      int           // maximum bytes of unread responses; clients and servers each get this much, and large programs and their replies a quarter each; default 256 MiB
 	MaxLoad        int           // maximum total bytes of the client requests being executed; default 1 GiB
 	MaxClients     int           // maximum number of clients, not counting servers; a client uses one or two connections; default 10,000
 }
@@ -97,7 +96,7 @@ type Server struct {
 	once     sync.Once
 	tasks    sync.WaitGroup // of its own, besides calls
 
-	largePrograms *semaphore.Weighted // bytes of those that ProgramService is receiving or running
+	largePrograms transferMemory // bytes of those that ProgramService is receiving or running
 	largeReplies  *largeReplies
 }
 
@@ -131,8 +130,7 @@ func NewServer(local *self.Local, proc Processor, opts ServerOptions) *Server {
 	s := &Server{local: local, opts: opts, count: metrics.Into(opts.Metrics), stopping: make(chan struct{})}
 	limit := wire.MessageLimit(local.Config)
 	s.accounts.load = newLoad(opts.MaxLoad, limit)
-	programBytes := int64(max(opts.MaxUnread, node.MaxProgramBytes))
-	s.largePrograms, s.largeReplies = semaphore.NewWeighted(programBytes), newLargeReplies(programBytes, s.count)
+	s.largePrograms, s.largeReplies = newTransferMemory(opts.MaxUnread), newLargeReplies(opts.MaxUnread, s.count)
 	s.gate = gate.New(local.Addr, opts.Access, opts.Creds, opts.MaxClients, opts.Logger)
 	s.SetProcess(proc)
 	serverOpts := []grpc.ServerOption{

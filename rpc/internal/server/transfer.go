@@ -1,0 +1,29 @@
+package server
+
+import (
+	"context"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// transferMemory limits the bytes of large programs or of large replies. One that exceeds the limit is admitted alone.
+type transferMemory struct {
+	size int
+	free *semaphore.Weighted
+}
+
+// newTransferMemory returns the memory that ServerOptions.MaxUnread implies.
+func newTransferMemory(maxUnread int) transferMemory {
+	size := max(maxUnread/4, 1)
+	return transferMemory{size, semaphore.NewWeighted(int64(size))}
+}
+
+func (m transferMemory) weight(bytes int) int64 { return int64(min(bytes, m.size)) }
+
+func (m transferMemory) tryAcquire(bytes int) bool { return m.free.TryAcquire(m.weight(bytes)) }
+
+func (m transferMemory) acquire(ctx context.Context, bytes int) error {
+	return m.free.Acquire(ctx, m.weight(bytes))
+}
+
+func (m transferMemory) release(bytes int) { m.free.Release(m.weight(bytes)) }
