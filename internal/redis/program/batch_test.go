@@ -160,15 +160,16 @@ func TestBatchEndsBeforePagesMove(t *testing.T) {
 
 // A program that exceeds its ReadLimit stops reading. One that stays below it gets all of its pages.
 func TestReadLimit(t *testing.T) {
-	const items, itemSize = 100, 10_000 // each item fills a page
+	const items, itemSize = 100, 10_000
 	o, item := newOwner(t, Config{}), strings.Repeat("v", itemSize)
+	o.sizes = collection.SizesFor(1 << 20) // so that one page refers to all others
 	for range items {
 		o.batch(lines("rpush l " + item))
 	}
 	reads, all := 0, lines("lrange l 0 -1")
 	o.onPages = func(node.Op) error { reads++; return nil }
 	all.ReadLimit = 2 * itemSize
-	if o.expect("failed: "+ErrReplyTooLarge.Error(), all); reads > 2*samplePages {
+	if o.expect("failed: "+ErrReplyTooLarge.Error(), all); reads > samplePages {
 		t.Errorf("read %d pages", reads)
 	}
 	all.ReadLimit = items * itemSize * 11 / 10
