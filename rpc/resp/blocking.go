@@ -91,7 +91,8 @@ func (s *session) await(c *blockedCommand) ([]byte, error) {
 	queues, names := &s.door.waitQueues, make([]string, len(c.Keys))
 	for i, key := range c.Keys {
 		names[i] = c.prefix + string(key)
-		step := c.step(program.Attempt, key, queues.server)
+		insists := i < len(c.Keys)-1 || c.Timeout > 0 && c.Timeout < shortTimeout // it would move on, or time out
+		step := c.step(program.Attempt, key, ticket{server: queues.server, insists: insists})
 		if busy, rightType := queues.busy(names[i], c.Form); busy && !c.NoWait { // earlier clients go first
 			if rightType {
 				continue
@@ -133,11 +134,12 @@ func (s *session) await(c *blockedCommand) ([]byte, error) {
 	}
 }
 
-// step returns the step that tries one key for the command.
-func (c *blockedCommand) step(kind program.Kind, key []byte, server uint64) program.Step {
+// step returns the step that tries one key for the command. It adds the command's times to the ticket.
+func (c *blockedCommand) step(kind program.Kind, key []byte, t ticket) program.Step {
 	step := program.Step{Kind: kind, RESP3: c.resp3, Prefix: c.prefix, Keys: [][]byte{key}, Args: c.args}
 	if !c.NoWait {
-		step.Ticket = ticket{server: server, waited: time.Since(c.began), timeout: c.Timeout}.encode()
+		t.waited, t.timeout = time.Since(c.began), c.Timeout
+		step.Ticket = t.encode()
 	}
 	return step
 }
@@ -160,7 +162,8 @@ func (s *session) lead(r *round) {
 	}
 	commands, steps := make([]*blockedCommand, len(r.waiters)), make([]program.Step, len(r.waiters))
 	for i, w := range r.waiters {
-		commands[i], steps[i] = w.command, w.command.step(kind, []byte(r.queue.key[len(w.command.prefix):]), queues.server)
+		key := []byte(r.queue.key[len(w.command.prefix):])
+		commands[i], steps[i] = w.command, w.command.step(kind, key, ticket{server: queues.server})
 	}
 	replies, err = s.attempt(r.queue.key, commands, steps)
 }

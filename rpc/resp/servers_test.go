@@ -166,6 +166,25 @@ func TestAbandonedClaim(t *testing.T) {
 	})
 }
 
+// The claim of a client that has left does not hide an element from a command that would then time out, or would pop
+// from a key that it ranks lower.
+func TestAbandonedClaimHidesNothing(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		doors := startDoors(t, 3)
+		c := doors[1].talk(t)
+		for _, pop := range [][]string{{"brpop", "urgent", "0.01"}, {"brpop", "urgent", "other", "10"}} {
+			left := doors[0].talk(t).waits("brpop urgent other 0")
+			time.Sleep(time.Second)
+			c.ask("lpush", "other", "x")
+			<-left
+			c.ask("lpush", "other", "later")
+			c.ask("lpush", "urgent", "job")
+			c.want("*2 $6 urgent $3 job", pop...)
+			c.ask("del", "urgent", "other")
+		}
+	})
+}
+
 // Blocked workers keep up with producers that push as fast as they can.
 func TestWorkersLeaveNoBacklog(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

@@ -22,6 +22,8 @@ type turns struct {
 const (
 	// claimGrace is how long elements are kept for a server that does not fetch them. Its clients may have left.
 	claimGrace = 50 * time.Millisecond
+	// shortTimeout is the timeout below which a client may not outlast claimGrace and the pauses between its rounds.
+	shortTimeout = 10 * claimGrace
 	// Bounds on the memory of claims.
 	maxClaimedKeys  = 4 * maxWaitQueues
 	maxClaimsPerKey = 64
@@ -38,19 +40,27 @@ type claim struct {
 	since   time.Time // when the server's first client began to wait
 	until   time.Time // when that client's timeout expires; zero if it has none
 	renewed time.Time
+	insists bool // see ticket
 }
 
 // ticket describes a blocked client to the owner. It holds durations, because the servers' clocks may differ.
 type ticket struct {
 	server          uint64
 	waited, timeout time.Duration
+	// insists lets the client take an element in spite of older claims. Those may be from clients that have left, so a
+	// client that cannot wait for claimGrace would otherwise report that a key is empty when it is not.
+	insists bool
 }
 
-const ticketBytes = 24
+const ticketBytes = 25
 
 func (t ticket) encode() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, ticketBytes), t.server)
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(t.waited)), uint64(t.timeout))
+	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, uint64(t.waited)), uint64(t.timeout))
+	if t.insists {
+		return append(b, 1)
+	}
+	return append(b, 0)
 }
 
 // claimOf decodes a ticket. Later releases may append to it.
@@ -59,6 +69,7 @@ func claimOf(b []byte, now time.Time) (c claim, ok bool) {
 		return c, false
 	}
 	c = claim{server: binary.BigEndian.Uint64(b), since: now.Add(-time.Duration(binary.BigEndian.Uint64(b[8:]))), renewed: now}
+	c.insists = b[24] != 0
 	if timeout := time.Duration(binary.BigEndian.Uint64(b[16:])); timeout > 0 {
 		c.until = c.since.Add(timeout)
 	}
@@ -122,7 +133,7 @@ func (c *claims) allow(mine claim, elements int, now time.Time) bool {
 		return false
 	})
 	switch {
-	case elements > older:
+	case elements > older, elements > 0 && mine.insists:
 		c.kept = time.Time{}
 		return true
 	case elements == 0:
