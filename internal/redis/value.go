@@ -121,8 +121,13 @@ func (v *Value) extend(size int) []byte {
 	return v.bytes
 }
 
-// remove deletes the value. A value that is created afterwards does not inherit its expiry.
-func (v *Value) remove() { v.contents = contents{timed: true} }
+// remove deletes the value. A value that is created afterwards does not inherit its expiry. A missing value stays
+// unmodified, so that it neither aborts the transactions that watch it nor gets a tombstone.
+func (v *Value) remove() {
+	if v.found {
+		v.contents = contents{timed: true}
+	}
+}
 
 // expire sets the expiry, and deletes the value if that time has passed.
 func (v *Value) expire(e expiry) {

@@ -42,6 +42,18 @@ func TestWatch(t *testing.T) {
 	o.expect("failed: a watched key is empty or reserved", exec)
 }
 
+// A program that reports a write gets a receipt, which gives the key a new version and so aborts those who watch it.
+func TestDeletingAMissingKeyIsNoWrite(t *testing.T) {
+	o := newOwner(t, Config{})
+	exec := lines("get {t}k")
+	exec.Watch = []Watch{{Key: []byte("{t}k")}}
+	for _, line := range []string{"getdel {t}k", "del {t}k", "sinterstore {t}k {t}a {t}b", "zrangestore {t}k {t}a 0 -1"} {
+		if replies := o.batch(lines(line), exec); replies[0].Wrote || show(replies[1].Value) != "$-1" {
+			t.Errorf("%s: wrote is %v, and then EXEC returned %s", line, replies[0].Wrote, show(replies[1].Value))
+		}
+	}
+}
+
 // prefixRights allows reading keys that begin with r or w, and writing keys that begin with w.
 type prefixRights struct{}
 
