@@ -176,6 +176,29 @@ func TestReplay(t *testing.T) {
 	}
 }
 
+// TestReplayOfPartition follows lookups that find an owner on their own side, which the simulator counts as correct.
+func TestReplayOfPartition(t *testing.T) {
+	t.Parallel()
+	page, _ := replay(t, `
+preset: paper
+nodes: 12
+duration: 40s
+faults: [{kind: partition, at: 1s, for: 1m}]
+workload: [{op: lookup, rate: 1}]
+`, 1300)
+	shown := eval[string](t, page, `Array.from({length: 30}, () => {
+		const $ = s => document.querySelector(s);
+		$("#follow").click();
+		while ($("#outcome").textContent.startsWith("In progress")) $("#forward").click();
+		return $("#hops").textContent + " " + $("#outcome").textContent;
+	}).join("\n")`)
+	for _, want := range []string{"Found the owner", "The key belongs to", "unanswered RPC"} {
+		if !strings.Contains(shown, want) {
+			t.Errorf("no lookup says %q:\n%s", want, shown)
+		}
+	}
+}
+
 // TestSampledReplay opens a ring above the sampling limit on a narrow screen. The scenario's name must stay text.
 func TestSampledReplay(t *testing.T) {
 	t.Parallel()

@@ -88,10 +88,14 @@ function showNode(model, node, table, used) {
     element("table", { id: "fingers", "aria-label": "Finger table" },
       element("thead", {}, element("tr", {}, ...cells("th", "i", "Start", "Interval", "Node", "Source"))),
       element("tbody", {}, ...table.map(row))),
-    element("p", { class: "soft" }, "Row i starts at n + 2", element("sup", {}, "i−1"), ". Rows with the same node are folded."));
+    element("p", { class: "soft" }, "Row i starts at n + 2", element("sup", {}, "i−1"), ". Rows with the same node are folded.",
+      " The source “successor” is the successor list."));
 }
 
 const viaText = { finger: "a finger", successor: "a successor list", gossip: "gossip", predecessor: "a predecessor pointer" };
+
+/** A lookup asks a node again if the next hop that the node suggested does not answer. */
+const sourceOf = h => (h.node === h.from ? ", asked again" : viaText[h.via] ? `, from ${viaText[h.via]}` : "");
 
 function showLookup(model, l) {
   $("lookup").hidden = !l;
@@ -102,13 +106,30 @@ function showLookup(model, l) {
     element("button", { "data-hop": i, class: i < done ? "" : "future", "aria-current": i === done - 1 },
       span("", `${i + 1}`),
       span(h.answered ? "" : "bad", `${h.retry ? "Retry: " : ""}${model.name(h.node)} at `, span("id", model.short(model.ids[h.node])),
-        viaText[h.via] ? `, from ${viaText[h.via]}` : "", h.answered ? "" : ", no answer"),
+        sourceOf(h), h.answered ? "" : ", no answer"),
       span("", milliseconds(h.end - h.begin))))));
-  const cost = `${count(l.hops.length, "hop")} and ${milliseconds(l.end - l.at)}`;
-  fill($("outcome"), model.time < l.end ? span("soft", "In progress…")
-    : l.outcome === "done" ? span("good", `Found the owner, ${model.name(l.owner)}, in ${cost}.`)
-      : l.outcome === "wrong" ? span("bad", `Returned ${model.name(l.owner)}, which is not the owner, after ${cost}.`)
-        : span("bad", `Failed after ${cost}.`));
+  fill($("outcome"), model.time < l.end ? span("soft", "In progress…") : span(...outcomeOf(model, l)));
+}
+
+/** Counts hops as the report does: an RPC without an answer is not a hop. */
+function hopsOf(l) {
+  const lost = l.hops.filter(h => !h.answered).length;
+  return count(l.hops.length - lost, "hop") + (lost ? `, ${count(lost, "unanswered RPC")}` : "");
+}
+
+/** Returns the class and the text of a lookup's result. The model must be at the end of the lookup. */
+function outcomeOf(model, l) {
+  const cost = `${hopsOf(l)} and ${milliseconds(l.end - l.at)}`;
+  if (l.owner < 0) return ["bad", `Failed after ${cost}.`];
+  const found = model.name(l.owner), owner = model.stride === 1 ? model.owner(l.id) : -1; // a sample may lack the owner
+  const other = owner >= 0 && owner !== l.owner ? ` The key belongs to ${model.name(owner)}.` : "";
+  if (l.outcome === "wrong") {
+    const why = model.inRing(l.owner) ? "is not the owner" : statusText[model.status(l.owner)];
+    return ["bad", `Returned ${found}, which ${why}, after ${cost}.${other}`];
+  }
+  if (!other) return ["good", `Found the owner, ${found}, in ${cost}.`];
+  return ["wait", `Returned ${found} after ${cost}.${other} The lookup counts as correct, because the key was changing`
+    + " owners or its owner was unreachable."];
 }
 
 /** Returns the class and the text of an event. */
@@ -122,8 +143,8 @@ function describe(model, e) {
   case "violation":
     return ["bad", "A check fails"];
   case "lookup": {
-    const result = { done: e.troubled ? ", some unanswered" : "", wrong: ", wrong owner", failed: ", failed" }[e.outcome];
-    return [e.outcome === "done" ? "route" : "bad", `${name(e.from)} looks up ${model.short(e.id)}: ${count(e.hops.length, "hop")}${result}`];
+    const result = { done: "", wrong: ", wrong owner", failed: ", failed" }[e.outcome];
+    return [e.outcome === "done" ? "route" : "bad", `${name(e.from)} looks up ${model.short(e.id)}: ${hopsOf(e)}${result}`];
   }
   }
   const [kind, verb] = {
