@@ -203,8 +203,13 @@ func (a *Assembly) learn(answers []Hello) (base []Candidate, err error) {
 	slices.SortFunc(alive, compareCandidates)
 	alive = slices.Compact(alive) // two seeds may lead to one process
 	for i := 1; i < len(alive); i++ {
-		if one, other := alive[i-1], alive[i]; one.Process.Process == other.Process.Process {
+		one, other := alive[i-1], alive[i]
+		id, otherID := ring.ServerID(one.Process.Process), ring.ServerID(other.Process.Process)
+		switch {
+		case id == otherID:
 			return nil, fmt.Errorf("%s and %s both have server ID %v: was a data directory copied?", one.Addr, other.Addr, one.Process)
+		case id.Seed() == otherID.Seed() && one.Addr != other.Addr: // their versions would have the same Origin
+			return nil, fmt.Errorf("%s and %s both started with server ID %x: was a data directory copied?", one.Addr, other.Addr, id.Seed())
 		}
 	}
 	a.revive(alive)

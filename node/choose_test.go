@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -186,6 +187,21 @@ func TestCopiesOfAProvisionalServerDiffer(t *testing.T) {
 		one, other := node.Identity{Process: original.choose().ID}, node.Identity{Process: twin.choose().ID}
 		if one.Origin() == other.Origin() {
 			t.Errorf("%v and %v have the same origin", one, other)
+		}
+	})
+}
+
+// A copy is also detected among founders if the original has already chosen its ID, because both IDs have one Origin.
+func TestCopiedFounderIsRejected(t *testing.T) {
+	travel(t, 1, node.DefaultConfig(), func(ts *travelers) {
+		twin := ts.provisional(2, "10.0.1.1:7400")
+		id := twin.id
+		id.Process = ts.layout().Join(ring.Server{ID: id.Process, VNodes: id.VNodes}).ID
+		original := ts.add(ts.restart(id, "10.0.1.1:7400", store.NewMemory()), new(logbook), nil)
+		original.Announce(node.NewAssembly(node.Candidate{Process: id, Addr: original.addr}, 2))
+		original.SetPlacement(twin.joiner.Placement)
+		if err := ts.enter(twin)[0]; err == nil || !strings.Contains(err.Error(), "was a data directory copied?") {
+			t.Errorf("got %v, want an error about the copy", err)
 		}
 	})
 }
