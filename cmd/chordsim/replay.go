@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -58,6 +59,9 @@ type replayedJSON struct {
 }
 
 func (a *app) replay(ctx context.Context, file string, wire float64, search bool) error {
+	if filepath.Ext(file) == ".html" {
+		return cli.Usagef("%s is a web page; open it in a browser", file)
+	}
 	text, err := readText(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return cli.Usagef("the file %s does not exist", file)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"slices"
 	"strings"
 
 	"github.com/chordkv/chord/ring"
@@ -22,6 +23,9 @@ func runHeadline(res *sim.Result) string {
 			text += fmt.Sprintf(", with a mean of %.1f hops and a median latency of %s ms", t.Lookups.Hops.Mean(), groupDigits((t.Lookups.Latency.ValueAtQuantile(50)+500)/1000))
 		}
 		parts = append(parts, text+".")
+		if slices.ContainsFunc(res.Scenario.Faults, func(f sim.Fault) bool { return f.Kind == sim.FaultPartition }) {
+			parts = append(parts, "During a partition, the correct owner is the one among the reachable nodes.")
+		}
 	}
 	done, all := 0, 0
 	for _, op := range []*sim.OpTotals{&t.Puts, &t.Gets, &t.Deletes, &t.Changes, &t.Commands} {
