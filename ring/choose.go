@@ -9,8 +9,10 @@ import (
 const (
 	// The search draws candidates in rounds. It stops after minRounds if the ring is even, and otherwise after
 	// maxRounds. A new server takes keys from at most one server per node, so it cannot even out a large ring by itself,
-	// and stops there after largeRingRounds.
+	// and stops there after largeRingRounds. So does a server with at most fewNodes nodes, for which an even ring is
+	// often out of reach.
 	minRounds, largeRingRounds, maxRounds = 2, 4, 60
+	fewNodes                              = 3
 
 	// maxWork bounds the steps of a search, whatever the size of the ring. Counting steps instead of time keeps the
 	// result reproducible. A step takes about 12 ns, and deriving and placing one node counts as hashWork steps.
@@ -26,7 +28,7 @@ func (l *Layout) Join(s Server) Server { return l.join(s, maxWork) }
 func (l *Layout) join(s Server, work int) Server {
 	limit := l.work + work
 	c, rounds := newChoice(l, s), maxRounds
-	if len(l.servers) > 2*s.VNodes {
+	if len(l.servers) > 2*s.VNodes || s.VNodes <= fewNodes {
 		rounds = largeRingRounds
 	}
 	for round := 0; round < rounds && l.work < limit && (round < minRounds || !c.even); round++ {

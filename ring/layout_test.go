@@ -183,6 +183,19 @@ func TestChoosingIsBounded(t *testing.T) {
 	}
 }
 
+// The search must not run all its rounds in the many small rings that cannot become even.
+func TestFewNodesChooseQuickly(t *testing.T) {
+	for seed := range uint64(5) {
+		l := NewLayout(3, 16, nil)
+		for i, s := range newServers(seed, 4, 1) {
+			s.VNodes, l.work = 2, 0
+			if l.Join(s); l.work > maxWork/50 {
+				t.Errorf("seed %d: server %d took %d steps", seed, i, l.work)
+			}
+		}
+	}
+}
+
 func BenchmarkJoin(b *testing.B) {
 	for _, n := range []int{10, 1000} {
 		b.Run(fmt.Sprint(n, "-servers"), func(b *testing.B) {
