@@ -20,7 +20,6 @@ import (
 // A server that is stopped during or after the change of its ID releases its listener, its metrics and its directory.
 // The ring is encrypted, to check that a provisional ID is enough to list its virtual nodes.
 func TestAdoptReleasesEverything(t *testing.T) {
-	t.Parallel()
 	founder := inMemory()
 	founder.SecretFile = filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(founder.SecretFile, []byte(access.NewSecret().Hex()+"\n"), 0o600); err != nil {

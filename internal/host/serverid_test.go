@@ -142,7 +142,6 @@ func evenConfig(i, zones int) Config {
 }
 
 func TestFoundedRingIsEven(t *testing.T) {
-	t.Parallel()
 	type shape struct{ servers, zones int }
 	for _, c := range testtier.Pick([]shape{{5, 0}}, []shape{{3, 0}, {3, 3}, {5, 0}, {5, 5}, {10, 0}, {10, 2}, {10, 5}}) {
 		t.Run(fmt.Sprintf("%d servers in %d zones", c.servers, c.zones), func(t *testing.T) {
@@ -163,7 +162,6 @@ func TestFoundedRingIsEven(t *testing.T) {
 }
 
 func TestGrownRingIsEven(t *testing.T) {
-	t.Parallel()
 	for _, zones := range testtier.Pick([]int{0}, []int{0, 2, 5}) {
 		t.Run(fmt.Sprintf("%d zones", zones), func(t *testing.T) {
 			var join []string
@@ -184,7 +182,6 @@ func TestGrownRingIsEven(t *testing.T) {
 
 // The IDs are not reproducible here, so the test only checks that they were chosen.
 func TestLabChoosesIDs(t *testing.T) {
-	t.Parallel()
 	l := startLab(t, 2)
 	whole(t, l, 2)
 	id, addr, err := l.Start()
@@ -205,7 +202,6 @@ func TestLabChoosesIDs(t *testing.T) {
 // A server that stops before it has found its ring chooses at its next start. It then keeps that ID, even if it stops
 // again before it has entered the ring.
 func TestChosenIDIsFinal(t *testing.T) {
-	t.Parallel()
 	other := listenAnywhere(t)
 	cfg := onDisk(t)
 	cfg.Bootstrap, cfg.Join = 2, []string{other.Addr().String()}
@@ -245,7 +241,6 @@ func TestChosenIDIsFinal(t *testing.T) {
 
 // The servers of an encrypted ring accept each other only if their certificates name their final IDs.
 func TestEncryptedFoundersChoose(t *testing.T) {
-	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte(access.NewSecret().Hex()+"\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -268,7 +263,6 @@ func TestEncryptedFoundersChoose(t *testing.T) {
 }
 
 func TestRelayKeepsThePort(t *testing.T) {
-	t.Parallel()
 	first := newRelay(listenAnywhere(t))
 	next := handOver(first)
 	if err := first.Close(); err != nil {
