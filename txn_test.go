@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -101,5 +102,33 @@ func TestUpdate(t *testing.T) {
 	}
 	if err := rings[0].Update(ctx, func(t *chord.Tx) error { return t.Put("two", nil) }, "one"); err == nil {
 		t.Error("a key that was not named was written")
+	}
+}
+
+// A transaction may be larger than a value. Above its own limit, it gets the same error from every server.
+func TestTransactionSizeLimit(t *testing.T) {
+	t.Parallel()
+	value := make([]byte, 600_000)
+	for i, c := range chord.Test(t, 2) {
+		update := func(n int) error {
+			keys := make([]string, n)
+			for k := range keys {
+				keys[k] = fmt.Sprintf("{big}%d.%d.%d", i, n, k)
+			}
+			return c.Update(t.Context(), func(tx *chord.Tx) (err error) {
+				for _, key := range keys {
+					err = errors.Join(err, tx.Put(key, value))
+				}
+				return err
+			}, keys...)
+		}
+		if err := update(2); err != nil {
+			t.Errorf("2 values through server %d: %v", i, err)
+		}
+		for _, n := range []int{4, 10} { // 10 do not fit in a message
+			if err := update(n); err == nil || errors.Is(err, chord.ErrUnknown) || !strings.Contains(err.Error(), "keys and values total") {
+				t.Errorf("%d values through server %d: got %v", n, i, err)
+			}
+		}
 	}
 }

@@ -37,6 +37,33 @@ func Txn(parts []Op) (Op, error) {
 // Config.MaxValueBytes.
 func MaxTxnBytes(maxValueBytes int) int { return 2 * maxValueBytes }
 
+// CheckTxnBytes returns an error that wraps ErrInvalid if the operations of a transaction exceed MaxTxnBytes. The
+// argument touched is the total size of the values that the transaction touches, which only their owner knows.
+func CheckTxnBytes(parts []Op, touched, maxValueBytes int) error {
+	const perPart = 32
+	size := touched
+	for i := range parts {
+		size += len(parts[i].Key) + len(parts[i].Value) + perPart
+	}
+	if most := MaxTxnBytes(maxValueBytes); size > most {
+		return fmt.Errorf("%w: the transaction's keys and values total %d bytes, but the limit is %d", ErrInvalid, size, most)
+	}
+	return nil
+}
+
+// CheckTxnSize returns an error that wraps ErrInvalid if an OpTxn is too large for any owner to accept. Senders call
+// it because such a transaction may not even fit in a message.
+func (o *Op) CheckTxnSize(maxValueBytes int) error {
+	if len(o.Value) <= maxValueBytes {
+		return nil
+	}
+	parts, err := o.Parts()
+	if err != nil {
+		return err
+	}
+	return CheckTxnBytes(parts, 0, maxValueBytes)
+}
+
 // JournalOf takes a user's key and returns the key of its transaction journal. A journal is an internal record that
 // holds a transaction's writes until all of them are applied. All keys with the same {tag} share one journal. JournalOf
 // returns nil for a key without a tag, because such a key cannot be part of a transaction.

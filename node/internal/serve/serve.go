@@ -238,7 +238,7 @@ func (s *Server) validateParts(op *kv.Op) error {
 			return err
 		}
 	}
-	return nil
+	return kv.CheckTxnBytes(parts, 0, s.Config.MaxValueBytes)
 }
 
 // serve executes an operation as the owner of its key. It ends by the deadlines of its own calls, not by the client's:

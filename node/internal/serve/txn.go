@@ -121,14 +121,14 @@ func (c *txn) plan(parts []kv.Op) error {
 
 // resolve is plan for keys that have been read.
 func (c *txn) resolve(parts []kv.Op, found []kv.Answer) (err error) {
-	size, most := 0, kv.MaxTxnBytes(c.server.Config.MaxValueBytes)
+	touched := 0
 	for i := range parts {
-		if size += len(parts[i].Key) + len(parts[i].Value) + 32; parts[i].Kind == kv.OpTouch {
-			size += found[i].Result.Size
+		if parts[i].Kind == kv.OpTouch {
+			touched += found[i].Result.Size
 		}
 	}
-	if size > most {
-		return fmt.Errorf("%w: the transaction's keys and values total %d bytes, but the limit is %d", kv.ErrInvalid, size, most)
+	if err := kv.CheckTxnBytes(parts, touched, c.server.Config.MaxValueBytes); err != nil {
+		return err
 	}
 	c.parts = make([]kv.Op, len(parts))
 	for i, part := range parts {

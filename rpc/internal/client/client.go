@@ -161,6 +161,10 @@ func (c *Client) check(ctx context.Context, a *attempts) error {
 		return bad("the key has %d bytes, but the limit is %d", len(op.Key), hello.MaxKeyBytes)
 	case len(op.Value) > hello.MaxValueBytes && op.Kind != node.OpTxn && op.Kind != node.OpProgram:
 		return bad("the value has %d bytes, but the limit is %d", len(op.Value), hello.MaxValueBytes)
+	case op.Kind == node.OpTxn:
+		if err := op.CheckTxnSize(hello.MaxValueBytes); err != nil {
+			return a.failed(err, false)
+		}
 	}
 	if err := a.op.CheckExpiry(a.start); err != nil {
 		return a.failed(err, false)

@@ -69,7 +69,10 @@ func (s *Server) checkSize(op node.Op) error {
 		return wire.Invalid(wire.BadField("key", "the field must have between 1 and %d bytes, but has %d", limit, n))
 	}
 	limit := s.local.Config.MaxValueBytes
-	if op.Kind == node.OpProgram {
+	switch op.Kind {
+	case node.OpTxn:
+		return op.CheckTxnSize(limit)
+	case node.OpProgram:
 		limit = node.MaxProgramBytes
 	}
 	if n := len(op.Value); n > limit {
