@@ -2,6 +2,8 @@ package door
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net"
 	"strconv"
 	"time"
@@ -186,7 +188,11 @@ func (k *Keys) Changes(ctx context.Context, key []byte) bool {
 
 // allowAll returns why the client of ctx may not go through all keys.
 func (k *Keys) allowAll(ctx context.Context) error {
-	return k.allow(ctx, &node.Op{Kind: node.OpGet}) // the empty prefix is every key
+	err := k.allow(ctx, &node.Op{Kind: node.OpGet}) // the empty prefix is every key
+	if errors.Is(err, access.ErrDenied) {
+		return fmt.Errorf("listing or counting keys requires read access to all keys, but %w", err)
+	}
+	return err
 }
 
 // Own returns a copy of ctx that carries the server's own permissions instead of a client's. Pass it to the methods of

@@ -15,6 +15,7 @@ const (
 	errEmptyKey redis.Error = "ERR empty keys are not supported"
 	errReserved redis.Error = "ERR keys that begin with \\x00chord. are reserved for internal use"
 	errSilent   redis.Error = "UNAVAILABLE the server that owns the key is not responding, and failover takes a few seconds; nothing was applied"
+	errChanging redis.Error = "UNAVAILABLE the collection kept changing while it was being read; nothing was applied. Retry, or give all keys of the command the same hash tag"
 	errTooMuch  redis.Error = "ERR the command accesses too many elements of a large collection; read it in parts, for example with HSCAN or LRANGE, or change fewer elements at a time"
 )
 
@@ -60,7 +61,13 @@ func failureOf(err error) redis.Error {
 		return errSilent
 	}
 	if is == door.Invalid {
-		return redis.Error("ERR " + strings.TrimPrefix(err.Error(), node.ErrInvalid.Error()+": "))
+		// What precedes the reason names servers and internal operations.
+		if _, reason, ok := strings.Cut(err.Error(), node.ErrInvalid.Error()+": "); ok {
+			return redis.Error("ERR " + reason)
+		}
+	}
+	if is != door.Unknown && errors.Is(err, collection.ErrStale) {
+		return errChanging
 	}
 	if int(is) < len(failures) && failures[is] != "" {
 		return failures[is]

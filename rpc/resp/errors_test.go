@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -25,6 +26,22 @@ func TestClosedKeyNamesWhoIsMissed(t *testing.T) {
 func TestSilentOwnerIsNamed(t *testing.T) {
 	silent := fmt.Errorf("increment: %w: 10.0.0.2:7400", node.ErrSilent)
 	for err, want := range map[error]redis.Error{silent: errSilent, fmt.Errorf("%w: %w", node.ErrUnknown, silent): redis.ErrUnknown} {
+		if got := failureOf(err); got != want {
+			t.Errorf("%v: got %q, want %q", err, got, want)
+		}
+	}
+}
+
+func TestInvalidRequestGivesOnlyTheReason(t *testing.T) {
+	err := fmt.Errorf(`10.0.0.2:7400: change together "c": %w: the transaction is too large`, node.ErrInvalid)
+	if got := failureOf(err); got != "ERR the transaction is too large" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestChangingCollectionAdvisesARetry(t *testing.T) {
+	unknown := fmt.Errorf("%w: %w", node.ErrUnknown, collection.ErrStale)
+	for err, want := range map[error]redis.Error{collection.ErrStale: errChanging, unknown: redis.ErrUnknown} {
 		if got := failureOf(err); got != want {
 			t.Errorf("%v: got %q, want %q", err, got, want)
 		}
