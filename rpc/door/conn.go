@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
 const (
@@ -183,8 +184,8 @@ func (c *conn) readSome() error {
 
 // read reads the available input. If there is none it reports false, and the connection waits without holding a buffer.
 func (c *conn) read(fd uintptr) bool {
-	n, err := again(func() (int, error) { return syscall.Read(int(fd), c.space()) })
-	c.took(max(n, 0))
+	n, err := rawio.Read(fd, c.space())
+	c.took(n)
 	switch {
 	case err == syscall.EAGAIN:
 		return false

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net"
 	"syscall"
+
+	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
 // socket is a connection that can also be written without waiting.
@@ -37,24 +39,8 @@ func (s *socket) writeNow(b []byte) (n int, err error) {
 }
 
 func (s *socket) writeSome(fd uintptr) bool {
-	for s.written < len(s.from) {
-		n, err := again(func() (int, error) { return syscall.Write(int(fd), s.from[s.written:]) })
-		if err == syscall.EAGAIN {
-			break
-		} else if err != nil {
-			s.err = err
-			break
-		}
-		s.written += n
+	if s.written, s.err = rawio.Write(fd, s.from); s.err == syscall.EAGAIN {
+		s.err = nil
 	}
 	return true
-}
-
-// again makes a system call until no signal interrupts it.
-func again(call func() (int, error)) (n int, err error) {
-	for {
-		if n, err = call(); err != syscall.EINTR {
-			return n, err
-		}
-	}
 }

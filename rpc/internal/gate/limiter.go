@@ -19,6 +19,7 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/frames"
 	"github.com/chordkv/chord/rpc/internal/link"
+	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
 // idleAfter is how long a connection must go without an RPC before it can be evicted for another.
@@ -62,6 +63,7 @@ var errTooManyConns = errors.New("too many connections")
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (c *connLimiter) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	raw = rawio.Wrap(raw)
 	conn, info, err := c.TransportCredentials.ServerHandshake(raw)
 	if err != nil || raw.RemoteAddr().Network() == "bufconn" { // an in-process client
 		return conn, info, err

@@ -14,6 +14,7 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/frames"
 	"github.com/chordkv/chord/rpc/internal/link"
+	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
 // port takes connections for a process of an encrypted ring. Whoever speaks plaintext is told so, in words that also
@@ -54,6 +55,7 @@ func newPort(addr string, guard *access.Guard, most int, log zerolog.Logger) *po
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (p *port) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	raw = rawio.Wrap(raw)
 	if err := p.beginHandshake(raw); err != nil {
 		return nil, nil, err
 	}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
 // A server that hangs, or whose machine has lost power or its network, closes no connection, so callers would wait
@@ -57,7 +59,7 @@ func (p *liveness) connectFor(ctx context.Context, addr string, unacknowledged t
 	if err := LimitUnacknowledged(conn, unacknowledged); err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	return p.count(conn), nil
+	return p.count(rawio.Wrap(conn)), nil
 }
 
 func (p *liveness) count(conn net.Conn) *countedConn {
