@@ -40,7 +40,7 @@ var ours = []struct {
 	{"rpc/internal/peers", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link"}},
 	{"rpc/internal/gate", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/rawio"}},
 	{"rpc/internal/server", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/client", "rpc/internal/gate", "internal/redis"}},
-	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/server", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell", "internal/errlike"}},
+	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/rawio", "rpc/internal/server", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell", "internal/errlike"}},
 	{"sim", []string{"ring", "node", "node/store", "proto", "sim", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/typed"}},
 	{"internal/cli", []string{"internal/outfile", "internal/plaintext", "internal/typed"}},
 	{"internal/errlike", nil},

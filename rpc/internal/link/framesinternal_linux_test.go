@@ -44,7 +44,7 @@ func TestStreamMayBeHeldBack(t *testing.T) {
 		t.Fatalf("there are %d connections, want 1", len(l.liveness.open))
 	}
 	for conn := range l.liveness.open {
-		raw, err := conn.(*net.TCPConn).SyscallConn()
+		raw, err := conn.(tcpConn).SyscallConn()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,6 +2,7 @@ package link
 
 import (
 	"net"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -11,7 +12,7 @@ import (
 // the other end is gone, or if the other end has not read for so long and has no room for more. gRPC sees to that only
 // where connections are not wrapped.
 func LimitUnacknowledged(conn net.Conn, d time.Duration) error {
-	tcp, ok := conn.(*net.TCPConn)
+	tcp, ok := conn.(tcpConn)
 	if !ok {
 		return nil
 	}
@@ -27,4 +28,10 @@ func LimitUnacknowledged(conn net.Conn, d time.Duration) error {
 		return err
 	}
 	return failed
+}
+
+// tcpConn is a *net.TCPConn, or a connection that embeds one.
+type tcpConn interface {
+	syscall.Conn
+	SetNoDelay(bool) error
 }
