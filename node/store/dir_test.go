@@ -273,7 +273,8 @@ func TestDirIsLocked(t *testing.T) {
 	if path := os.Getenv(holdDir); path != "" { // the other process
 		openDir(t, path, dirOptions())
 		fmt.Println("locked")
-		select {}
+		time.Sleep(time.Hour) // until it is killed; without a timer, the runtime would report a deadlock and exit
+		return
 	}
 	path := t.TempDir()
 	other := exec.Command(os.Args[0], "-test.run=^TestDirIsLocked$")
