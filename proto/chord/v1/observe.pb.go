@@ -27,6 +27,7 @@ type ObserveRequest struct {
 	SamplesAfterMs int64                  `protobuf:"varint,2,opt,name=samples_after_ms,json=samplesAfterMs,proto3" json:"samples_after_ms,omitempty"` // return samples after this time; 0 for the last hour
 	Detail         bool                   `protobuf:"varint,3,opt,name=detail,proto3" json:"detail,omitempty"`                                         // include the successors, fingers and replica set of each virtual node
 	Everybody      bool                   `protobuf:"varint,4,opt,name=everybody,proto3" json:"everybody,omitempty"`                                   // list all known servers, not only those that are down
+	Inventory      *InventoryRequest      `protobuf:"bytes,10,opt,name=inventory,proto3" json:"inventory,omitempty"`                                   // if set, the response includes an Inventory
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -89,6 +90,13 @@ func (x *ObserveRequest) GetEverybody() bool {
 	return false
 }
 
+func (x *ObserveRequest) GetInventory() *InventoryRequest {
+	if x != nil {
+		return x.Inventory
+	}
+	return nil
+}
+
 type ObserveResponse struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Status           *StatusResponse        `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
@@ -106,6 +114,7 @@ type ObserveResponse struct {
 	Samples          []*Sample              `protobuf:"bytes,13,rep,name=samples,proto3" json:"samples,omitempty"`                                   // oldest first
 	Troubles         []*Trouble             `protobuf:"bytes,14,rep,name=troubles,proto3" json:"troubles,omitempty"`                                 // from the last ten minutes, newest first
 	Known            []*Acquaintance        `protobuf:"bytes,15,rep,name=known,proto3" json:"known,omitempty"`                                       // other servers
+	Inventory        *Inventory             `protobuf:"bytes,20,opt,name=inventory,proto3" json:"inventory,omitempty"`                               // unset unless requested, and for older versions
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -241,6 +250,13 @@ func (x *ObserveResponse) GetTroubles() []*Trouble {
 func (x *ObserveResponse) GetKnown() []*Acquaintance {
 	if x != nil {
 		return x.Known
+	}
+	return nil
+}
+
+func (x *ObserveResponse) GetInventory() *Inventory {
+	if x != nil {
+		return x.Inventory
 	}
 	return nil
 }
@@ -727,12 +743,14 @@ var File_chord_v1_observe_proto protoreflect.FileDescriptor
 
 const file_chord_v1_observe_proto_rawDesc = "" +
 	"\n" +
-	"\x16chord/v1/observe.proto\x12\bchord.v1\x1a\x14chord/v1/admin.proto\"\x86\x01\n" +
+	"\x16chord/v1/observe.proto\x12\bchord.v1\x1a\x14chord/v1/admin.proto\x1a\x18chord/v1/inventory.proto\"\xc0\x01\n" +
 	"\x0eObserveRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x04R\x05after\x12(\n" +
 	"\x10samples_after_ms\x18\x02 \x01(\x03R\x0esamplesAfterMs\x12\x16\n" +
 	"\x06detail\x18\x03 \x01(\bR\x06detail\x12\x1c\n" +
-	"\teverybody\x18\x04 \x01(\bR\teverybody\"\xe7\x04\n" +
+	"\teverybody\x18\x04 \x01(\bR\teverybody\x128\n" +
+	"\tinventory\x18\n" +
+	" \x01(\v2\x1a.chord.v1.InventoryRequestR\tinventory\"\x9a\x05\n" +
 	"\x0fObserveResponse\x120\n" +
 	"\x06status\x18\x01 \x01(\v2\x18.chord.v1.StatusResponseR\x06status\x12\"\n" +
 	"\rmax_key_bytes\x18\x02 \x01(\rR\vmaxKeyBytes\x12&\n" +
@@ -750,7 +768,8 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\x06events\x18\f \x03(\v2\x13.chord.v1.HappeningR\x06events\x12*\n" +
 	"\asamples\x18\r \x03(\v2\x10.chord.v1.SampleR\asamples\x12-\n" +
 	"\btroubles\x18\x0e \x03(\v2\x11.chord.v1.TroubleR\btroubles\x12,\n" +
-	"\x05known\x18\x0f \x03(\v2\x16.chord.v1.AcquaintanceR\x05known\"\x8e\x03\n" +
+	"\x05known\x18\x0f \x03(\v2\x16.chord.v1.AcquaintanceR\x05known\x121\n" +
+	"\tinventory\x18\x14 \x01(\v2\x13.chord.v1.InventoryR\tinventory\"\x8e\x03\n" +
 	"\tHappening\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x12\n" +
@@ -815,27 +834,31 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 
 var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_chord_v1_observe_proto_goTypes = []any{
-	(*ObserveRequest)(nil),  // 0: chord.v1.ObserveRequest
-	(*ObserveResponse)(nil), // 1: chord.v1.ObserveResponse
-	(*Happening)(nil),       // 2: chord.v1.Happening
-	(*Sample)(nil),          // 3: chord.v1.Sample
-	(*Trouble)(nil),         // 4: chord.v1.Trouble
-	(*Acquaintance)(nil),    // 5: chord.v1.Acquaintance
-	(*StatusResponse)(nil),  // 6: chord.v1.StatusResponse
+	(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
+	(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
+	(*Happening)(nil),        // 2: chord.v1.Happening
+	(*Sample)(nil),           // 3: chord.v1.Sample
+	(*Trouble)(nil),          // 4: chord.v1.Trouble
+	(*Acquaintance)(nil),     // 5: chord.v1.Acquaintance
+	(*InventoryRequest)(nil), // 6: chord.v1.InventoryRequest
+	(*StatusResponse)(nil),   // 7: chord.v1.StatusResponse
+	(*Inventory)(nil),        // 8: chord.v1.Inventory
 }
 var file_chord_v1_observe_proto_depIdxs = []int32{
-	6, // 0: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
-	2, // 1: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
-	3, // 2: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
-	4, // 3: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
-	5, // 4: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
-	0, // 5: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
-	1, // 6: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
-	6, // [6:7] is the sub-list for method output_type
-	5, // [5:6] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	6, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
+	7, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
+	2, // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
+	3, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
+	4, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
+	5, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
+	8, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
+	0, // 7: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
+	1, // 8: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
+	8, // [8:9] is the sub-list for method output_type
+	7, // [7:8] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_observe_proto_init() }
@@ -844,6 +867,7 @@ func file_chord_v1_observe_proto_init() {
 		return
 	}
 	file_chord_v1_admin_proto_init()
+	file_chord_v1_inventory_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
