@@ -67,7 +67,15 @@ func (c Config) validateDev() error {
 	for _, a := range []struct {
 		addr string
 		step int
-	}{{c.Listen, devPortStep}, {c.Gossip, devPortStep}, {c.Admin, devPortStep}, {c.Resp, devDoorStep}, {c.RespCluster, devDoorStep}, {c.Memcached, devDoorStep}} {
+	}{
+		{c.Listen, devPortStep},
+		{c.Gossip, devPortStep},
+		{c.Admin, devPortStep},
+		{c.Resp, devDoorStep},
+		{c.RespCluster, devDoorStep},
+		{c.RespSingle, devDoorStep},
+		{c.Memcached, devDoorStep},
+	} {
 		if _, port, err := host.SplitAddr(a.addr); err == nil && port+(c.DevNodes-1)*a.step > 65535 { // no address: there is none
 			bad("dev-servers: %d servers would need ports above 65535, because the first listens on %s and the ports are %d apart", c.DevNodes, a.addr, a.step)
 		}
@@ -83,7 +91,7 @@ func (c Config) forDev(i int) host.Config {
 	if c.HasAdmin() {
 		own.Admin = host.ShiftPort(c.Admin, i*devPortStep)
 	}
-	for _, door := range []*string{&own.Resp, &own.RespCluster, &own.Memcached} {
+	for _, door := range []*string{&own.Resp, &own.RespCluster, &own.RespSingle, &own.Memcached} {
 		*door = host.ShiftPort(*door, i*devDoorStep)
 	}
 	return own
@@ -140,7 +148,9 @@ func printBanner(w io.Writer, d host.Ring, cfg Config) {
 	if len(doors)+len(taken) > 0 {
 		b.WriteString("\n")
 	}
-	for _, door := range []struct{ setting, name string }{{flagResp, "Redis"}, {flagCluster, "Redis Cluster"}, {flagMemcached, "memcached"}} {
+	for _, door := range []struct{ setting, name string }{
+		{flagResp, "Redis"}, {flagSingle, "Single Redis"}, {flagCluster, "Redis Cluster"}, {flagMemcached, "memcached"},
+	} {
 		if at := doors[door.setting]; len(at) > 0 {
 			fmt.Fprintf(&b, "  %-13s  %s\n", door.name, portsOf(at))
 		}

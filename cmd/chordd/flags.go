@@ -23,6 +23,7 @@ const (
 	flagResp       = "resp"
 	flagAdvertised = "resp-advertise"
 	flagCluster    = "resp-cluster"
+	flagSingle     = "resp-single"
 	flagMemcached  = "memcached"
 	flagAdmin      = "admin"
 	flagStore      = "store"
@@ -98,6 +99,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 
 	f.StringVar(&cfg.Resp, flagResp, d.Resp, "`HOST:PORT` for Redis clients, usually port 6379, or off (default: off, except with --dev)")
 	f.StringVar(&cfg.RespCluster, flagCluster, d.RespCluster, "`HOST:PORT` for Redis Cluster clients, which connect directly to each key's owner. A Cluster client that connects to the --resp address is directed here (default: off, except with --dev)")
+	f.StringVar(&cfg.RespSingle, flagSingle, d.RespSingle, "`HOST:PORT` for applications that expect one stand-alone Redis, such as Celery, Sidekiq or BullMQ. Its databases 0 to 15 are the single-shard databases 16 to 31 of --resp, in which scripts and transactions can use any keys (default: off, except with --dev)")
 	f.StringVar(&cfg.RespAdvertise, flagAdvertised, d.RespAdvertise, "`HOST[:PORT]` to advertise to Redis Cluster clients; needed only if they cannot use the host in --advertise")
 	f.StringVar(&cfg.Memcached, flagMemcached, d.Memcached, "`HOST:PORT` for memcached clients, usually port 11211, or off (default: off, except with --dev)")
 	f.DurationVar(&cfg.RespTimeout, "resp-timeout", d.RespTimeout, "how long a Redis command may wait, for example during a failover, before it fails. Keep this value below your clients' read timeout, because a client that times out first may send a write twice")
@@ -129,7 +131,7 @@ func groupFlags(f *pflag.FlagSet) {
 	group("Startup:", "dev dev-servers data join bootstrap-expect listen advertise config")
 	group("Ring:", "replicas zone grace forget-dead write-quorum read-quorum tombstone-grace gossip vnodes")
 	group("Storage:", "store sync max-memory max-key-bytes max-value-bytes")
-	group("Clients:", "secret-file insecure resp resp-cluster resp-advertise resp-timeout memcached memcached-timeout allow-flush")
+	group("Clients:", "secret-file insecure resp resp-single resp-cluster resp-advertise resp-timeout memcached memcached-timeout allow-flush")
 	group("Operations:", "admin admin-names leave-on-stop stop-timeout log-level log-format")
 	cli.Rare(f, strings.Fields("dev-nodes placement tls gossip-advertise gossip-pace successors routing-peers finger-base finger-candidates "+
 		"cache-bytes repair-interval repair-rate scrub-interval")...)

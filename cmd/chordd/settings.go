@@ -15,6 +15,7 @@ import (
 	"github.com/chordkv/chord/internal/host"
 	"github.com/chordkv/chord/internal/plaintext"
 	"github.com/chordkv/chord/internal/typed"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/access"
 )
 
@@ -223,6 +224,9 @@ func (s *settings) adjustForDev() {
 	adjust(flagResp, &s.cfg.Resp, s.cfg.devDoor(6379))
 	if s.cfg.Gossip != host.Off {
 		adjust(flagCluster, &s.cfg.RespCluster, s.cfg.devDoor(7000))
+	}
+	if s.cfg.Placement != ring.BySHA256.String() {
+		adjust(flagSingle, &s.cfg.RespSingle, s.cfg.devDoor(6479))
 	}
 	adjust(flagMemcached, &s.cfg.Memcached, s.cfg.devDoor(11211))
 }

@@ -64,6 +64,7 @@ type Config struct {
 
 	Resp          string // HOST:PORT for clients of Redis; empty or "off": none
 	RespCluster   string // HOST:PORT for those of Redis Cluster, which Resp sends there; empty or "off": none
+	RespSingle    string // HOST:PORT that offers the single-shard databases as a stand-alone Redis; empty or "off": none
 	RespAdvertise string // HOST or HOST:PORT under which these find it; empty: derived from Advertise and RespCluster
 	Memcached     string // HOST:PORT for clients of memcached; empty or "off": none
 	AllowFlush    bool   // those may delete all keys at once
@@ -135,7 +136,7 @@ func (c Config) HasAdmin() bool { return c.Admin != "" && c.Admin != Off }
 // Tidy removes the spaces that people type around addresses and names, adds the usual port to those of other processes,
 // and makes one name of one that can be written in two ways: ü is a letter, or u with two dots (NFC, NFD).
 func (c *Config) Tidy() {
-	for _, text := range []*string{&c.Listen, &c.Advertise, &c.Gossip, &c.GossipAdvertise, &c.Resp, &c.RespCluster, &c.RespAdvertise, &c.Memcached, &c.Admin, &c.Zone} {
+	for _, text := range []*string{&c.Listen, &c.Advertise, &c.Gossip, &c.GossipAdvertise, &c.Resp, &c.RespCluster, &c.RespSingle, &c.RespAdvertise, &c.Memcached, &c.Admin, &c.Zone} {
 		*text = strings.TrimSpace(*text)
 	}
 	c.Zone = norm.NFC.String(c.Zone)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
@@ -22,12 +23,14 @@ type address struct{ setting, addr string }
 
 // door returns the setting of a name.
 func (c *Config) door(setting string) *string {
-	return map[string]*string{frontend.Resp: &c.Resp, frontend.RespCluster: &c.RespCluster, frontend.Memcached: &c.Memcached}[setting]
+	return map[string]*string{
+		frontend.Resp: &c.Resp, frontend.RespCluster: &c.RespCluster, frontend.RespSingle: &c.RespSingle, frontend.Memcached: &c.Memcached,
+	}[setting]
 }
 
 // doors holds a server's Redis and memcached listeners, and the ring client that they share.
 func (c Config) doors() (all []address) {
-	for _, setting := range []string{frontend.Resp, frontend.RespCluster, frontend.Memcached} {
+	for _, setting := range []string{frontend.Resp, frontend.RespCluster, frontend.Memcached, frontend.RespSingle} {
 		if addr := *c.door(setting); addr != "" && addr != Off {
 			all = append(all, address{setting, addr})
 		}
@@ -81,8 +84,9 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	protocols := frontend.Protocols{
 		Keys: keys, Channels: d.channels, MaxValue: d.cfg.MaxValueBytes, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
 		RespTimeout: d.cfg.RespTimeout, MemcachedTimeout: d.cfg.MemcachedTimeout,
-		Status: d.core.Status, Directory: d.directory, Upgrade: d.upgrade, Programs: d.upgrade.Complete, Registry: registry,
-		Log: d.log.With().Str("part", frontend.Resp).Logger(),
+		Status: d.core.Status, Directory: d.directory, Upgrade: d.upgrade, Programs: d.upgrade.Complete, OldServers: d.upgrade.OldAddrs,
+		Registry: registry,
+		Log:      d.log.With().Str("part", frontend.Resp).Logger(),
 	}
 	for _, a := range d.cfg.doors() {
 		server := protocols.At(a.setting)
@@ -193,6 +197,9 @@ func (c Config) validateDoors() error {
 		others = append(others, a)
 		if a.setting == frontend.RespCluster && c.Gossip == Off {
 			bad("resp-cluster: requires gossip to discover the other servers' Redis Cluster addresses; remove --gossip off, or use --resp instead")
+		}
+		if a.setting == frontend.RespSingle && c.Placement == ring.BySHA256.String() {
+			bad("resp-single: single-shard databases need --placement slot, which keeps the keys of a hash tag together; use --resp instead")
 		}
 	}
 	return errors.Join(errs...)

@@ -19,7 +19,7 @@ const (
 	ErrWrongType     Error = "WRONGTYPE Operation against a key holding the wrong kind of value"
 	ErrChunked       Error = "ERR Redis commands cannot access this value because it is stored in blocks (chunked); use the 'chord' command-line client or the Go client"
 	ErrUnknown       Error = "UNKNOWN the write may or may not have taken effect"
-	ErrCrossSlot     Error = "CROSSSLOT these keys must all have the same hash tag in braces, as in {jobs} and {jobs}:working; a name without braces has no tag"
+	ErrCrossSlot     Error = "CROSSSLOT these keys must all have the same hash tag in braces, as in {jobs} and {jobs}:working; a name without braces has no tag. To use any keys together, select a single-shard database (16 to 31) or connect to the --resp-single port"
 	ErrNoKey         Error = "ERR no such key"
 	ErrReplyTooLarge Error = "ERR the reply would be too large; request less data at a time"
 	ErrStringTooLong Error = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"

@@ -76,9 +76,6 @@ func waitToMove(parse func([][]byte) ([][]byte, Txn, error)) func([][]byte) (*Bl
 	return func(args [][]byte) (*Blocking, error) {
 		args = append([][]byte{nil}, args...)
 		keys, do, err := parse(args)
-		if err == nil && !OneTag(keys) {
-			err = ErrCrossSlot
-		}
 		if err != nil {
 			return nil, err
 		}

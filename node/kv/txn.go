@@ -46,7 +46,8 @@ func CheckTxnBytes(parts []Op, touched, maxValueBytes int) error {
 		size += len(parts[i].Key) + len(parts[i].Value) + perPart
 	}
 	if most := MaxTxnBytes(maxValueBytes); size > most {
-		return fmt.Errorf("%w: the transaction's keys and values total %d bytes, but the limit is %d", ErrInvalid, size, most)
+		return fmt.Errorf("%w: the transaction's keys and values total %d bytes, but the limit is %d; to raise it, increase --max-value-bytes on all servers",
+			ErrInvalid, size, most)
 	}
 	return nil
 }

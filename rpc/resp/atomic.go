@@ -26,13 +26,17 @@ func (s *session) addAtomic(ctx context.Context, cmd *command, args [][]byte) bo
 		if keys = cmd.KeysIn(args); !severalKeys(keys) {
 			return false
 		}
+	case s.singleShard() && !readOnly && cmd.ParseKey != nil && !cmd.SingleKey(): // MSET or DEL, for example
+		if keys = cmd.KeysIn(args); !severalKeys(keys) {
+			return false
+		}
 	case !readOnly || cmd.SingleKey() || cmd.plan != nil:
 		return false
 	case !s.pipeline.atomic && (s.level != node.LevelQuorum || !s.door.atOwner()):
 		return false // READONLY asks for any replica, and compare-and-set would starve a read of busy keys
 	case cmd.ParseQuery != nil:
 		keys, _, err = cmd.ParseQuery(args)
-	case cmd.ParseKey != nil && redis.OneTag(args[1:]) && severalKeys(args[1:]): // all arguments are keys, as in MGET
+	case cmd.ParseKey != nil && s.oneTag(args[1:]) && severalKeys(args[1:]): // all arguments are keys, as in MGET
 		keys = args[1:]
 	default:
 		return false
@@ -55,7 +59,7 @@ func (s *session) addAtomic(ctx context.Context, cmd *command, args [][]byte) bo
 
 // checkAtomic returns an error unless the keys, of which there is at least one, can be used in one program.
 func (s *session) checkAtomic(ctx context.Context, keys [][]byte) error {
-	if !redis.OneTag(keys) {
+	if !s.oneTag(keys) {
 		return redis.ErrCrossSlot
 	}
 	for _, key := range keys {
@@ -64,7 +68,7 @@ func (s *session) checkAtomic(ctx context.Context, keys [][]byte) error {
 		}
 	}
 	// With watched keys the whole EXEC must fail, which is left to the program.
-	if severalKeys(keys) && s.pipeline.watch == nil && !s.door.keys.SupportsTxn(ctx, append([]byte(s.prefix()), keys[0]...)) {
+	if !s.singleShard() && severalKeys(keys) && s.pipeline.watch == nil && !s.door.keys.SupportsTxn(ctx, append([]byte(s.prefix()), keys[0]...)) {
 		return errNoTxn
 	}
 	return nil

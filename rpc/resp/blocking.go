@@ -70,7 +70,9 @@ func (s *session) wait(cmd *command, args [][]byte) {
 func (s *session) checkBlocking(b *redis.Blocking) error {
 	keys := b.Keys
 	if b.Move != nil {
-		keys = append(slices.Clip(keys), b.Destination)
+		if keys = append(slices.Clip(keys), b.Destination); !s.oneTag(keys) {
+			return redis.ErrCrossSlot
+		}
 	}
 	for _, key := range keys {
 		if err := s.checkKey(key); err != nil {

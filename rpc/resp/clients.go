@@ -26,6 +26,8 @@ type client struct {
 	active atomic.Int64 // when it last sent something, in milliseconds since 1970
 	cmd    atomic.Pointer[command]
 
+	standalone bool // it is on the stand-alone port
+
 	mu sync.Mutex
 	details
 }
@@ -34,7 +36,8 @@ type client struct {
 type details struct {
 	name, driver, version string
 	who                   string // has logged in
-	db, protocol          int
+	db                    int    // as the client knows it
+	protocol              int
 }
 
 // user returns the name in the client's token, or the default user.
@@ -45,14 +48,14 @@ func (d details) user() string {
 	return defaultUser
 }
 
-func (c *clients) add(conn net.Conn) *client {
+func (c *clients) add(conn net.Conn, standalone bool) *client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byID == nil {
 		c.byID = make(map[int64]*client)
 	}
 	c.last++
-	n := &client{id: c.last, conn: conn, since: time.Now(), details: details{protocol: 2}}
+	n := &client{id: c.last, conn: conn, since: time.Now(), standalone: standalone, details: details{protocol: 2}}
 	c.byID[n.id] = n
 	return n
 }
@@ -76,9 +79,9 @@ func (c *clients) all() []*client {
 }
 
 // clients returns the clients that this session may list and kill. An operator sees all of them, and other users see
-// their own.
+// their own. The stand-alone port does not show the clients of other ports.
 func (s *session) clients() []*client {
-	all := s.door.clients.all()
+	all := slices.DeleteFunc(s.door.clients.all(), func(c *client) bool { return s.standalone && !c.standalone })
 	if s.visitor.Operates() {
 		return all
 	}

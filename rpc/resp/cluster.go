@@ -45,7 +45,7 @@ func probesForCluster(client details, hasClusterPort bool) bool {
 func inCluster(serve serveFunc) serveFunc {
 	return func(ctx context.Context, s *session, args [][]byte) {
 		if !s.cluster && probesForCluster(s.client.get(), s.door.slots().processes[0].Cluster) {
-			s.Fail(redis.Error("ERR This instance has cluster support disabled"))
+			s.Fail(errNoCluster)
 			return
 		}
 		serve(ctx, s, args)

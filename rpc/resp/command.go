@@ -43,6 +43,7 @@ const (
 	immediate                        // MULTI does not queue it
 	beforeAuth                       // it is allowed before authentication
 	whileSubscribed                  // it is allowed on a RESP2 connection that has subscriptions
+	walksKeys                        // it lists or counts keys, which a program can do in a single-shard database
 )
 
 // tables lists all commands.

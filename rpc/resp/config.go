@@ -38,7 +38,8 @@ const (
 )
 
 // parameters returns the Redis parameters that clients read, with the values that describe this server.
-func (d *Door) parameters() [][2]string {
+func (s *session) parameters() [][2]string {
+	d := s.door
 	_, limit := d.memory()
 	durable := "yes"
 	if d.cfg.Status != nil && d.cfg.Status().Store.DiskBytes == 0 {
@@ -46,7 +47,7 @@ func (d *Door) parameters() [][2]string {
 	}
 	return [][2]string{
 		{"appendonly", durable},
-		{"databases", strconv.Itoa(databases)},
+		{"databases", strconv.Itoa(s.databases())},
 		{"maxmemory", strconv.FormatInt(limit, 10)},
 		{"maxmemory-policy", "noeviction"},
 		{notifyEvents, toldEvents},
@@ -58,7 +59,7 @@ func (d *Door) parameters() [][2]string {
 
 func configGet(_ context.Context, s *session, args [][]byte) {
 	var found [][2]string
-	for _, p := range s.door.parameters() {
+	for _, p := range s.parameters() {
 		for _, pattern := range args[2:] {
 			if redis.Match(bytes.ToLower(pattern), []byte(p[0])) {
 				found = append(found, p)
@@ -90,7 +91,7 @@ func configSet(_ context.Context, s *session, args [][]byte) {
 		if name == notifyEvents {
 			continue
 		}
-		switch now, known := s.door.parameter(name); {
+		switch now, known := s.parameter(name); {
 		case !known:
 			s.Fail(redis.Error("ERR Unknown option or number of arguments for CONFIG SET - '" + redis.Excerpt(args[0], 128) + "'"))
 			return
@@ -103,8 +104,8 @@ func configSet(_ context.Context, s *session, args [][]byte) {
 }
 
 // parameter returns the value of a parameter, and whether there is such a parameter.
-func (d *Door) parameter(name string) (value string, known bool) {
-	for _, p := range d.parameters() {
+func (s *session) parameter(name string) (value string, known bool) {
+	for _, p := range s.parameters() {
 		if p[0] == name {
 			return p[1], true
 		}

@@ -30,7 +30,7 @@ var connectionCommands = []command{
 	{
 		spec: spec{
 			Name: "select", Syntax: "index", Arity: 2, Flags: redis.Fast, Group: "connection", Since: "1.0.0",
-			Differs: "there are 16 databases; memcached, gRPC and command-line clients see only database 0",
+			Differs: "there are 32 databases, of which 16 to 31 are single-shard databases",
 		},
 		serve: selectDB,
 	},
@@ -94,7 +94,7 @@ func quit(_ context.Context, s *session, _ [][]byte) {
 func reset(_ context.Context, s *session, _ [][]byte) {
 	s.dropSubscriptions()
 	s.visitor.Leave()
-	s.RESP3, s.db, s.level, s.silent = false, 0, node.LevelQuorum, replies
+	s.RESP3, s.db, s.level, s.silent = false, s.firstDB(), node.LevelQuorum, replies
 	s.tx.end(s.door)
 	s.client.set(func(c *details) { c.db, c.name, c.who, c.protocol = 0, "", "", 2 })
 	s.Status("RESET")
@@ -107,20 +107,30 @@ func readAt(l node.Level) func(context.Context, *session, [][]byte) {
 	}
 }
 
-func selectDB(_ context.Context, s *session, args [][]byte) {
+func selectDB(ctx context.Context, s *session, args [][]byte) {
 	n, ok := redis.ParseInt(args[1])
 	switch {
 	case !ok:
 		s.Fail(redis.ErrInteger)
 	case s.cluster && n != 0:
 		s.Fail(redis.Error("ERR SELECT is not allowed in cluster mode"))
-	case n < 0 || n >= databases:
+	case n < 0 || n >= int64(s.databases()):
 		s.Fail(redis.Error("ERR DB index is out of range"))
 	default:
-		s.db = int(n)
-		s.client.set(func(c *details) { c.db = s.db })
-		s.OK()
+		s.selectDB(ctx, s.firstDB()+int(n))
 	}
+}
+
+func (s *session) selectDB(ctx context.Context, db int) {
+	if door.SingleShard(db) {
+		if err := s.door.checkShards(ctx); err != nil {
+			s.Fail(err)
+			return
+		}
+	}
+	s.db = db
+	s.client.set(func(c *details) { c.db = s.shownDB() })
+	s.OK()
 }
 
 // login authenticates the client. If the ring needs no authentication, the default user is accepted with any password.

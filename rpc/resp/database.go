@@ -9,7 +9,7 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-const databases = door.Databases
+const databases = door.AllDatabases
 
 // prefixes holds the key prefix of each database.
 var prefixes = func() (list [databases]string) {
@@ -69,6 +69,12 @@ func (z *sizes) recent(d *Door) [databases]size {
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	return z.last
+}
+
+// databaseSizes returns the cached sizes of the databases that the client's port covers, by the client's numbers.
+func (s *session) databaseSizes() []size {
+	all := s.door.sizes.recent(s.door)
+	return all[s.firstDB():][:s.databases()]
 }
 
 func (z *sizes) count(d *Door) {

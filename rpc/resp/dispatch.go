@@ -112,15 +112,28 @@ func (x *dispatch) run(g *group) {
 
 // runSeparately runs each step of a failed program as a program of its own, in order, and returns the new groups. A
 // full store, for example, admits a pop but not the push that was pipelined with it.
+//
+// In a single-shard database a program holds a whole pipeline, which usually fails only because it is too large for the
+// journal. It is therefore split in halves, which takes far fewer round trips.
 func (x *dispatch) runSeparately(failed *group) (groups []*group) {
-	for _, st := range failed.steps {
-		g, key := new(group), []byte(nil)
-		if st.whole == nil {
-			key = append([]byte(x.s.prefix()), st.args[0]...)
+	size := 1
+	if x.s.singleShard() {
+		size = (len(failed.steps) + 1) / 2
+	}
+	for steps := range slices.Chunk(failed.steps, size) {
+		g := new(group)
+		for _, st := range steps {
+			var key []byte
+			if st.whole == nil {
+				key = append([]byte(x.s.prefix()), st.args[0]...)
+			}
+			g.add(x.s, st, key)
 		}
-		g.add(x.s, st, key)
-		x.run(g)
-		groups = append(groups, g)
+		if x.run(g); len(steps) > 1 && mayWorkSeparately(g.err) {
+			groups = append(groups, x.runSeparately(g)...)
+		} else {
+			groups = append(groups, g)
+		}
 	}
 	return groups
 }
@@ -221,7 +234,8 @@ func (x *dispatch) retry(g *group) {
 			return
 		case errors.Is(err, program.ErrNoSource) && !g.withSources:
 			g.withSources = true
-		case errors.Is(err, node.ErrInvalid) && !g.local: // the owner, or one of its replicas, cannot run programs
+		case errors.Is(err, node.ErrInvalid) && !g.local && !x.s.singleShard():
+			// The owner, or one of its replicas, cannot run programs.
 			g.local, g.program.ReadLimit = true, 0
 		case quota.Short(err) && !g.local: // the reply to a read has arrived, and was dropped
 			if lock(); !x.makeRoom(err) {

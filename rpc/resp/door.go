@@ -39,6 +39,9 @@ type Config struct {
 	// must not block. If Programs is nil or reports false, this server runs commands itself and commits them by
 	// compare-and-set, which is slow when several servers change the same key.
 	Programs func() bool
+	// OldServers returns the addresses of the servers that are known to be too old for Programs. It must not block. If
+	// it is nil, errors do not name those servers.
+	OldServers func() []string
 
 	Log zerolog.Logger // receives panics in programs
 }
@@ -88,16 +91,17 @@ func New(cfg Config) *Door {
 // ClusterSession is like [Door.Session], but for a connection to the Redis Cluster port. If a command's slot belongs to
 // another server, the session replies with a MOVED redirection.
 func (d *Door) ClusterSession(c net.Conn) door.Session {
-	s := d.session(c)
+	s := d.session(c, false)
 	s.cluster, s.subscriber.cluster = true, d
 	return s
 }
 
 // Session returns the session for a new connection. The Door may close c when another connection runs CLIENT KILL.
-func (d *Door) Session(c net.Conn) door.Session { return d.session(c) }
+func (d *Door) Session(c net.Conn) door.Session { return d.session(c, false) }
 
-func (d *Door) session(c net.Conn) *session {
-	s := &session{door: d, client: d.clients.add(c), visitor: d.keys.Visitor(c)}
+func (d *Door) session(c net.Conn, standalone bool) *session {
+	s := &session{door: d, client: d.clients.add(c, standalone), visitor: d.keys.Visitor(c), standalone: standalone}
+	s.db = s.firstDB()
 	s.parser.maxBulk = d.cfg.MaxValue
 	s.subscriber.Teller, _ = c.(door.Teller) // as all connections of a door.Server are
 	return s

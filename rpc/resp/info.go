@@ -57,13 +57,18 @@ var sections = []section{
 		return [][2]any{{"role", "master"}, {"connected_slaves", 0}}
 	}},
 	// Some Redis Cluster clients check this first, and they work on the plain port too.
-	{"Cluster", func(context.Context, *session) [][2]any { return [][2]any{{"cluster_enabled", 1}} }},
+	{"Cluster", func(_ context.Context, s *session) [][2]any {
+		if s.standalone {
+			return [][2]any{{"cluster_enabled", 0}}
+		}
+		return [][2]any{{"cluster_enabled", 1}}
+	}},
 	{"Keyspace", func(_ context.Context, s *session) [][2]any {
 		var lines [][2]any
 		if !s.visitor.ReadsAll() {
 			return nil
 		}
-		for db, n := range s.door.sizes.recent(s.door) {
+		for db, n := range s.databaseSizes() {
 			if n.keys > 0 {
 				lines = append(lines, [2]any{fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.keys, n.expires)})
 			}

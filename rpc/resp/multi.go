@@ -7,6 +7,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 var transactionCommands = []command{
@@ -120,6 +121,10 @@ func watch(ctx context.Context, s *session, args [][]byte) {
 		}
 		all = append(all, append([]byte(s.prefix()), arg...))
 	}
+	if s.involvesShard(s.tx.watch) && door.DatabaseOf(all[0]) != s.db {
+		s.Fail(errTwoDatabases)
+		return
+	}
 	if !redis.OneTag(all) {
 		s.Fail(redis.ErrCrossSlot)
 		return
@@ -157,8 +162,9 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 	case tx.broken:
 		s.Fail(redis.Error("EXECABORT Transaction discarded because of previous errors."))
 		return
-	case tx.watch != nil && !s.sharesWatchedTag(tx.watch, tx.queue):
-		s.Fail(redis.ErrCrossSlot)
+	}
+	if err := s.checkWatched(tx.watch, tx.queue); err != nil {
+		s.Fail(err)
 		return
 	}
 	if err := admitKeys(ctx, tx.keys); err != nil {
@@ -180,8 +186,25 @@ func exec(ctx context.Context, s *session, _ [][]byte) {
 	s.pipeline.atomic, s.pipeline.watch, s.pipeline.exec = false, nil, nil
 	if outcome.replaceReply(&s.Reply, from) { // the client does not learn that a SELECT or READONLY has succeeded
 		s.db, s.level = db, level
-		s.client.set(func(c *details) { c.db = db })
+		s.client.set(func(c *details) { c.db = s.shownDB() })
 	}
+}
+
+// involvesShard reports whether the selected database, or that of the watched keys, is a single-shard database.
+func (s *session) involvesShard(watch []*watched) bool {
+	return s.singleShard() || len(watch) > 0 && door.SingleShard(door.DatabaseOf(watch[0].key))
+}
+
+// checkWatched returns an error unless the queued commands can run atomically with the check of the watched keys.
+func (s *session) checkWatched(watch []*watched, queue [][][]byte) error {
+	switch {
+	case watch == nil:
+	case s.involvesShard(watch):
+		return s.checkWatchedShard(watch, queue)
+	case !s.sharesWatchedTag(watch, queue):
+		return redis.ErrCrossSlot
+	}
+	return nil
 }
 
 // sharesWatchedTag reports whether the queued commands use only keys that can change atomically with the watched keys.

@@ -58,7 +58,7 @@ type keyUse struct {
 func (p *pipeline) plan(ctx context.Context, s *session) *plan {
 	atOwner := s.door.atOwner()
 	switch {
-	case p.watch != nil:
+	case p.watch != nil, p.inOrder(s):
 	case len(p.steps) == 1 && p.needsProgram(0, atOwner):
 		g := new(group)
 		g.add(s, &p.steps[0], p.ops[0].Key)
@@ -102,7 +102,7 @@ func (p *pipeline) plan(ctx context.Context, s *session) *plan {
 // is in a program or shares an operation.
 func (p *pipeline) keyUses(ctx context.Context, s *session, atOwner bool) (uses []keyUse, useOf []int, simple bool) {
 	useOf = make([]int, len(p.steps))
-	if p.watch != nil {
+	if p.watch != nil || p.inOrder(s) {
 		return []keyUse{{inProgram: true}}, useOf, false
 	}
 	uses, simple = make([]keyUse, 0, len(p.steps)), true

@@ -293,7 +293,7 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 		return
 	}
 	wanted := func(key []byte) bool {
-		return door.DatabaseOf(key) == s.db || name == "FLUSHALL" && door.DatabaseOf(key) >= 0
+		return door.DatabaseOf(key) == s.db || name == "FLUSHALL" && s.covers(door.DatabaseOf(key))
 	}
 	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()

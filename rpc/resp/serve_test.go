@@ -119,7 +119,7 @@ func TestReplies(t *testing.T) {
 			{"keys *", "*0"},
 			{"dbsize", ":0"},
 			{"randomkey", "$-1"},
-			{"select 16", "-ERR DB index is out of range"},
+			{"select 32", "-ERR DB index is out of range"},
 			{"flushall", "+OK"},
 			{"select 3", "+OK"},
 			{"dbsize", ":0"},

@@ -28,14 +28,15 @@ type session struct {
 	pipeline   *pipeline // borrowed while commands run
 	tx         transaction
 	subscriber subscriber
-	slots      *slots // on the cluster port: the slot assignment for the current run
-	db         int
+	slots      *slots                           // on the cluster port: the slot assignment for the current run
+	db         int                              // from 0 to 31 on every port; see shownDB
 	waits      func(ctx context.Context) []byte // the rest of the last command: see door.Run.Wait
 
 	replicas   int16      // for WAIT: the replicas besides the owner that acknowledged the last write
 	level      node.Level // of reads
 	silent     silence
 	cluster    bool // the connection is on the cluster port
+	standalone bool // the connection is on the stand-alone port
 	closes     bool // close the connection after the replies
 	ownTimeout bool // see door.Run.OwnTimeout
 }
@@ -115,6 +116,9 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	if err == nil && s.cluster {
 		err = s.redirect(cmd, args)
 	}
+	if err == nil && s.singleShard() {
+		err = s.admitSingleShard(ctx, cmd)
+	}
 	if err == nil && s.replyBytes() > redis.MaxReply { // only inside EXEC, because a run ends much earlier
 		err = redis.ErrReplyTooLarge
 	}
@@ -141,7 +145,7 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	case cmd.plan != nil:
 		s.client.cmd.Store(cmd)
 		cmd.plan(ctx, s, args)
-	case cmd.mode&stateless != 0:
+	case cmd.mode&stateless != 0, s.pipeline.exec != nil && s.keepsTransactionWhole(cmd):
 		s.client.cmd.Store(cmd)
 		from := s.serve(ctx, cmd, args)
 		if err := quota.Acquire(ctx, len(s.Out)-from); err != nil {

@@ -39,7 +39,7 @@ var _ resp.Ring = (*Directory)(nil)
 func (d *Directory) Open(setting, addr string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.door.Cluster || setting == Memcached {
+	if d.door.Cluster || setting == Memcached || setting == RespSingle {
 		return
 	}
 	d.door = gossip.Door{Addr: announced(addr, d.Addr, d.Advertise), Cluster: setting == RespCluster}

@@ -19,6 +19,7 @@ import (
 const (
 	Resp        = "resp"
 	RespCluster = "resp-cluster" // for clients that go to the owners of keys themselves
+	RespSingle  = "resp-single"  // for applications that expect one stand-alone Redis
 	Memcached   = "memcached"
 )
 
@@ -41,15 +42,16 @@ type Protocols struct {
 
 	RespTimeout, MemcachedTimeout time.Duration // of a command; 0: the default
 
-	Version   string
-	Status    func() node.Status
-	Directory *Directory
-	Upgrade   interface{ Complete() bool } // see resp.Config
-	Programs  func() bool                  // see resp.Config
-	Registry  *prometheus.Registry
-	Log       zerolog.Logger
+	Version    string
+	Status     func() node.Status
+	Directory  *Directory
+	Upgrade    interface{ Complete() bool } // see resp.Config
+	Programs   func() bool                  // see resp.Config
+	OldServers func() []string              // see resp.Config
+	Registry   *prometheus.Registry
+	Log        zerolog.Logger
 
-	redis   *resp.Door // of both its doors
+	redis   *resp.Door // shared by all Redis listeners
 	metrics *door.Metrics
 }
 
@@ -70,9 +72,12 @@ func (p *Protocols) At(setting string) door.Config {
 		p.redis = p.newRedis()
 	}
 	open := func(c net.Conn) door.Session { return p.redis.Session(c) }
-	if setting == RespCluster {
+	switch setting {
+	case RespCluster:
 		p.Registry.MustRegister(p.redis.Metrics()...)
 		open = p.redis.ClusterSession
+	case RespSingle:
+		open = p.redis.SingleSession
 	}
 	return door.Config{
 		Full: "-ERR max number of clients reached\r\n", Timeout: cmp.Or(p.RespTimeout, DefaultRespTimeout),
@@ -92,7 +97,7 @@ func (p *Protocols) Runner(memory *door.Memory) node.Runner {
 func (p *Protocols) newRedis() *resp.Door {
 	cfg := resp.Config{
 		Keys: p.Keys, Channels: p.Channels, MaxValue: p.MaxValue, AllowFlush: p.AllowFlush, Version: p.Version, Status: p.Status, Metrics: p.metrics,
-		Upgrade: p.Upgrade, Programs: p.Programs, Log: p.Log,
+		Upgrade: p.Upgrade, Programs: p.Programs, OldServers: p.OldServers, Log: p.Log,
 	}
 	if p.Directory != nil {
 		cfg.Ring = p.Directory

@@ -95,6 +95,14 @@ func (t *Tracker) Outdated(addr string) bool {
 	return found
 }
 
+// OldAddrs returns the addresses of the servers that are known to be old, in sorted order. It never blocks.
+func (t *Tracker) OldAddrs() (addrs []string) {
+	for _, s := range t.state.Load().Old {
+		addrs = append(addrs, s.Addr)
+	}
+	return addrs
+}
+
 // Assume declares the upgrade complete, for a new ring whose servers all run in this program. Call it before Run.
 func (t *Tracker) Assume() {
 	t.mu.Lock()

@@ -73,7 +73,7 @@ func (b *batch) value(name []byte) (*redis.Value, error) {
 	if err := checkKey(x.step.Prefix, name); err != nil {
 		return nil, err
 	}
-	if !b.script.admits(name) {
+	if !singleShard(x.step.Prefix) && !b.script.admits(name) {
 		return nil, redis.ErrCrossSlot
 	}
 	x.key = append(append(x.key[:0], x.step.Prefix...), name...)

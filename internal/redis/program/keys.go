@@ -51,13 +51,16 @@ const (
 
 const (
 	reserved       = "\x00chord."
-	databasePrefix = reserved + "db\x00" // followed by the number of the database and a zero byte
+	databasePrefix = reserved + "db\x00" // followed by the number of the database and a zero byte, or by its tag
 )
 
 // validPrefix reports whether prefix is that of a database.
 func validPrefix(prefix string) bool {
 	return prefix == "" || len(prefix) > len(databasePrefix) && strings.HasPrefix(prefix, databasePrefix)
 }
+
+// singleShard reports whether the prefix of a database contains a hash tag, which all of its keys then share.
+func singleShard(prefix string) bool { return strings.HasPrefix(prefix, databasePrefix+"{") }
 
 // checkKey rejects a key that a client may not name in the database with that prefix.
 func checkKey(prefix string, key []byte) error {

@@ -122,7 +122,7 @@ func (b *batch) checkDeclared(s *Step) error {
 			return err
 		}
 	}
-	if len(s.Keys) > 1 && !redis.OneTag(s.Keys) {
+	if len(s.Keys) > 1 && !singleShard(s.Prefix) && !redis.OneTag(s.Keys) {
 		return redis.ErrCrossSlot
 	}
 	return nil
