@@ -29,6 +29,12 @@
 // would roll that version back. Package node therefore waits for the Apply or Replace call to return before it counts
 // the version toward a quorum.
 //
+// # Caching
+//
+// Pebble keeps the versions of many keys, and the records of recently used keys, in memory. A write needs only the old
+// version, so neither a write nor VersionAt usually searches the database. The store clears both caches when it finds
+// corruption or a commit fails, so they never hide a record's loss from repair.
+//
 // # Full disks
 //
 // The store rejects writes when free space falls below a reserve for flushes and compactions (see PebbleOptions). If

@@ -25,8 +25,11 @@ func (p *Pebble) Raw(diskKey []byte) ([]byte, error) {
 	return append([]byte(nil), raw...), closer.Close()
 }
 
-// SetRaw overwrites what is under a disk key.
-func (p *Pebble) SetRaw(diskKey, raw []byte) error { return p.db.Set(diskKey, raw, pebble.Sync) }
+// SetRaw overwrites what is under a disk key, as if that had happened before the key was cached.
+func (p *Pebble) SetRaw(diskKey, raw []byte) error {
+	defer p.cache.clear()
+	return p.db.Set(diskKey, raw, pebble.Sync)
+}
 
 // Checkpoint writes the hash tree down, as a long journal does.
 func (p *Pebble) Checkpoint() error { return p.checkpoint() }
@@ -124,3 +127,35 @@ func NewDiskFS(fs vfs.FS, turns int) vfs.FS { return newDiskFS(fs, turns) }
 
 // Invariants reports whether the stores panic when a place was forgotten.
 const Invariants = invariants
+
+// SetRawBelowCache overwrites what is under a disk key, and leaves the cache as it is.
+func (p *Pebble) SetRawBelowCache(diskKey, raw []byte) error {
+	return p.db.Set(diskKey, raw, pebble.Sync)
+}
+
+// ClearCache empties the version index and the record cache.
+func (p *Pebble) ClearCache() { p.cache.clear() }
+
+// RejectCommits makes the database read-only, and leaves the cache as it is.
+func (p *Pebble) RejectCommits() (err error) {
+	p.StopBackgroundWork()
+	if err := errors.Join(p.checkpoint(), p.db.Close()); err != nil {
+		return err
+	}
+	o := p.pebbleOptions()
+	o.ReadOnly = true
+	p.db, err = pebble.Open(p.dir, o)
+	return err
+}
+
+// StopBackgroundWork stops salvage and the maintenance of the hash tree.
+func (p *Pebble) StopBackgroundWork() {
+	p.stop()
+	p.helpers.Wait()
+}
+
+// CutOut removes the corrupt block, if any, that begins at a disk key.
+func (p *Pebble) CutOut(diskKey []byte) error {
+	_, _, err := p.cutOut(damage{from: string(diskKey), block: true})
+	return err
+}

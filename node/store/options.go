@@ -16,7 +16,7 @@ type PebbleOptions struct {
 	Sync      SyncMode
 	SyncEvery time.Duration // time between syncs; used only if Sync is SyncInterval
 
-	CacheBytes    int64 // block cache size
+	CacheBytes    int64 // total size of the version index, the record cache and the block cache
 	MemTableBytes int64 // size of one memtable; all memtables together, and the log, can each reach four times this size
 
 	// OpenTables is the maximum number of open table files. 0 selects the default of 1,000. Values from 1 to 63 are raised
@@ -48,7 +48,7 @@ type PebbleOptions struct {
 	FS vfs.FS
 }
 
-// MaxCacheBytes is the largest allowed block cache size.
+// MaxCacheBytes is the largest allowed value of PebbleOptions.CacheBytes.
 const MaxCacheBytes int64 = 1 << 40
 
 // DefaultPebbleOptions returns the settings for a production server, with logging disabled.
@@ -103,9 +103,10 @@ func (p *Pebble) pebbleOptions() *pebble.Options {
 	logger := &logger{log: p.opts.Log, fail: p.fail}
 	busy := func() bool { return p.waiting.Load() > 0 }
 	sublevels := func() int { return int(p.db.Metrics().Levels[0].Sublevels) }
+	_, _, blocks := p.opts.cacheShares()
 	o := &pebble.Options{
 		FS:                          newPaceFS(&timedFS{p.fs, &p.syncs}, p.opts.MemTableBytes, busy, sublevels),
-		CacheSize:                   p.opts.CacheBytes + 2*int64(p.opts.MemTableBytes), // it takes its memtables out of that, mostly one in use and one for later
+		CacheSize:                   blocks + 2*p.opts.MemTableBytes, // Pebble subtracts its memtables, of which there are usually two
 		MemTableSize:                uint64(p.opts.MemTableBytes),
 		MemTableStopWritesThreshold: 4,
 		MaxOpenFiles:                p.opts.OpenTables,

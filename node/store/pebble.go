@@ -23,6 +23,7 @@ type Pebble struct {
 	fs     *spaceFS
 	damage damageFS // below fs
 	db     *pebble.DB
+	cache  cache
 	space  *space
 	syncs  syncs
 
@@ -94,8 +95,12 @@ func OpenPebble(dir string, opts PebbleOptions) (*Pebble, error) {
 	p.space = newSpace(inner, dir, opts)
 	p.damage.FS = inner
 	p.fs = &spaceFS{FS: &p.damage, space: p.space}
+	versions, records, _ := opts.cacheShares()
+	if err := p.cache.open(versions, records); err != nil {
+		return nil, storeError(fmt.Sprintf("allocate a cache of %d bytes", opts.CacheBytes), err)
+	}
 	if err := p.open(); err != nil {
-		return nil, storeError(fmt.Sprintf("open %s", dir), err)
+		return nil, storeError(fmt.Sprintf("open %s", dir), errors.Join(err, p.cache.close()))
 	}
 	return p, nil
 }
@@ -256,7 +261,7 @@ func (p *Pebble) Close() error {
 		err = p.checkpoint()
 	}
 	p.space.close()
-	if err = errors.Join(err, p.db.Close()); err != nil {
+	if err = errors.Join(err, p.cache.close(), p.db.Close()); err != nil {
 		return storeError("close "+p.dir, err)
 	}
 	return nil

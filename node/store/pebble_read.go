@@ -28,7 +28,11 @@ func (p *Pebble) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error)
 		return kv.Record{}, false, err
 	}
 	at = placeOf(at, key)
-	diskKey := appendDiskKey(make([]byte, 0, 128), at, key)
+	r, miss, ok := p.cachedRecord(at, key)
+	if ok {
+		return r, true, nil
+	}
+	diskKey := appendDiskKey(make([]byte, 0, keyOverhead+len(key)), at, key)
 	lost := p.absent(at) // the record may come back, and the loss be forgotten, behind the look at it
 	raw, closer, err := p.db.Get(diskKey)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -38,7 +42,9 @@ func (p *Pebble) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error)
 		return kv.Record{}, false, nil
 	}
 	if err == nil {
-		r, err = decodeRecord(diskKey, raw)
+		if r, err = decodeRecord(diskKey, raw); err == nil {
+			p.offer(miss, at, key, headOf(&r), bodyOf(raw))
+		}
 		err = errors.Join(err, closer.Close())
 	}
 	if err != nil {
@@ -51,15 +57,22 @@ func (p *Pebble) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error)
 	return r, true, nil
 }
 
-// VersionAt implements kv.Store. It also reads the value, to verify the checksum.
+// VersionAt implements kv.Store. If the key is not in the version index, VersionAt reads and verifies its record.
 func (p *Pebble) VersionAt(at ring.ID, key []byte) (kv.Version, error) {
 	if err := p.usable(); err != nil {
 		return kv.Version{}, err
 	}
 	at = placeOf(at, key)
-	h, err := p.headIn(p.db, appendDiskKey(make([]byte, 0, 128), at, key))
+	v, miss, ok := p.cachedVersion(at, key)
+	if ok {
+		return v, nil
+	}
+	h, err := p.headIn(p.db, appendDiskKey(make([]byte, 0, keyOverhead+len(key)), at, key))
 	if err != nil {
 		return kv.Version{}, storeError(fmt.Sprintf("get the version of the record at %v", at), err)
+	}
+	if !h.version.IsZero() {
+		p.offer(miss, at, key, h, nil)
 	}
 	return h.version, nil
 }
@@ -90,33 +103,41 @@ type getter interface {
 // newReader reads keys most of which are new. For each of those, Get of a Pebble reads a block of the last level: only
 // iterators use the Bloom filters there.
 type newReader struct {
-	db *pebble.DB
-	it *pebble.Iterator // to be closed
-}
-
-// readNew returns a newReader. A table has a single filter, larger than many blocks, so it is only used while all of
-// them fit into the cache.
-func (p *Pebble) readNew() (*newReader, error) {
-	fit := p.tree.root.count.Load()*filterBits/8 < p.opts.CacheBytes/2
-	it, err := p.db.NewIter(&pebble.IterOptions{UseL6Filters: fit})
-	return &newReader{p.db, it}, err
+	p  *Pebble
+	it *pebble.Iterator // nil until the first read
 }
 
 // Get returns a value that is valid until the next one is read.
-func (r *newReader) Get(key []byte) ([]byte, io.Closer, error) {
+func (r *newReader) Get(key []byte) (_ []byte, _ io.Closer, err error) {
+	if r.it == nil {
+		// A table has a single filter, which is larger than many blocks. Filters help only while all of them stay cached.
+		_, _, blocks := r.p.opts.cacheShares()
+		fit := r.p.tree.root.count.Load()*filterBits/8 < blocks/2
+		if r.it, err = r.p.db.NewIter(&pebble.IterOptions{UseL6Filters: fit}); err != nil {
+			return nil, nil, err
+		}
+	}
 	if r.it.SeekPrefixGE(key) {
 		if value, err := r.it.ValueAndErr(); err == nil {
 			return value, r, nil
 		}
 	}
 	if r.it.Error() != nil {
-		return r.db.Get(key) // maybe only the filter is corrupt
+		return r.p.db.Get(key) // maybe only the filter is corrupt
 	}
 	return nil, nil, pebble.ErrNotFound
 }
 
 // Close implements io.Closer for a value.
 func (r *newReader) Close() error { return nil }
+
+// finish releases the iterator.
+func (r *newReader) finish() error {
+	if r.it == nil {
+		return nil
+	}
+	return closeWalked(r.it)
+}
 
 // damageAt is the damage of one record.
 func damageAt(diskKey []byte) damage {
@@ -128,8 +149,10 @@ func isCorrupt(err error) bool {
 	return err != nil && (errors.Is(err, kv.ErrCorrupt) || pebble.IsCorruptionError(err))
 }
 
-// sawCorrupt counts and logs a corrupt record, by its place: keys are not for whoever reads logs.
+// sawCorrupt counts a corrupt record and logs its position, because keys may be confidential. It clears the whole cache,
+// because the keys in a corrupt block are unknown.
 func (p *Pebble) sawCorrupt(diskKey []byte, err error) {
+	p.cache.clear()
 	p.corrupt.Add(1)
 	p.corruptLog.Error().Stringer("place", placeIn(diskKey)).Err(err).Msg("found a corrupt record")
 }

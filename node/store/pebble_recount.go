@@ -125,6 +125,11 @@ func (p *Pebble) recount(prefix uint64) (recounted, error) {
 	}
 	found.corrupt = len(unsound)
 	t.setUnsure(at, unsound)
+	if len(unsound) > 0 && len(written) > 0 {
+		// A write may have taken the version of a corrupt record from the cache, and so subtracted a record that the walk
+		// did not count. Later writes ask for a recount themselves, because the leaf is now unsure.
+		t.ask(due{prefix, at})
+	}
 	found.off = delta{prefix, int64(found.sum.Count) - leaf.count.Load(), found.sum.Hash - leaf.hash.Load()}
 	if found.off.count != 0 || found.off.hash != 0 {
 		if err := p.correct(found.off); err != nil {

@@ -120,7 +120,9 @@ func (p *Pebble) cutOut(d damage) (found *stretch, kept int, err error) {
 	}
 	for i := range p.stripes { // in the order of lockStripes
 		p.stripes[i].mu.Lock()
+		p.stripes[i].epoch.Add(1)
 	}
+	p.cache.clear()
 	p.tree.recounts.Lock()
 	p.lost.mu.Lock()
 	p.promises.mu.Lock()
@@ -129,6 +131,7 @@ func (p *Pebble) cutOut(d damage) (found *stretch, kept int, err error) {
 		p.lost.mu.Unlock()
 		p.tree.recounts.Unlock()
 		for i := range p.stripes {
+			p.stripes[i].epoch.Add(1)
 			p.stripes[i].mu.Unlock()
 		}
 	}()

@@ -29,16 +29,19 @@ const (
 // stripe serializes the writers of a key, and of whatever other keys fall to it.
 type stripe struct {
 	mu       sync.Mutex
-	unsynced atomic.Int64 // commits under this stripe that are visible and not synced yet
+	unsynced atomic.Int64  // commits under this stripe that are visible and not synced yet
+	epoch    atomic.Uint64 // odd while the cache and the database may differ; see pebble_cache.go
 }
+
+// stripeOf uses the last bytes of an identifier, because the first bytes are similar for all keys of a server.
+func stripeOf(id ring.ID) uint16 { return binary.BigEndian.Uint16(id[len(id)-2:]) % stripeCount }
 
 // lockStripes begins a change of keys with these identifiers, at least one: it locks their stripes, in the one order
 // that all take.
 func (p *Pebble) lockStripes(ids []ring.ID) *change {
 	numbers := make([]uint16, len(ids))
 	for i, id := range ids {
-		// The last bytes: the first ones are much alike in all that a process holds.
-		numbers[i] = binary.BigEndian.Uint16(id[len(id)-2:]) % stripeCount
+		numbers[i] = stripeOf(id)
 	}
 	slices.Sort(numbers)
 	numbers = slices.Compact(numbers)
@@ -81,7 +84,7 @@ func (p *Pebble) commit(c *change) error {
 			return err
 		}
 	}
-	if err := p.publish(c); err != nil {
+	if err := p.writeThrough(c); err != nil {
 		return uncertain(err)
 	}
 	p.tree.add(c.deltas)
@@ -253,26 +256,26 @@ func (p *Pebble) writeChunk(records []kv.Record, slots []slot, choose func(same 
 
 // fill puts what is chosen of the records into the batch of a change.
 func (p *Pebble) fill(c *change, records []kv.Record, slots []slot, choose func(same []slot, was kv.Version) *kv.Record) error {
-	stored, err := p.readNew()
-	if err != nil {
-		return err
-	}
-	var diskKey []byte
+	stored := &newReader{p: p}
+	diskKey := make([]byte, 0, 64)
+	var err error
 	for len(slots) > 0 && err == nil {
 		same := slots[:sameKey(records, slots)]
 		slots = slots[len(same):]
 		id, key := same[0].id, records[same[0].record].Key
 		diskKey = appendDiskKey(diskKey[:0], id, key)
-		var was head
-		if was, err = p.headIn(stored, diskKey); err != nil {
-			break
+		was, cached := p.cachedHead(id, key)
+		if !cached {
+			if was, err = p.headIn(stored, diskKey); err != nil {
+				break
+			}
 		}
 		if r := choose(same, was.version); r != nil {
 			c.deltas = append(c.deltas, deltaOf(id, key, was.version, r.Version))
 			err = errors.Join(put(c.batch, diskKey, r), c.index(diskKey, was, headOf(r)))
 		}
 	}
-	return errors.Join(err, closeWalked(stored.it))
+	return errors.Join(err, stored.finish())
 }
 
 // put encodes a record straight into a batch.

@@ -1,0 +1,261 @@
+package store
+
+import (
+	"encoding/binary"
+	"hash/maphash"
+	"sync"
+	"sync/atomic"
+	"unsafe"
+
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// A cache holds the versions of many keys, and the whole records of the keys that were used most recently. It only
+// stores and evicts. pebble_cache.go keeps it consistent with the database.
+//
+// The version index is a set-associative hash table. It identifies a key by a 64-bit fingerprint, which is seeded at
+// random so that a client cannot construct a collision. A lookup compares 16 fingerprints, so it mistakes another key
+// for its own with a probability of 2^-60.
+//
+// The zero cache is empty and stores nothing.
+type cache struct {
+	generation      atomic.Uint64 // a bucket of an earlier generation is empty
+	idSeed, keySeed maphash.Seed
+	memory          []byte // backs all shards; nil if the cache is disabled
+	shards          [cacheShards]cacheShard
+}
+
+const (
+	cacheShards = 128
+	bucketSlots = 16
+	// maxCachedBytes limits the size of one cached record, which is copied while its shard is locked.
+	maxCachedBytes = 16 << 10
+)
+
+// A cacheShard is the part of a cache that one lock protects. No other lock is acquired while it is held.
+type cacheShard struct {
+	mu      sync.Mutex
+	buckets []bucket
+	hand    int // where the search for a slot to evict starts
+
+	// records is a circular log of entries, each a multiple of entryAlign long:
+	//
+	//	slot number (4) | size of the entry (2) | length of the body (2) | body
+	//
+	// A body is a disk value without its checksum. The entries from next to oldest have been evicted, and those from
+	// oldest to end remain from the previous pass over the log.
+	records           []byte
+	next, oldest, end int
+}
+
+const (
+	entryHeader = 8
+	entryAlign  = 8
+)
+
+// A bucket contains no pointers, because the garbage collector does not scan it.
+type bucket struct {
+	generation   uint64
+	fingerprints [bucketSlots]uint64 // 0 marks a free slot
+	states       [bucketSlots]slotState
+	versions     [bucketSlots]kv.Version
+}
+
+// A slotState holds the flags of a slot and the location of its record.
+type slotState uint32
+
+const (
+	slotTombstone slotState = 1 << 31
+	slotExpires   slotState = 1 << 30         // the expiry time is only in the record
+	slotEntry     slotState = slotExpires - 1 // 1 + the offset of the entry in units of entryAlign; 0 if there is none
+)
+
+func entryAt(offset int) slotState { return slotState(offset/entryAlign + 1) }
+
+// open allocates the version index and the record log. If either is too small to be useful, the cache stays disabled.
+func (c *cache) open(indexBytes, recordBytes int64) (err error) {
+	const bucketBytes = int(unsafe.Sizeof(bucket{}))
+	buckets, logBytes := int(indexBytes/cacheShards)/bucketBytes, int(recordBytes/cacheShards)&^(entryAlign-1)
+	if buckets == 0 || logBytes == 0 {
+		return nil
+	}
+	shardBytes := buckets*bucketBytes + logBytes
+	if c.memory, err = allocate(cacheShards * shardBytes); err != nil {
+		return err
+	}
+	c.idSeed, c.keySeed = maphash.MakeSeed(), maphash.MakeSeed()
+	for i := range c.shards {
+		own := c.memory[i*shardBytes:][:shardBytes]
+		c.shards[i].records = own[:logBytes:logBytes]
+		c.shards[i].buckets = unsafe.Slice((*bucket)(unsafe.Pointer(&own[logBytes])), buckets)
+	}
+	return nil
+}
+
+// close releases the memory. Concurrent and later lookups miss.
+func (c *cache) close() error {
+	if c.memory == nil {
+		return nil
+	}
+	for i := range c.shards {
+		s := &c.shards[i]
+		s.mu.Lock()
+		s.buckets, s.records = nil, nil
+		s.mu.Unlock()
+	}
+	return release(c.memory)
+}
+
+// clear empties the cache in constant time.
+func (c *cache) clear() { c.generation.Add(1) }
+
+// A cacheCursor is the position of one key in a locked shard.
+type cacheCursor struct {
+	shard       *cacheShard
+	bucket      *bucket
+	first       int // number of the bucket's first slot within the shard
+	slot        int // within the bucket; -1 if the key is not cached
+	fingerprint uint64
+}
+
+// lock looks up a key. If ok is true, the caller must unlock the cursor. It is false if the cache is disabled.
+func (c *cache) lock(id ring.ID, key []byte) (at cacheCursor, ok bool) {
+	if c.memory == nil {
+		return at, false
+	}
+	at.fingerprint = max(maphash.Bytes(c.idSeed, id[:])^maphash.Bytes(c.keySeed, key), 1)
+	// The first bytes of an identifier are equal for all keys with the same hash tag.
+	at.shard = &c.shards[id[len(id)-1]%cacheShards]
+	at.shard.mu.Lock()
+	if at.shard.buckets == nil {
+		at.unlock()
+		return at, false
+	}
+	n := int(uint64(binary.BigEndian.Uint32(id[len(id)-6:])) * uint64(len(at.shard.buckets)) >> 32)
+	at.bucket, at.first, at.slot = &at.shard.buckets[n], n*bucketSlots, -1
+	if generation := c.generation.Load(); at.bucket.generation != generation {
+		*at.bucket = bucket{generation: generation}
+	}
+	for i := range at.bucket.fingerprints {
+		if at.bucket.fingerprints[i] == at.fingerprint {
+			at.slot = i
+			break
+		}
+	}
+	return at, true
+}
+
+func (at *cacheCursor) unlock() { at.shard.mu.Unlock() }
+
+func (at *cacheCursor) version() (v kv.Version, ok bool) {
+	if at.slot < 0 {
+		return v, false
+	}
+	return at.bucket.versions[at.slot], true
+}
+
+func (at *cacheCursor) head() (h head, ok bool) {
+	if at.slot < 0 {
+		return h, false
+	}
+	if state := at.bucket.states[at.slot]; state&slotExpires == 0 {
+		return head{version: at.bucket.versions[at.slot], tombstone: state&slotTombstone != 0}, true
+	}
+	if body := at.body(); body != nil {
+		h, _, ok = decodeBody(body)
+	}
+	return h, ok
+}
+
+// body returns the cached record, or nil. The result is valid until the cursor is unlocked.
+func (at *cacheCursor) body() []byte {
+	entry := at.entry()
+	if entry == nil {
+		return nil
+	}
+	return entry[entryHeader:][:binary.LittleEndian.Uint16(entry[6:])]
+}
+
+func (at *cacheCursor) entry() []byte {
+	if at.slot < 0 || at.bucket.states[at.slot]&slotEntry == 0 {
+		return nil
+	}
+	entry := at.shard.records[int(at.bucket.states[at.slot]&slotEntry-1)*entryAlign:]
+	return entry[:entrySize(entry)]
+}
+
+func entrySize(entry []byte) int { return int(binary.LittleEndian.Uint16(entry[4:])) }
+
+// set replaces what is cached for the key. If body is nil or too large, only the head is cached.
+func (at *cacheCursor) set(h head, body []byte) {
+	entry := at.entry()
+	if at.slot < 0 {
+		at.slot = at.victim()
+	}
+	var state slotState
+	switch size := (entryHeader + len(body) + entryAlign - 1) &^ (entryAlign - 1); {
+	case body == nil || size > min(maxCachedBytes, len(at.shard.records)/8):
+	case size <= len(entry):
+		state = at.bucket.states[at.slot] & slotEntry
+	default:
+		state = entryAt(at.shard.append(at.first+at.slot, size))
+	}
+	if h.tombstone {
+		state |= slotTombstone
+	}
+	if h.expires != 0 {
+		state |= slotExpires
+	}
+	at.bucket.fingerprints[at.slot], at.bucket.versions[at.slot], at.bucket.states[at.slot] = at.fingerprint, h.version, state
+	if entry = at.entry(); entry != nil {
+		binary.LittleEndian.PutUint16(entry[6:], uint16(len(body)))
+		copy(entry[entryHeader:], body)
+	}
+}
+
+func (at *cacheCursor) remove() {
+	if at.slot >= 0 {
+		at.bucket.fingerprints[at.slot], at.bucket.states[at.slot], at.slot = 0, 0, -1
+	}
+}
+
+// victim chooses the slot for a new key. It prefers a free slot, and then a key whose record has already been evicted.
+func (at *cacheCursor) victim() int {
+	at.shard.hand = (at.shard.hand + 1) % bucketSlots
+	victim := at.shard.hand
+	for n := range bucketSlots {
+		switch i := (at.shard.hand + n) % bucketSlots; {
+		case at.bucket.fingerprints[i] == 0:
+			return i
+		case at.bucket.states[i]&slotEntry == 0:
+			victim = i
+		}
+	}
+	return victim
+}
+
+// append adds an entry for a slot to the log, evicting the oldest entries, and returns its offset.
+func (s *cacheShard) append(slot, size int) (offset int) {
+	if s.next+size > len(s.records) {
+		s.evictBefore(s.end)
+		s.next, s.oldest, s.end = 0, 0, s.next
+	}
+	offset = s.next
+	s.next += size
+	s.evictBefore(min(s.next, s.end))
+	binary.LittleEndian.PutUint32(s.records[offset:], uint32(slot))
+	binary.LittleEndian.PutUint16(s.records[offset+4:], uint16(size))
+	return offset
+}
+
+// evictBefore evicts the entries of the previous pass that start before an offset. Their keys keep their versions.
+func (s *cacheShard) evictBefore(offset int) {
+	for ; s.oldest < offset; s.oldest += entrySize(s.records[s.oldest:]) {
+		slot := binary.LittleEndian.Uint32(s.records[s.oldest:])
+		// The slot may have moved to another entry, or to another key.
+		if state := &s.buckets[slot/bucketSlots].states[slot%bucketSlots]; *state&slotEntry == entryAt(s.oldest) {
+			*state &^= slotEntry
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+func openCache(t *testing.T, indexBytes, recordBytes int64) *cache {
+	t.Helper()
+	c := new(cache)
+	if err := c.open(indexBytes, recordBytes); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return c
+}
+
+// All keys share one small shard, so slots are reused and the log wraps around thousands of times.
+func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
+	c, rng := openCache(t, cacheShards*1000, cacheShards*2000), rand.New(rand.NewPCG(1, 2))
+	type cached struct {
+		head head
+		body []byte
+	}
+	model := map[string]cached{}
+	var heads, bodies, misses int
+	for step := range 100_000 {
+		key := fmt.Append(nil, rng.IntN(50))
+		id := ring.Hash(key)
+		id[len(id)-1] = 0
+		at, _ := c.lock(id, key)
+		want, known := model[string(key)]
+		version, found := at.version()
+		h, complete := at.head()
+		switch body := at.body(); {
+		case found && (!known || version != want.head.version), complete && h != want.head, body != nil && !bytes.Equal(body, want.body):
+			t.Fatalf("step %d: got version %v, head %+v and body %x, want %+v", step, version, h, body, want)
+		case body != nil:
+			bodies++
+		case complete:
+			heads++
+		default:
+			misses++
+		}
+		switch n := rng.IntN(1000); {
+		case n == 0:
+			c.clear()
+			clear(model)
+		case n < 50:
+			at.remove()
+			delete(model, string(key))
+		default:
+			r := kv.Record{
+				Version: kv.Version{Time: uint64(step + 1), Origin: rng.Uint64()}, Tombstone: n%5 == 0, Expires: int64(n % 3),
+				Value: bytes.Repeat([]byte{byte(step)}, rng.IntN(250)),
+			}
+			var body []byte
+			if n%7 > 0 {
+				body = make([]byte, encodedBytes(&r)-checksumBytes)
+				encodeBody(body, &r)
+			}
+			at.set(headOf(&r), body)
+			model[string(key)] = cached{headOf(&r), body}
+		}
+		at.unlock()
+	}
+	if min(heads, bodies, misses) < 5000 {
+		t.Errorf("found %d records and %d heads, and missed %d times", bodies, heads, misses)
+	}
+}
+
+// The test uses a sixteenth of the default size, and of the numbers of keys in docs/sizing.md.
+func TestCacheCapacity(t *testing.T) {
+	opts := PebbleOptions{CacheBytes: DefaultPebbleOptions().CacheBytes / 16}
+	versions, records, blocks := opts.cacheShares()
+	c := openCache(t, versions, records)
+	if used := int64(len(c.memory)) + blocks; used > opts.CacheBytes {
+		t.Errorf("the caches use %d bytes of %d", used, opts.CacheBytes)
+	}
+	const keys = 1_000_000 / 16
+	each := func(f func(at *cacheCursor)) {
+		for i := range keys {
+			key := fmt.Append(nil, i)
+			at, _ := c.lock(ring.BySlot.Of(key), key)
+			f(&at)
+			at.unlock()
+		}
+	}
+	body := make([]byte, headerBytes+100)
+	each(func(at *cacheCursor) { at.set(head{version: kv.Version{Time: 1}}, body) })
+	var withVersion, withRecord int
+	each(func(at *cacheCursor) {
+		if _, ok := at.version(); ok {
+			withVersion++
+		}
+		if at.body() != nil {
+			withRecord++
+		}
+	})
+	if withVersion < keys*9/10 || withRecord < 140_000/16 {
+		t.Errorf("of %d keys, %d have a version and %d have a record", keys, withVersion, withRecord)
+	}
+}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package store
+
+func allocate(bytes int) ([]byte, error) { return make([]byte, bytes), nil }
+
+func release([]byte) error { return nil }

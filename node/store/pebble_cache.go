@@ -1,0 +1,129 @@
+package store
+
+import (
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// This file keeps the cache consistent with the database. A cache hit is what the database would return at that moment,
+// unless the disk has corruption that the store has not found yet. Three rules ensure this:
+//
+//   - A commit updates the cache before it updates the database. Until both agree, the epoch of each of its stripes is
+//     odd, and reads under those stripes bypass the cache.
+//   - A read that misses adds its result only if the epoch and the cache's generation have not changed since the miss.
+//   - Whenever the database may have lost a record, the cache is cleared before the store acts on the loss. This covers
+//     corruption, salvage and failed commits. Otherwise a cached version would make the store refuse the repair.
+//
+// Scrubs, listings, digests and snapshots always read the database.
+
+// cacheShares divides PebbleOptions.CacheBytes. The block cache needs little more than the tables' indexes and filters,
+// because records are ordered by a hash: the neighbors of a hot record in its block are no hotter than other records.
+func (o PebbleOptions) cacheShares() (versions, records, blocks int64) {
+	versions, records = o.CacheBytes/16*7, o.CacheBytes/16*5
+	return versions, records, o.CacheBytes - versions - records
+}
+
+// A ticket records the state in which a read missed the cache.
+type ticket struct{ epoch, generation uint64 }
+
+func (p *Pebble) ticket(id ring.ID) ticket {
+	return ticket{p.stripes[stripeOf(id)].epoch.Load(), p.cache.generation.Load()}
+}
+
+func (t ticket) committing() bool { return t.epoch%2 == 1 }
+
+// advanceEpochs begins or ends a change of the database under stripes that the caller has locked.
+func advanceEpochs(stripes []*stripe) {
+	for _, s := range stripes {
+		s.epoch.Add(1)
+	}
+}
+
+// cachedRecord returns a copy of a key's record. On a miss, it returns a ticket for offer.
+func (p *Pebble) cachedRecord(id ring.ID, key []byte) (r kv.Record, t ticket, ok bool) {
+	at, ok := p.cache.lock(id, key)
+	if !ok {
+		return r, t, false
+	}
+	defer at.unlock()
+	body := at.body()
+	if t = p.ticket(id); t.committing() || body == nil {
+		return r, t, false
+	}
+	h, f, _ := decodeBody(body) // only valid records are cached
+	return copyRecord(id, key, body, h, f), t, true
+}
+
+// cachedVersion is like cachedRecord, but needs only the version index.
+func (p *Pebble) cachedVersion(id ring.ID, key []byte) (v kv.Version, t ticket, ok bool) {
+	at, ok := p.cache.lock(id, key)
+	if !ok {
+		return v, t, false
+	}
+	defer at.unlock()
+	if t = p.ticket(id); t.committing() {
+		return v, t, false
+	}
+	v, ok = at.version()
+	return v, t, ok
+}
+
+// cachedHead is for a writer, which has locked the key's stripe and so cannot overlap with a commit.
+func (p *Pebble) cachedHead(id ring.ID, key []byte) (head, bool) {
+	at, ok := p.cache.lock(id, key)
+	if !ok {
+		return head{}, false
+	}
+	defer at.unlock()
+	return at.head()
+}
+
+// offer caches what a read has found in the database, unless it may be stale. body may be nil.
+func (p *Pebble) offer(t ticket, id ring.ID, key []byte, h head, body []byte) {
+	if at, ok := p.cache.lock(id, key); ok {
+		if !t.committing() && t == p.ticket(id) {
+			at.set(h, body)
+		}
+		at.unlock()
+	}
+}
+
+// writeThrough applies a change to the cache and then publishes it. The order is forced, because Pebble may take over
+// the memory of a batch when it commits it.
+func (p *Pebble) writeThrough(c *change) error {
+	advanceEpochs(c.stripes)
+	defer advanceEpochs(c.stripes)
+	err := p.cacheBatch(c.batch)
+	if err == nil {
+		err = p.publish(c)
+	}
+	if err != nil {
+		p.cache.clear()
+	}
+	return err
+}
+
+func (p *Pebble) cacheBatch(b *pebble.Batch) error {
+	for ops := b.Reader(); ; {
+		kind, diskKey, raw, ok, err := ops.Next()
+		if !ok {
+			return err
+		}
+		if len(diskKey) == 0 || diskKey[0] != recordSpace {
+			continue
+		}
+		at, ok := p.cache.lock(placeIn(diskKey), userKey(diskKey))
+		if !ok {
+			return nil
+		}
+		if kind == pebble.InternalKeyKindSet {
+			h, _, _ := decodeBody(bodyOf(raw)) // the caller has just encoded it
+			at.set(h, bodyOf(raw))
+		} else {
+			at.remove()
+		}
+		at.unlock()
+	}
+}
