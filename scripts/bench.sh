@@ -1,36 +1,45 @@
 #!/usr/bin/env bash
-# Compares the throughput of a ring with a baseline. Each output line has the ratio of operations per second, and the
-# throughput and p99 latency of both sides.
+# Compares a ring with baselines. A machine's speed varies over time, so all systems run at once and take turns under
+# load. The output shows medians of the throughput, its ratio, the p99 latency and the busiest server's CPU time per
+# operation, and the highest resident memory of a server at the end of a turn. docs/performance.md explains more.
 #
-# A row is WHAT:OP:CLIENTS, or WHAT:OP:CLIENTS:N for Redis pipelines of N commands. WHAT is one of
+# --workloads spreads 48 Redis clients over --servers servers (default 3), once for each of --stores. It accepts all, or
+#   set get set16 get16 counter session queue limiter leaderboard jobs
+# The baselines are a primary with two replicas and a single server, if valkey-server or redis-server is installed.
+# --tls encrypts the traffic within each ring and to its clients. The Redis port uses TLS only on a non-loopback
+# address, so it then listens on all interfaces, and requires a token. The defaults are five rounds of 1.5 seconds.
+#
+# --rows uses other load generators. A row is WHAT:OP:CLIENTS, or WHAT:OP:CLIENTS:N for Redis pipelines of N commands.
+# WHAT is one of
 #   memory, pebble     the Go client (chord bench: put, get), with the ring in memory or syncing writes to disk
 #   redis, memcached   the Redis port (redis-benchmark) or memcached port (memcaslap) of the first server: set, get
-# followed by the number of servers, as in redis1. The default is three.
-#
-# The baselines are
+# followed by the number of servers, as in redis1. The default is three. Consecutive rows with the same WHAT share their
+# servers. The baselines are
 #   memory             a bare gRPC echo within one process, with 64 callers
-#   pebble             one etcd member under its own load generator; tools/etcd builds both
+#   pebble             as many etcd members as servers, under etcd's load generator; tools/etcd builds both
 #   redis, memcached   one redis-server or memcached without persistence, if it is installed (memcaslap is in Debian's
 #                      libmemcached-tools)
-# --against COMMIT adds the build of that commit as a baseline. --tls also compares an encrypted ring with the plaintext
-# one, for the Go client. A machine's speed varies over time, so all servers of a row run at once, and each round
-# measures the ring directly after its baseline. The output shows medians. memcaslap and the echo report no p99.
+# --tls also compares an encrypted ring with the plaintext one, for the Go client. memcaslap and the echo report no p99.
 #
-# --workloads measures application workloads instead of rows: all, or some of
-#   set get set16 get16 counter session queue limiter leaderboard jobs
-# 48 Redis clients are spread over three servers, once for each of --stores. The baselines are --against COMMIT and, if
-# valkey-server or redis-server is installed, a primary with two replicas. The defaults are five rounds of 1.5 seconds.
-# docs/performance.md explains the workloads and the output.
+# Options for both modes:
+#   --build BUILD      measure this build instead of the working tree: a commit, or a directory with chordd and chord
+#   --against BUILD    add this build as a baseline
+#   --chord-only       omit all other baselines
+#   --keys N           number of keys for the workloads and the Go client (default 100000); they are written first
+#   --settle SECONDS   minimum age of a ring before writes are measured (default 65). For a minute after a server
+#                      becomes the owner of a key range, each write costs an extra message, because it may be a retry.
 set -euo pipefail
 export LC_ALL=C # decimal points
 unset CHORD_CONTEXT
 
 usage() {
-  echo "usage: scripts/bench.sh [--duration SECONDS] [--rounds N] [--against COMMIT] [--port P]"
-  echo "         [--rows 'WHAT:OP:CLIENTS[:N] ...'] [--tls] | --workloads 'NAME ...' [--stores 'memory pebble']"
+  echo "usage: scripts/bench.sh [--workloads 'NAME ...' [--stores 'memory pebble'] [--servers N] | --rows 'ROW ...']"
+  echo "         [--build BUILD] [--against BUILD] [--chord-only] [--tls] [--keys N]"
+  echo "         [--duration SECONDS] [--rounds N] [--settle SECONDS] [--port P]"
 }
 
 duration='' rounds='' against='' tls='' port=7400 rows='' workloads='' stores=''
+build='' servers='' peers=yes keys=100000 settle=65
 all_rows='memory:put:64 memory:get:64 memory:put:1024 memory:get:1024 pebble:put:64 pebble:get:64
   redis:set:64 redis:get:64 redis:set:64:16 redis:get:64:16 redis1:set:64 redis1:get:64 redis1:set:64:16 redis1:get:64:16
   memcached:set:64 memcached:get:64 memcached1:set:64 memcached1:get:64'
@@ -42,23 +51,32 @@ while [ $# -gt 0 ]; do
     --workloads) workloads=$2; shift 2 ;;
     --stores) stores=$2; shift 2 ;;
     --against) against=$2; shift 2 ;;
+    --build) build=$2; shift 2 ;;
+    --servers) servers=$2; shift 2 ;;
+    --keys) keys=$2; shift 2 ;;
+    --settle) settle=$2; shift 2 ;;
+    --chord-only) peers=''; shift ;;
     --tls) tls=yes; shift ;;
     --port) port=$2; shift 2 ;;
     -h | --help) usage; exit 0 ;;
     *) usage >&2; exit 2 ;;
   esac
 done
+refuse() { echo "$1" >&2; exit 2; }
 if [ -n "$workloads" ]; then
-  [ -z "$rows$tls" ] || { echo "--workloads cannot be combined with --rows or --tls" >&2; exit 2; }
-  : "${duration:=1.5}" "${rounds:=5}" "${stores:=memory pebble}"
-  [[ $stores =~ ^(memory|pebble|memory\ pebble|pebble\ memory)$ ]] || { echo "--stores must be memory, pebble or both" >&2; exit 2; }
+  [ -z "$rows" ] || refuse "--workloads cannot be combined with --rows"
+  : "${duration:=1.5}" "${rounds:=5}" "${stores:=memory pebble}" "${servers:=3}"
+  [[ $stores =~ ^(memory|pebble|memory\ pebble|pebble\ memory)$ ]] || refuse "--stores must be memory, pebble or both"
+  [[ $servers =~ ^[1-9]$ ]] || refuse "--servers must be between 1 and 9"
 else
-  [ -z "$stores" ] || { echo "--stores requires --workloads" >&2; exit 2; }
+  [ -z "$stores$servers" ] || refuse "--stores and --servers require --workloads"
   : "${duration:=15}" "${rounds:=1}" "${rows:=$all_rows}"
 fi
-known='^((memory|pebble)[1-3]?:(put|get)|memcached[1-3]?:(set|get)|redis[1-3]?:(set|get)(:[0-9]+)?):[0-9]+$'
+[[ $keys =~ ^[1-9][0-9]*$ && $rounds =~ ^[1-9][0-9]*$ ]] || refuse "--keys and --rounds must be positive integers"
+[[ $settle =~ ^(0|[1-9][0-9]*)$ ]] || refuse "--settle must be a number of seconds"
+known='^((memory|pebble)[1-9]?:(put|get)|memcached[1-9]?:(set|get)|redis[1-9]?:(set|get)(:[0-9]+)?):[0-9]+$'
 for row in $rows; do
-  [[ $row =~ $known ]] || { echo "no such row: $row" >&2; exit 2; }
+  [[ $row =~ $known ]] || refuse "no such row: $row"
 done
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -72,40 +90,62 @@ stop() {
 }
 cleanup() {
   stop
-  if [ -e "$dir/old" ]; then git -C "$root" worktree remove --force "$dir/old"; fi
   rm -rf "$dir"
 }
 trap cleanup EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
+# provide SIDE BUILD puts chordd and chord into $dir/SIDE-bin. An empty BUILD is the working tree.
+provide() {
+  if [ -z "$2" ]; then
+    go -C "$root" build -o "$dir/$1-bin/" ./cmd/chordd ./cmd/chord
+  elif [ -d "$2" ]; then
+    mkdir "$dir/$1-bin" && cp "$2/chordd" "$2/chord" "$dir/$1-bin/"
+  else
+    git -C "$root" rev-parse --quiet --verify "$2^{commit}" >/dev/null || refuse "$2 is neither a directory nor a commit"
+    mkdir "$dir/$1" && git -C "$root" archive "$2" | tar -x -C "$dir/$1"
+    go -C "$dir/$1" build -trimpath -o "$dir/$1-bin/" ./cmd/chordd ./cmd/chord # cached for the next $dir
+  fi
+}
+
 if [ -n "$workloads" ]; then
   go -C "$root/tools" build -o "$dir/workloads" ./workloads
-  generator=("$dir/workloads" -rounds "$rounds" -duration "${duration}s")
+  generator=("$dir/workloads" -rounds "$rounds" -duration "${duration}s" -keys "$keys")
   read -ra names <<<"$workloads"
   "${generator[@]}" -check "${names[@]}"
-else
-  go -C "$root" test -c -o "$dir/rpc.test" ./rpc
 fi
-go -C "$root" build -o "$dir/new-bin/" ./cmd/chordd ./cmd/chord
-if [ -n "$against" ]; then
-  git -C "$root" worktree add --quiet --detach "$dir/old" "$against"
-  (cd "$dir/old" && go build -trimpath -o "$dir/old-bin/" ./cmd/chordd ./cmd/chord) # cached for the next $dir
-fi
+provide new "$build"
+if [ -n "$against" ]; then provide old "$against"; fi
 if [ -n "$tls" ]; then
-  mkdir "$dir/tls-bin" && ln -s ../new-bin/chordd "$dir/tls-bin/chordd"
-  printf '#!/bin/sh\nexec "%s/new-bin/chord" --context "%s/secret" "$@"\n' "$dir" "$dir" >"$dir/tls-bin/chord"
-  chmod +x "$dir/tls-bin/chord"
+  ln -s new-bin "$dir/tls-bin"
   (umask 077 && od -An -N32 -tx1 /dev/urandom | tr -d ' \n' >"$dir/secret")
 fi
 # What memcaslap sends: keys of 16 bytes, values of 100, sets (0) and gets (1). It gets only what it has set.
 printf 'key\n16 16 1\nvalue\n100 100 1\ncmd\n0 1\n' >"$dir/memcaslap-set"
 printf 'key\n16 16 1\nvalue\n100 100 1\ncmd\n0 0.001\n1 0.999\n' >"$dir/memcaslap-get"
 
-# The sides of comparisons: rings (new, old, tls) and peers. Each process of a ring has ten ports, the first of them for
-# clients of Redis or memcached.
-declare -A ports=([new]=$port [old]=$((port + 30)) [tls]=$((port + 60)) [echo]='' [redis]=$((port + 90)) [memcached]=$((port + 91)) [etcd]=$((port + 92)))
-declare -A speed p99 # of each running side at its last measurement, in operations per second and milliseconds
+# The sides of a comparison are rings (new, old, tls) and other systems. Each server has ten ports, and the first is for
+# Redis, memcached or etcd clients.
+declare -A ports     # the first port of each running side
+declare -A side_pids # its servers
+declare -A speed p99 # at its last measurement, in operations per second and milliseconds
+declare -A cpu rss   # of its busiest server, in microseconds per operation, and of its largest server, in MiB
+free_port=$port seed=0
+
+# reserve SIDE SERVERS assigns ports to a side.
+reserve() { ports[$1]=$free_port free_port=$((free_port + 10 * $2)); }
+
+# addresses SIDE OFFSET [SCHEME] lists one port of each server of a side.
+addresses() { seq -s , -f "${3-}127.0.0.1:%.0f" $((ports[$1] + $2)) 10 $((ports[$1] + 10 * processes - 1)); }
+
+encrypted() { [[ $1 = tls || -n $tls && -n $workloads ]]; }
+
+# client SIDE sets $chord to the command line of a ring's client.
+client() {
+  chord=("$dir/$1-bin/chord")
+  if encrypted "$1"; then chord+=(--context "$dir/secret"); fi
+}
 
 listens() { (: <>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
@@ -120,9 +160,12 @@ serve() {
   done
 }
 
-# ring SIDE starts its processes.
+# ring SIDE starts its servers, and sets $steady to the time from which writes may be measured.
 ring() {
-  local first=${ports[$1]} p args
+  reserve "$1" "$processes"
+  client "$1"
+  local first=${ports[$1]} p args host=127.0.0.1
+  if encrypted "$1"; then host=0.0.0.0; fi
   for ((p = first; p < first + 10 * processes; p += 10)); do
     args=(--listen "127.0.0.1:$((p + 1))" --admin "127.0.0.1:$((p + 3))" --data "$dir/data/$p")
     case $what in
@@ -130,36 +173,49 @@ ring() {
       memcached) args+=(--store memory --memcached "127.0.0.1:$p") ;;
       *) args+=(--store "$what") ;;
     esac
-    if [ -n "$workloads" ]; then args+=(--resp "127.0.0.1:$p"); fi
+    if [ -n "$workloads" ]; then args+=(--resp "$host:$p"); fi
     if [ "$p" -gt "$first" ]; then args+=(--join "127.0.0.1:$((first + 1))"); fi
-    if [ "$1" = tls ]; then args+=(--tls on --secret-file "$dir/secret"); fi
+    if encrypted "$1"; then args+=(--tls on --secret-file "$dir/secret"); fi
     serve $((p + 1)) "$dir/$1-bin/chordd" "${args[@]}"
-    until "$dir/$1-bin/chord" status --check -q --server "127.0.0.1:$((p + 1))" >/dev/null 2>&1; do
+    until "${chord[@]}" status --check -q --server "127.0.0.1:$((p + 1))" >/dev/null 2>&1; do
       kill -0 "${pids[-1]}" # or it has ended
       sleep 0.1
     done
   done
+  if [ "$processes" -gt 1 ]; then steady=$((SECONDS + settle)); fi
 }
 
-# start SIDE starts its servers and warms them up. For a minute after a server becomes the owner of a key range, each
-# write costs an extra message, because it may be a retry of a write to the previous owner. $steady is when that ends.
+# etcd_cluster starts the members, and writes the key that etcd's load generator reads. It can read only one.
+etcd_cluster() {
+  reserve etcd "$processes"
+  local p members=''
+  for p in $(addresses etcd 1 | tr , ' '); do members+=",${p#*:}=http://$p"; done
+  for ((p = ports[etcd]; p < free_port; p += 10)); do
+    serve $((p + 1)) "$dir/etcd/server" --name $((p + 1)) --data-dir "$dir/data/$p" --initial-cluster "${members#,}" \
+      --listen-client-urls "http://127.0.0.1:$p" --advertise-client-urls "http://127.0.0.1:$p" \
+      --listen-peer-urls "http://127.0.0.1:$((p + 1))" --initial-advertise-peer-urls "http://127.0.0.1:$((p + 1))"
+  done
+  load curl --silent --show-error --fail --noproxy '*' --max-time 30 --retry 10 --retry-all-errors \
+    --data "{\"key\": \"$(printf key | base64)\", \"value\": \"$(printf %0100d 0 | base64 | tr -d '\n')\"}" \
+    "http://127.0.0.1:${ports[etcd]}/v3/kv/put"
+}
+
+# start SIDE starts the servers of a row, and writes the keys that the row uses.
 start() {
-  local p=${ports[$1]} warm=1
+  local before=${#pids[@]} p=$free_port
   case $1 in
-    echo) ;;
-    redis) serve "$p" redis-server --bind 127.0.0.1 --port "$p" --save '' --dir "$dir" ;;
-    memcached) serve "$p" memcached -l 127.0.0.1 -p "$p" -u root ;; # the user matters only to root
-    etcd) serve "$p" "$dir/etcd/server" --data-dir "$dir/data/etcd" --listen-client-urls "http://127.0.0.1:$p" \
-      --advertise-client-urls "http://127.0.0.1:$p" --listen-peer-urls http://127.0.0.1:0 ;;
-    *)
-      ring "$1"
-      warm=15 # heaps grow as long on a slow machine, and that takes a sixth of the time
-      if [ "$op" != get ] && [ "$processes" -gt 1 ]; then steady=$((SECONDS + 65)); fi
-      ;;
+    echo) [ -e "$dir/rpc.test" ] || go -C "$root" test -c -o "$dir/rpc.test" ./rpc ;;
+    redis) reserve redis 1 && serve "$p" redis-server --bind 127.0.0.1 --port "$p" --save '' --dir "$dir" ;;
+    memcached) reserve memcached 1 && serve "$p" memcached -l 127.0.0.1 -p "$p" -u root ;; # only root needs a user
+    etcd) etcd_cluster ;;
+    *) ring "$1" ;;
   esac
-  speed[$1]=5000 # a guess, for the first second
-  if [ "$op" = get ]; then measure "$1" 1 true; else measure "$1" 1; fi
-  measure "$1" "$warm"
+  side_pids[$1]=${pids[*]:before}
+  case $1:$what in
+    echo:* | etcd:* | *:memcached) ;;
+    *:redis) load redis-benchmark -h 127.0.0.1 -p "$p" -d 100 -r 10000 -t set -P 16 -n 100000 ;;
+    *) load "${chord[@]}" bench get --keys "$keys" --clients 2048 --warmup 0s --duration 0.1s --no-progress --server "$(addresses "$1" 1)" ;;
+  esac
 }
 
 fail() { tail "$dir/out" "$dir/log" >&2; echo "$row: failed: $*" >&2; exit 1; }
@@ -172,10 +228,17 @@ load() {
   unset 'pids[-1]'
 }
 
-# measure SIDE SECONDS [true] loads a side, and sets its speed. With true it first puts the keys that are read. Some
-# load programs want a number of operations instead of a time.
+# consumed SIDE prints the CPU ticks and resident pages of each of its servers, on Linux.
+consumed() {
+  local pid
+  for pid in ${side_pids[$1]}; do awk '{ print $14 + $15, $24 }' "/proc/$pid/stat" 2>/dev/null || true; done
+}
+
+# measure SIDE SECONDS loads a side, and sets its figures. Some load generators need a number of operations instead of a
+# duration.
 measure() {
-  local p=${ports[$1]} fill=${3-false} number command
+  local p=${ports[$1]-} number command before seconds=$2
+  before=$(consumed "$1")
   number=$(awk -v speed="${speed[$1]}" -v seconds="$2" 'BEGIN { print int(speed * seconds) + 1 }')
   p99[$1]=0
   case $1:$what in
@@ -184,21 +247,21 @@ measure() {
       speed[$1]=$(awk '{ for (i = 2; i <= NF; i++) if ($i == "calls/s") print $(i - 1) }' "$dir/out")
       ;;
     etcd:*)
-      command=("$dir/etcd/benchmark" --endpoints "127.0.0.1:$p" --conns 8 --clients "$clients")
+      command=("$dir/etcd/benchmark" --endpoints "$(addresses etcd 0)" --conns $((3 * processes)) --clients "$clients")
       if [ "$op" = put ]; then
-        load "${command[@]}" put --key-size 16 --key-space-size 100000 --val-size 100 --total "$number"
+        load "${command[@]}" put --key-size 16 --key-space-size "$keys" --val-size 100 --total "$number"
       else
-        if $fill; then load "${command[@]}" put --val-size 100 --total 1; fi
-        load "${command[@]}" range '' --prefix --total "$number" # all keys: that one
+        load "${command[@]}" range key --total "$number"
       fi
       speed[$1]=$(awk '/Requests\/sec/ { n = $2 } /Error distribution/ { n = "" } END { print n }' "$dir/out")
+      seconds=''
       p99[$1]=$(awk '$1 == "99%" { print 1000 * $3 }' "$dir/out")
       ;;
     *:redis)
       command=(redis-benchmark -h 127.0.0.1 -p "$p" -c "$clients" -d 100 -r 10000 --csv)
-      if $fill; then load "${command[@]}" -t set -P 16 -n 100000; fi
       load "${command[@]}" -t "$op" -P "${at_once:-1}" -n "$number"
       speed[$1]=$(awk -F '"' 'END { print $4 }' "$dir/out")
+      seconds=''
       p99[$1]=$(awk -F '"' 'END { print $14 }' "$dir/out")
       ;;
     *:memcached)
@@ -207,13 +270,20 @@ measure() {
       speed[$1]=$(awk '{ n[$1] = $2 } /TPS:/ && (n["cmd_get:"] ? !n["get_misses:"] : n["read_bytes:"] <= 8 * n["cmd_set:"]) { print $7 }' "$dir/out")
       ;;
     *)
-      load "$dir/$1-bin/chord" bench "$op" --clients "$clients" --preload="$fill" --warmup 0s --duration "$2s" --no-progress -o json \
-        --server "$(seq -s , -f '127.0.0.1:%.0f' $((p + 1)) 10 $((p + 10 * processes - 9)))"
+      client "$1"
+      # With the same seed, each turn would find the previous turn's keys in the cache.
+      load "${chord[@]}" bench "$op" --clients "$clients" --keys "$keys" --seed $((++seed)) --preload=false --warmup 0s \
+        --duration "$2s" --no-progress -o json --server "$(addresses "$1" 1)"
       speed[$1]=$(grep -oE '"ops_per_second": ?[0-9.]+' "$dir/out" | grep -oE '[0-9.]+$')
       p99[$1]=$(grep -oE '"p99": ?[0-9]+' "$dir/out" | awk -F : '{ print $2 / 1e6; exit }')
       ;;
   esac
   if [ -z "${speed[$1]}" ]; then fail "$1 reported errors"; fi
+  read -r "cpu[$1]" "rss[$1]" < <(paste -d ' ' <(echo "$before") <(consumed "$1") |
+    awk -v number="$number" -v speed="${speed[$1]}" -v seconds="$seconds" -v page="$(getconf PAGESIZE)" '
+      $3 - $1 > ticks { ticks = $3 - $1 }
+      $4 > pages { pages = $4 }
+      END { print ticks * 10000 / (seconds ? speed * seconds : number), pages * page / 1048576 }')
 }
 
 installed() { command -v "$1" >/dev/null || { echo "$row: $1 is not installed" >&2; return 1; }; }
@@ -221,14 +291,15 @@ installed() { command -v "$1" >/dev/null || { echo "$row: $1 is not installed" >
 # at QUANTILE COLUMN prints the lowest (0), the median (0.5) or the highest (1) figure of a pair.
 at() { cut -d ' ' -f "$2" "$dir/data/$pair" | sort -g | awk -v q="$1" '{ v[NR] = $1 } END { i = (NR - 1) * q + 1; print (v[int(i)] + v[int(i + 0.5)]) / 2 }'; }
 
-# latency COLUMN prints the median p99 of one side of a pair, or "-" if its load generator reports none.
-latency() { at 0.5 "$1" | awk '{ if ($1 > 0) printf "%.1fms", $1; else printf "-" }'; }
+# figure QUANTILE COLUMN is like at, but prints "-" for a figure that was not measured.
+figure() { at "$@" | awk '{ if ($1 > 0) printf "%.1f", $1; else printf "-" }'; }
 
-# primary PROGRAM starts a Valkey or Redis primary with two replicas, and waits until both are connected. On disk, all
-# three sync every write.
+# primary PROGRAM REPLICAS starts a Valkey or Redis primary, and waits until its replicas are connected. On disk, all
+# servers sync every write.
 primary() {
-  local first=${ports[redis]} p args reply=''
-  for p in "$first" $((first + 1)) $((first + 2)); do
+  reserve primary 1
+  local first=${ports[primary]} p args reply=''
+  for ((p = first; p <= first + $2; p++)); do
     mkdir -p "$dir/data/$p"
     args=(--bind 127.0.0.1 --port "$p" --save '' --dir "$dir/data/$p" --repl-diskless-sync-delay 0)
     if [ "$what" = pebble ]; then args+=(--appendonly yes --appendfsync always); fi
@@ -236,8 +307,8 @@ primary() {
     serve "$p" "$1" "${args[@]}"
   done
   for _ in $(seq 300); do
-    { printf 'WAIT 2 100\r\n' >&3 && read -r reply <&3; } 3<>"/dev/tcp/127.0.0.1/$first"
-    if [ "$reply" = $':2\r' ]; then return; fi
+    { printf 'WAIT %d 100\r\n' "$2" >&3 && read -r reply <&3; } 3<>"/dev/tcp/127.0.0.1/$first"
+    if [ "$reply" = ":$2"$'\r' ]; then return; fi
     sleep 0.1
   done
   echo "the replicas of $1 did not connect: $reply" >&2
@@ -245,27 +316,36 @@ primary() {
 }
 
 # compare_workloads prints one table for each store. The servers of both stores start together, so that they share the
-# wait for steady state (see start).
+# wait of --settle.
 compare_workloads() {
-  local peer side after system flags
+  local peer='' name side after system flags scheme=${tls:+rediss://}
   local -A systems # the values of the generator's -system flags for each store, one per line
-  peer=$(command -v valkey-server || command -v redis-server) || echo "neither valkey-server nor redis-server is installed" >&2
-  processes=3
+  if [ -n "$peers" ]; then
+    peer=$(command -v valkey-server || command -v redis-server) || echo "neither valkey-server nor redis-server is installed" >&2
+  fi
+  if [ -n "$tls" ]; then
+    "$dir/new-bin/chordd" authority --secret-file "$dir/secret" >"$dir/ring.pem"
+    generator=(env "CHORD_TOKEN=$("$dir/new-bin/chordd" token --secret-file "$dir/secret" --for client:bench --all --ttl 24h 2>/dev/null)"
+      "${generator[@]}" -authority "$dir/ring.pem")
+  fi
+  processes=$servers steady=0 name=$(basename "$peer" -server)
   for what in $stores; do
     for side in new ${against:+old}; do
       ring "$side"
-      systems[$what]+="$side;$(seq -s , -f '127.0.0.1:%.0f' "${ports[$side]}" 10 $((ports[$side] + 20)));${pids[*]: -3}"$'\n'
+      systems[$what]+="$side;$(addresses "$side" 0 "$scheme");${pids[*]: -processes}"$'\n'
     done
-    steady=$((SECONDS + 65))
+    [ -n "$peer" ] || continue
     if [ "$what" = memory ]; then after='WAIT 1 0'; else after='WAITAOF 1 1 0'; fi
-    if [ -n "$peer" ] && [ "$what" = pebble ] && [[ $("$peer" --version) =~ \ v=([1-6]|7\.[01])\. ]]; then
+    if [ "$what" = pebble ] && [[ $("$peer" --version) =~ \ v=([1-6]|7\.[01])\. ]]; then
       echo "pebble: $peer is older than 7.2 and lacks WAITAOF" >&2
-    elif [ -n "$peer" ]; then
-      primary "$peer"
-      systems[$what]+="$(basename "$peer" -server);127.0.0.1:${ports[redis]};${pids[*]: -3};$after"$'\n'
+    else
+      primary "$peer" 2
+      systems[$what]+="$name;127.0.0.1:${ports[primary]};${pids[*]: -3};$after"$'\n'
     fi
-    for side in new old redis; do ports[$side]=$((ports[$side] + 100)); done
+    primary "$peer" 0
+    systems[$what]+="$name-single;127.0.0.1:${ports[primary]};${pids[-1]}"$'\n'
   done
+  if [[ ${names[*]} =~ ^(get(16)?\ ?)+$ ]]; then steady=0; fi
   for what in $stores; do
     row=$what flags=(-warmup "$((steady > SECONDS ? steady - SECONDS : 0))s")
     while read -r system; do flags+=(-system "$system"); done < <(printf %s "${systems[$what]}")
@@ -280,42 +360,66 @@ if [ -n "$workloads" ]; then
   exit
 fi
 
-printf '%-18s %-5s %-9s %6s  %-14s %9s %9s %10s %10s\n' row ours theirs ratio range ours/s theirs/s ours-p99 theirs-p99
-for row in $rows; do
-  IFS=: read -r what op clients at_once <<<"$row"
-  processes=${what##*[a-z]}
-  what=${what%"$processes"} processes=${processes:-3}
-  pairs=()
+# start_row replaces the running servers with those of a row, and sets the pairs of sides to compare: BASELINE:OURS.
+start_row() {
+  stop
+  mkdir "$dir/data"
+  pairs=() sides=() side_pids=() free_port=$port steady=0
   case $what in
+    redis) installed redis-benchmark || return 0 ;;
+    memcached) installed memcaslap || return 0 ;;
+  esac
+  case ${peers:+$what} in
     memory) pairs+=(echo:new) ;;
     pebble)
-      if go -C "$root/tools/etcd" build -o "$dir/etcd/" tool; then pairs+=(etcd:new); else echo "$row: cannot build etcd" >&2; fi
+      if installed curl && go -C "$root/tools/etcd" build -o "$dir/etcd/" tool; then pairs+=(etcd:new); else echo "$row: cannot run etcd" >&2; fi
       ;;
-    redis) installed redis-benchmark || continue ;;&
-    memcached) installed memcaslap || continue ;;&
     redis | memcached) if installed "${what/redis/redis-server}"; then pairs+=("$what:new"); fi ;;
   esac
   if [ -n "$against" ]; then pairs+=(old:new); fi
   if [ -n "$tls" ] && [[ $what = memory || $what = pebble ]]; then pairs+=(new:tls); fi
-
-  speed=() steady=0
-  mkdir "$dir/data"
+  if [ ${#pairs[@]} = 0 ]; then echo "$row: there is no baseline" >&2; fi
   for side in ${pairs[*]//:/ }; do
-    if [ -z "${speed[$side]-}" ]; then start "$side"; fi
+    if [ -z "${side_pids[$side]+started}" ]; then
+      start "$side"
+      sides+=("$side")
+    fi
   done
-  if [ "$SECONDS" -lt "$steady" ]; then sleep $((steady - SECONDS)); fi
-  for _ in $(seq "$rounds"); do
+}
+
+# compare_row prints one line for each pair.
+compare_row() {
+  for side in "${sides[@]}"; do # warm up, and learn how many operations fit into a turn
+    speed[$side]=5000
+    measure "$side" 1
+    measure "$side" 1
+  done
+  if [ "$op" != get ] && [ "$SECONDS" -lt "$steady" ]; then sleep $((steady - SECONDS)); fi
+  for ((round = 0; round < rounds; round++)); do
+    # The order rotates, because a system's background work can slow down the system that runs next.
+    for turn in "${!sides[@]}"; do measure "${sides[(round + turn) % ${#sides[@]}]}" "$duration"; done
     for pair in "${pairs[@]}"; do
       theirs=${pair%:*} ours=${pair#*:}
-      measure "$theirs" "$duration"
-      measure "$ours" "$duration"
-      awk -v a="${speed[$ours]}" -v b="${speed[$theirs]}" -v p="${p99[$ours]:-0} ${p99[$theirs]:-0}" \
-        'BEGIN { print a / b, a, b, p }' >>"$dir/data/$pair"
+      awk -v a="${speed[$ours]}" -v b="${speed[$theirs]}" \
+        -v rest="${p99[$ours]:-0} ${p99[$theirs]:-0} ${cpu[$ours]} ${cpu[$theirs]} ${rss[$ours]} ${rss[$theirs]}" \
+        'BEGIN { print a / b, a, b, rest }' >>"$dir/data/$pair"
     done
   done
   for pair in "${pairs[@]}"; do
-    printf '%-18s %-5s %-9s %6.2f  %.2f to %-6.2f %9.0f %9.0f %10s %10s\n' "$row" "${pair#*:}" "${pair%:*}" \
-      "$(at 0.5 1)" "$(at 0 1)" "$(at 1 1)" "$(at 0.5 2)" "$(at 0.5 3)" "$(latency 4)" "$(latency 5)"
+    printf '%-18s %-5s %-9s %6.2f  %.2f to %-6.2f %9.0f %9.0f %13s %13s %15s\n' "$row" "${pair#*:}" "${pair%:*}" \
+      "$(at 0.5 1)" "$(at 0 1)" "$(at 1 1)" "$(at 0.5 2)" "$(at 0.5 3)" \
+      "$(figure 0.5 4)/$(figure 0.5 5)" "$(figure 0.5 6)/$(figure 0.5 7)" "$(figure 1 8)/$(figure 1 9)"
+    rm "$dir/data/$pair"
   done
-  stop
+}
+
+printf '%-18s %-5s %-9s %6s  %-14s %9s %9s %13s %13s %15s\n' row ours theirs ratio range ours/s theirs/s p99-ms cpu-us/op rss-MiB
+running=''
+for row in $rows; do
+  IFS=: read -r what op clients at_once <<<"$row"
+  processes=${what##*[a-z]}
+  what=${what%"$processes"} processes=${processes:-3}
+  if [ "$running" != "$what$processes" ]; then start_row; fi
+  running=$what$processes
+  if [ ${#pairs[@]} -gt 0 ]; then compare_row; fi
 done

@@ -3,9 +3,12 @@ package main
 import (
 	"bufio"
 	"cmp"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -27,12 +30,39 @@ type outcome struct {
 	null    bool   // a reply was null
 }
 
-func dial(addr string) (*conn, error) {
-	c, err := net.DialTimeout("tcp", addr, replyTimeout)
+// tlsScheme starts the address of a server that requires TLS.
+const tlsScheme = "rediss://"
+
+// A login holds the credentials for servers that require TLS.
+type login struct {
+	tls      *tls.Config
+	password string
+}
+
+func (l login) dial(addr string) (*conn, error) {
+	dialer := &net.Dialer{Timeout: replyTimeout}
+	addr, encrypted := strings.CutPrefix(addr, tlsScheme)
+	if !encrypted {
+		raw, err := dialer.Dial("tcp", addr)
+		if err != nil {
+			return nil, err
+		}
+		return &conn{Conn: raw, in: bufio.NewReader(raw)}, nil
+	}
+	raw, err := tls.DialWithDialer(dialer, "tcp", addr, l.tls)
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: c, in: bufio.NewReader(c)}, nil
+	c := &conn{Conn: raw, in: bufio.NewReader(raw)}
+	_ = c.SetDeadline(time.Now().Add(replyTimeout)) // fails only on a closed connection
+	o, err := c.do([]command{{"AUTH", l.password}})
+	if err == nil && o.failure != "" {
+		err = fmt.Errorf("log in to %s: %s", addr, o.failure)
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
 }
 
 // do sends a pipeline and reads its replies. After an error, the connection is unusable.

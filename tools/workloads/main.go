@@ -1,6 +1,9 @@
 package main
 
 import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
@@ -12,10 +15,10 @@ import (
 
 // A comparison runs each workload on each system.
 type comparison struct {
-	systems          []*system
-	workloads        []workload
-	clients, rounds  int
-	duration, warmup time.Duration
+	systems               []*system
+	workloads             []workload
+	clients, rounds, keys int
+	duration, warmup      time.Duration
 }
 
 func main() {
@@ -26,9 +29,12 @@ func main() {
 	flag.IntVar(&c.rounds, "rounds", 5, "measurements of each workload on each system")
 	flag.DurationVar(&c.duration, "duration", 1500*time.Millisecond, "length of one measurement")
 	flag.DurationVar(&c.warmup, "warmup", 0, "minimum time before the first measurement")
+	flag.IntVar(&c.keys, "keys", 100_000, "number of keys of set, get, set16, get16 and session")
+	authority := flag.String("authority", "", "`FILE` with the CA certificate for addresses that start with "+tlsScheme+
+		". The password for these addresses is in $CHORD_TOKEN")
 	check := flag.Bool("check", false, "only check the flags and the names of the workloads")
 	flag.Parse()
-	if err := c.configure(flag.Args(), *check); err != nil {
+	if err := cmp.Or(c.configure(flag.Args(), *check), c.trust(*authority)); err != nil {
 		fmt.Fprintln(os.Stderr, "workloads:", err)
 		os.Exit(2)
 	}
@@ -60,7 +66,7 @@ func (c *comparison) addSystem(text string) error {
 // configure selects the named workloads, and checks the flags.
 func (c *comparison) configure(names []string, checkOnly bool) error {
 	known := []string{"all"}
-	for _, w := range workloads {
+	for _, w := range allWorkloads(c.keys) {
 		known = append(known, w.name)
 		if slices.Contains(names, w.name) || slices.Contains(names, "all") {
 			c.workloads = append(c.workloads, w)
@@ -74,10 +80,29 @@ func (c *comparison) configure(names []string, checkOnly bool) error {
 	switch {
 	case len(names) == 0:
 		return fmt.Errorf("name at least one workload: %s", strings.Join(known, ", "))
-	case c.clients <= 0 || c.rounds <= 0 || c.duration <= 0:
-		return errors.New("clients, rounds and duration must be positive")
+	case c.clients <= 0 || c.rounds <= 0 || c.keys <= 0 || c.duration <= 0:
+		return errors.New("clients, rounds, keys and duration must be positive")
 	case len(c.systems) == 0 && !checkOnly:
 		return errors.New("-system is required")
+	}
+	return nil
+}
+
+// trust configures TLS with the CA certificate in a file, unless path is empty.
+func (c *comparison) trust(path string) error {
+	if path == "" {
+		return nil
+	}
+	pem, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return fmt.Errorf("%s contains no certificate", path)
+	}
+	for _, s := range c.systems {
+		s.login = login{&tls.Config{RootCAs: roots}, os.Getenv("CHORD_TOKEN")}
 	}
 	return nil
 }

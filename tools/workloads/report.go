@@ -18,7 +18,7 @@ type series struct {
 // workload is the one whose throughput is compared with the others.
 func report(w io.Writer, all []*series) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprint(table, "workload\tsystem\tops/s\tratio\trange\tp99-ms\tp99/set\tfailed\tcpu-us/op\t\n")
+	fmt.Fprint(table, "workload\tsystem\tops/s\tratio\trange\tp99-ms\tp99/set\tfailed\tcpu-us/op\trss-MiB\t\n")
 	var first *series
 	var notes string
 	for _, s := range all {
@@ -41,15 +41,16 @@ func report(w io.Writer, all []*series) error {
 				relative = p99 / base
 			}
 		}
-		failed, failure := 0, ""
+		failed, failure, memory := 0, "", 0.0
 		for _, sample := range s.samples {
 			failed, failure = failed+sample.failed, cmp.Or(failure, sample.failure)
+			memory = max(memory, sample.memory)
 		}
 		if failed > 0 {
 			notes += fmt.Sprintf("%s on %s: %.120s\n", s.workload, s.system, failure)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%.0f\t%s\t%s\t%.1f\t%s\t%d\t%s\t\n",
-			s.workload, s.system, rate, ratio, spread, p99, optional(relative), failed, optional(cpu))
+		fmt.Fprintf(table, "%s\t%s\t%.0f\t%s\t%s\t%.1f\t%s\t%d\t%s\t%s\t\n",
+			s.workload, s.system, rate, ratio, spread, p99, optional(relative), failed, optional(cpu), optional(memory))
 	}
 	if err := table.Flush(); err != nil {
 		return err

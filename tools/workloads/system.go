@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +18,7 @@ type system struct {
 	addrs []string
 	pids  []string // of all its servers, including replicas without clients
 	after command  // follows each write in the same pipeline; may be empty
+	login login
 }
 
 // parseSystem parses NAME;ADDRESS,...[;PID,...[;COMMAND]].
@@ -44,7 +43,7 @@ func parseSystem(text string) (*system, error) {
 func (s *system) connect(n int, ready func(), f func(i int, c *conn) error) error {
 	conns := make([]*conn, n)
 	for i := range conns {
-		c, err := dial(s.addrs[i%len(s.addrs)])
+		c, err := s.login.dial(s.addrs[i%len(s.addrs)])
 		if err != nil {
 			return err
 		}
@@ -92,6 +91,7 @@ type sample struct {
 	rate    float64 // successful operations per second
 	p99     float64 // in milliseconds
 	cpu     float64 // microseconds of the busiest server's CPU time per successful operation; 0 if unknown
+	memory  float64 // resident MiB of the largest server at the end of the round; 0 if unknown
 	failed  int
 	failure string // one of the errors
 }
@@ -105,12 +105,12 @@ func (s *system) measure(w workload, clients int, duration time.Duration, seed u
 		}
 	}
 	var end time.Time
-	busiest := make(chan time.Duration, 1)
+	busiest := make(chan usage, 1)
 	tallies := make([]tally, clients)
 	err := s.connect(clients, func() {
-		before := s.cpuTimes()
+		before := s.usages()
 		end = time.Now().Add(duration)
-		time.AfterFunc(duration, func() { busiest <- largestIncrease(before, s.cpuTimes()) })
+		time.AfterFunc(duration, func() { busiest <- highest(before, s.usages()) })
 	}, func(i int, c *conn) (err error) {
 		_ = c.SetDeadline(end.Add(replyTimeout)) // fails only on a closed connection
 		tallies[i], err = s.drive(c, w, &client{Rand: rand.New(rand.NewPCG(seed, uint64(i)))}, time.Now, end)
@@ -153,7 +153,8 @@ func (s *system) drive(c *conn, w workload, state *client, clock func() time.Tim
 	return t, nil
 }
 
-func summarize(tallies []tally, duration, cpu time.Duration) (s sample) {
+func summarize(tallies []tally, duration time.Duration, busiest usage) (s sample) {
+	s.memory = float64(busiest.resident) / (1 << 20)
 	var latencies []time.Duration
 	inTime := 0
 	for _, t := range tallies {
@@ -165,37 +166,7 @@ func summarize(tallies []tally, duration, cpu time.Duration) (s sample) {
 		s.p99 = latencies[(len(latencies)*99+99)/100-1].Seconds() * 1e3
 	}
 	if inTime > 0 {
-		s.rate, s.cpu = float64(inTime)/duration.Seconds(), cpu.Seconds()*1e6/float64(inTime)
+		s.rate, s.cpu = float64(inTime)/duration.Seconds(), busiest.cpu.Seconds()*1e6/float64(inTime)
 	}
 	return s
-}
-
-// cpuTimes returns the CPU time that each server has used so far. The times are 0 on systems other than Linux.
-func (s *system) cpuTimes() []time.Duration {
-	times := make([]time.Duration, len(s.pids))
-	for i, pid := range s.pids {
-		stat, _ := os.ReadFile("/proc/" + pid + "/stat")
-		times[i] = parseCPUTime(stat)
-	}
-	return times
-}
-
-// parseCPUTime returns the sum of utime and stime in the content of /proc/PID/stat, or 0 if they are missing.
-func parseCPUTime(stat []byte) time.Duration {
-	const tick = 10 * time.Millisecond // USER_HZ is 100
-	// The second field is the program's name in parentheses, and may contain spaces.
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if len(fields) < 13 {
-		return 0
-	}
-	user, _ := strconv.Atoi(fields[11])
-	kernel, _ := strconv.Atoi(fields[12])
-	return time.Duration(user+kernel) * tick
-}
-
-func largestIncrease(before, after []time.Duration) (most time.Duration) {
-	for i := range before {
-		most = max(most, after[i]-before[i])
-	}
-	return most
 }

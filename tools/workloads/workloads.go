@@ -30,7 +30,6 @@ type dataset struct {
 }
 
 const (
-	keys    = 100_000
 	players = 20_000
 
 	limiterScript = `local n = redis.call('hincrby', KEYS[1], 'n', 1) redis.call('hset', KEYS[1], 'at', ARGV[1])
@@ -43,12 +42,15 @@ redis.call('zadd', KEYS[2], 1, id) redis.call('zrem', KEYS[2], id) return redis.
 
 var value = strings.Repeat("v", 100)
 
-var stringKeys = &dataset{pipelines: keys / 50, parallel: true, pipeline: func(i int) (commands []command) {
-	for k := range 50 {
-		commands = append(commands, command{"SET", "k" + strconv.Itoa(50*i+k), value})
-	}
-	return commands
-}}
+func stringKeys(keys int) *dataset {
+	const batch = 50
+	return &dataset{pipelines: (keys + batch - 1) / batch, parallel: true, pipeline: func(i int) (commands []command) {
+		for k := batch * i; k < min(batch*(i+1), keys); k++ {
+			commands = append(commands, command{"SET", "k" + strconv.Itoa(k), value})
+		}
+		return commands
+	}}
+}
 
 var scores = &dataset{pipelines: players / 500, pipeline: func(i int) []command {
 	add := command{"ZADD", "scores"}
@@ -58,39 +60,42 @@ var scores = &dataset{pipelines: players / 500, pipeline: func(i int) []command 
 	return []command{add}
 }}
 
-var workloads = []workload{
-	{name: "set", data: stringKeys, next: repeat(1, set)},
-	{name: "get", data: stringKeys, readOnly: true, next: repeat(1, get)},
-	{name: "set16", data: stringKeys, next: repeat(16, set)},
-	{name: "get16", data: stringKeys, readOnly: true, next: repeat(16, get)},
-	{name: "counter", next: func(*client) []command { return []command{{"INCR", "counter"}} }},
-	{name: "session", next: func(c *client) []command {
-		key := c.pick("session:", keys)
-		return []command{{"MULTI"}, {"HSET", key, "data", value}, {"EXPIRE", key, "1800"}, {"EXEC"}}
-	}},
-	{name: "queue", reset: command{"DEL", "queue"}, next: func(c *client) []command {
-		if c.done%2 == 0 {
-			return []command{{"LPUSH", "queue", value}}
-		}
-		return []command{{"BRPOP", "queue", "1"}}
-	}},
-	{name: "limiter", next: func(c *client) []command {
-		return []command{{"EVAL", limiterScript, "1", "limit", strconv.Itoa(c.done)}}
-	}},
-	{name: "leaderboard", data: scores, next: func(c *client) []command {
-		return []command{{"ZINCRBY", "scores", "1", c.pick("player", players)}}
-	}},
-	{name: "jobs", reset: command{"DEL", "{q}:pending"}, next: func(c *client) []command {
-		if c.done%2 == 0 {
-			id := fmt.Sprintf("%016x", c.Uint64())
-			return []command{{"EVAL", enqueueScript, "2", "{q}:t:" + id, "{q}:pending", id, value}}
-		}
-		return []command{{"EVAL", dequeueScript, "2", "{q}:pending", "{q}:active", "{q}:t:"}}
-	}},
+// allWorkloads returns the workloads. Those that spread over many keys use the given number of keys.
+func allWorkloads(keys int) []workload {
+	plain := stringKeys(keys)
+	set := func(c *client) command { return command{"SET", c.pick("k", keys), value} }
+	get := func(c *client) command { return command{"GET", c.pick("k", keys)} }
+	return []workload{
+		{name: "set", data: plain, next: repeat(1, set)},
+		{name: "get", data: plain, readOnly: true, next: repeat(1, get)},
+		{name: "set16", data: plain, next: repeat(16, set)},
+		{name: "get16", data: plain, readOnly: true, next: repeat(16, get)},
+		{name: "counter", next: func(*client) []command { return []command{{"INCR", "counter"}} }},
+		{name: "session", next: func(c *client) []command {
+			key := c.pick("session:", keys)
+			return []command{{"MULTI"}, {"HSET", key, "data", value}, {"EXPIRE", key, "1800"}, {"EXEC"}}
+		}},
+		{name: "queue", reset: command{"DEL", "queue"}, next: func(c *client) []command {
+			if c.done%2 == 0 {
+				return []command{{"LPUSH", "queue", value}}
+			}
+			return []command{{"BRPOP", "queue", "1"}}
+		}},
+		{name: "limiter", next: func(c *client) []command {
+			return []command{{"EVAL", limiterScript, "1", "limit", strconv.Itoa(c.done)}}
+		}},
+		{name: "leaderboard", data: scores, next: func(c *client) []command {
+			return []command{{"ZINCRBY", "scores", "1", c.pick("player", players)}}
+		}},
+		{name: "jobs", reset: command{"DEL", "{q}:pending"}, next: func(c *client) []command {
+			if c.done%2 == 0 {
+				id := fmt.Sprintf("%016x", c.Uint64())
+				return []command{{"EVAL", enqueueScript, "2", "{q}:t:" + id, "{q}:pending", id, value}}
+			}
+			return []command{{"EVAL", dequeueScript, "2", "{q}:pending", "{q}:active", "{q}:t:"}}
+		}},
+	}
 }
-
-func set(c *client) command { return command{"SET", c.pick("k", keys), value} }
-func get(c *client) command { return command{"GET", c.pick("k", keys)} }
 
 // pick returns one of n names with the prefix, at random.
 func (c *client) pick(prefix string, n int) string { return prefix + strconv.Itoa(c.IntN(n)) }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"math/rand/v2"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -71,7 +72,7 @@ func TestDriveCountsOperations(t *testing.T) {
 }
 
 func TestDatasetsCoverTheirWorkloads(t *testing.T) {
-	for _, w := range workloads {
+	for _, w := range allWorkloads(1234) {
 		if w.data == nil {
 			continue
 		}
@@ -97,10 +98,10 @@ func TestSummarize(t *testing.T) {
 	for i := range 200 {
 		tallies[i%2].latencies = append(tallies[i%2].latencies, time.Duration(200-i)*time.Second)
 	}
-	before := []time.Duration{0, 9 * time.Second}
-	after := []time.Duration{parseCPUTime([]byte("7 (a) b) S 1 7 7 0 -1 0 9 0 0 0 150 50 3 4 20")), 10 * time.Second}
-	want := sample{rate: 50, p99: 198_000, cpu: 10_000, failed: 2, failure: "ERR no"}
-	if got := summarize(tallies, 4*time.Second, largestIncrease(before, after)); got != want {
+	before := []usage{{resident: 1 << 40}, {cpu: 9 * time.Second}}
+	after := []usage{parseUsage([]byte("7 (a) b) S 1 7 7 0 -1 0 9 0 0 0 150 50 3 4 20 0 1 0 5 6 1048576 8")), {10 * time.Second, 1}}
+	want := sample{rate: 50, p99: 198_000, cpu: 10_000, memory: float64(os.Getpagesize()), failed: 2, failure: "ERR no"}
+	if got := summarize(tallies, 4*time.Second, highest(before, after)); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
@@ -109,16 +110,16 @@ func TestSummarize(t *testing.T) {
 func TestReport(t *testing.T) {
 	var out strings.Builder
 	err := report(&out, []*series{
-		{"set", "new", []sample{{rate: 10, p99: 1, cpu: 5}, {rate: 20, p99: 2, cpu: 7}, {rate: 90, p99: 9, cpu: 6}}},
+		{"set", "new", []sample{{rate: 10, p99: 1, cpu: 5, memory: 30}, {rate: 20, p99: 2, cpu: 7}, {rate: 90, p99: 9, cpu: 6}}},
 		{"set", "old", []sample{{rate: 10, p99: 4}, {rate: 40, p99: 4}, {rate: 30, p99: 4}}},
 		{"jobs", "new", []sample{{rate: 60, p99: 3}, {rate: 80, p99: 5}}},
 		{"jobs", "old", []sample{{rate: 2, p99: 40, failed: 1, failure: "ERR no"}, {rate: 2, p99: 40, failed: 2}}},
 	})
-	const want = `workload system ops/s ratio range p99-ms p99/set failed cpu-us/op
-		set new 20 - - 2.0 1.0 0 6.0
-		set old 30 1.00 0.50 to 3.00 4.0 1.0 0 -
-		jobs new 70 - - 4.0 2.0 0 -
-		jobs old 2 35.00 30.00 to 40.00 40.0 10.0 3 -
+	const want = `workload system ops/s ratio range p99-ms p99/set failed cpu-us/op rss-MiB
+		set new 20 - - 2.0 1.0 0 6.0 30.0
+		set old 30 1.00 0.50 to 3.00 4.0 1.0 0 - -
+		jobs new 70 - - 4.0 2.0 0 - -
+		jobs old 2 35.00 30.00 to 40.00 40.0 10.0 3 - -
 		jobs on old: ERR no`
 	if err != nil || !slices.Equal(strings.Fields(out.String()), strings.Fields(want)) {
 		t.Errorf("got %v and\n%s", err, out.String())
