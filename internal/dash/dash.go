@@ -52,6 +52,7 @@ type Dashboard struct {
 	downloading chan struct{} // holds a token while a large collection is in memory
 
 	logins logins
+	top    sharedTop
 
 	mu     sync.Mutex
 	keys   *rpc.Client // nil until somebody asks for a key
@@ -73,6 +74,7 @@ func New(o Options) *Dashboard {
 		"GET /api/v1/events":         d.serveEvents,
 		"GET /api/v1/history":        d.serveHistory,
 		"GET /api/v1/repair":         d.serveRepair,
+		"GET /api/v1/top":            d.serveTop,
 		"GET /api/v1/processes/{id}": d.serveProcess,
 
 		"GET /api/v1/keys":             d.serveKeys,

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/journal"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/gossip"
@@ -29,11 +30,12 @@ const (
 
 // WitnessOptions are what a Witness needs of the process that it is in. All must be set.
 type WitnessOptions struct {
-	Log    *journal.Log
-	Now    func() time.Time
-	Status func() *chordv1.StatusResponse
-	Work   func() Work
-	Static func(*chordv1.ObserveResponse) // sets what the Witness does not know itself
+	Log      *journal.Log
+	Now      func() time.Time
+	Status   func() *chordv1.StatusResponse
+	Work     func() Work
+	Static   func(*chordv1.ObserveResponse) // sets what the Witness does not know itself
+	Activity *activity.Tracker
 }
 
 // Witness knows what a process has done and heard lately, and tells those who watch the ring. It costs little enough to
@@ -145,6 +147,9 @@ func (w *Witness) Away() (n int) {
 
 // Observe implements rpc.Observer.
 func (w *Witness) Observe(request *chordv1.ObserveRequest) *chordv1.ObserveResponse {
+	if request.GetActivity() {
+		return &chordv1.ObserveResponse{Activity: activityToProto(w.o.Activity.Snapshot(time.Now()))}
+	}
 	m := &chordv1.ObserveResponse{Status: w.o.Status(), FreeBytesHourAgo: -1}
 	w.o.Static(m)
 	events, _, _ := w.o.Log.After(0)

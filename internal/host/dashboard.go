@@ -19,7 +19,7 @@ import (
 // newWitness returns what remembers how the process was, for whoever looks at the ring.
 func (a *admin) newWitness(log *journal.Log, m *rpc.Metrics, counted *telemetry.Counters) *dash.Witness {
 	return dash.NewWitness(dash.WitnessOptions{
-		Log: log, Now: a.local.Now,
+		Log: log, Now: a.local.Now, Activity: a.activity,
 		Status: func() *chordv1.StatusResponse { return a.server.Status() },
 		Work: func() dash.Work {
 			return dash.WorkOf(m, counted.CopiedBytes(), a.local.Now())

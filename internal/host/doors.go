@@ -75,6 +75,7 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	}
 	keys := door.NewLocalKeys(d.client, d.localClient)
 	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.encryption.guard
+	keys.Activity = d.activity
 	reads := d.budget.reads
 	if d.cfg.Store == StoreMemory { // the records take 40% of the memory
 		reads /= 2
@@ -84,7 +85,7 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	protocols := frontend.Protocols{
 		Keys: keys, Channels: d.channels, MaxValue: d.cfg.MaxValueBytes, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
 		RespTimeout: d.cfg.RespTimeout, MemcachedTimeout: d.cfg.MemcachedTimeout,
-		Status: d.core.Status, Directory: d.directory, Upgrade: d.upgrade, Programs: d.upgrade.Complete, OldServers: d.upgrade.OldAddrs,
+		Status: d.core.Status, Expired: d.counted.Expired, Directory: d.directory, Upgrade: d.upgrade, Programs: d.upgrade.Complete, OldServers: d.upgrade.OldAddrs,
 		Registry: registry,
 		Log:      d.log.With().Str("part", frontend.Resp).Logger(),
 	}

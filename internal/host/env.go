@@ -6,6 +6,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/host/upgrade"
@@ -28,6 +29,9 @@ type env struct {
 	core  *node.Process // the protocol; nil until its data and its peers are there
 
 	upgrade *upgrade.Tracker // whether all servers run a current release; nil until the data is open
+
+	activity *activity.Tracker   // what clients are doing, for chord top
+	counted  *telemetry.Counters // nil until the data is open
 
 	directory *frontend.Directory // the topology reported to Redis Cluster clients; nil without frontends
 

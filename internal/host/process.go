@@ -18,6 +18,7 @@ import (
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/chunk"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 // process is a complete Chord server.
@@ -130,6 +131,7 @@ func (p *process) connect(ctx context.Context, identity node.Identity, registry 
 	p.encryption.guard = p.encryption.newGuard(identity.Process, p.listener.Addr().String())
 	p.member.connect(metrics)
 	counted, happened := telemetry.NewCounters(registry), journal.New(identity.String(), p.local.Now)
+	p.counted, p.activity = counted, door.NewActivity()
 	events := journal.Events(happened, counted.Events(p.log, p.member.shuttingDown))
 	p.admin.witness = p.admin.newWitness(happened, metrics, counted)
 	p.gossiper.witness, p.gossiper.counted = p.admin.witness, counted
@@ -162,7 +164,7 @@ func (p *process) answer(registry *prometheus.Registry, metrics *rpc.Metrics) er
 	p.doors.channels = channels.New(channels.Setup{Addr: p.local.Addr, Process: p.core, Peers: p.member.peers})
 	p.server = rpc.NewServer(p.local, p.core, rpc.ServerOptions{
 		Logger: p.log, Metrics: metrics, Access: p.encryption.guard, Admin: &requests, Observe: p.admin.witness.Observe, Tell: p.selfCheck.Tell, Channels: p.doors.channels, Go: p.live.Go,
-		MaxLoad: p.budget.load, MaxUnread: p.budget.unread, MaxClients: p.budget.conns,
+		MaxLoad: p.budget.load, MaxUnread: p.budget.unread, MaxClients: p.budget.conns, Activity: p.activity,
 	})
 	p.admin.server = p.server
 	registry.MustRegister(metrics, telemetry.Status(p.core.Status, p.server.Draining, p.local.Config), telemetry.Checked(p.selfCheck.Status))
@@ -184,7 +186,11 @@ func (p *process) answer(registry *prometheus.Registry, metrics *rpc.Metrics) er
 }
 
 // Here returns the process for clients in the same program.
-func (p *process) Here() *rpc.Here { return p.localClient.here() }
+func (p *process) Here() *rpc.Here {
+	here := p.localClient.here()
+	here.Do = p.localClient.doForProgram
+	return here
+}
 
 // Doors returns where clients of other systems come in.
 func (p *process) Doors() []*Door { return p.doors.all }

@@ -179,6 +179,13 @@ func (b *Bus) LocalNames(kind Kind, pattern []byte) ([]string, error) {
 	return all, nil
 }
 
+// LocalCount returns the number of topics of the given kind that have a subscriber on this server.
+func (b *Bus) LocalCount(kind Kind) int {
+	b.here.mu.RLock()
+	defer b.here.mu.RUnlock()
+	return len(b.here.topics[kind])
+}
+
 // LocalClients is like [Bus.Clients], but counts only this server's subscribers.
 func (b *Bus) LocalClients(kind Kind, names [][]byte) []int {
 	clients := make([]int, len(names))

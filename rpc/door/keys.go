@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -28,6 +29,8 @@ type Keys struct {
 	Ring
 	MaxValue int           // maximum value size in bytes; 0 means 1 MiB
 	Guard    *access.Guard // checks the clients' tokens in an encrypted ring; if nil, all clients have full access
+	// Activity receives the commands of the frontends, for chord top. It may be nil.
+	Activity *activity.Tracker
 
 	sender    *node.Sender
 	locks     keyLocks

@@ -84,7 +84,9 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 		r.OwnTimeout = !late && door.Expired(ctx)
 	}
 	s.reserve(ctx, r)
-	if s.reply(r, time.Since(began)); !s.inUse() {
+	now := time.Now()
+	s.track(now.Sub(began), now)
+	if s.reply(r, now.Sub(began)); !s.inUse() {
 		s.run.reset()
 		runs.Put(s.run)
 	}

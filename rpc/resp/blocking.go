@@ -56,8 +56,7 @@ func (s *session) wait(cmd *command, args [][]byte) {
 		default:
 			s.NullArray()
 		}
-		s.door.stats.commands.Add(1)
-		cmd.count(c.busy, door.FailureOf(err), s.Out)
+		s.finish(cmd, args, c.busy, door.FailureOf(err), s.Out)
 		s.suppress(0)
 		reply = s.Out
 		s.Reply = s.newReply()

@@ -28,6 +28,7 @@ type command struct {
 	plan  serveFunc // adds the command to the pipeline; a script, for example, is not known to read or write until it runs
 
 	metric *door.Command
+	stats  *commandStats
 }
 
 var (
@@ -73,9 +74,9 @@ func newCommands(tables [][]command, metrics *door.Metrics) commands {
 			if cmd.sub != nil {
 				cmd.sub = append(slices.Clone(cmd.sub), help(cmd))
 			}
-			cmd.metric = metrics.Command(cmd.Name)
+			cmd.metric, cmd.stats = metrics.Command(cmd.Name), new(commandStats)
 			for i := range cmd.sub {
-				cmd.sub[i].metric = metrics.Command(cmd.sub[i].Name)
+				cmd.sub[i].metric, cmd.sub[i].stats = metrics.Command(cmd.sub[i].Name), new(commandStats)
 			}
 			all[cmd.Name] = &cmd
 		}

@@ -22,7 +22,7 @@ var configCommand = command{
 		{
 			spec: spec{
 				Name: "config|set", Syntax: "parameter value [parameter value ...]", Arity: -4, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0",
-				Differs: "cannot change any setting. It succeeds only if you set a parameter to its current value, or set `notify-keyspace-events` to a combination of the flags `K`, `E`, `g` and `x`",
+				Differs: "changes only `slowlog-log-slower-than` and `slowlog-max-len`, on one server and until it restarts. For other parameters, it succeeds only if you set them to their current value, or set `notify-keyspace-events` to a combination of the flags `K`, `E`, `g` and `x`",
 			},
 			serve: configSet,
 		},
@@ -45,16 +45,17 @@ func (s *session) parameters() [][2]string {
 	if d.cfg.Status != nil && d.cfg.Status().Store.DiskBytes == 0 {
 		durable = "no"
 	}
-	return [][2]string{
+	return append([][2]string{
 		{"appendonly", durable},
 		{"databases", strconv.Itoa(s.databases())},
+		{"maxclients", strconv.Itoa(d.maxClients())},
 		{"maxmemory", strconv.FormatInt(limit, 10)},
 		{"maxmemory-policy", "noeviction"},
 		{notifyEvents, toldEvents},
 		{"proto-max-bulk-len", strconv.Itoa(d.cfg.MaxValue)},
 		{"save", ""},
 		{"timeout", "0"},
-	}
+	}, d.slowlog.parameters()...)
 }
 
 func configGet(_ context.Context, s *session, args [][]byte) {
@@ -82,6 +83,7 @@ func configSet(_ context.Context, s *session, args [][]byte) {
 		s.Fail(redis.WrongArity("config|set"))
 		return
 	}
+	var changes []func() // applied only if all parameters are valid
 	for ; len(args) > 0; args = args[2:] {
 		name, value := strings.ToLower(string(args[0])), string(args[1])
 		if name == notifyEvents && strings.Trim(value, toldEvents) != "" {
@@ -89,6 +91,13 @@ func configSet(_ context.Context, s *session, args [][]byte) {
 			return
 		}
 		if name == notifyEvents {
+			continue
+		}
+		if set, err := s.slowlogSetting(name, args[1]); err != nil {
+			s.Fail(err)
+			return
+		} else if set != nil {
+			changes = append(changes, set)
 			continue
 		}
 		switch now, known := s.parameter(name); {
@@ -99,6 +108,9 @@ func configSet(_ context.Context, s *session, args [][]byte) {
 			s.Fail(redis.Error("ERR CONFIG SET failed (possibly related to argument '" + name + "') - can't set immutable config"))
 			return
 		}
+	}
+	for _, set := range changes {
+		set()
 	}
 	s.OK()
 }
@@ -114,6 +126,6 @@ func (s *session) parameter(name string) (value string, known bool) {
 }
 
 func configReset(_ context.Context, s *session, _ [][]byte) {
-	s.door.stats.reset()
+	s.door.resetStats()
 	s.OK()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/internal/redis/program"
@@ -26,8 +27,10 @@ type Config struct {
 	Version    string        // the server version that INFO reports
 	Ring       Ring          // the topology for Redis Cluster clients; if nil, only this server is reported
 
-	Status  func() node.Status // this server's status, for INFO and CONFIG GET; may be nil
-	Metrics *door.Metrics      // nil disables metrics
+	Status   func() node.Status // this server's status, for INFO and CONFIG GET; may be nil
+	Metrics  *door.Metrics      // nil disables metrics
+	MaxConns int                // the connection limit that INFO reports; 0 means door.DefaultMaxConns
+	Expired  func() int64       // the number of expired values that this server has removed, for INFO; may be nil
 
 	// Upgrade reports whether all servers run a release that supports substitute hash tags. A large collection stores
 	// its elements under extra keys, which normally share the hash tag of the collection's key. If the collection's key
@@ -53,6 +56,8 @@ type Door struct {
 	commands commands
 	clients  clients
 	stats    stats
+	slowlog  slowlog
+	activity *activity.Tracker
 	sizes    sizes
 
 	collections collection.Sizes
@@ -67,6 +72,7 @@ type Door struct {
 	tabling    sync.Mutex // held while table is rebuilt
 	routes     [len(routeNames)]atomic.Int64
 	started    time.Time
+	runID      string
 }
 
 // New returns a frontend with no connections.
@@ -84,6 +90,11 @@ func New(cfg Config) *Door {
 		waitQueues: waitQueues{keys: cfg.Keys, server: rand.Uint64()}, scripts: lua.New(), started: time.Now(),
 		cleanups: make(chan struct{}, maxCleanups),
 	}
+	d.runID = newRunID()
+	if d.activity = cfg.Keys.Activity; d.activity == nil {
+		d.activity = door.NewActivity()
+	}
+	d.slowlog.init()
 	d.local = program.NewRunner(d.runnerConfig())
 	return d
 }

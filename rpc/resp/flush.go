@@ -77,6 +77,7 @@ func (p *pipeline) countGroups(s *session, groups []*group) (size int) {
 // reply writes the replies to all commands, in order.
 func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer, began time.Time) {
 	w, now, next := &s.Reply, time.Now(), 0
+	took := now.Sub(began)
 	for _, c := range p.calls {
 		from := len(w.Out)
 		switch {
@@ -104,12 +105,13 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 			w.Finish(from) // only reads can be incomplete: the replies of writes are small or were limited by their program
 		}
 		next += c.steps
-		if c.cmd != nil {
-			c.cmd.count(now.Sub(began), p.failed, w.Out[from:])
+		if c.cmd != nil || c.err != nil {
+			s.door.stats.count(c.cmd, took, p.failed, w.Out[from:])
 		}
 		p.failed = 0
 		s.suppress(from)
 	}
+	p.track(s, took, now)
 }
 
 // groupReply writes the reply to a step that was part of a program.

@@ -2,15 +2,22 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net"
 	"os"
 	"runtime"
 	"runtime/metrics"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/chordkv/chord/internal/activity"
+	"github.com/chordkv/chord/rpc/channels"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 var infoCommand = command{
@@ -31,30 +38,19 @@ var sections = []section{
 	{"Server", infoServer},
 	{"Clients", func(_ context.Context, s *session) [][2]any {
 		now, _ := s.door.clients.count()
-		return [][2]any{{"connected_clients", now}, {"blocked_clients", s.door.waitQueues.waiting()}}
+		return [][2]any{{"connected_clients", now}, {"maxclients", s.door.maxClients()}, {"blocked_clients", s.door.waitQueues.waiting()}}
 	}},
-	{"Memory", func(_ context.Context, s *session) [][2]any {
-		used, limit := s.door.memory()
-		return [][2]any{
-			{"used_memory", used},
-			{"used_memory_human", fmt.Sprintf("%.2fM", float64(used)/(1<<20))},
-			{"maxmemory", limit},
-			{"maxmemory_policy", "noeviction"},
-		}
-	}},
+	{"Memory", infoMemory},
 	{"Persistence", func(context.Context, *session) [][2]any { return [][2]any{{"loading", 0}} }},
-	{"Stats", func(_ context.Context, s *session) [][2]any {
-		_, ever := s.door.clients.count()
-		return [][2]any{
-			{"total_connections_received", ever},
-			{"total_commands_processed", s.door.stats.commands.Load()},
-			{"keyspace_hits", s.door.stats.hits.Load()},
-			{"keyspace_misses", s.door.stats.misses.Load()},
-			{"evicted_keys", 0},
-		}
-	}},
+	{"Stats", infoStats},
 	{"Replication", func(context.Context, *session) [][2]any {
 		return [][2]any{{"role", "master"}, {"connected_slaves", 0}}
+	}},
+	{"CPU", func(context.Context, *session) [][2]any { return cpuLines() }},
+	{"Commandstats", func(_ context.Context, s *session) [][2]any { return s.door.commandLines() }},
+	{"Errorstats", func(_ context.Context, s *session) [][2]any {
+		lines, _ := s.door.stats.errorLines()
+		return lines
 	}},
 	// Some Redis Cluster clients check this first, and they work on the plain port too.
 	{"Cluster", func(_ context.Context, s *session) [][2]any {
@@ -79,10 +75,12 @@ var sections = []section{
 
 func info(ctx context.Context, s *session, args [][]byte) {
 	wanted := strings.Fields(strings.ToLower(string(bytes.Join(args[1:], []byte(" ")))))
-	all := len(wanted) == 0 || slices.ContainsFunc(wanted, func(w string) bool { return w == "all" || w == "default" || w == "everything" })
+	all := slices.Contains(wanted, "all") || slices.Contains(wanted, "everything")
+	usual := len(wanted) == 0 || slices.Contains(wanted, "default")
 	var text strings.Builder
 	for _, part := range sections {
-		if !all && !slices.Contains(wanted, strings.ToLower(part.name)) {
+		byDefault := usual && part.name != "Commandstats"
+		if !all && !byDefault && !slices.Contains(wanted, strings.ToLower(part.name)) {
 			continue
 		}
 		if text.Len() > 0 {
@@ -107,10 +105,53 @@ func infoServer(_ context.Context, s *session) [][2]any {
 		{"redis_mode", s.serverMode()},
 		{"chord_version", s.door.cfg.Version},
 		{"os", runtime.GOOS + " " + runtime.GOARCH},
+		{"arch_bits", strconv.IntSize},
 		{"process_id", os.Getpid()},
+		{"run_id", s.door.runID},
 		{"tcp_port", port},
 		{"uptime_in_seconds", int(up.Seconds())},
 		{"uptime_in_days", int(up.Hours() / 24)},
+	}
+}
+
+// newRunID returns an identifier by which monitoring tools notice a restart.
+func newRunID() string {
+	var id [20]byte
+	rand.Read(id[:]) // never fails
+	return fmt.Sprintf("%x", id)
+}
+
+func (d *Door) maxClients() int { return cmp.Or(d.cfg.MaxConns, door.DefaultMaxConns) }
+
+func infoMemory(_ context.Context, s *session) [][2]any {
+	used, limit, policy, _ := s.eviction()
+	human := func(n int64) string { return fmt.Sprintf("%.2fM", float64(n)/(1<<20)) }
+	lines := [][2]any{{"used_memory", used}, {"used_memory_human", human(used)}}
+	if resident := residentBytes(); resident > 0 {
+		lines = append(lines, [2]any{"used_memory_rss", resident}, [2]any{"used_memory_rss_human", human(resident)})
+	}
+	return append(lines, [2]any{"maxmemory", limit}, [2]any{"maxmemory_human", human(limit)}, [2]any{"maxmemory_policy", policy})
+}
+
+func infoStats(_ context.Context, s *session) [][2]any {
+	d := s.door
+	totals := d.totals()
+	_, errorReplies := d.stats.errorLines()
+	_, _, _, evicted := s.eviction()
+	return [][2]any{
+		{"total_connections_received", totals.connections},
+		{"total_commands_processed", d.commandsProcessed()},
+		{"instantaneous_ops_per_sec", int64(d.activity.Rate(activity.Redis, time.Now()))},
+		{"total_net_input_bytes", totals.Received},
+		{"total_net_output_bytes", totals.Sent},
+		{"rejected_connections", totals.Refused},
+		{"expired_keys", totals.expired},
+		{"evicted_keys", evicted},
+		{"keyspace_hits", d.stats.hits.Load()},
+		{"keyspace_misses", d.stats.misses.Load()},
+		{"pubsub_channels", d.cfg.Channels.LocalCount(channels.Channel)},
+		{"pubsub_patterns", d.cfg.Channels.LocalCount(channels.Pattern)},
+		{"total_error_replies", errorReplies},
 	}
 }
 

@@ -42,6 +42,7 @@ var pipelines = sync.Pool{New: func() any { return new(pipeline) }}
 // call is one command in a pipeline.
 type call struct {
 	cmd   *command
+	args  [][]byte  // for the slow log
 	steps int       // the number of steps that belong to it
 	err   error     // if set, the command is rejected with this error
 	reply []byte    // if set, the command has already run
@@ -86,7 +87,7 @@ func (p *pipeline) keep(args [][]byte) [][]byte {
 // add appends a command that treats each of its keys separately.
 func (p *pipeline) add(s *session, cmd *command, args [][]byte) {
 	args = p.keep(args)
-	c := call{cmd: cmd}
+	c := call{cmd: cmd, args: args}
 	again := cmd.Repeats(args)
 	if whole := cmd.EachKey(args, func(args [][]byte) {
 		if again[string(args[0])] > 1 {

@@ -76,20 +76,7 @@ var serverCommands = []command{
 			},
 		},
 	},
-	{
-		spec: spec{Name: "slowlog", Arity: -2, Group: "server", Since: "2.2.12"},
-		sub: []command{
-			{
-				spec: spec{
-					Name: "slowlog|get", Syntax: "[count]", Arity: -2, Flags: redis.Admin, Group: "server", Since: "2.2.12",
-					Differs: "always empty",
-				},
-				serve: nothing,
-			},
-			{spec: spec{Name: "slowlog|len", Arity: 2, Flags: redis.Admin, Group: "server", Since: "2.2.12"}, serve: zero},
-			{spec: spec{Name: "slowlog|reset", Arity: 2, Flags: redis.Admin, Group: "server", Since: "2.2.12"}, serve: done},
-		},
-	},
+	slowlogCommand,
 	{
 		spec: spec{Name: "latency", Arity: -2, Group: "server", Since: "2.8.13"},
 		sub: []command{

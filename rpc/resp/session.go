@@ -128,8 +128,10 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	} else if err == nil && s.pipeline.exec == nil {
 		err = admitKeys(ctx, keyCount(cmd, args))
 	}
+	before := len(s.pipeline.calls)
 	switch {
 	case err != nil:
+		s.door.reject(cmd, args)
 		s.tx.broken = s.tx.open
 		s.pipeline.addError(err)
 	case put:
@@ -137,14 +139,17 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 	case cmd.ParseBlocking != nil && !s.pipeline.atomic:
 		s.client.cmd.Store(cmd)
 		s.wait(cmd, args)
+		s.pipeline.label(before, cmd, args)
 	case s.addAtomic(ctx, cmd, args):
 		s.client.cmd.Store(cmd)
+		s.pipeline.label(before, cmd, args)
 	case cmd.ParseKey != nil:
 		s.client.cmd.Store(cmd)
 		s.pipeline.add(s, cmd, args)
 	case cmd.plan != nil:
 		s.client.cmd.Store(cmd)
 		cmd.plan(ctx, s, args)
+		s.pipeline.label(before, cmd, args)
 	case cmd.mode&stateless != 0, s.pipeline.exec != nil && s.keepsTransactionWhole(cmd):
 		s.client.cmd.Store(cmd)
 		from := s.serve(ctx, cmd, args)
@@ -158,7 +163,6 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 		s.client.cmd.Store(cmd)
 		// The command may depend on earlier ones, or affect later ones.
 		s.pipeline.flush(ctx, s)
-		s.door.stats.commands.Add(1)
 		from := s.serve(ctx, cmd, args)
 		if outcome := s.pipeline.exec; outcome != nil {
 			outcome.addReply(cmd, s.Out[from:])
@@ -172,7 +176,7 @@ func (s *session) serve(ctx context.Context, cmd *command, args [][]byte) (from 
 	from, began := len(s.Out), time.Now()
 	cmd.serve(ctx, s, args)
 	s.Finish(from)
-	cmd.count(time.Since(began), 0, s.Out[from:])
+	s.finish(cmd, args, time.Since(began), 0, s.Out[from:])
 	return from
 }
 

@@ -147,8 +147,7 @@ func (s *session) afterReplies(name string, do func()) {
 	cmd, began := s.door.commands[name], time.Now()
 	s.waits = func(context.Context) []byte {
 		do()
-		s.door.stats.commands.Add(1)
-		cmd.count(time.Since(began), 0, nil)
+		s.finish(cmd, nil, time.Since(began), 0, nil)
 		return nil
 	}
 }

@@ -44,6 +44,7 @@ type Protocols struct {
 
 	Version    string
 	Status     func() node.Status
+	Expired    func() int64 // see resp.Config
 	Directory  *Directory
 	Upgrade    interface{ Complete() bool } // see resp.Config
 	Programs   func() bool                  // see resp.Config
@@ -97,7 +98,7 @@ func (p *Protocols) Runner(memory *door.Memory) node.Runner {
 func (p *Protocols) newRedis() *resp.Door {
 	cfg := resp.Config{
 		Keys: p.Keys, Channels: p.Channels, MaxValue: p.MaxValue, AllowFlush: p.AllowFlush, Version: p.Version, Status: p.Status, Metrics: p.metrics,
-		Upgrade: p.Upgrade, Programs: p.Programs, OldServers: p.OldServers, Log: p.Log,
+		Upgrade: p.Upgrade, Programs: p.Programs, OldServers: p.OldServers, Log: p.Log, MaxConns: p.MaxConns, Expired: p.Expired,
 	}
 	if p.Directory != nil {
 		cfg.Ring = p.Directory

@@ -72,6 +72,9 @@ func (m *Counters) CopiedBytes() float64 { return valueOf(m.bytesSent) + valueOf
 // RefusedByClock returns how many versions were refused because they lie too far in the future.
 func (m *Counters) RefusedByClock() int64 { return int64(valueOf(m.clockAhead)) }
 
+// Expired returns how many values the server has removed because their TTL expired.
+func (m *Counters) Expired() int64 { return int64(valueOf(m.recordsExpired)) }
+
 func valueOf(c prometheus.Counter) float64 {
 	var m dto.Metric
 	_ = c.Write(&m) // it never fails

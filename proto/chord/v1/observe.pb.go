@@ -28,6 +28,7 @@ type ObserveRequest struct {
 	Detail         bool                   `protobuf:"varint,3,opt,name=detail,proto3" json:"detail,omitempty"`                                         // include the successors, fingers and replica set of each virtual node
 	Everybody      bool                   `protobuf:"varint,4,opt,name=everybody,proto3" json:"everybody,omitempty"`                                   // list all known servers, not only those that are down
 	Inventory      *InventoryRequest      `protobuf:"bytes,10,opt,name=inventory,proto3" json:"inventory,omitempty"`                                   // if set, the response includes an Inventory
+	Activity       bool                   `protobuf:"varint,11,opt,name=activity,proto3" json:"activity,omitempty"`                                    // return only the Activity; older versions ignore this and return no Activity
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -97,6 +98,13 @@ func (x *ObserveRequest) GetInventory() *InventoryRequest {
 	return nil
 }
 
+func (x *ObserveRequest) GetActivity() bool {
+	if x != nil {
+		return x.Activity
+	}
+	return false
+}
+
 type ObserveResponse struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Status           *StatusResponse        `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
@@ -115,6 +123,7 @@ type ObserveResponse struct {
 	Troubles         []*Trouble             `protobuf:"bytes,14,rep,name=troubles,proto3" json:"troubles,omitempty"`                                 // from the last ten minutes, newest first
 	Known            []*Acquaintance        `protobuf:"bytes,15,rep,name=known,proto3" json:"known,omitempty"`                                       // other servers
 	Inventory        *Inventory             `protobuf:"bytes,20,opt,name=inventory,proto3" json:"inventory,omitempty"`                               // unset unless requested, and for older versions
+	Activity         *Activity              `protobuf:"bytes,21,opt,name=activity,proto3" json:"activity,omitempty"`                                 // only if requested
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -261,6 +270,269 @@ func (x *ObserveResponse) GetInventory() *Inventory {
 	return nil
 }
 
+func (x *ObserveResponse) GetActivity() *Activity {
+	if x != nil {
+		return x.Activity
+	}
+	return nil
+}
+
+// Activity is what the clients of one server have done in the last five seconds. It does not include operations that
+// other servers have forwarded.
+type Activity struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rates         map[string]float64     `protobuf:"bytes,1,rep,name=rates,proto3" json:"rates,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"` // operations per second, by protocol
+	P50Ns         int64                  `protobuf:"varint,2,opt,name=p50_ns,json=p50Ns,proto3" json:"p50_ns,omitempty"`
+	P99Ns         int64                  `protobuf:"varint,3,opt,name=p99_ns,json=p99Ns,proto3" json:"p99_ns,omitempty"`
+	Keys          []*HotName             `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"` // hottest first
+	Tags          []*HotName             `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty"`
+	Slowest       []*SlowCommand         `protobuf:"bytes,6,rep,name=slowest,proto3" json:"slowest,omitempty"` // from the last minute, slowest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Activity) Reset() {
+	*x = Activity{}
+	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Activity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Activity) ProtoMessage() {}
+
+func (x *Activity) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Activity.ProtoReflect.Descriptor instead.
+func (*Activity) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Activity) GetRates() map[string]float64 {
+	if x != nil {
+		return x.Rates
+	}
+	return nil
+}
+
+func (x *Activity) GetP50Ns() int64 {
+	if x != nil {
+		return x.P50Ns
+	}
+	return 0
+}
+
+func (x *Activity) GetP99Ns() int64 {
+	if x != nil {
+		return x.P99Ns
+	}
+	return 0
+}
+
+func (x *Activity) GetKeys() []*HotName {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *Activity) GetTags() []*HotName {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *Activity) GetSlowest() []*SlowCommand {
+	if x != nil {
+		return x.Slowest
+	}
+	return nil
+}
+
+// HotName is a frequently used key or hash tag.
+type HotName struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"` // a hash of the database and the whole name
+	Database      uint32                 `protobuf:"varint,2,opt,name=database,proto3" json:"database,omitempty"`
+	Name          []byte                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`                             // the first 128 bytes; empty for the implicit tag of a single-shard database
+	NameBytes     uint32                 `protobuf:"varint,4,opt,name=name_bytes,json=nameBytes,proto3" json:"name_bytes,omitempty"` // the length of the whole name
+	Rate          float64                `protobuf:"fixed64,5,opt,name=rate,proto3" json:"rate,omitempty"`                           // estimated uses per second
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HotName) Reset() {
+	*x = HotName{}
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HotName) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HotName) ProtoMessage() {}
+
+func (x *HotName) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HotName.ProtoReflect.Descriptor instead.
+func (*HotName) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *HotName) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *HotName) GetDatabase() uint32 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
+}
+
+func (x *HotName) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *HotName) GetNameBytes() uint32 {
+	if x != nil {
+		return x.NameBytes
+	}
+	return 0
+}
+
+func (x *HotName) GetRate() float64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
+}
+
+// SlowCommand is a command or operation that took long.
+type SlowCommand struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AtMs          int64                  `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // when it finished
+	TookNs        int64                  `protobuf:"varint,2,opt,name=took_ns,json=tookNs,proto3" json:"took_ns,omitempty"`
+	Protocol      string                 `protobuf:"bytes,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Database      uint32                 `protobuf:"varint,4,opt,name=database,proto3" json:"database,omitempty"`
+	Args          [][]byte               `protobuf:"bytes,5,rep,name=args,proto3" json:"args,omitempty"`     // the name and the arguments, abbreviated as in Redis's slow log
+	Client        string                 `protobuf:"bytes,6,opt,name=client,proto3" json:"client,omitempty"` // the client's address, if known
+	Batch         uint32                 `protobuf:"varint,7,opt,name=batch,proto3" json:"batch,omitempty"`  // the number of commands that were timed together, including this one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SlowCommand) Reset() {
+	*x = SlowCommand{}
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlowCommand) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlowCommand) ProtoMessage() {}
+
+func (x *SlowCommand) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlowCommand.ProtoReflect.Descriptor instead.
+func (*SlowCommand) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SlowCommand) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *SlowCommand) GetTookNs() int64 {
+	if x != nil {
+		return x.TookNs
+	}
+	return 0
+}
+
+func (x *SlowCommand) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *SlowCommand) GetDatabase() uint32 {
+	if x != nil {
+		return x.Database
+	}
+	return 0
+}
+
+func (x *SlowCommand) GetArgs() [][]byte {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *SlowCommand) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *SlowCommand) GetBatch() uint32 {
+	if x != nil {
+		return x.Batch
+	}
+	return 0
+}
+
 // Happening is an event that occurred on a server. It corresponds to an event in the dashboard's API. The kind of event
 // determines which fields are set.
 type Happening struct {
@@ -288,7 +560,7 @@ type Happening struct {
 
 func (x *Happening) Reset() {
 	*x = Happening{}
-	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -300,7 +572,7 @@ func (x *Happening) String() string {
 func (*Happening) ProtoMessage() {}
 
 func (x *Happening) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -313,7 +585,7 @@ func (x *Happening) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Happening.ProtoReflect.Descriptor instead.
 func (*Happening) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{2}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Happening) GetSeq() uint64 {
@@ -453,7 +725,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -465,7 +737,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -478,7 +750,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Sample) GetAtMs() int64 {
@@ -560,7 +832,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -572,7 +844,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -585,7 +857,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Trouble) GetKind() string {
@@ -648,7 +920,7 @@ type Acquaintance struct {
 
 func (x *Acquaintance) Reset() {
 	*x = Acquaintance{}
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +932,7 @@ func (x *Acquaintance) String() string {
 func (*Acquaintance) ProtoMessage() {}
 
 func (x *Acquaintance) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +945,7 @@ func (x *Acquaintance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquaintance.ProtoReflect.Descriptor instead.
 func (*Acquaintance) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Acquaintance) GetProcess() []byte {
@@ -743,14 +1015,15 @@ var File_chord_v1_observe_proto protoreflect.FileDescriptor
 
 const file_chord_v1_observe_proto_rawDesc = "" +
 	"\n" +
-	"\x16chord/v1/observe.proto\x12\bchord.v1\x1a\x14chord/v1/admin.proto\x1a\x18chord/v1/inventory.proto\"\xc0\x01\n" +
+	"\x16chord/v1/observe.proto\x12\bchord.v1\x1a\x14chord/v1/admin.proto\x1a\x18chord/v1/inventory.proto\"\xdc\x01\n" +
 	"\x0eObserveRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x04R\x05after\x12(\n" +
 	"\x10samples_after_ms\x18\x02 \x01(\x03R\x0esamplesAfterMs\x12\x16\n" +
 	"\x06detail\x18\x03 \x01(\bR\x06detail\x12\x1c\n" +
 	"\teverybody\x18\x04 \x01(\bR\teverybody\x128\n" +
 	"\tinventory\x18\n" +
-	" \x01(\v2\x1a.chord.v1.InventoryRequestR\tinventory\"\x9a\x05\n" +
+	" \x01(\v2\x1a.chord.v1.InventoryRequestR\tinventory\x12\x1a\n" +
+	"\bactivity\x18\v \x01(\bR\bactivity\"\xca\x05\n" +
 	"\x0fObserveResponse\x120\n" +
 	"\x06status\x18\x01 \x01(\v2\x18.chord.v1.StatusResponseR\x06status\x12\"\n" +
 	"\rmax_key_bytes\x18\x02 \x01(\rR\vmaxKeyBytes\x12&\n" +
@@ -769,7 +1042,34 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\asamples\x18\r \x03(\v2\x10.chord.v1.SampleR\asamples\x12-\n" +
 	"\btroubles\x18\x0e \x03(\v2\x11.chord.v1.TroubleR\btroubles\x12,\n" +
 	"\x05known\x18\x0f \x03(\v2\x16.chord.v1.AcquaintanceR\x05known\x121\n" +
-	"\tinventory\x18\x14 \x01(\v2\x13.chord.v1.InventoryR\tinventory\"\x8e\x03\n" +
+	"\tinventory\x18\x14 \x01(\v2\x13.chord.v1.InventoryR\tinventory\x12.\n" +
+	"\bactivity\x18\x15 \x01(\v2\x12.chord.v1.ActivityR\bactivity\"\xa6\x02\n" +
+	"\bActivity\x123\n" +
+	"\x05rates\x18\x01 \x03(\v2\x1d.chord.v1.Activity.RatesEntryR\x05rates\x12\x15\n" +
+	"\x06p50_ns\x18\x02 \x01(\x03R\x05p50Ns\x12\x15\n" +
+	"\x06p99_ns\x18\x03 \x01(\x03R\x05p99Ns\x12%\n" +
+	"\x04keys\x18\x04 \x03(\v2\x11.chord.v1.HotNameR\x04keys\x12%\n" +
+	"\x04tags\x18\x05 \x03(\v2\x11.chord.v1.HotNameR\x04tags\x12/\n" +
+	"\aslowest\x18\x06 \x03(\v2\x15.chord.v1.SlowCommandR\aslowest\x1a8\n" +
+	"\n" +
+	"RatesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"|\n" +
+	"\aHotName\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1a\n" +
+	"\bdatabase\x18\x02 \x01(\rR\bdatabase\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\fR\x04name\x12\x1d\n" +
+	"\n" +
+	"name_bytes\x18\x04 \x01(\rR\tnameBytes\x12\x12\n" +
+	"\x04rate\x18\x05 \x01(\x01R\x04rate\"\xb5\x01\n" +
+	"\vSlowCommand\x12\x13\n" +
+	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x17\n" +
+	"\atook_ns\x18\x02 \x01(\x03R\x06tookNs\x12\x1a\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\x12\x1a\n" +
+	"\bdatabase\x18\x04 \x01(\rR\bdatabase\x12\x12\n" +
+	"\x04args\x18\x05 \x03(\fR\x04args\x12\x16\n" +
+	"\x06client\x18\x06 \x01(\tR\x06client\x12\x14\n" +
+	"\x05batch\x18\a \x01(\rR\x05batch\"\x8e\x03\n" +
 	"\tHappening\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x12\n" +
@@ -832,33 +1132,42 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_chord_v1_observe_proto_goTypes = []any{
 	(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
 	(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
-	(*Happening)(nil),        // 2: chord.v1.Happening
-	(*Sample)(nil),           // 3: chord.v1.Sample
-	(*Trouble)(nil),          // 4: chord.v1.Trouble
-	(*Acquaintance)(nil),     // 5: chord.v1.Acquaintance
-	(*InventoryRequest)(nil), // 6: chord.v1.InventoryRequest
-	(*StatusResponse)(nil),   // 7: chord.v1.StatusResponse
-	(*Inventory)(nil),        // 8: chord.v1.Inventory
+	(*Activity)(nil),         // 2: chord.v1.Activity
+	(*HotName)(nil),          // 3: chord.v1.HotName
+	(*SlowCommand)(nil),      // 4: chord.v1.SlowCommand
+	(*Happening)(nil),        // 5: chord.v1.Happening
+	(*Sample)(nil),           // 6: chord.v1.Sample
+	(*Trouble)(nil),          // 7: chord.v1.Trouble
+	(*Acquaintance)(nil),     // 8: chord.v1.Acquaintance
+	nil,                      // 9: chord.v1.Activity.RatesEntry
+	(*InventoryRequest)(nil), // 10: chord.v1.InventoryRequest
+	(*StatusResponse)(nil),   // 11: chord.v1.StatusResponse
+	(*Inventory)(nil),        // 12: chord.v1.Inventory
 }
 var file_chord_v1_observe_proto_depIdxs = []int32{
-	6, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
-	7, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
-	2, // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
-	3, // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
-	4, // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
-	5, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
-	8, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
-	0, // 7: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
-	1, // 8: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
-	8, // [8:9] is the sub-list for method output_type
-	7, // [7:8] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	10, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
+	11, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
+	5,  // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
+	6,  // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
+	7,  // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
+	8,  // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
+	12, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
+	2,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
+	9,  // 8: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
+	3,  // 9: chord.v1.Activity.keys:type_name -> chord.v1.HotName
+	3,  // 10: chord.v1.Activity.tags:type_name -> chord.v1.HotName
+	4,  // 11: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
+	0,  // 12: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
+	1,  // 13: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
+	13, // [13:14] is the sub-list for method output_type
+	12, // [12:13] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_observe_proto_init() }
@@ -874,7 +1183,7 @@ func file_chord_v1_observe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_observe_proto_rawDesc), len(file_chord_v1_observe_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -99,7 +99,7 @@ func (k kvService) start(ctx context.Context, by *access.Grant, calls []*wire.Op
 			}
 			g := slices.IndexFunc(groups, func(o *ownOps) bool { return o.deadline == deadline })
 			if g < 0 {
-				g, groups = len(groups), append(groups, &ownOps{s: k.s, replies: replies, reply: reply, deadline: deadline})
+				g, groups = len(groups), append(groups, &ownOps{s: k.s, by: by, replies: replies, reply: reply, deadline: deadline})
 				if g == 0 { // most messages have only one group
 					groups[0].calls, groups[0].ops = make([]*wire.OpCall, 0, len(calls)-i), make([]node.Op, 0, len(calls)-i)
 				}
@@ -154,6 +154,7 @@ func (s *Server) outcome(ctx context.Context, call *wire.OpCall, r node.Result, 
 // operations that are not programs.
 type ownOps struct {
 	s        *Server
+	by       *access.Grant
 	replies  *opReplier
 	reply    func(call *wire.OpCall, reply wire.OpReply) opAnswer
 	calls    []*wire.OpCall
@@ -200,6 +201,7 @@ func (o *ownOps) answer(answers []node.Answer) {
 		}
 		call := o.calls[a.Index]
 		o.s.count.EndOp(&call.Op, true, o.start, now, a.Err)
+		o.s.track(o.ctx, o.by, &call.Op, o.start, now, a.Err)
 		if wire.LargeReply(&call.Op, &a.Result) {
 			// This reply may have to wait until the earlier ones have been claimed, so their tickets must go out first.
 			o.send(replies)

@@ -26,7 +26,11 @@ type kvService struct {
 // gate.AllowPart.
 func (s *Server) execute(ctx context.Context, by *access.Grant, op node.Op, valueKey []byte, direct bool) (r node.Result, err error) {
 	start := s.count.StartOps(1)
-	defer func() { s.count.EndOp(&op, direct, start, time.Now(), err) }()
+	defer func() {
+		end := time.Now()
+		s.count.EndOp(&op, direct, start, end, err)
+		s.track(ctx, by, &op, start, end, err)
+	}()
 	if err := s.checkOp(by, op, valueKey); err != nil {
 		return node.Result{}, err
 	}

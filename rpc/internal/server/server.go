@@ -14,6 +14,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection"
 
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -68,6 +69,7 @@ type ServerOptions struct {
 	Go      func(f func())                   // runs f concurrently; by default in a new goroutine. Pass node.Live.Go to reuse goroutines and their stacks
 
 	Channels chordv1.ChannelServiceServer // enables ChannelService
+	Activity *activity.Tracker            // receives the operations of clients, for chord top; requires Metrics
 
 	DefaultTimeout time.Duration // timeout of an RPC that has no deadline; default 10s
 	MaxTimeout     time.Duration // longest timeout that a caller may request; default 1m

@@ -1,0 +1,25 @@
+package door
+
+import (
+	"time"
+
+	"github.com/chordkv/chord/internal/activity"
+)
+
+// NewActivity returns a tracker for the operations of all clients of one server.
+func NewActivity() *activity.Tracker {
+	var prefixBytes [AllDatabases]int
+	for db := range prefixBytes {
+		prefixBytes[db] = len(DatabasePrefix(db))
+	}
+	return activity.New(time.Now(), func(stored []byte) activity.Key {
+		db := DatabaseOf(stored)
+		if db < 0 {
+			return activity.Key{Database: db}
+		}
+		return activity.Key{Database: db, Name: stored[prefixBytes[db]:], SingleShard: SingleShard(db)}
+	})
+}
+
+// Name returns the name of the command.
+func (c *Command) Name() string { return c.name }

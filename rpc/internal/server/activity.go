@@ -1,0 +1,34 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"google.golang.org/grpc/peer"
+
+	"github.com/chordkv/chord/internal/activity"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/access"
+	"github.com/chordkv/chord/rpc/internal/gate"
+)
+
+// track reports a finished operation to chord top, unless it is counted elsewhere. An operation from another server
+// was counted there, and a client sends an operation again if it has reached the wrong owner.
+func (s *Server) track(ctx context.Context, by *access.Grant, op *node.Op, start, end time.Time, err error) {
+	if !gate.IsClient(by) || start.IsZero() || err != nil && errors.Is(err, node.ErrNotOwner) {
+		return
+	}
+	batch := s.opts.Activity.Finished(activity.GRPC, 1, end.Sub(start), end)
+	if len(op.Key) > 0 {
+		batch.Stored(op.Key)
+	}
+	if batch.Slow() {
+		var client net.Addr
+		if p, ok := peer.FromContext(ctx); ok {
+			client = p.Addr
+		}
+		batch.DescribeOp(client, end, op.Kind.String(), op.Key)
+	}
+}
