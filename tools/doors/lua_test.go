@@ -14,7 +14,12 @@ import (
 var luaPrograms = flag.Uint64("programs", 1000, "number of random Lua programs, with consecutive seeds starting at -first")
 
 // TestSameLuaResultsAsRedis runs random programs on Chord and on a real Redis.
-func TestSameLuaResultsAsRedis(t *testing.T) {
+func TestSameLuaResultsAsRedis(t *testing.T) { sameLua(t, differ.LuaProgram, *luaPrograms) }
+
+// TestSamePackingAsRedis does the same for the libraries cmsgpack and struct.
+func TestSamePackingAsRedis(t *testing.T) { sameLua(t, differ.PackProgram, *luaPrograms/5) }
+
+func sameLua(t *testing.T, generate func(seed uint64) string, programs uint64) {
 	var clients []*redis.Client
 	for _, e := range []endpoint{redisServer(t), {"tcp", sharedRing(t)[0].Resp}} {
 		client := redis.NewClient(&redis.Options{Network: e.network, Addr: e.address, ReadTimeout: -1})
@@ -22,8 +27,8 @@ func TestSameLuaResultsAsRedis(t *testing.T) {
 		clients = append(clients, client)
 	}
 	differences := 0
-	for seed := *firstSeed; seed < *firstSeed+*luaPrograms; seed++ {
-		program := differ.LuaProgram(seed)
+	for seed := *firstSeed; seed < *firstSeed+programs; seed++ {
+		program := generate(seed)
 		want, err := clients[0].Eval(t.Context(), program, nil).Slice()
 		if err != nil {
 			t.Fatalf("seed %d: Redis: %v\n%s", seed, err, program)
@@ -31,11 +36,15 @@ func TestSameLuaResultsAsRedis(t *testing.T) {
 		got, err := clients[1].Eval(t.Context(), program, nil).Slice()
 		if err != nil || !reflect.DeepEqual(got, want) {
 			if differences++; differences <= 3 {
-				t.Errorf("seed %d: %v\ngot  %.2000s\nwant %.2000s\n%s", seed, err, fmt.Sprint(got), fmt.Sprint(want), program)
+				i := 0
+				for i < min(len(got), len(want)) && reflect.DeepEqual(got[i], want[i]) {
+					i++
+				}
+				t.Errorf("seed %d: %v, from result %d on\ngot  %.500q\nwant %.500q\n%s", seed, err, i, fmt.Sprint(got[i:]), fmt.Sprint(want[i:]), program)
 			}
 		}
 	}
 	if differences > 0 {
-		t.Errorf("%d of %d programs differ", differences, *luaPrograms)
+		t.Errorf("%d of %d programs differ", differences, programs)
 	}
 }

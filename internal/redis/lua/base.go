@@ -108,7 +108,7 @@ var baseLib = map[string]lua.LGFunction{
 		if from > to {
 			return 0
 		}
-		if to-from < 0 || to-from+L.GetTop() >= 8000 { // as many as Redis has room for
+		if to-from < 0 || to-from+L.GetTop() >= maxResults {
 			fail(L, "too many results to unpack")
 		}
 		of(L).work(L, to-from)

@@ -14,6 +14,8 @@ const (
 	maxFrames = 10_000  // functions that are running, one called by another
 	maxValues = 1 << 16 // that these have at hand: unpack and the like
 	maxNested = 50      // pcalls, one in another, each with a tenth of the frames
+
+	maxResults = 8000 // values that a library function can return, as in Redis
 )
 
 // machine is an interpreter with our libraries. Scripts change nothing in it, so it is good for any number of them.
@@ -37,6 +39,8 @@ func newMachine() *machine {
 	m.open("os", osLib, nil)
 	m.open("bit", bitLib, nil)
 	m.open("cjson", jsonLib, jsonValues)
+	m.open("cmsgpack", msgpackLib, msgpackValues)
+	m.open("struct", structLib, nil)
 	m.open("redis", redisLib, redisValues)
 	m.operators(texts)
 
