@@ -60,7 +60,7 @@ type Command struct {
 
 // Commands returns the commands on strings, keys, hashes, lists, sets and sorted sets.
 func Commands() []Command {
-	return slices.Concat(stringCommands, keyCommands, hashCommands, listCommands, setCommands, sortedSetCommands, moveCommands, storeCommands)
+	return slices.Concat(stringCommands, bitCommands, keyCommands, hashCommands, listCommands, setCommands, sortedSetCommands, moveCommands, storeCommands)
 }
 
 // KeySpec gives the positions of a command's keys among its arguments, as COMMAND reports them. A negative Last counts

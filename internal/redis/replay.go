@@ -60,6 +60,9 @@ func (r *Replay) Do(args [][]byte, most int) ([]byte, error) {
 func (r *Replay) Apply(args [][]byte, most int) ([]byte, error) {
 	reply, err := r.do(args, most, 0)
 	if errors.Is(err, errBitAt) {
+		if bytes.EqualFold(args[0], []byte("bitfield")) { // Redis logs only valid offsets
+			return nil, ErrTooLarge
+		}
 		if at, ok := ParseInt(args[2]); ok && at/8 >= int64(most) {
 			return nil, ErrTooLarge
 		}
@@ -87,8 +90,8 @@ func (r *Replay) do(args [][]byte, most int, now int64) ([]byte, error) {
 	if do(&r.v, &w); r.tooLarge(most) {
 		return nil, ErrTooLarge
 	}
-	if text, failed := bytes.CutPrefix(w.Out, []byte("-")); failed {
-		return nil, Error(strings.TrimSpace(string(text)))
+	if err := errorIn(w.Out); err != nil {
+		return nil, err
 	}
 	return w.Out, nil
 }
@@ -128,8 +131,8 @@ func (r *Replay) Value() []byte {
 	return r.v.bytes
 }
 
-// Store applies a command that stores a set operation's result, such as SUNIONSTORE, with the key as its destination.
-// It obtains each source key by calling the function of.
+// Store applies a command that stores a result, such as SUNIONSTORE or BITOP, with the key as its destination. It
+// obtains each source key by calling the function of.
 func (r *Replay) Store(args [][]byte, of func(key []byte) *Replay, most int) error {
 	cmd, err := resolve(args)
 	if err != nil {
@@ -138,18 +141,28 @@ func (r *Replay) Store(args [][]byte, of func(key []byte) *Replay, most int) err
 	if !cmd.stores {
 		return fmt.Errorf("%s does not store a set", cmd.Name)
 	}
-	keys, err := sourcesOf(args)
+	keys, do, err := cmd.ParseTxn(args)
 	if err != nil {
 		return err
 	}
-	sources := make([]*Value, len(keys))
-	for i, key := range keys {
-		sources[i] = &of(key).v
-		sources[i].backing.Sizes = collection.SizesFor(most) // a collection keeps the sizes that it was opened with
+	values := []*Value{&r.v}
+	for _, key := range keys[1:] {
+		values = append(values, &of(key).v)
 	}
-	r.v.backing.Sizes = collection.SizesFor(most)
-	if _, err = r.v.store(args, sources); err == nil && r.tooLarge(most) {
-		err = ErrTooLarge
+	for _, v := range values {
+		v.backing.Sizes = collection.SizesFor(most) // a collection keeps the sizes that it was opened with
 	}
-	return err
+	var w Reply
+	if do(values, &w); r.tooLarge(most) {
+		return ErrTooLarge
+	}
+	return errorIn(w.Out)
+}
+
+// errorIn returns the error that a reply holds, or nil.
+func errorIn(reply []byte) error {
+	if text, failed := bytes.CutPrefix(reply, []byte("-")); failed {
+		return Error(strings.TrimSpace(string(text)))
+	}
+	return nil
 }

@@ -33,6 +33,7 @@ func TestReplayLimitsStrings(t *testing.T) {
 		"append k 1234": nil, "append k 12345": ErrTooLarge,
 		"setrange k 7 x": nil, "setrange k 8 x": ErrTooLarge,
 		"setbit k 63 1": nil, "setbit k 64 1": ErrTooLarge, "setbit k 4000000000 1": ErrTooLarge, "setbit k -1 1": errBitAt,
+		"bitfield k set u8 56 1": nil, "bitfield k set u8 57 1": ErrTooLarge,
 	} {
 		if _, err := ReplayOf(node.Plain, []byte("abcd")).Apply(split(line), 8); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", line, err, want)

@@ -64,14 +64,6 @@ var stringCommands = []Command{
 		ParseKey: setRange,
 	},
 	{
-		Name: "setbit", Syntax: "key offset value", Arity: 4, Flags: Write | DenyOOM, Keys: oneKey, Group: "bitmap", Since: "2.2.0",
-		ParseKey: setBit,
-	},
-	{
-		Name: "getbit", Syntax: "key offset", Arity: 3, Flags: ReadOnly | Fast, Keys: oneKey, Group: "bitmap", Since: "2.2.0",
-		ParseKey: getBit,
-	},
-	{
 		Name: "incrbyfloat", Syntax: "key increment", Arity: 3, Flags: Write | DenyOOM | Fast, Keys: oneKey, Group: "string", Since: "2.6.0",
 		ParseKey: addFloat,
 	},

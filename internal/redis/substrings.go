@@ -1,11 +1,6 @@
 package redis
 
-const (
-	errOffset Error = "ERR offset is out of range"
-	errBitAt  Error = "ERR bit offset is not an integer or out of range"
-	errBit    Error = "ERR bit is not an integer or out of range"
-	maxString       = 32 << 20 // the largest value size that a ring can be configured for
-)
+const errOffset Error = "ERR offset is out of range"
 
 func getRange(args [][]byte) (Change, error) {
 	from, ok := ParseInt(args[1])
@@ -62,54 +57,5 @@ func setRange(args [][]byte) (Change, error) {
 			copy(v.extend(int(at) + len(b))[at:], b)
 		}
 		w.Integer(int64(v.size))
-	}, nil
-}
-
-func parseBitAt(arg []byte) (int64, error) {
-	at, ok := ParseInt(arg)
-	if !ok || at < 0 || at >= 8*maxString {
-		return 0, errBitAt
-	}
-	return at, nil
-}
-
-func setBit(args [][]byte) (Change, error) {
-	at, err := parseBitAt(args[1])
-	if err != nil {
-		return nil, err
-	}
-	if len(args[2]) != 1 || args[2][0] != '0' && args[2][0] != '1' {
-		return nil, errBit
-	}
-	bit := args[2][0] - '0'
-	return func(v *Value, w *Reply) {
-		err := v.plain()
-		if err == nil && at/8 >= int64(v.backing.Sizes.Most) {
-			err = errBitAt
-		}
-		if err != nil {
-			w.Fail(err)
-			return
-		}
-		grown, shift := v.extend(int(at/8+1)), 7-at%8
-		w.Integer(int64(grown[at/8] >> shift & 1))
-		grown[at/8] = grown[at/8]&^(1<<shift) | bit<<shift
-	}, nil
-}
-
-func getBit(args [][]byte) (Change, error) {
-	at, err := parseBitAt(args[1])
-	if err != nil {
-		return nil, err
-	}
-	return func(v *Value, w *Reply) {
-		switch err := v.plain(); {
-		case err != nil:
-			w.Fail(err)
-		case at/8 >= int64(len(v.bytes)):
-			w.Integer(0)
-		default:
-			w.Integer(int64(v.bytes[at/8] >> (7 - at%8) & 1))
-		}
 	}, nil
 }
