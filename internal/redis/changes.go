@@ -1,5 +1,7 @@
 package redis
 
+import "github.com/chordkv/chord/node"
+
 // Mark is what [Value.Mark] has set aside.
 type Mark struct{ written, timed bool }
 
@@ -23,3 +25,6 @@ func (v *Value) Chunked() bool { return v.chunked }
 
 // Exists reports whether the key exists after the commands so far.
 func (v *Value) Exists() bool { return v.found }
+
+// Form returns the data type of a key that exists.
+func (v *Value) Form() node.Form { return v.form }

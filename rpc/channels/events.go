@@ -25,6 +25,15 @@ type events struct {
 	telling  bool // a task publishes them
 }
 
+// add queues both notifications of an event, for the ports that know the key's database as db.
+func (e *events) add(to Audience, db int, name []byte, event string) {
+	number := strconv.Itoa(db) + behindNumber
+	e.bytes += 2 * (len(name) + overhead)
+	e.messages = append(e.messages,
+		&Message{Channel: append([]byte(byKey+number), name...), Text: []byte(event), Audience: to},
+		&Message{Channel: []byte(byEvent + number + event), Text: name, Audience: to})
+}
+
 // Heeded reports whether any client in the ring has subscribed to keyspace notifications. The call is cheap, because it
 // performs only one atomic load.
 func (b *Bus) Heeded() bool { return b.heeded.Load() }
@@ -50,15 +59,16 @@ func (b *Bus) Gone(key []byte, expired bool) {
 	if expired {
 		event = "expired"
 	}
-	name, behind := bytes.Clone(key[len(door.DatabasePrefix(db)):]), strconv.Itoa(db)+behindNumber
+	name := bytes.Clone(key[len(door.DatabasePrefix(db)):])
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.events.bytes > maxLate || b.life.Err() != nil {
 		return
 	}
-	b.events.bytes += 2 * (len(name) + overhead)
-	b.events.messages = append(b.events.messages,
-		&Message{Channel: append([]byte(byKey+behind), name...), Text: []byte(event)}, &Message{Channel: []byte(byEvent + behind + event), Text: name})
+	b.events.add(OrdinaryPorts, db, name, event)
+	if door.SingleShard(db) {
+		b.events.add(StandalonePort, db-door.Databases, name, event)
+	}
 	if !b.events.telling {
 		b.events.telling = true
 		b.tasks.Go(b.tellEvents)
@@ -90,7 +100,10 @@ func (m *Message) Key() []byte {
 	kind, rest, _ := bytes.Cut(m.Channel, []byte("@"))
 	number, rest, found := bytes.Cut(rest, []byte(behindNumber))
 	db, err := strconv.Atoi(string(number))
-	if !found || err != nil || db < 0 || db >= door.Databases || m.Shard {
+	if m.Audience == StandalonePort {
+		db += door.Databases
+	}
+	if !found || err != nil || db < 0 || db >= door.AllDatabases || m.Shard {
 		return nil
 	}
 	switch string(kind) + "@" {

@@ -38,7 +38,19 @@ type Message struct {
 	// Shard is true if the message was published with SPUBLISH. Only subscriptions made with SSUBSCRIBE receive such a
 	// message.
 	Shard bool
+	// Audience restricts a keyspace notification to the ports that know its database by the number in Channel.
+	Audience Audience
 }
+
+// Audience says which Redis ports a message is for. It is up to a [Listener] to ignore the messages for other ports.
+type Audience uint8
+
+// The audiences. The stand-alone port offers the databases 16 to 31 as 0 to 15, so it needs its own notifications.
+const (
+	AllPorts Audience = iota
+	OrdinaryPorts
+	StandalonePort
+)
 
 // News is a message as it is delivered to the subscribers of one topic.
 type News struct {

@@ -69,7 +69,7 @@ func (b *Bus) post(all *publishing, messages []*Message) {
 				continue
 			}
 			if posted == nil {
-				posted = &chordv1.Publication{Channel: m.Channel, Message: m.Text, Shard: m.Shard}
+				posted = &chordv1.Publication{Channel: m.Channel, Message: m.Text, Shard: m.Shard, Audience: uint32(m.Audience)}
 			}
 			waits := &post{posted, all, i}
 			p.posts, p.waiting = append(p.posts, waits), p.waiting+waits.size()

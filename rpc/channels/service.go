@@ -31,7 +31,7 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 		answer.Around = b.around()
 	}
 	for _, m := range q.GetPublications() {
-		told := &Message{Channel: m.GetChannel(), Text: m.GetMessage(), Shard: m.GetShard()}
+		told := &Message{Channel: m.GetChannel(), Text: m.GetMessage(), Shard: m.GetShard(), Audience: Audience(m.GetAudience())}
 		receivers := b.here.deliver(told)
 		answer.Receivers = append(answer.Receivers, uint32(receivers))
 		if receivers == 0 {

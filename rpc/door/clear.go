@@ -11,7 +11,7 @@ import (
 )
 
 // Reserved is the prefix of the keys that Chord uses internally. For example, the blocks of large values are stored
-// under this prefix, and so are the keys of Redis databases 1 to 15.
+// under this prefix, and so are the keys of Redis databases 1 to 31.
 const Reserved = "\x00chord."
 
 // clearTimeout limits the deletion of one page of keys. It is also how long a flush may delay a shutdown.
@@ -29,6 +29,11 @@ var errStopping = errlike.New(rpc.ErrClosed, "the server is shutting down")
 // Calls to Clear run one at a time, in order. This protects a client that times out and retries. If the retry could
 // finish before the first call, the first call could delete keys that the client writes after the retry.
 func (k *Keys) Clear(ctx context.Context, match func(key []byte) bool) error {
+	return k.ClearRanges(ctx, []ring.Arc{ring.FullArc()}, match)
+}
+
+// ClearRanges is like [Keys.Clear], but visits only the given key ranges.
+func (k *Keys) ClearRanges(ctx context.Context, arcs []ring.Arc, match func(key []byte) bool) error {
 	began := time.Now()
 	if k.clearing != nil { // nil if k does not come from NewKeys
 		select {
@@ -59,5 +64,11 @@ func (k *Keys) Clear(ctx context.Context, match func(key []byte) bool) error {
 		batch = nil
 		return nil
 	}
-	return k.Scan(ctx, ring.Arc{}, node.Cursor{}, rpc.ScanOptions{Only: collect, Passed: remove}, func(node.Record) error { return nil })
+	for _, arc := range arcs {
+		err := k.Scan(ctx, arc, node.Cursor{}, rpc.ScanOptions{Only: collect, Passed: remove}, func(node.Record) error { return nil })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

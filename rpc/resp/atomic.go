@@ -16,6 +16,9 @@ const errNoTxn redis.Error = "CROSSSLOT this ring cannot change several keys ato
 // addAtomic adds a multi-key command to the pipeline as one step, so that it uses all of its keys at one moment. It
 // reports false for other commands, and if the keys have no common owner but the command can do without one.
 func (s *session) addAtomic(ctx context.Context, cmd *command, args [][]byte) bool {
+	if s.addListing(cmd, args) {
+		return true
+	}
 	var keys [][]byte
 	var err error
 	readOnly := cmd.Flags&redis.ReadOnly != 0

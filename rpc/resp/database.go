@@ -81,6 +81,9 @@ func (z *sizes) count(d *Door) {
 	ctx, cancel := context.WithTimeout(door.Own(context.Background()), scanTimeout)
 	defer cancel()
 	all, err := d.count(ctx, maxSampled, func(key []byte) bool { return door.DatabaseOf(key) >= 0 })
+	if err == nil {
+		err = d.recountShards(ctx, &all, maxSampled)
+	}
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	if err == nil {
@@ -93,7 +96,13 @@ func (z *sizes) count(d *Door) {
 func dbSize(ctx context.Context, s *session, _ [][]byte) {
 	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
-	all, err := s.door.count(ctx, maxCounted, s.mine)
+	var all [databases]size
+	var err error
+	if s.singleShard() {
+		all[s.db], err = s.door.countShard(ctx, s.db, maxCounted)
+	} else {
+		all, err = s.door.count(ctx, maxCounted, s.mine)
+	}
 	if err != nil {
 		s.Fail(failureOf(err))
 		return

@@ -112,7 +112,10 @@ func (d *Door) Session(c net.Conn) door.Session { return d.session(c, false) }
 
 func (d *Door) session(c net.Conn, standalone bool) *session {
 	s := &session{door: d, client: d.clients.add(c, standalone), visitor: d.keys.Visitor(c), standalone: standalone}
-	s.db = s.firstDB()
+	s.db, s.subscriber.audience = s.firstDB(), channels.OrdinaryPorts
+	if standalone {
+		s.subscriber.audience = channels.StandalonePort
+	}
 	s.parser.maxBulk = d.cfg.MaxValue
 	s.subscriber.Teller, _ = c.(door.Teller) // as all connections of a door.Server are
 	return s

@@ -27,22 +27,22 @@ var scanCommands = []command{
 			Name: "scan", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]", Arity: -2, Flags: redis.ReadOnly, Group: "generic", Since: "2.8.0",
 			Differs: "returns each key only once, unless servers join or leave meanwhile",
 		},
-		serve: scan,
+		mode: walksKeys, serve: scan,
 	},
 	{
 		spec: spec{
 			Name: "keys", Syntax: "pattern", Arity: 2, Flags: redis.ReadOnly, Group: "generic", Since: "1.0.0",
 			Differs: "fails if the matching key names exceed 32 MiB in total; use `SCAN` instead",
 		},
-		serve: allNames,
+		mode: walksKeys, serve: allNames,
 	},
-	{spec: spec{Name: "randomkey", Arity: 1, Flags: redis.ReadOnly, Group: "generic", Since: "1.0.0"}, serve: randomKey},
+	{spec: spec{Name: "randomkey", Arity: 1, Flags: redis.ReadOnly, Group: "generic", Since: "1.0.0"}, mode: walksKeys, serve: randomKey},
 	{
 		spec: spec{
 			Name: "dbsize", Arity: 1, Flags: redis.ReadOnly, Group: "server", Since: "1.0.0",
 			Differs: "the count is exact up to 20,000 keys. Above that, it is estimated from a sample",
 		},
-		serve: dbSize,
+		mode: walksKeys, serve: dbSize,
 	},
 	{
 		spec: spec{
@@ -193,14 +193,14 @@ func (s *session) page(ctx context.Context, cursor uint64, count int, like func(
 		return seen > max(minSeen, count) || wanted(key)
 	}
 	opts.Passed = func(c node.Cursor) error {
-		if listings++; listings < maxListings+seen/opts.Page || cursorOf(c.Place) == last {
+		if listings++; listings < maxListings+seen/opts.Page || s.cursorAt(c.Place) == last {
 			return nil
 		}
-		next = cursorOf(c.Place)
+		next = s.cursorAt(c.Place)
 		return errEnough
 	}
-	err = s.door.keys.Scan(ctx, from(placeOf(cursor)), node.Cursor{}, opts, func(r node.Record) error {
-		at, ok := cursorOf(r.Place), wanted(r.Key)
+	err = s.door.keys.Scan(ctx, s.rangeFrom(cursor), node.Cursor{}, opts, func(r node.Record) error {
+		at, ok := s.cursorAt(r.Place), wanted(r.Key)
 		if at != last && (read >= count || !ok) {
 			next = at
 			return errEnough
@@ -234,7 +234,7 @@ func (s *session) names(ctx context.Context, like func([]byte) bool) ([][]byte, 
 	var names [parts][][]byte
 	var size atomic.Int64
 	prefix := len(s.prefix())
-	err := s.door.walkAll(ctx, func(key []byte) bool {
+	err := s.walkDatabase(ctx, func(key []byte) bool {
 		return s.mine(key) && like(key[prefix:])
 	}, func(part int, r node.Record) error {
 		names[part] = append(names[part], r.Key[prefix:])
@@ -252,14 +252,13 @@ func randomKey(ctx context.Context, s *session, _ [][]byte) {
 	ctx, cancel := s.withScanTimeout(ctx)
 	defer cancel()
 	var found [][]byte
-	place := placeOf(rand.Uint64() >> (64 - cursorBits))
-	err := s.door.walk(ctx, ring.Arc{After: place, Through: place.Add(partOf(1))}, 16, s.mine, func(r node.Record) error {
+	err := s.door.walk(ctx, s.randomRange(), 16, s.mine, func(r node.Record) error {
 		found = append(found, r.Key)
 		return errEnough
 	})
 	if err == nil && found == nil {
 		var some [parts][]byte
-		err = s.door.walkAll(ctx, s.mine, func(part int, r node.Record) error {
+		err = s.walkDatabase(ctx, s.mine, func(part int, r node.Record) error {
 			some[part] = r.Key
 			if rand.IntN(2) == 0 {
 				return errEnough
@@ -301,7 +300,7 @@ func flush(ctx context.Context, s *session, args [][]byte) {
 		ctx = context.WithoutCancel(ctx) // Clear continues for as long as it makes progress
 	}
 	var found atomic.Bool // a key to delete
-	err := s.door.keys.Clear(ctx, func(key []byte) bool {
+	err := s.door.keys.ClearRanges(ctx, s.flushed(name == "FLUSHALL"), func(key []byte) bool {
 		if !wanted(key) {
 			return false
 		}

@@ -146,9 +146,8 @@ func (s *session) run(ctx context.Context, args [][]byte, find func([]byte) (*lu
 		if key == nil {
 			return
 		}
-		keys = [][]byte{key[len(s.prefix()):]}
-	}
-	if err := s.checkAtomic(ctx, keys); err != nil {
+		keys = [][]byte{key[len(s.prefix()):]} // empty if the script lists keys
+	} else if err := s.checkAtomic(ctx, keys); err != nil {
 		s.pipeline.addError(err)
 		return
 	}

@@ -1,14 +1,24 @@
 package resp
 
 import (
+	"context"
+	"fmt"
 	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/door"
 )
 
-// single returns a connection to the stand-alone port.
-func (d *Door) single(t *testing.T) talk {
+// connect returns a connection to the port whose sessions come from open.
+func connect(t *testing.T, open func(net.Conn) door.Session) talk {
 	ours, theirs := net.Pipe()
-	s := d.SingleSession(ours).(*session)
+	s := open(ours).(*session)
 	t.Cleanup(func() {
 		s.Close()
 		_ = theirs.Close()
@@ -16,34 +26,222 @@ func (d *Door) single(t *testing.T) talk {
 	return talk{t, s}
 }
 
-// expect sends each command and compares its reply.
-func (c talk) expect(lines [][2]string) {
-	c.t.Helper()
-	for _, line := range lines {
-		if got := c.say(line[0] + "\r\n"); got != line[1] {
-			c.t.Errorf("%s: got %q, want %q", line[0], got, line[1])
-		}
-	}
-}
+// single returns a connection to the stand-alone port.
+func (d *Door) single(t *testing.T) talk { return connect(t, d.SingleSession) }
 
 func TestSingleShardUsesAnyKeysTogether(t *testing.T) {
-	d := start(t)
-	selected := d.talk(t)
-	selected.ask("select", "31")
-	for _, c := range []talk{d.single(t), selected} {
-		c.expect([][2]string{
-			{"rpush a 1 2 3 4", ":4"},
-			{"lmove a {x}b left right", "$1 1"},
-			{"blmove a {y}c left right 0", "$1 2"},
-			{"brpop none a 0", "*2 $1 a $1 4"},
-			{"msetnx k 1 {z}l 2", ":1"},
-			{"rename k m", "+OK"},
-			{"mget k {z}l m", "*3 $-1 $1 2 $1 1"},
-			{`eval "return redis.call('incr', KEYS[1]) + redis.call('incr', 'other')" 2 m {z}l`, ":3"},
-			{`eval "return redis.call('incr', 'm') + redis.call('incr', '{z}l')" 0`, ":6"},
-			{"watch m {x}b", "+OK"},
-			{"multi\r\nincr n\r\neval 'return 7' 0\r\nclient getname\r\nblpop none a 0\r\ndel m {x}b", "+OK +QUEUED +QUEUED +QUEUED +QUEUED +QUEUED"},
-			{"exec", "*5 :1 :7 $-1 *2 $1 a $1 3 :2"},
-		})
-	}
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		selected := d.talk(t)
+		selected.ask("select", "31")
+		for _, c := range []talk{d.single(t), selected} {
+			c.steps([][2]string{
+				{"rpush a 1 2 3 4", ":4"},
+				{"lmove a {x}b left right", "$1 1"},
+				{"blmove a {y}c left right 0", "$1 2"},
+				{"brpop none a 0", "*2 $1 a $1 4"},
+				{"msetnx k 1 {z}l 2", ":1"},
+				{"rename k m", "+OK"},
+				{"mget k {z}l m", "*3 $-1 $1 2 $1 1"},
+				{`eval "return redis.call('incr', KEYS[1]) + redis.call('incr', 'other')" 2 m {z}l`, ":3"},
+				{`eval "return redis.call('incr', 'm') + redis.call('incr', '{z}l')" 0`, ":6"},
+				{"watch m {x}b", "+OK"},
+			}...)
+			c.exec("incr n; eval 'return 7' 0; client getname; blpop none a 0; del m {x}b", "*5 :1 :7 $-1 *2 $1 a $1 3 :2")
+		}
+	})
+}
+
+func TestSingleShardWatch(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		c, other := d.single(t), d.single(t)
+		c.ask("mset", "watched", "1", "unrelated", "1")
+		c.ask("watch", "watched", "absent")
+		other.ask("incr", "unrelated")
+		other.exec("get watched; get absent; incr unrelated", "*3 $1 1 $-1 :3")
+		c.exec("incr a; client getname; incr watched", "*3 :1 $-1 :2")
+
+		c.ask("watch", "watched", "absent")
+		other.ask("set", "absent", "1")
+		c.exec("incr a; info cluster; incr b", "*-1")
+		c.want("*2 $1 1 $-1", "mget", "a", "b")
+
+		c.steps([2]string{"watch a\r\nselect 1\r\nwatch b", "+OK +OK -" + string(errTwoDatabases)})
+		c.exec("incr a", "-"+string(errTwoDatabases))
+		c.ask("watch", "a")
+		c.exec("incr a; flushdb", "-ERR 'flushdb' is not supported in a transaction with WATCH")
+		c.want("$-1", "get", "a")
+	})
+}
+
+// No client sees the effect of a command without those of the commands that were pipelined before it.
+func TestSingleShardPipelineKeepsOrder(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		doors := startDoors(t, 3)
+		producer, done := doors[0].single(t), make(chan struct{})
+		const jobs = 20
+		go func() {
+			defer close(done)
+			for i := range jobs { // the queue's key is a single write, which would overtake the three commands on the job
+				producer.send(fmt.Sprintf("hset job%d a 1\r\nexpire job%[1]d 100\r\nhset job%[1]d b 2\r\nincr last\r\n", i+1))
+			}
+		}()
+		const check = "local n = redis.call('get', 'last') return n and redis.call('hlen', 'job' .. n) or 2"
+		for c := doors[1].single(t); c.ask("get", "last") != "$2 20"; {
+			c.want(":2", "eval", check, "0")
+		}
+		<-done
+	})
+}
+
+func TestSingleShardTransactionLimit(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, value := start(t).single(t), strings.Repeat("v", 800_000)
+		refused := func(what, got string) {
+			t.Helper()
+			if !strings.Contains(got, "--max-value-bytes") || strings.Contains(got, "*") {
+				t.Errorf("%s: got %.300s", what, got)
+			}
+			c.want(":0", "exists", "a", "b", "c")
+		}
+		sets := bulks("set", "a", value) + bulks("set", "b", value) + bulks("set", "c", value)
+		refused("EXEC", c.say("multi\r\n"+sets+"exec\r\n"))
+		refused("MSET", c.say(bulks("mset", "a", value, "b", value, "c", value)))
+		refused("EVAL", c.say(bulks("eval", "for _, k in ipairs{'a', 'b', 'c'} do redis.call('set', k, ARGV[1]) end", "0", value)))
+
+		// A pipeline is not a transaction, so it may exceed the limit.
+		c.ask("set", "a", value)
+		c.steps([2]string{"copy a b\r\ncopy b c\r\ncopy c d\r\ncopy d e\r\ndel b\r\nstrlen e", ":1 :1 :1 :1 :1 :800000"})
+	})
+}
+
+func TestStandalonePort(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		c, plain, cluster := d.single(t), d.talk(t), connect(t, d.ClusterSession)
+		c.steps([][2]string{
+			{"config get databases", "*2 $9 databases $2 16"},
+			{"select 16", "-ERR DB index is out of range"},
+			{"cluster slots", "-" + string(errNoCluster)},
+			{"cluster keyslot k", "-" + string(errNoCluster)},
+			{"readonly", "-" + string(errNoCluster)},
+			{"set k first\r\nselect 3\r\nset k fourth", "+OK +OK +OK"},
+		}...)
+		plain.steps([][2]string{
+			{"config get databases", "*2 $9 databases $2 32"},
+			{"get k\r\nset k ordinary\r\nselect 16\r\nget k\r\nselect 19\r\nget k", "$-1 +OK +OK $5 first +OK $6 fourth"},
+		}...)
+		cluster.want("-ERR SELECT is not allowed in cluster mode", "select", "16")
+		for _, test := range []struct {
+			c                    talk
+			command, has, hasNot string
+		}{
+			{c, "hello", "standalone", "cluster"},
+			{c, "info cluster", "cluster_enabled:0", ":1"},
+			{c, "info keyspace", "db0:keys=1,expires=0,avg_ttl=0 db3:keys=1,", "db19"},
+			{plain, "info keyspace", "db16:keys=1,expires=0,avg_ttl=0 db19:keys=1,", "db3"},
+			{c, "client list", " db=3 ", " db=19 "},
+			{plain, "client info", " db=19 ", " db=3 "},
+		} {
+			if got := test.c.say(test.command + "\r\n"); !strings.Contains(got, test.has) || strings.Contains(got, test.hasNot) {
+				t.Errorf("%s: got %s, want %q but not %q", test.command, got, test.has, test.hasNot)
+			}
+		}
+		c.steps([2]string{"reset\r\nget k", "+RESET $5 first"})
+	})
+}
+
+// FLUSHALL clears the databases of its own port.
+func TestFlushAllByPort(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		plain := d.talk(t)
+		for _, test := range []struct {
+			c             talk
+			command, left string
+		}{
+			{d.single(t), "flushdb", "1101"},
+			{d.single(t), "flushall", "1100"},
+			{connect(t, d.ClusterSession), "flushall", "0011"},
+			{d.talk(t), "flushall", "0000"},
+		} {
+			databases := []string{"0", "15", "16", "31"}
+			for _, db := range databases {
+				plain.steps([2]string{"select " + db + "\r\nset k v", "+OK +OK"})
+			}
+			test.c.ask(test.command)
+			for i, db := range databases {
+				plain.steps([2]string{"select " + db + "\r\nexists k", "+OK :" + test.left[i:i+1]})
+			}
+		}
+	})
+}
+
+// Both ports share their channels, but each has its own database numbers in keyspace notifications.
+func TestStandaloneEvents(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var singles, plains []listener
+		var writer listener
+		for _, p := range startRing(t, 2) { // one of the two servers gets the notifications from the other
+			d := newDoor(t, p, Config{Channels: p.Channels})
+			singles, plains = append(singles, openPort(t, d.SingleSession)()), append(plains, openPort(t, d.Session)())
+			writer = openPort(t, d.Session)()
+		}
+		for _, c := range slices.Concat(plains, singles) {
+			c.say("psubscribe __keyevent* news", "*3 $10 psubscribe $11 __keyevent* :1 *3 $10 psubscribe $4 news :2")
+		}
+		heard := func(all []listener, db int, key string) {
+			t.Helper()
+			channel := fmt.Sprintf("__keyevent@%d__:del", db)
+			for _, c := range all {
+				c.hears("del", fmt.Sprintf("*4 $8 pmessage $11 __keyevent* $%d %s $1 %s", len(channel), channel, key))
+			}
+		}
+		writer.say("select 1\r\nset a v\r\ndel a", "+OK +OK :1")
+		heard(plains, 1, "a")
+		writer.say("select 17\r\nset b v", "+OK +OK")
+		writer.say("del b", ":1")
+		heard(plains, 17, "b")
+		heard(singles, 1, "b")
+		writer.say("publish news x", ":4")
+		for _, c := range slices.Concat(plains, singles) {
+			c.hears("publish", "*4 $8 pmessage $4 news $4 news $1 x")
+		}
+	})
+}
+
+func TestSingleShardNeedsSlots(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		p := doortest.New(t)
+		p.Core.SetPlacement(ring.BySHA256)
+		d := newDoor(t, p, Config{})
+		d.talk(t).steps([2]string{"select 16\r\nset k v", "-" + string(errNoShards) + " +OK"})
+		for _, command := range []string{"get k", "set k v", "eval 'return 1' 0", "keys *", "watch k", "blpop k 0"} {
+			d.single(t).steps([2]string{command + "\r\nping", "-" + string(errNoShards) + " +PONG"})
+		}
+	})
+}
+
+func TestSingleShardNeedsUpgrade(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d, old := start(t), []string{"a:1", "b:1"}
+		var upgraded atomic.Bool
+		d.cfg.Programs, d.cfg.OldServers = upgraded.Load, func() []string { return old }
+		const refused = "-ERR single-shard databases cannot be used until every server is upgraded; "
+		c := d.single(t)
+		d.talk(t).want(refused+"the servers a:1, b:1 are too old", "select", "16")
+		old = old[1:]
+		c.want(refused+"the server b:1 is too old", "set", "k", "v")
+
+		old = nil // as in a new ring
+		if got := c.sendWithin(time.Second, "set k v"); !strings.HasPrefix(got, "-UNAVAILABLE") {
+			t.Errorf("while the releases are unknown: got %s", got)
+		}
+		time.AfterFunc(time.Second, func() { upgraded.Store(true) })
+		if err := d.checkShards(context.Background()); err != nil {
+			t.Errorf("did not wait for the releases: %v", err)
+		}
+		c.want(":1", "incr", "k")
+	})
 }

@@ -66,10 +66,11 @@ const (
 // subscriber is the part of a session that publishers use.
 type subscriber struct {
 	door.Teller
-	cluster *Door // set on the cluster port
-	v3      atomic.Bool
-	rights  atomic.Pointer[door.Rights]             // nil: the client may hear everything
-	topics  [channels.Shard + 1]map[string]struct{} // by kind
+	cluster  *Door             // set on the cluster port
+	audience channels.Audience // of its port
+	v3       atomic.Bool
+	rights   atomic.Pointer[door.Rights]             // nil: the client may hear everything
+	topics   [channels.Shard + 1]map[string]struct{} // by kind
 }
 
 // busy reports whether there is any subscription.
@@ -79,11 +80,14 @@ func (c *subscriber) busy() bool {
 
 // Hear implements channels.Listener.
 func (c *subscriber) Hear(n *channels.News) {
+	if n.Audience != channels.AllPorts && n.Audience != c.audience {
+		return
+	}
 	if r := c.rights.Load(); r != nil && !mayHear(r, n.Message) {
 		return
 	}
 	if c.cluster != nil { // cluster clients subscribe on every server, so each server reports only its own slots
-		if key := n.Key(); key != nil && c.cluster.slots().owners[ring.Slot(key)] != 0 {
+		if key := n.Key(); key != nil && (c.cluster.slots().owners[ring.Slot(key)] != 0 || door.SingleShard(door.DatabaseOf(key))) {
 			return
 		}
 	}

@@ -28,6 +28,7 @@ type execution struct {
 
 	hits, misses int
 	pageBytes    int // that count against ReadLimit
+	listed       int // keys that count against maxListed
 	messages     []Message
 	published    int // bytes that count against maxPublished
 }
@@ -190,6 +191,9 @@ func (b *batch) step(w *redis.Reply) error {
 	}
 	switch cmd := lookup(s.Args); {
 	case cmd == nil:
+		if name := lower(s.Args[0], new([maxName]byte)); listsKeys(name) && s.Kind == Command {
+			return b.outcome(w, b.list(w, string(name), s.Args))
+		}
 		return b.outcome(w, redis.UnknownCommand(s.Args))
 	case !cmd.Accepts(len(s.Args)):
 		return b.outcome(w, redis.WrongArity(cmd.Name))

@@ -40,7 +40,7 @@ type Kind uint8
 
 const (
 	// Command runs any command of package redis. Args holds the whole command, including its name. A blocking command
-	// does not wait.
+	// does not wait. In a single-shard database, the command may also be KEYS, SCAN, DBSIZE or RANDOMKEY.
 	Command Kind = iota
 	// Part runs one key's share of a command that has a ParseKey. Name is the command's name, and Args holds what
 	// [redis.Command.EachKey] passes for that key. The caller combines the replies with a [redis.Merger].

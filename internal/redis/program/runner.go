@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord/internal/redis/lua"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
 )
 
 // Config configures a [Runner]. Only Sizes is required. The functions are called concurrently for different tags.
@@ -37,12 +38,16 @@ type Config struct {
 	// prefix, and elements is its length, or 0 for a Check. If Turn returns false, the key is treated as empty. Turn
 	// may be called again for the same step, and for steps that are never committed. It may be nil.
 	Turn func(key, ticket []byte, elements int, now time.Time) bool
+	// List passes the stored keys of a key range to visit, in ring order, until visit returns false. It must include
+	// every key whose write was acknowledged, may include others, and must not wait for the current batch. If it is nil,
+	// programs cannot list keys.
+	List func(ctx context.Context, arc ring.Arc, visit func(key []byte) bool) error
 	// Receivers returns the reply to a script's PUBLISH. If it is nil, the reply is 0.
 	Receivers func(Message) int
 	// Command handles a script's call of a command that this package does not know, which is any but those of package
-	// redis, TIME, PING, ECHO, PUBLISH and SPUBLISH. It either writes a reply or returns an error, such as
-	// [ErrNotAllowed]. It must not access keys. The rights are nil if everything is allowed. If Command is nil, the
-	// reply is [ErrUnknownCommand].
+	// redis, TIME, PING, ECHO, PUBLISH, SPUBLISH, KEYS, SCAN, DBSIZE and RANDOMKEY. It either writes a reply or returns
+	// an error, such as [ErrNotAllowed]. It must not access keys. The rights are nil if everything is allowed. If
+	// Command is nil, the reply is [ErrUnknownCommand].
 	Command func(w *redis.Reply, rights Rights, args [][]byte) error
 	// Panicked reports a panic that has made a program fail with [ErrPanic]. It is called by the deferred function that
 	// has recovered, so the stack is still available. It may be nil.

@@ -218,6 +218,9 @@ func (b *batch) callWithoutKeys(w *redis.Reply, args [][]byte) error {
 		}
 		return b.publish(w, Message{Channel: args[1], Text: args[2], Shard: name[0] == 's', Step: b.current.index})
 	default:
+		if listsKeys(name) {
+			return b.list(w, string(name), args)
+		}
 		if b.cfg.Command == nil {
 			return ErrUnknownCommand
 		}

@@ -244,10 +244,13 @@ func (x *Wants) GetChanged() []uint32 {
 }
 
 type Publication struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Channel       []byte                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
-	Message       []byte                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
-	Shard         bool                   `protobuf:"varint,3,opt,name=shard,proto3" json:"shard,omitempty"` // published with SPUBLISH, whose channels are a separate namespace
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Channel []byte                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	Message []byte                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Shard   bool                   `protobuf:"varint,3,opt,name=shard,proto3" json:"shard,omitempty"` // published with SPUBLISH, whose channels are a separate namespace
+	// For a keyspace notification, the listeners whose database numbers it uses: 1 for --resp and --resp-cluster, 2 for
+	// --resp-single. 0 for messages that go to the clients of all listeners.
+	Audience      uint32 `protobuf:"varint,4,opt,name=audience,proto3" json:"audience,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -301,6 +304,13 @@ func (x *Publication) GetShard() bool {
 		return x.Shard
 	}
 	return false
+}
+
+func (x *Publication) GetAudience() uint32 {
+	if x != nil {
+		return x.Audience
+	}
+	return 0
 }
 
 type SubscriptionsRequest struct {
@@ -444,11 +454,12 @@ const file_chord_v1_channels_proto_rawDesc = "" +
 	"\x05Wants\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x04R\x05since\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x04R\x05until\x12\x18\n" +
-	"\achanged\x18\x03 \x03(\rR\achanged\"W\n" +
+	"\achanged\x18\x03 \x03(\rR\achanged\"s\n" +
 	"\vPublication\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\fR\achannel\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x14\n" +
-	"\x05shard\x18\x03 \x01(\bR\x05shard\"Z\n" +
+	"\x05shard\x18\x03 \x01(\bR\x05shard\x12\x1a\n" +
+	"\baudience\x18\x04 \x01(\rR\baudience\"Z\n" +
 	"\x14SubscriptionsRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x18\n" +
 	"\apattern\x18\x02 \x01(\fR\apattern\x12\x14\n" +

@@ -287,6 +287,11 @@ func (m *Publication) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Audience != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Audience))
+		i--
+		dAtA[i] = 0x20
+	}
 	if m.Shard {
 		i--
 		if m.Shard {
@@ -545,6 +550,9 @@ func (m *Publication) SizeVT() (n int) {
 	}
 	if m.Shard {
 		n += 2
+	}
+	if m.Audience != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Audience))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1318,6 +1326,25 @@ func (m *Publication) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Shard = bool(v != 0)
+		case 4:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Audience", wireType)
+			}
+			m.Audience = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Audience |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
