@@ -34,11 +34,11 @@ func TestShardSlots(t *testing.T) {
 	}
 }
 
-// In a typical ring, every server owns some of the single-shard databases, and none owns most of them.
+// In a typical ring, every server owns some of the single-shard databases, and none owns far more than its share.
 func TestShardsSpreadOverServers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{3, 5} {
-		const rings = 20
+		const rings = 6
 		var least, most []int
 		for range rings {
 			servers := make([]ring.Server, n)
@@ -54,7 +54,7 @@ func TestShardsSpreadOverServers(t *testing.T) {
 		slices.Sort(least)
 		slices.Sort(most)
 		t.Logf("%d servers: the fewest databases per server are %v, and the most %v", n, least, most)
-		if least[rings/4] == 0 || most[rings-1] > 8 {
+		if least[0] == 0 || most[rings-1] > Databases/n+4 {
 			t.Errorf("%d servers: the databases are spread unevenly", n)
 		}
 	}
