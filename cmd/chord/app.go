@@ -77,8 +77,10 @@ type globals struct {
 	consistency string
 	context     string
 	insecure    bool
+	db          int // only commands on keys have this flag
 
 	level       node.Level // parsed from consistency
+	dbNamed     bool       // db is not the default
 	serverNamed bool       // servers are not the default
 }
 
@@ -95,6 +97,9 @@ func (g *globals) check() error {
 	}
 	if g.wait < 0 {
 		return cli.Usagef("--wait must not be negative, but is %v", g.wait)
+	}
+	if err := checkDatabaseNumber(g.db); err != nil {
+		return err
 	}
 	level, err := node.ParseLevel(g.consistency)
 	if err != nil {
@@ -165,6 +170,9 @@ func (a *app) openWithLimits(ctx context.Context) (client, rpc.Hello, error) {
 		return nil, rpc.Hello{}, err
 	}
 	hello, err := c.Hello(ctx)
+	if err == nil {
+		err = a.checkDatabase(ctx, c)
+	}
 	if err != nil {
 		c.Close()
 		return nil, rpc.Hello{}, err
@@ -204,6 +212,9 @@ func (a *app) withClient(ctx context.Context, f func(ctx context.Context, c clie
 	defer c.Close()
 	limited, cancel := context.WithTimeout(ctx, a.globals.timeout+a.globals.wait)
 	defer cancel()
+	if err := a.checkDatabase(limited, c); err != nil {
+		return err
+	}
 	return f(limited, pagingClient{c, ctx})
 }
 

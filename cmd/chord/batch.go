@@ -109,7 +109,9 @@ If the write failed, the fields are "key" and "error".`,
 	}
 	cmd.Flags().StringVar(&formatName, "format", string(format.Auto), `format of standard input, as for "chord import"`)
 	ttl.add(cmd, " (default: the TTL given in the input, or forever if there is none)")
-	cli.CompleteWith(cmd, "format", slices.DeleteFunc(slices.Clone(importFormats), isKeys)...)
+	cli.CompleteWith(cmd, "format", slices.DeleteFunc(slices.Clone(importFormats), func(name string) bool {
+		return isKeys(name) || name == string(format.RDB)
+	})...)
 	return cmd
 }
 
@@ -151,6 +153,7 @@ func (a *app) runBatch(ctx context.Context, op node.Op, args []string, formatNam
 			if err != nil {
 				return err
 			}
+			p.Key = a.storedKey(p.Key)
 			pairs = append(pairs, p)
 		}
 	}
@@ -217,6 +220,7 @@ func (m *batch) addInput(ctx context.Context, formatName format.Name, l limits) 
 	if err != nil {
 		return err
 	}
+	in.relocation, in.admit = relocation{Into: m.a.globals.db}, m.a.admission(ctx, m.c)
 	o := l.readOptions(func(text string) { m.a.Note("%s", text) })
 	o.KeysOnly = m.op.Kind != node.OpPut
 	entries, err := in.open(formatName, o)
@@ -328,13 +332,13 @@ func (m *batch) show(key []byte, r node.Result, err error) error {
 			if r.Expires != 0 {
 				m.expiring++
 			}
-			_, err := m.a.Stdout.Write(format.TSV.AppendLine(nil, format.Pair{Key: key, Value: r.Value}))
+			_, err := m.a.Stdout.Write(format.TSV.AppendLine(nil, format.Pair{Key: m.a.shownKey(key), Value: r.Value}))
 			return err
 		}
 		return nil
 	}
 	var out batchJSON
-	out.Key, out.KeyBase64 = format.TextOrBase64(key)
+	out.Key, out.KeyBase64 = format.TextOrBase64(m.a.shownKey(key))
 	switch {
 	case failure != nil:
 		out.Error = &batchError{failure.Code, failure.Message, failure.Retryable}

@@ -62,7 +62,7 @@ func (a *app) write(ctx context.Context, op node.Op, show func(r node.Result)) e
 	return a.withClient(ctx, func(ctx context.Context, c client) error {
 		if err := checkPair(ctx, c, format.Pair{Key: op.Key, Value: op.Value}); err != nil {
 			f := explain(fmt.Errorf("%v %s: %w", op.Kind, format.QuoteKey(op.Key), err))
-			if op.Kind == node.OpPut && checkPair(ctx, c, format.Pair{Key: op.Key}) == nil {
+			if op.Kind == node.OpPut && a.globals.db == 0 && checkPair(ctx, c, format.Pair{Key: op.Key}) == nil {
 				f.Hint = "To store a larger value in blocks, use: chord put --chunked KEY FILE"
 			}
 			return f
@@ -74,7 +74,7 @@ func (a *app) write(ctx context.Context, op node.Op, show func(r node.Result)) e
 		}
 		a.noteReplaced(r)
 		if a.JSON() {
-			out := opResult(op.Key, r)
+			out := a.opResult(op.Key, r)
 			if op.Kind == node.OpIncrement {
 				out.Number = &r.Number
 			}
@@ -113,7 +113,7 @@ compare versions instead of values, use "chord put --if-version".`,
   chord cas settings @old.json @new.json`,
 		Args: key.count(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			k, rest, err := key.take(args)
+			k, rest, err := a.takeKey(&key, args)
 			if err != nil {
 				return err
 			}
@@ -161,7 +161,7 @@ func (a *app) cas(ctx context.Context, op node.Op, old []byte) error {
 			case err != nil:
 				return err
 			case a.JSON():
-				return a.PrintJSON(opResult(key, r))
+				return a.PrintJSON(a.opResult(key, r))
 			}
 			a.showWritten(r)
 			return nil
@@ -209,7 +209,7 @@ would overflow, nothing changes and the exit code is 4. A key that does not exis
 If a response is lost, chord retries the request. The change is still applied only once.`,
 		Example: example,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			k, rest, err := key.take(args)
+			k, rest, err := a.takeKey(&key, args)
 			if err != nil {
 				return err
 			}
@@ -260,7 +260,7 @@ If a response is lost, chord retries the request. The change is still applied on
 		Example: example,
 		Args:    key.count(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			k, rest, err := key.take(args)
+			k, rest, err := a.takeKey(&key, args)
 			if err != nil {
 				return err
 			}

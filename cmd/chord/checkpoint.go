@@ -28,6 +28,8 @@ type importCheckpoint struct {
 	Acknowledged int64       `json:"acknowledged"`
 	Cluster      string      `json:"cluster,omitempty"` // that has them; not known of an earlier version
 	Numbering    int         `json:"numbering"`         // of the entries of Redis' files, which earlier versions counted or took in another way
+
+	relocation
 }
 
 const numbering = 2

@@ -142,7 +142,7 @@ func (a *app) putChunked(ctx context.Context, key []byte, path string, condition
 	}
 	a.noteReplaced(u.Result)
 	if a.JSON() {
-		return a.PrintJSON(chunkedJSON{opJSON: opResult(key, u.Result), Upload: u.Manifest.Upload.String(), Bytes: u.Manifest.Size, Blocks: u.Manifest.Blocks(), Known: u.Known})
+		return a.PrintJSON(chunkedJSON{opJSON: a.opResult(key, u.Result), Upload: u.Manifest.Upload.String(), Bytes: u.Manifest.Size, Blocks: u.Manifest.Blocks(), Known: u.Known})
 	}
 	a.Printf("ok: version %s, %s, %s in %s%s, in %s\n", u.Result.Version, ackedText(u.Result.Acks), cli.Plural(u.Manifest.Size, "byte"),
 		cli.Plural(u.Manifest.Blocks(), "block"), resumedText(u.Known), roundDuration(took))
@@ -210,7 +210,7 @@ func (a *app) getChunked(ctx context.Context, c client, key []byte, r node.Resul
 		return !through && errors.Is(err, chunk.ErrReplaced), chunkedError("get", key, err)
 	}
 	if a.JSON() {
-		out := chunkedJSON{opJSON: opResult(key, r), Upload: v.Upload.String(), Bytes: v.Size, Blocks: v.Blocks(), Known: t.known.Load(), File: to}
+		out := chunkedJSON{opJSON: a.opResult(key, r), Upload: v.Upload.String(), Bytes: v.Size, Blocks: v.Blocks(), Known: t.known.Load(), File: to}
 		out.Existed = nil
 		return false, a.PrintJSON(out)
 	}
@@ -259,7 +259,7 @@ func (a *app) getToFile(key []byte, r node.Result, path string) error {
 		return err
 	}
 	if a.JSON() {
-		out := opResult(key, r)
+		out := a.opResult(key, r)
 		out.Existed = nil
 		return a.PrintJSON(out)
 	}

@@ -14,24 +14,27 @@ const shownPairs = 10
 
 // dryRunJSON is what a dry run prints with -o json.
 type dryRunJSON struct {
-	Format  format.Name       `json:"format"`
-	First   []format.JSONPair `json:"first"`
-	Pairs   int64             `json:"pairs"`
-	Bad     int64             `json:"bad"`
-	LeftOut map[string]int64  `json:"left_out"`
+	Format    format.Name       `json:"format"`
+	First     []format.JSONPair `json:"first"`
+	Pairs     int64             `json:"pairs"`
+	Bad       int64             `json:"bad"`
+	LeftOut   map[string]int64  `json:"left_out"`
+	Databases keysByDatabase    `json:"databases,omitempty"`
 }
 
 // dryRun shows how a file is read. It asks no ring, so that one can look before there is one.
 func (a *app) dryRun(ctx context.Context, in *input, name format.Name) error {
 	l := defaultLimits()
-	entries, err := in.open(name, l.readOptions(func(text string) { a.Note("%s", text) }))
+	o := l.readOptions(func(text string) { a.Note("%s", text) })
+	o.CheckOnly, in.limits = true, l
+	entries, err := a.openVerified(ctx, in, name, o)
 	if err != nil {
 		return err
 	}
 	if !a.JSON() {
 		a.Printf("format %s\n", entries.Format())
 	}
-	out := dryRunJSON{Format: entries.Format(), First: []format.JSONPair{}, LeftOut: make(map[string]int64)}
+	out := dryRunJSON{Format: entries.Format(), First: []format.JSONPair{}, LeftOut: make(map[string]int64), Databases: make(keysByDatabase)}
 	reports := &badLines{a: a, left: maxReports}
 	err = entries.Each(func(e format.Entry) error {
 		for _, what := range e.LeftOut {
@@ -41,8 +44,9 @@ func (a *app) dryRun(ctx context.Context, in *input, name format.Name) error {
 			out.Bad++
 			reports.report(err)
 		} else if !e.Skip {
+			out.Databases.add(e.Key)
 			if out.Pairs++; out.Pairs <= shownPairs {
-				out.First = append(out.First, a.showPair(e.Pair))
+				out.First = append(out.First, a.showPair(e.Pair, e.Large != nil))
 			}
 		}
 		return context.Cause(ctx)
@@ -50,10 +54,12 @@ func (a *app) dryRun(ctx context.Context, in *input, name format.Name) error {
 	if err != nil {
 		return err
 	}
+	out.Databases = out.Databases.worthShowing(out.Format)
 	if a.JSON() {
 		err = a.PrintJSON(out)
 	} else {
 		a.Printf("dry run: %s valid under the default size limits, %s malformed; nothing was sent\n", cli.Plural(out.Pairs, "pair"), cli.GroupDigits(out.Bad))
+		a.printDatabases(out.Databases)
 		a.noteLeftOut(out.LeftOut)
 	}
 	if err == nil && out.Bad > 0 {
@@ -71,10 +77,13 @@ func cut(text []byte) string {
 	return strings.ToValidUTF8(string(text[:most]), "") + "..."
 }
 
-// showPair prints a pair for people, cut where it is long, and returns it for JSON.
-func (a *app) showPair(p format.Pair) (j format.JSONPair) {
+// showPair prints a pair for people, cut where it is long, and returns it for JSON. The elements of a large
+// collection are omitted.
+func (a *app) showPair(p format.Pair, large bool) (j format.JSONPair) {
 	j.Key, j.KeyBase64 = format.TextOrBase64(p.Key)
-	j.SetValue(p.Value, p.Flags, p.Form)
+	if j.SetValue(p.Value, p.Flags, p.Form); large {
+		j.Value = nil
+	}
 	j.Expires, j.Manifest = format.ExpiryText(p.Expires), p.Manifest
 	if !a.JSON() {
 		until := ""
@@ -82,7 +91,9 @@ func (a *app) showPair(p format.Pair) (j format.JSONPair) {
 			until = ", expires " + *j.Expires
 		}
 		value := format.QuoteKey(p.Value)
-		if text, encoded := format.CollectionJSON(p.Form, p.Value, ","); encoded {
+		if text, encoded := format.CollectionJSON(p.Form, p.Value, ","); large {
+			value = "large " + p.Form.String()
+		} else if encoded {
 			value = fmt.Sprintf("%v in base64 %s", p.Form, cut(text))
 		} else if text != nil {
 			value = fmt.Sprintf("%v %s", p.Form, cut(text))

@@ -76,7 +76,7 @@ If a response is lost, chord retries the request. The change is still applied on
   chord touch session-42 --ttl forever`,
 		Args: key.count(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			k, _, err := key.take(args)
+			k, _, err := a.takeKey(&key, args)
 			if err != nil {
 				return err
 			}
@@ -109,7 +109,7 @@ a TTL, the "forever" field is true, and the "expires" and "ttl_ms" fields are om
   chord ttl session-42 -o json`,
 		Args: key.count(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			k, _, err := key.take(args)
+			k, _, err := a.takeKey(&key, args)
 			if err != nil {
 				return err
 			}
@@ -132,7 +132,7 @@ func (a *app) ttl(ctx context.Context, key []byte) error {
 		case !r.Found:
 			return notFound("ttl", key)
 		case a.JSON():
-			out := opResult(key, r)
+			out := a.opResult(key, r)
 			out.Existed = nil
 			return a.PrintJSON(struct {
 				opJSON

@@ -42,6 +42,9 @@ func newExport(a *app) *cobra.Command {
 		Long: `Write every key and value to a file or standard output, one pair per line, in hash order. Each key
 appears once. The export is not a snapshot: it may or may not reflect writes made while it runs.
 
+The export covers all Redis databases, and "chord import" restores each key to its database. With
+--db, it covers one database and omits the number, so "chord import --db" can load it into another.
+
 The export skips any Redis collection (hash, list, set or sorted set) that is corrupt or larger than
 256 MiB. At the end, chord prints the keys of the corrupt collections and the number of oversized
 collections. If any collection was skipped, the exit code is 1.
@@ -119,6 +122,9 @@ func (a *app) export(ctx context.Context, path string, f exportFlags) error {
 	}
 	defer c.Close()
 	x := &exporter{level: a.globals.level, state: exportCheckpoint{Format: format.Name(f.format)}}
+	if a.globals.dbNamed {
+		x.state.Database = &a.globals.db
+	}
 	summary := a.Stderr // where it is out of the way of the data
 	if path == "-" {
 		x.out = bufio.NewWriterSize(a.Stdout, exportBuffer)
@@ -227,7 +233,7 @@ func (x *exporter) run(ctx context.Context, c client) error {
 		Level: x.level, Progress: func(done float64) { x.part.Store(math.Float64bits(done)) },
 		Only: func(key []byte) bool {
 			_, page := collection.OfPage(key)
-			return !page // the line of the collection has what is in its pages
+			return !page && x.selects(key) // the line of the collection has what is in its pages
 		},
 	}
 	return c.Scan(ctx, ring.FullArc(), node.Cursor{Key: x.state.LastKey}, opts, func(r node.Record) error {
@@ -248,6 +254,11 @@ func (x *exporter) run(ctx context.Context, c client) error {
 		x.pass(&r)
 		return nil
 	})
+}
+
+// selects reports whether a key belongs in the export. The blocks of chunked values belong to database 0.
+func (x *exporter) selects(key []byte) bool {
+	return x.state.Database == nil || max(door.DatabaseOf(key), 0) == *x.state.Database
 }
 
 // startPart is the part of the ring that an earlier run has done.
@@ -278,6 +289,9 @@ func (x *exporter) leavesOut(r *node.Record) bool {
 
 func (x *exporter) add(r node.Record) error {
 	p := format.Pair{Key: r.Key, Value: r.Value, Manifest: r.Manifest, Expires: r.Expires, Flags: r.Flags, Form: r.Form}
+	if x.state.Database != nil {
+		_, p.Key = format.SplitKey(p.Key)
+	}
 	x.line = x.state.Format.AppendLine(x.line[:0], p)
 	if r.Expires != 0 {
 		x.expiring++

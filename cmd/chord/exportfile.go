@@ -27,6 +27,8 @@ type exportCheckpoint struct {
 	Force   bool        `json:"force"`             // a FILE that is there may be replaced
 	Cluster string      `json:"cluster,omitempty"` // that the keys are from; not known of an earlier version
 
+	Database *int `json:"db,omitempty"` // the only one to export; nil for all
+
 	Skipped exportSkipped `json:"skipped,omitzero"` // up to LastKey, so that a resumed export still reports them
 }
 
@@ -81,8 +83,13 @@ func (x *exporter) begin(file *outfile.File) error {
 func (x *exporter) check(f exportFlags, hello rpc.Hello) error {
 	part := x.to + outfile.PartSuffix
 	if f.resume {
+		db := x.state.Database
+		x.state.Database = nil
 		if err := loadCheckpoint(x.path, &x.state); err != nil {
 			return err
+		}
+		if was := x.state.Database; db != nil && (was == nil || *was != *db) {
+			return cli.Usagef("export: cannot resume, because --db differs from the interrupted export (according to the checkpoint file %s)", x.path).WithHint("Use the same flags, or start over with --force.")
 		}
 		if err := checkCluster(x.path, x.state.Cluster, hello); err != nil {
 			return err

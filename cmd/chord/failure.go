@@ -191,7 +191,7 @@ func opPrefix(oe *rpc.OpError) string {
 	if oe.Op == "hello" {
 		return ""
 	}
-	return oe.Op + ": "
+	return withDatabaseName(oe.Op) + ": "
 }
 
 // tried says where, how often and for how long: " (127.0.0.1:7400, 3 attempts in 1.2s)".

@@ -3,12 +3,9 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,12 +23,13 @@ type importFlags struct {
 	retryFor    time.Duration
 	maxFailures int
 	skipBad     bool
+	singleShard bool
 	resume      bool
 	checkpoint  string
 }
 
 // importFormats are the values of --format.
-var importFormats = []string{"auto", "json", "tsv", "csv", "keys", "etcd", "consul", "redis", "memcached"}
+var importFormats = []string{"auto", "json", "tsv", "csv", "keys", "etcd", "consul", "redis", "rdb", "memcached"}
 
 func newImport(a *app) *cobra.Command {
 	var f importFlags
@@ -39,9 +37,10 @@ func newImport(a *app) *cobra.Command {
 		Use:        "import FILE|-",
 		Short:      "Load keys and values from a file",
 		SuggestFor: []string{"load"},
-		Long: `Load keys and values from a file: the output of "chord export", a CSV file, or a dump of etcd,
-Consul, Redis or memcached. The format is detected from the contents, which may be compressed with
-gzip or zstd. If detection fails, name the format with --format. The general-purpose formats are:
+		Long: `Load keys and values from a file: the output of "chord export", a CSV file, a snapshot (dump.rdb)
+or append-only file of Redis or Valkey, or a dump of etcd, Consul, Redis or memcached. The format is
+detected from the contents, which may be compressed with gzip or zstd. If detection fails, name the
+format with --format. The general-purpose formats are:
 
   json   one {"key":"k","value":"v"} per line; use key_base64 and
          value_base64 for binary data, and "expires" (RFC 3339) for a TTL
@@ -51,12 +50,14 @@ gzip or zstd. If detection fails, name the format with --format. The general-pur
   keys   one literal key per line, stored with an empty value
 
 --dry-run shows how the first pairs are parsed, and sends nothing. Data that Chord cannot store,
-such as extra columns or Redis streams, is left out and listed at the end. If a key appears more
-than once, the last value wins.
+such as extra columns or Redis modules, is left out and listed at the end. If a key appears more
+than once, the last value wins. Keys from Redis keep their database number, unless --single-shard or
+--db moves them.
 
 A file is validated before anything is sent. If any entry is malformed or too large, nothing is
 stored. Standard input cannot be validated in advance, so the import stops at the first bad entry,
-and the earlier entries remain stored. With --skip-bad, bad entries are reported and skipped.
+and the earlier entries remain stored. With --skip-bad, bad entries are reported and skipped. A
+snapshot is always verified in advance, and its oversized keys and values are left out.
 
 A failed write is retried until the time given by --retry-for has passed. Progress is saved to
 FILE.checkpoint every second and on exit. After an interruption or failure, --resume skips the
@@ -68,6 +69,7 @@ See https://github.com/chordkv/chord/blob/main/docs/import-export.md`,
 		Example: `  chord import sheet.csv --dry-run
   chord import dump.jsonl.gz --in-flight 256 --consistency all
   chord import dump.jsonl --resume
+  chord import dump.rdb --single-shard
   etcdctl get --prefix '' -w json | chord import -
   consul kv export | chord import -
   redis-dump --json | chord import -
@@ -82,6 +84,7 @@ See https://github.com/chordkv/chord/blob/main/docs/import-export.md`,
 	fl.DurationVar(&f.retryFor, "retry-for", time.Minute, "how long to retry a failed write")
 	fl.IntVar(&f.maxFailures, "max-failures", 1000, "stop after this many writes have failed")
 	fl.BoolVar(&f.skipBad, "skip-bad", false, "report and skip malformed entries")
+	fl.BoolVar(&f.singleShard, "single-shard", false, "store databases 0 to 15 in the single-shard databases 16 to 31, which chordd --resp-single serves")
 	fl.BoolVar(&f.resume, "resume", false, "continue an interrupted import from its checkpoint file")
 	fl.StringVar(&f.checkpoint, "checkpoint", "", "checkpoint `file` (default FILE.checkpoint; none for standard input)")
 	cli.CompleteWith(cmd, "format", importFormats...)
@@ -121,11 +124,15 @@ func (a *app) importFile(ctx context.Context, path string, f importFlags) error 
 	if err := f.check(path); err != nil {
 		return err
 	}
+	if f.singleShard && a.globals.dbNamed {
+		return cli.Usagef("--single-shard and --db cannot be used together")
+	}
 	in, err := a.openInput(path)
 	if err != nil {
 		return err
 	}
 	defer in.close()
+	in.relocation = relocation{Into: a.globals.db, SingleShard: f.singleShard}
 	if f.dryRun {
 		return a.dryRun(ctx, in, format.Name(f.format))
 	}
@@ -134,16 +141,16 @@ func (a *app) importFile(ctx context.Context, path string, f importFlags) error 
 		if err := loadCheckpoint(f.checkpoint, &from); err != nil {
 			return err
 		}
-		if from.Input != in.print {
-			return cli.Usagef("cannot resume, because %s has changed or is not the file that was being imported (according to the checkpoint file %s)", path, f.checkpoint).
-				WithHint("Omit --resume to import it from the beginning.")
+		if from.relocation != in.relocation {
+			return cli.Usagef("cannot resume, because --db or --single-shard differs from the interrupted import (according to the checkpoint file %s)", f.checkpoint).
+				WithHint("Use the same flags, or omit --resume to import it from the beginning.")
 		}
 		if from.Format == format.Redis && from.Numbering != numbering {
 			return cli.Usagef("checkpoint %s was written by an older version of chord, which numbered Redis entries differently", f.checkpoint).
 				WithHint("Omit --resume to import it from the beginning.")
 		}
 	}
-	from.Input, from.Numbering = in.print, numbering
+	from.relocation, from.Numbering = in.relocation, numbering
 	if from.Format == "" {
 		from.Format = format.Name(f.format)
 	}
@@ -167,16 +174,14 @@ func (a *app) importFrom(ctx context.Context, in *input, f importFlags, from imp
 	from.Cluster = hello.Cluster.String()
 	cfg := importConfig{
 		limits: limitsOf(hello), inFlight: f.inFlight, keyDeadline: f.retryFor, maxFailures: f.maxFailures,
-		skipBad: f.skipBad, level: a.globals.level,
+		skipBad: f.skipBad, level: a.globals.level, sizes: pageSizes(ctx, c, hello),
 	}
-	if err := a.validate(ctx, in, from.Format, cfg); err != nil {
-		return err
-	}
-	o := cfg.limits.readOptions(func(text string) { a.Note("%s%s", a.clearLine(), text) })
-	entries, err := in.open(from.Format, o)
+	in.limits, in.admit = cfg.limits, a.admission(ctx, c)
+	entries, err := a.openValidated(ctx, in, f, from, cfg)
 	if err != nil {
 		return err
 	}
+	from.Input = in.print
 	from.Format = entries.Format()
 	reports := &badLines{a: a, left: maxReports}
 	var left atomic.Int64 // large values that were replaced, of which some blocks may be left
@@ -189,9 +194,9 @@ func (a *app) importFrom(ctx context.Context, in *input, f importFlags, from imp
 	}
 	im := newImporter(cfg, from, do, reports.report)
 	saver := startSaver(f.checkpoint, im)
-	bar := a.startProgress("import", "lines", func() cli.Gauge {
+	bar := a.startProgress("import", entryUnit(from.Format)+"s", func() cli.Gauge {
 		r := im.counts()
-		return cli.Gauge{Done: in.part(), Count: r.Acknowledged, Suffix: failedSuffix(r)}
+		return cli.Gauge{Done: in.part(), Count: r.Acknowledged, Suffix: importSuffix(r, im.pages.Load())}
 	})
 	began := time.Now()
 	stopped := im.run(ctx, entries.Each)
@@ -202,30 +207,61 @@ func (a *app) importFrom(ctx context.Context, in *input, f importFlags, from imp
 	saveErr := saver.stop(complete)
 	result := im.counts()
 	a.noteUnfreed(left.Load())
-	if err := a.reportImport(result, took, f.checkpoint, complete); err != nil {
+	result.Databases = result.Databases.worthShowing(from.Format)
+	if err := a.reportImport(result, entryUnit(from.Format), took, f.checkpoint, complete); err != nil {
 		return err
 	}
 	return errors.Join(importError(result, stopped), saveErr)
 }
 
-func failedSuffix(r importResult) string {
-	if r.Failed == 0 {
-		return ""
+// entryUnit is what the entries of a format are called.
+func entryUnit(name format.Name) string {
+	if name == format.RDB {
+		return "key"
 	}
-	return ", " + cli.GroupDigits(r.Failed) + " failed"
+	return "line"
+}
+
+// importSuffix is the end of the progress bar. It counts pages, because nothing else advances during a large
+// collection.
+func importSuffix(r importResult, pages int64) (suffix string) {
+	if pages > 0 {
+		suffix = ", " + cli.Plural(pages, "page")
+	}
+	if r.Failed > 0 {
+		suffix += ", " + cli.GroupDigits(r.Failed) + " failed"
+	}
+	return suffix
+}
+
+// openValidated opens the input for the pass that writes, after all checks that are possible in advance.
+func (a *app) openValidated(ctx context.Context, in *input, f importFlags, from importCheckpoint, cfg importConfig) (inputEntries, error) {
+	o := cfg.limits.readOptions(func(text string) { a.Note("%s%s", a.clearLine(), text) })
+	entries, err := a.openVerified(ctx, in, from.Format, o)
+	// A snapshot from a pipe has a fingerprint only now.
+	if f.resume && from.Input != in.print {
+		return inputEntries{}, cli.Usagef("cannot resume, because %s has changed or is not the file that was being imported (according to the checkpoint file %s)", in.name, f.checkpoint).
+			WithHint("Omit --resume to import it from the beginning.")
+	}
+	if err != nil || in.file == nil {
+		return entries, err
+	}
+	if err := a.validate(ctx, in, from.Format, cfg); err != nil {
+		return inputEntries{}, err
+	}
+	return in.open(from.Format, o)
 }
 
 // validate checks a file from beginning to end before anything is sent.
 func (a *app) validate(ctx context.Context, in *input, name format.Name, cfg importConfig) error {
-	if in.file == nil {
-		return nil
-	}
-	entries, err := in.open(name, cfg.limits.readOptions(nil))
+	o := cfg.limits.readOptions(nil)
+	o.CheckOnly = true
+	entries, err := in.open(name, o)
 	if err != nil {
 		return err
 	}
 	var count atomic.Int64
-	bar := a.startProgress("check", "lines", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: count.Load()} })
+	bar := a.startProgress("check", entryUnit(entries.Format())+"s", func() cli.Gauge { return cli.Gauge{Done: in.part(), Count: count.Load()} })
 	defer bar.Stop()
 	return entries.Each(func(e format.Entry) error {
 		count.Add(1)
@@ -234,87 +270,4 @@ func (a *app) validate(ctx context.Context, in *input, name format.Name, cfg imp
 		}
 		return context.Cause(ctx)
 	})
-}
-
-// noteLeftOut names what of a file the ring has no place for.
-func (a *app) noteLeftOut(leftOut map[string]int64) {
-	var all []string
-	for _, what := range slices.Sorted(maps.Keys(leftOut)) {
-		all = append(all, fmt.Sprintf("%s (%s)", format.DescribeLeftOut(what), cli.GroupDigits(leftOut[what])))
-	}
-	if len(all) > 0 {
-		a.Note("Left out: %s", strings.Join(all, ", "))
-	}
-}
-
-// reportImport prints what became of the lines.
-func (a *app) reportImport(r importResult, took time.Duration, checkpoint string, complete bool) error {
-	rate := float64(r.Acknowledged) / max(took.Seconds(), 1e-9)
-	if a.JSON() {
-		return a.PrintJSON(struct {
-			importResult
-			ElapsedNS      int64   `json:"elapsed_ns"`
-			LinesPerSecond float64 `json:"lines_per_second"`
-			Complete       bool    `json:"complete"`
-		}{r, int64(took), rate, complete})
-	}
-	a.Printf("%s: %s acknowledged, %s failed, %s skipped, in %s (%s/s)\n", cli.Plural(r.Lines, "line"), cli.GroupDigits(r.Acknowledged),
-		cli.GroupDigits(r.Failed), cli.GroupDigits(r.Skipped), roundDuration(took), cli.GroupDigits(int64(rate)))
-	for _, code := range slices.Sorted(maps.Keys(r.Errors)) {
-		a.Printf("  %-16s %s\n", code, cli.GroupDigits(r.Errors[code]))
-	}
-	a.noteLeftOut(r.LeftOut)
-	if !complete && checkpoint != "" {
-		a.Note("Progress is saved in %s. Run the same command with --resume to send the rest.", checkpoint)
-	}
-	return nil
-}
-
-// importError is the error of an import that did not do all.
-func importError(r importResult, stopped error) error {
-	switch {
-	case errors.Is(stopped, errTooManyFailures):
-		return &cli.Failure{
-			Exit: cli.ExitOther, Code: "INCOMPLETE", Retryable: true,
-			Message: fmt.Sprintf("import stopped: %s failed", cli.Plural(r.Failed, "line")),
-			Hint:    `Check the ring with "chord ring", then continue with --resume.`,
-		}
-	case stopped != nil:
-		return stopped
-	case r.Failed > 0:
-		return &cli.Failure{
-			Exit: cli.ExitOther, Code: "INCOMPLETE", Retryable: true,
-			Message: fmt.Sprintf("import incomplete: %s failed", cli.Plural(r.Failed, "line")),
-			Hint:    "Run the same command with --resume to retry them.",
-		}
-	}
-	return nil
-}
-
-// maxReports is how many bad or failed lines are shown one by one.
-const maxReports = 10
-
-// badLines shows the first bad or failed lines on stderr.
-type badLines struct {
-	a    *app
-	mu   sync.Mutex
-	left int
-}
-
-func (b *badLines) report(err error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.left--; b.left >= 0 {
-		b.a.Note("%s%s", b.a.clearLine(), explain(err).Message)
-	} else if b.left == -1 {
-		b.a.Note("%sFurther errors are counted but not shown.", b.a.clearLine())
-	}
-}
-
-// clearLine removes what a progress bar has drawn on the line.
-func (a *app) clearLine() string {
-	if a.progressTo() == nil {
-		return ""
-	}
-	return "\r\x1b[K"
 }

@@ -8,10 +8,12 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -24,6 +26,7 @@ type importConfig struct {
 	maxFailures int           // failed pairs that end the import
 	skipBad     bool
 	level       node.Level
+	sizes       collection.Sizes // of the pages of large collections
 }
 
 // importer puts every pair of a file. It reads on while puts are under way and keeps, at every moment, the exact list
@@ -34,6 +37,7 @@ type importer struct {
 	do      func(ctx context.Context, op node.Op) (node.Result, error)
 	bad     func(err error) // told of each entry that is skipped or has failed, and of the first that is tried again and again
 	refused sync.Once
+	pages   atomic.Int64 // written for large collections
 
 	mu     sync.Mutex
 	freed  sync.Cond           // a key is not under way any more
@@ -50,9 +54,10 @@ type importResult struct {
 	Lines        int64            `json:"lines"`        // read by this run, without blank ones and those that an earlier run had acknowledged
 	Acknowledged int64            `json:"acknowledged"` // by this run
 	Failed       int64            `json:"failed"`
-	Skipped      int64            `json:"skipped"`            // malformed, with --skip-bad
-	Errors       map[string]int64 `json:"errors"`             // failed lines by error code
-	LeftOut      map[string]int64 `json:"left_out,omitempty"` // what the ring has no place for, or has expired
+	Skipped      int64            `json:"skipped"`             // malformed, with --skip-bad
+	Errors       map[string]int64 `json:"errors"`              // failed lines by error code
+	LeftOut      map[string]int64 `json:"left_out,omitempty"`  // what the ring has no place for, or has expired
+	Databases    keysByDatabase   `json:"databases,omitempty"` // acknowledged by this run
 }
 
 // errTooManyFailures ends an import that gets nowhere.
@@ -64,7 +69,7 @@ func newImporter(cfg importConfig, from importCheckpoint, do func(context.Contex
 	im := &importer{
 		cfg: cfg, do: do, bad: bad, state: from,
 		keys: make(map[string]struct{}), failed: make(map[string]int64), open: make(map[int64]struct{}),
-		result: importResult{Errors: make(map[string]int64), LeftOut: make(map[string]int64)},
+		result: importResult{Errors: make(map[string]int64), LeftOut: make(map[string]int64), Databases: make(keysByDatabase)},
 	}
 	im.freed.L = &im.mu
 	for _, at := range from.Redo {
@@ -93,7 +98,7 @@ func (im *importer) run(ctx context.Context, read func(emit func(format.Entry) e
 		if e.Number <= resumed && !im.pending(e.Number) {
 			return nil // an earlier run has had it acknowledged
 		}
-		return im.take(e, jobs)
+		return im.take(ctx, e, jobs)
 	})
 	close(jobs)
 	workers.Wait()
@@ -105,6 +110,9 @@ func (l limits) checkEntry(e format.Entry) error {
 	if e.Err == nil && !e.Skip {
 		e.Err = l.check(e.Pair)
 	}
+	if e.Err == nil && !e.Skip && e.Large != nil {
+		e.Err = l.checkElement(e.Form, e.Large.Longest)
+	}
 	if e.Err == nil {
 		return nil
 	}
@@ -112,7 +120,7 @@ func (l limits) checkEntry(e format.Entry) error {
 }
 
 // take hands a pair to the workers. What has none is counted.
-func (im *importer) take(e format.Entry, jobs chan<- format.Entry) error {
+func (im *importer) take(ctx context.Context, e format.Entry, jobs chan<- format.Entry) error {
 	if err := im.cfg.limits.checkEntry(e); err != nil {
 		if !im.cfg.skipBad {
 			return cli.Usagef("%v", err).WithHint("All earlier entries were sent. Fix this entry and continue with --resume, or skip malformed entries with --skip-bad.")
@@ -127,6 +135,10 @@ func (im *importer) take(e format.Entry, jobs chan<- format.Entry) error {
 	}
 	if !im.begin(e) {
 		return errTooManyFailures
+	}
+	if e.Large != nil { // its elements are gone once the reader continues
+		im.finish(e, im.putLarge(ctx, e))
+		return context.Cause(ctx)
 	}
 	jobs <- e
 	return nil
@@ -183,22 +195,27 @@ func (im *importer) begin(e format.Entry) bool {
 	return true
 }
 
-// put tries a pair until it is acknowledged, cannot work, has been tried for the key's deadline, or the import is
-// interrupted. A try that may have taken effect is followed by others with its request id, so that they do not count
-// as another write.
 func (im *importer) put(ctx context.Context, p format.Pair) error {
-	op := node.Op{Kind: node.OpPut, Key: p.Key, Value: p.Value, Expires: p.Expires, Flags: p.Flags, Form: p.Form, Level: im.cfg.level, Request: newRequestID()}
+	op := node.Op{Kind: node.OpPut, Key: p.Key, Value: p.Value, Expires: p.Expires, Flags: p.Flags, Form: p.Form}
 	if p.Manifest {
 		op.Kind = node.OpManifest
 	}
+	_, err := im.retry(ctx, op)
+	return err
+}
+
+// retry attempts a write until it is acknowledged, fails permanently or reaches the key's deadline, or until the import
+// is interrupted. After an attempt that may have taken effect, it keeps the request ID, so the write applies only once.
+func (im *importer) retry(ctx context.Context, op node.Op) (node.Result, error) {
+	op.Level, op.Request = im.cfg.level, newRequestID()
 	first := time.Now()
 	until := first.Add(im.cfg.keyDeadline)
 	maybe := false // a try may have taken effect
 	for try := 0; ; try++ {
 		// An interruption does not cut a try off, which would leave open whether the line is stored; --timeout bounds it.
-		_, err := im.do(context.WithoutCancel(ctx), op)
+		r, err := im.do(context.WithoutCancel(ctx), op)
 		if err == nil || isPermanent(err) || !time.Now().Before(until) {
-			return err
+			return r, err
 		}
 		if try == quietRetries {
 			im.refused.Do(func() { im.bad(fmt.Errorf("%w; retrying for up to %v", err, im.cfg.keyDeadline)) })
@@ -210,7 +227,7 @@ func (im *importer) put(ctx context.Context, p format.Pair) error {
 		}
 		select {
 		case <-ctx.Done():
-			return err
+			return r, err
 		case <-time.After(retryWait(try)):
 		}
 	}
@@ -221,7 +238,7 @@ const quietRetries = 3
 
 // isPermanent reports whether retrying after this error is pointless.
 func isPermanent(err error) bool {
-	return errors.Is(err, node.ErrInvalid) || errors.Is(err, access.ErrLogin) || errors.Is(err, access.ErrDenied)
+	return errors.Is(err, node.ErrInvalid) || errors.Is(err, node.ErrCondition) || errors.Is(err, access.ErrLogin) || errors.Is(err, access.ErrDenied)
 }
 
 // retryWait is random up to a bound that doubles to a second ("full jitter"), so that the lines that failed together do
@@ -255,6 +272,7 @@ func (im *importer) finish(e format.Entry, err error) {
 		delete(im.failed, key)
 	}
 	im.result.Acknowledged++
+	im.result.Databases.add(e.Key)
 	im.state.Acknowledged++
 }
 
@@ -275,6 +293,6 @@ func (im *importer) counts() importResult {
 	im.mu.Lock()
 	defer im.mu.Unlock()
 	r := im.result
-	r.Errors, r.LeftOut = maps.Clone(r.Errors), maps.Clone(r.LeftOut)
+	r.Errors, r.LeftOut, r.Databases = maps.Clone(r.Errors), maps.Clone(r.LeftOut), maps.Clone(r.Databases)
 	return r
 }

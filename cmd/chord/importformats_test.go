@@ -158,7 +158,8 @@ func TestImportNamesWhatItLeavesOut(t *testing.T) {
 
 // TestAppendOnlyDirectory: whatever part of an append-only file is named, all of it is imported, or nothing.
 func TestAppendOnlyDirectory(t *testing.T) {
-	const emptyBase = "REDIS0010\xfa\tredis-ver\x067.0.15\xfa\nredis-bits\xc0@\xfa\x05ctime\xc2D ,k\xfa\baof-base\xc0\x01\xff12345678"
+	const noChecksum = "\x00\x00\x00\x00\x00\x00\x00\x00"
+	const emptyBase = "REDIS0010\xfa\tredis-ver\x067.0.15\xfa\nredis-bits\xc0@\xfa\x05ctime\xc2D ,k\xfa\baof-base\xc0\x01\xff" + noChecksum
 	manifest := "file a.aof.2.base.%s seq 2 type b\nfile a.aof.1.incr.aof seq 1 type h\nfile a.aof.2.incr.aof seq 2 type i\nfile a.aof.3.incr.aof seq 3 type i\n"
 	parts := map[string]string{
 		"a.aof.2.base.aof": string(protocol(t, "SELECT 0\nSET visits 41\n")),
@@ -178,11 +179,12 @@ func TestAppendOnlyDirectory(t *testing.T) {
 		{name: "base", path: "a.aof.2.base.aof", visits: "43"},
 		{name: "end", path: "a.aof.3.incr.aof", visits: "43"},
 		{name: "empty snapshot", base: emptyBase, visits: "2"},
-		{name: "snapshot", base: strings.Replace(emptyBase, "\xff", "\xfe\x00\xfb\x01\x00\x00\x01k\x01v\xff", 1), want: "BGREWRITEAOF"},
+		{name: "snapshot", base: strings.Replace(emptyBase, "\xff", "\xfe\x00\xfb\x01\x00\x00\x06visits\xc0\x07\xff", 1), visits: "9"},
+		{name: "corrupt snapshot", base: strings.Replace(emptyBase, noChecksum, "12345678", 1), want: "checksum"},
 		{name: "end alone", path: "a.aof.3.incr.aof", remove: "a.aof.manifest", want: "is only an incremental part"},
 		{name: "base alone", path: "a.aof.2.base.aof", remove: "a.aof.manifest", visits: "41"},
 		{name: "empty Valkey snapshot", base: strings.Replace(emptyBase, "REDIS0010", "VALKEY080", 1), visits: "2"},
-		{name: "Valkey snapshot", base: "VALKEY080\xfe\x00\xfb\x01\x00\x00\x01k\x01v\xff", want: "appendonlydir directory"},
+		{name: "Valkey snapshot", base: "VALKEY080\xfe\x00\x00\x06visits\x013\xff" + noChecksum, visits: "5"},
 		{name: "rewrite with a stale manifest", add: "temp-a.aof.incr", want: "aof_rewrite_in_progress:0"},
 		{name: "rewrite, by the manifest", path: "a.aof.manifest", add: "temp-a.aof.incr", want: "aof_rewrite_in_progress:0"},
 		{name: "rewrite, by a part", path: "a.aof.2.base.aof", add: "temp-a.aof.incr", want: "aof_rewrite_in_progress:0"},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,13 @@ type input struct {
 	print fingerprint
 	close func() error
 	done  atomic.Int64 // bytes read since the beginning
+	size  int64        // 0 if unknown
+
+	ctx        context.Context // ends reading; may be nil
+	relocation relocation
+	admit      func(format.Pair) error // fails if the ring must not receive a pair; may be nil
+	limits     limits                  // beyond which a snapshot's keys are left out
+	survey     *format.Survey          // of a snapshot, once it is verified
 }
 
 func (a *app) openInput(path string) (*input, error) {
@@ -58,11 +66,15 @@ func newInput(path string, f io.ReadSeekCloser, err error) (*input, error) {
 		f.Close()
 		return nil, err
 	}
+	in.size = in.print.Size
 	return in, nil
 }
 
 // Read implements io.Reader.
 func (in *input) Read(p []byte) (int, error) {
+	if in.ctx != nil && in.ctx.Err() != nil {
+		return 0, context.Cause(in.ctx)
+	}
 	n, err := in.from.Read(p)
 	in.done.Add(int64(n))
 	return n, err
@@ -71,7 +83,9 @@ func (in *input) Read(p []byte) (int, error) {
 // inputEntries are the entries of an input, with errors that name the input.
 type inputEntries struct {
 	*format.Reader
-	in *input
+	in        *input
+	warn      func(string) // may be nil
+	oversized int          // keys that were left out for their size
 }
 
 // open rewinds the input if it is a file, and detects its format.
@@ -82,20 +96,22 @@ func (in *input) open(name format.Name, o format.Options) (inputEntries, error) 
 		}
 		in.done.Store(0)
 	}
-	o.Stream = in.file == nil
+	o.Stream, o.Survey = in.file == nil, in.survey
 	_, o.CompleteLog = in.file.(*format.AppendOnlyFile)
 	r, err := format.Open(in, name, o)
 	if err != nil {
 		return inputEntries{}, in.explain(err)
 	}
-	return inputEntries{r, in}, nil
+	return inputEntries{Reader: r, in: in, warn: o.Warn}, nil
 }
 
 // Each calls emit for every entry. An error from emit is returned unchanged.
 func (e inputEntries) Each(emit func(format.Entry) error) error {
 	var stopped error
 	err := e.Reader.Each(func(entry format.Entry) error {
-		stopped = emit(entry)
+		if stopped = e.adapt(&entry); stopped == nil {
+			stopped = emit(entry)
+		}
 		return stopped
 	})
 	if stopped != nil || err == nil {
@@ -104,10 +120,24 @@ func (e inputEntries) Each(emit func(format.Entry) error) error {
 	return e.in.explain(err)
 }
 
+// adapt prepares an entry for the ring. An error ends the input.
+func (e *inputEntries) adapt(entry *format.Entry) error {
+	if entry.Err == nil && !entry.Skip {
+		entry.Err = e.in.relocation.apply(&entry.Pair)
+	}
+	if e.Format() == format.RDB {
+		e.skipOversized(entry)
+	}
+	if entry.Err != nil || entry.Skip || e.in.admit == nil {
+		return nil
+	}
+	return e.in.admit(entry.Pair)
+}
+
 // explain makes a mistake in the file out of everything that stops its reading, but for what the system reports.
 func (in *input) explain(err error) error {
 	var system *fs.PathError
-	if errors.As(err, &system) {
+	if errors.As(err, &system) || in.ctx != nil && in.ctx.Err() != nil {
 		return err
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -122,8 +152,8 @@ func (in *input) explain(err error) error {
 
 // part is how much of the input has been read; -1 if its size is unknown.
 func (in *input) part() float64 {
-	if in.print.Size <= 0 {
+	if in.size <= 0 {
 		return -1
 	}
-	return float64(in.done.Load()) / float64(in.print.Size)
+	return float64(in.done.Load()) / float64(in.size)
 }

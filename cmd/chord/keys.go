@@ -48,6 +48,7 @@ On a terminal, the list stops after 1,000 keys and shows how to continue.`,
 			if len(args) == 1 {
 				l.prefix = []byte(args[0])
 			}
+			l.prefix = a.storedKey(l.prefix)
 			if l.limit < 0 {
 				return cli.Usagef("--limit must not be negative, but is %d", l.limit)
 			}
@@ -59,6 +60,7 @@ On a terminal, the list stops after 1,000 keys and shows how to continue.`,
 				if l.after, err = format.Unescape([]byte(after)); err != nil {
 					return cli.Usagef("--after %q: %v", after, err)
 				}
+				l.after = a.storedKey(l.after)
 			}
 			return a.keys(cmd.Context(), l)
 		},
@@ -87,7 +89,7 @@ func (a *app) keys(ctx context.Context, l listing) error {
 	}
 	defer c.Close()
 	opts := rpc.ScanOptions{Level: a.globals.level, Bare: !l.long, Only: func(key []byte) bool {
-		return bytes.HasPrefix(key, l.prefix) && !chunk.Internal(key)
+		return bytes.HasPrefix(key, l.prefix) && a.listed(key)
 	}}
 	err = c.Scan(ctx, ring.FullArc(), node.Cursor{Key: l.after}, opts, func(r node.Record) error {
 		if l.limit > 0 && listed == l.limit {
@@ -102,7 +104,7 @@ func (a *app) keys(ctx context.Context, l listing) error {
 			}
 		}
 		listed++
-		last = append(last[:0], r.Key...)
+		last = append(last[:0], a.shownKey(r.Key)...)
 		return a.printKey(&r, size, l.long)
 	})
 	if errors.Is(err, errEnoughKeys) {
@@ -152,14 +154,14 @@ func (a *app) printKey(r *node.Record, size int64, long bool) error {
 	known := size != unknownSize
 	if a.JSON() {
 		var out keyJSON
-		if out.Key, out.KeyBase64 = format.TextOrBase64(r.Key); long {
+		if out.Key, out.KeyBase64 = format.TextOrBase64(a.shownKey(r.Key)); long {
 			if out.Expires = format.ExpiryText(r.Expires); known {
 				out.Size = &size
 			}
 		}
 		return a.PrintJSON(out)
 	}
-	line := format.AppendEscaped(nil, r.Key)
+	line := format.AppendEscaped(nil, a.shownKey(r.Key))
 	if long {
 		expires := "-"
 		if r.Expires != 0 {

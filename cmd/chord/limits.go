@@ -32,8 +32,8 @@ func (l limits) readOptions(warn func(string)) format.Options {
 
 // check says which limit a pair breaks.
 func (l limits) check(p format.Pair) error {
-	switch {
-	case len(p.Key) == 0:
+	switch _, name := format.SplitKey(p.Key); {
+	case len(name) == 0:
 		return fmt.Errorf("%w: the key is empty", node.ErrInvalid)
 	case len(p.Key) > l.keyBytes:
 		return tooLong("the key", len(p.Key), l.keyBytes)
@@ -55,17 +55,26 @@ func (l limits) checkLarge(p format.Pair) error {
 	case len(p.Value) > format.MaxCollection:
 		return tooLong("the "+p.Form.String(), len(p.Value), format.MaxCollection)
 	}
-	most := l.valueBytes - l.keyBytes - 64
+	longest := 0
 	for _, item := range items {
-		if len(item) > most {
-			return tooLong("an element of the "+p.Form.String(), len(item), most)
-		}
+		longest = max(longest, len(item))
+	}
+	return l.checkElement(p.Form, longest)
+}
+
+// checkElement checks the size of an item of a collection that is stored in pages.
+func (l limits) checkElement(form node.Form, size int) error {
+	if most := l.valueBytes - l.keyBytes - 64; size > most {
+		return tooLong("an element of the "+form.String(), size, most)
 	}
 	return nil
 }
 
+// errOversized is wrapped by the errors for size limits.
+var errOversized = fmt.Errorf("%w", node.ErrInvalid)
+
 func tooLong(what string, size, most int) error {
-	return fmt.Errorf("%w: %s is %s bytes, but the limit is %s", node.ErrInvalid, what, cli.GroupDigits(int64(size)), cli.GroupDigits(int64(most)))
+	return fmt.Errorf("%w: %s is %s bytes, but the limit is %s", errOversized, what, cli.GroupDigits(int64(size)), cli.GroupDigits(int64(most)))
 }
 
 // checkPair refuses a pair before anything of it is sent. What the default limits allow is left to the ring to judge;

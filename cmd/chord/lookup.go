@@ -52,7 +52,7 @@ the owner directly.`,
   chord lookup hello -o json`,
 		Args: key.count(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			k, _, err := key.take(args)
+			k, _, err := a.takeKey(&key, args)
 			if err != nil {
 				return err
 			}
@@ -64,6 +64,7 @@ the owner directly.`,
 		},
 	}
 	key.add(cmd)
+	a.addDatabaseFlag(cmd)
 	cmd.Flags().BoolVar(&trace, "trace", false, "print each hop: virtual node, server, source, round-trip time and result")
 	cmd.Flags().StringVar(&style, "style", node.Iterative.String(), "lookup style: iterative (chord contacts each hop) or recursive (each hop forwards the lookup)")
 	cli.CompleteWith(cmd, "style", node.Iterative.String(), node.Recursive.String())
@@ -131,7 +132,7 @@ func (a *app) lookup(ctx context.Context, key []byte, style node.Style, trace bo
 			return err
 		}
 		if a.JSON() {
-			out := lookupResult(key, t)
+			out := lookupResult(a.shownKey(key), t)
 			_ = a.withAdmin(ctx, func(ctx context.Context, c adminConn) error { // only operators are told
 				m, err := call(ctx, c, "lookup", a.globals.timeout, c.Trace, &chordv1.TraceRequest{Key: key})
 				out.History = m.GetHistory()

@@ -52,6 +52,7 @@ func newRoot(a *app) *cobra.Command {
 	root := a.Root(&cobra.Command{Use: program, Short: "Read, write, inspect and benchmark a Chord ring", Long: rootLong, Version: build.String()},
 		func(cmd *cobra.Command) error {
 			a.command, a.globals.serverNamed = cmd.Name(), cmd.Flags().Changed("server")
+			a.globals.dbNamed = cmd.Flags().Changed("db")
 			return a.globals.check()
 		})
 	root.SetIn(a.stdin)
@@ -69,6 +70,7 @@ func newRoot(a *app) *cobra.Command {
 	cli.AddGroup(root, "data", "Data:", data...)
 	for _, c := range slices.Concat(data, bulk) {
 		c.Flags().DurationVar(&a.globals.wait, "wait", 0, "how long to wait for a key that is unavailable because it has no quorum; this time does not count toward --timeout")
+		a.addDatabaseFlag(c)
 	}
 	cli.AddGroup(root, "ring", "Ring:", newLookup(a), newFingers(a), newRing(a), newStatus(a), newDoctor(a), newDashboard(a))
 	cli.AddGroup(root, "bulk", "Bulk:", bulk...)

@@ -71,7 +71,7 @@ be repeated.`,
   chord watch --prefix jobs/ --changes`,
 		Args: key.count(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			k, _, err := key.take(args)
+			k, _, err := a.takeKey(&key, args)
 			if err != nil {
 				return err
 			}
@@ -101,9 +101,12 @@ func (a *app) watchPrefix(ctx context.Context, prefix []byte, flags watchFlags) 
 		return err
 	}
 	defer c.Close()
+	if err := a.checkDatabase(ctx, c); err != nil {
+		return err
+	}
 	opts := rpc.PrefixOptions{
 		Changes: flags.changes,
-		Only:    func(key []byte) bool { return !chunk.Internal(key) },
+		Only:    a.listed,
 		Begun:   func(processes int) { a.Note("Now watching %s for changes.", pluralServers(processes)) },
 	}
 	count := counted(flags.count)
@@ -152,6 +155,9 @@ func (a *app) watch(ctx context.Context, key []byte, flags watchFlags) error {
 		return err
 	}
 	defer c.Close()
+	if err := a.checkDatabase(ctx, c); err != nil {
+		return err
+	}
 	start := func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, a.globals.timeout)
 		defer cancel()
@@ -188,7 +194,7 @@ func (a *app) showEvent(key []byte, r node.Result, withKey bool) error {
 	}
 	if a.JSON() {
 		out := eventJSON{Version: r.Version.String(), Deleted: !r.Found, Undone: r.Undone}
-		out.Key, out.KeyBase64 = format.TextOrBase64(key)
+		out.Key, out.KeyBase64 = format.TextOrBase64(a.shownKey(key))
 		if out.Manifest = r.Manifest; r.Found && !r.Manifest {
 			out.SetValue(r.Value, r.Flags, r.Form)
 		}
@@ -208,7 +214,7 @@ func (a *app) showEvent(key []byte, r node.Result, withKey bool) error {
 	p := format.Pair{Key: []byte(what), Value: r.Value}
 	if withKey {
 		line = fmt.Appendf(line, "%s\t", what)
-		p.Key = key
+		p.Key = a.shownKey(key)
 	}
 	_, err := a.Stdout.Write(format.TSV.AppendLine(line, p))
 	return err

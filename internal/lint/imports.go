@@ -51,6 +51,7 @@ var ours = []struct {
 	{"internal/proof", nil},
 	{"internal/shell", nil},
 	{"internal/redisfloat", nil},
+	{"internal/rdb", nil},
 	{"internal/redis", []string{"ring", "node", "node/kv", "internal/redis", "internal/plaintext", "internal/redisfloat"}},
 	{"internal/typed", nil},
 	{"internal/doctor", []string{"internal/shell"}},
@@ -58,8 +59,8 @@ var ours = []struct {
 	{"internal/journal", []string{"ring", "node"}},
 	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/journal", "internal/redis", "internal/redisfloat"}},
 	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed"}},
-	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal/errlike"}},
-	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal"}},
+	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal/errlike"}},
+	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal"}},
 }
 
 // pureStd lists the standard packages that package ring must not import, because it uses no clocks, randomness, locks,

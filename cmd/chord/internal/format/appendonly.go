@@ -96,60 +96,7 @@ func (a *AppendOnlyFile) open(name string) error {
 		return fmt.Errorf("import: %w", err)
 	}
 	a.parts = append(a.parts, f)
-	head := make([]byte, 1024)
-	n, err := io.ReadFull(f, head)
-	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("import: %w", err)
-	}
-	switch head = head[:n]; {
-	case !isSnapshot(head):
-	case emptySnapshot(head):
-		a.parts = a.parts[:len(a.parts)-1]
-		return f.Close()
-	default:
-		return cli.Usagef("import: %s is an RDB snapshot, which chord cannot read", name).
-			WithHint("%s", rewriteHint)
-	}
-	_, err = f.Seek(0, io.SeekStart)
-	return err
-}
-
-// rewriteHint says how to get commands instead of a snapshot out of Redis.
-const rewriteHint = `In Redis, run CONFIG SET aof-use-rdb-preamble no, CONFIG SET appendonly yes, and BGREWRITEAOF. ` +
-	`Wait until INFO persistence shows aof_rewrite_in_progress:0 and aof_rewrite_scheduled:0. Then import the ` +
-	`appendonlydir directory (appendonly.aof before Redis 7). ` +
-	`See https://github.com/chordkv/chord/blob/main/docs/import-export.md#importing-from-redis`
-
-// snapshotHeader matches the first nine bytes of an RDB file: a magic word and a version. Valkey 9 has its own word.
-var snapshotHeader = regexp.MustCompile(`^(?:REDIS\d{4}|VALKEY\d{3})`)
-
-// isSnapshot reports whether an input is an RDB file. The opcode after the header is never valid UTF-8, which tells it
-// from a text file whose first key looks like the header.
-func isSnapshot(head []byte) bool {
-	const lowestOpcode = 0xf5
-	n := len(snapshotHeader.Find(head))
-	return n > 0 && n < len(head) && head[n] >= lowestOpcode
-}
-
-// emptySnapshot reports whether an RDB file has no keys, like the base of a Redis that started empty. Such a file has
-// only auxiliary fields, each a name and a value, between its header and its end marker.
-func emptySnapshot(file []byte) bool {
-	const version, note, end = len("REDIS0011"), 0xfa, 0xff
-	rest := file[min(version, len(file)):]
-	for len(rest) > 0 && rest[0] == note {
-		rest = rest[1:]
-		for range 2 {
-			if len(rest) == 0 {
-				return false
-			}
-			size := 1 + int(rest[0]) // a short text
-			if rest[0] >= 0xc0 {     // a number of 1, 2 or 4 bytes
-				size = 1 + 1<<(rest[0]&0x3f)
-			}
-			rest = rest[min(size, len(rest)):]
-		}
-	}
-	return len(rest) > 0 && rest[0] == end
+	return nil
 }
 
 // Read implements io.Reader.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/rdb"
 )
 
 // Entry is one item of an input: a pair to store, or the reason why there is none.
@@ -13,9 +14,10 @@ type Entry struct {
 	Number int64 // increases, so that a checkpoint can refer to it; the line number in line-based formats
 	Line   int64 // where the entry starts; 0 if the format has no lines
 	Pair
-	Err     error    // this entry is malformed, but reading can continue
-	Skip    bool     // there is nothing to store
-	LeftOut []string // labels of the data that a ring cannot store; see DescribeLeftOut
+	Large   *LargeCollection // takes the place of Value; only a snapshot has such entries
+	Err     error            // this entry is malformed, but reading can continue
+	Skip    bool             // there is nothing to store
+	LeftOut []string         // labels of the data that a ring cannot store; see DescribeLeftOut
 }
 
 // Position returns the entry's location for messages, such as "line 7" or "entry 3".
@@ -38,7 +40,10 @@ type inputFormat struct {
 
 // readOptions are the Options with their defaults and derived limits.
 type readOptions struct {
-	maxBytes    int          // that an entry may have, about: what is longer is over the limits of the ring
+	maxBytes    int // that an entry may have, about: what is longer is over the limits of the ring
+	pairBytes   int // Options.MaxPairBytes
+	survey      *Survey
+	checkOnly   bool
 	collection  int          // bytes that a collection may have
 	now         time.Time    // from which a time to live counts
 	keysOnly    bool         // values may be missing
@@ -55,6 +60,7 @@ func (o *readOptions) collectionBytes() int { return max(o.maxBytes, maxEntryByt
 
 // inputFormats are in detection order: the first variant that recognizes an input reads it.
 var inputFormats = []inputFormat{
+	{RDB, true, rdb.Detect, readSnapshot},
 	{Redis, true, isRESP, readRESP},
 	{Memcached, true, isMemcached, readMemcached},
 	{Keys, true, neverDetected, readKeys},
@@ -73,8 +79,12 @@ var inputFormats = []inputFormat{
 // neverDetected is the detector of a format that has to be chosen explicitly.
 func neverDetected([]byte) bool { return false }
 
-// QuoteKey quotes a key or value for a message, and truncates it after 64 bytes.
+// QuoteKey quotes a key or value for a message, and truncates it after 64 bytes. It names the database of a stored key
+// instead of showing the prefix.
 func QuoteKey(key []byte) string {
+	if db, name := SplitKey(key); db > 0 {
+		return fmt.Sprintf("%s in database %d", QuoteKey(name), db)
+	}
 	const most = 64
 	if len(key) <= most {
 		return fmt.Sprintf("%q", key)
@@ -82,6 +92,6 @@ func QuoteKey(key []byte) string {
 	return fmt.Sprintf("%q... (%s bytes)", key[:most], cli.GroupDigits(int64(len(key))))
 }
 
-// MaxCollection is the size limit, in bytes, of a collection that is imported or exported, because it is held in
-// memory. A ring can store larger ones.
+// MaxCollection is the size limit, in bytes, of a collection that an import or export has to hold in memory. A ring can
+// store larger ones, and so can the import of a snapshot.
 const MaxCollection = 256 << 20

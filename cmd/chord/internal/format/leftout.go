@@ -4,9 +4,9 @@ import "strings"
 
 // leftOutWording maps phrases of the labels in Entry.LeftOut to the wording shown to users.
 var leftOutWording = strings.NewReplacer(
-	"pair that has expired", "expired key",
+	leftOutExpired, "expired key",
 	"lease: the pair does not expire", "etcd lease, so the key has no TTL",
-	"time at which fields of a redis hash expire", "field TTLs of a Redis hash",
+	leftOutFieldTTLs, "field TTLs of a Redis hash",
 	deleted, "DEL of a key that the file never sets",
 	tooLarge, " larger than 256 MiB",
 	" with something else than text in it", " with non-string elements",

@@ -43,13 +43,10 @@ func recognize(r io.Reader, name Name, stream bool) (*inputFormat, *bufio.Reader
 	}
 	for i := range inputFormats {
 		f := &inputFormats[i]
-		if name != Auto && name != f.name {
+		if name != Auto && name != f.name && (name != Redis || f.name != RDB) {
 			continue
 		}
 		if !f.raw && !text {
-			if isSnapshot(head) {
-				return nil, nil, cli.Usagef("this is an RDB snapshot, which chord cannot read").WithHint("%s", rewriteHint)
-			}
 			in = bufio.NewReaderSize(plaintext.NewReader(in), headBytes)
 			if head, err = peekHead(in, stream); err != nil {
 				return nil, nil, err

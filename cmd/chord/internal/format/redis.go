@@ -101,7 +101,7 @@ func (c *redisCommands) remedy() string {
 	if !c.log {
 		return "; if this line is part of a multi-line value, dump the data as JSON or RESP instead"
 	}
-	return "; to get a file with only basic commands, run CONFIG SET aof-use-rdb-preamble no and BGREWRITEAOF, then import appendonlydir"
+	return "; import a snapshot instead, which \"redis-cli --rdb dump.rdb\" downloads"
 }
 
 // end is for the end of the file.

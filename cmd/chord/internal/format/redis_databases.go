@@ -9,26 +9,33 @@ import (
 	"github.com/chordkv/chord/rpc/door"
 )
 
-// databaseNames says under which key of the ring the clients of Redis find one of a database.
-type databaseNames struct {
-	warn   func(string)
-	warned bool
+// StoredKey returns the key under which the ring stores a key of a Redis database.
+func StoredKey(db int, key []byte) []byte {
+	if db == 0 {
+		return key
+	}
+	return append([]byte(door.DatabasePrefix(db)), key...)
 }
 
-func (n *databaseNames) in(db int, key []byte) ([]byte, error) {
+// SplitKey is the inverse of [StoredKey]. For an internal key, such as a block of a chunked value, db is -1.
+func SplitKey(stored []byte) (db int, key []byte) {
+	if db = door.DatabaseOf(stored); db > 0 {
+		return db, stored[len(door.DatabasePrefix(db)):]
+	}
+	return db, stored
+}
+
+// redisStoredKey is StoredKey for a key that comes from a Redis server.
+func redisStoredKey(db int, key []byte) ([]byte, error) {
 	switch {
 	case db >= door.Databases:
-		return key, fmt.Errorf("the key is in database %d, but Chord supports only databases 0 to %d", db, door.Databases-1)
+		return key, fmt.Errorf("the key is in database %d, but only databases 0 to %d can be imported from Redis", db, door.Databases-1)
 	case db == 0 && bytes.HasPrefix(key, []byte(door.Reserved)):
 		return key, errors.New(`keys that begin with "\x00chord." are reserved for internal use`)
-	case db == 0 || len(key) == 0:
+	case len(key) == 0:
 		return key, nil
 	}
-	if !n.warned {
-		n.warned = true
-		n.warn("Keys from databases other than 0 keep their database number. To read these keys, a Redis client must SELECT that database.")
-	}
-	return append([]byte(door.DatabasePrefix(db)), key...), nil
+	return StoredKey(db, key), nil
 }
 
 // parseDatabase reads the number of a database.

@@ -41,7 +41,6 @@ type redisJSON struct {
 	emit    func(Entry) error
 	records bool
 	rdbTool bool
-	names   databaseNames
 
 	databases int // begun
 	db        int // of the entry at hand
@@ -51,7 +50,7 @@ func readRedisJSON(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 	head, _ := in.Peek(in.Buffered())
 	names, _, _ := jsonNames(head)
 	r := redisJSON{
-		jsonStream: newJSONStream(in, o), o: o, emit: emit, records: isRedisRecord(names), rdbTool: isRDBTool(head), names: databaseNames{warn: o.warn},
+		jsonStream: newJSONStream(in, o), o: o, emit: emit, records: isRedisRecord(names), rdbTool: isRDBTool(head),
 	}
 	if r.rdbTool {
 		o.warn(`The file contains no TTLs or database numbers. To keep them, use "rdb --command protocol".`)
@@ -124,7 +123,7 @@ func (r *redisJSON) one(key []byte) error {
 		return err
 	}
 	if e.Err == nil && !e.Skip {
-		e.Key, e.Err = r.names.in(r.db, e.Key)
+		e.Key, e.Err = redisStoredKey(r.db, e.Key)
 	}
 	if e.Err != nil && e.Key != nil {
 		e.Err = fmt.Errorf("%s: %w", QuoteKey(e.Key), e.Err)

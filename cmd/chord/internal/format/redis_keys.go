@@ -19,7 +19,8 @@ type redisKey struct {
 	kind     string // of what is left out
 	err      error  // why nobody can say what it has
 
-	editor *redis.Replay // edits a string in place, once a command has changed it; shares its bytes with Value
+	large  *LargeCollection // in place of the value, if no command changes the key
+	editor *redis.Replay    // edits a string in place, once a command has changed it; shares its bytes with Value
 
 	// Of a collection, once a command has changed it.
 	replay       *redis.Replay // in place of the value
@@ -57,7 +58,6 @@ type redisKeys struct {
 	databases map[int]*redisDatabase
 	made      int64
 	emitted   int64
-	names     databaseNames
 }
 
 const defaultCapacity = 512 << 20
@@ -68,7 +68,7 @@ var (
 )
 
 func newRedisKeys(o readOptions, emit func(Entry) error) redisKeys {
-	return redisKeys{o: o, emit: emit, capacity: defaultCapacity, databases: make(map[int]*redisDatabase), names: databaseNames{warn: o.warn}}
+	return redisKeys{o: o, emit: emit, capacity: defaultCapacity, databases: make(map[int]*redisDatabase)}
 }
 
 func (r *redisKeys) database(number int) *redisDatabase {
@@ -190,12 +190,12 @@ func (r *redisKeys) evict() error {
 // emitKey emits a key, with what its database has before it.
 func (r *redisKeys) emitKey(k *redisKey) error {
 	r.emitted++
-	e := Entry{Number: r.emitted, Line: k.line, Pair: k.Pair, Err: k.err}
+	e := Entry{Number: r.emitted, Line: k.line, Pair: k.Pair, Large: k.large, Err: k.err}
 	if k.replay != nil {
 		e.Value = k.replay.Value()
 	}
 	if k.fieldsExpire {
-		e.LeftOut = []string{"time at which fields of a redis hash expire"}
+		e.LeftOut = []string{leftOutFieldTTLs}
 	}
 	switch {
 	case e.Err != nil:
@@ -203,10 +203,10 @@ func (r *redisKeys) emitKey(k *redisKey) error {
 		e.Skip, e.LeftOut = true, []string{deleted}
 	case k.kind != "":
 		e.Skip, e.LeftOut = true, []string{"redis " + k.kind}
-	case e.Value == nil:
+	case e.Value == nil && e.Large == nil:
 		e.Err = errTooLong
 	default:
-		if e.Key, e.Err = r.names.in(k.database.number, k.Key); e.Err != nil {
+		if e.Key, e.Err = redisStoredKey(k.database.number, k.Key); e.Err != nil {
 			e.Err = fmt.Errorf("%s: %w", QuoteKey(k.Key), e.Err)
 		}
 	}

@@ -28,10 +28,23 @@ var errRESPCut = errors.New("the file is truncated in the middle of a command; i
 // them.
 func readRESP(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 	c := redisCommands{redisKeys: newRedisKeys(o, emit), log: true}
-	for {
+	return c.replay(in)
+}
+
+// replay executes the rest of the input, and emits the keys that remain.
+func (c *redisCommands) replay(in *bufio.Reader) error {
+	if err := eachRESPCommand(in, c.o, func(args [][]byte) error { return c.do(0, args) }); err != nil {
+		return err
+	}
+	return c.end()
+}
+
+// eachRESPCommand calls do with the arguments of each command, as readRESPArgs returns them.
+func eachRESPCommand(in *bufio.Reader, o readOptions, do func(args [][]byte) error) error {
+	for number := 1; ; {
 		line, err := in.ReadSlice('\n')
 		if errors.Is(err, io.EOF) && len(line) == 0 {
-			return c.end()
+			return nil
 		}
 		if err == nil && (line[0] == '#' || len(bytes.TrimSpace(line)) == 0) {
 			continue // a time, or what an editor has left
@@ -40,18 +53,19 @@ func readRESP(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 		switch {
 		case m != nil:
 		case errors.Is(err, io.EOF):
-			return fmt.Errorf("command %d: %w", c.commands+1, errRESPCut)
+			return fmt.Errorf("command %d: %w", number, errRESPCut)
 		default:
-			return fmt.Errorf("command %d is not valid RESP: the file is corrupt", c.commands+1)
+			return fmt.Errorf("command %d is not valid RESP: the file is corrupt", number)
 		}
 		count, _ := strconv.Atoi(string(m[1]))
 		args, err := readRESPArgs(in, count, o)
 		if err != nil {
-			return fmt.Errorf("command %d: %w", c.commands+1, err)
+			return fmt.Errorf("command %d: %w", number, err)
 		}
-		if err := c.do(0, args); err != nil {
+		if err := do(args); err != nil {
 			return err
 		}
+		number++
 	}
 }
 

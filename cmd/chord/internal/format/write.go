@@ -31,6 +31,8 @@ const (
 	Consul Name = "consul"
 	// Redis is JSON or commands, as redis-cli and the usual dump tools write them.
 	Redis Name = "redis"
+	// RDB is a snapshot of Redis or Valkey. In an append-only file, commands follow it.
+	RDB Name = "rdb"
 	// Memcached is what "memcached-tool HOST dump" prints.
 	Memcached Name = "memcached"
 )

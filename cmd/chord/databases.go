@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/chordkv/chord/cmd/chord/internal/format"
+	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/rpc/chunk"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// This file is --db. Commands work with stored keys, which contain the database's prefix, and remove the prefix only
+// for output.
+
+func (a *app) addDatabaseFlag(cmd *cobra.Command) {
+	usage := "Redis database `number`: 0 to 15, or 16 to 31 for the single-shard databases"
+	switch cmd.Name() {
+	case "export":
+		usage = "export only this Redis database, by `number` (default: all databases)"
+	case "import":
+		usage = "store the keys in this Redis database, by `number`; the file must not name other databases"
+	}
+	cmd.Flags().IntVar(&a.globals.db, "db", 0, usage)
+}
+
+func checkDatabaseNumber(db int) error {
+	if db < 0 || db >= door.AllDatabases {
+		return cli.Usagef("--db must be between 0 and %d, but is %d", door.AllDatabases-1, db)
+	}
+	return nil
+}
+
+// storedKey returns the ring's key for a key that the user has named.
+func (a *app) storedKey(key []byte) []byte { return format.StoredKey(a.globals.db, key) }
+
+// shownKey is the inverse of storedKey.
+func (a *app) shownKey(stored []byte) []byte { return stored[len(door.DatabasePrefix(a.globals.db)):] }
+
+// withDatabaseName rewrites the quoted stored key in the name of an operation as format.QuoteKey shows it.
+func withDatabaseName(op string) string {
+	verb, rest, _ := strings.Cut(op, `"`)
+	if key, err := strconv.Unquote(`"` + rest); err == nil && door.DatabaseOf([]byte(key)) > 0 {
+		return verb + format.QuoteKey([]byte(key))
+	}
+	return op
+}
+
+// listed reports whether a listing may show a stored key that has the selected database's prefix.
+func (a *app) listed(stored []byte) bool { return a.globals.db > 0 || !chunk.Internal(stored) }
+
+// checkDatabase returns an error if the ring cannot have the selected database.
+func (a *app) checkDatabase(ctx context.Context, c client) error {
+	if !door.SingleShard(a.globals.db) {
+		return nil
+	}
+	return a.checkSingleShard(ctx, c)
+}
+
+// relocation says in which databases an input's keys are stored. The zero value keeps them where they are.
+type relocation struct {
+	Into        int  `json:"db,omitempty"`           // replaces database 0, unless it is 0
+	SingleShard bool `json:"single_shard,omitempty"` // databases 16 to 31 replace 0 to 15
+}
+
+var errChunkedInDatabase = errors.New("chunked values can be stored only in database 0")
+
+// apply changes the key of a pair.
+func (r relocation) apply(p *format.Pair) error {
+	db, key := format.SplitKey(p.Key)
+	switch {
+	case r == relocation{}:
+	case db < 0 || p.Manifest:
+		return errChunkedInDatabase
+	case r.SingleShard && !door.SingleShard(db):
+		p.Key = format.StoredKey(door.Databases+db, key)
+	case r.SingleShard:
+		return fmt.Errorf("the key %s is already in a single-shard database, where --single-shard could overwrite it", format.QuoteKey(p.Key))
+	case db > 0:
+		return fmt.Errorf("found the key %s, but --db requires an input that has only database 0", format.QuoteKey(p.Key))
+	default:
+		p.Key = format.StoredKey(r.Into, key)
+	}
+	return nil
+}
+
+// keysByDatabase counts keys by the number of their database.
+type keysByDatabase map[int]int64
+
+func (k keysByDatabase) add(stored []byte) {
+	if db := door.DatabaseOf(stored); db >= 0 {
+		k[db]++
+	}
+}
+
+// worthShowing returns nil if the keys are where users of this format expect them anyway.
+func (k keysByDatabase) worthShowing(name format.Name) keysByDatabase {
+	if _, ok := k[0]; ok && len(k) == 1 && name != format.RDB {
+		return nil
+	}
+	return k
+}
+
+// printDatabases says where Redis clients find the keys.
+func (a *app) printDatabases(k keysByDatabase) {
+	for _, db := range slices.Sorted(maps.Keys(k)) {
+		var b strings.Builder
+		fmt.Fprintf(&b, "  database %d: %s", db, cli.Plural(k[db], "key"))
+		if door.SingleShard(db) {
+			fmt.Fprintf(&b, " (single-shard; database %d on the --resp-single port)", db-door.Databases)
+		}
+		a.Printf("%s\n", b.String())
+	}
+}

@@ -1,0 +1,108 @@
+package format
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/chordkv/chord/internal/rdb"
+)
+
+// This file imports an RDB snapshot, and the commands that follow it in an append-only file. Only the keys that those
+// commands mention are held in memory and replayed. All other keys are emitted as they are read.
+
+// Labels for the data of a snapshot that a ring cannot store.
+const (
+	leftOutFunctions = "redis function library"
+	leftOutFieldTTLs = "time at which fields of a redis hash expire"
+	leftOutExpired   = "pair that has expired"
+	leftOutEmptyKey  = "redis key with an empty name"
+	// LeftOutOversized labels a key whose name, value or element exceeds the ring's size limits.
+	LeftOutOversized = "oversized key or value"
+)
+
+var errNotSurveyed = errors.New(`a snapshot can be read only by "chord import"`)
+
+// readSnapshot reads an input that [Reader.Survey] has verified.
+func readSnapshot(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
+	if o.survey == nil {
+		return errNotSurveyed
+	}
+	r, err := rdb.NewReader(in, o.pairBytes)
+	if err != nil {
+		return err
+	}
+	o.completeLog = true
+	s := snapshot{r: r, redisCommands: redisCommands{log: true, redisKeys: newRedisKeys(o, func(e Entry) error {
+		switch {
+		case e.Skip:
+		case errors.Is(e.Err, errTooLong):
+			e.Err, e.Skip, e.LeftOut = nil, true, []string{LeftOutOversized}
+		case e.Err == nil && len(e.Key) == 0:
+			e.Skip, e.LeftOut = true, []string{leftOutEmptyKey}
+		}
+		return emit(e)
+	})}}
+	for {
+		key, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err == nil {
+			err = s.add(key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.replay(in)
+}
+
+// snapshot is the state of readSnapshot.
+type snapshot struct {
+	redisCommands
+	r *rdb.Reader
+}
+
+// add emits a key of the snapshot, or keeps it for the commands that follow.
+func (s *snapshot) add(key rdb.Key) error {
+	if key.Type == rdb.Function {
+		return s.emitSkipped(leftOutFunctions)
+	}
+	if key.Name == nil {
+		return s.emitSkipped(LeftOutOversized)
+	}
+	db, survives := s.o.survey.finalDatabase(key.Database)
+	v := snapshotValue{o: &s.o, replayed: s.o.survey.mentions(key.Name)}
+	switch {
+	case v.replayed:
+	case !survives:
+		return nil
+	case key.Expires != 0 && key.Expires <= s.o.now.UnixMilli():
+		return s.emitSkipped(leftOutExpired)
+	}
+	defer v.close()
+	k, err := v.read(s.r, key)
+	switch {
+	case err != nil:
+		return err
+	case v.replayed:
+		s.put(key.Database, k)
+		return s.evict()
+	case v.empty():
+		return s.emitSkipped(leftOutExpired)
+	}
+	k.database = s.database(db)
+	return s.emitKey(&k)
+}
+
+func (s *snapshot) emitSkipped(label string) error {
+	s.emitted++
+	return s.emit(Entry{Number: s.emitted, Skip: true, LeftOut: []string{label}})
+}
+
+// corruptValue is the error for a value that decodes, but that no server can have saved.
+func corruptValue(key []byte, why error) error {
+	return fmt.Errorf("%w: key %s: %w", rdb.ErrCorrupt, QuoteKey(key), why)
+}

@@ -1,0 +1,112 @@
+package format
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/chordkv/chord/internal/rdb"
+)
+
+// Survey is what a first pass over a snapshot has found out about the commands that follow it.
+type Survey struct {
+	// Checksummed is false if the server was configured to write no checksum.
+	Checksummed bool
+
+	keys    map[uint64]struct{} // hashes of the arguments that may be keys, in any database
+	changes []databaseChange
+}
+
+// databaseChange is a SWAPDB, FLUSHDB or FLUSHALL.
+type databaseChange struct {
+	db    int // or allDatabases
+	other int // or flushed
+}
+
+const allDatabases, flushed = -1, -1
+
+// Survey reads an input of format [RDB] to its end, instead of [Reader.Each]. It fails if the input is truncated or
+// corrupt. To import the input, open it again with the result in [Options].
+func (r *Reader) Survey() (*Survey, error) {
+	snapshot, err := rdb.NewReader(r.in, r.o.pairBytes)
+	for err == nil {
+		_, err = snapshot.Next()
+	}
+	if !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	s := &Survey{Checksummed: snapshot.Checksummed(), keys: make(map[uint64]struct{})}
+	db := 0
+	err = eachRESPCommand(r.in, r.o, func(args [][]byte) error {
+		db = s.note(db, args)
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("after the snapshot: %w", err)
+	}
+	return s, nil
+}
+
+// note records a command that runs in the database db, and returns the database of the next command. It ignores
+// malformed commands, which the replay reports.
+func (s *Survey) note(db int, args [][]byte) int {
+	if len(args) == 0 {
+		return db
+	}
+	name, args := strings.ToUpper(string(args[0])), args[1:]
+	number := func(i int) int {
+		n, _ := parseDatabase(args[i])
+		return n
+	}
+	switch {
+	case name == "SELECT" && len(args) == 1:
+		return number(0)
+	case name == "SWAPDB" && len(args) == 2:
+		s.changes = append(s.changes, databaseChange{number(0), number(1)})
+	case name == "FLUSHDB":
+		s.changes = append(s.changes, databaseChange{db, flushed})
+	case name == "FLUSHALL":
+		s.changes = append(s.changes, databaseChange{allDatabases, flushed})
+	default:
+		for _, key := range possibleKeys(name, args) {
+			s.keys[xxh3.Hash(key)] = struct{}{}
+		}
+	}
+	return db
+}
+
+// possibleKeys returns arguments of a command that include all its keys.
+func possibleKeys(name string, args [][]byte) [][]byte {
+	_, edit := stringEdits[name]
+	if t, typed := redisTypes[name]; typed {
+		return args[:min(len(args), t.keyIndex+1)]
+	} else if edit || name == "SET" || timeOptions[name] != "" {
+		return args[:min(len(args), 1)]
+	}
+	return args
+}
+
+// mentions reports whether a command after the snapshot may read or change a key.
+func (s *Survey) mentions(key []byte) bool {
+	_, ok := s.keys[xxh3.Hash(key)]
+	return ok
+}
+
+// finalDatabase returns the number that a database of the snapshot has after all commands. It reports false if a
+// command flushes the database.
+func (s *Survey) finalDatabase(db int) (int, bool) {
+	for _, c := range s.changes {
+		switch {
+		case c.other == flushed && (c.db == db || c.db == allDatabases):
+			return 0, false
+		case c.db == db:
+			db = c.other
+		case c.other == db:
+			db = c.db
+		}
+	}
+	return db, true
+}

@@ -1,0 +1,165 @@
+package format
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/chordkv/chord/cmd/chord/internal/spool"
+	"github.com/chordkv/chord/internal/rdb"
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+)
+
+// LargeCollection is a collection whose elements are in a temporary file. It is valid only until the function that
+// received its [Entry] returns.
+type LargeCollection struct {
+	Longest  int             // the size of the longest item
+	elements *spool.Elements // nil with Options.CheckOnly
+}
+
+// Each is a [collection.Source].
+func (l *LargeCollection) Each(order func([][]byte) []byte, visit func([][]byte) error) error {
+	return l.elements.Each(order, visit)
+}
+
+const (
+	// spoolAbove is the memory use at which a collection moves to a temporary file.
+	spoolAbove = 512 << 10
+	// itemOverhead is the memory that an item takes besides its bytes.
+	itemOverhead = 24
+)
+
+var snapshotForms = map[rdb.Type]node.Form{rdb.List: node.List, rdb.Set: node.Set, rdb.SortedSet: node.SortedSet, rdb.Hash: node.Hash}
+
+// snapshotValue collects the value of one key. It implements [rdb.Visitor].
+type snapshotValue struct {
+	o        *readOptions
+	replayed bool // commands will change the value, so it has to stay in memory
+
+	key      redisKey
+	elements [][][]byte
+	bytes    int // of all items
+	items    int
+	longest  int
+	err      error // from creating the temporary file
+}
+
+// read returns the key that r has just reached.
+func (v *snapshotValue) read(r *rdb.Reader, key rdb.Key) (redisKey, error) {
+	k := &v.key
+	k.Pair = Pair{Key: key.Name, Expires: key.Expires, Form: snapshotForms[key.Type]}
+	switch key.Type {
+	case rdb.Module:
+		k.kind = "module type " + key.Module
+	case rdb.Array:
+		k.kind = "array"
+	case rdb.Stream:
+		k.kind = "stream"
+	}
+	if k.kind != "" {
+		return *k, nil
+	}
+	err := cmp.Or(r.Value(v), v.err)
+	switch {
+	case errors.Is(err, rdb.ErrTooLong):
+		k.Value, k.err, err = nil, errTooLong, nil
+	case err != nil, k.Form == node.Plain, !k.known():
+	case k.large != nil:
+		k.large.Longest = v.longest
+	default:
+		if k.Value, err = encodeElements(k.Form, v.elements); err != nil {
+			err = corruptValue(k.Key, err)
+		}
+	}
+	return *k, err
+}
+
+// empty reports whether a collection has no elements, because all its fields have expired.
+func (v *snapshotValue) empty() bool {
+	return v.key.known() && v.key.Form != node.Plain && v.items == 0
+}
+
+func (v *snapshotValue) close() {
+	if l := v.key.large; l != nil && l.elements != nil {
+		l.elements.Close()
+	}
+}
+
+func (v *snapshotValue) Item(item []byte) {
+	if v.key.Form == node.Plain {
+		v.key.Value = item
+	} else {
+		v.add(item)
+	}
+}
+
+func (v *snapshotValue) Field(name, value []byte, expires int64) {
+	// A later command may have cleared the field's TTL before it was due.
+	if expires != 0 && expires <= v.o.now.UnixMilli() && !v.replayed {
+		return
+	}
+	v.key.fieldsExpire = v.key.fieldsExpire || expires != 0
+	v.add(name, value)
+}
+
+func (v *snapshotValue) Member(name []byte, score float64) {
+	v.add(name, collection.AppendScore(nil, score))
+}
+
+func (v *snapshotValue) Entry(rdb.ID, [][]byte)  {}
+func (v *snapshotValue) Stream(*rdb.StreamState) {}
+
+// add adds one element to a collection.
+func (v *snapshotValue) add(element ...[]byte) {
+	for _, item := range element {
+		v.items, v.bytes, v.longest = v.items+1, v.bytes+len(item), max(v.longest, len(item))
+	}
+	k := &v.key
+	switch {
+	case !k.known():
+		return
+	case v.replayed && v.bytes+v.items > v.o.collection:
+		k.abandon(tooLarge)
+		v.elements = nil
+		return
+	}
+	v.elements = append(v.elements, element)
+	if v.replayed || v.bytes+v.items*itemOverhead <= spoolAbove {
+		return
+	}
+	if k.large == nil {
+		if k.large = (&LargeCollection{}); !v.o.checkOnly {
+			k.large.elements, v.err = spool.NewElements()
+		}
+	}
+	if file := k.large.elements; file != nil {
+		for _, element := range v.elements {
+			file.Add(element)
+		}
+	}
+	clear(v.elements)
+	v.elements = v.elements[:0]
+}
+
+// encodeElements returns a collection as a single value. It may reorder the elements.
+func encodeElements(form node.Form, elements [][][]byte) ([]byte, error) {
+	if form != node.List {
+		names := make(map[string]struct{}, len(elements))
+		for _, element := range elements {
+			names[string(element[0])] = struct{}{}
+		}
+		if len(names) < len(elements) {
+			return nil, collection.ErrDuplicate
+		}
+	}
+	if form == node.SortedSet {
+		slices.SortFunc(elements, func(a, b [][]byte) int {
+			x, _ := collection.Score(a[1])
+			y, _ := collection.Score(b[1])
+			return cmp.Or(cmp.Compare(x, y), bytes.Compare(a[0], b[0]))
+		})
+	}
+	return collection.Append(nil, slices.Concat(elements...)), nil
+}

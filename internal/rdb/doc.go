@@ -1,0 +1,8 @@
+// Package rdb reads the snapshot files of Redis and Valkey. It knows nothing about how Chord stores data.
+//
+// [Reader.Next] returns one key at a time, and [Reader.Value] passes the key's elements to a [Visitor] one by one, so a
+// collection never has to fit in memory. The checksum is at the end of a file. A caller that must not act on corrupt
+// data therefore reads the file twice.
+//
+// No length in a file is trusted: memory is allocated only for bytes that have been read, or that they decompress to.
+package rdb
