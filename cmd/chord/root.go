@@ -72,7 +72,7 @@ func newRoot(a *app) *cobra.Command {
 		c.Flags().DurationVar(&a.globals.wait, "wait", 0, "how long to wait for a key that is unavailable because it has no quorum; this time does not count toward --timeout")
 		a.addDatabaseFlag(c)
 	}
-	cli.AddGroup(root, "ring", "Ring:", newLookup(a), newFingers(a), newRing(a), newStatus(a), newDoctor(a), newDashboard(a))
+	cli.AddGroup(root, "ring", "Ring:", newLookup(a), newFingers(a), newRing(a), newStatus(a), newTop(a), newDoctor(a), newDashboard(a))
 	cli.AddGroup(root, "bulk", "Bulk:", bulk...)
 	cli.AddGroup(root, "measure", "Benchmarks:", newBench(a))
 	cli.AddGroup(root, "access", "Access to an encrypted ring:", newLogin(a), newContext(a), newAccess(a), newRevoke(a))

@@ -11,6 +11,7 @@ import (
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/chunk"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 // serveEdit changes or deletes a key, provided that it still has the version that the caller read.
@@ -20,7 +21,7 @@ func (d *Dashboard) serveEdit(w http.ResponseWriter, r *http.Request) error {
 			Status: http.StatusForbidden, Code: "READ_ONLY", Message: "the dashboard can change keys only in a ring started with chordd --dev", Hint: `Use "chord put" and "chord del".`,
 		}
 	}
-	key, err := keyOf(r)
+	named, key, err := keyOf(r)
 	if err != nil {
 		return err
 	}
@@ -49,12 +50,12 @@ func (d *Dashboard) serveEdit(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	d.o.Log.Info().Stringer("op", op.Kind).Bytes("key", key).Stringer("version", result.Version).Msg("key changed from the dashboard")
+	d.o.Log.Info().Stringer("op", op.Kind).Int("db", named.Database).Bytes("key", key[len(door.DatabasePrefix(named.Database)):]).Stringer("version", result.Version).Msg("key changed from the dashboard")
 	return writeJSON(w, struct {
-		Key     string `json:"key"`
+		namedKey
 		Version string `json:"version"`
 		Acks    int    `json:"acks"`
-	}{base64Of(key), result.Version.String(), result.Acks})
+	}{named, result.Version.String(), result.Acks})
 }
 
 // conditionOf sets op's precondition from the request headers.

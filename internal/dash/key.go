@@ -28,7 +28,7 @@ const (
 
 // keyAnswer is GET keys/{key}.
 type keyAnswer struct {
-	Key      string    `json:"key"`
+	namedKey
 	ID       string    `json:"id"`
 	Owner    ref       `json:"owner"`
 	Arc      *arc      `json:"arc"`
@@ -69,9 +69,6 @@ type replica struct {
 	Error   string `json:"error"`
 }
 
-// keyOf reads the key in the address of a request.
-func keyOf(r *http.Request) ([]byte, error) { return unbase64("key", r.PathValue("key")) }
-
 func unbase64(what, text string) ([]byte, error) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
@@ -87,7 +84,7 @@ func invalid(format string, args ...any) error {
 }
 
 func (d *Dashboard) serveKey(w http.ResponseWriter, r *http.Request) error {
-	key, err := keyOf(r)
+	named, key, err := keyOf(r)
 	if err != nil {
 		return err
 	}
@@ -97,7 +94,7 @@ func (d *Dashboard) serveKey(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), keyTimeout)
 	defer cancel()
-	answer := keyAnswer{Key: base64Of(key), Replicas: []replica{}}
+	answer := keyAnswer{namedKey: named, Replicas: []replica{}}
 	owner, err := d.find(ctx, client, key, r.URL.Query().Get("trace"), &answer)
 	if err != nil {
 		return err
@@ -186,7 +183,7 @@ func (d *Dashboard) replicas(ctx context.Context, key []byte, newest node.Result
 
 // serveValue is the whole value, as bytes that a browser saves and does not look at.
 func (d *Dashboard) serveValue(w http.ResponseWriter, r *http.Request) error {
-	key, err := keyOf(r)
+	_, key, err := keyOf(r)
 	if err != nil {
 		return err
 	}

@@ -11,12 +11,12 @@ import (
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
-	"github.com/chordkv/chord/rpc/chunk"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 // listed is a key of GET keys.
 type listed struct {
-	Key     string `json:"key"`
+	namedKey
 	ID      string `json:"id"`
 	Version string `json:"version"`
 	Bytes   int64  `json:"bytes,string"` // or unknownSize
@@ -29,7 +29,7 @@ type listed struct {
 type listAnswer struct {
 	Keys  []listed `json:"keys"`
 	After string   `json:"after"` // to go on; empty: nothing was seen yet
-	Seen  float64  `json:"seen"`  // part of the ring
+	Seen  float64  `json:"seen"`  // the scanned part of the database's key range
 	Done  bool     `json:"done"`
 }
 
@@ -48,6 +48,10 @@ func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) error {
 		}
 		limit = n
 	}
+	db, err := databaseOf(r)
+	if err != nil {
+		return err
+	}
 	prefix, err := unbase64("prefix", query.Get("prefix"))
 	if err != nil {
 		return err
@@ -64,7 +68,7 @@ func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) error {
 		return &Problem{Status: http.StatusServiceUnavailable, Code: "CROWDED", Message: "another key listing is in progress on this server", Retryable: true}
 	}
 	defer d.listing.Unlock()
-	answer, err := list(r.Context(), client, prefix, after, limit)
+	answer, err := list(r.Context(), client, db, prefix, after, limit)
 	if err != nil {
 		return err
 	}
@@ -72,7 +76,8 @@ func (d *Dashboard) serveKeys(w http.ResponseWriter, r *http.Request) error {
 }
 
 // list looks for keys until it has enough, or has taken long enough.
-func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit int) (listAnswer, error) {
+func list(ctx context.Context, client *rpc.Client, db int, prefix, after []byte, limit int) (listAnswer, error) {
+	arc, nameAt := door.DatabaseArc(db), len(door.DatabasePrefix(db))
 	looking, enough := context.WithTimeout(ctx, listTime)
 	defer enough()
 	var found []node.Op
@@ -82,7 +87,7 @@ func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit i
 		case looking.Err() != nil: // which the scan notices only if it has to ask on
 			more = true
 			return false
-		case bytes.HasPrefix(key, prefix) && !chunk.Internal(key):
+		case door.DatabaseOf(key) == db && bytes.HasPrefix(key[nameAt:], prefix):
 			found = append(found, node.Op{Kind: node.OpGet, Key: slices.Clone(key), Level: node.LevelQuorum, Bare: true})
 		}
 		last = slices.Clone(key)
@@ -101,7 +106,7 @@ func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit i
 	if len(after) > 0 {
 		cursor.Key = after
 	}
-	err := client.Scan(looking, ring.FullArc(), cursor, rpc.ScanOptions{Only: meet, Passed: passed}, func(node.Record) error { return nil })
+	err := client.Scan(looking, arc, cursor, rpc.ScanOptions{Only: meet, Passed: passed}, func(node.Record) error { return nil })
 	if err != nil && looking.Err() == nil {
 		return listAnswer{}, err
 	}
@@ -111,7 +116,7 @@ func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit i
 		if err != nil {
 			return listAnswer{}, err
 		}
-		answer.Seen = ring.Arc{After: ring.FullArc().After, Through: position}.Share()
+		answer.Seen = min(ring.Arc{After: arc.After, Through: position}.Share()/arc.Share(), 1)
 	} else if !answer.Done {
 		answer.Seen = 0
 	}
@@ -131,7 +136,7 @@ func list(ctx context.Context, client *rpc.Client, prefix, after []byte, limit i
 			return listAnswer{}, err
 		}
 		size := sizes.size(measuring, key, r)
-		answer.Keys = append(answer.Keys, listed{base64Of(key), position.String(), r.Version.String(), size, r.Expires, r.Manifest, r.Form.String()})
+		answer.Keys = append(answer.Keys, listed{namedKey{base64Of(key[nameAt:]), db}, position.String(), r.Version.String(), size, r.Expires, r.Manifest, r.Form.String()})
 	}
 	return answer, nil
 }

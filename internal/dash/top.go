@@ -48,9 +48,15 @@ type TopServer struct {
 // TopMissing is a server that did not report its activity.
 type TopMissing struct {
 	Addr   string `json:"addr"`
-	Reason string `json:"reason"` // "old" or "unreachable"
+	Reason string `json:"reason"` // TooOld or Unreachable
 	Error  string `json:"error"`
 }
+
+// The values of TopMissing.Reason.
+const (
+	TooOld      = "old"
+	Unreachable = "unreachable"
+)
 
 // HotName is a frequently used key or tag. The implicit tag of a single-shard database has an empty name.
 type HotName struct {
@@ -145,9 +151,9 @@ func CollectTop(ctx context.Context, addrs []string, observe Observer) Top {
 	for i, addr := range addrs {
 		switch a := answers[i].GetActivity(); {
 		case errs[i] != nil:
-			top.Missing = append(top.Missing, TopMissing{addr, "unreachable", errs[i].Error()})
+			top.Missing = append(top.Missing, TopMissing{addr, Unreachable, errs[i].Error()})
 		case a == nil:
-			top.Missing = append(top.Missing, TopMissing{addr, "old", "the server is too old to report its activity"})
+			top.Missing = append(top.Missing, TopMissing{addr, TooOld, "the server is too old to report its activity"})
 		default:
 			top.add(addr, a)
 			keys, tags = append(keys, a.GetKeys()...), append(tags, a.GetTags()...)

@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { send } from "chord/api.js";
 import { asText, fromHex, toHex, utf8 } from "chord/bytes.js";
+import { pathOf } from "chord/database.js";
 import { html } from "chord/html.js";
 import { Problem } from "chord/parts.js";
 
@@ -13,7 +14,7 @@ const focus = element => element?.focus(); // one function for all renderings, s
 const condition = record => (record.found ? { "If-Match": record.version } : { "If-None-Match": "*" });
 
 /** Replaces the record that was read. */
-export const put = (record, body) => send(`keys/${record.key}`, { method: "PUT", body, headers: condition(record) });
+export const put = (record, body) => send(pathOf(record), { method: "PUT", body, headers: condition(record) });
 
 export function Edit({ record, done }) {
   const [draft, setDraft] = useState(null), [busy, setBusy] = useState(false);
@@ -31,7 +32,7 @@ export function Edit({ record, done }) {
     done();
   });
   const store = body => change(() => put(record, body));
-  const remove = () => change(() => send(`keys/${record.key}`, { method: "DELETE", headers: condition(record) }));
+  const remove = () => change(() => send(pathOf(record), { method: "DELETE", headers: condition(record) }));
   const submit = e => {
     e.preventDefault();
     const body = draft.hex ? fromHex(draft.text) : utf8(draft.text);
@@ -78,7 +79,7 @@ const Changed = ({ look }) => html`
 
 /** The whole value, to be edited as text or, if a text field would change it, as hex. */
 async function draftOf(record) {
-  const answer = record.found && await send(`keys/${record.key}/value`);
+  const answer = record.found && await send(pathOf(record, "/value"));
   const data = new Uint8Array(answer ? await answer.arrayBuffer() : 0), text = asText(data);
   if (text !== null && !/[^\P{Cc}\n\t]/u.test(text)) return { text, hex: false }; // \r would become \n
   return { text: toHex(data).replace(/(..){1,16}/g, "$&\n"), hex: true };

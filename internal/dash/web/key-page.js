@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import { get } from "chord/api.js";
 import { fromBase64url } from "chord/bytes.js";
+import { DatabaseField, inDatabase } from "chord/database.js";
 import { Edit } from "chord/edit.js";
 import { Elements } from "chord/elements.js";
 import { clock, millis, percent, plural } from "chord/format.js";
@@ -14,14 +15,15 @@ import { Value } from "chord/value.js";
 
 const views = [["", "Location"], ["process", "Server's lookup"], ["fingers", "Finger-table lookup"]];
 
-export function KeyPage({ state, args, now }) {
+export function KeyPage({ state, args, now, db }) {
   const key = args[1], [view, setView] = useState("");
   const [again, reload] = useState(0), [selected, select] = useState(null);
-  const ask = signal => get(`keys/${key}${view && `?trace=${view}`}`, { signal });
+  const ask = signal => get(inDatabase(`keys/${key}${view && `?trace=${view}`}`, db), { signal });
   const { answer: record, failure } = usePolled(ask, 0, [key, view, again]);
   const retry = () => reload(again + 1);
   return html`
     <h1 tabindex="-1" class="keyname"><small>Key</small> <${Bytes} of=${fromBase64url(key)} /></h1>
+    <${DatabaseField} db=${db} choose=${other => { location.hash = inDatabase(`#/key/${key}`, other); }} />
     ${failure && html`<${Problem} of=${failure} /><button type="button" onClick=${retry}>Try again</button>`}
     <div class="columns">
       <section class="stage" aria-label="Location on the ring">

@@ -2,26 +2,30 @@
 import { useEffect, useState } from "preact/hooks";
 import { get } from "chord/api.js";
 import { fromBase64url, fromHex, toBase64url, utf8 } from "chord/bytes.js";
+import { DatabaseField, inDatabase, singleShard } from "chord/database.js";
 import { bytes, clock, percent, plural } from "chord/format.js";
 import { html } from "chord/html.js";
 import { Bytes, Problem } from "chord/parts.js";
 
 const page = 100;
+const spread = `Keys are spread over the ring by hash. Finding one key takes a few RPCs at most, but listing keys scans
+  every server.`;
 
-export function KeysPage({ state, args }) {
+export function KeysPage({ state, args, db }) {
   const prefix = args[1];
-  const find = key => { if (key.length) location.hash = `#/key/${toBase64url(key)}`; };
-  const list = key => { location.hash = `#/keys/${toBase64url(key)}`; };
+  const find = key => { if (key.length) location.hash = inDatabase(`#/key/${toBase64url(key)}`, db); };
+  const list = key => { location.hash = inDatabase(`#/keys/${toBase64url(key)}`, db); };
+  const choose = other => { location.hash = inDatabase(`#/${args[0]}`, other); };
   return html`
     <h1 tabindex="-1">Keys</h1>
+    <${DatabaseField} db=${db} choose=${choose} />
     <div class="finders">
       <${Finder} label="Find a key" button="Find" go=${find} />
       <${Finder} label="List keys by prefix" button="List" hint="Leave empty for all keys" go=${list} />
     </div>
     ${prefix === undefined ? html`
-      <p class="soft">Keys are spread over the ring by hash. Finding one key takes a few RPCs at most, but listing
-        keys scans every server.</p>`
-      : html`<${List} key=${prefix} prefix=${prefix} />`}
+      <p class="soft">${singleShard(db) ? "All keys of this database are stored on one replica set." : spread}</p>`
+      : html`<${List} key=${prefix} prefix=${prefix} db=${db} />`}
     ${state.edit && html`
       <p class="soft">To create a key, find it by name, then click Create on its page.</p>`}`;
 }
@@ -48,21 +52,22 @@ function Finder({ label, button, hint = "", go }) {
 }
 
 /** Lists keys in hash order, a page at a time, and shows how much of the ring has been scanned. */
-function List({ prefix }) {
+function List({ prefix, db }) {
   const [list, set] = useState({ keys: [], after: "", seen: 0, done: false, failure: null });
   const [wanted, want] = useState(page);
   const { keys, after, seen, done, failure } = list, enough = done || failure || keys.length >= wanted;
   useEffect(() => {
     if (enough) return;
     const stop = new AbortController();
-    get(`keys?prefix=${prefix}&after=${after}&limit=${page}`, { signal: stop.signal }).then(
+    get(inDatabase(`keys?prefix=${prefix}&after=${after}&limit=${page}`, db), { signal: stop.signal }).then(
       more => set({ ...more, keys: [...keys, ...more.keys], failure: null }),
       failure => stop.signal.aborted || set({ ...list, failure }),
     );
     return () => stop.abort();
   }, [list, wanted]);
+  const scanned = ` in the first ${percent(seen)} of the ${singleShard(db) ? "database" : "ring"}.`;
   return html`
-    <p role="status">${plural(keys.length, "key")}${done ? "." : ` in the first ${percent(seen)} of the ring.`}
+    <p role="status">${plural(keys.length, "key")}${done ? "." : scanned}
       ${" "}<span class="soft">Keys are listed in hash order, not sorted.</span></p>
     ${keys.length > 0 && html`
       <div class="scroll"><table aria-label="Keys">
@@ -79,7 +84,7 @@ function List({ prefix }) {
 
 const Row = ({ k }) => html`
   <tr>
-    <td class="name"><a href=${`#/key/${k.key}`}><${Bytes} of=${fromBase64url(k.key)} /></a></td>
+    <td class="name"><a href=${inDatabase(`#/key/${k.key}`, k.db)}><${Bytes} of=${fromBase64url(k.key)} /></a></td>
     <td>${k.form === "plain" ? "string" : k.form}</td>
     <td class="number">${bytes(k.bytes)}</td>
     <td class="wide">${k.expires ? clock(k.expires) : "never"}</td>

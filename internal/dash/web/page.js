@@ -3,6 +3,7 @@ import { render } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { login } from "chord/api.js";
 import { toBase64url, utf8 } from "chord/bytes.js";
+import { inDatabase } from "chord/database.js";
 import { clock, sentence } from "chord/format.js";
 import { html } from "chord/html.js";
 import { KeyPage } from "chord/key-page.js";
@@ -13,11 +14,13 @@ import { ProcessPage } from "chord/process-page.js";
 import { RepairPage } from "chord/repair-page.js";
 import { RingPage } from "chord/ring-page.js";
 import { begin } from "chord/state.js";
+import { TopPage } from "chord/top-page.js";
 import { TourPage } from "chord/tour-page.js";
 
 const pages = [
   { name: "Ring", at: /^$/, href: "#/", page: RingPage },
   { name: "Keys", at: /^keys(?:\/([\w-]*))?$/, href: "#/keys", page: KeysPage },
+  { name: "Top", at: /^top$/, href: "#/top", page: TopPage },
   { name: "Repair", at: /^repair$/, href: "#/repair", page: RepairPage },
   { name: "Tour", at: /^tour$/, href: "#/tour", page: TourPage, dev: true },
   { below: "Keys", at: /^key\/([\w-]+)$/, page: KeyPage },
@@ -45,15 +48,16 @@ function App() {
   useEffect(() => document.querySelector("main h1")?.focus({ preventScroll: true }), [route]);
   const mark = state.lost ? "? " : marks[state.severity] ?? "";
   useEffect(() => { document.title = `${mark}chord`; }, [mark]);
-  const at = pages.find(p => p.at.test(route)) ?? pages[0];
+  const [path, query] = route.split("?"), db = encodeURIComponent(new URLSearchParams(query).get("db") || 0);
+  const at = pages.find(p => p.at.test(path)) ?? pages[0];
   return html`
-    <${Head} state=${state} at=${at} />
+    <${Head} state=${state} at=${at} db=${db} />
     <main>
       ${state.lost && html`<${Lost} lost=${state.lost} known=${state.known} />`}
       ${!state.known && !state.lost && html`<p class="soft">Loading…</p>`}
       ${state.known && html`
         <div class=${state.lost ? "old" : ""}>
-          <${at.page} key=${route} state=${state} now=${now + state.skew} args=${at.at.exec(route) ?? []} />
+          <${at.page} key=${route} state=${state} now=${now + state.skew} args=${at.at.exec(path) ?? []} db=${db} />
         </div>`}
     </main>
     <${Foot} state=${state} />`;
@@ -62,7 +66,7 @@ function App() {
 const token = () => /^#token=([^&]+)/.exec(location.hash)?.[1];
 const here = () => location.hash.replace(/^#\/?/, "");
 
-function Head({ state, at }) {
+function Head({ state, at, db }) {
   const field = useRef(), help = useRef();
   useEffect(() => {
     const key = e => {
@@ -79,19 +83,20 @@ function Head({ state, at }) {
     e.preventDefault();
     const text = field.current.value, process = state.processes.find(p => p.addr === text || p.id === text);
     if (!text) return;
-    location.hash = process ? `#/process/${process.id}` : `#/key/${toBase64url(utf8(text))}`;
+    location.hash = process ? `#/process/${process.id}` : inDatabase(`#/key/${toBase64url(utf8(text))}`, db);
     field.current.value = "";
   };
+  const label = db === "0" ? "Find a key or server" : `Find a key in database ${db}`;
   const current = p => (p === at ? "page" : p.name === at.below ? "true" : undefined);
   return html`
     <header>
       <a class="brand" href="#/">chord</a>
       <nav aria-label="Pages">${pages.filter(p => p.name && (!p.dev || state.dev)).map(p => html`
-        <a href=${p.href} aria-current=${current(p)}>${p.name}</a>`)}
+        <a href=${p.page === KeysPage ? inDatabase(p.href, db) : p.href} aria-current=${current(p)}>${p.name}</a>`)}
       </nav>
       <form role="search" onSubmit=${find}>
-        <input ref=${field} type="search" list="addresses" placeholder="Find a key or server"
-          aria-label="Find a key or server" autocomplete="off" spellcheck=${false} /><kbd aria-hidden="true">/</kbd>
+        <input ref=${field} type="search" list="addresses" placeholder=${label}
+          aria-label=${label} autocomplete="off" spellcheck=${false} /><kbd aria-hidden="true">/</kbd>
         <datalist id="addresses">${state.processes.map(p => html`<option value=${p.addr} />`)}</datalist>
       </form>
       <dialog ref=${help} aria-label="Keyboard shortcuts">

@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { send } from "chord/api.js";
 import { asText, fromBase64url, pieces, toBase64, utf8, wholeCharacters } from "chord/bytes.js";
+import { pathOf } from "chord/database.js";
 import { bytes, count } from "chord/format.js";
 import { html } from "chord/html.js";
 import { Bytes, Problem } from "chord/parts.js";
@@ -27,7 +28,7 @@ export function Value({ of }) {
           <button type="button" class="tab" aria-pressed=${f === form} onClick=${() => choose(f)}>${f}</button>`)}
         </div>
         <span class="soft">${bytes(of.bytes)}</span>
-        <button type="button" onClick=${() => save(of.key).then(fail, fail)}>Download</button>
+        <button type="button" onClick=${() => save(of).then(fail, fail)}>Download</button>
       </div>
       <pre tabindex="0" class=${form}>${shown[form]()}</pre>
       ${!whole && html`
@@ -36,8 +37,8 @@ export function Value({ of }) {
     </div>`;
 }
 
-async function save(key) {
-  const url = URL.createObjectURL(await (await send(`keys/${key}/value`)).blob());
+async function save(record) {
+  const url = URL.createObjectURL(await (await send(pathOf(record, "/value"))).blob());
   Object.assign(document.createElement("a"), { href: url, download: "value" }).click();
   setTimeout(URL.revokeObjectURL, 60000, url);
 }
