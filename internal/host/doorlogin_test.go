@@ -38,6 +38,7 @@ func TestDoorsOfAnEncryptedRing(t *testing.T) {
 	}
 	web := token(access.Grant{Role: access.Client, Name: "web", Read: []string{"news/"}, Write: []string{"app/"}})
 	all := token(access.Grant{Role: access.Client, Name: "all", All: access.WriteAll})
+	operator := token(access.Grant{Role: access.Operator, Name: "ann"})
 	joins := token(access.Grant{Role: access.Process})
 
 	other, err := net.Dial("tcp", p.Doors()[0].Addr) // which is not for web to close
@@ -71,6 +72,9 @@ func TestDoorsOfAnEncryptedRing(t *testing.T) {
 			{`EVAL "return redis.call('get',KEYS[1])" 1 other`, "-NOPERM"},
 			{"GETSET other 1", "-NOPERM"},
 			{"WATCH other", "-NOPERM"},
+			{"SLOWLOG GET", "-NOPERM"},
+			{"SLOWLOG RESET", "-NOPERM"},
+			{"CONFIG SET slowlog-log-slower-than 0", "-NOPERM"},
 			{"DBSIZE", "-NOPERM"},
 			{"KEYS *", "-NOPERM"},
 			{"KEYS app/*", `-NOPERM listing or counting keys requires read access to all keys, but client "web" may read`},
@@ -92,6 +96,7 @@ func TestDoorsOfAnEncryptedRing(t *testing.T) {
 			{"mg other v", "CLIENT_ERROR"},
 			{"flush_all", "CLIENT_ERROR"},
 		}},
+		{0, [][2]string{{"AUTH " + all, "+OK"}, {"SLOWLOG GET", "-NOPERM"}, {"AUTH " + operator, "+OK"}, {"SLOWLOG GET 0", "*0"}}},
 		{1, [][2]string{{"get app/x", "CLIENT_ERROR unauthenticated"}}},
 		{1, [][2]string{{"set x 0 0 3\r\na b", "CLIENT_ERROR authentication failure"}}},
 		{0, [][2]string{{"AUTH " + all, "+OK"}, {"DBSIZE", ":1"}, {"FLUSHALL", "+OK"}, {"DBSIZE", ":0"}}},

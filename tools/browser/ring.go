@@ -75,6 +75,18 @@ func Start(program string, args ...string) (*Ring, error) {
 	return nil, fmt.Errorf("chordd --dev did not print its dashboard URL:\n%s", r.output.String())
 }
 
+var redis = regexp.MustCompile(`(?m)^ +Redis +([\d.]+:\d+)`)
+
+// Redis returns the first server's address for Redis clients, or "" if the startup banner does not name one.
+func (r *Ring) Redis() string {
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		if m := redis.FindStringSubmatch(r.output.String()); m != nil {
+			return m[1]
+		}
+	}
+	return ""
+}
+
 // Stop kills the ring.
 func (r *Ring) Stop() {
 	_ = r.cmd.Process.Kill() // it may have exited already
