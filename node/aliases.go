@@ -223,6 +223,8 @@ const (
 	Set = kv.Set
 	// SortedSet is the data type of a Redis sorted set.
 	SortedSet = kv.SortedSet
+	// Stream is the data type of a Redis stream.
+	Stream = kv.Stream
 
 	// Paged is a marker byte for large collections (hashes, lists, sets and sorted sets). A large collection stores its
 	// elements under other keys, called pages. The value of the collection's own key then starts with this byte.

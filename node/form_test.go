@@ -56,7 +56,7 @@ func TestFlagsAndForm(t *testing.T) {
 		want("h", "1", 0, node.Plain)
 
 		for _, op := range []node.Op{
-			{Kind: node.OpAppend, Key: []byte("n"), Flags: 1}, {Kind: node.OpGet, Key: []byte("n"), Form: node.Set}, flagged("n", "", 0, node.SortedSet+1),
+			{Kind: node.OpAppend, Key: []byte("n"), Flags: 1}, {Kind: node.OpGet, Key: []byte("n"), Form: node.Set}, flagged("n", "", 0, node.Stream+1),
 		} {
 			if _, err := a.Do(c.t.Context(), op); !errors.Is(err, node.ErrInvalid) {
 				c.t.Errorf("%v with flags %d and form %d: %v", op.Kind, op.Flags, op.Form, err)

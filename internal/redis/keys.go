@@ -91,7 +91,7 @@ func typeOf(v *Value, w *Reply) {
 
 // TypeName returns the name that TYPE reports for a form.
 func TypeName(f node.Form) string {
-	return [...]string{"string", "hash", "list", "set", "zset"}[f]
+	return [...]string{"string", "hash", "list", "set", "zset", "stream"}[f]
 }
 
 // replyExpiry returns the ParseKey of TTL or one of its relatives.

@@ -17,20 +17,21 @@ const (
 	List                  // a sequence of elements
 	Set                   // a set of elements
 	SortedSet             // a set of elements with scores
+	Stream                // a log of entries with consumer groups
 )
 
 func (f Form) String() string {
-	return [...]string{"plain", "hash", "list", "set", "sorted set", "invalid"}[min(f, SortedSet+1)]
+	return [...]string{"plain", "hash", "list", "set", "sorted set", "stream", "invalid"}[min(f, Stream+1)]
 }
 
 // ParseForm parses the output of Form.String.
 func ParseForm(s string) (Form, error) {
-	for f := Plain; f <= SortedSet; f++ {
+	for f := Plain; f <= Stream; f++ {
 		if f.String() == s {
 			return f, nil
 		}
 	}
-	return 0, fmt.Errorf(`the data type must be "plain", "hash", "list", "set" or "sorted set", but is %q`, s)
+	return 0, fmt.Errorf(`the data type must be "plain", "hash", "list", "set", "sorted set" or "stream", but is %q`, s)
 }
 
 // These constants describe the header of a paged collection. A paged collection is a large collection whose elements

@@ -12,8 +12,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// Collection is an open hash, list, set or sorted set. An element consists of one item, or of two: a field and its
-// value, or a member and its score.
+// Collection is an open hash, list, set, sorted set or stream. An element consists of one item, or of two: a field and
+// its value, a member and its score, or the key and the value of a record.
 //
 // Pages are read on demand. After a read fails, [Collection.Err] returns the error and the results of the other methods
 // are meaningless. A Collection is not safe for concurrent use.
@@ -63,11 +63,14 @@ func Open(form node.Form, key, value []byte, ring Ring, sizes Sizes) (*Collectio
 }
 
 // Of returns a new collection that takes ownership of items. Except in a list, element names must be unique. The
-// members of a sorted set must be in order.
+// members of a sorted set and the records of a stream must be in order.
 func Of(form node.Form, key []byte, items [][]byte, ring Ring, sizes Sizes) *Collection {
 	c := &Collection{form: form, key: key, ring: ring, sizes: sizes, all: tree{width: widthOf(form), root: &page{items: items}, size: sizeOf(items)}}
-	if form == node.SortedSet {
+	switch form {
+	case node.SortedSet:
 		c.all.order = byScore
+	case node.Stream:
+		c.all.order = byKey
 	}
 	return c
 }
@@ -79,7 +82,7 @@ func (c *Collection) Clone() *Collection {
 	if c.pages != nil {
 		p := *c.pages
 		p.kept, p.versions, p.made, p.gone = maps.Clone(p.kept), maps.Clone(p.versions), maps.Clone(p.made), slices.Clone(p.gone)
-		p.spilled, p.anew = maps.Clone(p.spilled), slices.Clone(p.anew)
+		p.spilled, p.anew, p.reusable = maps.Clone(p.spilled), slices.Clone(p.anew), slices.Clone(p.reusable)
 		p.after.commit, p.after.abort = slices.Clone(p.after.commit), slices.Clone(p.after.abort)
 		clone.pages, clone.all.pages, clone.names.pages = &p, &p, &p
 	}
@@ -100,7 +103,7 @@ func (p *page) clone() *page {
 
 // widthOf returns how many items an element has.
 func widthOf(form node.Form) int {
-	if form == node.Hash || form == node.SortedSet {
+	if form == node.Hash || form == node.SortedSet || form == node.Stream {
 		return 2
 	}
 	return 1
@@ -124,6 +127,8 @@ func (c *Collection) paged() {
 		c.names = tree{width: 2, order: byHash, root: &page{}, pages: c.pages}
 	case node.Hash, node.Set:
 		c.all.order = byHash
+	case node.Stream:
+		c.pages.reuses = true
 	}
 }
 

@@ -26,6 +26,7 @@ type followUp struct {
 	commit  []node.Op // to execute if the new head was stored
 	abort   []node.Op // to execute if it was not
 	dropped []uint64  // pages that the new head no longer refers to
+	retired []uint64  // more such pages, which the new head lists as reusable
 	shrunk  bool      // pages in the new head may be much smaller than their stored copies
 }
 
@@ -50,12 +51,12 @@ func (c *Collection) Commit(ring Ring) *Cleanup {
 		p.after.commit = append(p.after.commit, p.put(p.id, committed, emptyLeaf, node.Version{}))
 	}
 	p.do(p.after.commit)
-	if len(p.after.dropped) == 0 && !p.after.shrunk {
+	if len(p.after.dropped) == 0 && len(p.after.retired) == 0 && !p.after.shrunk {
 		return nil
 	}
 	names := *p // without the contents, which must not stay in memory during the delay
-	names.key, names.after = slices.Clone(p.key), followUp{dropped: p.after.dropped, shrunk: p.after.shrunk}
-	names.ring, names.kept, names.versions, names.made, names.anew, names.gone = nil, nil, nil, nil, nil, nil
+	names.key, names.after = slices.Clone(p.key), followUp{dropped: p.after.dropped, retired: p.after.retired, shrunk: p.after.shrunk}
+	names.ring, names.kept, names.versions, names.made, names.anew, names.gone, names.reusable = nil, nil, nil, nil, nil, nil, nil
 	cleanup := &Cleanup{pages: &names}
 	if len(p.after.dropped) <= maxGone && c.all.size > -maxGone*p.sizes.Page {
 		cleanup.Delay = readerGrace
@@ -68,6 +69,7 @@ func (c *Cleanup) Run(ring Ring) {
 	p := c.pages
 	p.ring = ring
 	p.remove(p.after.dropped)
+	p.vacateRetired()
 	if !p.after.shrunk {
 		return
 	}
@@ -136,7 +138,7 @@ func Free(key, value []byte, ring Ring) error {
 	for _, root := range roots {
 		p.free(root)
 	}
-	p.removeAll(append(slices.Sorted(maps.Keys(p.kept)), p.gone...))
+	p.removeAll(slices.Concat(slices.Sorted(maps.Keys(p.kept)), p.gone, p.reusable))
 	p.removeAll([]uint64{p.id}) // the commit marker goes last, so that a Sweep can finish an interrupted Free
 	return p.err
 }

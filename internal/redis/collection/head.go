@@ -13,6 +13,7 @@ import (
 //
 //	large | id (8) | generation
 //	number of trees (1), then for each: length, root
+//	length and ids (8 each) of reusable pages, if the number of trees includes hasReusable: see reuse.go
 //	number of kept pages, then for each: id (8), version (16), length, page
 //	ids of dropped pages (8 each)
 //	substitute tag (7), if there is one: see placement.go
@@ -30,16 +31,19 @@ func Large(value []byte) bool { return len(value) > headBytes && value[0] == lar
 
 // encode writes the head.
 func (p *pages) encode(trees []*tree) []byte {
-	size := 64 + len(trees)*p.sizes.Page + 8*len(p.gone)
+	size := 64 + len(trees)*p.sizes.Page + 8*(len(p.gone)+len(p.reusable))
 	for _, k := range p.kept {
 		size += 24 + itemSize(len(k.body))
 	}
 	head := binary.BigEndian.AppendUint64(append(make([]byte, 0, size), large), p.id)
 	head = append(binary.AppendUvarint(head, p.generation), byte(len(trees)))
+	if len(p.reusable) > 0 {
+		head[len(head)-1] |= hasReusable
+	}
 	for _, t := range trees {
 		head = appendItem(head, t.root.encodeIn(p.generation))
 	}
-	head = binary.AppendUvarint(head, uint64(len(p.kept)))
+	head = binary.AppendUvarint(p.appendReusable(head), uint64(len(p.kept)))
 	for _, id := range slices.Sorted(maps.Keys(p.kept)) {
 		k := p.kept[id]
 		head = binary.BigEndian.AppendUint64(head, id)
@@ -68,13 +72,16 @@ func (p *pages) decode(head []byte) (roots []*page) {
 	}
 	trees := rest[0]
 	rest = rest[1:]
-	for range trees {
+	for range trees &^ hasReusable {
 		root, behind, ok := cut(rest)
 		page := parsePage(root)
 		if !ok || page == nil {
 			return nil
 		}
 		roots, rest = append(roots, page), behind
+	}
+	if trees&hasReusable != 0 {
+		rest = p.cutReusable(rest)
 	}
 	count, n := binary.Uvarint(rest)
 	if n <= 0 {

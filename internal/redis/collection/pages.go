@@ -62,6 +62,9 @@ type pages struct {
 	gone     []uint64                // pages that are no longer in a tree; later updates delete them
 	older    int                     // how many of these the head has already
 
+	reuses   bool     // dropped pages become reusable; see reuse.go
+	reusable []uint64 // pages that are in no tree, oldest first
+
 	shrinks bool // the update only removes elements, so a full store must admit its writes
 
 	began time.Time // when the update first wrote a page outside the head

@@ -19,7 +19,7 @@ func (c *Collection) ValueSize() int {
 		return Empty + c.all.size
 	}
 	// Besides the modified pages, a head holds its roots, a few older pages and the IDs of dropped pages.
-	return min(p.dirty, p.maxChanged()) + (len(c.trees())+keptPages)*p.sizes.Page + 8*len(p.gone)
+	return min(p.dirty, p.maxChanged()) + (len(c.trees())+keptPages)*p.sizes.Page + 8*(len(p.gone)+len(p.reusable))
 }
 
 // touch marks a page as modified.

@@ -23,6 +23,7 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 		p.relocate(trees)
 		changed, size = nil, 0
 	}
+	p.reuse(changed)
 	for _, r := range changed {
 		k := kept{body: r.seal(), version: p.versions[r.id]}
 		if old, ok := p.kept[r.id]; ok {
@@ -31,6 +32,7 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 		p.kept[r.id] = k
 	}
 	p.writeBack(changed, size)
+	retired := p.retire()
 	dropped := slices.Clone(p.gone[p.older:])
 	p.deleteGone()
 	p.gone = p.gone[:min(len(p.gone), p.sizes.Most/4/8)] // a Cleanup or a Sweep deletes the others
@@ -45,7 +47,7 @@ func (p *pages) save(trees []*tree) ([]byte, error) {
 	if len(value) > p.sizes.Most {
 		return nil, ErrTooMuch
 	}
-	p.after.dropped = dropped
+	p.after.dropped, p.after.retired = dropped, retired
 	p.after.shrunk = trees[0].size <= -4*p.sizes.Page && slices.ContainsFunc(changed, func(r *ref) bool { return r.page.level == 0 })
 	return value, nil
 }

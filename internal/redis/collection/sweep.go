@@ -192,6 +192,9 @@ func (s Sweep) examineLive(set *PageSet, head node.Result, f *Findings) error {
 	for _, t := range c.trees() {
 		t.mark(t.root, inUse)
 	}
+	for _, id := range p.reusable {
+		inUse[id] = true
+	}
 	if p.err != nil {
 		return p.err
 	}

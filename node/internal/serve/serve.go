@@ -185,7 +185,7 @@ func (s *Server) validate(op *kv.Op) error {
 		return fmt.Errorf("%w: %v with the condition %q requires a version", kv.ErrInvalid, op.Kind, op.If)
 	case op.Level > kv.LevelAll:
 		return fmt.Errorf("%w: unknown consistency level %d", kv.ErrInvalid, op.Level)
-	case op.Form > kv.SortedSet:
+	case op.Form > kv.Stream:
 		return fmt.Errorf("%w: unknown data type %d", kv.ErrInvalid, op.Form)
 	case (op.Flags != 0 || op.Form != kv.Plain) && op.Kind != kv.OpPut && op.Kind != kv.OpManifest:
 		return fmt.Errorf("%w: %v does not accept flags or a data type", kv.ErrInvalid, op.Kind)
