@@ -86,7 +86,7 @@ function Head({ state, at, db }) {
     location.hash = process ? `#/process/${process.id}` : inDatabase(`#/key/${toBase64url(utf8(text))}`, db);
     field.current.value = "";
   };
-  const label = db === "0" ? "Find a key or server" : `Find a key in database ${db}`;
+  const label = db === "0" ? "Find a key or server" : `Find in database ${db}`;
   const current = p => (p === at ? "page" : p.name === at.below ? "true" : undefined);
   return html`
     <header>
