@@ -20,7 +20,7 @@ type requests struct {
 
 type requestShard struct {
 	mu         sync.Mutex
-	young, old map[kv.RequestID]kv.Version
+	young, old requestTable
 	busy       map[kv.RequestID][]func()         // of which a message is being carried out, and whom to wake when that is over
 	begun      uint64                            // when the younger generation began
 	turned     func(dropped uint64) (now uint64) // called when the older generation is dropped: the requests from before dropped are forgotten
@@ -28,7 +28,7 @@ type requestShard struct {
 
 const (
 	requestShards     = 64
-	requestGeneration = 4096 // requests per shard and generation: 262,144 to 524,288 in all, some 40 MB at most
+	requestGeneration = 4096 // requests per shard and generation: 262,144 to 524,288 in all, 19 MB at most
 )
 
 // Enter begins to carry out a message of a request. It reports false while another one is being carried out.
@@ -134,11 +134,8 @@ func (w *requests) Forget(r kv.RequestID, vain kv.Version) {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, known := range []map[kv.RequestID]kv.Version{s.young, s.old} {
-		if known[r] == vain {
-			delete(known, r)
-		}
-	}
+	s.young.remove(r, vain)
+	s.old.remove(r, vain)
 }
 
 // Find returns the version that a request was given, zero if the request was refused.
@@ -157,22 +154,19 @@ func (w *requests) shard(r kv.RequestID) *requestShard { return &w.shards[r[0]%r
 
 // add is requests.Add; the caller holds mu.
 func (s *requestShard) add(r kv.RequestID, v kv.Version) {
-	if len(s.young) >= requestGeneration {
+	if s.young.full() {
 		s.young, s.old = s.old, s.young
-		clear(s.young)
+		s.young.clear()
 		s.begun = s.turned(s.begun)
 	}
-	if s.young == nil {
-		s.young = make(map[kv.RequestID]kv.Version, len(s.old)) // it will be as large
-	}
-	s.young[r] = v
+	s.young.set(r, v)
 }
 
 // find is requests.Find; the caller holds mu.
 func (s *requestShard) find(r kv.RequestID) (kv.Version, bool) {
-	v, ok := s.young[r]
+	v, ok := s.young.get(r)
 	if !ok {
-		v, ok = s.old[r]
+		v, ok = s.old.get(r)
 	}
 	return v, ok
 }
