@@ -11,7 +11,7 @@ import (
 // allowance is four times the live heap while that is small, and half of it plus garbageAllowance when it is large.
 const (
 	maxPercent       = 400
-	garbageAllowance = 128 << 20
+	garbageAllowance = 32 << 20
 )
 
 // percentFor returns GOGC for a heap of which so many bytes are live.

@@ -11,7 +11,7 @@ import (
 )
 
 func TestPercentFor(t *testing.T) {
-	for live, want := range map[uint64]int{0: 400, 30 << 20: 400, 128 << 20: 150, 256 << 20: 100, 4 << 30: 53} {
+	for live, want := range map[uint64]int{0: 400, 8 << 20: 400, 32 << 20: 150, 64 << 20: 100, 1 << 30: 53} {
 		if got := percentFor(live); got != want {
 			t.Errorf("%d MiB: got %d, want %d", live>>20, got, want)
 		}
