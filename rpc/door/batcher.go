@@ -107,7 +107,7 @@ func (b *Batcher) dequeueAll() []*request {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := b.waiting
-	b.waiting, b.leading = nil, false
+	b.waiting, b.leading = make([]*request, 0, min(2*len(all), 64)), false
 	return all
 }
 
@@ -119,12 +119,16 @@ type answerSlot struct {
 
 // send starts the operations of all requests, under the latest of their deadlines.
 func (b *Batcher) send(requests []*request) {
-	var ops []node.Op
-	var slots []answerSlot
+	n := 0
+	for _, r := range requests {
+		n += len(r.ops)
+	}
+	ops, slots := make([]node.Op, 0, n), make([]answerSlot, 0, n)
 	deadline, bounded := time.Time{}, true
 	for _, r := range requests {
-		for i, op := range r.ops {
-			ops, slots = append(ops, op), append(slots, answerSlot{r, i})
+		ops = append(ops, r.ops...)
+		for i := range r.ops {
+			slots = append(slots, answerSlot{r, i})
 		}
 		if bounded = bounded && !r.deadline.IsZero(); r.deadline.After(deadline) {
 			deadline = r.deadline

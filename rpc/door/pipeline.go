@@ -2,6 +2,7 @@ package door
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/chordkv/chord/node"
@@ -33,9 +34,12 @@ func (k *Keys) batchRing() (BatchRing, bool) {
 // overtake it.
 func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
 	ring, ok := k.batchRing()
+	if ok && len(ops) > 1 && ctx.Err() == nil && client.DistinctKeys(ops) {
+		return k.doBatch(ctx, ring, slices.Clone(ops), func(int) func() { return nil })
+	}
 	chains := client.ChainsOf(ops)
-	var tasks Tasks
 	if !ok || len(chains) < 2 || ctx.Err() != nil {
+		var tasks Tasks
 		answers := rpc.DoAll(ctx, func(ctx context.Context, op node.Op) (node.Result, error) {
 			defer tasks.Catch() // it has goroutines of its own
 			return k.Do(ctx, op)
@@ -43,35 +47,55 @@ func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
 		tasks.Check()
 		return answers
 	}
-	first := make([]node.Op, len(chains))
+	first, answers := make([]node.Op, len(chains)), make([]node.Answer, len(ops))
 	for i, chain := range chains {
 		first[i] = ops[chain[0]]
-		k.begin(&first[i])
+	}
+	for i, a := range k.doBatch(ctx, ring, first, func(i int) func() {
+		if len(chains[i]) == 1 {
+			return nil
+		}
+		return func() {
+			for _, n := range chains[i][1:] {
+				answers[n].Index = n
+				answers[n].Result, answers[n].Err = k.Do(ctx, ops[n])
+			}
+		}
+	}) {
+		a.Index = chains[i][0]
+		answers[a.Index] = a
+	}
+	return answers
+}
+
+// doBatch executes operations on different keys as one batch, and retries those that fail. It keeps ops, which the
+// ring may still read after a timeout. next returns what to run once the outcome of an operation is certain, or nil.
+func (k *Keys) doBatch(ctx context.Context, ring BatchRing, ops []node.Op, next func(i int) func()) []node.Answer {
+	for i := range ops {
+		k.begin(&ops[i])
 	}
 	defer func() {
-		for i := range first {
-			k.end(&first[i])
+		for i := range ops {
+			k.end(&ops[i])
 		}
 	}()
-	answers, began := make([]node.Answer, len(ops)), time.Now()
-	for i, a := range ring.DoBatch(ctx, first) {
-		chain := chains[i]
-		carryOn := func() {
-			r, err := k.retry(ctx, began, first[i], a.Result, a.Err)
-			if err == nil && r.Replaced != nil {
-				k.free(ctx, first[i], r)
-			}
-			answers[chain[0]] = node.Answer{Index: chain[0], Result: r, Err: err}
-			for _, n := range chain[1:] {
-				r, err := k.Do(ctx, ops[n])
-				answers[n] = node.Answer{Index: n, Result: r, Err: err}
-			}
+	began := time.Now()
+	answers := ring.DoBatch(ctx, ops)
+	var tasks Tasks
+	for i := range answers {
+		a, then := &answers[i], next(i)
+		if a.Index = i; a.Err == nil && a.Result.Replaced == nil && then == nil {
+			continue
 		}
-		if len(chain) == 1 && a.Err == nil {
-			carryOn() // which does not wait
-		} else {
-			tasks.Go(carryOn)
-		}
+		tasks.Go(func() {
+			a.Result, a.Err = k.retry(ctx, began, ops[i], a.Result, a.Err)
+			if a.Err == nil && a.Result.Replaced != nil {
+				k.free(ctx, ops[i], a.Result)
+			}
+			if then != nil {
+				then()
+			}
+		})
 	}
 	tasks.Wait()
 	return answers

@@ -8,6 +8,7 @@ import (
 	"github.com/chordkv/chord/internal/redis/program"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
+	rpcclient "github.com/chordkv/chord/rpc/internal/client"
 )
 
 // plan divides the steps of a pipeline into single operations and programs. All steps on a key are either in one
@@ -65,6 +66,8 @@ func (p *pipeline) plan(ctx context.Context, s *session) *plan {
 		return &plan{atOwner: atOwner, groups: []*group{g}}
 	case len(p.steps) <= 1, !p.atomic && !slices.ContainsFunc(p.steps, func(st step) bool { return st.answer == nil }):
 		return nil
+	case !p.atomic && p.onlyOperations(atOwner) && rpcclient.DistinctKeys(p.ops):
+		return nil
 	}
 	uses, useOf, simple := p.keyUses(ctx, s, atOwner)
 	if simple {
@@ -96,6 +99,16 @@ func (p *pipeline) plan(ctx context.Context, s *session) *plan {
 		}
 	}
 	return pl
+}
+
+// onlyOperations reports whether no step needs a program.
+func (p *pipeline) onlyOperations(atOwner bool) bool {
+	for i := range p.steps {
+		if p.needsProgram(i, atOwner) {
+			return false
+		}
+	}
+	return true
 }
 
 // keyUses returns the uses of the pipeline's keys, and the index of the use for each step. simple reports that no step

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
@@ -68,6 +69,9 @@ func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 		if heeded++; heeded == 1 {
 			records = part.Records[:len(part.Records):len(part.Records)]
 		} else {
+			if heeded == 2 { // records are large, so they are copied only once
+				records = slices.Grow(records, recordsIn(parts[i:]))
+			}
 			records = append(records, part.Records...)
 		}
 	}
@@ -87,6 +91,13 @@ func (r *Replica) applyParts(parts []kv.Part, answers []kv.PartAnswer) {
 			a.Versions, a.Err = r.apply(parts[i].Records)
 		}
 	}
+}
+
+func recordsIn(parts []kv.Part) (n int) {
+	for i := range parts {
+		n += len(parts[i].Records)
+	}
+	return n
 }
 
 // ExchangeWith hands parts over to a member, for the operations of clients.

@@ -42,6 +42,9 @@ func (s *Server) closedElsewhere(op *kv.Op, at ring.ID) error {
 
 // heardClosed remembers the arc that another process's answer says is closed, if any.
 func (s *Server) heardClosed(answer error) {
+	if answer == nil { // errors.As would allocate
+		return
+	}
 	var closed *kv.ClosedError
 	if !errors.Is(answer, kv.ErrKeysClosed) || !errors.As(answer, &closed) {
 		return

@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"hash/maphash"
+	"slices"
 	"sync"
 
 	"github.com/chordkv/chord/node"
@@ -115,4 +117,21 @@ func ChainsOf(ops []node.Op) [][]int {
 		chains[n] = append(chains[n], i)
 	}
 	return chains
+}
+
+var keySeed = maphash.MakeSeed()
+
+// DistinctKeys is a quick check that no two operations have the same key. It does not allocate. It may report false for
+// distinct keys, and always does for more than 64 operations.
+func DistinctKeys(ops []node.Op) bool {
+	var hashes [64]uint64
+	if len(ops) > len(hashes) {
+		return false
+	}
+	for i := range ops {
+		if hashes[i] = maphash.Bytes(keySeed, ops[i].Key); slices.Contains(hashes[:i], hashes[i]) {
+			return false
+		}
+	}
+	return true
 }

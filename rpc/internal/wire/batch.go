@@ -54,7 +54,7 @@ func (m *Batch[T, P]) Decode(data []byte) error {
 			if !shared {
 				message = bytes.Clone(message)
 			}
-			if err := item.read(message); errors.As(err, new(*fieldError)) {
+			if err := item.read(message); err != nil && errors.As(err, new(*fieldError)) {
 				item.fail(err) // the others are as good as they were
 			} else if err != nil {
 				return err

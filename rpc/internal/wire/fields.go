@@ -79,6 +79,17 @@ func (f *fields) next() bool {
 	if len(f.rest) == 0 || f.err != nil {
 		return false
 	}
+	if b := f.rest; len(b) >= 2 && b[0] >= 1<<3 && b[0]|b[1] < 0x80 { // the tag and the next byte are whole varints
+		number, end := protowire.Number(b[0]>>3), 2+int(b[1])
+		switch kind := protowire.Type(b[0] & 7); {
+		case kind == protowire.VarintType:
+			f.number, f.uint, f.bytes, f.rest = number, uint64(b[1]), nil, b[2:]
+			return true
+		case kind == protowire.BytesType && end <= len(b):
+			f.number, f.uint, f.bytes, f.rest = number, 0, b[2:end:end], b[end:]
+			return true
+		}
+	}
 	number, kind, n := protowire.ConsumeTag(f.rest)
 	if n < 0 {
 		f.err = protowire.ParseError(n)
@@ -110,6 +121,16 @@ func count(message []byte, number protowire.Number) (n int) {
 	for f := (fields{rest: message}); f.next(); {
 		if f.number == number {
 			n++
+		}
+	}
+	return n
+}
+
+// countAll returns how often each of the first fields comes.
+func countAll(message []byte) (n [8]int) {
+	for f := (fields{rest: message}); f.next(); {
+		if int(f.number) < len(n) {
+			n[f.number]++
 		}
 	}
 	return n

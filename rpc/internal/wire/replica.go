@@ -85,9 +85,13 @@ func (c *ReplicaCall) read(message []byte) error {
 func (c *ReplicaCall) fail(err error) { c.Err = Invalid(err) }
 
 func (c *ReplicaCall) readFields(message []byte) (err error) {
-	fills := count(message, 5) > 0
-	if n := count(message, 2); n > 0 {
+	counts := countAll(message)
+	fills := counts[5] > 0
+	if n := counts[2]; n > 0 {
 		c.Records = make([]node.Record, 0, min(n, len(message)/minRecord+1)) // n is only what somebody says
+	}
+	if n := counts[3]; n > 0 {
+		c.Wants = make([]node.Want, 0, min(n, MaxItems))
 	}
 	f := fields{rest: message}
 	for f.next() && err == nil {
@@ -153,8 +157,12 @@ func (r *ReplicaReply) appendTo(b []byte) []byte {
 func (r *ReplicaReply) fail(err error) { r.Err = err }
 
 func (r *ReplicaReply) read(message []byte) error {
-	if n := count(message, 2); n > 0 {
+	counts := countAll(message)
+	if n := counts[2]; n > 0 {
 		r.Versions = make([]node.Version, 0, n)
+	}
+	if n := counts[3]; n > 0 {
+		r.Found = make([]node.Found, 0, min(n, MaxItems))
 	}
 	f := fields{rest: message}
 	var err error
