@@ -74,6 +74,11 @@ var mutants = []mutant{
 	{node: "requests-left", scenario: "rough", seed: 9, check: sim.CheckAnswers},
 	{node: "newcomers-witness", scenario: "rough", seed: 3, check: sim.CheckAnswers},
 
+	// Near reads.
+	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
+	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
+	{node: "near-promised", scenario: "reads", seed: 3, check: sim.CheckAnswers},
+
 	// Journals.
 	{node: "unjournaled", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "journal-missed", scenario: "commands", seed: 1, check: sim.CheckCount},

@@ -109,7 +109,8 @@ type Want struct {
 	Key []byte
 	// Have is the version that the caller already has. If the replica has the same version, the response omits the record.
 	Have Version
-	// Bare asks the replica to return only the key's version, without the record.
+	// Bare asks the replica to return only the key's version, without the record. In a request without a ballot, Bare
+	// together with Have also says that version Have has no expiry, so the replica need not read its record.
 	Bare bool
 	// Request is set if the caller is retrying a write, and holds that write's request ID. The replica then also
 	// reports whether it remembers the write; see Found.Given.

@@ -36,7 +36,8 @@ faults:
 
 workload:
   - {op: put, rate: 2, keys: 200, preload: 20s}
-  - {op: get, rate: 4, keys: 200, distribution: zipf}
+  - {op: get, rate: 2, keys: 200, distribution: zipf}
+  - {op: get, rate: 2, keys: 200, distribution: zipf, batch: 4}
   - {op: delete, rate: 0.2, keys: 200}
   - {op: lookup, rate: 2}
   # Redis commands. The scenario "commands" concentrates on these.

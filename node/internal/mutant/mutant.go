@@ -136,4 +136,20 @@ const (
 	ProgramReadsUnderway
 	// BallotPerCommit: a turn commits under the owner's current ballot instead of the ballot of its reads.
 	BallotPerCommit
+	// NearMinority: a near read does not wait for a quorum.
+	NearMinority
+	// NearAnyVersion: a near read counts a replica that has another version.
+	NearAnyVersion
+	// NearAnyBallot: a near read counts a replica that has its record under another ballot.
+	NearAnyBallot
+	// NearPromised: a replica votes in a near read although it has promised a newer ballot.
+	NearPromised
+	// NearExpired: a replica votes in a near read for a record that has expired by its clock.
+	NearExpired
+	// NearExpiryUnasked: a near read lets a replica compare versions without checking the record's expiry.
+	NearExpiryUnasked
+	// NearSelfTwice: a near read may ask its own server, whose store has already voted.
+	NearSelfTwice
+	// WitnessesUnasked: a new owner asks only a quorum about a first attempt, even if that quorum consists of newcomers.
+	WitnessesUnasked
 )

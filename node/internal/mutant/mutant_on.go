@@ -18,6 +18,8 @@ var names = []string{
 	"unjournaled", "journal-missed", "tag-open", "near-halfway", "several-anew", "messages-overlap", "read-unsynced",
 	"receipts-ignored", "receipts-dropped", "floor-ignored", "canceled-unwritten", "retry-unrecorded", "abort-keeps-receipts",
 	"program-unconfirmed", "program-reads-underway", "ballot-per-commit",
+	"near-minority", "near-any-version", "near-any-ballot", "near-promised", "near-expired", "near-expiry-unasked", "near-self-twice",
+	"witnesses-unasked",
 }
 
 // activeMutant is the Mutant that is on, 0 for none.

@@ -118,7 +118,7 @@ func (o *Overlay) Acquaint(members kv.Membership, roundTrip func(to ring.Ref) ti
 // Nearest returns replicas in the order of their round trips, as far as these differ by a quarter and by a
 // millisecond. Where no round trip is known, coordinates tell it; replicas of which nothing is known come last.
 func (o *Overlay) Nearest(replicas []ring.Ref) []ring.Ref {
-	byDistance := func(a, b ring.Ref) int { return o.distance(a) - o.distance(b) }
+	byDistance := func(a, b ring.Ref) int { return o.Distance(a) - o.Distance(b) }
 	if slices.IsSortedFunc(replicas, byDistance) {
 		return replicas
 	}
@@ -127,9 +127,9 @@ func (o *Overlay) Nearest(replicas []ring.Ref) []ring.Ref {
 	return replicas
 }
 
-// distance returns how far a peer is, in steps: of a millisecond up to 8 ms, and then of an eighth to a quarter of
+// Distance returns how far a peer is, in steps: of a millisecond up to 8 ms, and then of an eighth to a quarter of
 // the round trip.
-func (o *Overlay) distance(r ring.Ref) int {
+func (o *Overlay) Distance(r ring.Ref) int {
 	d := o.RoundTrips.Of(r.Addr).Mean()
 	if d == 0 {
 		d = o.guess(r.Addr)

@@ -20,6 +20,9 @@ func (r *Replica) Self() kv.Member {
 	return kv.Member{Process: r.name, Birth: r.Store.Birth(), Addr: r.Address}
 }
 
+// ID returns the Member.Process of this server. Unlike Self, it needs no store.
+func (r *Replica) ID() ring.ID { return r.name }
+
 // checkAddressee returns an error if a call about records is meant for another member, or this process keeps no records
 // at the moment.
 func (r *Replica) checkAddressee(to kv.Member) error {

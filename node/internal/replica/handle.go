@@ -75,16 +75,14 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 			if err := r.Accepts(by, at); err != nil {
 				return nil, err
 			}
-		} else if d := r.Promises.At(at); d.Filled == d.Promised && (d.Over() || mutant.NearUnfinished.On()) {
-			if f.Members = len(d.Group); !r.Journaled(wants[i].Key) || mutant.NearHalfway.On() {
-				f.Title = d.Filled
-			}
+		} else if d := r.Promises.At(at); r.mayVote(d, wants[i].Key) {
+			f.Title, f.Members = d.Filled, len(d.Group)
 		}
 		if wants[i].Request != (kv.RequestID{}) {
 			f.Given, _ = r.Requests().Find(wants[i].Request)
 			f.Young, f.Trace = r.Younger(wants[i].Age), r.trace(&wants[i])
 		}
-		rec, ok, err := r.Store.GetAt(at, wants[i].Key)
+		rec, ok, err := r.lookUp(by, at, &wants[i])
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the record at %v: %w", at, err)
 		}
@@ -96,8 +94,8 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 			if wants[i].Clock != 0 {
 				r.Clock.Follow(wants[i].Clock)
 			}
-			if rec.Expires != 0 && (rec.Tombstone || r.Clock.Passed(rec.Expires)) {
-				f.Title = kv.Ballot{} // only the owner can say whether the record has expired
+			if !r.unexpired(&rec) {
+				f.Title = kv.Ballot{}
 			}
 			if !r.Durable(at, rec.Version) {
 				f.Title = kv.Ballot{}

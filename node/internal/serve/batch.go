@@ -99,10 +99,15 @@ func (o *owned) settle() {
 		o.holdsRequest = false
 	}
 	if o.heldBytes > 0 {
-		for _, b := range o.server.largeReads.release(o.heldBytes) {
-			o.server.Runtime.Go(b.read)
-		}
+		o.server.releaseLarge(o.heldBytes)
 		o.heldBytes = 0
+	}
+}
+
+// releaseLarge stops counting large values, and resumes the reads that now have room.
+func (s *Server) releaseLarge(bytes int) {
+	for _, b := range s.largeReads.release(bytes) {
+		s.Runtime.Go(b.read)
 	}
 }
 

@@ -31,7 +31,29 @@ func (s *Server) DoBatch(ctx context.Context, ops []kv.Op) []kv.Answer {
 
 // DoEach is Process.DoEach.
 func (s *Server) DoEach(ctx context.Context, ops []kv.Op, answer func(i int, r kv.Result, err error)) {
-	for _, e := range s.ownerBatches(ops) {
+	indexes, present := make([]int, len(ops)), s.Present() == nil
+	near, others := 0, len(ops)
+	for i := range ops {
+		if present && s.nearable(&ops[i]) && s.validate(&ops[i]) == nil {
+			indexes[near] = i
+			near++
+		} else {
+			others--
+			indexes[others] = i
+		}
+	}
+	slices.Reverse(indexes[others:])
+	s.sendToOwners(ctx, ops, indexes[others:], answer)
+	if near > 0 {
+		b := &nearBatch{server: s, ops: ops, answer: answer}
+		b.fallBack = func(indexes []int) { s.sendToOwners(ctx, ops, indexes, answer) }
+		s.Runtime.Go(func() { b.run(indexes[:near]) })
+	}
+}
+
+// sendToOwners starts the operations with the given indexes at the owners of their keys.
+func (s *Server) sendToOwners(ctx context.Context, ops []kv.Op, indexes []int, answer func(i int, r kv.Result, err error)) {
+	for _, e := range s.ownerBatches(ops, indexes) {
 		e.alone = len(ops) == 1
 		s.Runtime.Go(func() { e.run(ctx, answer) })
 	}
@@ -47,9 +69,9 @@ type ownerBatch struct {
 	alone  bool // nothing else came with its operation
 }
 
-// ownerBatches groups operations by the servers that presumably own their keys.
-func (s *Server) ownerBatches(ops []kv.Op) (list []*ownerBatch) {
-	for i := range ops {
+// ownerBatches groups the operations with the given indexes by the servers that presumably own their keys.
+func (s *Server) ownerBatches(ops []kv.Op, indexes []int) (list []*ownerBatch) {
+	for _, i := range indexes {
 		var to ring.Ref
 		place, err := s.PlaceOf(ops[i].Key)
 		if err == nil {
@@ -60,7 +82,15 @@ func (s *Server) ownerBatches(ops []kv.Op) (list []*ownerBatch) {
 			at, list = len(list), append(list, &ownerBatch{server: s, to: to})
 		}
 		list[at].begin(place)
-		list[at].ops, list[at].index = append(list[at].ops, ops[i]), append(list[at].index, i)
+		list[at].index = append(list[at].index, i)
+	}
+	copies := make([]kv.Op, 0, len(indexes)) // operations are large, so they are copied only once
+	for _, e := range list {
+		from := len(copies)
+		for _, i := range e.index {
+			copies = append(copies, ops[i])
+		}
+		e.ops = copies[from:len(copies):len(copies)]
 	}
 	return list
 }
@@ -85,7 +115,7 @@ func (s *Server) presumedOwner(id ring.ID) ring.Ref {
 
 func (e *ownerBatch) run(ctx context.Context, answer func(i int, r kv.Result, err error)) {
 	alone := func(i int) error {
-		r, err := e.server.Do(ctx, e.ops[i])
+		r, err := e.server.do(ctx, e.ops[i], !e.server.nearable(&e.ops[i])) // DoEach has tried that near read
 		answer(e.index[i], r, err)
 		return nil
 	}
@@ -104,7 +134,7 @@ func (e *ownerBatch) run(ctx context.Context, answer func(i int, r kv.Result, er
 				answered(a.Index, a.Result, a.Err)
 			}
 		})
-	case e.alone || e.to.IsZero() || !ok: // Do looks for the owner, and may read the key from members near by
+	case e.alone || e.to.IsZero() || !ok: // Do looks for the owner
 		e.server.Runtime.Gather(len(e.ops), alone, nil, func(int, error) (enough bool) { return false })
 	default:
 		late := false

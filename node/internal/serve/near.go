@@ -2,152 +2,209 @@ package serve
 
 import (
 	"context"
-	"slices"
+	"errors"
+	"time"
 
-	"github.com/chordkv/chord/node/internal/overlay"
+	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
 )
 
-// A near read is a read of a key that another process owns, without that owner. A process that has heard of all nodes
-// of the ring can tell which members keep the key, if what it has heard is right. It asks these members itself, the
-// nearest first: that takes one round trip instead of two, one after the other. The result depends on the members'
-// answers alone, never on what was heard.
-//
-// With a quorum, most of the members that keep the key have to answer, and to agree: they have the same version of the
-// key and the records of the same ballot, and know that the change of the group which came with that ballot is over.
-// Then their answer is what the owner would have found at that moment. If they differ, or anything else is not as it
-// should be, the owner is asked, as if there had been no near read.
-//
-// At level one the nearest member that has a record answers. The owner does not vouch for that record: the member may
-// have missed the last write. But only the owner can say that a key is not there.
+// A near read asks a quorum of a key's replicas directly, instead of asking the owner. It succeeds if they all report
+// the same version under the same ballot, and otherwise falls back to the owner. The local store is one of the votes if
+// this server is a replica. Reads that arrive together share one message per peer, and prefer the peers that their
+// batch asks anyway. docs/decisions/0008-near-reads.md explains why the result is linearizable.
 
-// readNear reads a key from the members that keep it. ok is false if that has come to no result, and the owner has to
-// be asked.
-func (s *Server) readNear(ctx context.Context, op *kv.Op, id ring.ID) (r kv.Result, ok bool) {
-	n := nearRead{server: s, place: id, key: op.Key, bare: op.Bare, group: s.presumed(id)}
-	if len(n.group) < 2 {
-		return kv.Result{}, false
-	}
-	need := func(all int) int { return s.Need(op.Level, s.Config.ReadQuorum, all) }
-	if need(s.Config.Replicas) == 1 {
-		ok = n.askOne(ctx)
-	} else {
-		ok = n.askMost(ctx, need)
-	}
-	if !ok {
-		return kv.Result{}, false
-	}
-	return n.result, n.ok
-}
-
-// readAny is for a key that nobody can own now. It answers a read at level one from any member that has the key. All
-// other operations, and reads that no member can answer, get the error why: it says why there is no owner.
-func (s *Server) readAny(ctx context.Context, op *kv.Op, why error) (kv.Result, error) {
-	if !op.Reads() || op.Level != kv.LevelOne {
-		return kv.Result{}, why
-	}
-	id, err := s.PlaceOf(op.Key)
-	if err != nil {
-		return kv.Result{}, err
-	}
-	n := nearRead{server: s, place: id, key: op.Key, bare: op.Bare, group: kv.RefsOf(s.replica.Promises.At(id).Group)}
-	if len(n.group) == 0 || !n.askOne(ctx) || !n.ok {
-		return kv.Result{}, why
-	}
-	return n.result, nil
-}
-
-// presumed returns the nodes whose processes keep the keys at id, the owner first, if what this process has heard is
-// right; none if it knows that it has not heard of all nodes.
-func (s *Server) presumed(id ring.ID) (group []ring.Ref) {
-	most := 1 + s.Config.Successors // nodes, among which the owner chooses the group
-	nodes := s.ring.Contacts.Consult(func(r *overlay.Roster, id ring.ID) []ring.Ref { return r.Following(id, most) }, id)
-	if len(nodes) == 0 {
-		return nil
-	}
-	for _, n := range s.ring.Nodes {
-		nodes = append(nodes, n.Self)
-	}
-	slices.SortFunc(nodes, func(a, b ring.Ref) int { return ring.Distance(id, a.ID).Compare(ring.Distance(id, b.ID)) })
-	return ring.View{Self: nodes[0], Succs: nodes[1:min(most, len(nodes))]}.Group(s.Config.Replicas)
-}
-
-// nearRead collects the answers of members to a process that does not own the key.
+// nearRead is one read of a nearBatch.
 type nearRead struct {
-	server *Server
-	place  ring.ID
-	key    []byte
-	bare   bool       // the value is not wanted
-	group  []ring.Ref // presumed
-	result kv.Result
-	ok     bool // there is a result
+	index int // in nearBatch.ops
+	place ring.ID
+	began uint64      // see Env.Turn
+	group []kv.Member // the replicas: from the local promise, or presumed
+	asked uint64      // one bit for each replica that has been asked, or is this server
 
-	found [][]kv.Found // by member, one each
+	votes     int
+	ballot    kv.Ballot // of all votes
+	record    kv.Record // only its version, until hasRecord
+	hasRecord bool
+	decided   bool // the read has been answered, or passed to the owner
 }
 
-// askOne asks one member after the other until one has a record. It returns what ask does.
-func (n *nearRead) askOne(ctx context.Context) (ended bool) {
-	return n.ask(ctx, 1, func(f *kv.Found) (enough bool) {
-		if f != nil && !f.Version.IsZero() {
-			n.finish(f.Record, 1)
+// maxNearGroup is the number of bits in nearRead.asked.
+const maxNearGroup = 64
+
+// nearable reports whether an operation is a read that needs more than one replica.
+func (s *Server) nearable(op *kv.Op) bool {
+	return op.Kind == kv.OpGet && s.readQuorum(op, s.Config.Replicas) > 1
+}
+
+func (s *Server) readQuorum(op *kv.Op, replicas int) int {
+	return s.Need(op.Level, s.Config.ReadQuorum, replicas)
+}
+
+// readNear tries a near read of one key, and waits for it. ok is false if the owner has to be asked.
+func (s *Server) readNear(ctx context.Context, op kv.Op, id ring.ID) (r kv.Result, ok bool) {
+	if !s.nearable(&op) {
+		if group := s.presumed(id); len(group) > 1 {
+			return s.readOne(ctx, &op, group)
 		}
-		return n.ok
+		return kv.Result{}, false
+	}
+	var a kv.Answer
+	ended := s.Await(ctx, func(wake func()) {
+		b := &nearBatch{server: s, ops: []kv.Op{op}}
+		b.answer = func(_ int, r kv.Result, _ error) { a.Result = r; wake() }
+		b.fallBack = func([]int) { a.Err = errNoQuorum; wake() }
+		b.run([]int{0})
 	})
+	if ended != nil {
+		return kv.Result{}, false
+	}
+	return a.Result, a.Err == nil
 }
 
-// askMost asks the nearest members, as many as need says for a group of that size, and makes a result if they agree. It
-// returns what ask does.
-func (n *nearRead) askMost(ctx context.Context, need func(all int) int) (ended bool) {
-	var first kv.Found
-	answers := 0
-	return n.ask(ctx, need(len(n.group)), func(f *kv.Found) (enough bool) {
-		switch {
-		case f == nil:
-			return false
-		case f.Title.IsZero(), answers > 0 && (f.Title != first.Title || f.Version != first.Version):
-			return true // the owner has to read the key
-		case answers == 0:
-			first = *f
-		}
-		if answers++; answers < need(f.Members) {
-			return false
-		}
-		n.finish(first.Record, answers)
-		return true
-	})
-}
+var errNoQuorum = errors.New("the near read has no quorum")
 
-// ask asks the nearest members of the group, as many as first says, and others if these fail or hesitate. done gets
-// what each member has, nil if it failed. If ctx ends before that is over, ended is false, and the caller must not look
-// at n any more: late answers change it.
-func (n *nearRead) ask(ctx context.Context, first int, done func(f *kv.Found) (enough bool)) (ended bool) {
-	refs := n.server.SuspectsLast(n.server.ring.Nearest(n.group))
-	wants := []kv.Want{{Key: n.key}}
-	if here := slices.IndexFunc(refs, kv.At(n.server.Address)); here > 0 {
-		refs = append([]ring.Ref{refs[here]}, slices.Delete(slices.Clone(refs), here, here+1)...)
-	}
-	n.found = make([][]kv.Found, len(refs))
-	ask := func(i int) (err error) {
-		n.found[i], err = n.server.replica.FetchFrom(kv.Member{Addr: refs[i].Addr}, kv.Ballot{}, wants)
-		return err
-	}
-	hear := func(i int, err error) (enough bool) {
-		if err != nil {
-			return done(nil)
+// run reads the keys of the operations with the given indexes. Each of them reaches either answer or fallBack.
+func (b *nearBatch) run(indexes []int) {
+	s := b.server
+	b.reads = make([]nearRead, 0, len(indexes))
+	var rest []int
+	for _, i := range indexes {
+		b.reads = append(b.reads, nearRead{index: i})
+		if !b.begin(&b.reads[len(b.reads)-1]) {
+			b.reads, rest = b.reads[:len(b.reads)-1], append(rest, i)
 		}
-		return done(&n.found[i][0])
 	}
-	patience := n.server.Late(refs[:min(first, len(refs))])
-	return nil == n.server.Await(ctx, func(wake func()) { n.server.Hedge(len(refs), first, patience, ask, hear, wake) })
-}
-
-// finish makes the result of a record, unless the record has expired by the own clock, or has lost its value before it
-// expires by that clock: only the owner can say whether such a key has a value.
-func (n *nearRead) finish(r kv.Record, answers int) {
-	if n.server.replica.Early(&r) || n.server.replica.Lapsed(r).Tombstone != r.Tombstone {
+	if len(rest) > 0 {
+		b.fallBack(rest)
+	}
+	if b.undecided = len(b.reads); b.undecided == 0 {
 		return
 	}
-	n.ok, n.result.Acks = true, answers
-	n.result.Show(n.server.Runtime.Now(), &r, n.bare)
+	first := b.planQuorums()
+	var patience time.Duration
+	for i := range first {
+		patience = max(patience, s.Late([]ring.Ref{kv.RefOf(first[i].to)}))
+	}
+	s.Hedge(2, 1, patience, func(wave int) error {
+		if wave == 0 {
+			return b.ask(first)
+		}
+		return b.ask(b.planRest())
+	}, func(_ int, err error) (enough bool) { return err == nil }, b.end)
+}
+
+// begin finds the replicas of a read, and counts the local store's vote. It reports false if the owner has to be asked.
+func (b *nearBatch) begin(r *nearRead) bool {
+	s, op := b.server, &b.ops[r.index]
+	var err error
+	if r.place, err = s.PlaceOf(op.Key); err != nil {
+		return false
+	}
+	r.began = s.Turn(r.place)
+	d, ok := s.replica.Vote(r.place, op.Key, &r.record)
+	switch {
+	case d == nil:
+		r.group = s.presumedGroup(r.place)
+	case ok && b.hold(&r.record):
+		r.group, r.ballot, r.votes, r.hasRecord = d.Group, d.Filled, 1, true
+	default:
+		return false
+	}
+	// The local store must not vote twice. The replica set may still list this server under an earlier address.
+	self := s.replica.ID()
+	for i := range r.group[:min(len(r.group), maxNearGroup)] {
+		if m := &r.group[i]; (m.Addr == s.Address || m.Process == self) && !mutant.NearSelfTwice.On() {
+			r.asked |= 1 << i
+		}
+	}
+	return len(r.group) > 1 && len(r.group) <= maxNearGroup
+}
+
+// ask makes calls concurrently, and answers each read as soon as it is decided. It fails if any read is left undecided.
+func (b *nearBatch) ask(calls []nearCall) error {
+	call := func(i int) error {
+		if found, err := b.server.replica.FetchFrom(calls[i].to, kv.Ballot{}, calls[i].wants); err == nil {
+			b.deliver(b.count(&calls[i], found))
+		}
+		return nil
+	}
+	if len(calls) == 1 {
+		_ = call(0)
+	} else {
+		b.server.Runtime.Gather(len(calls), call, nil, func(int, error) (enough bool) { return false })
+	}
+	if !b.finished() {
+		return errNoQuorum
+	}
+	return nil
+}
+
+// vote counts a peer's response for an undecided read. It reports false if the owner has to be asked.
+func (b *nearBatch) vote(r *nearRead, w *kv.Want, f *kv.Found) bool {
+	switch {
+	case f.Title.IsZero():
+		return false
+	case r.votes == 0:
+		r.ballot, r.record.Version = f.Title, f.Version
+	case f.Title != r.ballot && !mutant.NearAnyBallot.On(), f.Version != r.record.Version && !mutant.NearAnyVersion.On():
+		return false
+	}
+	r.votes++
+	if !w.Bare && !r.hasRecord {
+		r.record, r.hasRecord = f.Record, true
+		return b.hold(&r.record)
+	}
+	return true
+}
+
+// deliver answers the reads on which a quorum agrees, and passes the disputed ones to their owners.
+func (b *nearBatch) deliver(agreed []*nearRead, disputed []int) {
+	s := b.server
+	s.Pace.Served.Add(uint64(len(agreed)))
+	now := s.Runtime.Now()
+	for _, r := range agreed {
+		if !s.showable(&r.record) {
+			disputed = append(disputed, r.index)
+			continue
+		}
+		op, result := &b.ops[r.index], kv.Result{Acks: r.votes}
+		result.Show(now, &r.record, op.Bare)
+		s.Saw(r.began, r.place, op, &result, nil)
+		b.answer(r.index, result, nil)
+	}
+	if len(disputed) > 0 {
+		b.fallBack(disputed)
+	}
+}
+
+// showable reports whether a near read may return a record. It may not if the record has expired by the local clock, or
+// has lost its value before that time: only the owner can say whether such a key has a value.
+func (s *Server) showable(r *kv.Record) bool {
+	return r.Expires == 0 || !s.replica.Early(r) && s.replica.Lapsed(*r).Tombstone == r.Tombstone
+}
+
+// hold counts a large value against the server's limit until the batch ends. It reports false if there is no room.
+func (b *nearBatch) hold(r *kv.Record) bool {
+	if len(r.Value) < largeValue {
+		return true
+	}
+	if !b.server.largeReads.tryHold(len(r.Value)) {
+		r.Value = nil
+		return false
+	}
+	b.heldBytes += len(r.Value)
+	return true
+}
+
+// end passes the undecided reads to their owners. Later responses are ignored.
+func (b *nearBatch) end() {
+	rest, held := b.close()
+	if held > 0 {
+		b.server.releaseLarge(held)
+	}
+	if len(rest) > 0 {
+		b.fallBack(rest)
+	}
 }

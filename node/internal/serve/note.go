@@ -15,7 +15,7 @@ type noted struct {
 // begin starts the trace of the next operation to be added, if its ring position is traced.
 func (e *ownerBatch) begin(place ring.ID) {
 	if began := e.server.Turn(place); began != 0 {
-		e.noted = append(e.noted, noted{len(e.ops), place, began})
+		e.noted = append(e.noted, noted{len(e.index), place, began})
 	}
 }
 

@@ -17,7 +17,10 @@ import (
 )
 
 // Do is Process.Do.
-func (s *Server) Do(ctx context.Context, op kv.Op) (kv.Result, error) {
+func (s *Server) Do(ctx context.Context, op kv.Op) (kv.Result, error) { return s.do(ctx, op, true) }
+
+// do implements Do. near says whether a get may try a near read first.
+func (s *Server) do(ctx context.Context, op kv.Op, near bool) (kv.Result, error) {
 	if err := s.validate(&op); err != nil {
 		return kv.Result{}, err
 	}
@@ -59,9 +62,8 @@ func (s *Server) Do(ctx context.Context, op kv.Op) (kv.Result, error) {
 		if err := s.closedElsewhere(&f.op, id); err != nil {
 			return kv.Result{}, f.doubt(err)
 		}
-		if op.Kind == kv.OpGet && attempt == 0 {
-			if r, ok := s.readNear(ctx, &op, id); ok {
-				s.Saw(began, id, &op, &r, nil)
+		if near && op.Kind == kv.OpGet && attempt == 0 {
+			if r, ok := s.readNear(ctx, op, id); ok {
 				return r, nil
 			}
 		}

@@ -21,6 +21,7 @@ type Server struct {
 	asked       env.AddrSet // processes that missed is asking whether they are alive
 	silent      env.AddrSet // of these, those that have not said so soon
 	inquiries   inquiries
+	groups      presumedGroups
 	old         env.Lapsing // processes of earlier versions, which cannot confirm anything
 	modern      env.Lapsing // others
 	tags        tags

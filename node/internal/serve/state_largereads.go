@@ -35,6 +35,17 @@ func (l *largeReads) hold(bytes int, later func() *batch) bool {
 	return false
 }
 
+// tryHold counts a value if there is room, and reports whether there was.
+func (l *largeReads) tryHold(bytes int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ok := len(l.waiting) == 0 && l.fits(bytes)
+	if ok {
+		l.bytes += bytes
+	}
+	return ok
+}
+
 // release undoes hold. It returns the queued reads that now have room, whose values it has already counted.
 func (l *largeReads) release(bytes int) (resume []*batch) {
 	l.mu.Lock()

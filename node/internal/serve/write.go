@@ -222,62 +222,6 @@ func (w *write) untouched(latest kv.Record) bool {
 	return w.Age > 0 && (cfg.TombstoneGrace == 0 || cfg.TombstoneGrace > since) && latest.Version.Time+hlc.SpanOf(since) < w.server.replica.Clock.Wall()
 }
 
-// recall asks the other members which versions they know of requests that may have come before: in one message for all
-// writes. It returns the writes that can go on.
-func (b *batch) recall(writes []write) []write {
-	s, need := b.server, b.server.Need(kv.LevelQuorum, b.server.Config.ReadQuorum, len(b.e.Group))
-	var asking []*quorumRead
-	for i := range writes {
-		if w := &writes[i]; w.repeated() {
-			w.past = new(quorumRead)
-			w.past.begin(w.owned)
-			asking = append(asking, w.past)
-		}
-	}
-	if len(asking) == 0 {
-		return writes
-	}
-	if s.Await(s.Context, func(wake func()) { s.askFirst(asking, need, wake) }) != nil {
-		b.refuse(kv.ErrNotReady)
-		return nil
-	}
-	return b.each(writes, func(w *write) error { return w.remembered(need) })
-}
-
-// repeated reports whether another owner may have assigned a version to the request of a write, so that the other
-// replicas must be asked. A conditional write rarely needs that, because the key's history records its outcome.
-func (w *write) repeated() bool {
-	if w.e.Since == 0 && (!w.Retry || w.server.replica.Promises.RemembersSince.Load() == 0) || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
-		return false
-	}
-	if w.Conditional() {
-		return w.overtaken()
-	}
-	if v, known := w.server.replica.Requests().Find(w.Request); known && !v.IsZero() {
-		return !w.e.Gave(v)
-	}
-	return w.Retry || w.server.replica.Clock.Wall() < w.e.Since+hlc.SpanOf(replica.RequestMemory)
-}
-
-// remembered asks the members that have not answered recall, if need be. It returns an error if too few have said
-// whether the request was given a version.
-func (w *write) remembered(need int) error {
-	q := w.past
-	if q == nil {
-		return nil
-	}
-	if len(q.answers)+len(q.failures) < len(w.e.Group) && (len(q.answers) < need || w.Retry && q.remember < need) {
-		q.askRest(need)
-	}
-	if need == 1 && len(w.e.Group) > 1 {
-		return nil
-	}
-	if w.doubtful = w.Retry && q.remember < need; !q.given.IsZero() {
-		return nil
-	}
-	return q.enough(need)
-}
-
 // latest returns the key's record in the local store, which has every acknowledged write. Its version is zero if there
 // is none. If the local store cannot read the record, latest fetches it from other members first.
 func (w *write) latest() (kv.Record, error) {

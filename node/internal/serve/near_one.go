@@ -1,0 +1,57 @@
+package serve
+
+import (
+	"context"
+	"slices"
+
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// At level one, the nearest replica that has a record answers, although it may have missed the last write. Only the
+// owner can say that a key does not exist.
+
+// readOne asks the replicas of a key one after the other. ok is false if none of them has a usable record.
+func (s *Server) readOne(ctx context.Context, op *kv.Op, group []ring.Ref) (r kv.Result, ok bool) {
+	refs := s.SuspectsLast(s.ring.Nearest(group))
+	if here := slices.IndexFunc(refs, kv.At(s.Address)); here > 0 {
+		refs = append([]ring.Ref{refs[here]}, slices.Delete(slices.Clone(refs), here, here+1)...)
+	}
+	wants, found := []kv.Want{{Key: op.Key}}, make([][]kv.Found, len(refs))
+	var record *kv.Record
+	ask := func(i int) (err error) {
+		found[i], err = s.replica.FetchFrom(kv.Member{Addr: refs[i].Addr}, kv.Ballot{}, wants)
+		return err
+	}
+	hear := func(i int, err error) (enough bool) {
+		if err == nil && !found[i][0].Version.IsZero() && s.showable(&found[i][0].Record) {
+			record = &found[i][0].Record
+		}
+		return record != nil
+	}
+	patience := s.Late(refs[:min(1, len(refs))])
+	if s.Await(ctx, func(wake func()) { s.Hedge(len(refs), 1, patience, ask, hear, wake) }) != nil || record == nil {
+		return kv.Result{}, false
+	}
+	r.Acks = 1
+	r.Show(s.Runtime.Now(), record, op.Bare)
+	return r, true
+}
+
+// readAny handles a key that has no owner for the reason why. It answers a read at level one from any replica that has
+// the key. All other operations, and reads that no replica can answer, fail with why.
+func (s *Server) readAny(ctx context.Context, op *kv.Op, why error) (kv.Result, error) {
+	if !op.Reads() || op.Level != kv.LevelOne {
+		return kv.Result{}, why
+	}
+	id, err := s.PlaceOf(op.Key)
+	if err != nil {
+		return kv.Result{}, err
+	}
+	if group := s.replica.Promises.At(id).Group; len(group) > 0 {
+		if r, ok := s.readOne(ctx, op, kv.RefsOf(group)); ok {
+			return r, nil
+		}
+	}
+	return kv.Result{}, why
+}

@@ -1,0 +1,126 @@
+package serve
+
+import (
+	"math"
+	"slices"
+
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/overlay"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// This file chooses the replicas that near reads ask. A wrong choice costs time, but cannot cause a wrong result.
+
+// nearCall is the request of a nearBatch to one peer.
+type nearCall struct {
+	to       kv.Member
+	distance int
+	wants    []kv.Want
+	reads    []*nearRead // one for each want
+}
+
+// planQuorums returns the calls that give each read just enough votes.
+func (b *nearBatch) planQuorums() []nearCall {
+	calls := make([]nearCall, 0, 4)
+	for i := range b.reads {
+		r := &b.reads[i]
+		for n := range b.server.readQuorum(&b.ops[r.index], len(r.group)) - r.votes {
+			if call, member := b.nearest(&calls, r); call >= 0 {
+				b.add(&calls[call], r, member, n == 0 && !r.hasRecord)
+			}
+		}
+	}
+	return slices.DeleteFunc(calls, func(c nearCall) bool { return len(c.wants) == 0 })
+}
+
+// nearest returns the indexes of the best replica that a read has not asked yet, and of the call to it; -1 if none is
+// left. At equal distance it prefers the larger call, so that the batch needs few messages.
+func (b *nearBatch) nearest(calls *[]nearCall, r *nearRead) (best, member int) {
+	best = -1
+	for m := range r.group {
+		if r.asked&(1<<m) != 0 {
+			continue
+		}
+		known := len(*calls)
+		at := callTo(calls, &r.group[m])
+		c := &(*calls)[at]
+		if at == known {
+			c.distance = b.server.distance(kv.RefOf(c.to))
+		}
+		if best < 0 || c.distance < (*calls)[best].distance ||
+			c.distance == (*calls)[best].distance && len(c.wants) > len((*calls)[best].wants) {
+			best, member = at, m
+		}
+	}
+	return best, member
+}
+
+// distance ranks a peer by its round-trip time. Suspected peers come last.
+func (s *Server) distance(peer ring.Ref) int {
+	if s.Suspected(peer) {
+		return math.MaxInt
+	}
+	return min(s.ring.Distance(peer), math.MaxInt-1)
+}
+
+// callTo returns the index of the call to a replica, which it appends if necessary.
+func callTo(calls *[]nearCall, m *kv.Member) int {
+	for i := range *calls {
+		if to := &(*calls)[i].to; to.Addr == m.Addr && (to.IsZero() || m.IsZero() || to.Is(*m)) {
+			return i
+		}
+	}
+	*calls = append(*calls, nearCall{to: *m})
+	return len(*calls) - 1
+}
+
+// add makes a read part of the call to one of its replicas.
+func (b *nearBatch) add(c *nearCall, r *nearRead, member int, wantRecord bool) {
+	if c.wants == nil {
+		room := min(len(b.reads), 256) // in a large ring, most calls stay short
+		c.wants, c.reads = make([]kv.Want, 0, room), make([]*nearRead, 0, room)
+	}
+	if c.to.IsZero() { // the peer checks its identity if the call names one
+		c.to = r.group[member]
+	}
+	w := kv.Want{Key: b.ops[r.index].Key, Bare: !wantRecord}
+	if r.hasRecord && (r.record.Expires == 0 || mutant.NearExpiryUnasked.On()) {
+		w.Have = r.record.Version // the peer need not read the record to check its expiry
+	}
+	r.asked |= 1 << member
+	c.wants, c.reads = append(c.wants, w), append(c.reads, r)
+}
+
+// presumed returns the nodes whose servers store the keys at id according to gossip, the owner first. It returns none
+// if this server knows that it has not heard of all nodes.
+func (s *Server) presumed(id ring.ID) (group []ring.Ref) {
+	most := 1 + s.Config.Successors // nodes, among which the owner chooses the group
+	nodes := s.ring.Contacts.Consult(func(r *overlay.Roster, id ring.ID) []ring.Ref { return r.Following(id, most) }, id)
+	if len(nodes) == 0 {
+		return nil
+	}
+	for _, n := range s.ring.Nodes {
+		nodes = append(nodes, n.Self)
+	}
+	slices.SortFunc(nodes, func(a, b ring.Ref) int { return ring.Distance(id, a.ID).Compare(ring.Distance(id, b.ID)) })
+	return ring.View{Self: nodes[0], Succs: nodes[1:min(most, len(nodes))]}.Group(s.Config.Replicas)
+}
+
+// presumedGroup is presumed with a cache. The replicas have addresses, but no identities.
+func (s *Server) presumedGroup(id ring.ID) []kv.Member {
+	owner := s.presumedOwner(id)
+	group, ok := s.groups.get(owner.ID, s.Steady())
+	if ok && !owner.IsZero() {
+		return group
+	}
+	refs := s.presumed(id)
+	group = make([]kv.Member, len(refs))
+	for i, ref := range refs {
+		group[i].Addr = ref.Addr
+	}
+	if len(refs) > 0 && refs[0].ID == owner.ID {
+		s.groups.put(owner.ID, group)
+	}
+	return group
+}

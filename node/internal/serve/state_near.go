@@ -1,0 +1,112 @@
+package serve
+
+import (
+	"sync"
+	"time"
+
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// nearBatch is a set of near reads that share their messages.
+type nearBatch struct {
+	server   *Server
+	ops      []kv.Op
+	answer   func(i int, r kv.Result, err error)
+	fallBack func(indexes []int) // must not block
+
+	mu        sync.Mutex // needed once the first call has been sent; a decided read no longer changes
+	reads     []nearRead
+	undecided int
+	heldBytes int // in Server.largeReads
+}
+
+// count records a peer's response, and returns the reads that it decides. The result reuses the memory of c.reads.
+func (b *nearBatch) count(c *nearCall, found []kv.Found) (agreed []*nearRead, disputed []int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	agreed = c.reads[:0]
+	for i, r := range c.reads {
+		switch {
+		case r.decided:
+			continue
+		case i >= len(found) || !b.vote(r, &c.wants[i], &found[i]): // a response with large values is cut short
+			disputed = append(disputed, r.index)
+		case r.hasRecord && (r.votes >= b.server.readQuorum(&b.ops[r.index], found[i].Members) || mutant.NearMinority.On()):
+			agreed = append(agreed, r)
+		default:
+			continue
+		}
+		r.decided = true
+		b.undecided--
+	}
+	return agreed, disputed
+}
+
+// planRest returns calls to all replicas that the undecided reads have not asked yet.
+func (b *nearBatch) planRest() (calls []nearCall) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i := range b.reads {
+		r := &b.reads[i]
+		for m := 0; m < len(r.group) && !r.decided; m++ {
+			if r.asked&(1<<m) == 0 {
+				at := callTo(&calls, &r.group[m])
+				b.add(&calls[at], r, m, !r.hasRecord)
+			}
+		}
+	}
+	return calls
+}
+
+// finished reports whether all reads are decided.
+func (b *nearBatch) finished() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.undecided == 0
+}
+
+// close decides the remaining reads, and returns their indexes and the bytes that the batch has held.
+func (b *nearBatch) close() (rest []int, heldBytes int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i := 0; b.undecided > 0; i++ {
+		if r := &b.reads[i]; !r.decided {
+			r.decided, rest = true, append(rest, r.index)
+			b.undecided--
+		}
+	}
+	return rest, b.heldBytes
+}
+
+const (
+	presumedFor = time.Second // how long a presumed replica set is used before it is derived again
+	maxPresumed = 4096
+)
+
+// presumedGroups caches presumed replica sets by the ID of their owner. A stale entry only costs a fallback.
+type presumedGroups struct {
+	mu      sync.Mutex
+	until   time.Time
+	byOwner map[ring.ID][]kv.Member
+}
+
+func (p *presumedGroups) get(owner ring.ID, now time.Time) (group []kv.Member, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !now.Before(p.until) {
+		p.until, p.byOwner = now.Add(presumedFor), nil
+	}
+	group, ok = p.byOwner[owner]
+	return group, ok
+}
+
+func (p *presumedGroups) put(owner ring.ID, group []kv.Member) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byOwner == nil || len(p.byOwner) >= maxPresumed {
+		p.byOwner = make(map[ring.ID][]kv.Member)
+	}
+	p.byOwner[owner] = group
+}

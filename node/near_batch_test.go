@@ -1,0 +1,192 @@
+package node_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+)
+
+func getAll(keys [][]byte) []node.Op {
+	ops := make([]node.Op, len(keys))
+	for i, key := range keys {
+		ops[i] = node.Op{Kind: node.OpGet, Key: key}
+	}
+	return ops
+}
+
+// A batch of reads takes one round trip and at most one call per peer, whatever the ring's size and replica count.
+func TestNearReadsShareCalls(t *testing.T) {
+	for _, tc := range []struct{ servers, replicas, calls int }{{2, 3, 1}, {3, 3, 1}, {5, 3, 4}, {5, 5, 2}, {9, 3, 8}} {
+		cfg := quiet()
+		cfg.Replicas = tc.replicas
+		inCluster(t, 11, cfg, func(c *cluster) {
+			c.bootstrap(tc.servers, 2)
+			keys := c.putMany(60)
+			time.Sleep(10 * time.Second)
+			c.hearAll()
+			for _, p := range c.all() {
+				began, before := time.Now(), c.callsMade()
+				for i, a := range p.DoBatch(c.t.Context(), getAll(keys)) {
+					if a.Err != nil || string(a.Result.Value) != "value of "+string(keys[i]) {
+						c.t.Fatalf("%+v: get %q: %q, %v", tc, keys[i], a.Result.Value, a.Err)
+					}
+				}
+				if took, calls := time.Since(began), c.callsMade()-before; took != delay || calls > tc.calls {
+					c.t.Errorf("%+v: the batch took %v and %d calls, want %v", tc, took, calls, delay)
+				}
+			}
+		})
+	}
+}
+
+// One silent replica delays a batch only until the other replicas have been asked.
+func TestNearBatchWithASilentReplica(t *testing.T) {
+	cfg := quiet()
+	inCluster(t, 12, cfg, func(c *cluster) {
+		procs := c.bootstrap(5, 2)
+		keys := c.putMany(60)
+		time.Sleep(10 * time.Second)
+		c.hearAll()
+		for _, silent := range procs[1:] {
+			for _, p := range procs[1:] {
+				procs[0].HearRoundTrip(p.addr, delay, 0)
+			}
+			c.setFault(silent.addr, errSilent)
+			began := time.Now()
+			for i, a := range procs[0].DoBatch(c.t.Context(), getAll(keys)) {
+				if a.Err != nil || string(a.Result.Value) != "value of "+string(keys[i]) || !a.Result.Owner.IsZero() {
+					c.t.Fatalf("get %q without %s: %+v", keys[i], silent.addr, a)
+				}
+			}
+			if took := time.Since(began); took > cfg.RingTimeout+delay {
+				c.t.Errorf("the batch took %v without %s", took, silent.addr)
+			}
+			c.setFault(silent.addr, nil)
+			time.Sleep(cfg.SuspectTime + cfg.ReplicaTimeout)
+		}
+	})
+}
+
+// Values for which neither a response nor the server's limit on large reads has room are read by their owners.
+func TestNearBatchOfLargeValues(t *testing.T) {
+	inCluster(t, 13, quiet(), func(c *cluster) {
+		procs := c.bootstrap(5, 1)
+		value := bytes.Repeat([]byte("x"), 1<<20-1)
+		var keys [][]byte
+		for i := range 40 {
+			keys = append(keys, fmt.Append(nil, "key", i))
+			c.do(procs[0], node.Op{Kind: node.OpPut, Key: keys[i], Value: append(value, byte(i))})
+		}
+		time.Sleep(10 * time.Second)
+		c.hearAll()
+		for range 2 { // the second batch would hang if the first had not released its memory
+			near := 0
+			for i, a := range procs[0].DoBatch(c.t.Context(), getAll(keys)) {
+				if v := a.Result.Value; a.Err != nil || len(v) != 1<<20 || v[len(value)] != byte(i) {
+					c.t.Fatalf("get %q: %d bytes, %v", keys[i], len(v), a.Err)
+				}
+				if a.Result.Owner.IsZero() {
+					near++
+				}
+			}
+			if near == 0 || near > 16 {
+				c.t.Errorf("near reads returned %d MiB, want 1 to 16", near)
+			}
+		}
+	})
+}
+
+// Each case gives the replicas of a key a state in which a quorum does not vouch for the reader's record.
+func TestNearReadNeedsAQuorumOfVotes(t *testing.T) {
+	key := []byte("k")
+	grant := func(c *cluster, p *process, ballot node.Ballot) {
+		if _, err := p.Grant(c.t.Context(), node.Member{}, ballot, []ring.Arc{ring.FullArc()}); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	// elect records a finished election at one replica.
+	elect := func(c *cluster, p *process, ballot node.Ballot, group []node.Member) {
+		grant(c, p, ballot)
+		d := node.Promise{Arc: ring.FullArc(), Settled: ballot, Filled: ballot, Group: group}
+		if err := p.Settle(c.t.Context(), node.Member{}, []node.Promise{d}); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	members := func(c *cluster, procs []*process) (group []node.Member) {
+		for _, p := range procs {
+			m, _ := c.holdings(p, ring.FullArc())
+			group = append(group, m)
+		}
+		return group
+	}
+	overwrite := func(c *cluster, procs ...*process) {
+		for _, p := range procs {
+			newer := node.Record{Key: key, Value: []byte("new"), Version: node.Version{Time: uint64(time.Now().UnixMilli()) << 16, Origin: 7}}
+			if _, err := p.disk().Apply([]node.Record{newer}); err != nil {
+				c.t.Fatal(err)
+			}
+		}
+	}
+	for name, prepare := range map[string]func(c *cluster, group []*process) (reader *process){
+		"control": func(_ *cluster, group []*process) *process { return group[0] },
+		"the others have a newer version": func(c *cluster, group []*process) *process {
+			overwrite(c, group[1:]...)
+			return group[0]
+		},
+		"only one replica responds": func(c *cluster, group []*process) *process {
+			c.setFault(group[1].addr, errSilent)
+			c.setFault(group[2].addr, errSilent)
+			return c.stranger("k")
+		},
+		"the others have a newer ballot": func(c *cluster, group []*process) *process {
+			ballot := later(1)
+			for _, p := range group[1:] {
+				elect(c, p, ballot, members(c, group))
+			}
+			return group[0]
+		},
+		"the others have promised a newer ballot": func(c *cluster, group []*process) *process {
+			grant(c, group[1], later(1))
+			grant(c, group[2], later(1))
+			return group[0]
+		},
+		"the reader has promised a newer ballot": func(c *cluster, group []*process) *process {
+			grant(c, group[0], later(1))
+			return group[0]
+		},
+		"the record has expired by the others' clocks": func(_ *cluster, group []*process) *process {
+			group[1].ahead.Store(int64(2 * time.Minute))
+			group[2].ahead.Store(int64(2 * time.Minute))
+			return group[0]
+		},
+		"the reader is listed under another address": func(c *cluster, group []*process) *process {
+			listed := members(c, group)
+			listed[0].Addr = "alias:7400"
+			c.mu.Lock()
+			c.procs[listed[0].Addr] = group[0]
+			c.mu.Unlock()
+			elect(c, group[0], later(1), listed)
+			c.setFault(group[1].addr, errSilent)
+			c.setFault(group[2].addr, errSilent)
+			return group[0]
+		},
+	} {
+		inCluster(t, 14, quiet(), func(c *cluster) {
+			procs := c.bootstrap(4, 1)
+			c.do(procs[0], node.Op{Kind: node.OpPut, Key: key, Value: []byte("old"), TTL: time.Minute})
+			time.Sleep(10 * time.Second)
+			c.hearAll()
+			group := c.group("k")
+			slices.Reverse(group) // the reader is not the owner
+			a := prepare(c, group).DoBatch(c.t.Context(), getAll([][]byte{key}))[0]
+			if near := a.Err == nil && a.Result.Owner.IsZero(); near != (name == "control") {
+				c.t.Errorf("%s: near read: %v, result %+v", name, near, a)
+			}
+		})
+	}
+}
