@@ -11,6 +11,7 @@ x-server: &server
   command:
     - --data=/data/chord
     - --listen=:7400
+    - --resp-single=:6479 # for Redis clients in other containers; they need TLS and a token
     - --secret-file=/run/secrets/chord
     - --bootstrap-expect=3
     - --join=dns://one,dns://two,dns://three

@@ -112,10 +112,14 @@ func upgradeAndBack(t *testing.T, was string, collections bool) {
 			case program == "" && i == len(ring)-1:
 				if collections {
 					waitForPrograms(t, ring)
+					checkNewFeaturesWork(t, ring)
 				}
 				waitTombstoneGrace(t, ring[0], 5*time.Minute)
 			case program == "":
 				waitTombstoneGrace(t, ring[0], time.Hour)
+				if collections {
+					checkNewFeaturesRefused(t, ring[0], ring[len(ring)-1])
+				}
 				if format := dataFormat(t, ring[0]); format != 6 {
 					t.Errorf("an upgraded server has data format %d while another server is old", format)
 				}

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -45,7 +46,11 @@ func (s *session) parameters() [][2]string {
 	if d.cfg.Status != nil && d.cfg.Status().Store.DiskBytes == 0 {
 		durable = "no"
 	}
-	return append([][2]string{
+	var more [][2]string
+	if s.standalone {
+		more = [][2]string{{"cluster-enabled", "no"}}
+	}
+	return slices.Concat([][2]string{
 		{"appendonly", durable},
 		{"databases", strconv.Itoa(s.databases())},
 		{"maxclients", strconv.Itoa(d.maxClients())},
@@ -55,7 +60,7 @@ func (s *session) parameters() [][2]string {
 		{"proto-max-bulk-len", strconv.Itoa(d.cfg.MaxValue)},
 		{"save", ""},
 		{"timeout", "0"},
-	}, d.slowlog.parameters()...)
+	}, more, d.slowlog.parameters())
 }
 
 func configGet(_ context.Context, s *session, args [][]byte) {

@@ -122,6 +122,7 @@ func TestStandalonePort(t *testing.T) {
 		c, plain, cluster := d.single(t), d.talk(t), connect(t, d.ClusterSession)
 		c.steps([][2]string{
 			{"config get databases", "*2 $9 databases $2 16"},
+			{"config get cluster-enabled", "*2 $15 cluster-enabled $2 no"},
 			{"select 16", "-ERR DB index is out of range"},
 			{"cluster slots", "-" + string(errNoCluster)},
 			{"cluster keyslot k", "-" + string(errNoCluster)},

@@ -20,6 +20,7 @@ spec:
     - {name: gossip, port: 7401}
     - {name: gossip-udp, port: 7401, protocol: UDP}
     - {name: admin, port: 7402}
+    - {name: redis-single, port: 6479}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -73,6 +74,7 @@ spec:
             - --listen=:7400
             - --advertise=$(POD).chord.$(NAMESPACE).svc:7400
             - --admin=:7402
+            - --resp-single=:6479 # for Redis clients; they need TLS and a token
             - --secret-file=/secret/secret
             - --bootstrap-expect=3
             - --join=dnssrv://_chord._tcp.chord.$(NAMESPACE).svc
@@ -87,6 +89,7 @@ spec:
             - {name: gossip, containerPort: 7401}
             - {name: gossip-udp, containerPort: 7401, protocol: UDP}
             - {name: admin, containerPort: 7402}
+            - {name: redis-single, containerPort: 6479}
           startupProbe: # a new version may have to convert the data before it starts
             httpGet: {path: /healthz, port: admin}
             periodSeconds: 2
