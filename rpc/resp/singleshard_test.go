@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/doortest"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -75,23 +76,37 @@ func TestSingleShardWatch(t *testing.T) {
 	})
 }
 
+// reversed is a ring that runs the operations of a batch from last to first, as it may if their keys differ. It calls
+// after when each one has ended.
+type reversed struct {
+	door.Ring
+	after func()
+}
+
+func (r reversed) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
+	answers := make([]node.Answer, len(ops))
+	for i, op := range slices.Backward(ops) {
+		answers[i].Result, answers[i].Err = r.Do(ctx, op)
+		r.after()
+	}
+	return answers
+}
+
 // No client sees the effect of a command without those of the commands that were pipelined before it.
 func TestSingleShardPipelineKeepsOrder(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		doors := startDoors(t, 3)
-		producer, done := doors[0].single(t), make(chan struct{})
-		const jobs = 20
-		go func() {
-			defer close(done)
-			for i := range jobs { // the queue's key is a single write, which would overtake the three commands on the job
-				producer.send(fmt.Sprintf("hset job%d a 1\r\nexpire job%[1]d 100\r\nhset job%[1]d b 2\r\nincr last\r\n", i+1))
+		p := doortest.New(t)
+		worker := newDoor(t, p, Config{}).single(t)
+		check := func() {
+			if worker.ask("exists", "job") == ":0" && worker.ask("exists", "next") == ":1" {
+				t.Error("the second write is visible before the first")
 			}
-		}()
-		const check = "local n = redis.call('get', 'last') return n and redis.call('hlen', 'job' .. n) or 2"
-		for c := doors[1].single(t); c.ask("get", "last") != "$2 20"; {
-			c.want(":2", "eval", check, "0")
 		}
-		<-done
+		producer := newDoor(t, p, Config{Keys: door.NewKeys(reversed{p, check})}).single(t)
+		for _, pipeline := range []string{"set job v\r\nincr next", "hset job f v\r\nlpush next job", "mset job v next v"} {
+			producer.say(pipeline + "\r\n")
+			worker.want(":2", "del", "job", "next")
+		}
 	})
 }
 
