@@ -6,7 +6,7 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// elements is what a hash, list, set or sorted set has, as far as anybody looks.
+// elements is what a hash, list, set, sorted set or stream has, as far as anybody looks.
 type elements struct {
 	Count int      `json:"count"`
 	First [][]part `json:"first"` // each a field and its value, a member and its score, or just an element
@@ -31,6 +31,9 @@ const (
 func elementsOf(form node.Form, value []byte) *elements {
 	if form == node.Plain || len(value) == 0 {
 		return nil
+	}
+	if form == node.Stream {
+		return entriesOf(value)
 	}
 	if value[0] == large {
 		e := &elements{First: [][]part{}, Large: true}

@@ -8,7 +8,7 @@ import (
 )
 
 // items is a sequence of items as package collection stores them: one for each list element or set member, two for each
-// hash field or sorted set member.
+// hash field, sorted set member or record of a stream.
 type items = [][]byte
 
 // collection opens the value as a collection of that type. A missing key yields an empty collection.

@@ -53,14 +53,20 @@ type Command struct {
 	// such a command does not wait, and ParseKey or ParseTxn applies.
 	ParseBlocking func(args [][]byte) (*Blocking, error)
 
+	// ParseStreamRead is set for XREAD and XREADGROUP, beside ParseQuery or ParseTxn. It gets all arguments.
+	ParseStreamRead func(args [][]byte) (*StreamRead, error)
+
+	// Sub lists the subcommands, which the first argument selects. A command that has any sets no parser.
+	Sub []Command
+
 	merge     mergeKind // how the replies for several keys are combined
 	numKeysAt int       // the position of the numkeys argument, if a command with ParseKey has one
 	stores    bool      // see Stores
 }
 
-// Commands returns the commands on strings, keys, hashes, lists, sets and sorted sets.
+// Commands returns the commands on strings, keys, hashes, lists, sets, sorted sets and streams.
 func Commands() []Command {
-	return slices.Concat(stringCommands, bitCommands, keyCommands, hashCommands, listCommands, setCommands, sortedSetCommands, moveCommands, storeCommands)
+	return slices.Concat(stringCommands, bitCommands, keyCommands, hashCommands, listCommands, setCommands, sortedSetCommands, moveCommands, storeCommands, streamCommands)
 }
 
 // KeySpec gives the positions of a command's keys among its arguments, as COMMAND reports them. A negative Last counts
@@ -101,6 +107,20 @@ func (f Flags) Names() []string {
 		}
 	}
 	return names
+}
+
+// Select returns the subcommand that args name, or nil if there is no such subcommand. It returns c itself if c is nil
+// or has no subcommands, or if there is only the command's name.
+func (c *Command) Select(args [][]byte) *Command {
+	if c == nil || c.Sub == nil || len(args) < 2 {
+		return c
+	}
+	for i := range c.Sub {
+		if isWord(args[1], c.Sub[i].Name[len(c.Name)+1:]) {
+			return &c.Sub[i]
+		}
+	}
+	return nil
 }
 
 // Accepts reports whether n arguments, including the name, satisfy the command's arity.
@@ -160,6 +180,10 @@ func (c *Command) Repeats(args [][]byte) map[string]int {
 // find.
 func (c *Command) KeysIn(args [][]byte) (keys [][]byte) {
 	switch {
+	case c.ParseStreamRead != nil:
+		if r, err := c.ParseStreamRead(args); err == nil {
+			keys = r.Keys
+		}
 	case c.Flags&MovableKeys != 0 && c.ParseTxn != nil:
 		keys, _, _ = c.ParseTxn(args)
 	case c.ParseQuery != nil:

@@ -27,7 +27,7 @@ var commandsByName = sync.OnceValue(func() map[string]*Command {
 
 // resolve returns the command that args name, and checks the number of arguments.
 func resolve(args [][]byte) (*Command, error) {
-	cmd := commandsByName()[strings.ToLower(string(args[0]))]
+	cmd := commandsByName()[strings.ToLower(string(args[0]))].Select(args)
 	switch {
 	case cmd == nil:
 		return nil, UnknownCommand(args)
@@ -47,7 +47,7 @@ func ReplayOf(form node.Form, b []byte) *Replay {
 	return r
 }
 
-// Do applies a command to the key, which must be the command's first argument, and returns the reply in RESP2. The key
+// Do applies a command to the key, which must be the command's only key, and returns the reply in RESP2. The key
 // may keep references to args. Do returns [ErrTooLarge] if a collection grows beyond the limit most, in bytes. Other
 // errors are the ones that a Redis client would get.
 func (r *Replay) Do(args [][]byte, most int) ([]byte, error) {
@@ -78,12 +78,12 @@ func (r *Replay) do(args [][]byte, most int, now int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cmd.ParseKey == nil {
-		return nil, fmt.Errorf("%s is not a single-key command", cmd.Name)
-	}
-	do, err := cmd.ParseKey(args[cmd.Keys.First:])
+	do, err := parseOneKey(cmd, args)
 	if err != nil {
 		return nil, err
+	}
+	if cmd.Group == "stream" { // XCLAIM would clamp its delivery time, and no stream command looks at the expiry
+		now = time.Now().UnixMilli()
 	}
 	r.v.now, r.v.backing.Sizes = now, collection.SizesFor(most)
 	w := Reply{unlimited: true}
@@ -94,6 +94,18 @@ func (r *Replay) do(args [][]byte, most int, now int64) ([]byte, error) {
 		return nil, err
 	}
 	return w.Out, nil
+}
+
+// parseOneKey parses a command that uses a single key.
+func parseOneKey(cmd *Command, args [][]byte) (Change, error) {
+	switch {
+	case cmd.ParseKey != nil:
+		return cmd.ParseKey(args[cmd.Keys.First:])
+	case cmd.ParseTxn != nil && cmd.Keys == secondKey:
+		_, do, err := cmd.ParseTxn(args)
+		return func(v *Value, w *Reply) { do([]*Value{v}, w) }, err
+	}
+	return nil, fmt.Errorf("%s is not a single-key command", cmd.Name)
 }
 
 // Expiry returns when the key expires, in Unix milliseconds, or 0 if it does not.

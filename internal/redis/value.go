@@ -21,6 +21,9 @@ type Backing struct {
 	// Moves lets RENAME move a large collection without copying its pages. Set it only if all values are committed
 	// atomically and every server supports it, and use [Orphans] to find the pages that a commit leaves unused.
 	Moves bool
+
+	// AllowStreams returns an [Error] if streams may not be created yet. It may be nil.
+	AllowStreams func() error
 }
 
 // Value is the state of one key while commands run on it. The caller loads it from the result of a get, applies any

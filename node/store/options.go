@@ -41,8 +41,8 @@ type PebbleOptions struct {
 	// sync cannot be retried, because the operating system may have discarded the data. The server should exit and reopen
 	// the store. If Fatal returns, all later calls to the store fail. If Fatal is nil, the store panics.
 	Fatal func(err error)
-	// BeforeReceipts is called before every write that includes a record with kv.Receipts. If it returns an error, the
-	// write fails. For the store of a data directory, set it to [Dir.AllowReceipts]. It may be nil.
+	// BeforeReceipts is called before every write that includes a record with kv.Receipts or a kv.Stream. If it returns
+	// an error, the write fails. For the store of a data directory, set it to [Dir.AllowReceipts]. It may be nil.
 	BeforeReceipts func() error
 	// FS is the file system that holds the store. If FS is nil, the store uses the operating system's file system.
 	FS vfs.FS

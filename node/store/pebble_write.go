@@ -207,7 +207,7 @@ func (p *Pebble) write(records []kv.Record, admit func(bytes int) error, choose 
 	bytes, receipts := 0, false
 	for i := range records {
 		bytes += len(records[i].Key) + encodedBytes(&records[i])
-		receipts = receipts || records[i].Receipts != ""
+		receipts = receipts || records[i].Receipts != "" || records[i].Form == kv.Stream
 	}
 	err := admit(bytes)
 	if err != nil && modest(p, records) {

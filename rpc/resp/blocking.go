@@ -19,7 +19,8 @@ import (
 // blockedCommand is a blocking command in progress.
 type blockedCommand struct {
 	*redis.Blocking
-	client context.Context // ends when the client disconnects or the server stops
+	client context.Context   // ends when the client disconnects or the server stops
+	stream *redis.StreamRead // set for XREAD and XREADGROUP
 	args   [][]byte
 	prefix string
 	resp3  bool
@@ -32,7 +33,7 @@ func (s *session) wait(cmd *command, args [][]byte) {
 	args = copied(args)
 	b, err := cmd.ParseBlocking(args[cmd.Keys.First:])
 	if err == nil {
-		err = s.checkBlocking(b)
+		err = s.checkBlocking(b, true)
 	}
 	if err != nil {
 		s.pipeline.addError(err)
@@ -43,9 +44,14 @@ func (s *session) wait(cmd *command, args [][]byte) {
 		return
 	}
 	c := &blockedCommand{Blocking: b, args: args, prefix: s.prefix(), resp3: s.RESP3, began: time.Now()}
+	s.schedule(cmd, c, func() ([]byte, error) { return s.await(c) })
+}
+
+// schedule makes the session call await, and reply with its result. An empty reply stands for a timeout.
+func (s *session) schedule(cmd *command, c *blockedCommand, await func() ([]byte, error)) {
 	s.waits = func(ctx context.Context) []byte {
 		c.client = ctx
-		reply, err := s.await(c)
+		reply, err := await()
 		switch {
 		case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 			err = nil
@@ -56,7 +62,7 @@ func (s *session) wait(cmd *command, args [][]byte) {
 		default:
 			s.NullArray()
 		}
-		s.finish(cmd, args, c.busy, door.FailureOf(err), s.Out)
+		s.finish(cmd, c.args, c.busy, door.FailureOf(err), s.Out)
 		s.suppress(0)
 		reply = s.Out
 		s.Reply = s.newReply()
@@ -66,7 +72,7 @@ func (s *session) wait(cmd *command, args [][]byte) {
 
 // checkBlocking checks the keys of a blocking command. It also checks the client's permissions, because the attempts of
 // several clients share a program.
-func (s *session) checkBlocking(b *redis.Blocking) error {
+func (s *session) checkBlocking(b *redis.Blocking, writes bool) error {
 	keys := b.Keys
 	if b.Move != nil {
 		if keys = append(slices.Clip(keys), b.Destination); !s.oneTag(keys) {
@@ -78,7 +84,11 @@ func (s *session) checkBlocking(b *redis.Blocking) error {
 			return err
 		}
 		if rights := s.visitor.Rights(); rights != nil {
-			if err := rights.AllowWrite(append([]byte(s.prefix()), key...)); err != nil {
+			allow := rights.AllowRead
+			if writes {
+				allow = rights.AllowWrite
+			}
+			if err := allow(append([]byte(s.prefix()), key...)); err != nil {
 				return failureOf(err)
 			}
 		}
@@ -107,6 +117,12 @@ func (s *session) await(c *blockedCommand) ([]byte, error) {
 			return replies[0], nil
 		}
 	}
+	return s.block(c, names)
+}
+
+// block waits in the queues of the keys, which the client has found empty. Its results are those of await.
+func (s *session) block(c *blockedCommand, names []string) ([]byte, error) {
+	queues := &s.door.waitQueues
 	if c.NoWait || c.client.Err() != nil {
 		return nil, c.client.Err()
 	}
@@ -157,6 +173,10 @@ func (s *session) lead(r *round) {
 	var replies [][]byte
 	err := errRoundPanicked
 	defer func() { queues.finish(r, replies, err) }()
+	if r.queue.stream {
+		replies, err = s.leadStreams(r)
+		return
+	}
 	if r.announces && !s.door.atOwner() {
 		err = nil
 		return
@@ -191,8 +211,14 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 	if !slices.ContainsFunc(commands, func(c *blockedCommand) bool { return c.client.Err() == nil }) {
 		return nil, context.Canceled
 	}
-	g := &group{keys: [][]byte{[]byte(key)}, program: program.Program{Steps: steps}, mayWrite: steps[0].Kind == program.Attempt}
-	for _, c := range commands {
+	g := &group{keys: [][]byte{[]byte(key)}, program: program.Program{Steps: steps}}
+	for i, c := range commands {
+		g.mayWrite = g.mayWrite || steps[i].Kind != program.Check && (c.stream == nil || c.stream.Grouped)
+		if steps[i].Kind == program.Command { // a read of streams
+			for _, key := range steps[i].Keys[1:] {
+				g.keys = append(g.keys, append([]byte(c.prefix), key...))
+			}
+		}
 		if c.Move != nil && g.mayWrite {
 			g.keys = append(g.keys, append([]byte(c.prefix), c.Destination...))
 		}

@@ -59,6 +59,9 @@ func engineCommands() (table []command) {
 		if cmd.ParseQuery != nil {
 			row.serve = serveQuery
 		}
+		for _, sub := range cmd.Sub {
+			row.sub = append(row.sub, command{spec: sub})
+		}
 		table = append(table, row)
 	}
 	return table

@@ -95,7 +95,9 @@ func New(cfg Config) *Door {
 		d.activity = door.NewActivity()
 	}
 	d.slowlog.init()
-	d.local = program.NewRunner(d.runnerConfig())
+	local := d.runnerConfig()
+	local.AllowStreams = d.allowStreams // a program reaches its owner only if every server is upgraded
+	d.local = program.NewRunner(local)
 	return d
 }
 

@@ -140,7 +140,7 @@ func (s *session) do(ctx context.Context, args [][]byte) {
 		s.client.cmd.Store(cmd)
 		s.wait(cmd, args)
 		s.pipeline.label(before, cmd, args)
-	case s.addAtomic(ctx, cmd, args):
+	case cmd.ParseStreamRead != nil && !s.pipeline.atomic && s.readStreams(ctx, cmd, args), s.addAtomic(ctx, cmd, args):
 		s.client.cmd.Store(cmd)
 		s.pipeline.label(before, cmd, args)
 	case cmd.ParseKey != nil:

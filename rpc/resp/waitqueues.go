@@ -35,14 +35,21 @@ type waitQueues struct {
 	server uint64 // identifies this server in tickets
 
 	mu    sync.Mutex
-	byKey map[string]*waitQueue
+	byKey map[queueName]*waitQueue
 	wait  int // clients
+}
+
+// queueName identifies a queue. The readers of a stream have a queue of their own; see streamreads.go.
+type queueName struct {
+	key    string // in the ring
+	stream bool
 }
 
 // waitQueue holds the clients that are blocked on one key.
 type waitQueue struct {
-	key     string // in the ring
+	queueName
 	clients []*waiter
+	untried []*waiter // of a stream: the clients that have made no attempt since its last change
 	end     context.CancelFunc
 
 	// What the watch has reported last.
@@ -86,8 +93,15 @@ func (w *waiter) signal() {
 	}
 }
 
-// first returns the first client that waits for the key's current type, or for any type if the key does not exist.
+// first returns the first client that waits for the key's current type, or for any type if the key does not exist. Of a
+// stream, it returns the first untried client.
 func (q *waitQueue) first() *waiter {
+	if q.stream {
+		if len(q.untried) == 0 {
+			return nil
+		}
+		return q.untried[0]
+	}
 	for _, w := range q.clients {
 		if !q.found || w.command.Form == q.form {
 			return w
@@ -108,7 +122,7 @@ func (q *waitQueue) schedule() {
 func (l *waitQueues) busy(key string, form node.Form) (busy, rightType bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	q := l.byKey[key]
+	q := l.byKey[queueName{key: key}]
 	if q == nil {
 		return false, false
 	}
@@ -129,16 +143,20 @@ func (l *waitQueues) join(c *blockedCommand, keys []string) *waiter {
 	defer l.mu.Unlock()
 	l.wait++
 	for _, key := range keys {
-		q := l.byKey[key]
+		name := queueName{key, c.stream != nil}
+		q := l.byKey[name]
 		if q == nil && len(l.byKey) >= maxWaitQueues {
 			w.err = errTooManyWaits
 			l.remove(w)
 			break
 		} else if q == nil {
-			q = l.open(key)
+			q = l.open(name)
 		}
 		if n := len(q.clients); n == 0 || q.clients[n-1] != w { // a command may name a key twice
 			w.queues, q.clients = append(w.queues, q), append(q.clients, w)
+			if q.stream {
+				q.untried = append(q.untried, w)
+			}
 			if q.first() == w { // the clients before it wait for another type
 				q.schedule()
 			}
@@ -184,6 +202,7 @@ func (l *waitQueues) remove(w *waiter) {
 	for _, q := range w.queues {
 		wasFirst := q.first() == w
 		q.clients = slices.DeleteFunc(q.clients, func(other *waiter) bool { return other == w })
+		q.untried = slices.DeleteFunc(q.untried, func(other *waiter) bool { return other == w })
 		if len(q.clients) == 0 {
 			l.close(q)
 		} else if wasFirst {
@@ -202,7 +221,7 @@ func (l *waitQueues) next(w *waiter) (r *round, finished bool) {
 	}
 	for _, q := range w.queues { // in the client's order of preference, but announcements last
 		if q.due && !q.running && q.first() == w && (r == nil || r.announces && q.found) {
-			r = &round{queue: q, announces: !q.found}
+			r = &round{queue: q, announces: !q.found && !q.stream}
 		}
 	}
 	if r == nil {
@@ -210,6 +229,10 @@ func (l *waitQueues) next(w *waiter) (r *round, finished bool) {
 	}
 	q := r.queue
 	q.due, q.changed, q.running = false, false, true
+	if q.stream {
+		r.waiters = q.takeUntried()
+		return r, false
+	}
 	for _, other := range q.clients {
 		if other.command.Form != w.command.Form {
 			continue
@@ -247,6 +270,11 @@ func (l *waitQueues) finish(r *round, replies [][]byte, err error) {
 	q.running = false
 	switch {
 	case r.announces:
+	case q.stream && err == nil:
+		q.size, q.due = maxRound, true
+	case q.stream:
+		q.retry(r.waiters)
+		fallthrough
 	case err != nil: // the cause may be one of the clients, such as a move to a full store
 		q.size, q.due = 1, true
 	case served == len(r.waiters):
@@ -279,21 +307,24 @@ func (l *waitQueues) scheduleLater(q *waitQueue) {
 }
 
 // open starts watching a key. The caller holds the lock.
-func (l *waitQueues) open(key string) *waitQueue {
+func (l *waitQueues) open(name queueName) *waitQueue {
 	ctx, end := context.WithCancel(door.Own(context.Background())) // see checkBlocking
-	q := &waitQueue{key: key, end: end, size: minRound}
+	q := &waitQueue{queueName: name, end: end, size: minRound}
 	if l.byKey == nil {
-		l.byKey = make(map[string]*waitQueue)
+		l.byKey = make(map[queueName]*waitQueue)
 	}
-	l.byKey[key] = q
+	l.byKey[name] = q
 	go func() {
 		// Start with the current value, because the key may have changed since the client read it.
-		err := l.keys.Watch(ctx, []byte(key), node.Version{}, func(r node.Result) error {
+		err := l.keys.Watch(ctx, []byte(q.key), node.Version{}, func(r node.Result) error {
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			news := q.known || r.Found // the first client has just told the owner that it waits
 			q.known, q.found, q.form, q.pause = true, r.Found, r.Form, 0
-			if news {
+			if q.stream {
+				q.retryAll()
+			}
+			if news || q.stream {
 				q.changed = true
 				q.schedule()
 			}
@@ -314,7 +345,7 @@ func (l *waitQueues) close(q *waitQueue) {
 	if q.end(); q.timer != nil {
 		q.timer.Stop()
 	}
-	if l.byKey[q.key] == q {
-		delete(l.byKey, q.key)
+	if l.byKey[q.queueName] == q {
+		delete(l.byKey, q.queueName)
 	}
 }

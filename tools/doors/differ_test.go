@@ -19,6 +19,11 @@ func TestSameRepliesAsRedis(t *testing.T) {
 	same(t, endpoint{"tcp", sharedRing(t)[0].Resp}, want, differ.RESP(2), differ.RESP(3))
 }
 
+func TestSameStreamRepliesAsRedis(t *testing.T) {
+	want := redisServer(t)
+	same(t, endpoint{"tcp", sharedRing(t)[0].Resp}, want, differ.Streams(2), differ.Streams(3))
+}
+
 func TestSameRepliesAsMemcached(t *testing.T) {
 	want := memcachedServer(t)
 	same(t, endpoint{"tcp", sharedRing(t)[1].Memcached}, want, differ.Memcached(), differ.Meta())

@@ -1,15 +1,15 @@
-// The first elements of a Redis hash, list, set or sorted set.
+// The first elements of a Redis hash, list, set, sorted set or stream.
 import { fromBase64url, wholeCharacters } from "chord/bytes.js";
 import { count, plural } from "chord/format.js";
 import { html } from "chord/html.js";
 import { Bytes } from "chord/parts.js";
 
-const heads = { hash: ["Field", "Value"], "sorted set": ["Member", "Score"] };
+const heads = { hash: ["Field", "Value"], "sorted set": ["Member", "Score"], stream: ["ID", "Field", "Value"] };
 
 export function Elements({ of }) {
   const { count: all, first, large } = of.elements, head = heads[of.form];
   if (large) {
-    return html`<p>This ${of.form} has ${plural(all, "element")} and is too large to show here.
+    return html`<p>This ${of.form} ${all >= 0 && `has ${plural(all, "element")} and `}is too large to show here.
       Read it with a Redis client.</p>`;
   }
   const some = first.length < all && `, of which these are the first ${first.length}`;

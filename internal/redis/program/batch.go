@@ -55,7 +55,7 @@ func (r *Runner) newBatch(ctx context.Context, t node.Tag) *batch {
 	b := &batch{cfg: &r.cfg, ctx: ctx, tag: t, memory: quota.From(ctx), now: t.Now()}
 	b.out.Memory = b.memory
 	b.backing = redis.Backing{Ring: b.pages, Sizes: *r.cfg.Sizes, Memory: b.memory, Moves: r.cfg.Free != nil}
-	b.backing.Sizes.Runtime = t
+	b.backing.Sizes.Runtime, b.backing.AllowStreams = t, r.cfg.AllowStreams
 	return b
 }
 

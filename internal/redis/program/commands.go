@@ -45,7 +45,7 @@ func lookup(args [][]byte) *redis.Command {
 	if string(name) == "memory" && len(args) > 1 && bytes.EqualFold(args[1], []byte("usage")) {
 		return &redis.MemoryUsage
 	}
-	return commands()[string(name)]
+	return commands()[string(name)].Select(args)
 }
 
 // outcome ends a command that has returned err. It returns the error that fails the program, if there is one.

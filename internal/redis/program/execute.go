@@ -199,6 +199,8 @@ func (b *batch) step(w *redis.Reply) error {
 		return b.outcome(w, redis.WrongArity(cmd.Name))
 	case s.Kind == Command:
 		return b.outcome(w, b.command(w, cmd, s.Args))
+	case cmd.ParseStreamRead != nil:
+		return b.outcome(w, b.attemptStream(w, cmd, s))
 	case cmd.ParseBlocking == nil:
 		return fmt.Errorf("%w: invalid attempt of %s", ErrMalformed, cmd.Name)
 	default:

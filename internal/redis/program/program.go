@@ -48,7 +48,8 @@ const (
 	// Script runs a Lua script. Name is its SHA-1 in lowercase hexadecimal, Keys is KEYS, and Args is ARGV.
 	Script
 	// Attempt tries a command that has a ParseBlocking. Args holds the whole command, including its name. Keys lists
-	// the keys to try, in order. The reply is empty if none of them has an element.
+	// the keys to try, in order. The reply is empty if none of them has an element. For a command that has a
+	// ParseStreamRead, see [redis.StreamRead.Resume] and [redis.StreamRead.Check].
 	Attempt
 	// Check is like Attempt, but pops nothing. Its reply is empty unless one of the keys has the wrong type.
 	Check

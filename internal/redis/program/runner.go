@@ -42,6 +42,8 @@ type Config struct {
 	// every key whose write was acknowledged, may include others, and must not wait for the current batch. If it is nil,
 	// programs cannot list keys.
 	List func(ctx context.Context, arc ring.Arc, visit func(key []byte) bool) error
+	// AllowStreams is [redis.Backing.AllowStreams].
+	AllowStreams func() error
 	// Receivers returns the reply to a script's PUBLISH. If it is nil, the reply is 0.
 	Receivers func(Message) int
 	// Command handles a script's call of a command that this package does not know, which is any but those of package

@@ -18,11 +18,14 @@ import (
 )
 
 // This file is collections as JSON: a hash is an object, a list or a set an array, and a sorted set an array of pairs,
-// [member, score], in their order.
+// [member, score], in their order. For streams, see redisstream.go.
 
 // CollectionJSON encodes a collection as JSON, with the separator between its elements. If any element is not valid
 // UTF-8, all are base64 and encoded is true. It returns nil if value is not a collection with all its elements inline.
 func CollectionJSON(form node.Form, value []byte, between string) (text []byte, encoded bool) {
+	if form == node.Stream {
+		return encodeStream(value, len(between) > 1)
+	}
 	items, ok := collection.Parse(value)
 	paired := form == node.Hash || form == node.SortedSet
 	if form == node.Plain || !ok || paired && len(items)%2 != 0 {
@@ -78,8 +81,11 @@ func IndentCollection(form node.Form, value []byte) []byte {
 	if text == nil {
 		return nil
 	}
-	last := len(text) - 1
-	text = fmt.Appendf(nil, "%c\n  %s\n%c\n", text[0], text[1:last], text[last])
+	if last := len(text) - 1; form == node.Stream { // it is indented already
+		text = append(text, '\n')
+	} else {
+		text = fmt.Appendf(nil, "%c\n  %s\n%c\n", text[0], text[1:last], text[last])
+	}
 	if encoded {
 		text = fmt.Appendf(nil, "{\"value_base64\":%s}\n", bytes.TrimSpace(text))
 	}
@@ -100,6 +106,9 @@ var adding = map[node.Form]string{node.Hash: "HSET", node.List: "RPUSH", node.Se
 // parseCollection makes a collection of what CollectionJSON writes, or dump tools of Redis, which have the pairs of a
 // sorted set in either order, or as an object. text reads a text. Without elements, there is no value.
 func parseCollection(form node.Form, v jsontext.Value, most int, text func(name string, v jsontext.Value) ([]byte, error)) ([]byte, error) {
+	if form == node.Stream {
+		return parseStream(v, text)
+	}
 	args := [][]byte{[]byte(adding[form]), nil}
 	add := func(v jsontext.Value) error {
 		element, err := text("an element", v)

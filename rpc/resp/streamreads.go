@@ -1,0 +1,165 @@
+package resp
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/program"
+	"github.com/chordkv/chord/node"
+)
+
+// allowStreams implements [redis.Backing.AllowStreams].
+func (d *Door) allowStreams() error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	return d.checkUpgraded(ctx, "streams")
+}
+
+// readStreams schedules an XREAD or XREADGROUP that may block, or that changes streams with different owners. It
+// reports false for any other, which runs in the pipeline.
+func (s *session) readStreams(ctx context.Context, cmd *command, args [][]byte) bool {
+	r, err := cmd.ParseStreamRead(args)
+	if err != nil || !r.Block && !r.Grouped {
+		return false
+	}
+	together := s.checkAtomic(ctx, r.Keys) == nil
+	if together && !r.Block {
+		return false
+	}
+	args = copied(args)
+	r, _ = cmd.ParseStreamRead(slices.Clone(args)) // awaitStreams replaces "$"
+	b := &redis.Blocking{Keys: r.Keys, Form: node.Stream, Timeout: r.Timeout, NoWait: !r.Block}
+	if err := s.checkBlocking(b, r.Grouped); err != nil {
+		s.pipeline.addError(err)
+		return true
+	}
+	c := &blockedCommand{Blocking: b, stream: r, args: args, prefix: s.prefix(), resp3: s.RESP3, began: time.Now()}
+	s.schedule(cmd, c, func() ([]byte, error) { return s.awaitStreams(c, together) })
+	return true
+}
+
+// awaitStreams is await for a read of streams. together says that one program can use all of its keys.
+func (s *session) awaitStreams(c *blockedCommand, together bool) ([]byte, error) {
+	r, names := c.stream, make([]string, len(c.Keys))
+	for i, key := range c.Keys {
+		names[i] = c.prefix + string(key)
+	}
+	try := func(kind program.Kind, from, to int) (reply []byte, failed bool, err error) {
+		replies, err := s.attempt(names[from], []*blockedCommand{c}, []program.Step{c.streamStep(kind, from, to)})
+		if err != nil {
+			return nil, true, err
+		}
+		return replies[0], bytes.HasPrefix(replies[0], []byte("-")), nil
+	}
+	for i, id := range r.IDs {
+		// An error in a later stream must not follow a delivery from an earlier one, which the client would never see.
+		if newest := string(id) == "$"; newest || r.Grouped && !together {
+			reply, failed, err := try(program.Check, i, i+1)
+			if failed {
+				return reply, err
+			} else if newest {
+				r.IDs[i] = bytes.TrimSpace(reply[1:])
+			}
+		}
+	}
+	width := 1
+	if together {
+		width = len(names)
+	}
+	var found [][]byte
+	for from := 0; from < len(names); from += width {
+		switch reply, failed, err := try(program.Command, from, from+width); {
+		case failed && (len(found) == 0 || !r.Grouped):
+			return reply, err
+		case !failed && hasEntries(reply):
+			found = append(found, reply)
+		}
+	}
+	if len(found) > 0 {
+		return mergeStreams(found, c.resp3), nil
+	}
+	return s.block(c, names)
+}
+
+// streamStep returns a step for the streams with indexes in [from, to).
+func (c *blockedCommand) streamStep(kind program.Kind, from, to int) program.Step {
+	return program.Step{Kind: kind, RESP3: c.resp3, Prefix: c.prefix, Keys: c.Keys[from:to], Args: c.stream.Args(from, to)}
+}
+
+// hasEntries reports whether a successful reply lists any stream. It is neither null nor the reply to a check, which
+// replaces the read of a client that has disconnected.
+func hasEntries(reply []byte) bool {
+	return len(reply) > 1 && (reply[0] == '*' || reply[0] == '%') && reply[1] != '-'
+}
+
+// mergeStreams combines replies. If there are several, each must list one stream.
+func mergeStreams(replies [][]byte, resp3 bool) []byte {
+	if len(replies) == 1 {
+		return replies[0]
+	}
+	w := redis.Reply{RESP3: resp3}
+	w.Streams(len(replies))
+	for _, reply := range replies {
+		_, stream, _ := bytes.Cut(reply, []byte("\n"))
+		w.Append(stream)
+	}
+	return w.Out
+}
+
+// leadStreams makes the attempts of a round whose clients read a stream.
+func (s *session) leadStreams(r *round) ([][]byte, error) {
+	commands, steps := make([]*blockedCommand, len(r.waiters)), make([]program.Step, len(r.waiters))
+	for i, w := range r.waiters {
+		c := w.command
+		at := slices.IndexFunc(c.Keys, func(key []byte) bool { return string(key) == r.queue.key[len(c.prefix):] })
+		commands[i], steps[i] = c, c.streamStep(program.Attempt, at, at+1)
+	}
+	replies, err := s.attempt(r.queue.key, commands, steps)
+	for i, reply := range replies {
+		if bytes.HasPrefix(reply, []byte("+")) { // see hasEntries
+			replies[i] = nil
+		}
+	}
+	return replies, err
+}
+
+// The clients of a stream wait for different things: an ID, or an entry for their group. One that finds nothing says
+// nothing about the next, so a queue tries each of its clients once after every change of the key.
+
+// retryAll makes all clients of a stream's queue untried. If they do not fit in one round, those that are already
+// untried stay in front, so that frequent changes cannot starve them.
+func (q *waitQueue) retryAll() {
+	if len(q.clients) <= maxRound {
+		q.untried = append(q.untried[:0], q.clients...)
+	} else {
+		q.retry(q.clients)
+	}
+}
+
+// retry appends clients to the untried ones, unless they are finished or already there.
+func (q *waitQueue) retry(clients []*waiter) {
+	listed := make(map[*waiter]bool, len(q.untried))
+	for _, w := range q.untried {
+		listed[w] = true
+	}
+	for _, w := range clients {
+		if !listed[w] && !w.finished {
+			q.untried = append(q.untried, w)
+		}
+	}
+}
+
+// takeUntried removes the clients of the next round from the untried ones.
+func (q *waitQueue) takeUntried() (waiters []*waiter) {
+	for _, w := range q.untried {
+		if w.inRound || len(waiters) == q.size {
+			break
+		}
+		w.inRound, waiters = true, append(waiters, w)
+	}
+	q.untried = slices.Delete(q.untried, 0, len(waiters))
+	return waiters
+}
