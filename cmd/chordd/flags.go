@@ -85,6 +85,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.Var(newChoice(&cfg.Sync, "always", "interval", "never"), "sync", "when to sync writes to disk: always (before acknowledging them), interval (every 100 ms) or never. A power failure or a server crash loses unsynced writes")
 	f.IntVar(&cfg.CacheBytes, "cache-bytes", d.CacheBytes, "size of the server's read cache in `BYTES`, for example 256M. This cache is separate from the operating system's page cache")
 	f.IntVar(&cfg.MaxMemory, flagMaxMemory, d.MaxMemory, "with --store memory, reject writes once keys and values take this many `BYTES`, for example 2G. With --dev, all servers share the limit. 0 means 40% of the available memory")
+	f.Var(cli.NewList(&cfg.Evict), "evict", "bound a Redis database by evicting keys: `DB=SIZE[,POLICY]`, for example 1=4GiB,allkeys-lfu. SIZE is for the whole ring, without replicas. POLICY is one of Redis's maxmemory policies, and defaults to allkeys-lru. Can be repeated. Use the same value on every server")
 
 	f.IntVar(&cfg.Replicas, "replicas", d.Replicas, "store each key on `N` servers. Use the same value on every server")
 	f.IntVar(&cfg.WriteQuorum, "write-quorum", d.WriteQuorum, "acknowledge a write once `W` replicas have stored it; 0 means a majority")
@@ -102,6 +103,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.StringVar(&cfg.RespSingle, flagSingle, d.RespSingle, "`HOST:PORT` for applications that expect one stand-alone Redis, such as Celery, Sidekiq or BullMQ. Its databases 0 to 15 are the single-shard databases 16 to 31 of --resp, in which scripts and transactions can use any keys (default: off, except with --dev)")
 	f.StringVar(&cfg.RespAdvertise, flagAdvertised, d.RespAdvertise, "`HOST[:PORT]` to advertise to Redis Cluster clients; needed only if they cannot use the host in --advertise")
 	f.StringVar(&cfg.Memcached, flagMemcached, d.Memcached, "`HOST:PORT` for memcached clients, usually port 11211, or off (default: off, except with --dev)")
+	f.IntVar(&cfg.MemcachedDB, "memcached-db", d.MemcachedDB, "Redis database `N` (0 to 15) that holds the keys of memcached clients. Choose one that --evict bounds. Use the same value on every server")
 	f.DurationVar(&cfg.RespTimeout, "resp-timeout", d.RespTimeout, "how long a Redis command may wait, for example during a failover, before it fails. Keep this value below your clients' read timeout, because a client that times out first may send a write twice")
 	f.DurationVar(&cfg.MemcachedTimeout, "memcached-timeout", d.MemcachedTimeout, "how long a memcached command may wait before it fails. To let commands wait for a failover to finish, set this flag to 4.5s, but only if your clients' own timeout is longer than that")
 	f.BoolVar(&cfg.AllowFlush, "allow-flush", d.AllowFlush, "allow Redis and memcached clients to delete all keys with FLUSHALL, FLUSHDB or flush_all")
@@ -130,8 +132,8 @@ func groupFlags(f *pflag.FlagSet) {
 	group := func(title, names string) { cli.GroupFlags(f, title, strings.Fields(names)...) }
 	group("Startup:", "dev dev-servers data join bootstrap-expect listen advertise config")
 	group("Ring:", "replicas zone grace forget-dead write-quorum read-quorum tombstone-grace gossip vnodes")
-	group("Storage:", "store sync max-memory max-key-bytes max-value-bytes")
-	group("Clients:", "secret-file insecure resp resp-single resp-cluster resp-advertise resp-timeout memcached memcached-timeout allow-flush")
+	group("Storage:", "store sync max-memory evict max-key-bytes max-value-bytes")
+	group("Clients:", "secret-file insecure resp resp-single resp-cluster resp-advertise resp-timeout memcached memcached-db memcached-timeout allow-flush")
 	group("Operations:", "admin admin-names leave-on-stop stop-timeout log-level log-format")
 	cli.Rare(f, strings.Fields("dev-nodes placement tls gossip-advertise gossip-pace successors routing-peers finger-base finger-candidates "+
 		"cache-bytes repair-interval repair-rate scrub-interval")...)

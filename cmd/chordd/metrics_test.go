@@ -23,7 +23,7 @@ var (
 func metricsOf(t *testing.T) map[string]bool {
 	t.Helper()
 	s := newSettings()
-	if err := s.flags.Parse(alone(t, "--resp", "127.0.0.1:0", "--memcached", "127.0.0.1:0")); err != nil {
+	if err := s.flags.Parse(alone(t, "--resp", "127.0.0.1:0", "--memcached", "127.0.0.1:0", "--evict", "1=1MiB")); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.load(nil); err != nil {

@@ -122,7 +122,7 @@ func (s *settings) loadEnvironment(environ []string) (problems []error) {
 		name, known := variables[variable]
 		if !known {
 			s.warnings = append(s.warnings, fmt.Sprintf("unknown environment variable %s is ignored%s",
-				variable, didYouMean(variable, slices.Sorted(maps.Keys(variables)))))
+				variable, didYouMeanVariable(variable, slices.Sorted(maps.Keys(variables)))))
 			continue
 		}
 		err := typed.Value(value)
@@ -261,6 +261,9 @@ func (s *settings) contradictions() (problems []error) {
 	}
 	if s.cfg.Resp == "" && s.cfg.RespCluster == "" {
 		refuse(flagAdvertised, "has no effect without --resp or --resp-cluster")
+	}
+	if s.cfg.Memcached == "" {
+		refuse("memcached-db", "has no effect without --memcached")
 	}
 	if !s.cfg.HasDoors() {
 		refuse("allow-flush", "has no effect without --resp or --memcached")

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/chordkv/chord/internal/cli"
 )
@@ -12,4 +14,11 @@ func didYouMean(word string, candidates []string) string {
 		return fmt.Sprintf(", did you mean %q?", near)
 	}
 	return ""
+}
+
+// didYouMeanVariable is didYouMean for environment variables. Their common prefix must not make them look alike.
+func didYouMeanVariable(variable string, candidates []string) string {
+	return didYouMean(variable, slices.DeleteFunc(candidates, func(c string) bool {
+		return cli.Nearest(strings.TrimPrefix(variable, envPrefix), []string{strings.TrimPrefix(c, envPrefix)}) == ""
+	}))
 }

@@ -69,6 +69,9 @@ type Config struct {
 	Memcached     string // HOST:PORT for clients of memcached; empty or "off": none
 	AllowFlush    bool   // those may delete all keys at once
 
+	MemcachedDB int      // the database that memcached clients use
+	Evict       []string // the bounded databases; joined with commas, the input of evict.Parse
+
 	RespTimeout, MemcachedTimeout time.Duration // of a command
 
 	Admin       string   // HOST:PORT for operators; empty or "off": none
@@ -183,7 +186,7 @@ func (c Config) Validate() error {
 	if err := typed.Path(c.Data); err != nil {
 		bad("data: %q: %w", c.Data, err)
 	}
-	errs = append(errs, c.validateAddresses(), c.validateGossip(), c.validateDoors(), c.validateStart())
+	errs = append(errs, c.validateAddresses(), c.validateGossip(), c.validateDoors(), c.validateStart(), c.validateEviction())
 	return errors.Join(errs...)
 }
 

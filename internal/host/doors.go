@@ -76,6 +76,9 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	keys := door.NewLocalKeys(d.client, d.localClient)
 	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.encryption.guard
 	keys.Activity = d.activity
+	if d.cache != nil {
+		keys.Bounds = d.cache.Bound
+	}
 	reads := d.budget.reads
 	if d.cfg.Store == StoreMemory { // the records take 40% of the memory
 		reads /= 2
@@ -84,7 +87,7 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	conns := 2 * d.budget.doors / max(len(d.cfg.doors()), 2)
 	protocols := frontend.Protocols{
 		Keys: keys, Channels: d.channels, MaxValue: d.cfg.MaxValueBytes, MaxConns: conns, AllowFlush: d.cfg.AllowFlush, Version: d.options.Version,
-		RespTimeout: d.cfg.RespTimeout, MemcachedTimeout: d.cfg.MemcachedTimeout,
+		RespTimeout: d.cfg.RespTimeout, MemcachedTimeout: d.cfg.MemcachedTimeout, MemcachedDB: d.cfg.MemcachedDB,
 		Status: d.core.Status, Expired: d.counted.Expired, Directory: d.directory, Upgrade: d.upgrade, Programs: d.upgrade.Complete, OldServers: d.upgrade.OldAddrs,
 		Registry: registry,
 		Log:      d.log.With().Str("part", frontend.Resp).Logger(),

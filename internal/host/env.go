@@ -7,6 +7,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/activity"
+	"github.com/chordkv/chord/internal/evict"
 	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/host/upgrade"
@@ -32,6 +33,7 @@ type env struct {
 
 	activity *activity.Tracker   // what clients are doing, for chord top
 	counted  *telemetry.Counters // nil until the data is open
+	cache    *evict.Cache        // nil unless a database is bounded
 
 	directory *frontend.Directory // the topology reported to Redis Cluster clients; nil without frontends
 

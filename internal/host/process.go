@@ -144,7 +144,8 @@ func (p *process) connect(ctx context.Context, identity node.Identity, registry 
 	events.Greeted = p.clock.greeted
 	p.doors.tell(&events)
 	events.Orphaned = p.orphans.Add
-	p.core, err = node.New(p.local.Config, identity, p.local.Addr, faults.Peers(p.member.peers), p.clock.Timekeeper, faults.Store(p.data.records), events)
+	records := p.withEviction(&events)
+	p.core, err = node.New(p.local.Config, identity, p.local.Addr, faults.Peers(p.member.peers), p.clock.Timekeeper, faults.Store(records), events)
 	if err != nil {
 		return err
 	}
@@ -170,6 +171,9 @@ func (p *process) answer(registry *prometheus.Registry, metrics *rpc.Metrics) er
 	registry.MustRegister(metrics, telemetry.Status(p.core.Status, p.server.Draining, p.local.Config), telemetry.Checked(p.selfCheck.Status))
 	if records := p.data.onDisk(); records != nil {
 		registry.MustRegister(telemetry.Store(records.Metrics))
+	}
+	if p.cache != nil {
+		registry.MustRegister(p.cache.Metrics()...)
 	}
 	if p.gossiper.listener != nil {
 		registry.MustRegister(telemetry.Gossip(p.gossiper.listener, p.gossiper.running, p.admin.witness.Away))

@@ -91,6 +91,9 @@ func (p *process) run(stop, now context.Context, live func(life context.Context)
 	tasks.Go(func() { p.admin.witness.Run(life) })
 	tasks.Go(func() { p.selfCheck.Run(life) })
 	tasks.Go(func() { p.sweepPages(life) })
+	if p.cache != nil {
+		tasks.Go(func() { p.cache.Run(life) })
+	}
 	tasks.Go(func() {
 		p.orphans.Run(life, p.localClient.client, p.core.Placement, func(err error) {
 			p.log.Warn().Err(err).Msg("could not delete some pages (pieces) of an expired Redis collection; a later background cleanup will delete them")

@@ -86,6 +86,8 @@ type Events struct {
 	// Notes enables tracing for a consistency checker. The trace contains the server's responses and the versions that the
 	// server assigns. Notes may be nil.
 	Notes *Notes
+	// Cache bounds the size of some keys. Unlike the callbacks, it may block. It may be nil.
+	Cache Cache
 	// Retain lets a consistency checker keep some tombstones for longer than Config.TombstoneGrace. The callback
 	// receives a key's ring position, and returns the minimum time to keep that key's tombstone. It returns 0 if the
 	// normal grace period is enough. Retain may be nil.

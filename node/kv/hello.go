@@ -78,6 +78,8 @@ type Hello struct {
 	Programs bool
 	// RingUpgraded is true if the sender knows that every server of its ring sets Programs.
 	RingUpgraded bool
+	// Evict is the sender's --evict setting, in canonical form. It is empty if the sender bounds no database.
+	Evict string
 }
 
 // OfOldRing reports whether the server belongs to a ring or holds data from an earlier ring.

@@ -23,6 +23,7 @@ const (
 // Config configures a [Door]. The fields Keys and MaxValue are required.
 type Config struct {
 	Keys       *door.Keys
+	Database   int                // the Redis database that holds the keys
 	MaxValue   int                // maximum value size in bytes
 	MaxConns   int                // connection limit that the stats command reports; 0 means door.DefaultMaxConns
 	AllowFlush bool               // allows flush_all, which deletes all keys
@@ -34,6 +35,7 @@ type Config struct {
 type Door struct {
 	cfg      Config
 	keys     *door.Keys
+	prefix   string // of the database
 	commands map[string]served
 	counts   counts
 	started  time.Time
@@ -53,6 +55,7 @@ type served struct {
 // door.Config.Open.
 func New(cfg Config) *Door {
 	d := &Door{cfg: cfg, keys: cfg.Keys, commands: make(map[string]served), started: time.Now(), sessions: make(map[*session]struct{})}
+	d.prefix = door.DatabasePrefix(cfg.Database)
 	for _, table := range [][]command{classicCommands, metaCommands, serverCommands} {
 		for i := range table {
 			d.commands[table[i].name] = served{&table[i], cfg.Metrics.Command(table[i].name)}

@@ -1,7 +1,6 @@
 package memcache
 
 import (
-	"bytes"
 	"context"
 	"time"
 
@@ -73,5 +72,5 @@ func (s *session) clear(ctx context.Context) error {
 }
 
 func (d *Door) clear(ctx context.Context) error {
-	return d.keys.Clear(ctx, func(key []byte) bool { return !bytes.HasPrefix(key, []byte(door.Reserved)) })
+	return d.keys.Clear(ctx, func(key []byte) bool { return door.DatabaseOf(key) == d.cfg.Database })
 }

@@ -174,17 +174,19 @@ func (s *session) Close() {
 	s.unawaited.tasks.Wait()
 }
 
-// add puts a request into the run. Its key and value live on in the ring, so they are copied.
-func (s *session) add(q *request, value []byte) {
-	key := q.op.Key
-	both := append(append(make([]byte, 0, len(key)+len(value)), key...), value...)
-	q.op.Key = both[:len(key):len(key)]
+// add appends a copy of a request to the run, and adds the database's prefix to the copy's key. The key and the value
+// are copied too, because the store retains them.
+func (s *session) add(request *request, value []byte) {
+	s.requests = append(s.requests, *request)
+	q := &s.requests[len(s.requests)-1]
+	end := len(s.door.prefix) + len(q.op.Key)
+	both := append(append(append(make([]byte, 0, end+len(value)), s.door.prefix...), q.op.Key...), value...)
+	q.op.Key = both[:end:end]
 	if len(value) > 0 {
-		q.op.Value = both[len(key):]
+		q.op.Value = both[end:]
 	}
 	s.argument += len(both)
 	if q.op.Kind == node.OpGet && !q.op.Bare || q.edit != nil {
 		s.reads++
 	}
-	s.requests = append(s.requests, *q)
 }

@@ -79,7 +79,7 @@ func generalStats(s *session) []stat {
 		{"bytes", capacity.used},
 		{"curr_items", capacity.items},
 		{"total_items", c.set.hits.Load() + c.cas.hits.Load()},
-		{"evictions", 0},
+		{"evictions", capacity.evicted},
 		{"reclaimed", 0},
 	}
 }
@@ -87,12 +87,15 @@ func generalStats(s *session) []stat {
 func seconds(t syscall.Timeval) string { return fmt.Sprintf("%d.%06d", t.Sec, t.Usec) }
 
 func settings(s *session) []stat {
-	d := s.door
+	d, evictions := s.door, "off"
+	if b, ok := d.keys.Bound(d.cfg.Database); ok && b.Policy != "noeviction" {
+		evictions = "on"
+	}
 	return []stat{
 		{"maxbytes", d.capacity().limit},
 		{"maxconns", cmp.Or(d.cfg.MaxConns, door.DefaultMaxConns)},
 		{"verbosity", 0},
-		{"evictions", "off"},
+		{"evictions", evictions},
 		{"num_threads", runtime.GOMAXPROCS(0)},
 		{"cas_enabled", "yes"},
 		{"item_size_max", d.cfg.MaxValue},
@@ -132,7 +135,7 @@ func connections(s *session) []stat {
 }
 
 // capacity is what the store of this process has.
-type capacity struct{ used, limit, items int64 }
+type capacity struct{ used, limit, items, evicted int64 }
 
 func (d *Door) capacity() capacity {
 	if d.cfg.Status == nil {
@@ -146,6 +149,9 @@ func (d *Door) capacity() capacity {
 	r := capacity{used: st.Store.DiskBytes, limit: st.Store.DiskBytes + st.Store.FreeBytes}
 	if st.Store.MemoryLimit > 0 {
 		r.used, r.limit = st.Store.MemoryBytes, st.Store.MemoryLimit
+	}
+	if b, ok := d.keys.Bound(d.cfg.Database); ok {
+		r.used, r.limit, r.evicted = b.Used, b.Share, b.Evicted
 	}
 	r.items = (st.Store.Records - st.Store.Tombstones) / int64(copies)
 	return r

@@ -41,7 +41,7 @@ const (
 // parameters returns the Redis parameters that clients read, with the values that describe this server.
 func (s *session) parameters() [][2]string {
 	d := s.door
-	_, limit := d.memory()
+	_, limit, policy, _ := s.eviction()
 	durable := "yes"
 	if d.cfg.Status != nil && d.cfg.Status().Store.DiskBytes == 0 {
 		durable = "no"
@@ -55,7 +55,7 @@ func (s *session) parameters() [][2]string {
 		{"databases", strconv.Itoa(s.databases())},
 		{"maxclients", strconv.Itoa(d.maxClients())},
 		{"maxmemory", strconv.FormatInt(limit, 10)},
-		{"maxmemory-policy", "noeviction"},
+		{"maxmemory-policy", policy},
 		{notifyEvents, toldEvents},
 		{"proto-max-bulk-len", strconv.Itoa(d.cfg.MaxValue)},
 		{"save", ""},

@@ -1,7 +1,15 @@
 package resp
 
-// eviction returns what INFO reports as used_memory, maxmemory, maxmemory_policy and evicted_keys.
+// eviction returns what INFO reports as used_memory, maxmemory, maxmemory_policy and evicted_keys. If the selected
+// database is bounded, they describe that database. Its size is extrapolated from the keys that this server owns.
 func (s *session) eviction() (used, limit int64, policy string, evicted int64) {
-	used, limit = s.door.memory()
-	return used, limit, "noeviction", 0
+	b, bounded := s.door.keys.Bound(s.db)
+	if !bounded {
+		used, limit = s.door.memory()
+		return used, limit, "noeviction", 0
+	}
+	if b.Share > 0 {
+		used = int64(float64(b.Used) / float64(b.Share) * float64(b.Bytes))
+	}
+	return used, b.Bytes, b.Policy, b.Evicted
 }

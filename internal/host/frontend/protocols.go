@@ -40,6 +40,8 @@ type Protocols struct {
 	MaxConns   int // at each door
 	AllowFlush bool
 
+	MemcachedDB int // the database that memcached clients use
+
 	RespTimeout, MemcachedTimeout time.Duration // of a command; 0: the default
 
 	Version    string
@@ -65,6 +67,7 @@ func (p *Protocols) At(setting string) door.Config {
 			Metrics: metrics,
 			Open: memcache.New(memcache.Config{
 				Keys: p.Keys, MaxValue: p.MaxValue, MaxConns: p.MaxConns, AllowFlush: p.AllowFlush, Status: p.Status, Metrics: metrics,
+				Database: p.MemcachedDB,
 			}).Session,
 		}
 	}

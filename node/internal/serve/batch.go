@@ -12,6 +12,15 @@ import (
 
 // ServeAll is Process.ServeAll.
 func (s *Server) ServeAll(ctx context.Context, ops []kv.Op, answer func([]kv.Answer)) {
+	if cache := s.Events.Cache; cache != nil {
+		cache.AdmitAll(ctx, ops, answer, s.serveAdmitted)
+		return
+	}
+	s.serveAdmitted(ctx, ops, answer)
+}
+
+// serveAdmitted executes operations of clients that need not wait for a kv.Cache.
+func (s *Server) serveAdmitted(ctx context.Context, ops []kv.Op, answer func([]kv.Answer)) {
 	s.serveAll(ctx, ops, func(int) *authority { return nil }, answer)
 }
 

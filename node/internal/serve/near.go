@@ -35,7 +35,7 @@ const maxNearGroup = 64
 
 // nearable reports whether an operation is a read that needs more than one replica.
 func (s *Server) nearable(op *kv.Op) bool {
-	return op.Kind == kv.OpGet && s.readQuorum(op, s.Config.Replicas) > 1
+	return op.Kind == kv.OpGet && s.readQuorum(op, s.Config.Replicas) > 1 && !s.cached(op.Key)
 }
 
 func (s *Server) readQuorum(op *kv.Op, replicas int) int {

@@ -62,7 +62,7 @@ func (s *Server) do(ctx context.Context, op kv.Op, near bool) (kv.Result, error)
 		if err := s.closedElsewhere(&f.op, id); err != nil {
 			return kv.Result{}, f.doubt(err)
 		}
-		if near && op.Kind == kv.OpGet && attempt == 0 {
+		if near && op.Kind == kv.OpGet && attempt == 0 && !s.cached(op.Key) {
 			if r, ok := s.readNear(ctx, op, id); ok {
 				return r, nil
 			}
@@ -247,6 +247,13 @@ func (s *Server) validateParts(op *kv.Op) error {
 // a write that was sent to the members goes on to all of them, even if the client has gone. Only a program, which may
 // wait in a queue, depends on ctx.
 func (s *Server) serve(ctx context.Context, o owned) (r kv.Result, err error) {
+	if cache := s.Events.Cache; cache != nil {
+		done, err := cache.Admit(ctx, o.Op)
+		if err != nil {
+			return kv.Result{}, err
+		}
+		defer done()
+	}
 	if o.Kind == kv.OpProgram {
 		return s.serveProgram(ctx, o)
 	}

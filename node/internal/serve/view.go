@@ -66,6 +66,9 @@ func (v *view) use(key []byte) (*cell, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cache := v.server.Events.Cache; cache != nil {
+		cache.Touch(key)
+	}
 	if v.cells = append(v.cells, c); len(v.cells) == 2 {
 		v.byKey = map[string]*cell{string(v.cells[0].key): v.cells[0]}
 	}
@@ -129,6 +132,9 @@ func (v *view) change(write *kv.Op) error {
 	c := v.find(write.Key)
 	if c == nil || c.write != nil || write.If != kv.Always || write.Kind != kv.OpPut && write.Kind != kv.OpDelete && write.Kind != kv.OpTouch {
 		return fmt.Errorf("%w: the runner returned an unexpected %v of %q", kv.ErrInvalid, write.Kind, write.Key)
+	}
+	if err := v.server.checkGrowth(write); err != nil {
+		return err
 	}
 	c.write = write
 	return v.server.validate(write)

@@ -245,9 +245,10 @@ type HelloResponse struct {
 	SubstituteTags bool     `protobuf:"varint,25,opt,name=substitute_tags,json=substituteTags,proto3" json:"substitute_tags,omitempty"` // the server can read collections whose pages have another hash tag than their key
 	// While the server re-creates a ring: its store is a backup, and a majority confirmed the server's ownership of its
 	// key ranges when the backup was taken.
-	Confirmed     bool `protobuf:"varint,26,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
-	Programs      bool `protobuf:"varint,27,opt,name=programs,proto3" json:"programs,omitempty"`                             // the server runs programs and stores Record.receipts
-	RingUpgraded  bool `protobuf:"varint,28,opt,name=ring_upgraded,json=ringUpgraded,proto3" json:"ring_upgraded,omitempty"` // the server knows that every server of its ring sets the field "programs"
+	Confirmed     bool   `protobuf:"varint,26,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	Programs      bool   `protobuf:"varint,27,opt,name=programs,proto3" json:"programs,omitempty"`                             // the server runs programs and stores Record.receipts
+	RingUpgraded  bool   `protobuf:"varint,28,opt,name=ring_upgraded,json=ringUpgraded,proto3" json:"ring_upgraded,omitempty"` // the server knows that every server of its ring sets the field "programs"
+	Evict         string `protobuf:"bytes,29,opt,name=evict,proto3" json:"evict,omitempty"`                                    // the server's --evict setting, in canonical form
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -462,6 +463,13 @@ func (x *HelloResponse) GetRingUpgraded() bool {
 		return x.RingUpgraded
 	}
 	return false
+}
+
+func (x *HelloResponse) GetEvict() string {
+	if x != nil {
+		return x.Evict
+	}
+	return ""
 }
 
 type NeighborsRequest struct {
@@ -1166,7 +1174,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06expect\x18\x05 \x01(\rR\x06expect\x12\x16\n" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
-	"\x06wanted\x18\b \x03(\tR\x06wanted\"\xb7\x06\n" +
+	"\x06wanted\x18\b \x03(\tR\x06wanted\"\xcd\x06\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12%\n" +
@@ -1197,7 +1205,8 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x0fsubstitute_tags\x18\x19 \x01(\bR\x0esubstituteTags\x12\x1c\n" +
 	"\tconfirmed\x18\x1a \x01(\bR\tconfirmed\x12\x1a\n" +
 	"\bprograms\x18\x1b \x01(\bR\bprograms\x12#\n" +
-	"\rring_upgraded\x18\x1c \x01(\bR\fringUpgradedJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
+	"\rring_upgraded\x18\x1c \x01(\bR\fringUpgraded\x12\x14\n" +
+	"\x05evict\x18\x1d \x01(\tR\x05evictJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
 	"\x10NeighborsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\x06R\x05known\"\xcd\x01\n" +

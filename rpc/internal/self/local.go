@@ -35,6 +35,7 @@ type Local struct {
 	// Upgraded reports whether every server of the ring is known to set node.Hello.Programs. It must not block, and may
 	// be nil.
 	Upgraded func() bool
+	Evict    string // see node.Hello.Evict
 
 	cluster  Mark
 	assembly atomic.Pointer[node.Assembly] // of who waits, or has waited, for others to bootstrap a ring

@@ -28,7 +28,7 @@ func helloFields(m *chordv1.HelloResponse) (h node.Hello, err error) {
 		Replicas: int(m.GetReplicas()), WriteQuorum: int(m.GetWriteQuorum()), ReadQuorum: int(m.GetReadQuorum()),
 		MaxKeyBytes: int(m.GetMaxKeyBytes()), MaxValueBytes: int(m.GetMaxValueBytes()),
 		Forms: m.GetForms(), SubstituteTags: m.GetSubstituteTags(), Confirmed: m.GetConfirmed(),
-		Programs: m.GetPrograms(), RingUpgraded: m.GetRingUpgraded(),
+		Programs: m.GetPrograms(), RingUpgraded: m.GetRingUpgraded(), Evict: m.GetEvict(),
 	}
 	for _, b := range m.GetFollowed() {
 		r, err := readRange(b)

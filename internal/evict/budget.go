@@ -1,0 +1,214 @@
+package evict
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chordkv/chord/node"
+)
+
+const (
+	// maxHeadroom limits the space that is kept free so that writes need not wait for eviction.
+	maxHeadroom = 8 << 20
+	// maxWait is how long a write may wait for space. It is below the time after which the sender suspects the owner.
+	maxWait = time.Second
+)
+
+var (
+	errNothingToEvict = fmt.Errorf("%w: the database has reached its --evict bound, and its policy finds no key to evict", node.ErrStoreFull)
+	errTooSlow        = fmt.Errorf("%w: the database has reached its --evict bound, and eviction has not freed space in time", node.ErrStoreFull)
+	errTooLarge       = fmt.Errorf("%w: the value is larger than its owner's share of the database's --evict bound", node.ErrStoreFull)
+)
+
+// budget admits writes to a database while its stored bytes and the bytes of the writes in flight fit in a limit.
+// Writes that do not fit wait in order of arrival.
+type budget struct {
+	used, candidates *atomic.Int64 // maintained by the index
+	pressure         chan struct{} // wakes the evictor
+
+	// These fields change only under mu.
+	active atomic.Bool
+	limit  atomic.Int64
+
+	delayed, refused atomic.Int64 // writes
+
+	mu       sync.Mutex
+	reserved int64
+	waiting  []*waiter
+	evicting bool  // space may still be freed, even if there are no candidates
+	crowded  error // why the store has no space for this database, whatever its size
+}
+
+// request asks for space for one or more writes.
+type request struct {
+	bytes int64
+	// program is set if the writes are programs. A program may turn out to delete keys, so it is admitted without space if
+	// waiting is futile. The owner then rejects it if it adds data; see checkGrowth.
+	program bool
+}
+
+// decision is the response to a request. The caller must release the reserved bytes when the writes have ended.
+type decision struct {
+	reserved int64
+	err      error
+}
+
+type waiter struct {
+	request
+	done chan decision // buffered
+}
+
+func headroom(limit int64) int64 { return min(limit/16, maxHeadroom) }
+
+// configure sets the limit. An inactive budget admits everything.
+func (b *budget) configure(active bool, limit int64, crowded error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.active.Store(active)
+	b.limit.Store(limit)
+	b.crowded = crowded
+	b.admitWaiting()
+}
+
+// decide admits or refuses a request, or reports false if the request must wait. It requires mu.
+func (b *budget) decide(r request) (decision, bool) {
+	refuse := func(err error) (decision, bool) {
+		if r.program {
+			err = nil
+		}
+		return decision{err: err}, true
+	}
+	limit, used := b.limit.Load(), b.used.Load()
+	if r.program {
+		r.bytes = min(r.bytes, limit/2) // only an estimate, which must not empty the database
+	}
+	switch {
+	case !b.active.Load() || limit == 0: // without a limit, the server owns no key of the database
+		return decision{}, true
+	case b.crowded != nil:
+		return refuse(b.crowded)
+	case r.bytes > limit:
+		return refuse(errTooLarge)
+	case used+b.reserved+r.bytes <= limit:
+		b.reserved += r.bytes
+		return decision{reserved: r.bytes}, true
+	case b.exhausted() && used+r.bytes > limit:
+		return refuse(errNothingToEvict)
+	}
+	return decision{}, false
+}
+
+// exhausted reports whether eviction cannot free any space. It requires mu.
+func (b *budget) exhausted() bool { return !b.evicting && b.candidates.Load() == 0 }
+
+// try is like wait, but reports false instead of waiting.
+func (b *budget) try(r request) (decision, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.waiting) > 0 {
+		return decision{}, false
+	}
+	return b.decide(r)
+}
+
+// wait blocks until the request is admitted or refused.
+func (b *budget) wait(ctx context.Context, r request) decision {
+	w := &waiter{request: r, done: make(chan decision, 1)}
+	b.mu.Lock()
+	b.waiting = append(b.waiting, w)
+	b.admitWaiting()
+	b.mu.Unlock()
+	signal(b.pressure)
+	select {
+	case d := <-w.done:
+		return d
+	case <-time.After(maxWait):
+	case <-ctx.Done():
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	i := slices.Index(b.waiting, w)
+	if i < 0 {
+		return <-w.done
+	}
+	b.waiting = slices.Delete(b.waiting, i, i+1)
+	b.admitWaiting()
+	return decision{err: errTooSlow}
+}
+
+// admitWaiting requires mu.
+func (b *budget) admitWaiting() {
+	for len(b.waiting) > 0 {
+		d, ok := b.decide(b.waiting[0].request)
+		if !ok {
+			return
+		}
+		b.waiting[0].done <- d
+		b.waiting[0], b.waiting = nil, b.waiting[1:]
+	}
+}
+
+func (b *budget) release(bytes int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.reserved -= bytes
+	b.admitWaiting()
+}
+
+// checkGrowth returns an error if the database cannot accept more data, and waiting would not help.
+func (b *budget) checkGrowth() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch limit := b.limit.Load(); {
+	case !b.active.Load() || limit == 0:
+		return nil
+	case b.crowded != nil:
+		return b.crowded
+	case b.exhausted() && b.used.Load() > limit-headroom(limit):
+		return errNothingToEvict
+	}
+	return nil
+}
+
+// tight reports whether half of the headroom is used up. Evicting only then makes the batches of deletes large.
+func (b *budget) tight() bool {
+	limit := b.limit.Load()
+	return b.used.Load() > limit-headroom(limit)/2
+}
+
+// grew wakes the evictor if it has work.
+func (b *budget) grew() {
+	if b.active.Load() && b.tight() {
+		signal(b.pressure)
+	}
+}
+
+// excess returns how many bytes should be evicted now. The evictor calls it before each round.
+func (b *budget) excess() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.evicting = false
+	b.admitWaiting()
+	limit := b.limit.Load()
+	if !b.active.Load() || b.exhausted() || !b.tight() && len(b.waiting) == 0 {
+		return 0
+	}
+	var wanted int64
+	for _, w := range b.waiting {
+		if wanted > 0 && wanted+w.bytes > limit/8 {
+			break
+		}
+		if w.program {
+			wanted += min(w.bytes, limit/2)
+		} else {
+			wanted += w.bytes
+		}
+	}
+	excess := b.used.Load() - (limit - max(headroom(limit), wanted))
+	b.evicting = excess > 0
+	return excess
+}

@@ -1,0 +1,211 @@
+package evict
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/chunk"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// Server is the server that a Cache belongs to.
+type Server interface {
+	Placement() ring.Placement
+	// OwnedArcs returns the key ranges that the server owns.
+	OwnedArcs() []ring.Arc
+	// ServeAll executes operations on keys that the server owns; see node.Process.ServeAll.
+	ServeAll(ctx context.Context, ops []node.Op, answer func([]node.Answer))
+	// Free deletes the pages or blocks of a value that the operation has deleted.
+	Free(ctx context.Context, op node.Op, r node.Result)
+	// Neighbors returns the addresses of the other servers that are adjacent on the ring.
+	Neighbors() []string
+	// Greet performs a handshake with each address.
+	Greet(ctx context.Context, addrs []string) []node.Greeting
+	// Upgraded returns an error unless every server of the ring supports eviction.
+	Upgraded() error
+	// Go runs f concurrently. The server waits for f before it closes its store.
+	Go(f func())
+}
+
+// Cache enforces the bounds of one server's databases. It implements node.Cache.
+type Cache struct {
+	server    Server
+	store     node.Store // without the wrapper
+	log       zerolog.Logger
+	databases []*database
+	byNumber  [door.AllDatabases]*database
+	peers     agreement
+	ownership chan struct{} // signals that the owned key ranges may have changed
+}
+
+var _ node.Cache = (*Cache)(nil)
+
+// database is the state of one bounded database.
+type database struct {
+	Rule
+	*index
+	budget  budget
+	evicted atomic.Int64
+
+	differing atomic.Int64 // neighbors with a different setting
+	logged    string       // the state that agreed has logged last
+}
+
+// New returns a Cache for the records in a store. The server must access that store only through [Cache.Store].
+// Nothing is evicted, delayed or refused until Run is called.
+func New(rules Rules, server Server, store node.Store, log zerolog.Logger) *Cache {
+	c := &Cache{server: server, store: store, log: log, ownership: make(chan struct{}, 1)}
+	c.peers.rules = make(map[string]Rules)
+	for _, r := range rules {
+		d := &database{Rule: r, index: newIndex(r.Policy)}
+		d.budget.used, d.budget.candidates, d.budget.pressure = &d.used, &d.candidates, make(chan struct{}, 1)
+		c.databases, c.byNumber[r.DB] = append(c.databases, d), d
+	}
+	return c
+}
+
+// databaseOf returns the bounded database of a user's key, or nil.
+func (c *Cache) databaseOf(key []byte) *database {
+	if db := door.DatabaseOf(key); db >= 0 {
+		return c.byNumber[db]
+	}
+	return nil
+}
+
+// chargedTo returns the bounded database that a record counts toward, or nil. A page names its collection's key.
+func (c *Cache) chargedTo(key, value []byte) *database {
+	if _, page := collection.OfPage(key); !page {
+		return c.databaseOf(key)
+	}
+	if key, ok := collection.UserKey(value); ok && len(key) > 0 {
+		return c.databaseOf(key)
+	}
+	return nil
+}
+
+// keyOverhead is what each record counts for in addition to its key and value. It is about the size of an index entry,
+// so tiny values cannot make the index much larger than the bound.
+const keyOverhead = 128
+
+// sizeOf returns what a record counts for. The blocks of a large value are spread over the ring and do not name their
+// database, so they count as part of their manifest.
+func sizeOf(key, value []byte, manifest bool) int64 {
+	size := int64(len(key) + len(value) + keyOverhead)
+	if manifest {
+		if m, err := chunk.ParseManifest(value); err == nil {
+			size += m.Size
+		}
+	}
+	return size
+}
+
+// tick is how often a Cache looks for changes that nothing signals.
+const tick = 100 * time.Millisecond
+
+// Run enforces the bounds until ctx ends.
+func (c *Cache) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	tasks.Go(func() { c.load(ctx) })
+	tasks.Go(func() { c.pollPeers(ctx) })
+	for _, d := range c.databases {
+		tasks.Go(func() { c.runEvictor(ctx, d) })
+	}
+	for {
+		c.adjust()
+		if !pause(ctx, tick, c.ownership) {
+			break
+		}
+	}
+	tasks.Wait()
+	for _, d := range c.databases {
+		d.budget.configure(false, 0, nil)
+	}
+}
+
+// adjust updates each database's limit to match the key ranges that the server owns and its neighbors' settings.
+func (c *Cache) adjust() {
+	arcs, neighbors, crowded := c.server.OwnedArcs(), c.server.Neighbors(), c.crowded()
+	for _, d := range c.databases {
+		active := c.agreed(d, neighbors)
+		if slices.Equal(arcs, d.ownedArcs()) {
+			d.budget.configure(active, c.limitOf(d, arcs), crowded)
+			continue
+		}
+		// While the index is in transition, the smaller of the two limits would evict keys needlessly.
+		limit := c.limitOf(d, arcs)
+		d.budget.configure(active, max(limit, d.budget.limit.Load()), crowded)
+		d.setOwned(arcs)
+		d.budget.configure(active, limit, crowded)
+	}
+}
+
+// limitOf returns the part of a database's bound that belongs to the owner of some key ranges.
+func (c *Cache) limitOf(d *database, arcs []ring.Arc) int64 {
+	if door.SingleShard(d.DB) {
+		if c.server.Placement() == ring.BySlot && contains(arcs, door.DatabaseArc(d.DB).Through) {
+			return d.Bytes
+		}
+		return 0
+	}
+	share := 0.0
+	for _, a := range arcs {
+		share += a.Share()
+	}
+	if share >= 1 {
+		return d.Bytes
+	}
+	return int64(share * float64(d.Bytes))
+}
+
+// crowded returns an error if an in-memory store is nearly full. The tombstones of evicted keys are outside the bound,
+// and must not take the last of the memory from the databases that cannot evict.
+func (c *Cache) crowded() error {
+	if _, inMemory := c.store.(node.Prompter); !inMemory {
+		return nil
+	}
+	if s := c.store.Stats(); s.MemoryLimit > 0 && s.MemoryBytes > s.MemoryLimit/8*7 {
+		return fmt.Errorf("%w: the last eighth of --max-memory is reserved for databases without a bound; tombstones use %d MiB until --tombstone-grace has passed",
+			node.ErrStoreFull, s.TombstoneBytes>>20)
+	}
+	return nil
+}
+
+// Bound returns the state of a database on this server. It reports false if no bound is being enforced.
+func (c *Cache) Bound(db int) (door.Bound, bool) {
+	d := c.byNumber[db]
+	if d == nil || !d.budget.active.Load() {
+		return door.Bound{}, false
+	}
+	return door.Bound{Bytes: d.Bytes, Policy: string(d.Policy), Share: d.budget.limit.Load(), Used: d.used.Load(), Evicted: d.evicted.Load()}, true
+}
+
+func contains(arcs []ring.Arc, place ring.ID) bool {
+	return slices.ContainsFunc(arcs, func(a ring.Arc) bool { return a.Contains(place) })
+}
+
+// signal wakes the goroutine that waits on a channel with a buffer of one.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// pause waits for d or for a signal. It reports false if ctx has ended.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

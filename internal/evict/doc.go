@@ -1,0 +1,12 @@
+// Package evict keeps Redis databases within a size bound by deleting their least useful keys; see docs/eviction.md.
+//
+// Each server enforces the part of a bound that corresponds to the key ranges it owns. A [Cache] has four parts:
+//
+//   - The index (index.go) holds the size and the recent use of every key of a bounded database in the local store. A
+//     wrapper around the store (store.go) keeps it current. The index includes the keys that the server only
+//     replicates, so a new owner can evict immediately after a failover.
+//   - The budget (budget.go) reserves space for each write before the write starts (admit.go). Writes wait if eviction
+//     has not freed enough space yet.
+//   - The evictor (evict.go) deletes keys like any client does, on the condition that their versions have not changed.
+//   - The agreement (agree.go) enables eviction only for databases that the neighboring servers bound too.
+package evict

@@ -1,0 +1,96 @@
+package evict
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chordkv/chord/node"
+)
+
+const (
+	// sampled is how many keys are compared for each key that is evicted.
+	sampled = 16
+	// maxVictims limits the deletes in one round.
+	maxVictims = 1024
+	// maxFreeing limits the large values whose pages or blocks are deleted concurrently.
+	maxFreeing = 16
+	// freeTimeout limits how long one round spends on pages and blocks. The page sweep and "chord gc-chunks" delete what
+	// is left.
+	freeTimeout = time.Minute
+	// retryPause follows a round that could not evict anything.
+	retryPause = 5 * time.Millisecond
+)
+
+// runEvictor evicts keys from a database whenever it is nearly full, until ctx ends.
+func (c *Cache) runEvictor(ctx context.Context, d *database) {
+	for ctx.Err() == nil {
+		if excess := d.budget.excess(); excess <= 0 {
+			pause(ctx, tick, d.budget.pressure)
+		} else if c.evict(ctx, d, c.choose(d, excess)) == 0 {
+			pause(ctx, retryPause, nil)
+		}
+	}
+}
+
+// choose returns conditional deletes that free about the given number of bytes, or less if one round is not enough.
+func (c *Cache) choose(d *database, bytes int64) (deletes []node.Op) {
+	average := max(d.used.Load()/max(d.candidates.Load(), 1), 1)
+	expected := int(min(bytes/average+1, maxVictims))
+	sample := d.sample(sampled*max(expected, sampled), time.Now().UnixMilli())
+	slices.SortFunc(sample, func(a, b candidate) int { return cmp.Compare(a.score, b.score) })
+	// If the worst keys are smaller than the average, another sample is better than the good keys of this one.
+	for i := 0; i < min(len(sample), 2*expected) && bytes > 0; i++ {
+		victim := &sample[i]
+		key := []byte(victim.key)
+		r, ok, err := c.store.GetAt(victim.place, key)
+		if err != nil || !ok || r.Tombstone {
+			d.refresh(c.store, victim.place, key)
+		} else if d.unchanged(victim) {
+			deletes = append(deletes, node.Op{Kind: node.OpDelete, Key: key, If: node.IfVersion, Version: r.Version})
+			bytes -= victim.size + d.pagesOf(&r)
+		}
+	}
+	return deletes
+}
+
+// evict executes deletes, frees the pages and blocks of the deleted values, and returns the number of evicted keys.
+// Failed deletes are not retried, because the next round chooses again.
+func (c *Cache) evict(ctx context.Context, d *database, deletes []node.Op) (evicted int) {
+	if len(deletes) == 0 {
+		return 0
+	}
+	outcomes := make(chan node.Answer, len(deletes))
+	c.server.ServeAll(ctx, deletes, func(answers []node.Answer) {
+		for _, a := range answers {
+			outcomes <- a
+		}
+	})
+	ctx, cancel := context.WithTimeout(ctx, freeTimeout)
+	defer cancel()
+	var freeing sync.WaitGroup
+	defer freeing.Wait()
+	slots := make(chan struct{}, maxFreeing)
+	for range deletes {
+		var a node.Answer
+		select {
+		case a = <-outcomes:
+		case <-ctx.Done():
+			return evicted
+		}
+		if a.Err != nil {
+			continue
+		}
+		evicted++
+		if d.evicted.Add(1); a.Result.Replaced != nil {
+			slots <- struct{}{}
+			freeing.Go(func() {
+				defer func() { <-slots }()
+				c.server.Free(ctx, deletes[a.Index], a.Result)
+			})
+		}
+	}
+	return evicted
+}

@@ -1,0 +1,94 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/chordkv/chord/internal/evict"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/chunk"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+func (c Config) evictionRules() (evict.Rules, error) { return evict.Parse(strings.Join(c.Evict, ",")) }
+
+// validateEviction checks the bounded databases, and the database that memcached clients use.
+func (c Config) validateEviction() error {
+	var errs []error
+	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	rules, err := c.evictionRules()
+	if err != nil {
+		bad("evict: %w", err)
+	}
+	if len(rules) > 0 && c.TombstoneGrace == 0 {
+		bad("evict: with --tombstone-grace 0, every evicted key would leave a tombstone that is never freed")
+	}
+	bySHA256 := c.Placement == ring.BySHA256.String()
+	if bySHA256 && slices.ContainsFunc(rules, func(r evict.Rule) bool { return door.SingleShard(r.DB) }) {
+		bad("evict: a ring with --placement sha256 has no single-shard databases")
+	}
+	if c.MemcachedDB < 0 || c.MemcachedDB >= door.Databases {
+		bad("memcached-db must be between 0 and %d, but is %d", door.Databases-1, c.MemcachedDB)
+	}
+	return errors.Join(errs...)
+}
+
+// withEviction returns the store that the protocol core must use. If any database is bounded, it also creates the
+// server's evict.Cache and adds it to events.
+func (p *process) withEviction(events *node.Events) node.Store {
+	rules, _ := p.cfg.evictionRules() // Config.Validate has checked them
+	if len(rules) == 0 {
+		return p.data.records
+	}
+	p.cache = evict.New(rules, evictingServer{p}, p.data.records, p.log.With().Str("part", "evict").Logger())
+	p.local.Evict, events.Cache = rules.String(), p.cache
+	return p.cache.Store()
+}
+
+// evictingServer implements evict.Server.
+type evictingServer struct{ p *process }
+
+func (s evictingServer) Placement() ring.Placement { return s.p.core.Placement() }
+
+func (s evictingServer) OwnedArcs() []ring.Arc { return s.p.core.OwnedArcs() }
+
+func (s evictingServer) Go(f func()) { s.p.live.Go(f) }
+
+func (s evictingServer) ServeAll(ctx context.Context, ops []node.Op, answer func([]node.Answer)) {
+	s.p.core.ServeAll(ctx, ops, answer)
+}
+
+func (s evictingServer) Free(ctx context.Context, op node.Op, r node.Result) {
+	chunk.Freed(ctx, s.p.doors.client, op, r)
+}
+
+func (s evictingServer) Greet(ctx context.Context, addrs []string) []node.Greeting {
+	return s.p.member.joiner().Greet(ctx, addrs)
+}
+
+func (s evictingServer) Neighbors() (addrs []string) {
+	for _, n := range s.p.core.Nodes() {
+		view, _ := s.p.core.Neighbors(n.ID) // empty until the virtual node has joined
+		for _, r := range append([]ring.Ref{view.Pred}, view.Succs...) {
+			if r.Addr != "" && r.Addr != s.p.local.Addr {
+				addrs = append(addrs, r.Addr)
+			}
+		}
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
+func (s evictingServer) Upgraded() error {
+	if s.p.upgrade.Complete() {
+		return nil
+	}
+	if old := s.p.upgrade.OldAddrs(); len(old) > 0 {
+		return fmt.Errorf("eviction requires that every server is upgraded, but the server %s is too old", old[0])
+	}
+	return evict.ErrUnconfirmed
+}

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+type (
+	// Cache bounds the size of some keys by evicting them; see Events.Cache.
+	Cache = kv.Cache
+	// ServeFunc executes operations on keys that the server owns; see Cache.
+	ServeFunc = kv.ServeFunc
+)
+
+// OwnedArcs returns the key ranges for which this server is the elected owner. They do not overlap.
+func (p *Process) OwnedArcs() (arcs []ring.Arc) {
+	if p.owner == nil {
+		return nil
+	}
+	for _, e := range p.owner.Ranges.All() {
+		arcs = append(arcs, e.Arc)
+	}
+	return arcs
+}
