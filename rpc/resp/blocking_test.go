@@ -129,11 +129,11 @@ func TestWaitingIsBounded(t *testing.T) {
 		d := start(t)
 		keys := slices.Repeat([]string{"k"}, 3)
 		w := d.waitQueues.join(&blockedCommand{Blocking: &redis.Blocking{Form: node.List}}, keys)
-		if w.err != nil || len(d.waitQueues.byKey["k"].clients) != 1 {
-			t.Errorf("%v, %d clients", w.err, len(d.waitQueues.byKey["k"].clients))
+		if w.err != nil || len(d.waitQueues.byKey[queueName{key: "k"}].clients) != 1 {
+			t.Errorf("%v, %d clients", w.err, len(d.waitQueues.byKey[queueName{key: "k"}].clients))
 		}
 		for i := range maxWaitQueues - 1 {
-			d.waitQueues.byKey[fmt.Sprint(i)] = &waitQueue{end: func() {}}
+			d.waitQueues.byKey[queueName{key: fmt.Sprint(i)}] = &waitQueue{end: func() {}}
 		}
 		if got, want := d.talk(t).say("blpop l 0\r\n"), "-"+string(errTooManyWaits); got != want {
 			t.Errorf("got %s, want %s", got, want)
