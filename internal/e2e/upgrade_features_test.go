@@ -11,7 +11,7 @@ import (
 // that is still old.
 func checkNewFeaturesRefused(t *testing.T, upgraded, old *chordd) {
 	t.Helper()
-	for _, command := range []string{"SELECT 16"} {
+	for _, command := range []string{"SELECT 16", "XADD events * field value"} {
 		eventually(t, time.Minute, command+" is refused", func() error {
 			reply, err := upgraded.redis(command)
 			if err == nil {
@@ -33,5 +33,11 @@ func checkNewFeaturesWork(t *testing.T, ring []*chordd) {
 		if got, err := d.redis("SELECT 16", script+d.name); err != nil || got != fmt.Sprint(":", i+2) {
 			t.Errorf("%s: the script counts %q keys, %v; want %d", d.name, got, err, i+2)
 		}
+		if got, err := d.redis("XADD events * field value", "XLEN events"); err != nil || got != fmt.Sprint(":", i+1) {
+			t.Errorf("%s: the stream has %q entries, %v; want %d", d.name, got, err, i+1)
+		}
+	}
+	if _, err := ring[0].redis("DEL events"); err != nil { // old builds cannot read a stream
+		t.Error(err)
 	}
 }

@@ -99,16 +99,23 @@ func (s *session) checkBlocking(b *redis.Blocking, writes bool) error {
 // await tries each key in order. If all are empty, the client joins their wait queues. await returns an empty reply if
 // the timeout expires, and context.Canceled if the client disconnects or the server stops.
 func (s *session) await(c *blockedCommand) ([]byte, error) {
-	queues, names := &s.door.waitQueues, make([]string, len(c.Keys))
+	names := make([]string, len(c.Keys))
 	for i, key := range c.Keys {
 		names[i] = c.prefix + string(key)
-		insists := i < len(c.Keys)-1 || c.Timeout > 0 && c.Timeout < shortTimeout // it would move on, or time out
-		step := c.step(program.Attempt, key, ticket{server: queues.server, insists: insists})
-		if busy, rightType := queues.busy(names[i], c.Form); busy && !c.NoWait { // earlier clients go first
-			if rightType {
-				continue
+	}
+	for next := 0; next < len(names); {
+		i := next
+		step, needed := s.firstStep(c, names, i)
+		if next++; !needed {
+			continue
+		}
+		// The keys of a single-shard database can share a step. It sees them at one moment, and takes one round trip.
+		for ; s.singleShard() && next < len(names); next++ {
+			if other, needed := s.firstStep(c, names, next); needed && other.Kind != step.Kind {
+				break
+			} else if needed {
+				step.Keys = append(step.Keys, other.Keys...)
 			}
-			step.Kind, step.Ticket = program.Check, nil
 		}
 		replies, err := s.attempt(names[i], []*blockedCommand{c}, []program.Step{step})
 		if err != nil {
@@ -118,6 +125,19 @@ func (s *session) await(c *blockedCommand) ([]byte, error) {
 		}
 	}
 	return s.block(c, names)
+}
+
+// firstStep returns the step that tries key i before the client waits. No step is needed if earlier clients are about
+// to take the key's elements.
+func (s *session) firstStep(c *blockedCommand, names []string, i int) (step program.Step, needed bool) {
+	queues := &s.door.waitQueues
+	insists := i < len(c.Keys)-1 || c.Timeout > 0 && c.Timeout < shortTimeout // it would move on, or time out
+	step = c.step(program.Attempt, c.Keys[i], ticket{server: queues.server, insists: insists})
+	if busy, rightType := queues.busy(names[i], c.Form); busy && !c.NoWait { // earlier clients go first
+		step.Kind, step.Ticket = program.Check, nil
+		return step, !rightType
+	}
+	return step, true
 }
 
 // block waits in the queues of the keys, which the client has found empty. Its results are those of await.

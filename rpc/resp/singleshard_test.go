@@ -41,7 +41,8 @@ func TestSingleShardUsesAnyKeysTogether(t *testing.T) {
 				{"lmove a {x}b left right", "$1 1"},
 				{"blmove a {y}c left right 0", "$1 2"},
 				{"brpop none a 0", "*2 $1 a $1 4"},
-				{"msetnx k 1 {z}l 2", ":1"},
+				{"xadd s 1-1 f v\r\nxread block 1 streams none {x}s s 0 0 1-1", "$3 1-1 *-1"},
+			{"msetnx k 1 {z}l 2", ":1"},
 				{"rename k m", "+OK"},
 				{"mget k {z}l m", "*3 $-1 $1 2 $1 1"},
 				{`eval "return redis.call('incr', KEYS[1]) + redis.call('incr', 'other')" 2 m {z}l`, ":3"},
@@ -107,6 +108,28 @@ func TestSingleShardPipelineKeepsOrder(t *testing.T) {
 			producer.say(pipeline + "\r\n")
 			worker.want(":2", "del", "job", "next")
 		}
+	})
+}
+
+// A pop from several keys sees them at one moment, so it never takes a job of low priority while an urgent one waits.
+func TestSingleShardPopKeepsPriority(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		doors := startDoors(t, 3)
+		worker := doors[0].single(t)
+		worker.ask("rpush", "low", "job")
+		// At every moment, one of the first two lists has a job.
+		const swap = "return redis.call('lmove', 'a', 'b', 'left', 'left') or redis.call('lmove', 'b', 'a', 'left', 'left')"
+		whileWriting(t, doors, func(c talk, _ int) {
+			c.ask("select", "16")
+			c.ask("eval", swap, "1", "a")
+		}, func() {
+			for range 4 {
+				worker.ask("rpush", "a", "job")
+				if got := worker.ask("brpop", "a", "b", "low", "0"); strings.Contains(got, "low") {
+					t.Errorf("got %s", got)
+				}
+			}
+		})
 	})
 }
 
