@@ -42,7 +42,7 @@ func TestSingleShardUsesAnyKeysTogether(t *testing.T) {
 				{"blmove a {y}c left right 0", "$1 2"},
 				{"brpop none a 0", "*2 $1 a $1 4"},
 				{"xadd s 1-1 f v\r\nxread block 1 streams none {x}s s 0 0 1-1", "$3 1-1 *-1"},
-			{"msetnx k 1 {z}l 2", ":1"},
+				{"msetnx k 1 {z}l 2", ":1"},
 				{"rename k m", "+OK"},
 				{"mget k {z}l m", "*3 $-1 $1 2 $1 1"},
 				{`eval "return redis.call('incr', KEYS[1]) + redis.call('incr', 'other')" 2 m {z}l`, ":3"},
