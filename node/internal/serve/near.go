@@ -50,6 +50,9 @@ func (s *Server) readNear(ctx context.Context, op kv.Op, id ring.ID) (r kv.Resul
 		}
 		return kv.Result{}, false
 	}
+	if len(s.presumedGroup(id)) < 2 { // without gossip the owner is asked, and the result tells the client who that is
+		return kv.Result{}, false
+	}
 	var a kv.Answer
 	ended := s.Await(ctx, func(wake func()) {
 		b := &nearBatch{server: s, ops: []kv.Op{op}}

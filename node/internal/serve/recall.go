@@ -35,9 +35,9 @@ func (b *batch) recall(writes []write) []write {
 }
 
 // askWitnesses asks the remaining replicas about first attempts that a quorum of newcomers cannot vouch for. Such a
-// message may have been stuck in a paused server while its retry was applied, and the replicas that stored the retry may
-// no longer be a majority. Refusing the write would make a busy key unavailable after every membership change, so it
-// goes ahead if these replicas do not respond soon.
+// message may have been stuck in a paused server while its retry was applied, and the replicas that stored the retry
+// may no longer be a majority. Refusing the write would make a busy key unavailable after every membership change, so
+// it goes ahead if these replicas do not respond soon.
 func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
 	recent := hlc.SpanOf(replica.RequestMemory + 2*s.Config.MaxClockAhead)
 	reads = slices.DeleteFunc(slices.Clone(reads), func(q *quorumRead) bool {
