@@ -262,6 +262,9 @@ func (s *settings) contradictions() (problems []error) {
 	if s.cfg.Resp == "" && s.cfg.RespCluster == "" {
 		refuse(flagAdvertised, "has no effect without --resp or --resp-cluster")
 	}
+	if s.cfg.Resp == "" && s.cfg.RespCluster == "" && s.cfg.RespSingle == "" {
+		refuse(flagPassword, "has no effect without --resp, --resp-cluster or --resp-single")
+	}
 	if s.cfg.Memcached == "" {
 		refuse("memcached-db", "has no effect without --memcached")
 	}

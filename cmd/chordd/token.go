@@ -106,6 +106,7 @@ also pass --ttl, the token needs no login: give it to a program in the CHORD_TOK
 		Example: `  chordd token                                              # to add a server
   chordd token --for client:web --write app/                # for chord login
   chordd token --for client:shop --write shop/ --ttl never  # for a program
+  chordd token --for client:jobs --db 16 --all --ttl never  # for one Redis database
   chordd token --for operator:alice`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -149,6 +150,7 @@ also pass --ttl, the token needs no login: give it to a program in the CHORD_TOK
 	f.StringArrayVar(&grant.Write, "write", nil, "key `PREFIX` that the client may read and write; can be repeated")
 	f.BoolVar(&all, "all", false, "allow the client to read and write all keys")
 	f.BoolVar(&readAll, "read-all", false, "allow the client to read all keys")
+	f.IntSliceVar(&grant.Databases, "db", nil, "limit the client to Redis database `N` (0 to 31); --read, --write, --all and --read-all then apply within that database. Databases 16 to 31 are those that --resp-single shows as 0 to 15. Can be repeated")
 	f.StringVar(&ttl, "ttl", "", "lifetime of the token: a `TIME` such as 720h, or \"never\" for a token that does not expire. With --for, this flag creates a token that an application can use directly, without \"chord login\"")
 	registerCompletions(cmd, f)
 	return cmd

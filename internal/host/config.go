@@ -69,6 +69,8 @@ type Config struct {
 	Memcached     string // HOST:PORT for clients of memcached; empty or "off": none
 	AllowFlush    bool   // those may delete all keys at once
 
+	RespPasswordFile string // holds a password that Redis clients may use without TLS; empty: none
+
 	MemcachedDB int      // the database that memcached clients use
 	Evict       []string // the bounded databases; joined with commas, the input of evict.Parse
 

@@ -2,7 +2,6 @@ package host
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"sync"
@@ -76,6 +75,9 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 	keys := door.NewLocalKeys(d.client, d.localClient)
 	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.encryption.guard
 	keys.Activity = d.activity
+	if keys.Password, err = d.cfg.respPassword(); err != nil {
+		return err
+	}
 	if d.cache != nil {
 		keys.Bounds = d.cache.Bound
 	}
@@ -125,7 +127,6 @@ func (d *doors) probe() error {
 
 // open lets clients in.
 func (d *doors) open() error {
-	guard := d.localClient.encryption.guard
 	for _, each := range d.all {
 		l, err := listen(each.Setting, each.Addr)
 		if each.Taken = d.options.SpareDoors && errors.Is(err, syscall.EADDRINUSE); each.Taken {
@@ -136,9 +137,7 @@ func (d *doors) open() error {
 		}
 		each.Addr = l.Addr().String()
 		d.directory.Open(each.Setting, each.Addr)
-		if host, _, _ := SplitAddr(each.Addr); guard != nil && !IsLoopback(host) { // on this machine the tokens are enough
-			l = tls.NewListener(l, guard.Certificates().Server())
-		}
+		l = d.secure(l, each)
 		d.serve(func() error {
 			if err := each.server.Serve(l); err != nil {
 				return fmt.Errorf("%s: %w", each.Setting, err)
@@ -177,6 +176,9 @@ func (c Config) validateDoors() error {
 	if err := frontend.CheckAdvertised(c.RespAdvertise); err != nil {
 		bad("resp-advertise: %w", err)
 	}
+	if _, err := c.respPassword(); err != nil {
+		errs = append(errs, err)
+	}
 	if c.RespTimeout <= 0 {
 		bad("resp-timeout must be a positive duration such as 4.5s, but is %v", c.RespTimeout)
 	}
@@ -189,7 +191,7 @@ func (c Config) validateDoors() error {
 		switch {
 		case err != nil:
 			bad("%s: %w; \"off\" disables it", a.setting, err)
-		case !IsLoopback(host) && !c.Insecure && !c.encrypts():
+		case !IsLoopback(host) && !c.Insecure && !c.encrypts() && !c.hasPassword(a.setting):
 			bad("%s: %s is reachable from other machines and this server is not encrypted, "+
 				"so anyone could read and modify all data; use 127.0.0.1 or --tls on, or add --insecure if the network is trusted", a.setting, a.addr)
 		}

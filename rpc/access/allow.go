@@ -35,7 +35,7 @@ func (g *Grant) AllowRead(key []byte) error {
 	if g.MayRead(key) {
 		return nil
 	}
-	return g.denied("read", slices.Concat(g.Write, g.Read))
+	return g.denied(ReadAll)
 }
 
 // AllowWrite checks whether the grant permits writing key. If not, it returns an error that wraps ErrDenied.
@@ -46,19 +46,30 @@ func (g *Grant) AllowWrite(key []byte) error {
 	case g.MayWrite(key):
 		return nil
 	}
-	return g.denied("write", g.Write)
+	return g.denied(WriteAll)
 }
 
-func (g *Grant) denied(verb string, prefixes []string) error {
+// denied returns an error that tells the client which keys it may read or write.
+func (g *Grant) denied(want Reach) error {
+	verb, prefixes := "write", g.Write
+	if want == ReadAll {
+		verb, prefixes = "read", slices.Concat(g.Write, g.Read)
+	}
+	var where string
+	if len(g.Databases) > 0 {
+		where = " in database " + formatDatabases(g.Databases, " or ")
+	}
 	text := fmt.Sprintf("%s may not %s", g.Who(), verb)
-	if len(prefixes) > 0 {
+	if g.All >= want {
+		text = fmt.Sprintf("%s may %s only%s", g.Who(), verb, where)
+	} else if len(prefixes) > 0 {
 		shown := make([]string, len(prefixes))
 		for i, p := range prefixes {
 			if shown[i] = strconv.Quote(p); shown[i] == `"`+p+`"` && !strings.Contains(p, " ") {
 				shown[i] = p
 			}
 		}
-		text = fmt.Sprintf("%s may %s %s only", g.Who(), verb, strings.Join(shown, ", "))
+		text = fmt.Sprintf("%s may %s %s%s only", g.Who(), verb, strings.Join(shown, ", "), where)
 	}
 	return &Refusal{text, ErrDenied}
 }

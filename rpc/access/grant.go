@@ -37,6 +37,9 @@ type Grant struct {
 	Read  []string // key prefixes that may be read
 	Write []string // key prefixes that may be read and written
 	All   Reach    // access to all keys, regardless of prefix
+	// Databases limits a client to these Redis databases. Read, Write and All then apply within each of them. If it is
+	// empty, the prefixes apply to database 0, and All applies to all databases.
+	Databases []int
 }
 
 // Reach is a client's base level of access, which applies to all keys: none, read-only or read-write. A [Grant] can add
@@ -56,6 +59,9 @@ const maxName = 64
 // Check returns an error if the grant is invalid.
 func (g *Grant) Check() error {
 	limited := g.Read != nil || g.Write != nil || g.All != None
+	if err := g.checkDatabases(); err != nil {
+		return err
+	}
 	switch {
 	case g.Role == Process:
 		if g.Name != "" || g.Login || limited {
@@ -107,6 +113,9 @@ func (g Grant) String() string {
 	if g.Login {
 		words = slices.Insert(words, 0, "login")
 	}
+	if len(g.Databases) > 0 {
+		words = append(words, "db:"+formatDatabases(g.Databases, ","))
+	}
 	switch g.All {
 	case ReadAll:
 		words = append(words, "read-all")
@@ -136,6 +145,10 @@ func ParseGrant(s string) (g Grant, err error) {
 		switch {
 		case i == 0:
 			g.Role, g.Name = roles[kind], rest
+		case kind == "db":
+			if g.Databases, err = parseDatabases(rest); err != nil {
+				return Grant{}, err
+			}
 		case word == "read-all":
 			g.All = ReadAll
 		case word == "write-all":
@@ -170,19 +183,19 @@ var roles = map[string]Role{"client": Client, "operator": Operator, "process": P
 
 // MayRead reports whether the grant permits reading key.
 func (g *Grant) MayRead(key []byte) bool {
-	return g.ReadsAll() || g.Role == Client && (begins(key, g.Read) || begins(key, g.Write))
+	return g.Role >= Operator || g.Role == Client && g.covers(key, ReadAll)
 }
 
 // MayWrite reports whether the grant permits writing key.
 func (g *Grant) MayWrite(key []byte) bool {
-	return g.WritesAll() || g.Role == Client && begins(key, g.Write)
+	return g.Role >= Operator || g.Role == Client && g.covers(key, WriteAll)
 }
 
-// ReadsAll reports whether the grant permits reading every key. A client needs this permission to list or count keys.
-func (g *Grant) ReadsAll() bool { return g.Role >= Operator || g.Role == Client && g.All >= ReadAll }
+// ReadsAll reports whether the grant permits reading every key of every database.
+func (g *Grant) ReadsAll() bool { return g.MayRead(nil) }
 
-// WritesAll reports whether the grant permits writing every key.
-func (g *Grant) WritesAll() bool { return g.Role >= Operator || g.Role == Client && g.All == WriteAll }
+// WritesAll reports whether the grant permits writing every key of every database.
+func (g *Grant) WritesAll() bool { return g.MayWrite(nil) }
 
 func begins(key []byte, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return bytes.HasPrefix(key, []byte(p)) })

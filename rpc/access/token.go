@@ -71,6 +71,9 @@ func newToken(s Secret, a *authority, g Grant, now time.Time, ttl time.Duration)
 	return t, nil
 }
 
+// IsToken reports whether text begins like a token. The token may still be invalid.
+func IsToken(text string) bool { return strings.HasPrefix(strings.TrimSpace(text), tokenPrefix) }
+
 // ParseToken decodes a token, ignoring spaces and line breaks. It does not verify the signature, because verification
 // requires the ring's secret.
 func ParseToken(text string) (Token, error) {

@@ -14,13 +14,14 @@ import (
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// Visitor is the authentication state of a connection. In an encrypted ring, the client has no permissions until
-// [Visitor.Login] succeeds.
+// Visitor is the authentication state of a connection. If the ring is encrypted or the listener has a password, the
+// client has no permissions until [Visitor.Login] succeeds.
 type Visitor struct {
-	guard *access.Guard
-	conn  net.Conn
-	late  *time.Timer // closes the connection unless the client logs in; nil if it need not
-	visit *access.Visit
+	guard    *access.Guard
+	password *Password
+	conn     net.Conn
+	late     *time.Timer // closes the connection unless the client logs in; nil if it need not
+	visit    *access.Visit
 }
 
 // Limits for clients that have not logged in. Without these limits, such clients could use up all of a server's
@@ -33,8 +34,10 @@ const (
 
 // Visitor returns the authentication state of a new connection. The caller must call [Visitor.Leave] when the
 // connection closes.
-func (k *Keys) Visitor(c net.Conn) *Visitor {
-	v := &Visitor{guard: k.Guard, conn: c}
+func (k *Keys) Visitor(c net.Conn) *Visitor { return newVisitor(k.Guard, nil, c) }
+
+func newVisitor(guard *access.Guard, password *Password, c net.Conn) *Visitor {
+	v := &Visitor{guard: guard, password: password, conn: c}
 	if v.Asked() {
 		v.late = time.AfterFunc(firstLogin, func() { _ = c.Close() })
 	}
@@ -50,8 +53,11 @@ func VisitorWith(rights *Rights) *Visitor {
 	return &Visitor{guard: new(access.Guard), visit: &access.Visit{Token: access.Token{Grant: *rights}}}
 }
 
-// Asked reports whether the ring requires clients to log in.
-func (v *Visitor) Asked() bool { return v.guard != nil }
+// Asked reports whether the client must log in.
+func (v *Visitor) Asked() bool { return v.guard != nil || v.password != nil }
+
+// unrestricted reports whether the client may do everything, because the ring has no permissions.
+func (v *Visitor) unrestricted() bool { return v.guard == nil && v.Known() }
 
 // Known reports whether the client may run commands. It returns true if the client has logged in, or if the ring
 // requires no login.
@@ -63,7 +69,14 @@ const AnyName = "default"
 
 // Login authenticates the client, which sends a token as its password. The user name must be either the name in the
 // token or [AnyName]. After a successful login, the connection is closed when the token expires or is revoked.
+//
+// A Redis client may instead send Keys.Password, with the user name [AnyName].
 func (v *Visitor) Login(name, token string) error {
+	if v.password != nil {
+		if decided, err := v.loginWithPassword(name, token); decided {
+			return err
+		}
+	}
 	t, err := v.guard.VerifyClient(token)
 	if err == nil && name != AnyName && name != t.Grant.Name {
 		err = &access.Refusal{Text: "the token does not belong to user " + strconv.Quote(name), Err: access.ErrLogin}
@@ -85,10 +98,10 @@ func (v *Visitor) Leave() {
 	if v.late != nil {
 		v.late.Stop()
 	}
-	if v.visit != nil {
+	if v.visit != nil && v.guard != nil {
 		v.guard.Leave(v.visit)
-		v.visit = nil
 	}
+	v.visit = nil
 }
 
 // Who returns the identity in the client's token, or "" if the client has not logged in.
@@ -101,14 +114,17 @@ func (v *Visitor) Who() string {
 
 // Operates reports whether the client may run administrative commands that affect other clients.
 func (v *Visitor) Operates() bool {
-	return !v.Asked() || v.visit != nil && v.visit.Token.Grant.Role == access.Operator
+	return v.unrestricted() || v.visit != nil && v.visit.Token.Grant.Role == access.Operator
 }
 
 // ReadsAll reports whether the client may read every key. A client without this permission must not be told how many
 // keys exist.
 func (v *Visitor) ReadsAll() bool {
-	return !v.Asked() || v.visit != nil && v.visit.Token.Grant.ReadsAll()
+	return v.unrestricted() || v.grant().ReadsAll()
 }
+
+// Lists reports whether the client may list and count the keys of a database.
+func (v *Visitor) Lists(db int) bool { return v.unrestricted() || v.grant().AllowList(db) == nil }
 
 // MayHear checks whether the client may subscribe to a channel, and returns an error if not. Subscribing requires read
 // access to the key that has the same name as the channel.
@@ -116,27 +132,27 @@ func (v *Visitor) ReadsAll() bool {
 // To check a pattern subscription, pass the part of the pattern before the first special character. The client then
 // needs read access to all keys with that prefix.
 func (v *Visitor) MayHear(channel []byte) error {
-	if !v.Asked() {
+	if v.unrestricted() {
 		return nil
 	}
-	return v.grant().AllowRead(channel)
+	return v.grant().AllowSubscribe(channel)
 }
 
 // MayPublish checks whether the client may publish to a channel, and returns an error if not. Publishing requires write
 // access to the key that has the same name as the channel.
 func (v *Visitor) MayPublish(channel []byte) error {
-	if !v.Asked() {
+	if v.unrestricted() {
 		return nil
 	}
-	return v.grant().AllowWrite(channel)
+	return v.grant().AllowPublish(channel)
 }
 
 // Rights is the set of permissions that a client has.
 type Rights = access.Grant
 
-// Rights returns the client's permissions, or nil if the ring requires no login. The caller must not modify the result.
+// Rights returns the client's permissions, or nil if the ring has none. The caller must not modify the result.
 func (v *Visitor) Rights() *Rights {
-	if !v.Asked() {
+	if v.unrestricted() {
 		return nil
 	}
 	return v.grant()
@@ -156,7 +172,7 @@ type grantKey struct{}
 // Context returns a copy of ctx that carries the client's permissions. The methods of [Keys] enforce those permissions
 // when they are called with the returned context.
 func (v *Visitor) Context(ctx context.Context) context.Context {
-	if v.visit == nil {
+	if v.visit == nil || v.guard == nil {
 		return ctx
 	}
 	return context.WithValue(ctx, grantKey{}, &v.visit.Token.Grant)
@@ -201,9 +217,26 @@ func Own(ctx context.Context) context.Context {
 	return context.WithValue(ctx, grantKey{}, &access.Grant{Role: access.Process})
 }
 
-// Scan calls Scan on the underlying [Ring], after checking that the client may read all keys.
+// listingKey is the context key of the database that a scan is for.
+type listingKey struct{}
+
+// Listing returns a copy of ctx for scanning a database. With it, [Keys.Scan] also accepts a client that may read all of
+// that database, but not all other databases.
+func Listing(ctx context.Context, db int) context.Context {
+	return context.WithValue(ctx, listingKey{}, db)
+}
+
+// Scan calls Scan on the underlying [Ring], after checking that the client may read all keys, or all keys of the
+// database that was passed to [Listing]. It skips the keys that the client may not read.
 func (k *Keys) Scan(ctx context.Context, arc ring.Arc, after node.Cursor, opts rpc.ScanOptions, fn func(r node.Record) error) error {
-	if err := k.allowAll(ctx); err != nil {
+	grant, _ := ctx.Value(grantKey{}).(*access.Grant)
+	if db, ok := ctx.Value(listingKey{}).(int); ok && grant != nil && len(grant.Databases) > 0 {
+		if err := grant.AllowList(db); err != nil {
+			return fmt.Errorf("listing or counting keys requires read access to the whole database, but %w", err)
+		}
+		wanted := opts.Only
+		opts.Only = func(key []byte) bool { return grant.MayRead(key) && (wanted == nil || wanted(key)) }
+	} else if err := k.allowAll(ctx); err != nil {
 		return err
 	}
 	return k.Ring.Scan(ctx, arc, after, opts, fn)

@@ -2,44 +2,24 @@ package door
 
 import (
 	"bytes"
-	"strconv"
 
 	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/internal/database"
 )
 
 const (
 	// Databases is the number of ordinary databases, whose keys are spread over the ring.
-	Databases = 16
+	Databases = database.Ordinary
 	// AllDatabases also counts the single-shard databases, whose numbers follow those of the ordinary ones.
-	AllDatabases = 2 * Databases
+	AllDatabases = database.All
 )
 
 // SingleShard reports whether all keys of a database share one implicit tag.
 func SingleShard(db int) bool { return db >= Databases && db < AllDatabases }
 
-// databaseStart is what the prefixes of all databases but 0 begin with.
-const databaseStart = Reserved + "db\x00"
-
-// shardTags holds the hash tag of each single-shard database. The tags are part of the data format.
-//
-// The suffixes are chosen so that the slots of the first 2, 4, 8 and 16 databases are evenly spaced. Slots that are
-// close together would usually have the same owner.
-var shardTags = [AllDatabases - Databases]string{
-	"db16.151", "db17.587", "db18.349", "db19.172", "db20.384", "db21.304", "db22.78", "db23.206",
-	"db24.471", "db25.21", "db26.125", "db27.748", "db28.850", "db29.326", "db30.132", "db31.309",
-}
-
 // DatabasePrefix returns the prefix under which the keys of a Redis database are stored. Database 0 has no prefix, so
 // its keys are the same keys that the ring's non-Redis clients see.
-func DatabasePrefix(db int) string {
-	if db == 0 {
-		return ""
-	}
-	if SingleShard(db) { // ring.Tag takes the first braces, so those in the client's key have no effect
-		return databaseStart + "{" + shardTags[db-Databases] + "}"
-	}
-	return databaseStart + strconv.Itoa(db) + "\x00"
-}
+func DatabasePrefix(db int) string { return database.Prefix(db) }
 
 // prefixes are those of all databases.
 var prefixes = func() (list [AllDatabases][]byte) {
@@ -54,7 +34,7 @@ func DatabaseOf(key []byte) int {
 	if !bytes.HasPrefix(key, []byte(Reserved)) {
 		return 0
 	}
-	rest, ok := bytes.CutPrefix(key, []byte(databaseStart))
+	rest, ok := bytes.CutPrefix(key, []byte(database.Start))
 	if !ok {
 		return -1
 	}

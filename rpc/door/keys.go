@@ -31,6 +31,8 @@ type Keys struct {
 	Guard    *access.Guard // checks the clients' tokens in an encrypted ring; if nil, all clients have full access
 	// Activity receives the commands of the frontends, for chord top. It may be nil.
 	Activity *activity.Tracker
+	// Password is what Redis clients may send instead of a token, and must send in a ring without a Guard. It may be nil.
+	Password *Password
 	// Bounds implements [Keys.Bound]. It is nil if no database is bounded.
 	Bounds func(db int) (Bound, bool)
 

@@ -72,5 +72,5 @@ func (s *session) clear(ctx context.Context) error {
 }
 
 func (d *Door) clear(ctx context.Context) error {
-	return d.keys.Clear(ctx, func(key []byte) bool { return door.DatabaseOf(key) == d.cfg.Database })
+	return d.keys.Clear(door.Listing(ctx, d.cfg.Database), func(key []byte) bool { return door.DatabaseOf(key) == d.cfg.Database })
 }

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/chordkv/chord/internal/redis"
@@ -141,7 +142,9 @@ func (s *session) login(user, password []byte) error {
 		}
 		return nil
 	}
-	if err := s.visitor.Login(string(user), string(password)); err != nil {
+	if err := s.visitor.Login(string(user), string(password)); errors.Is(err, door.ErrWrongPassword) {
+		return errWrongPass
+	} else if err != nil {
 		return redis.Error("WRONGPASS " + err.Error())
 	}
 	s.client.set(func(c *details) { c.who = s.visitor.Who() })

@@ -113,7 +113,7 @@ func (d *Door) ClusterSession(c net.Conn) door.Session {
 func (d *Door) Session(c net.Conn) door.Session { return d.session(c, false) }
 
 func (d *Door) session(c net.Conn, standalone bool) *session {
-	s := &session{door: d, client: d.clients.add(c, standalone), visitor: d.keys.Visitor(c), standalone: standalone}
+	s := &session{door: d, client: d.clients.add(c, standalone), visitor: d.keys.RedisVisitor(c), standalone: standalone}
 	s.db, s.subscriber.audience = s.firstDB(), channels.OrdinaryPorts
 	if standalone {
 		s.subscriber.audience = channels.StandalonePort

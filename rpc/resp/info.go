@@ -61,11 +61,11 @@ var sections = []section{
 	}},
 	{"Keyspace", func(_ context.Context, s *session) [][2]any {
 		var lines [][2]any
-		if !s.visitor.ReadsAll() {
+		if !s.visitor.Lists(s.db) {
 			return nil
 		}
 		for db, n := range s.databaseSizes() {
-			if n.keys > 0 {
+			if n.keys > 0 && s.visitor.Lists(s.firstDB()+db) {
 				lines = append(lines, [2]any{fmt.Sprintf("db%d", db), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=0", n.keys, n.expires)})
 			}
 		}

@@ -126,7 +126,7 @@ func (s *session) withScanTimeout(ctx context.Context) (context.Context, context
 	if door.Expired(ctx) && !s.ownTimeout {
 		return context.WithDeadline(ctx, time.Time{})
 	}
-	longer, cancel := context.WithTimeout(context.WithoutCancel(ctx), scanTimeout)
+	longer, cancel := context.WithTimeout(door.Listing(context.WithoutCancel(ctx), s.db), scanTimeout)
 	return longer, func() {
 		cancel()
 		s.ownTimeout = door.Expired(ctx)

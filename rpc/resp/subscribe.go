@@ -109,7 +109,7 @@ func mayHear(r *door.Rights, m *channels.Message) bool {
 	if key := m.Key(); key != nil {
 		return r.MayRead(key)
 	}
-	return r.MayRead(m.Channel)
+	return r.AllowSubscribe(m.Channel) == nil
 }
 
 // encodeMessage writes a message as a client gets it.

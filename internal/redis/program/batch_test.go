@@ -64,6 +64,8 @@ func (prefixRights) AllowRead(key []byte) error {
 	return nil
 }
 
+func (r prefixRights) AllowPublish(channel []byte) error { return r.AllowWrite(channel) }
+
 func (prefixRights) AllowWrite(key []byte) error {
 	if key[0] != 'w' {
 		return errors.New("may not write")

@@ -56,10 +56,11 @@ type Config struct {
 	Panicked func(cause any)
 }
 
-// Rights is what a client may do. Keys include their database prefix, and channels count as keys.
+// Rights is what a client may do. Keys include their database prefix.
 type Rights interface {
 	AllowRead(key []byte) error
 	AllowWrite(key []byte) error
+	AllowPublish(channel []byte) error
 }
 
 // The errors of a command that a script cannot call.

@@ -247,7 +247,7 @@ func (b *batch) publish(w *redis.Reply, m Message) error {
 		return errReadOnly
 	}
 	if x.rights != nil {
-		if err := x.rights.AllowWrite(m.Channel); err != nil {
+		if err := x.rights.AllowPublish(m.Channel); err != nil {
 			return redis.Error("NOPERM " + err.Error())
 		}
 	}
