@@ -11,8 +11,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A cache holds the versions of many keys, and the whole records of the keys that were used most recently. It only
-// stores and evicts. pebble_cache.go keeps it consistent with the database.
+// A cache holds the versions of many keys, and the whole records of some of those keys. It evicts records in the order
+// in which they were added. pebble_cache.go keeps it consistent with the database.
 //
 // The version index is a set-associative hash table. It identifies a key by a 64-bit fingerprint, which is seeded at
 // random so that a client cannot construct a collision. A lookup compares 16 fingerprints, so it mistakes another key
@@ -30,7 +30,7 @@ const (
 	cacheShards = 128
 	bucketSlots = 16
 	// maxCachedBytes limits the size of one cached record, which is copied while its shard is locked.
-	maxCachedBytes = 16 << 10
+	maxCachedBytes = 32 << 10
 )
 
 // A cacheShard is the part of a cache that one lock protects. No other lock is acquired while it is held.
@@ -41,10 +41,10 @@ type cacheShard struct {
 
 	// records is a circular log of entries, each a multiple of entryAlign long:
 	//
-	//	slot number (4) | size of the entry (2) | length of the body (2) | body
+	//	slot number (4) | size of the entry (2) | length of the data (2) | data
 	//
-	// A body is a disk value without its checksum. The entries from next to oldest have been evicted, and those from
-	// oldest to end remain from the previous pass over the log.
+	// The data is a disk value without its checksum and its version, which is in the slot. The entries from next to
+	// oldest have been evicted, and those from oldest to end remain from the previous pass over the log.
 	records           []byte
 	next, oldest, end int
 }
@@ -52,6 +52,8 @@ type cacheShard struct {
 const (
 	entryHeader = 8
 	entryAlign  = 8
+
+	versionOffset, versionBytes = 2, 16 // within a disk value
 )
 
 // A bucket contains no pointers, because the garbage collector does not scan it.
@@ -59,7 +61,7 @@ type bucket struct {
 	generation   uint64
 	fingerprints [bucketSlots]uint64 // 0 marks a free slot
 	states       [bucketSlots]slotState
-	versions     [bucketSlots]kv.Version
+	versions     [bucketSlots]kv.Version // zero if the key is known to have no record
 }
 
 // A slotState holds the flags of a slot and the location of its record.
@@ -162,20 +164,28 @@ func (at *cacheCursor) head() (h head, ok bool) {
 	if state := at.bucket.states[at.slot]; state&slotExpires == 0 {
 		return head{version: at.bucket.versions[at.slot], tombstone: state&slotTombstone != 0}, true
 	}
-	if body := at.body(); body != nil {
+	if body := at.appendBody(nil); body != nil {
 		h, _, ok = decodeBody(body)
 	}
 	return h, ok
 }
 
-// body returns the cached record, or nil. The result is valid until the cursor is unlocked.
-func (at *cacheCursor) body() []byte {
+// appendBody returns a new slice with a prefix and the key's disk value, without its checksum. It returns nil if the
+// record is not cached.
+func (at *cacheCursor) appendBody(prefix []byte) []byte {
 	entry := at.entry()
 	if entry == nil {
 		return nil
 	}
-	return entry[entryHeader:][:binary.LittleEndian.Uint16(entry[6:])]
+	data, version := entry[entryHeader:][:binary.LittleEndian.Uint16(entry[6:])], at.bucket.versions[at.slot]
+	b := append(make([]byte, 0, len(prefix)+versionBytes+len(data)), prefix...)
+	b = append(b, data[:versionOffset]...)
+	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, version.Time), version.Origin)
+	return append(b, data[versionOffset:]...)
 }
+
+// absent reports whether the key is known to have no record.
+func (at *cacheCursor) absent() bool { return at.slot >= 0 && at.bucket.versions[at.slot].IsZero() }
 
 func (at *cacheCursor) entry() []byte {
 	if at.slot < 0 || at.bucket.states[at.slot]&slotEntry == 0 {
@@ -187,14 +197,15 @@ func (at *cacheCursor) entry() []byte {
 
 func entrySize(entry []byte) int { return int(binary.LittleEndian.Uint16(entry[4:])) }
 
-// set replaces what is cached for the key. If body is nil or too large, only the head is cached.
+// set replaces what is cached for the key. body is its disk value without the checksum. If body is nil or too large,
+// only the head is cached.
 func (at *cacheCursor) set(h head, body []byte) {
 	entry := at.entry()
 	if at.slot < 0 {
 		at.slot = at.victim()
 	}
 	var state slotState
-	switch size := (entryHeader + len(body) + entryAlign - 1) &^ (entryAlign - 1); {
+	switch size := (entryHeader + len(body) - versionBytes + entryAlign - 1) &^ (entryAlign - 1); {
 	case body == nil || size > min(maxCachedBytes, len(at.shard.records)/8):
 	case size <= len(entry):
 		state = at.bucket.states[at.slot] & slotEntry
@@ -209,8 +220,9 @@ func (at *cacheCursor) set(h head, body []byte) {
 	}
 	at.bucket.fingerprints[at.slot], at.bucket.versions[at.slot], at.bucket.states[at.slot] = at.fingerprint, h.version, state
 	if entry = at.entry(); entry != nil {
-		binary.LittleEndian.PutUint16(entry[6:], uint16(len(body)))
-		copy(entry[entryHeader:], body)
+		binary.LittleEndian.PutUint16(entry[6:], uint16(len(body)-versionBytes))
+		copy(entry[entryHeader:], body[:versionOffset])
+		copy(entry[entryHeader+versionOffset:], body[versionOffset+versionBytes:])
 	}
 }
 

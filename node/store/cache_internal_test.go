@@ -41,7 +41,7 @@ func TestCacheReturnsTheLatestOrNothing(t *testing.T) {
 		want, known := model[string(key)]
 		version, found := at.version()
 		h, complete := at.head()
-		switch body := at.body(); {
+		switch body := at.appendBody(nil); {
 		case found && (!known || version != want.head.version), complete && h != want.head, body != nil && !bytes.Equal(body, want.body):
 			t.Fatalf("step %d: got version %v, head %+v and body %x, want %+v", step, version, h, body, want)
 		case body != nil:
@@ -102,11 +102,11 @@ func TestCacheCapacity(t *testing.T) {
 		if _, ok := at.version(); ok {
 			withVersion++
 		}
-		if at.body() != nil {
+		if at.entry() != nil {
 			withRecord++
 		}
 	})
-	if withVersion < keys*9/10 || withRecord < 140_000/16 {
+	if withVersion < 700_000/16 || withRecord < 280_000/16 {
 		t.Errorf("of %d keys, %d have a version and %d have a record", keys, withVersion, withRecord)
 	}
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// The block cache gets its quarter of CacheBytes, whatever the memtables take.
+// The block cache gets its eighth of CacheBytes, whatever the memtables take.
 func TestCacheIsAsLargeAsItSays(t *testing.T) {
 	testtier.FullOnly(t)
 	opts := smallOptions()
-	opts.FS, opts.CacheBytes, opts.MemTableBytes = vfs.NewMem(), 16<<20, 4<<20
+	opts.FS, opts.CacheBytes, opts.MemTableBytes = vfs.NewMem(), 32<<20, 4<<20
 	p := openPebble(t, "store", opts)
 	rng := rand.NewChaCha8([32]byte{})
 	records := make([]kv.Record, 1000)
@@ -44,10 +44,10 @@ func TestCacheIsAsLargeAsItSays(t *testing.T) {
 // A put of a new key asks the Bloom filters, and does not read a block of every place where the key could be.
 func TestNewKeysReadNoBlocks(t *testing.T) {
 	opts := smallOptions()
-	opts.FS, opts.CacheBytes = vfs.NewMem(), 4<<20
+	opts.FS, opts.CacheBytes = vfs.NewMem(), 32<<20
 	p := openPebble(t, "store", opts)
 	rng := rand.NewChaCha8([32]byte{})
-	old := make([]kv.Record, 2000) // 2 MB, some 120 blocks
+	old := make([]kv.Record, 2000) // 2 MB, about 500 blocks
 	for i := range old {
 		value := make([]byte, 1000)
 		_, _ = rng.Read(value)
@@ -62,7 +62,7 @@ func TestNewKeysReadNoBlocks(t *testing.T) {
 	for i := range 500 {
 		apply(t, p, put(fmt.Sprint("new-", i), "v", 1))
 	}
-	if got := p.Metrics().CacheMisses - before; got > 40 {
+	if got := p.Metrics().CacheMisses - before; got > 100 {
 		t.Errorf("500 new keys read %d blocks", got)
 	}
 }

@@ -267,18 +267,14 @@ func decodeRecord(diskKey, raw []byte) (kv.Record, error) {
 	if err != nil {
 		return kv.Record{}, err
 	}
-	return copyRecord(placeIn(diskKey), userKey(diskKey), raw, h, p), nil
+	key := userKey(diskKey)
+	both := append(append(make([]byte, 0, len(key)+len(p.value)), key...), p.value...)
+	p.value = both[len(key):]
+	return recordOf(placeIn(diskKey), both[:len(key):len(key)], raw, h, p, kv.Receipts(p.receipts)), nil
 }
 
 // bodyOf returns a disk value without its checksum.
 func bodyOf(raw []byte) []byte { return raw[:len(raw)-checksumBytes] }
-
-// copyRecord is like recordOf, but the record shares no memory with the arguments.
-func copyRecord(at ring.ID, key, raw []byte, h head, p fields) kv.Record {
-	both := append(append(make([]byte, 0, len(key)+len(p.value)), key...), p.value...)
-	p.value = both[len(key):]
-	return recordOf(at, both[:len(key):len(key)], raw, h, p, kv.Receipts(p.receipts))
-}
 
 // recordOf puts a record together of a disk value and its parts. It keeps key and p.value.
 func recordOf(at ring.ID, key, raw []byte, h head, p fields, receipts kv.Receipts) kv.Record {

@@ -159,3 +159,9 @@ func (p *Pebble) CutOut(diskKey []byte) error {
 	_, _, err := p.cutOut(damage{from: string(diskKey), block: true})
 	return err
 }
+
+// HasCachedRecord reports whether GetAt would find a key's record in the cache.
+func (p *Pebble) HasCachedRecord(at ring.ID, key []byte) bool {
+	r, _, _ := p.cachedRecord(at, key)
+	return !r.Version.IsZero()
+}

@@ -21,7 +21,7 @@ import (
 // cacheShares divides PebbleOptions.CacheBytes. The block cache needs little more than the tables' indexes and filters,
 // because records are ordered by a hash: the neighbors of a hot record in its block are no hotter than other records.
 func (o PebbleOptions) cacheShares() (versions, records, blocks int64) {
-	versions, records = o.CacheBytes/16*7, o.CacheBytes/16*5
+	versions, records = o.CacheBytes/16*5, o.CacheBytes/16*9
 	return versions, records, o.CacheBytes - versions - records
 }
 
@@ -41,19 +41,22 @@ func advanceEpochs(stripes []*stripe) {
 	}
 }
 
-// cachedRecord returns a copy of a key's record. On a miss, it returns a ticket for offer.
+// cachedRecord returns a copy of a key's record, whose version is zero if the key has none. On a miss, it returns a
+// ticket for offer.
 func (p *Pebble) cachedRecord(id ring.ID, key []byte) (r kv.Record, t ticket, ok bool) {
 	at, ok := p.cache.lock(id, key)
 	if !ok {
 		return r, t, false
 	}
-	defer at.unlock()
-	body := at.body()
-	if t = p.ticket(id); t.committing() || body == nil {
-		return r, t, false
+	t = p.ticket(id)
+	absent, both := at.absent(), at.appendBody(key)
+	at.unlock()
+	if t.committing() || both == nil {
+		return r, t, absent && !t.committing()
 	}
+	body := both[len(key):]
 	h, f, _ := decodeBody(body) // only valid records are cached
-	return copyRecord(id, key, body, h, f), t, true
+	return recordOf(id, both[:len(key):len(key)], body, h, f, kv.Receipts(f.receipts)), t, true
 }
 
 // cachedVersion is like cachedRecord, but needs only the version index.
@@ -80,7 +83,8 @@ func (p *Pebble) cachedHead(id ring.ID, key []byte) (head, bool) {
 	return at.head()
 }
 
-// offer caches what a read has found in the database, unless it may be stale. body may be nil.
+// offer caches what a read has found in the database, unless it may be stale. body may be nil, and a
+// zero head means that the key has no record.
 func (p *Pebble) offer(t ticket, id ring.ID, key []byte, h head, body []byte) {
 	if at, ok := p.cache.lock(id, key); ok {
 		if !t.committing() && t == p.ticket(id) {
@@ -105,7 +109,12 @@ func (p *Pebble) writeThrough(c *change) error {
 	return err
 }
 
+// cacheBatch caches the versions of a batch. Once the store has outgrown the record cache, it caches a record only if
+// the key has been read here. Most writes are replicas of keys that another server reads, and they would evict the keys
+// that this server reads.
 func (p *Pebble) cacheBatch(b *pebble.Batch) error {
+	_, recordBytes, _ := p.opts.cacheShares()
+	roomPerRecord := recordBytes / max(p.tree.root.count.Load(), 1)
 	for ops := b.Reader(); ; {
 		kind, diskKey, raw, ok, err := ops.Next()
 		if !ok {
@@ -119,8 +128,12 @@ func (p *Pebble) cacheBatch(b *pebble.Batch) error {
 			return nil
 		}
 		if kind == pebble.InternalKeyKindSet {
-			h, _, _ := decodeBody(bodyOf(raw)) // the caller has just encoded it
-			at.set(h, bodyOf(raw))
+			body := bodyOf(raw)
+			h, _, _ := decodeBody(body) // the caller has just encoded it
+			if wasRead := at.absent() || at.entry() != nil; !wasRead && int64(len(body)) > roomPerRecord {
+				body = nil
+			}
+			at.set(h, body)
 		} else {
 			at.remove()
 		}

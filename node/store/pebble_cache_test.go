@@ -3,6 +3,7 @@ package store_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"path/filepath"
 	"runtime/debug"
@@ -102,6 +103,47 @@ func TestCachedKeysDoNotReadTheDatabase(t *testing.T) {
 			t.Errorf("read %d records although %s had filled the cache", n, filledBy)
 		}
 		wantTree(t, s.Pebble, 2)
+	}
+}
+
+func TestCachedAbsenceEndsWithAWrite(t *testing.T) {
+	s, r := openHooked(t), put("key", "value", 1)
+	for range 2 {
+		for range 2 { // a miss, then a hit
+			if got, ok := get(t, s, "key"); ok {
+				t.Fatalf("got %+v", got)
+			}
+		}
+		apply(t, s, r)
+		wantRecord(t, s, r)
+		if n, err := s.Drop([]kv.Entry{{Place: r.Place, Key: r.Key, Version: r.Version}}); n != 1 || err != nil {
+			t.Fatalf("dropped %d, %v", n, err)
+		}
+	}
+}
+
+// An owner reads a key before it writes the key, whereas other replicas only write it.
+func TestReplicatedWritesLeaveReadKeysInTheCache(t *testing.T) {
+	s, value := openHooked(t), strings.Repeat("v", 400)
+	replicate := func(version int) {
+		records := make([]kv.Record, 3000) // twice the size of the record cache
+		for i := range records {
+			records[i] = put(fmt.Sprint(i), value, version)
+		}
+		apply(t, s, records...)
+	}
+	replicate(1)
+	s.ClearCache()
+	existing, created := put("7", value, 3), put("created", value, 3)
+	for _, r := range []kv.Record{existing, created} {
+		get(t, s, string(r.Key))
+		apply(t, s, r)
+	}
+	replicate(2)
+	for _, r := range []kv.Record{existing, created} {
+		if !s.HasCachedRecord(r.Place, r.Key) {
+			t.Errorf("%s was evicted", r.Key)
+		}
 	}
 }
 

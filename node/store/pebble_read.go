@@ -30,7 +30,7 @@ func (p *Pebble) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error)
 	at = placeOf(at, key)
 	r, miss, ok := p.cachedRecord(at, key)
 	if ok {
-		return r, true, nil
+		return r, !r.Version.IsZero(), nil
 	}
 	diskKey := appendDiskKey(make([]byte, 0, keyOverhead+len(key)), at, key)
 	lost := p.absent(at) // the record may come back, and the loss be forgotten, behind the look at it
@@ -39,6 +39,7 @@ func (p *Pebble) GetAt(at ring.ID, key []byte) (r kv.Record, ok bool, err error)
 		if err := cmp.Or(lost, p.absent(at)); err != nil {
 			return kv.Record{}, false, storeError(fmt.Sprintf("get the record at %v", at), err)
 		}
+		p.offer(miss, at, key, head{}, nil)
 		return kv.Record{}, false, nil
 	}
 	if err == nil {
