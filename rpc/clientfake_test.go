@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,6 +53,7 @@ type fakeProcess struct {
 	self    ring.Ref
 	server  *grpc.Server
 	stopped chan struct{}
+	hung    atomic.Bool // unary RPCs get no response
 
 	// Under the lock of the ring.
 	state        *ring.State
@@ -109,11 +111,15 @@ func evenID(i, n int) (id ring.ID) {
 func (r *fakeRing) start(id ring.ID) *fakeProcess {
 	r.t.Helper()
 	lis := listen(r.t, "127.0.0.1:0")
+	var p *fakeProcess
 	delay := grpc.UnaryInterceptor(func(ctx context.Context, m any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
-		time.Sleep(fakeLatency)
+		if time.Sleep(fakeLatency); p.hung.Load() {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
 		return handle(ctx, m)
 	})
-	p := &fakeProcess{
+	p = &fakeProcess{
 		ring: r, self: ring.Ref{ID: id, Addr: lis.Addr().String()}, server: grpc.NewServer(delay), stopped: make(chan struct{}),
 		data: map[string]node.Record{},
 	}

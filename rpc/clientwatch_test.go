@@ -13,6 +13,7 @@ import (
 
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )
 
@@ -70,6 +71,30 @@ func TestClientWatch(t *testing.T) {
 		}
 		if want := []uint64{2, 7, 7, 9}; !slices.Equal(asked, want) {
 			t.Errorf("asked for what is newer than %d, want %d", asked, want)
+		}
+	})
+}
+
+// A silent watch stays at a healthy owner, and leaves a hung one without waiting for gRPC's keepalive.
+func TestClientWatchLeavesAHungOwner(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		r := newFakeRing(t, 3)
+		key := []byte("k")
+		owner := look(r, func() *fakeProcess { return r.group(ring.Hash(key))[0] })
+		r.telling(func(begun int, _ uint64) []uint64 { return []uint64{uint64(begun + 1), 0} })
+		const quiet = 20 * time.Second
+		time.AfterFunc(quiet, func() { owner.hung.Store(true) })
+		ctx, cancel := context.WithTimeout(t.Context(), quiet+10*time.Second)
+		defer cancel()
+		moved := errors.New("moved")
+		err := r.client(nil, r.all()...).Watch(ctx, key, node.Version{}, func(result node.Result) error {
+			if result.Version.Time > 1 {
+				return moved
+			}
+			return nil
+		})
+		if err != moved || !owner.hung.Load() {
+			t.Errorf("got %v with hung=%v, want a second stream after the owner has hung", err, owner.hung.Load())
 		}
 	})
 }

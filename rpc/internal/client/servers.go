@@ -32,6 +32,7 @@ type server struct {
 	conn       *link.Link
 	ops        *link.KVBatcher
 	watches    streamConns
+	prober     prober
 
 	users       atomic.Int64 // calls under way; far below 0 once the server has been forgotten
 	failures    atomic.Int32 // in a row

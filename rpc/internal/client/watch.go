@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -110,7 +111,7 @@ type watcher struct {
 	report  OpError
 }
 
-// follow tells of the key as long as its present owner does.
+// follow reports the key's changes until its current owner ends the stream or stops responding.
 func (w *watcher) follow(ctx context.Context) error {
 	id, err := w.c.Place(ctx, w.key)
 	if err != nil {
@@ -122,7 +123,15 @@ func (w *watcher) follow(ctx context.Context) error {
 	}
 	addr := trace.Owner.Self.Addr
 	w.report.attempt(addr)
-	err = w.c.listen(ctx, addr, func(ctx context.Context, conn *grpc.ClientConn) error { return w.receive(ctx, addr, conn) })
+	err = w.c.listen(ctx, addr, func(ctx context.Context, conn *grpc.ClientConn) error {
+		responsive, release := w.c.probe(w.c.servers.get(addr)) // listen keeps the server in the pool
+		defer release()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(responsive, cancel)()
+		err := w.receive(ctx, addr, conn)
+		return cmp.Or(context.Cause(responsive), err)
+	})
 	if w.stopped != nil {
 		return w.stopped
 	}

@@ -1,0 +1,59 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// probeInterval is the pause between the probes of a server that the client watches keys at.
+const probeInterval = time.Second
+
+// prober detects that a server hangs while the client waits for its watch streams, which are silent in either case.
+// gRPC's keepalive would need 14 s, several times as long as a failover. All watches at a server share one probe.
+type prober struct {
+	mu      sync.Mutex
+	current *probing // the latest series, if there has been one
+}
+
+// probing is a series of probes, which ends with the first failure or when the last watch has ended.
+type probing struct {
+	ctx     context.Context
+	end     context.CancelCauseFunc
+	watches int
+}
+
+// probe returns a context that ends, with the error as its cause, once the server fails to respond. The caller must
+// call release when it no longer needs the context.
+func (c *Client) probe(s *server) (responsive context.Context, release func()) {
+	s.prober.mu.Lock()
+	defer s.prober.mu.Unlock()
+	p := s.prober.current
+	if p == nil || p.ctx.Err() != nil {
+		p = new(probing)
+		p.ctx, p.end = context.WithCancelCause(c.ctx)
+		s.prober.current = p
+		go c.probeUntilFailure(p, s.addr)
+	}
+	p.watches++
+	return p.ctx, func() {
+		s.prober.mu.Lock()
+		defer s.prober.mu.Unlock()
+		if p.watches--; p.watches == 0 {
+			p.end(nil)
+		}
+	}
+}
+
+func (c *Client) probeUntilFailure(p *probing, addr string) {
+	for {
+		select {
+		case <-p.ctx.Done():
+			return
+		case <-time.After(probeInterval):
+		}
+		if _, err := c.askHello(p.ctx, addr); err != nil && deadServer(err) {
+			p.end(err)
+		}
+	}
+}
