@@ -1,0 +1,6 @@
+package owner
+
+import "time"
+
+// CurrentGrace is Process.Grace.
+func (o *Owner) CurrentGrace() time.Duration { return o.grace() }
