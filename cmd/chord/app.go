@@ -3,15 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
-	"math"
-	"net"
-	"net/netip"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -86,7 +81,7 @@ type globals struct {
 
 // The ports of a chordd, for addresses that name none.
 const (
-	defaultPort      = "7400"
+	defaultPort      = connect.DefaultPort
 	defaultAdminPort = "7402"
 )
 
@@ -110,47 +105,17 @@ func (g *globals) check() error {
 		return cli.Usagef("--server needs at least one address")
 	}
 	for i, s := range g.servers {
-		if g.servers[i], err = completeAddr(s, defaultPort); err != nil {
+		if g.servers[i], err = connect.CompleteAddr(s, defaultPort); err != nil {
 			return cli.Usagef("--server %q: %v", s, err)
 		}
 	}
 	if g.admin != "" {
 		typed := g.admin
-		if g.admin, err = completeAddr(typed, defaultAdminPort); err != nil {
+		if g.admin, err = connect.CompleteAddr(typed, defaultAdminPort); err != nil {
 			return cli.Usagef("--admin %q: %v", typed, err)
 		}
 	}
 	return nil
-}
-
-// completeAddr adds the port to an address that has none.
-func completeAddr(addr, port string) (string, error) {
-	addr = strings.TrimSpace(addr)
-	if addr == "" || strings.ContainsAny(addr, " \t") {
-		return "", fmt.Errorf("the address must have the form host:port")
-	}
-	if strings.Contains(addr, "/") {
-		return "", fmt.Errorf("the address must have the form host:port, and cannot be a URL or a path")
-	}
-	host, p, err := net.SplitHostPort(addr)
-	if err != nil {
-		host, p = strings.Trim(addr, "[]"), port
-		if _, err := netip.ParseAddr(host); err != nil && strings.Contains(host, ":") {
-			return "", fmt.Errorf("the address must have the form host:port")
-		}
-	}
-	if host == "" {
-		host = "127.0.0.1"
-	} else if strings.Trim(host, "0123456789") == "" {
-		return "", fmt.Errorf("the address must have the form host:port, such as 127.0.0.1:%s", host)
-	}
-	if p == "" {
-		p = port
-	}
-	if n, err := strconv.Atoi(p); err == nil && n > math.MaxUint16 {
-		return "", fmt.Errorf("the port must be at most %d", math.MaxUint16)
-	}
-	return net.JoinHostPort(host, p), nil
 }
 
 // open connects to the ring. The connection is made when something is asked of it.

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/protoadapt"
 
+	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
@@ -26,9 +27,9 @@ func TestCompleteAddr(t *testing.T) {
 		"localhost": "localhost:7400", "10.0.0.1:99": "10.0.0.1:99", ":7410": "127.0.0.1:7410", "::1": "[::1]:7400", "[::1]": "[::1]:7400",
 		"[::1]:5": "[::1]:5", "fe80::1%eth0": "[fe80::1%eth0]:7400", "[fe80::1%eth0]:5": "[fe80::1%eth0]:5", "host:": "host:7400", "": "", "a:b:c": "", "http://x": "",
 	} {
-		got, err := completeAddr(in, defaultPort)
+		got, err := connect.CompleteAddr(in, defaultPort)
 		if got != want || (err == nil) != (want != "") {
-			t.Errorf("completeAddr(%q): got %q, error %v; want %q", in, got, err, want)
+			t.Errorf("CompleteAddr(%q): got %q, error %v; want %q", in, got, err, want)
 		}
 	}
 }

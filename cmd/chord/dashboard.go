@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 )
@@ -40,7 +41,7 @@ func (a *app) dashboard(ctx context.Context) error {
 		}
 		fmt.Fprintln(a.Stdout, m.GetUrl())
 		machine, _, _ := net.SplitHostPort(c.addr)
-		if page, err := url.Parse(m.GetUrl()); err == nil && !isLoopback(c.addr) && isLoopback(page.Host) {
+		if page, err := url.Parse(m.GetUrl()); err == nil && !connect.IsLoopback(c.addr) && connect.IsLoopback(page.Host) {
 			a.Note("This URL works only on the server's machine. To open it from here, keep this tunnel running:\n\n  ssh -N -L %s:%s %s", page.Port(), page.Host, machine)
 		}
 		return nil

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -161,9 +161,9 @@ func explainOp(f *cli.Failure, oe *rpc.OpError) {
 	case oe.Attempts == 0:
 		f.Message = fmt.Sprintf("%s%v", opPrefix(oe), oe.Err)
 	case f.Code == "UNAVAILABLE":
-		f.Message = fmt.Sprintf("%scannot reach %s: %v (after %s)", opPrefix(oe), shortList(oe.Attempted), oe.Err, roundDuration(oe.Elapsed))
+		f.Message = fmt.Sprintf("%scannot reach %s: %v (after %s)", opPrefix(oe), connect.ShortList(oe.Attempted), oe.Err, roundDuration(oe.Elapsed))
 	case f.Code == "TIMEOUT":
-		f.Message = fmt.Sprintf("%sno response from %s within %s", opPrefix(oe), shortList(oe.Attempted), roundDuration(oe.Elapsed))
+		f.Message = fmt.Sprintf("%sno response from %s within %s", opPrefix(oe), connect.ShortList(oe.Attempted), roundDuration(oe.Elapsed))
 	default:
 		f.Message = fmt.Sprintf("%s%v%s", opPrefix(oe), oe.Err, tried(oe))
 	}
@@ -200,18 +200,9 @@ func tried(oe *rpc.OpError) string {
 	case 0:
 		return ""
 	case 1:
-		return fmt.Sprintf(" (%s, after %s)", shortList(oe.Attempted), roundDuration(oe.Elapsed))
+		return fmt.Sprintf(" (%s, after %s)", connect.ShortList(oe.Attempted), roundDuration(oe.Elapsed))
 	}
-	return fmt.Sprintf(" (%s, %d attempts in %s)", shortList(oe.Attempted), oe.Attempts, roundDuration(oe.Elapsed))
-}
-
-// shortList keeps a message readable on a ring of hundreds of processes.
-func shortList(addrs []string) string {
-	const most = 4
-	if len(addrs) <= most {
-		return strings.Join(addrs, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(addrs[:most], ", "), len(addrs)-most)
+	return fmt.Sprintf(" (%s, %d attempts in %s)", connect.ShortList(oe.Attempted), oe.Attempts, roundDuration(oe.Elapsed))
 }
 
 // roundDuration shows a duration with three digits at most: 1.23s, 45.6ms.

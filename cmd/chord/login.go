@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/plaintext"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -34,7 +35,7 @@ you have several contexts, "chord context --help" explains which one a command u
   chord login 10.0.0.1:7400 --context prod < token`,
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			addr, err := completeAddr(args[0], defaultPort)
+			addr, err := connect.CompleteAddr(args[0], defaultPort)
 			if err != nil {
 				return cli.Usagef("login: %q: %v", args[0], err)
 			}
