@@ -11,6 +11,7 @@ import (
 
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/outfile"
+	"github.com/chordkv/chord/node"
 )
 
 const benchLong = `Generate load and measure throughput and latency. chord discovers the ring through --server and then
@@ -23,13 +24,19 @@ counts as latency. Measuring this way avoids the error known as coordinated omis
 
 Keys are named bench-00000000, bench-00000001, and so on. The "get" and "mixed" workloads write all
 keys before the run, unless you pass --preload=false. Ctrl-C stops the run and prints the results so
-far. The exit code is 1 if any operation failed.`
+far. The exit code is 1 if any operation failed.
+
+With --costs instead of a workload, chord measures what a record and an operation cost the servers,
+and writes a file for capacity planning with "chordsim rehearse". It writes new keys with values of
+--size and of ten times --size, runs eight phases of --duration each, and then deletes the keys. Use
+a ring that has no other load.`
 
 type benchFlags struct {
 	load    loadConfig
 	dist    string
 	preload bool
 	hdr     string
+	costs   string
 }
 
 func newBench(a *app) *cobra.Command {
@@ -41,12 +48,24 @@ func newBench(a *app) *cobra.Command {
 		Example: `  chord bench put
   chord bench get --clients 256 --duration 30s
   chord bench mixed --read-share 0.95 --dist zipf
-  chord bench put --rate 5000 --hdr put.hgrm -o json`,
+  chord bench put --rate 5000 --hdr put.hgrm -o json
+  chord bench --costs costs.json --keys 1000000`,
 		ValidArgs: []string{string(workPut), string(workGet), string(workMixed), string(workLookup)},
-		Args:      cli.Args(cobra.ExactArgs(1)),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("costs") {
+				return nil // see checkCosts
+			}
+			return cli.Args(cobra.ExactArgs(1))(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f.load.work, f.load.dist = workload(args[0]), distribution(f.dist)
-			f.load.level = a.globals.level
+			f.load.dist, f.load.level = distribution(f.dist), a.globals.level
+			if cmd.Flags().Changed("costs") {
+				if err := f.checkCosts(cmd, args); err != nil {
+					return err
+				}
+				return a.benchCosts(cmd.Context(), f)
+			}
+			f.load.work = workload(args[0])
 			if err := f.check(); err != nil {
 				return err
 			}
@@ -67,6 +86,7 @@ func newBench(a *app) *cobra.Command {
 	fl.BoolVar(&f.preload, "preload", true, "write all keys before running the \"get\" or \"mixed\" workload")
 	fl.Uint64Var(&f.load.seed, "seed", 1, "random seed for keys and values")
 	fl.StringVar(&f.hdr, "hdr", "", "write the latency percentiles, in milliseconds, to `file` in HdrHistogram's .hgrm format")
+	fl.StringVar(&f.costs, "costs", "", "instead of running a workload, measure costs for capacity planning and write them to `file`")
 	cli.CompleteWith(cmd, "dist", string(distUniform), string(distZipf))
 	return cmd
 }
@@ -104,6 +124,25 @@ func (f *benchFlags) check() error {
 	return nil
 }
 
+// checkCosts is check for --costs, which chooses its own workloads.
+func (f *benchFlags) checkCosts(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return cli.Usagef("bench: --costs runs its own workloads, so omit %q", args[0])
+	}
+	for _, name := range []string{"warmup", "rate", "read-share", "preload", "hdr"} {
+		if cmd.Flags().Changed(name) {
+			return cli.Usagef("--%s cannot be combined with --costs", name)
+		}
+	}
+	switch f.load.work = workPut; {
+	case f.costs == "":
+		return cli.Usagef("--costs needs the name of a file")
+	case f.load.keys < leastCostKeys:
+		return cli.Usagef("--costs needs at least %d --keys, but there are %d", leastCostKeys, f.load.keys)
+	}
+	return f.check()
+}
+
 func (a *app) bench(ctx context.Context, f benchFlags) error {
 	c, hello, err := a.openWithLimits(ctx)
 	if err != nil {
@@ -130,26 +169,25 @@ func (a *app) bench(ctx context.Context, f benchFlags) error {
 	if err := a.reportBench(report, hdr); err != nil {
 		return err
 	}
-	switch failed := report.failed(); {
-	case ctx.Err() != nil:
+	if ctx.Err() != nil {
 		return context.Cause(ctx)
-	case failed > 0:
-		return &cli.Failure{
-			Exit: cli.ExitOther, Code: "INCOMPLETE", Retryable: true,
-			Message: fmt.Sprintf("bench: %s of %s operations failed", cli.GroupDigits(failed), cli.GroupDigits(failed+report.all.TotalCount())),
-		}
 	}
-	return nil
+	return report.incomplete()
 }
 
 func (a *app) preload(ctx context.Context, l *loader) error {
+	return a.writeAll(ctx, "preload", l, node.OpPut)
+}
+
+// writeAll puts or deletes all keys of a loader, with a progress bar.
+func (a *app) writeAll(ctx context.Context, label string, l *loader, kind node.Kind) error {
 	var done atomic.Int64
-	bar := a.startProgress("preload", "keys", func() cli.Gauge {
+	bar := a.startProgress(label, "keys", func() cli.Gauge {
 		n := done.Load()
 		return cli.Gauge{Done: float64(n) / float64(len(l.keys)), Count: n}
 	})
 	defer bar.Stop()
-	return l.preload(ctx, &done)
+	return l.writeAll(ctx, kind, &done)
 }
 
 func (a *app) measure(ctx context.Context, l *loader) *loadReport {

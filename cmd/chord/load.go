@@ -74,8 +74,8 @@ func newLoader(cfg loadConfig, c client) *loader {
 	}
 }
 
-// preload puts every key once. done counts the keys written.
-func (l *loader) preload(ctx context.Context, done *atomic.Int64) error {
+// writeAll puts or deletes every key once. done counts the keys written.
+func (l *loader) writeAll(ctx context.Context, kind node.Kind, done *atomic.Int64) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Int64
@@ -88,7 +88,10 @@ func (l *loader) preload(ctx context.Context, done *atomic.Int64) error {
 				if i >= len(l.keys) {
 					return
 				}
-				op := node.Op{Kind: node.OpPut, Key: l.keys[i], Value: l.values.value(r), Level: l.cfg.level, Request: newRequestID()}
+				op := node.Op{Kind: kind, Key: l.keys[i], Level: l.cfg.level, Request: newRequestID()}
+				if kind == node.OpPut {
+					op.Value = l.values.value(r)
+				}
 				if _, err := l.client.Do(ctx, op); err != nil {
 					cancel(err)
 					return

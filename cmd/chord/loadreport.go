@@ -13,6 +13,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
+	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 )
 
@@ -132,6 +133,18 @@ func (r *loadReport) failed() (n int64) {
 	return n
 }
 
+// incomplete returns an error if any operation has failed.
+func (r *loadReport) incomplete() error {
+	failed := r.failed()
+	if failed == 0 {
+		return nil
+	}
+	return &cli.Failure{
+		Exit: cli.ExitOther, Code: "INCOMPLETE", Retryable: true,
+		Message: fmt.Sprintf("bench: %s of %s operations failed", cli.GroupDigits(failed), cli.GroupDigits(failed+r.all.TotalCount())),
+	}
+}
+
 // perSecond is the rate of the operations that succeeded inside the window.
 func (r *loadReport) perSecond() float64 {
 	if r.elapsed <= 0 {
@@ -197,7 +210,7 @@ func (r *loadReport) print(w io.Writer, servers []string) {
 	}
 	fmt.Fprintf(w, "%s: %d clients %s, %s keys (%s), %d-byte values, consistency %s, seed %d\n", c.work, c.clients, pace,
 		cli.GroupDigits(int64(c.keys)), c.dist, c.size, c.level, c.seed)
-	fmt.Fprintf(w, "ring: %s, measured %s after %s of warm-up\n\n", shortList(servers), roundDuration(r.elapsed), roundDuration(c.warmup))
+	fmt.Fprintf(w, "ring: %s, measured %s after %s of warm-up\n\n", connect.ShortList(servers), roundDuration(r.elapsed), roundDuration(c.warmup))
 	fmt.Fprintf(w, "%s ops/s, %s operations, %s failed\n", cli.GroupDigits(int64(r.perSecond())), cli.GroupDigits(r.all.TotalCount()), cli.GroupDigits(r.failed()))
 	for _, code := range slices.Sorted(maps.Keys(r.errors)) {
 		fmt.Fprintf(w, "  %-16s %s\n", code, cli.GroupDigits(r.errors[code]))
