@@ -95,6 +95,10 @@ func (h *Host) init(w *World, number int, addr string) {
 
 // draw gives the host an identity.
 func (h *Host) draw() {
+	if given := h.w.options.Servers; int(h.number) < len(given) && h.generation == 0 {
+		h.id = given[h.number].ID
+		return
+	}
 	r := stream(h.w.options.Seed, "identity", int(h.number)|int(h.generation)<<32)
 	binary.BigEndian.PutUint64(h.id[:8], r.Uint64())
 	binary.BigEndian.PutUint64(h.id[8:], r.Uint64())
@@ -119,7 +123,9 @@ func (h *Host) Identity() node.Identity {
 	if h.traits != nil {
 		id.Incarnation -= uint64(h.traits.earlier)
 	}
-	if zones := h.w.options.Zones; zones > 0 {
+	if given := h.w.options.Servers; int(h.number) < len(given) {
+		id.VNodes, id.Zone = given[h.number].VNodes, given[h.number].Zone
+	} else if zones := h.w.options.Zones; zones > 0 {
 		id.Zone = ring.Zone(1 + int(h.number)%zones)
 	}
 	return id

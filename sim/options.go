@@ -18,6 +18,10 @@ type Options struct {
 	Zones  int         // host i is in zone i modulo Zones; 0 disables zones
 	Tasks  TaskKind
 
+	// Servers gives the first hosts the IDs, zones and numbers of virtual nodes of real servers: host i is Servers[i].
+	// Their addresses are ignored. Host.Replace still draws a new ID.
+	Servers []ring.Server
+
 	// Placement maps keys to ring positions. Transactions, and programs on several keys, need ring.BySlot.
 	Placement ring.Placement
 
@@ -106,6 +110,11 @@ func (o *Options) Validate() error {
 	}
 	if o.VNodes < 1 {
 		bad("vnodes must be at least 1, but is %d", o.VNodes)
+	}
+	for i, s := range o.Servers {
+		if s.VNodes < 1 || s.ID.Provisional() {
+			bad("server %d must have at least one virtual node, and an ID that is not provisional", i)
+		}
 	}
 	if o.Zones < 0 {
 		bad("zones must not be negative, but is %d", o.Zones)

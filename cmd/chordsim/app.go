@@ -4,6 +4,7 @@ import (
 	"runtime"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 // app is the world of a command: its streams and its environment. Tests fill it with buffers.
@@ -12,6 +13,7 @@ type app struct {
 	build    cli.Build
 	globals  globals
 	profiles profiles
+	contexts access.Contexts // the user's saved logins
 
 	// randomSeed draws the first seed of a search that names none. Tests make it a constant.
 	randomSeed func() uint32

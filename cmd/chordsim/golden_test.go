@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -30,11 +31,14 @@ func TestGolden(t *testing.T) {
 	})
 }
 
+// simulatedWaits matches the sentence of a rehearsal whose figures change with every change to the protocol.
+var simulatedWaits = regexp.MustCompile(`(?s)In\ssimulation,\sclients\swait.*?\n\n`)
+
 func golden(t *testing.T, w *world, d *datadriven.TestData) string {
 	switch d.Cmd {
 	case "chordsim":
 		code := w.chordsim(t.Context(), splitWords(t, d.Input)...)
-		return transcript(code, w.out.Bytes(), w.err.Bytes())
+		return transcript(code, simulatedWaits.ReplaceAll(w.out.Bytes(), []byte("In simulation, ...\n\n")), w.err.Bytes())
 	case "env":
 		for _, arg := range d.CmdArgs {
 			w.env[arg.Key] = strings.Join(arg.Vals, ",")

@@ -8,6 +8,7 @@ import (
 	"runtime"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 // ballast is how much the heap may grow, beside as much as is live, before it is collected. Most worlds need a few
@@ -34,7 +35,7 @@ func simulate() int {
 
 // newApp returns the app of the real process.
 func newApp() *app {
-	return &app{Console: cli.NewConsole(), build: buildVersion(), randomSeed: rand.Uint32}
+	return &app{Console: cli.NewConsole(), build: buildVersion(), contexts: access.UserContexts(), randomSeed: rand.Uint32}
 }
 
 // run executes one command line and returns the exit code.

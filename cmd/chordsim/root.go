@@ -25,6 +25,7 @@ The same seed always gives the same run.
   chordsim experiment path-length        reproduce a figure of the Chord papers
   chordsim seeds --count 1000            search for a seed that fails a check
   chordsim sweep my.yaml --set network.loss=0,0.01,0.05 --seeds 1..10
+  chordsim rehearse --server 10.0.0.1 --what 'kill zone b'
 
 Each run writes a directory with a self-contained report.html, plots (PNG, SVG), all data (CSV, JSONL), and
 params.json, which records the command, seed and commit needed to reproduce it.
@@ -38,6 +39,7 @@ Exit codes:
   2    invalid command line or scenario
   4    the output directory contains unrelated files, or "chordsim merge" did
        not get all the parts of a sweep
+  5    "chordsim rehearse" cannot reach the ring
   7    permission denied
   9    a correctness check failed, a check never ran because its preconditions
        were never met, or a result is too far from its expected value
@@ -56,7 +58,7 @@ func newRoot(a *app) *cobra.Command {
 			return a.startProfiles()
 		})
 	addGlobalFlags(root, a)
-	cli.AddGroup(root, "run", "Run:", newList(a), newRun(a), newExperiment(a))
+	cli.AddGroup(root, "run", "Run:", newList(a), newRun(a), newExperiment(a), newRehearse(a))
 	cli.AddGroup(root, "search", "Search for bugs:", newSeeds(a), newExplore(a), newReplay(a))
 	cli.AddGroup(root, "measure", "Measure:", newSweep(a), newMerge(a), newBench(a))
 	cli.AddGroup(root, groupOther, "Other:", a.NewVersion(program, a.build.Line(program), a.build))

@@ -22,7 +22,7 @@ var (
 
 // Meta records how results were produced, so that they can be reproduced. It contains no host name or timestamp.
 type Meta struct {
-	Kind     string    // KindExperiment, KindRun or KindSweep
+	Kind     string    // one of the Kind constants
 	Name     string    // name of the experiment or scenario
 	Title    string    // one line
 	Source   string    // the paper; may be empty
@@ -41,6 +41,7 @@ const (
 	KindExperiment = "experiment"
 	KindRun        = "run"
 	KindSweep      = "sweep"
+	KindRehearsal  = "rehearsal"
 )
 
 // paramsFile is the name of the file that marks a directory as ours.
