@@ -37,8 +37,8 @@ func (p *placement) eachFailure(d *distribution, visit func(failed, other int, a
 	}
 	now, view := p.duties(d), make([]ring.Ref, 0, p.successors+1)
 	addrs := make([]string, p.servers)
-	for addr, s := range p.index {
-		addrs[s] = addr
+	for i, n := range p.nodes {
+		addrs[p.sets[i][0]] = n.Addr
 	}
 	for failed, stored := range ranges {
 		changed := map[int]duty{}

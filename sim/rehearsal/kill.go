@@ -115,8 +115,14 @@ func (m *model) tellFailover(ctx context.Context, victims []int, f *failure, a *
 	}
 	a.figure("wait_after_crash_seconds", Simulated, waits[0])
 	a.figure("wait_after_silence_seconds", Simulated, waits[1])
-	a.also("%s of the keys are unavailable until they have a new owner. In simulation, clients wait %s if the process crashes, "+
-		"and %s if its machine goes silent.", percent(f.failover), waitText(waits[0]), waitText(waits[1]))
+	// Even after a crash, a few clients wait for a timeout, which few runs may not show. Only one limit is stated.
+	longest := Span{0, unknown, max(waits[0].High, waits[1].High)}
+	a.figure("wait_seconds", Simulated, longest)
+	a.also("%s of the keys are unavailable until they have a new owner. In simulation, clients wait %s.", percent(f.failover), waitText(longest))
+	if allFinite(longest.High) {
+		a.also("The longest wait is typically %s if a process crashes, and %s if its machine goes silent.",
+			duration(waits[0].Expected), duration(waits[1].Expected))
+	}
 	return nil
 }
 

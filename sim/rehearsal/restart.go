@@ -11,7 +11,7 @@ import (
 const (
 	// simulatedChanges is how many restarts or joins one simulation contains at most.
 	simulatedChanges = 5
-	// A simulated server that restarts hands over its key ranges for as long as chordd does, and is then down for downtime.
+	// A simulated server hands over its key ranges for as long as chordd does, and is then down for downtime.
 	handOverTime, downtime = 3 * time.Second, 2 * time.Second
 )
 

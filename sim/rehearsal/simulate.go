@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// A ring of up to smallRing servers is simulated smallRuns times with different seeds, and a larger one largeRuns times.
+	// A ring of up to smallRing servers is simulated with smallRuns seeds, and a larger one with largeRuns.
 	smallRing, smallRuns, largeRuns = 50, 5, 2
 	// probes is the number of simulated clients. Each writes one key, pauses, and writes the key again.
 	probes, probePause, retryPause = 24, 100 * time.Millisecond, 50 * time.Millisecond
@@ -168,7 +168,7 @@ func (r *run) jitter(most time.Duration) time.Duration {
 	return time.Duration(r.random.Float64() * float64(most))
 }
 
-// client writes a key until the event is over. It sends each attempt to a random server, and retries until one succeeds.
+// client writes a key until the event is over. It retries at random servers until an attempt succeeds.
 func (r *run) client(key []byte) {
 	for r.w.Sleep(r.jitter(probePause)); !r.over; r.w.Sleep(probePause) {
 		began, waited := r.w.Now(), math.Inf(1)

@@ -71,7 +71,7 @@ func count(store Store, arcs []ring.Arc) ([]Segment, error) {
 	return counted, nil
 }
 
-// divide appends the parts of s to parts, in ring order. Each part is a point or has at most the given number of records.
+// divide appends the parts of s to parts, in ring order. A part that has more than most records is a point.
 func divide(store Store, parts []Segment, s Segment, most int64) ([]Segment, error) {
 	if s.Records <= most || s.Arc.Share() <= point {
 		return append(parts, s), nil
