@@ -6,12 +6,13 @@ import (
 	"math"
 	"slices"
 
+	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
 
 // fittingRounds is how often the estimates for uncounted key ranges are adjusted to the servers' totals.
-const fittingRounds = 200
+const fittingRounds = 1000
 
 // piece is a part of the ring that lies within one key range, and within one reported segment or none.
 type piece struct {
@@ -33,7 +34,7 @@ func (o *Observation) readData(r *Ring) {
 	pieces := o.cut(r.place(members, nil))
 	if share := o.estimate(pieces, len(members)); share > 0 {
 		r.assume("The records in %s of the ring could not be counted, because their owners are old or down. They are spread as evenly "+
-			"as the servers' totals allow, and their sizes may include the overhead of the store. "+
+			"as the servers' totals allow, and their size follows from the space that the stores use. "+
 			"If many keys share a hash tag or a single-shard database, the figures can be far off.", percent(share))
 	}
 	for _, p := range pieces {
@@ -132,7 +133,8 @@ func (o *Observation) meanOver(set []int, value func(server int) float64) float6
 	return sum / max(n, 1)
 }
 
-// recordBytes returns the mean size of a server's records. For an old server, that includes the store's overhead.
+// recordBytes returns the mean size of a server's records. For an old server, it divides the space in use, which
+// depends on the store's overhead, logs and compression.
 func recordBytes(s *chordv1.ObserveResponse) float64 {
 	var records, bytes int64
 	for _, segment := range s.GetInventory().GetSegments() {
@@ -141,5 +143,5 @@ func recordBytes(s *chordv1.ObserveResponse) float64 {
 	if status := s.GetStatus(); records == 0 {
 		records, bytes = status.GetRecords(), max(status.GetDiskBytes(), status.GetMemoryBytes())
 	}
-	return float64(bytes) / float64(max(records, 1))
+	return max(float64(bytes)/float64(max(records, 1)), float64(node.Record{}.Size()))
 }
