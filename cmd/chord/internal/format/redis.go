@@ -45,6 +45,7 @@ func init() { // because EXEC uses it
 		"SINTERSTORE": (*redisCommands).store, "SUNIONSTORE": (*redisCommands).store, "SDIFFSTORE": (*redisCommands).store,
 		"ZINTERSTORE": (*redisCommands).store, "ZUNIONSTORE": (*redisCommands).store, "ZDIFFSTORE": (*redisCommands).store,
 		"ZRANGESTORE": (*redisCommands).store, "GEOSEARCHSTORE": (*redisCommands).store,
+		"BITOP": (*redisCommands).bitOp,
 		"HSETEX": (*redisCommands).changeFields, "HGETEX": (*redisCommands).changeFields, "HGETDEL": (*redisCommands).changeFields,
 		"HEXPIRE": (*redisCommands).changeFields, "HPEXPIRE": (*redisCommands).changeFields, "HPERSIST": (*redisCommands).changeFields,
 		"HEXPIREAT": (*redisCommands).changeFields, "HPEXPIREAT": (*redisCommands).changeFields,
@@ -54,7 +55,7 @@ func init() { // because EXEC uses it
 
 // redisReads change nothing that is imported.
 var redisReads = strings.Fields(`PING ECHO AUTH HELLO CLIENT INFO DBSIZE WATCH UNWATCH PUBLISH SCRIPT FUNCTION TOUCH EXISTS
-	TYPE KEYS SCAN TTL PTTL GET MGET GETRANGE STRLEN`)
+	TYPE KEYS SCAN TTL PTTL GET MGET GETRANGE STRLEN GETBIT BITCOUNT BITPOS BITFIELD_RO`)
 
 // do takes a command and its arguments. An error ends the reading: without the command, what the others leave is not
 // what was there. A mistake that concerns one key alone becomes that key's.

@@ -17,9 +17,11 @@ import (
 // timeOptions maps each command that sets a TTL to the equivalent option of SET and GETEX.
 var timeOptions = map[string]string{"EXPIRE": "EX", "PEXPIRE": "PX", "EXPIREAT": "EXAT", "PEXPIREAT": "PXAT"}
 
-// stringEdits are the commands that compute a string from its old value, with their number of arguments.
+// stringEdits are the commands that compute a string from its old value, with their number of arguments, or 0 if
+// it varies.
 var stringEdits = map[string]int{
 	"APPEND": 2, "SETRANGE": 3, "SETBIT": 3, "INCR": 1, "DECR": 1, "INCRBY": 2, "DECRBY": 2, "INCRBYFLOAT": 2,
+	"BITFIELD": 0,
 }
 
 // newKey returns a key that the current command creates.
@@ -92,6 +94,10 @@ func (c *redisCommands) set(name string, args [][]byte) error {
 				k.Expires = expires
 			}
 		case "GET":
+		case "IFEQ", "IFNE", "IFDEQ", "IFDNE":
+			if i++; !c.log { // a server logs the command only if the condition held
+				return c.failKey(args, fmt.Errorf("the SET option %s is not supported", option))
+			}
 		default:
 			return c.failKey(args, fmt.Errorf("unknown SET option %q: quote a value that contains spaces", options[i]))
 		}
@@ -140,7 +146,7 @@ func (c *redisCommands) setMany(name string, args [][]byte) error {
 
 // edit applies one of stringEdits.
 func (c *redisCommands) edit(name string, args [][]byte) error {
-	if len(args) != stringEdits[name] {
+	if count := stringEdits[name]; len(args) == 0 || count > 0 && len(args) != count {
 		return wrongCount(name, args)
 	}
 	old, err := c.find(c.db, args[0])
@@ -180,6 +186,43 @@ func (c *redisCommands) edit(name string, args [][]byte) error {
 		}
 	}
 	c.put(c.db, k)
+	return nil
+}
+
+// bitOp is BITOP. If a source is unknown or too long, so is the result.
+func (c *redisCommands) bitOp(name string, args [][]byte) error {
+	if len(args) < 3 {
+		return wrongCount(name, args)
+	}
+	if err := c.database(c.db).checkEvicted(args[1]); err != nil {
+		return err
+	}
+	result := c.newKey(args[1], nil)
+	sources := make(map[string]*redis.Replay)
+	for _, key := range args[2:] {
+		k, err := c.find(c.db, key)
+		switch {
+		case err != nil:
+			return err
+		case k == nil:
+			sources[string(key)] = redis.ReplayOf(node.Plain, nil)
+		case !k.known() || k.Form == node.Plain && k.Value == nil:
+			result.kind, result.err = k.kind, k.err
+			c.put(c.db, result)
+			return nil
+		default:
+			sources[string(key)] = k.open()
+		}
+	}
+	r := redis.ReplayOf(node.Plain, nil)
+	if err := r.Store(append([][]byte{[]byte(name)}, args...), func(key []byte) *redis.Replay { return sources[string(key)] }, c.o.maxBytes); err != nil {
+		return commandError(name, result.Key, err)
+	}
+	if result.Value = r.Value(); r.Found() {
+		c.put(c.db, result)
+	} else {
+		c.drop(c.db, result.Key)
+	}
 	return nil
 }
 
