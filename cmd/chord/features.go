@@ -7,6 +7,7 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -16,9 +17,13 @@ import (
 // admission returns a function that fails for a pair that the ring must not receive. It asks the ring only once.
 func (a *app) admission(ctx context.Context, c client) func(format.Pair) error {
 	singleShard := sync.OnceValue(func() error { return a.checkSingleShard(ctx, c) })
+	streams := sync.OnceValue(func() error { return a.checkUpgraded(ctx, c, "streams") })
 	return func(p format.Pair) error {
 		if door.SingleShard(door.DatabaseOf(p.Key)) {
-			return singleShard()
+			return singleShard() // which implies streams
+		}
+		if p.Form == node.Stream {
+			return streams()
 		}
 		return nil
 	}

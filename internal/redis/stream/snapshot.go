@@ -55,46 +55,71 @@ func Decode(value []byte) (*Snapshot, bool) {
 // Groups, consumers and pending entries may be in any order. Encode rejects a snapshot that is inconsistent.
 func (all *Snapshot) Encode() ([]byte, error) {
 	var records [][2][]byte
-	add := func(key, value []byte) { records = append(records, [2][]byte{key, value}) }
-	for i := range all.Groups {
-		if err := all.Groups[i].encode(add); err != nil {
-			return nil, fmt.Errorf("consumer group %q: %w", all.Groups[i].Name, err)
-		}
-	}
-	s := Stream{Counters: Counters{Length: len(all.Entries), Last: all.Last, MaxDeleted: all.MaxDeleted, Added: all.Added}}
+	enc := Encoder{Record: func(key, value []byte) { records = append(records, [2][]byte{key, value}) }}
 	for _, e := range all.Entries {
-		switch {
-		case !s.tail.last.Less(e.ID):
-			return nil, fmt.Errorf("the ID of stream entry %v must be greater than %v", e.ID, s.tail.last)
-		case len(e.Fields) == 0 || len(e.Fields)%2 != 0:
-			return nil, fmt.Errorf("stream entry %v must have at least one field, and a value for each", e.ID)
-		case s.tail.full(e):
-			add(keyOf(nodePrefix, s.tail.last), appendNumbers(nil, int64(s.tail.entries)))
-			s.tail = segment{}
+		if err := enc.Add(e); err != nil {
+			return nil, err
 		}
-		s.tail.add(e)
 	}
-	switch {
-	case s.Last.Less(s.tail.last):
-		return nil, fmt.Errorf("the stream's last ID %v is less than that of entry %v", s.Last, s.tail.last)
-	case s.Added < int64(s.Length):
-		return nil, fmt.Errorf("the stream has %d entries, but only %d were added", s.Length, s.Added)
-	case s.Length > 0:
-		s.First = all.Entries[0].ID
+	if err := enc.Finish(all); err != nil {
+		return nil, err
 	}
 	slices.SortFunc(records, func(a, b [2][]byte) int { return bytes.Compare(a[0], b[0]) })
-	items := make([][]byte, 0, 2*(len(records)+s.Length+1))
+	items := make([][]byte, 0, 2*len(records))
 	for i, r := range records {
 		if i > 0 && bytes.Equal(r[0], records[i-1][0]) {
 			return nil, errors.New("the stream lists a consumer group, a consumer or a pending entry twice")
 		}
 		items = append(items, r[0], r[1])
 	}
-	for _, e := range all.Entries {
-		items = append(items, keyOf(entryPrefix, e.ID), appendTexts(nil, e.Fields))
+	return collection.Append(nil, items), nil
+}
+
+// Encoder turns a stream into the records of a collection, without holding its entries in memory.
+type Encoder struct {
+	// Record receives the records, which are not sorted.
+	Record func(key, value []byte)
+
+	s Stream
+}
+
+// Add encodes the next entry.
+func (enc *Encoder) Add(e Entry) error {
+	s := &enc.s
+	switch {
+	case !s.tail.last.Less(e.ID):
+		return fmt.Errorf("the ID of stream entry %v must be greater than %v", e.ID, s.tail.last)
+	case len(e.Fields) == 0 || len(e.Fields)%2 != 0:
+		return fmt.Errorf("stream entry %v must have at least one field, and a value for each", e.ID)
+	case s.tail.full(e):
+		enc.Record(keyOf(nodePrefix, s.tail.last), appendNumbers(nil, int64(s.tail.entries)))
+		s.tail = segment{}
 	}
-	key, value := s.trailer()
-	return collection.Append(nil, append(items, key, value)), nil
+	s.tail.add(e)
+	if s.Length++; s.Length == 1 {
+		s.First = e.ID
+	}
+	enc.Record(keyOf(entryPrefix, e.ID), appendTexts(nil, e.Fields))
+	return nil
+}
+
+// Finish encodes the counters and groups of a snapshot, and ignores its entries.
+func (enc *Encoder) Finish(rest *Snapshot) error {
+	s := &enc.s
+	s.Last, s.MaxDeleted, s.Added = rest.Last, rest.MaxDeleted, rest.Added
+	switch {
+	case s.Last.Less(s.tail.last):
+		return fmt.Errorf("the stream's last ID %v is less than that of entry %v", s.Last, s.tail.last)
+	case s.Added < int64(s.Length):
+		return fmt.Errorf("the stream has %d entries, but only %d were added", s.Length, s.Added)
+	}
+	for i := range rest.Groups {
+		if err := rest.Groups[i].encode(enc.Record); err != nil {
+			return fmt.Errorf("consumer group %q: %w", rest.Groups[i].Name, err)
+		}
+	}
+	enc.Record(s.trailer())
+	return nil
 }
 
 func (g *GroupSnapshot) encode(add func(key, value []byte)) error {

@@ -45,7 +45,7 @@ func init() { // because EXEC uses it
 		"SINTERSTORE": (*redisCommands).store, "SUNIONSTORE": (*redisCommands).store, "SDIFFSTORE": (*redisCommands).store,
 		"ZINTERSTORE": (*redisCommands).store, "ZUNIONSTORE": (*redisCommands).store, "ZDIFFSTORE": (*redisCommands).store,
 		"ZRANGESTORE": (*redisCommands).store, "GEOSEARCHSTORE": (*redisCommands).store,
-		"BITOP": (*redisCommands).bitOp,
+		"BITOP":  (*redisCommands).bitOp,
 		"HSETEX": (*redisCommands).changeFields, "HGETEX": (*redisCommands).changeFields, "HGETDEL": (*redisCommands).changeFields,
 		"HEXPIRE": (*redisCommands).changeFields, "HPEXPIRE": (*redisCommands).changeFields, "HPERSIST": (*redisCommands).changeFields,
 		"HEXPIREAT": (*redisCommands).changeFields, "HPEXPIREAT": (*redisCommands).changeFields,

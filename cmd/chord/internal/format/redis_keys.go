@@ -23,8 +23,8 @@ type redisKey struct {
 	editor *redis.Replay    // edits a string in place, once a command has changed it; shares its bytes with Value
 
 	// Of a collection, once a command has changed it.
-	replay       *redis.Replay // in place of the value
-	fieldsExpire bool          // and the ring does not know
+	replay  *redis.Replay // in place of the value
+	dropped string        // the label of a part of the value that the ring cannot store
 }
 
 // bytes is about what a key takes.
@@ -194,8 +194,8 @@ func (r *redisKeys) emitKey(k *redisKey) error {
 	if k.replay != nil {
 		e.Value = k.replay.Value()
 	}
-	if k.fieldsExpire {
-		e.LeftOut = []string{leftOutFieldTTLs}
+	if k.dropped != "" {
+		e.LeftOut = []string{k.dropped}
 	}
 	switch {
 	case e.Err != nil:

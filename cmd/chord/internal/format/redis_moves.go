@@ -126,7 +126,7 @@ func (c *redisCommands) changeFields(name string, args [][]byte) error {
 	}
 	k, err := c.typed(name, args[0], redisTypes["HDEL"])
 	if err == nil && k != nil && at > 1 {
-		k.fieldsExpire = true
+		k.dropped = leftOutFieldTTLs
 	}
 	return err
 }

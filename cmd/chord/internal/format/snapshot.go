@@ -16,6 +16,7 @@ import (
 const (
 	leftOutFunctions = "redis function library"
 	leftOutFieldTTLs = "time at which fields of a redis hash expire"
+	leftOutProducers = "idempotent producers of a redis stream"
 	leftOutExpired   = "pair that has expired"
 	leftOutEmptyKey  = "redis key with an empty name"
 	// LeftOutOversized labels a key whose name, value or element exceeds the ring's size limits.

@@ -9,6 +9,7 @@ import (
 	"github.com/chordkv/chord/cmd/chord/internal/spool"
 	"github.com/chordkv/chord/internal/rdb"
 	"github.com/chordkv/chord/internal/redis/collection"
+	"github.com/chordkv/chord/internal/redis/stream"
 	"github.com/chordkv/chord/node"
 )
 
@@ -31,7 +32,9 @@ const (
 	itemOverhead = 24
 )
 
-var snapshotForms = map[rdb.Type]node.Form{rdb.List: node.List, rdb.Set: node.Set, rdb.SortedSet: node.SortedSet, rdb.Hash: node.Hash}
+var snapshotForms = map[rdb.Type]node.Form{
+	rdb.List: node.List, rdb.Set: node.Set, rdb.SortedSet: node.SortedSet, rdb.Hash: node.Hash, rdb.Stream: node.Stream,
+}
 
 // snapshotValue collects the value of one key. It implements [rdb.Visitor].
 type snapshotValue struct {
@@ -43,7 +46,8 @@ type snapshotValue struct {
 	bytes    int // of all items
 	items    int
 	longest  int
-	err      error // from creating the temporary file
+	err      error
+	stream   stream.Encoder
 }
 
 // read returns the key that r has just reached.
@@ -56,7 +60,7 @@ func (v *snapshotValue) read(r *rdb.Reader, key rdb.Key) (redisKey, error) {
 	case rdb.Array:
 		k.kind = "array"
 	case rdb.Stream:
-		k.kind = "stream"
+		v.stream.Record = func(key, value []byte) { v.add(key, value) }
 	}
 	if k.kind != "" {
 		return *k, nil
@@ -100,16 +104,15 @@ func (v *snapshotValue) Field(name, value []byte, expires int64) {
 	if expires != 0 && expires <= v.o.now.UnixMilli() && !v.replayed {
 		return
 	}
-	v.key.fieldsExpire = v.key.fieldsExpire || expires != 0
+	if expires != 0 {
+		v.key.dropped = leftOutFieldTTLs
+	}
 	v.add(name, value)
 }
 
 func (v *snapshotValue) Member(name []byte, score float64) {
 	v.add(name, collection.AppendScore(nil, score))
 }
-
-func (v *snapshotValue) Entry(rdb.ID, [][]byte)  {}
-func (v *snapshotValue) Stream(*rdb.StreamState) {}
 
 // add adds one element to a collection.
 func (v *snapshotValue) add(element ...[]byte) {
@@ -131,7 +134,9 @@ func (v *snapshotValue) add(element ...[]byte) {
 	}
 	if k.large == nil {
 		if k.large = (&LargeCollection{}); !v.o.checkOnly {
-			k.large.elements, v.err = spool.NewElements()
+			var err error
+			k.large.elements, err = spool.NewElements()
+			v.err = cmp.Or(v.err, err)
 		}
 	}
 	if file := k.large.elements; file != nil {
@@ -154,7 +159,10 @@ func encodeElements(form node.Form, elements [][][]byte) ([]byte, error) {
 			return nil, collection.ErrDuplicate
 		}
 	}
-	if form == node.SortedSet {
+	switch form {
+	case node.Stream:
+		slices.SortFunc(elements, func(a, b [][]byte) int { return bytes.Compare(a[0], b[0]) })
+	case node.SortedSet:
 		slices.SortFunc(elements, func(a, b [][]byte) int {
 			x, _ := collection.Score(a[1])
 			y, _ := collection.Score(b[1])

@@ -1,0 +1,197 @@
+package doors_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// The tests in this file use the redis-server in PATH, which may be any version of Redis from 6.2 on, or Valkey.
+
+// snapshotDatabases are the databases that the tests fill.
+var snapshotDatabases = []int{0, 1, 15}
+
+// snapshotCommands add streams and bit commands to those in logged. X stands for a stream, and I for an entry's ID.
+var snapshotCommands = append(strings.Split(strings.ReplaceAll(`xadd X I E E|xadd X I E E n N|xadd X I E E|xadd X maxlen 20 I E E|xadd X * E E|xdel X I
+xgroup create X N 0 mkstream|xreadgroup group N E count 2 streams X >|xreadgroup group N E noack streams X >|xack X N I|xgroup createconsumer X N E
+xgroup delconsumer X N E|xtrim X maxlen ~ 10|setbit K N 1|bitfield K incrby i13 N N|bitop xor K K K|bitop not K K|append K E|incr K|move K 1`, "\n", "|"), "|"), logged...)
+
+func inDatabase(t *testing.T, at endpoint, db int) *redis.Client {
+	c := redis.NewClient(&redis.Options{Network: at.network, Addr: at.address, DB: db, Protocol: 2, ReadTimeout: time.Minute})
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// runRandom runs n random commands in each database.
+func runRandom(t *testing.T, server endpoint, r *rand.Rand, n int) {
+	ids := 0
+	words := map[string]func() any{
+		"K": func() any { return fmt.Sprint("key", r.IntN(60)) },
+		"X": func() any { return fmt.Sprint("stream", r.IntN(10)) },
+		"I": func() any { ids++; return fmt.Sprint(ids/8+r.IntN(20), "-", r.IntN(2)) },
+		"E": func() any {
+			return []string{"a", "b", "", "10", "-70000", "\xff\x00", "x\r\ny", strings.Repeat("long", 50)}[r.IntN(8)]
+		},
+		"S": func() any { return []string{"1", "2.5", "-3", "inf", "0.1", "1e22"}[r.IntN(6)] },
+		"N": func() any { return r.IntN(4) },
+	}
+	for _, db := range snapshotDatabases {
+		pipe := inDatabase(t, server, db).Pipeline()
+		for range n {
+			var args []any
+			for word := range strings.FieldsSeq(snapshotCommands[r.IntN(len(snapshotCommands))]) {
+				if made := words[word]; made != nil {
+					args = append(args, made())
+				} else {
+					args = append(args, word)
+				}
+			}
+			if args[0] != "blpop" && args[0] != "bzpopmin" { // their timeouts would take most of the time
+				pipe.Do(t.Context(), args...)
+			}
+		}
+		_, _ = pipe.Exec(t.Context()) // type errors are common and expected
+	}
+}
+
+// addLarge adds collections of each type that need several pages, and others that the import sorts in files.
+func addLarge(t *testing.T, server endpoint) {
+	must(t, inDatabase(t, server, 1).Eval(t.Context(), `
+		for _, n in ipairs{1000, 15000} do
+			for i = 1, n do
+				local e = 'element ' .. i * 7919
+				redis.call('RPUSH', 'list' .. n, e)
+				redis.call('SADD', 'set' .. n, e .. ' of a set')
+				redis.call('HSET', 'hash' .. n, e, i)
+				redis.call('ZADD', 'zset' .. n, i % 1000 / 7, e)
+				redis.call('XADD', 'stream' .. n, i .. '-1', 'f', e)
+			end
+			redis.call('XGROUP', 'CREATE', 'stream' .. n, 'g', 0)
+			redis.call('PEXPIRE', 'zset' .. n, 1e9)
+		end
+		redis.call('SETRANGE', 'long', 900000, 'end')
+		return 1`, nil).Err())
+	must(t, inDatabase(t, server, 1).Do(t.Context(), "xreadgroup", "group", "g", "c", "count", 5000, "streams", "stream15000", ">").Err())
+}
+
+// contentsOf describes a key in a form that does not depend on the server.
+func contentsOf(t *testing.T, c *redis.Client, key string) any {
+	ctx := t.Context()
+	do := func(args ...any) any {
+		reply, err := c.Do(ctx, args...).Result()
+		must(t, err)
+		return reply
+	}
+	switch kind := do("type", key); kind {
+	case "string":
+		return do("get", key)
+	case "list":
+		return do("lrange", key, 0, -1)
+	case "hash":
+		return c.HGetAll(ctx, key).Val()
+	case "set":
+		return slices.Sorted(slices.Values(c.SMembers(ctx, key).Val()))
+	case "zset":
+		return c.ZRangeWithScores(ctx, key, 0, -1).Val()
+	case "stream":
+		all := []any{do("xrange", key, "-", "+"), named(do("xinfo", "stream", key), "length", "last-generated-id")}
+		for _, group := range do("xinfo", "groups", key).([]any) {
+			name := group.([]any)[1]
+			all = append(all, named(group, "name", "pending", "last-delivered-id"))
+			for _, consumer := range do("xinfo", "consumers", key, name).([]any) {
+				all = append(all, named(consumer, "name", "pending"))
+			}
+			for _, pending := range do("xpending", key, name, "-", "+", 10000).([]any) {
+				all = append(all, slices.Delete(pending.([]any), 2, 3)) // the idle time
+			}
+		}
+		return all
+	default:
+		return kind
+	}
+}
+
+// named returns the values of some fields of a reply that alternates names and values.
+func named(reply any, names ...any) (values []any) {
+	for pair := range slices.Chunk(reply.([]any), 2) {
+		if slices.Contains(names, pair[0]) {
+			values = append(values, pair[1])
+		}
+	}
+	return values
+}
+
+// importAndCompare imports a file from the server's directory into a new ring, and compares every key. The ring's
+// database numbers are higher by offset.
+func importAndCompare(t *testing.T, server endpoint, file string, offset int, flags ...string) {
+	programs, err := programs()
+	must(t, err)
+	ring, err := programs.Chordd(folder(t))
+	must(t, err)
+	t.Cleanup(ring.Kill)
+	ctx, path := t.Context(), filepath.Join(filepath.Dir(server.address), file)
+	out, err := programs.Chord(append([]string{"import", path, "--server", ring.Listen}, flags...)...).CombinedOutput()
+	if err != nil || strings.Contains(string(out), "Left out") {
+		t.Fatalf("%v: %s", err, out)
+	}
+	t.Logf("%s", out)
+	for _, db := range snapshotDatabases {
+		want, got := inDatabase(t, server, db), inDatabase(t, endpoint{"tcp", ring.Resp}, db+offset)
+		keys := want.Keys(ctx, "*").Val()
+		if stored := got.Keys(ctx, "*").Val(); len(keys) == 0 || len(stored) != len(keys) {
+			t.Errorf("database %d has %d keys, want %d", db, len(stored), len(keys))
+		}
+		for _, key := range keys {
+			if g, w := contentsOf(t, got, key), contentsOf(t, want, key); !reflect.DeepEqual(g, w) {
+				t.Errorf("%s in database %d:\ngot  %.900s\nwant %.900s", key, db, fmt.Sprintf("%q", g), fmt.Sprintf("%q", w))
+			}
+			w, err := want.Do(ctx, "pexpiretime", key).Int64()
+			if err != nil { // Redis 6
+				if g, w := got.PTTL(ctx, key).Val(), want.PTTL(ctx, key).Val(); g > 0 != (w > 0) {
+					t.Errorf("%s in database %d has TTL %v, want %v", key, db, g, w)
+				}
+			} else if g, _ := got.Do(ctx, "pexpiretime", key).Int64(); g != w {
+				t.Errorf("%s in database %d expires at %d, want %d", key, db, g, w)
+			}
+		}
+	}
+}
+
+func TestImportOfSnapshot(t *testing.T) {
+	server := redisServer(t)
+	runRandom(t, server, rand.New(rand.NewPCG(*firstSeed, 1)), 3000)
+	addLarge(t, server)
+	must(t, inDatabase(t, server, 0).Save(t.Context()).Err())
+	t.Run("ordinary", func(t *testing.T) { importAndCompare(t, server, "dump.rdb", 0) })
+	t.Run("single-shard", func(t *testing.T) { importAndCompare(t, server, "dump.rdb", 16, "--single-shard") })
+}
+
+func TestImportOfPreambleAndCommands(t *testing.T) {
+	server, r, ctx := redisServer(t), rand.New(rand.NewPCG(*firstSeed, 2)), t.Context()
+	c := inDatabase(t, server, 0)
+	runRandom(t, server, r, 2000)
+	must(t, c.ConfigSet(ctx, "appendfsync", "always").Err())
+	must(t, c.ConfigSet(ctx, "appendonly", "yes").Err())
+	for { // the test's timeout ends this loop
+		info, err := c.Info(ctx, "persistence").Result()
+		must(t, err)
+		if strings.Contains(info, "aof_rewrite_in_progress:0") && strings.Contains(info, "aof_rewrite_scheduled:0") {
+			break
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	runRandom(t, server, r, 400)
+	must(t, c.Do(ctx, "swapdb", 0, 15).Err())
+	file := "appendonlydir"
+	if len(c.ConfigGet(ctx, "appenddirname").Val()) == 0 { // Redis 6
+		file = "appendonly.aof"
+	}
+	importAndCompare(t, server, file, 0)
+}
