@@ -194,10 +194,7 @@ func (a *app) importFrom(ctx context.Context, in *input, f importFlags, from imp
 	}
 	im := newImporter(cfg, from, do, reports.report)
 	saver := startSaver(f.checkpoint, im)
-	bar := a.startProgress("import", entryUnit(from.Format)+"s", func() cli.Gauge {
-		r := im.counts()
-		return cli.Gauge{Done: in.part(), Count: r.Acknowledged, Suffix: importSuffix(r, im.pages.Load())}
-	})
+	bar := a.startProgress("import", entryUnit(from.Format)+"s", func() cli.Gauge { return im.gauge(in) })
 	began := time.Now()
 	stopped := im.run(ctx, entries.Each)
 	took := time.Since(began)
@@ -222,16 +219,19 @@ func entryUnit(name format.Name) string {
 	return "line"
 }
 
-// importSuffix is the end of the progress bar. It counts pages, because nothing else advances during a large
-// collection.
-func importSuffix(r importResult, pages int64) (suffix string) {
-	if pages > 0 {
-		suffix = ", " + cli.Plural(pages, "page")
+// gauge describes the progress. While a large collection is being written, the input does not advance, so the gauge
+// counts pages instead.
+func (im *importer) gauge(in *input) cli.Gauge {
+	const manyPages = 2000
+	r := im.counts()
+	g := cli.Gauge{Done: in.part(), Count: r.Acknowledged}
+	if pages := im.pages.Load(); pages > manyPages {
+		g.Done, g.Suffix = -1, ", "+cli.Plural(pages, "page")+" of a large collection"
 	}
 	if r.Failed > 0 {
-		suffix += ", " + cli.GroupDigits(r.Failed) + " failed"
+		g.Suffix += ", " + cli.GroupDigits(r.Failed) + " failed"
 	}
-	return suffix
+	return g
 }
 
 // openValidated opens the input for the pass that writes, after all checks that are possible in advance.

@@ -37,7 +37,7 @@ type importer struct {
 	do      func(ctx context.Context, op node.Op) (node.Result, error)
 	bad     func(err error) // told of each entry that is skipped or has failed, and of the first that is tried again and again
 	refused sync.Once
-	pages   atomic.Int64 // written for large collections
+	pages   atomic.Int64 // written for the current large collection
 
 	mu     sync.Mutex
 	freed  sync.Cond           // a key is not under way any more

@@ -116,6 +116,7 @@ func (f substituteTags) Complete() bool { return f() }
 
 // putLarge writes the pages of a large collection and then its head, so the key appears complete or not at all.
 func (im *importer) putLarge(ctx context.Context, e format.Entry) (err error) {
+	defer im.pages.Store(0)
 	write := func(ctx context.Context, op node.Op) (node.Result, error) {
 		if ctx.Err() != nil {
 			return node.Result{}, context.Cause(ctx)

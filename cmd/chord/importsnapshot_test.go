@@ -75,7 +75,7 @@ func TestImportSnapshot(t *testing.T) {
 		"field TTLs of a Redis hash (2)", "idempotent producers of a Redis stream (1)")
 	w.wantValue(t, 15, "string", "other")
 	w.wantValue(t, 0, "zset:table", `[["c","-inf"],["b",0.1],["a",1],["e",1],["d",1e+300]]`)
-	w.wantValue(t, 1, "ttl:small", `{"b":"2","a":"1"}`)
+	w.wantValue(t, 1, "ttl:small", `{"a":"1","b":"2"}`)
 	if got := w.ring.records["expiring"].Expires; got != 4102444800123 {
 		t.Errorf("expiry: %d", got)
 	}
@@ -152,6 +152,9 @@ func TestCommandsAfterASnapshot(t *testing.T) {
 		PERSIST expiring
 		BITFIELD 007 SET u8 0 49
 		BITOP OR bits empty int32
+		XADD stream:empty 5-1 f v
+		XCLAIM stream:empty g c 0 5-1 TIME 3000 RETRYCOUNT 1 FORCE JUSTID LASTID 5-1
+		XGROUP DESTROY stream workers
 		SWAPDB 15 3
 		SELECT 1
 		FLUSHDB
@@ -164,6 +167,12 @@ func TestCommandsAfterASnapshot(t *testing.T) {
 		w.wantValue(t, 0, key, want)
 	}
 	w.wantValue(t, 3, "string", "other")
+	if s, _ := stream.Decode(w.ring.records["stream:empty"].Value); len(s.Entries) != 1 || len(s.Groups[0].Pending) != 1 {
+		t.Errorf("stream:empty is %+v", s)
+	}
+	if s, _ := stream.Decode(w.ring.records["stream"].Value); len(s.Entries) != 4 || len(s.Groups) != 1 {
+		t.Errorf("stream is %+v", s)
+	}
 	if got := w.ring.records["expiring"].Expires; got != 0 {
 		t.Errorf("expiry: %d", got)
 	}

@@ -19,7 +19,7 @@ import (
 var snapshotDatabases = []int{0, 1, 15}
 
 // snapshotCommands add streams and bit commands to those in logged. X stands for a stream, and I for an entry's ID.
-var snapshotCommands = append(strings.Split(strings.ReplaceAll(`xadd X I E E|xadd X I E E n N|xadd X I E E|xadd X maxlen 20 I E E|xadd X * E E|xdel X I
+var snapshotCommands = append(strings.Split(strings.ReplaceAll(`xadd X I E E|xadd X I E E n N|xadd X I E E|xadd X maxlen 20 I E E|xadd timed * E E|xdel X I
 xgroup create X N 0 mkstream|xreadgroup group N E count 2 streams X >|xreadgroup group N E noack streams X >|xack X N I|xgroup createconsumer X N E
 xgroup delconsumer X N E|xtrim X maxlen ~ 10|setbit K N 1|bitfield K incrby i13 N N|bitop xor K K K|bitop not K K|append K E|incr K|move K 1`, "\n", "|"), "|"), logged...)
 

@@ -10,8 +10,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// This file replays commands on hashes, lists, sets and sorted sets, which package redis executes on one key at a time.
-// For streams and other unsupported types, it only tracks which keys hold one.
+// This file replays commands on hashes, lists, sets, sorted sets and streams, which package redis executes on one key at
+// a time. For unsupported types, it only tracks which keys hold one.
 
 // redisType is a type of which a command needs or makes a value.
 type redisType struct {
@@ -38,8 +38,9 @@ var redisTypes = func() map[string]redisType {
 		{redisType{form: node.SortedSet, makes: true}, "ZADD ZINCRBY"},
 		{redisType{form: node.SortedSet}, "ZREM ZPOPMIN ZPOPMAX ZREMRANGEBYLEX ZREMRANGEBYRANK ZREMRANGEBYSCORE"},
 		{redisType{form: node.SortedSet, makes: true, lost: true}, "GEOADD"},
-		{redisType{kind: "stream", makes: true}, "XADD XDEL XTRIM XACK XCLAIM XAUTOCLAIM XSETID"},
-		{redisType{kind: "stream", makes: true, keyIndex: 1}, "XGROUP"},
+		{redisType{form: node.Stream, makes: true}, "XADD"},
+		{redisType{form: node.Stream}, "XDEL XTRIM XACK XCLAIM XAUTOCLAIM XSETID"},
+		{redisType{form: node.Stream, makes: true, keyIndex: 1}, "XGROUP"},
 		{redisType{kind: hyperLogLog, makes: true}, "PFADD PFMERGE"},
 	} {
 		for name := range strings.FieldsSeq(t.commands) {
