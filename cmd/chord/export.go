@@ -45,8 +45,8 @@ appears once. The export is not a snapshot: it may or may not reflect writes mad
 The export covers all Redis databases, and "chord import" restores each key to its database. With
 --db, it covers one database and omits the number, so "chord import --db" can load it into another.
 
-The export skips any Redis collection (hash, list, set or sorted set) that is corrupt or larger than
-256 MiB. At the end, chord prints the keys of the corrupt collections and the number of oversized
+The export skips any Redis collection (hash, list, set, sorted set or stream) that is corrupt or
+larger than 256 MiB. At the end, chord prints the keys of the corrupt collections and the number of oversized
 collections. If any collection was skipped, the exit code is 1.
 
 The format is tsv if FILE ends in .tsv, and json otherwise; --format overrides this. "chord import"

@@ -47,7 +47,7 @@ func newFakeRing() *fakeRing {
 		records: make(map[string]node.Record), acks: make(map[string]int), writes: make(map[node.RequestID]int),
 		hello: rpc.Hello{
 			Addr: "127.0.0.1:7400", AdminAddr: "127.0.0.1:7402", Replicas: 3, WriteQuorum: 2, ReadQuorum: 2, MaxKeyBytes: 1024, MaxValueBytes: 1 << 20,
-			Member: true, Version: "v0.1.0", Forms: true,
+			Member: true, Version: "v0.1.0", Forms: true, Programs: true, RingUpgraded: true,
 		},
 	}
 }

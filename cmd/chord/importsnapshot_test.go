@@ -23,7 +23,7 @@ import (
 // currentWorld has a ring that supports every feature.
 func currentWorld() *world {
 	w := newWorld()
-	w.ring.hello.Placement, w.ring.hello.Programs, w.ring.hello.RingUpgraded = ring.BySlot, true, true
+	w.ring.hello.Placement = ring.BySlot
 	return w
 }
 
@@ -178,7 +178,7 @@ func TestCommandsAfterASnapshot(t *testing.T) {
 	}
 }
 
-// A collection that is too large for memory appears only when it is complete, and --resume repeats only what is missing.
+// A large collection appears only when it is complete, and --resume repeats only what is missing.
 func TestLargeCollectionOfASnapshot(t *testing.T) {
 	const members = 6000
 	set := binary.BigEndian.AppendUint32([]byte("\x02\x03set\x80"), members)
@@ -218,12 +218,13 @@ func TestImportIntoSingleShardDatabases(t *testing.T) {
 	w.wantValue(t, 16, "int8", "-100")
 
 	restored := currentWorld()
-	restored.stdin = strings.NewReader(w.must(t, "export"))
+	exported := w.must(t, "export")
+	wantContains(t, exported, `"form":"stream"`)
+	restored.stdin = strings.NewReader(exported)
 	restored.must(t, "import", "-")
-	for key, want := range w.ring.records {
-		if got := restored.ring.records[key]; !bytes.Equal(got.Value, want.Value) || got.Form != want.Form {
-			t.Errorf("%s differs after export and import", format.QuoteKey([]byte(key)))
-		}
+	restored.wantValue(t, 31, "string", "other")
+	if again := restored.must(t, "export"); again != exported {
+		t.Errorf("after an import, the export is\n%.2000s\nwant\n%.2000s", again, exported)
 	}
 }
 
