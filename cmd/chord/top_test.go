@@ -95,7 +95,7 @@ func TestTopRefreshes(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var drawn []string
 	w.Stdout = frames(func(frame string) {
-		w.ring.down = errors.New("connection refused")
+		w.ring.down = errors.New("127.0.0.1:7400: unreachable: connection refused")
 		if drawn = append(drawn, frame); len(drawn) == 2 {
 			stop()
 		}

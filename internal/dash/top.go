@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -151,7 +152,8 @@ func CollectTop(ctx context.Context, addrs []string, observe Observer) Top {
 	for i, addr := range addrs {
 		switch a := answers[i].GetActivity(); {
 		case errs[i] != nil:
-			top.Missing = append(top.Missing, TopMissing{addr, Unreachable, errs[i].Error()})
+			why := strings.TrimPrefix(strings.TrimPrefix(errs[i].Error(), addr+": "), Unreachable+": ") // the other fields say that
+			top.Missing = append(top.Missing, TopMissing{addr, Unreachable, why})
 		case a == nil:
 			top.Missing = append(top.Missing, TopMissing{addr, TooOld, "the server is too old to report its activity"})
 		default:
