@@ -68,14 +68,14 @@ func (b *Batch) Describe(from Origin, now time.Time, name string, args [][]byte)
 	}
 }
 
-// DescribeOp is Describe for an operation on one key, given as it is stored in the ring. The key may be empty.
+// DescribeOp is Describe for an operation on one key, given as it is stored in the ring. Its name may be empty.
 func (b *Batch) DescribeOp(client net.Addr, now time.Time, name string, stored []byte) {
 	key := b.t.split(stored)
 	switch from := (Origin{Database: max(key.Database, 0), Client: client}); {
-	case len(stored) == 0:
-		b.Describe(from, now, name, nil)
 	case key.Database < 0:
 		b.Describe(from, now, name, internalKey)
+	case len(key.Name) == 0:
+		b.Describe(from, now, name, nil)
 	default:
 		b.Describe(from, now, name, [][]byte{key.Name})
 	}

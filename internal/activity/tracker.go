@@ -113,7 +113,8 @@ func (s *second) begin(number int64) bool {
 	return s.number.Load() == number
 }
 
-// Stored reports that an operation of the batch has used a key, given as it is stored in the ring.
+// Stored reports that an operation of the batch has used a key, given as it is stored in the ring. Internal keys and
+// keys with an empty name are ignored.
 func (b *Batch) Stored(key []byte) {
 	if weight := b.sample(); weight > 0 {
 		b.second.add(b.t.split(key), weight)
@@ -145,7 +146,7 @@ func (s *second) add(key Key, weight uint64) {
 	if s.samples++; s.samples%samplesPerStep == 0 {
 		s.mask.Store(s.mask.Load()<<1 | 1)
 	}
-	if key.Database < 0 {
+	if key.Database < 0 || len(key.Name) == 0 {
 		return
 	}
 	s.keys.add(key.Database, key.Name, weight)

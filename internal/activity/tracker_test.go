@@ -101,7 +101,7 @@ func TestUniformLoadHasNoHotKeys(t *testing.T) {
 func TestNames(t *testing.T) {
 	tracker, long := newSeeded(), strings.Repeat("x", MaxName)
 	b := tracker.Finished(GRPC, 1, 0, at(0))
-	for _, key := range []string{"{t}a", "{t}b", "{}c", long + "1", long + "22", "\x00page"} {
+	for _, key := range []string{"{t}a", "{t}b", "{}c", long + "1", long + "22", "\x00page", ""} {
 		b.Stored([]byte(key))
 	}
 	b.Key(Key{Database: 3, Name: []byte("{t}a")})

@@ -15,9 +15,7 @@ func (i *localClient) doForProgram(ctx context.Context, op node.Op) (node.Result
 	r, err := i.Do(ctx, op)
 	now := time.Now()
 	batch := i.activity.Finished(activity.Embedded, 1, now.Sub(began), now)
-	if len(op.Key) > 0 {
-		batch.Stored(op.Key)
-	}
+	batch.Stored(op.Key)
 	if batch.Slow() {
 		batch.DescribeOp(nil, now, op.Kind.String(), op.Key)
 	}

@@ -22,9 +22,7 @@ func (s *session) track(took time.Duration, now time.Time) {
 	}
 	batch := s.door.keys.Activity.Finished(activity.Memcached, commands, took, now)
 	for i := range s.requests {
-		if key := s.requests[i].op.Key; len(key) > 0 {
-			batch.Stored(key)
-		}
+		batch.Stored(s.requests[i].op.Key)
 	}
 	if batch.Slow() {
 		batch.DescribeOp(s.conn.RemoteAddr(), now, name, key)

@@ -16,9 +16,7 @@ func (s *session) finish(cmd *command, args [][]byte, took time.Duration, how do
 	now := time.Now()
 	batch := s.door.activity.Finished(activity.Redis, 1, took, now)
 	use := func(name []byte) {
-		if len(name) > 0 {
-			batch.Key(activity.Key{Database: s.db, Name: name, SingleShard: door.SingleShard(s.db)})
-		}
+		batch.Key(activity.Key{Database: s.db, Name: name, SingleShard: door.SingleShard(s.db)})
 	}
 	switch keys := cmd.Keys; {
 	case args == nil, cmd.Flags&redis.PubSub != 0:

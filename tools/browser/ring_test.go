@@ -47,7 +47,7 @@ func TestEverywhere(t *testing.T) {
 		must(t, err)
 		for _, theme := range []string{"light", "dark"} {
 			must(t, page.Prefer("prefers-color-scheme", theme, "prefers-reduced-motion", "reduce"))
-			for _, route := range []string{"#/", "#/keys", "#/keys/", "#/key/aGVsbG8", process, "#/repair", "#/tour"} {
+			for _, route := range []string{"#/", "#/keys", "#/keys/", "#/key/aGVsbG8", process, "#/top", "#/keys/?db=31", "#/repair", "#/tour"} {
 				_, err := browser.Eval[string](page, fmt.Sprintf("location.hash = %q", route))
 				must(t, err)
 				must(t, page.Until(`document.querySelector("main h1")`))

@@ -16,7 +16,7 @@ import (
 func TestTop(t *testing.T) {
 	t.Parallel()
 	const key, shown = `<img src=x onerror=alert(1)>\x1b\xff`, "<img src=x onerror=alert(1)>⟨U+001B⟩⟨FF⟩"
-	r := ring(t, "--resp", "127.0.0.1:0")
+	r := ring(t)
 	conn, err := net.Dial("tcp", r.Redis())
 	must(t, err)
 	defer conn.Close()

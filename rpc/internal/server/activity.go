@@ -21,9 +21,7 @@ func (s *Server) track(ctx context.Context, by *access.Grant, op *node.Op, start
 		return
 	}
 	batch := s.opts.Activity.Finished(activity.GRPC, 1, end.Sub(start), end)
-	if len(op.Key) > 0 {
-		batch.Stored(op.Key)
-	}
+	batch.Stored(op.Key)
 	if batch.Slow() {
 		var client net.Addr
 		if p, ok := peer.FromContext(ctx); ok {
