@@ -1,173 +1,234 @@
 #!/usr/bin/env bash
-# Runs Redis applications, with their own client libraries, on a ring of three servers. Each runs a few hundred tasks
-# while a server is killed, and no task may be lost. An application that needs an unsupported feature must fail with an
-# error that names the feature.
+# Runs job queues that were written for Redis, with their own client libraries, on a ring of three servers. Each must
+# finish all of its tasks while the server that owns its keys is killed, and again while that server is paused. Its
+# worker must survive both, and must return the tasks that it holds when it shuts down.
+#
+# Each application has a driver in scripts/applications, which connects to $REDIS_URL and has two roles:
+#
+#   send  submits each line of its input as a task. At the end of the input it checks the results, if there are any.
+#   work  runs tasks until SIGTERM, and appends each finished task to the file $DONE. If $HELD is set, the worker holds
+#         the tasks whose names begin with "held", and appends them to that file. The file $STOPPING is created after
+#         SIGTERM has been sent.
 set -euo pipefail
 
+all=(celery rq bullmq laravel sidekiq symfony django asynq)
+
 usage() {
-  cat <<'USAGE'
-usage: scripts/applications.sh [--tasks N] [--port P] [NAME ...]
+  cat <<USAGE
+usage: scripts/applications.sh [--tasks N] [--port P] [--dir DIR] [NAME ...]
 
-  --tasks N    tasks per application (default 300)
+  --tasks N    tasks per application and kind of failure (default 90)
   --port P     first of the 30 ports to use (default 7700)
-  NAME         sidekiq, django, laravel, asynq, rq or bullmq (default: all)
+  --dir DIR    keep the applications and the logs in DIR (default: a temporary directory)
+  NAME         one of: ${all[*]} (default: all)
 
-Missing applications are installed into a temporary directory, from Debian, the Go module proxy and npm.
+The script needs Debian 12, Go and npm. It unpacks missing applications into its directory, from Debian's packages, npm
+and the Go module proxy, and does not need root. It fails if an application cannot be installed.
 USAGE
 }
 
-tasks=300 port=7700 names=()
+tasks=90 port=7700 dir='' names=()
 while [ $# -gt 0 ]; do
   case $1 in
-    --tasks) tasks=$2; shift 2 ;;
-    --port) port=$2; shift 2 ;;
+    --tasks | --port)
+      if ! [[ ${2-} =~ ^[1-9][0-9]*$ ]]; then echo "$1 needs a positive number" >&2; exit 2; fi
+      printf -v "${1#--}" %s "$2"; shift 2 ;;
+    --dir) dir=${2:?--dir needs a directory}; shift 2 ;;
     -h | --help) usage; exit 0 ;;
-    sidekiq | django | laravel | asynq | rq | bullmq) names+=("$1"); shift ;;
-    *) usage >&2; exit 2 ;;
+    *) if [[ " ${all[*]} " != *" $1 "* ]]; then usage >&2; exit 2; fi; names+=("$1"); shift ;;
   esac
 done
-if [ ${#names[@]} -eq 0 ]; then names=(sidekiq django laravel asynq rq bullmq); fi
+if [ ${#names[@]} -eq 0 ]; then names=("${all[@]}"); fi
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-dir=$(mktemp -d)
+temporary=
+if [ -z "$dir" ]; then dir=$(mktemp -d) temporary=yes; fi
+dir=$(mkdir -p "$dir" && cd "$dir" && pwd)
+state=$(mktemp -d "$dir/run.XXXX") # the logs and data of this run
+drivers=$state/drivers             # a copy, because Python writes bytecode beside its sources
+cp -r "$root/scripts/applications" "$drivers"
+name=setup
 declare -A pid=()
+
+# shellcheck source=scripts/applications/programs.sh
+. "$drivers/programs.sh"
+
 finish() {
-  local rc=$?
-  for i in "${pid[@]}"; do kill -9 "$i" 2>/dev/null || true; done
-  if [ $rc -ne 0 ]; then tail -n 5 "$dir"/*.log >&2; fi
-  rm -rf "$dir"
+  local p
+  for p in "${pid[@]}"; do kill -KILL -- "-$p" 2>/dev/null || true; done
+  if [ -n "$temporary" ]; then rm -rf "$dir"; fi
 }
 trap finish EXIT
+trap 'exit 130' INT
+trap 'exit 143' TERM
 
-# run NAME COMMAND...: in the background, until finish or end NAME.
-run() {
-  local name=$1
-  shift
-  "$@" >>"$dir/$name.log" 2>&1 &
-  pid[$name]=$!
-  disown
+fail() {
+  tail -n 15 "$state"/chordd*.log "$state/$name".*.log >&2 2>/dev/null || true
+  echo "$name: FAILED: $*" >&2
+  exit 1
 }
 
-end() {
-  kill "-$2" "${pid[$1]}" 2>/dev/null || true
+# run NAME COMMAND...: starts the command in a process group of its own, so that finish also ends its children.
+run() {
+  set -m
+  "${@:2}" >>"$state/$1.log" 2>&1 &
+  pid[$1]=$!
+  set +m
+}
+
+alive() { kill -0 "${pid[$1]}" 2>/dev/null; }
+exited() { ! alive "$1"; }
+
+# await WHAT COMMAND...: repeats the command until it succeeds. The limit only ends a run that has hung.
+await() {
+  local limit=$((SECONDS + 300))
+  until "${@:2}"; do
+    if [ $SECONDS -ge $limit ]; then fail "timed out waiting for $1"; fi
+    sleep 0.1
+  done
+}
+
+# reap NAME: waits until a process has exited, and fails unless it was successful.
+reap() {
+  await "$1 to exit" exited "$1"
+  wait "${pid[$1]}" || fail "$1 exited with code $?"
   unset "pid[$1]"
 }
 
-# within SECONDS COMMAND...: repeats the command until it succeeds.
-within() {
-  local until=$((SECONDS + $1))
-  shift
-  until "$@"; do
-    if [ $SECONDS -ge $until ]; then return 1; fi
-    sleep 0.05
-  done
-}
+# The ring. Server I uses the ten ports from $port + 10 * I on.
 
-# start I: process I of the ring.
+# With a long command timeout, the result does not depend on how long a failover takes on a busy machine.
+export CHORDD_RESP_TIMEOUT=${CHORDD_RESP_TIMEOUT:-30s}
+
+chord() { "$dir/chord" --server "127.0.0.1:$((port + 10 * $1))" "${@:2}"; }
+
+# start I [J]: starts server I, which joins server J.
 start() {
-  local at=$((port + 10 * $1)) join=()
-  if [ "$1" -gt 0 ]; then join=(--join "127.0.0.1:$port"); fi
+  local at=$((port + 10 * $1))
   run "chordd$1" "$dir/chordd" --listen "127.0.0.1:$at" --admin "127.0.0.1:$((at + 2))" --resp "127.0.0.1:$((at + 3))" \
-    --store memory --data "$dir/data$1" "${join[@]}"
-  within 30 "$dir/chord" status --check -q --server "127.0.0.1:$at" >/dev/null 2>&1
+    --resp-single "127.0.0.1:$((at + 4))" --data "$state/data$1" ${2:+--join "127.0.0.1:$((port + 10 * $2))"}
+  await "server $1 to start" healthy "$1"
 }
 
-# debian PACKAGES...: unpacks those that are missing, and what they need, into $dir/debian.
-debian() {
-  local missing
-  missing=$(apt-get -s install --no-install-recommends "$@" 2>/dev/null | awk '/^Inst/ { print $2 }') || return 1
-  mkdir -p "$dir/debian"
-  (cd "$dir/debian" && echo "$missing" | xargs -r apt-get download && for p in *.deb; do dpkg-deb -x "$p" . && rm "$p"; done) >>"$dir/install.log" 2>&1
+healthy() {
+  alive "chordd$1" || fail "server $1 has exited"
+  chord "$1" status --check -q >/dev/null 2>&1
 }
 
-# The applications. NAME_needs installs one, or fails; NAME send and NAME work take the place of a shell.
-
-sidekiq_needs() { debian ruby-sidekiq; }
-sidekiq() {
-  local d=$dir/debian IFS=:
-  local libraries=("$d"/usr/lib/*-linux-gnu) gems=({"$d",}/usr/share/rubygems-integration/*)
-  local modules=("$d"/usr/lib/ruby/{vendor_ruby,[0-9]*} "$d"/usr/lib/*/ruby/[0-9]*)
-  export PATH=$d/usr/bin:$PATH LD_LIBRARY_PATH="${libraries[*]}" GEM_PATH="${gems[*]}" RUBYLIB="${modules[*]}"
-  export REDIS_URL=redis://127.0.0.1:$PORT
-  local program=$root/scripts/applications/sidekiq.rb
-  if [ "$1" = send ]; then exec ruby "$program" send; fi
-  exec ruby -S sidekiq -c 5 -r "$program"
-}
-
-python() { PYTHONPATH=$dir/debian/usr/lib/python3/dist-packages exec /usr/bin/python3 "$@"; }
-
-django_needs() { command -v /usr/bin/python3 && debian python3-{django,channels}-redis; }
-django() { python "$root/scripts/applications/channel.py" "$1"; }
-
-laravel_needs() { command -v php && debian php-illuminate-{queue,redis,events} php-predis; }
-laravel() {
-  local d=$dir/debian extension
-  local options=(-d "include_path=$d/usr/share/php:/usr/share/php")
-  for extension in "$d"/usr/lib/php/*/mbstring.so; do
-    if [ -e "$extension" ]; then options+=(-d "extension=$extension"); fi
+# owner_of ARGS...: prints the server that owns a key, according to each server. ARGS are those of "chord lookup".
+owner_of() {
+  local i address
+  for i in 0 1 2; do
+    address=$(chord $i lookup -o json "$@" 2>/dev/null | tr -d ' \n' | sed -E 's/.*"owner":\{[^}]*:([0-9]+)"\}.*/\1/')
+    if [[ $address =~ ^[0-9]+$ ]]; then echo $(((address - port) / 10)); else echo "unknown to $i"; fi
   done
-  exec php "${options[@]}" "$root/scripts/applications/laravel.php" "$1"
 }
 
-asynq_needs() {
-  mkdir -p "$dir/asynq" && cp "$root/scripts/applications/asynq.go" "$dir/asynq/" && cd "$dir/asynq" &&
-    { [ -e go.mod ] || go mod init asynq; } && go get github.com/hibiken/asynq@v0.25.1 && go build -o asynq asynq.go
-}
-asynq() { exec "$dir/asynq/asynq" "$1"; }
+synced() { healthy "$1" && [[ $(chord "$1" status 2>/dev/null) == *'all replicas are in sync'* ]]; }
 
-rq_needs() { command -v /usr/bin/python3 && debian python3-rq; }
-rq() {
-  python -c "
-import redis, rq
-queue = rq.Queue(connection=redis.Redis(port=$PORT))
-queue.enqueue(print)
-rq.SimpleWorker([queue], connection=queue.connection).work(burst=True)"
+# settled sets $owner once the ring can lose a server, and all servers agree on the owner of the application's keys.
+settled() {
+  synced 0 && synced 1 && synced 2 && owner=$(owner_of "${key[@]}" | sort -u) && [[ $owner == [012] ]]
 }
 
-bullmq_needs() { command -v npm && npm install --prefix "$dir/npm" --no-audit --no-fund bullmq ioredis; }
-bullmq() {
-  cd "$dir/npm"
-  exec node -e "
-const queue = new (require('bullmq').Queue)('tasks', { prefix: '{bull}', connection: { port: $PORT } })
-queue.add('task', {}).catch(e => console.log(e.message)).finally(() => process.exit())"
+# The server that the application is connected to must not fail. It may own the keys briefly after a restart.
+settled_apart_from() { settled && [ "$owner" != "$1" ]; }
+
+# The scenarios.
+
+lines() { sort -u "$1" | wc -l; }
+
+# reached FILE N: the worker has recorded N different tasks in the file.
+reached() {
+  alive "$name.worker" || fail "the worker has exited"
+  alive "$name.sender" || fail "the sender has exited"
+  [ "$(lines "$1")" -ge "$2" ]
 }
 
-count() { sort -u "$DONE" | wc -l; }
-did() { [ "$(count)" -ge "$1" ]; }
-
-# works NAME: it does all tasks, though a process is killed after a third of them.
-works() {
-  local begin=$SECONDS
-  : >"$DONE"
-  run worker "$1" work
-  run sender "$1" send
-  within 60 did $((tasks / 3)) || return 1
-  end chordd2 KILL
-  within 60 did "$tasks" || return 1
-  end worker TERM
-  echo "$1: $tasks tasks done, $(($(wc -l <"$DONE") - tasks)) of them twice, in $((SECONDS - begin)) s"
-  start 2
+# submit N [PREFIX]: passes N new tasks to the sender.
+submit() {
+  alive "$name.sender" || fail "the sender has exited"
+  seq -f "${2-task}%.0f" $((sent + 1)) $((sent + $1)) >&"$input"
+  sent=$((sent + $1))
 }
 
-# refuses NAME WHAT: it fails, and says what is missing.
-refuses() {
-  if ! ("$1") 2>&1 | grep -q -- "$2"; then return 1; fi
-  echo "$1: fails as expected, with: $2"
+finish_tasks() { await "the worker to finish $sent tasks $1" reached "$DONE" "$sent"; }
+
+# disrupt SIGNAL: signals the owner while the worker is busy, and submits more tasks during the failover.
+disrupt() {
+  local third=$(((tasks + 2) / 3))
+  await "the keys to return to their owner" settled_apart_from "$entry"
+  submit $((2 * third))
+  await "the first tasks" reached "$DONE" $((sent - 2 * third + third / 2))
+  kill "-$1" "${pid[chordd$owner]}"
+  if [ "$1" = KILL ]; then wait "${pid[chordd$owner]}" 2>/dev/null || true; fi
+  submit "$third"
+  finish_tasks "after SIG$1"
 }
 
-go build -C "$root" -o "$dir/" ./cmd/chordd ./cmd/chord
-for i in 0 1 2; do start $i; done
-export PORT=$((port + 3)) DONE=$dir/done TASKS=$tasks
-failed=
-for name in "${names[@]}"; do
-  if ! ("${name}_needs") >>"$dir/install.log" 2>&1; then
-    echo "$name: skipped, it cannot be installed here"
-    continue
-  fi
+# shut_down N: stops the worker while it holds N tasks. A second worker must finish those that the first has returned.
+shut_down() {
+  submit "$1" held
+  await "the worker to hold $1 tasks" reached "$HELD" "$1"
+  kill -TERM "${pid[$name.worker]}"
+  : >"$STOPPING"
+  reap "$name.worker"
+  returned=$((sent - $(lines "$DONE")))
+  if [ "$returned" -eq 0 ]; then fail "the worker had no task left to return"; fi
+  unset HELD
+  run "$name.worker" worker
+  finish_tasks "after a shutdown"
+}
+
+sender() { "$name" send <"$state/$name.input"; }
+worker() { "$name" work </dev/null {input}>&-; }
+
+try() {
+  local begin=$SECONDS sent=0 returned=0 key listener holds owner entry input
+  # Django's channel layer and asynq put a hash tag in their keys, so they can use the ordinary Redis port. Celery's
+  # worker runs two tasks and prefetches more. The channel layer has no shutdown procedure.
   case $name in
-    rq) refuses rq "unknown command 'XADD'" ;;
-    bullmq) refuses bullmq "nonexistent global variable 'cmsgpack'" ;;
-    *) works "$name" ;;
-  esac || { echo "$name: FAILED, $(count) of $tasks tasks done"; failed=yes; break; }
+    django) listener=3 key=('{channels}') holds=0 ;;
+    asynq) listener=3 key=('{default}') holds=1 ;;
+    celery) listener=4 key=(--db 16 any) holds=8 ;;
+    *) listener=4 key=(--db 16 any) holds=1 ;;
+  esac
+  await "the ring to settle" settled
+  entry=$(((owner + 1) % 3))
+  export REDIS_URL=redis://127.0.0.1:$((port + 10 * entry + listener))
+  export DONE=$state/$name.done HELD=$state/$name.held STOPPING=$state/$name.stopping
+  touch "$DONE" "$HELD"
+  mkfifo "$state/$name.input"
+  run "$name.sender" sender
+  exec {input}>"$state/$name.input"
+  run "$name.worker" worker
+
+  disrupt KILL
+  start "$owner" "$entry" {input}>&-
+  disrupt STOP
+  kill -CONT "${pid[chordd$owner]}"
+  submit 10 # the resumed server takes its keys back
+  finish_tasks "after SIGCONT"
+  if [ "$holds" -gt 0 ]; then shut_down "$holds"; fi
+
+  exec {input}>&-
+  reap "$name.sender"
+  kill -KILL -- "-${pid[$name.worker]}"
+  wait "${pid[$name.worker]}" 2>/dev/null || true
+  unset "pid[$name.worker]"
+  echo "$name: $sent tasks done, $(($(wc -l <"$DONE") - sent)) twice, $returned returned at shutdown, in $((SECONDS - begin)) s"
+}
+
+run setup.debian install_debian "${names[@]}"
+if [[ " ${names[*]} " == *" bullmq "* ]]; then run setup.npm install_bullmq; fi
+if [[ " ${names[*]} " == *" asynq "* ]]; then run setup.go install_asynq; fi
+go build -C "$root" -o "$dir/" ./cmd/chordd ./cmd/chord
+for installer in "${!pid[@]}"; do
+  wait "${pid[$installer]}" || fail "an application could not be installed: $(tail -n 1 "$state/$installer.log")"
+  unset "pid[$installer]"
 done
-[ -z "$failed" ]
+start 0
+start 1 0
+start 2 0
+echo "installed and started in $SECONDS s"
+for name in "${names[@]}"; do try; done

@@ -1,39 +1,60 @@
 //go:build ignore
 
+// See ../applications.sh for the protocol.
 package main
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"log"
 	"os"
-	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hibiken/asynq"
 )
 
 func main() {
-	redis := asynq.RedisClientOpt{Addr: "127.0.0.1:" + os.Getenv("PORT")}
-	if os.Args[1] == "send" {
-		tasks, _ := strconv.Atoi(os.Getenv("TASKS"))
-		client := asynq.NewClient(redis)
-		for n := range tasks {
-			task := asynq.NewTask("task", fmt.Append(nil, n))
-			for _, err := client.Enqueue(task); err != nil; _, err = client.Enqueue(task) { // it may be done twice
-				log.Print(err)
-			}
-		}
-		return
-	}
-	done, err := os.OpenFile(os.Getenv("DONE"), os.O_APPEND|os.O_WRONLY, 0)
+	redis, err := asynq.ParseRedisURI(os.Getenv("REDIS_URL"))
 	if err != nil {
 		log.Fatal(err)
 	}
-	server := asynq.NewServer(redis, asynq.Config{Concurrency: 5})
-	log.Fatal(server.Run(asynq.HandlerFunc(func(_ context.Context, t *asynq.Task) error {
-		time.Sleep(10 * time.Millisecond)
-		_, err := fmt.Fprintf(done, "%s\n", t.Payload())
+	if os.Args[1] == "send" {
+		send(asynq.NewClient(redis))
+	} else if err := asynq.NewServer(redis, asynq.Config{}).Run(asynq.HandlerFunc(run)); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func send(client *asynq.Client) {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		task := asynq.NewTask("task", []byte(lines.Text()))
+		for _, err := client.Enqueue(task); err != nil; _, err = client.Enqueue(task) {
+			log.Print(err) // the task may have been queued, so it may run twice
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+}
+
+func run(_ context.Context, t *asynq.Task) error {
+	task := string(t.Payload())
+	if strings.HasPrefix(task, "held") && os.Getenv("HELD") != "" {
+		if err := record("HELD", task); err != nil {
+			return err
+		}
+		select {} // asynq returns the task to its queue when the shutdown timeout has passed
+	}
+	time.Sleep(10 * time.Millisecond)
+	return record("DONE", task)
+}
+
+func record(file, task string) error {
+	f, err := os.OpenFile(os.Getenv(file), os.O_APPEND|os.O_WRONLY, 0)
+	if err != nil {
 		return err
-	})))
+	}
+	defer f.Close()
+	_, err = fmt.Fprintln(f, task)
+	return err
 }

@@ -9,7 +9,9 @@ from django.conf import settings
 from django.core.cache import cache
 from redis import RedisError
 
-url = f"redis://127.0.0.1:{os.environ['PORT']}"
+import tasks
+
+url = os.environ["REDIS_URL"]
 settings.configure(
     CACHES={"default": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": url}},
     CHANNEL_LAYERS={
@@ -24,7 +26,7 @@ django.setup()
 
 
 async def again(do):
-    """Repeats what fails while a process dies. It may have taken effect all the same."""
+    """Retries a call that fails during a failover. The failed call may have taken effect."""
     while True:
         try:
             return await do()
@@ -33,10 +35,10 @@ async def again(do):
 
 
 async def send():
-    for n in range(int(os.environ["TASKS"])):
+    for n in map(str.strip, sys.stdin):
 
         async def add():
-            cache.set(f"task:{n}", n, timeout=600)
+            cache.set(f"task:{n}", n, timeout=3600)
             await get_channel_layer().send("tasks", {"type": "task", "n": n})
 
         await again(add)
@@ -53,8 +55,7 @@ async def work():
         n = (await again(take))["n"]
         time.sleep(0.01)
         if await again(look) == n:
-            with open(os.environ["DONE"], "a") as done:
-                print(n, file=done)
+            tasks.record("DONE", n)
 
 
 os.environ["DJANGO_ALLOW_ASYNC_UNSAFE"] = "yes"

@@ -1,24 +1,30 @@
 <?php
 
-foreach (['Queue', 'Redis', 'Events'] as $part) {
-    require "Illuminate/$part/autoload.php";
+require __DIR__ . '/tasks.php';
+foreach (['Queue', 'Redis', 'Events', 'Bus'] as $part) {
+    require_once "Illuminate/$part/autoload.php";
 }
 
-use Illuminate\Contracts\Debug\ExceptionHandler;
+use Illuminate\Contracts;
+use Illuminate\Queue;
 
-const QUEUE = '{default}'; // braces, as for Redis Cluster: a job moves between the keys of its queue
-
-class Task
+class Task implements Contracts\Queue\ShouldQueue
 {
-    public function fire($job, $n)
+    use Queue\InteractsWithQueue;
+
+    public $tries = 2; // returning the job counts as an attempt
+
+    public function __construct(public string $task) {}
+
+    public function handle()
     {
-        usleep(10_000);
-        file_put_contents(getenv('DONE'), "$n\n", FILE_APPEND);
-        $job->delete();
+        if (!run($this->task)) {
+            $this->release();
+        }
     }
 }
 
-class Errors implements ExceptionHandler
+class Errors implements Contracts\Debug\ExceptionHandler
 {
     public function report(Throwable $e) { fwrite(STDERR, $e->getMessage() . "\n"); }
     public function shouldReport(Throwable $e) { return true; }
@@ -26,23 +32,22 @@ class Errors implements ExceptionHandler
     public function renderForConsole($output, Throwable $e) {}
 }
 
-$queues = new Illuminate\Queue\Capsule\Manager;
+$queues = new Queue\Capsule\Manager;
 $app = $queues->getContainer();
-$redis = new Illuminate\Redis\RedisManager($app, 'predis', ['default' => ['host' => '127.0.0.1', 'port' => getenv('PORT')]]);
-$queues->addConnector('redis', fn () => new Illuminate\Queue\Connectors\RedisConnector($redis));
-$queues->addConnection(['driver' => 'redis', 'queue' => QUEUE, 'retry_after' => 5, 'block_for' => 1]);
+$app->instance(Contracts\Container\Container::class, $app);
+$app->instance(Contracts\Bus\Dispatcher::class, new Illuminate\Bus\Dispatcher($app));
+
+// These are the settings of a new Laravel project.
+$redis = new Illuminate\Redis\RedisManager($app, 'phpredis', [
+    'options' => ['prefix' => 'laravel_database_'],
+    'default' => ['url' => getenv('REDIS_URL')],
+]);
+$queues->addConnector('redis', fn () => new Queue\Connectors\RedisConnector($redis));
+$queues->addConnection(['driver' => 'redis', 'queue' => 'default', 'retry_after' => 90, 'block_for' => null]);
 
 if ($argv[1] === 'send') {
-    for ($n = 0; $n < getenv('TASKS');) {
-        try {
-            $queues->getConnection()->push('Task', $n);
-            $n++;
-        } catch (Predis\PredisException $e) { // it may be done twice
-            fwrite(STDERR, $e->getMessage() . "\n");
-        }
-    }
+    submitAll(fn ($task) => $queues->getConnection()->push(new Task($task)));
     exit;
 }
-$events = new Illuminate\Events\Dispatcher($app);
-$worker = new Illuminate\Queue\Worker($queues->getQueueManager(), $events, new Errors, fn () => false);
-$worker->daemon('default', QUEUE, new Illuminate\Queue\WorkerOptions);
+$worker = new Queue\Worker($queues->getQueueManager(), new Illuminate\Events\Dispatcher($app), new Errors, fn () => false);
+exit($worker->daemon('default', 'default', new Queue\WorkerOptions));

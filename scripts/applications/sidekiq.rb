@@ -1,21 +1,25 @@
+# See ../applications.sh for the protocol.
 require "sidekiq"
-
-Sidekiq.configure_server { |config| config.logger.level = Logger::ERROR }
 
 class Task
   include Sidekiq::Worker
 
-  def perform(n)
+  def perform(task)
+    if task.start_with?("held") && ENV["HELD"]
+      File.write(ENV["HELD"], "#{task}\n", mode: "a")
+      sleep # Sidekiq returns the job to its queue when the shutdown timeout has passed
+    end
     sleep 0.01
-    File.write(ENV.fetch("DONE"), "#{n}\n", mode: "a")
+    File.write(ENV.fetch("DONE"), "#{task}\n", mode: "a")
   end
 end
 
 if ARGV == ["send"]
-  ENV["TASKS"].to_i.times do |n|
-    Task.perform_async(n)
-  rescue Redis::BaseError => e
+  $stdin.each_line(chomp: true) do |task|
+    Task.perform_async(task)
+  rescue => e # the task may have been queued, so it may run twice
     warn e.message
-    retry # it may be done twice
+    sleep 0.1
+    retry
   end
 end

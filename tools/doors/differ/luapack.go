@@ -33,7 +33,9 @@ func PackProgram(seed uint64) string {
 	r := rand.New(rand.NewPCG(seed, 0))
 	var b strings.Builder
 	b.WriteString(packPrelude)
-	try := func(format string, args ...any) { fmt.Fprintf(&b, "try(function() return all("+format+") end)\n", args...) }
+	try := func(format string, args ...any) {
+		fmt.Fprintf(&b, "try(function() return all("+format+") end)\n", args...)
+	}
 	for range 5 {
 		// The order of a map's fields is undefined, so only maps with one field are compared in their encoded form.
 		packed := fmt.Sprintf("cmsgpack.pack(%s, %s)", packValue(r, 0, 1), packValue(r, 0, 1))
