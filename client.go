@@ -70,8 +70,8 @@ func newClient(cfg rpc.ClientConfig) (*Client, error) {
 // Close cancels the operations in flight and closes all connections.
 func (c *Client) Close() error { return c.ring.Close() }
 
-// Get returns the value of a key, or [ErrNotFound]. If the key holds a collection (a hash, list, set or sorted set),
-// Get returns [ErrWrongType].
+// Get returns the value of a key, or [ErrNotFound]. If the key holds a collection (a hash, list, set, sorted set or
+// stream), Get returns [ErrWrongType].
 func (c *Client) Get(ctx context.Context, key string, options ...Option) ([]byte, error) {
 	a := c.do(ctx, Get(key, options...))
 	return a.Value, a.Err
@@ -235,8 +235,8 @@ type Entry struct {
 	Deleted bool // set by a watch if the key was deleted or has expired
 	Undone  bool // set by a watch if a restore from backup rolled the key back to an older version
 
-	// Collection is true if the key holds a hash, list, set or sorted set. Value is then empty, because only a Redis
-	// client can read a collection.
+	// Collection is true if the key holds a hash, list, set, sorted set or stream. Value is then empty, because only a
+	// Redis client can read a collection.
 	Collection bool
 }
 
@@ -247,8 +247,8 @@ var errEnough = errors.New("enough")
 // several changes happen in quick succession, the iterator may skip all but the latest one. The iterator ends with an
 // error when ctx ends or the watch fails.
 //
-// Whenever the key holds a collection (a hash, list, set or sorted set), each entry has Collection set to true and an
-// empty Value.
+// Whenever the key holds a collection (a hash, list, set, sorted set or stream), each entry has Collection set to true
+// and an empty Value.
 func (c *Client) Watch(ctx context.Context, key string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		tell = c.unlessReplaced(ctx, tell)
@@ -284,8 +284,8 @@ func (c *Client) unlessReplaced(ctx context.Context, tell func([]byte, node.Resu
 //
 // The servers examine every key in the ring to find the matches, so a longer prefix does not reduce their work.
 //
-// If a key holds a collection (a hash, list, set or sorted set), its entry has Collection set to true and an empty
-// Value.
+// If a key holds a collection (a hash, list, set, sorted set or stream), its entry has Collection set to true and an
+// empty Value.
 func (c *Client) Scan(ctx context.Context, prefix string) iter.Seq2[Entry, error] {
 	return c.entries(func(tell func([]byte, node.Result) error) error {
 		return c.ring.Scan(ctx, ring.FullArc(), node.Cursor{}, rpc.ScanOptions{Only: withPrefix(prefix)}, func(found node.Record) error {

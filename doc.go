@@ -34,8 +34,8 @@
 //
 // # Collections
 //
-// This package stores byte strings, which Redis and memcached clients can read and write too. Hashes, lists, sets and
-// sorted sets need a Redis client: connect one to the address in Config.Resp or chordd's --resp flag. These types are
-// called collections. If a key holds a collection, Get returns [ErrWrongType], and scans and watches yield an [Entry]
-// that has Collection set and no value.
+// This package stores byte strings, which Redis and memcached clients can read and write too. Hashes, lists, sets,
+// sorted sets and streams need a Redis client: connect one to the address in Config.Resp or chordd's --resp flag. These
+// types are called collections. If a key holds a collection, Get returns [ErrWrongType], and scans and watches yield an
+// [Entry] that has Collection set and no value.
 package chord

@@ -24,8 +24,8 @@ var (
 	// is reachable, or the deadline passed. A later attempt may succeed. Before you retry a write, check whether its
 	// error also matches [ErrUnknown].
 	ErrUnavailable = errors.New("unavailable")
-	// ErrWrongType means that the key holds a hash, list, set or sorted set, which only a Redis client can read. When
-	// Increment or Append fails for this reason, the error also matches [ErrConflict].
+	// ErrWrongType means that the key holds a hash, list, set, sorted set or stream, which only a Redis client can
+	// read. When Increment or Append fails for this reason, the error also matches [ErrConflict].
 	ErrWrongType = errors.New("the key holds a collection; read it with a Redis client")
 	// ErrClosed means that the [Client] or [Ring] has been closed.
 	ErrClosed = rpc.ErrClosed
@@ -72,5 +72,5 @@ type classifiedError struct {
 func (e *classifiedError) Unwrap() error        { return e.error }
 func (e *classifiedError) Is(target error) bool { return target == e.class }
 
-// isCollection reports whether a read found a hash, list, set or sorted set.
+// isCollection reports whether a read found a hash, list, set, sorted set or stream.
 func isCollection(r *node.Result) bool { return r.Found && r.Form != node.Plain }

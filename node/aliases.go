@@ -226,8 +226,9 @@ const (
 	// Stream is the data type of a Redis stream.
 	Stream = kv.Stream
 
-	// Paged is a marker byte for large collections (hashes, lists, sets and sorted sets). A large collection stores its
-	// elements under other keys, called pages. The value of the collection's own key then starts with this byte.
+	// Paged is a marker byte for large collections (hashes, lists, sets, sorted sets and streams). A large collection
+	// stores its elements under other keys, called pages. The value of the collection's own key then starts with this
+	// byte.
 	Paged = kv.Paged
 	// PagedID is the length in bytes of a large collection's page ID. A large collection stores its elements under
 	// other keys, called pages, and the page ID identifies those keys. In the collection's value, the page ID follows
@@ -253,7 +254,7 @@ const (
 	// not work on such a value.
 	Chunked = kv.Chunked
 	// WrongForm means that the key has the wrong data type. The operation needs a string, but the key holds a hash,
-	// list, set or sorted set.
+	// list, set, sorted set or stream.
 	WrongForm = kv.WrongForm
 )
 

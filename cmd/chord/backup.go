@@ -89,7 +89,7 @@ func (a *app) backup(ctx context.Context, dir string, wait time.Duration) error 
 			return a.PrintJSON(backupJSON{addr, dir, done.GetRecords(), done.GetWarning()})
 		}
 		if warning := done.GetWarning(); warning != "" { // also with --quiet
-			fmt.Fprintf(a.ErrPage(), "Warning: %s: %s. Restoring this backup may corrupt Redis collections (hashes, lists, sets and sorted sets), so take another backup when the ring is healthy.\n", addr, warning)
+			fmt.Fprintf(a.ErrPage(), "Warning: %s: %s. Restoring this backup may corrupt Redis collections (hashes, lists, sets, sorted sets and streams), so take another backup when the ring is healthy.\n", addr, warning)
 		}
 		a.Printf("%s backed up %s to %s\n", addr, cli.Plural(done.GetRecords(), "record"), dir)
 		return nil

@@ -24,7 +24,7 @@ func newDoctor(a *app) *cobra.Command {
 		Long: `Collect the status of every server and report any problems. Each finding shows the evidence and
 suggests a fix, often with a command that you can copy. The dashboard shows the same findings.
 
-The command also checks large Redis collections (hashes, lists, sets and sorted sets above 32 KiB)
+The command also checks large Redis collections (hashes, lists, sets, sorted sets and streams above 32 KiB)
 and lists any that are corrupt. By default, this check stops after 5 seconds. To check every large
 collection, add --collections. Use --collections after you restore a backup or run "chord recover".
 
@@ -36,7 +36,7 @@ be affected later, or "note" if the problem can wait. The exit code is 9 if any 
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.doctor(cmd.Context(), collections) },
 	}
-	cmd.Flags().BoolVar(&collections, "collections", false, "check every large Redis hash, list, set and sorted set for corruption, instead of stopping after 5 seconds")
+	cmd.Flags().BoolVar(&collections, "collections", false, "check every large Redis hash, list, set, sorted set and stream for corruption, instead of stopping after 5 seconds")
 	return cmd
 }
 

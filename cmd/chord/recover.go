@@ -33,7 +33,7 @@ the newest data on the surviving replicas. THIS CAN LOSE ACKNOWLEDGED WRITES. An
 only the missing servers is lost. If the missing servers are in fact still running on the other side
 of a network partition, any writes that they acknowledge during the partition are lost too.
 
-A large Redis collection (a hash, list, set or sorted set) is stored in pieces, called pages. The
+A large Redis collection (a hash, list, set, sorted set or stream) is stored in pieces, called pages. The
 surviving server may lack some pages if it had fallen behind and was still catching up when the
 other servers were lost. The server rolls each incomplete collection back to the version from before
 the server fell behind. If that version is no longer stored, the collection remains corrupt. The

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chordkv/chord/internal/redis/collection"
+	redisstream "github.com/chordkv/chord/internal/redis/stream"
 	"github.com/chordkv/chord/node"
 )
 
@@ -20,6 +21,8 @@ func TestElements(t *testing.T) {
 		return collection.Append(nil, list)
 	}
 	score := string(collection.AppendScore(nil, 1.5))
+	id := redisstream.ID{Ms: 1}
+	log, _ := (&redisstream.Snapshot{Entries: []redisstream.Entry{{ID: id, Fields: [][]byte{[]byte("a"), nil}}}, Last: id, Added: 1}).Encode()
 	for _, test := range []struct {
 		form  node.Form
 		value []byte
@@ -32,6 +35,8 @@ func TestElements(t *testing.T) {
 		{node.List, value("a", "a"), `{"count":2,"first":[[{"start":"YQ","bytes":1}],[{"start":"YQ","bytes":1}]],"large":false}`},
 		{node.Hash, value("a", ""), `{"count":1,"first":[[{"start":"YQ","bytes":1},{"start":"","bytes":0}]],"large":false}`},
 		{node.SortedSet, value("a", score), `{"count":1,"first":[[{"start":"YQ","bytes":1},{"start":"MS41","bytes":3}]],"large":false}`},
+		{node.Stream, value("a", "b"), "null"},
+		{node.Stream, log, `{"count":1,"first":[[{"start":"MS0w","bytes":3},{"start":"YQ","bytes":1},{"start":"","bytes":0}]],"large":false}`},
 		{node.Set, []byte{large, 1, 2, 3}, `{"count":0,"first":[],"large":true}`},
 	} {
 		if got, err := json.Marshal(elementsOf(test.form, test.value)); err != nil || string(got) != test.want {

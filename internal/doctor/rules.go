@@ -50,7 +50,7 @@ func Rules() []Rule {
 		{
 			ID: "corrupt-collection", Severity: Now, find: corruptCollections,
 			Sentence: "Some collections cannot be read.",
-			Means:    "Pages of a large hash, list, set or sorted set are missing or out of date. The dashboard does not check this.",
+			Means:    "Pages of a large hash, list, set, sorted set or stream are missing or out of date. The dashboard does not check this.",
 			Do:       "Delete the keys, then re-create them or import them from an earlier export.",
 			Section:  "operations.md#damaged-collections",
 		},

@@ -15,6 +15,7 @@ type batches struct {
 	*db
 	random        *rand.Rand
 	writes, bytes int
+	deletes       int // since the start
 }
 
 func newBatches() *batches { return &batches{db: newDB(nil), random: rand.New(rand.NewPCG(1, 2))} }
@@ -27,6 +28,9 @@ func (b *batches) counting(ops []node.Op) []node.Answer {
 	for i := range ops {
 		if !ops[i].Reads() {
 			b.writes, b.bytes = b.writes+1, b.bytes+len(ops[i].Value)
+		}
+		if ops[i].Kind == node.OpDelete {
+			b.deletes++
 		}
 	}
 	return b.ring(ops)

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,9 +40,9 @@ func (d *Dir) AllowReceipts() error {
 }
 
 // Downgrade converts a data directory from format 7 to format 6 by removing the receipts from its records. It reports
-// whether the directory had format 7. It rejects a directory that is in use, is a backup, or has corrupt records. If
-// Downgrade is interrupted, the directory keeps format 7. To report progress, Downgrade increases the given counter by
-// the number of records read.
+// whether the directory had format 7. It rejects a directory that is in use, is a backup, or has corrupt records or
+// streams. If Downgrade is interrupted, the directory keeps format 7. To report progress, Downgrade increases the given
+// counter by the number of records read.
 func Downgrade(ctx context.Context, path string, read *atomic.Int64) (converted bool, err error) {
 	if converted, err = downgrade(ctx, path, read); err != nil {
 		return false, fmt.Errorf("data directory %s: %w", path, err)
@@ -111,6 +113,9 @@ func removeReceipts(ctx context.Context, dir string, read *atomic.Int64) (err er
 	if err != nil {
 		return err
 	}
+	if err := p.refuseStreams(ctx, it, lower, last); err != nil {
+		return errors.Join(err, closeWalked(it))
+	}
 	var failed error
 	err = p.walk(it, lower, last, func(ring.ID, []byte, head) bool {
 		read.Add(1)
@@ -120,6 +125,25 @@ func removeReceipts(ctx context.Context, dir string, read *atomic.Int64) (err er
 		failed = fmt.Errorf("%w: start the server so that it restores the corrupt records from other replicas, and then try again", kv.ErrCorrupt)
 	})
 	return errors.Join(err, failed, closeWalked(it), p.db.LogData(nil, pebble.Sync))
+}
+
+// refuseStreams fails if the store holds a stream, which older releases would neither serve nor export.
+func (p *Pebble) refuseStreams(ctx context.Context, it *pebble.Iterator, lower []byte, last ring.ID) error {
+	const maxNamed = 5
+	var named [][]byte
+	streams := 0
+	err := p.walk(it, lower, last, func(_ ring.ID, key []byte, h head) bool {
+		if raw, _ := it.ValueAndErr(); !h.tombstone && raw[0] == formFormat && kv.Form(raw[headerBytes+8]) == kv.Stream {
+			if streams++; streams <= maxNamed {
+				named = append(named, bytes.Clone(key))
+			}
+		}
+		return ctx.Err() == nil
+	}, func(damage) {})
+	if err = cmp.Or(err, ctx.Err()); err != nil || streams == 0 {
+		return err
+	}
+	return fmt.Errorf("it holds Redis streams (%d, including %q), which older builds cannot read; start the server, export the streams if you need them, delete them, and try again", streams, named)
 }
 
 // removeReceiptsAt rewrites the iterator's record, which must have been verified, if it has receipts.

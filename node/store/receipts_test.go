@@ -157,3 +157,24 @@ func TestDowngrade(t *testing.T) {
 	}
 	wantFormat(t, path, 7)
 }
+
+// A stream raises the format even without receipts, and prevents a downgrade until it is deleted.
+func TestDowngradeRefusesStreams(t *testing.T) {
+	path := t.TempDir()
+	d, p := openWithReceipts(t, path)
+	log := put("log", "v", 1)
+	log.Form = kv.Stream
+	apply(t, p, log)
+	closeBoth(t, d, p)
+	if _, err := store.Downgrade(t.Context(), path, new(atomic.Int64)); err == nil || !strings.Contains(err.Error(), `streams (1, including ["log"])`) {
+		t.Errorf("got %v", err)
+	}
+	wantFormat(t, path, 7)
+
+	d, p = openWithReceipts(t, path)
+	apply(t, p, tombstone("log", 2))
+	closeBoth(t, d, p)
+	if converted, err := store.Downgrade(t.Context(), path, new(atomic.Int64)); !converted || err != nil {
+		t.Errorf("got %v, %v", converted, err)
+	}
+}

@@ -27,8 +27,8 @@ func pagesOf(ctx context.Context, ring Ring) collection.Ring {
 // The result is normally a consistent snapshot. If the collection has changed since r was read, the snapshot shows the
 // newer state.
 //
-// The exception is a hash, set or sorted set that changes faster than Whole can read it. In that case, each returned
-// element has a value that was current at some time, but different elements may be from different times.
+// The exception is a hash, set, sorted set or stream that changes faster than Whole can read it. In that case, each
+// returned element has a value that was current at some time, but different elements may be from different times.
 func Whole(ctx context.Context, ring Ring, key []byte, r node.Result) (node.Result, error) {
 	whole, err := wholeOf(pagesOf(ctx, ring), key, r)
 	if err != nil {
@@ -56,7 +56,9 @@ func wholeOf(ask collection.Ring, key []byte, r node.Result) (node.Result, error
 		tries++
 		return answers
 	}, key, r)
-	if errors.Is(err, errKeepsChanging) {
+	if errors.Is(err, errKeepsChanging) && r.Form == node.Stream {
+		return streamInPieces(ask, key, r)
+	} else if errors.Is(err, errKeepsChanging) {
 		return inPieces(ask, key, r)
 	}
 	return whole, err

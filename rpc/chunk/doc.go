@@ -13,6 +13,6 @@
 // In an encrypted ring, a token that grants access to a key also grants access to the blocks of the key's value.
 // [Leftovers] and [Collect] require access to all keys.
 //
-// A large collection (a hash, list, set or sorted set) is split in a similar way, into parts called pages. This package
-// can also read or write an entire large collection, and delete its pages.
+// A large collection (a hash, list, set, sorted set or stream) is split in a similar way, into parts called pages. This
+// package can also read or write an entire large collection, and delete its pages.
 package chunk

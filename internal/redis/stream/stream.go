@@ -27,6 +27,11 @@ type Counters struct {
 // Open returns the stream in a collection of type node.Stream. An empty collection yields a new stream, which is stored
 // by its first change or by [Stream.Create]. Open reports false if the collection is not a stream or cannot be read.
 func Open(c *collection.Collection) (*Stream, bool) {
+	s, ok := openTrailer(c)
+	return s, ok && (c.Len() == 0 || s.Length >= 0 && s.Length < c.Len())
+}
+
+func openTrailer(c *collection.Collection) (*Stream, bool) {
 	s, n := &Stream{c: c}, c.Len()
 	if n == 0 {
 		return s, true
@@ -39,7 +44,7 @@ func Open(c *collection.Collection) (*Stream, bool) {
 	s.Last, s.First, s.MaxDeleted, s.tail.last = idOf(last[0][:len(last[0])-1]), d.id(), d.id(), d.id()
 	s.Length, s.Added = int(d.number()), d.number()
 	s.tail.entries, s.tail.added, s.tail.bytes = int(d.number()), int(d.number()), int(d.number())
-	return s, !d.bad && s.Length >= 0 && s.Length < n
+	return s, !d.bad
 }
 
 // trailer encodes the last record.

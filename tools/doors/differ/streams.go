@@ -107,7 +107,7 @@ var streamValues = map[string][]string{
 	"groupid":    {"0", "$", "id", "id", "-"},
 }
 
-var oddIDs = []string{"0", "0-0", "0-1", "x", "", "1-", "-1", "1-2-3", "007-01", "+3", "1-*-*", "5-18446744073709551615", "18446744073709551616", "18446744073709551615-18446744073709551614"}
+var oddIDs = []string{"0", "0-0", "0-1", "x", "", "1-", "-1", "1-2-3", "007-01", "+3", "1-*-*", "1001-18446744073709551615", "18446744073709551616", "18446744073709551615-18446744073709551614"}
 
 // smallID returns an ID that a stream is likely to have, or now and then an unusual one.
 func smallID(r *rand.Rand) string {

@@ -1,0 +1,180 @@
+package resp
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/rpc/door"
+)
+
+// inStream returns the RESP2 reply for a stream with a one-letter name and one entry that has the field f.
+func inStream(key, id string) string {
+	return fmt.Sprintf("*2 $%d %s *1 *2 $%d %s *2 $1 f $1 v", len(key), key, len(id), id)
+}
+
+func wantReply(t *testing.T, reply <-chan string, want string) {
+	t.Helper()
+	synctest.Wait()
+	select {
+	case got := <-reply:
+		if got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	default:
+		t.Fatalf("still blocked, want %s", want)
+	}
+}
+
+func wantBlocked(t *testing.T, replies ...<-chan string) {
+	t.Helper()
+	synctest.Wait()
+	for _, reply := range replies {
+		if len(reply) > 0 {
+			t.Fatalf("got %s, want no reply yet", <-reply)
+		}
+	}
+}
+
+func TestStreamsAsKeys(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		start(t).talk(t).steps([][2]string{
+			{"xadd a maxlen 0 1 f v", "$3 1-0"},
+			{"type a", "+stream"},
+			{"scan 0 type stream count 1000", "*2 $1 0 *1 $1 a"},
+			{"xgroup create a g 0", "+OK"},
+			{"xadd a 2 f v", "$3 2-0"},
+			{"xreadgroup group g c streams a >", "*1 " + inStream("a", "2-0")},
+			{"copy a b", ":1"},
+			{"rename b c", "+OK"},
+			{"xpending c g", "*4 :1 $3 2-0 $3 2-0 *1 *2 $1 c $1 1"},
+			{"expire c 100", ":1"},
+			{"xack c g 2", ":1"},
+			{"ttl c", ":100"},
+			{"xack a g 2", ":1"},
+			{"llen a", wrongType},
+			{"get a", wrongType},
+			{"xinfo help x", "-ERR wrong number of arguments for 'xinfo|help' command"},
+			{"command getkeys xreadgroup group streams c streams a b > >", "*2 $1 a $1 b"},
+			{"xgroup createconsumer a g " + strings.Repeat("c", 1025), "-ERR the name of a consumer group or consumer is limited to 1,024 bytes"},
+			{"multi", "+OK"},
+			{"xadd a 3 f v", "+QUEUED"},
+			{"xread block 0 streams a 2", "+QUEUED"},
+			{"xread block 0 streams a $", "+QUEUED"},
+			{"xreadgroup group g c block 0 streams a >", "+QUEUED"},
+			{"xreadgroup group g c streams a c > >", "+QUEUED"},
+			{"exec", "*5 $3 3-0 *1 " + inStream("a", "3-0") + " *-1 *1 " + inStream("a", "3-0") + " -" + string(redis.ErrCrossSlot)},
+			{`eval "return redis.call('xgroup', 'delconsumer', KEYS[1], 'g', 'c')" 1 a`, ":1"},
+			{`eval "return redis.call('xread', 'block', 0, 'streams', KEYS[1], '$')" 1 a`, "$-1"},
+			{"del a", ":1"},
+			{"xinfo stream a", "-ERR no such key"},
+		}...)
+	})
+}
+
+func TestBlockedStreamReads(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		c := d.talk(t)
+		c.want("$3 1-0", "xadd", "a", "1", "f", "v")
+		later := d.talk(t).waits("xread block 0 streams a 5")
+		pop := d.talk(t).waits("blpop b 0")
+		next := d.talk(t).waits("xread block 0 streams a a $ $")
+		either := d.talk(t).waits("xread block 0 streams b a $ $")
+		wantBlocked(t, later, next, either)
+
+		c.want("$3 2-0", "xadd", "a", "2", "f", "v")
+		wantReply(t, next, "*1 "+inStream("a", "2-0"))
+		wantReply(t, either, "*1 "+inStream("a", "2-0"))
+		c.say("multi\r\nxadd a 6 f v\r\ndel a\r\nexec\r\n")
+		wantBlocked(t, later)
+		c.say("set a x\r\n")
+		wantBlocked(t, later)
+		c.say("del a\r\nxadd a 7 f v\r\nrpush b x\r\n")
+		wantReply(t, later, "*1 "+inStream("a", "7-0"))
+		wantReply(t, pop, "*2 $1 b $1 x")
+
+		began := time.Now()
+		if got := c.say("xread block 1500 streams a $\r\n"); got != "*-1" || time.Since(began) != 1500*time.Millisecond {
+			t.Errorf("got %s after %v", got, time.Since(began))
+		}
+		if synctest.Wait(); len(d.waitQueues.byKey) > 0 {
+			t.Errorf("%d keys are still watched", len(d.waitQueues.byKey))
+		}
+	})
+}
+
+// Each group gives an entry to its first blocked consumer, even if a whole round of other clients is ahead of it.
+func TestBlockedGroups(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		c := d.talk(t)
+		c.say("xgroup create a g $ mkstream\r\nxgroup create a h $\r\n")
+		ctx, disconnect := context.WithCancel(t.Context())
+		var gone door.Run
+		d.talk(t).s.Serve(ctx, []byte("xreadgroup group g gone block 0 streams a >\r\n"), &gone)
+		go gone.Wait(ctx)
+		var workers []<-chan string
+		for i := range maxRound + 2 {
+			workers = append(workers, d.talk(t).waits(fmt.Sprintf("xreadgroup group g w%d block 0 streams a >", i)))
+		}
+		other := d.talk(t).waits("xreadgroup group h w block 0 noack streams a >")
+		disconnect()
+		synctest.Wait()
+
+		c.say("xadd a 1 f v\r\n")
+		wantReply(t, workers[0], "*1 "+inStream("a", "1-0"))
+		wantReply(t, other, "*1 "+inStream("a", "1-0"))
+		wantBlocked(t, workers[1:]...)
+		c.want("*4 :1 $3 1-0 $3 1-0 *1 *2 $2 w0 $1 1", "xpending", "a", "g")
+		c.say("xgroup setid a g 0\r\n")
+		wantReply(t, workers[1], "*1 "+inStream("a", "1-0"))
+
+		c.say("xgroup destroy a g\r\n")
+		for _, w := range workers[2:] {
+			wantReply(t, w, "-NOGROUP the consumer group this client was blocked on no longer exists")
+		}
+		for _, command := range []string{"del a", "set a x", "flushall", "pexpire a 1"} {
+			c.say("del a\r\nxgroup create a g $ mkstream\r\n")
+			w := d.talk(t).waits("xreadgroup group g w block 0 streams a >")
+			c.say(command + "\r\n")
+			if got := <-w; got != "-UNBLOCKED the stream key no longer exists" {
+				t.Errorf("after %s: got %s", command, got)
+			}
+		}
+	})
+}
+
+func TestGroupReadsAcrossTags(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := start(t).talk(t)
+		c.say("xgroup create a g 0 mkstream\r\nxadd a 1 f v\r\nxadd b 2 f v\r\n")
+		c.steps([][2]string{
+			{"xreadgroup group g c streams a b > >", "-NOGROUP No such key 'b' or consumer group 'g' in XREADGROUP with GROUP option"},
+			{"xgroup create b g 0", "+OK"},
+			{"xreadgroup group g c streams a b > >", "*2 " + inStream("a", "1-0") + " " + inStream("b", "2-0")},
+			{"xreadgroup group g c streams a b > >", "*-1"},
+		}...)
+	})
+}
+
+func TestStreamsNeedUpgrade(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		var upgraded atomic.Bool
+		d.cfg.Programs, d.cfg.OldServers = upgraded.Load, func() []string { return []string{"b:1"} }
+		const refused = "-ERR streams cannot be used until every server is upgraded; the server b:1 is too old"
+		c := d.talk(t)
+		c.want(refused, "xadd", "a", "1", "f", "v")
+		c.want(refused, "xgroup", "create", "a", "g", "0", "mkstream")
+		c.want(refused, "eval", "return redis.pcall('xadd', KEYS[1], 1, 'f', 'v')", "1", "a")
+		c.want(":0", "exists", "a")
+		upgraded.Store(true)
+		c.want("$3 1-0", "xadd", "a", "1", "f", "v")
+	})
+}
