@@ -48,7 +48,7 @@ func (a *app) openInput(path string) (*input, error) {
 	}
 	st, err := f.Stat()
 	if err == nil && st.IsDir() {
-		err = cli.Usagef("import: %s is a directory", path)
+		err = cli.Usagef("import: %s is a directory", path).WithHint("Name a file, such as dump.rdb, or the appendonlydir directory of Redis.")
 	}
 	if err == nil && !st.Mode().IsRegular() {
 		return &input{from: f, name: path, print: fingerprint{Size: -1}, close: f.Close}, nil

@@ -23,6 +23,10 @@ var snapshotCommands = append(strings.Split(strings.ReplaceAll(`xadd X I E E|xad
 xgroup create X N 0 mkstream|xreadgroup group N E count 2 streams X >|xreadgroup group N E noack streams X >|xack X N I|xgroup createconsumer X N E
 xgroup delconsumer X N E|xtrim X maxlen ~ 10|setbit K N 1|bitfield K incrby i13 N N|bitop xor K K K|bitop not K K|append K E|incr K|move K 1`, "\n", "|"), "|"), logged...)
 
+// unsuitable commands are skipped. Timeouts would take most of the time, and ZRANGESTORE of a long member crashes
+// Redis 6.2.6.
+var unsuitable = []any{"blpop", "bzpopmin", "zrangestore"}
+
 func inDatabase(t *testing.T, at endpoint, db int) *redis.Client {
 	c := redis.NewClient(&redis.Options{Network: at.network, Addr: at.address, DB: db, Protocol: 2, ReadTimeout: time.Minute})
 	t.Cleanup(func() { c.Close() })
@@ -53,7 +57,7 @@ func runRandom(t *testing.T, server endpoint, r *rand.Rand, n int) {
 					args = append(args, word)
 				}
 			}
-			if args[0] != "blpop" && args[0] != "bzpopmin" { // their timeouts would take most of the time
+			if !slices.Contains(unsuitable, args[0]) {
 				pipe.Do(t.Context(), args...)
 			}
 		}

@@ -10,6 +10,6 @@
 // for another program's. [JSONPair] is the JSON form of a pair, which other commands embed in their output.
 //
 // format.go lists the formats in detection order, and each format has a file of its own. A file of Redis commands is a
-// log, not a list of pairs: redis.go and redis_*.go replay it in memory and yield the keys that remain. An RDB snapshot
-// is read at least twice, because [Reader.Survey] has to verify it first; see snapshot.go.
+// log, not a list of pairs: redis.go and redis_*.go replay it in memory and yield the keys that remain. An RDB
+// snapshot is read at least twice, because [Reader.Survey] has to verify it first; see snapshot.go.
 package format

@@ -117,15 +117,19 @@ func (c *redisCommands) changeFields(name string, args [][]byte) error {
 	if at < 1 || len(args) < at+3 {
 		return wrongCount(name, args)
 	}
+	// Redis 8 logs HINCRBYFLOAT as HSETEX with KEEPTTL, which sets no TTL.
+	timed := strings.Contains(name, "EXPIRE") || slices.ContainsFunc(args[1:at], func(option []byte) bool {
+		return slices.Contains([]string{"EX", "PX", "EXAT", "PXAT"}, strings.ToUpper(string(option)))
+	})
 	command := map[string]string{"HSETEX": "HSET", "HGETDEL": "HDEL"}[name]
 	if command != "" {
 		err := c.collect(command, append([][]byte{args[0]}, args[at+2:]...))
-		if err != nil || at == 1 { // without a time
+		if err != nil || !timed {
 			return err
 		}
 	}
 	k, err := c.typed(name, args[0], redisTypes["HDEL"])
-	if err == nil && k != nil && at > 1 {
+	if err == nil && k != nil && timed {
 		k.dropped = leftOutFieldTTLs
 	}
 	return err
