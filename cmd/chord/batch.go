@@ -153,7 +153,9 @@ func (a *app) runBatch(ctx context.Context, op node.Op, args []string, formatNam
 			if err != nil {
 				return err
 			}
-			p.Key = a.storedKey(p.Key)
+			if len(p.Key) > 0 { // a prefix would hide that the key is invalid
+				p.Key = a.storedKey(p.Key)
+			}
 			pairs = append(pairs, p)
 		}
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +43,9 @@ func checkDatabaseNumber(db int) error {
 func (a *app) storedKey(key []byte) []byte { return format.StoredKey(a.globals.db, key) }
 
 // shownKey is the inverse of storedKey.
-func (a *app) shownKey(stored []byte) []byte { return stored[len(door.DatabasePrefix(a.globals.db)):] }
+func (a *app) shownKey(stored []byte) []byte {
+	return bytes.TrimPrefix(stored, []byte(door.DatabasePrefix(a.globals.db)))
+}
 
 // withDatabaseName rewrites the quoted stored key in the name of an operation as format.QuoteKey shows it.
 func withDatabaseName(op string) string {
@@ -76,7 +79,7 @@ var errChunkedInDatabase = errors.New("chunked values can be stored only in data
 func (r relocation) apply(p *format.Pair) error {
 	db, key := format.SplitKey(p.Key)
 	switch {
-	case r == relocation{}:
+	case r == relocation{}, len(key) == 0: // a prefix would hide that the key is invalid
 	case db < 0 || p.Manifest:
 		return errChunkedInDatabase
 	case r.SingleShard && !door.SingleShard(db):
@@ -111,11 +114,10 @@ func (k keysByDatabase) worthShowing(name format.Name) keysByDatabase {
 // printDatabases says where Redis clients find the keys.
 func (a *app) printDatabases(k keysByDatabase) {
 	for _, db := range slices.Sorted(maps.Keys(k)) {
-		var b strings.Builder
-		fmt.Fprintf(&b, "  database %d: %s", db, cli.Plural(k[db], "key"))
+		where := ""
 		if door.SingleShard(db) {
-			fmt.Fprintf(&b, " (single-shard; database %d on the --resp-single port)", db-door.Databases)
+			where = fmt.Sprintf(" (single-shard; database %d on the --resp-single port)", db-door.Databases)
 		}
-		a.Printf("%s\n", b.String())
+		a.Printf("  database %d: %s%s\n", db, cli.Plural(k[db], "key"), where)
 	}
 }

@@ -37,7 +37,9 @@ func TestDatabaseFlag(t *testing.T) {
 	w.stdin = strings.NewReader(w.must(t, "export", "--db", "3"))
 	wantContains(t, w.must(t, "import", "-", "--db", "19"), "database 19: 1 key")
 	w.wantValue(t, 19, "k", "three")
-	w.must(t, "del", "k", "--db", "3")
+	w.env["CHORD_DB"] = "3"
+	w.must(t, "del", "k")
+	clear(w.env)
 
 	all := saved(t, "all.jsonl", []byte(w.must(t, "export")))
 	for _, test := range []struct {

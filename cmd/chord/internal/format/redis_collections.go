@@ -10,8 +10,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// This file replays commands on hashes, lists, sets, sorted sets and streams, which package redis executes on one key at
-// a time. For unsupported types, it only tracks which keys hold one.
+// This file replays commands on hashes, lists, sets, sorted sets and streams, which package redis executes on one key
+// at a time. For unsupported types, it only tracks which keys hold one.
 
 // redisType is a type of which a command needs or makes a value.
 type redisType struct {

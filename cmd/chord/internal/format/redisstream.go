@@ -11,8 +11,8 @@ import (
 	"github.com/chordkv/chord/internal/redis/stream"
 )
 
-// exportedStream is a stream in an export. Its texts are either all plain or all base64. IDs are always plain, and times
-// are Unix milliseconds.
+// exportedStream is a stream in an export. Its texts are either all plain or all base64. IDs are always plain, and
+// times are Unix milliseconds.
 type exportedStream struct {
 	Entries    []entryJSON `json:"entries"`
 	Last       *jsonID     `json:"last_id"`        // defaults to the ID of the last entry
