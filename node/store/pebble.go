@@ -34,14 +34,19 @@ type Pebble struct {
 	tree     treeState
 	lost     lost
 	promises promiseTable
+
+	lifecycle
+	counts
+	logs
+	salvageAfter time.Time // used by one goroutine
+}
+
+// lifecycle is the state that Close needs.
+type lifecycle struct {
 	stop     context.CancelFunc
 	helpers  sync.WaitGroup
 	closed   bool
 	closedMu sync.Mutex
-
-	counts
-	logs
-	salvageAfter time.Time // used by one goroutine
 }
 
 // unsynced is what was written to the log, and is not on the disk yet.

@@ -150,8 +150,8 @@ func isCorrupt(err error) bool {
 	return err != nil && (errors.Is(err, kv.ErrCorrupt) || pebble.IsCorruptionError(err))
 }
 
-// sawCorrupt counts a corrupt record and logs its position, because keys may be confidential. It clears the whole cache,
-// because the keys in a corrupt block are unknown.
+// sawCorrupt counts a corrupt record and logs its position, because keys may be confidential. It clears the whole
+// cache, because the keys in a corrupt block are unknown.
 func (p *Pebble) sawCorrupt(diskKey []byte, err error) {
 	p.cache.clear()
 	p.corrupt.Add(1)
