@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -127,7 +128,7 @@ func cannotMeasure(format string, args ...any) error {
 func (m *costMeter) measure(ctx context.Context, loaders []*loader) ([]costs.Size, error) {
 	sizes := make([]costs.Size, len(loaders))
 	for i, l := range loaders {
-		used, err := m.during(ctx, func() error { return m.preload(ctx, l) })
+		used, err := m.during(ctx, func() error { return m.fill(ctx, l) })
 		if err != nil {
 			return nil, fmt.Errorf("preload: %w", err)
 		}
@@ -149,6 +150,14 @@ func (m *costMeter) measure(ctx context.Context, loaders []*loader) ([]costs.Siz
 	return sizes, nil
 }
 
+// fill writes a loader's keys to all replicas, so that no record arrives during the next measurement.
+func (m *costMeter) fill(ctx context.Context, l *loader) error {
+	level := l.cfg.level
+	defer func() { l.cfg.level = level }()
+	l.cfg.level = node.LevelAll
+	return m.preload(ctx, l)
+}
+
 func (m *costMeter) operation(ctx context.Context, l *loader, work workload) (costs.Operation, error) {
 	cpu, sent, err := m.phase(ctx, l, work, m.load.clients)
 	if err != nil {
@@ -165,14 +174,14 @@ func (m *costMeter) phase(ctx context.Context, keys *loader, work workload, clie
 	l.cfg.work, l.cfg.clients, l.cfg.warmup = work, clients, 0
 	var operations float64
 	used, err := m.during(ctx, func() error {
-		report := m.app.measure(ctx, l)
-		if operations = float64(report.all.TotalCount()); ctx.Err() != nil {
-			return context.Cause(ctx)
+		for ; operations == 0; l.cfg.duration *= 2 { // a short phase can end before any client has started
+			report := m.app.measure(ctx, l)
+			if err := cmp.Or(context.Cause(ctx), report.incomplete()); err != nil {
+				return err
+			}
+			operations = float64(report.all.TotalCount())
 		}
-		if operations == 0 {
-			return cannotMeasure("no operation succeeded within --duration")
-		}
-		return report.incomplete()
+		return nil
 	})
 	if err != nil {
 		return 0, 0, err

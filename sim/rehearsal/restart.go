@@ -105,7 +105,7 @@ func (m *model) tellRestartCopying(up []int, a *Answer) {
 	case len(inMemory) > 0 && min(m.Replicas, len(up)) < 3:
 		a.say("Warning: a server with --store memory returns empty, and too few replicas remain to refill it without \"chord recover\". "+
 			"That applies to %s.", list(inMemory))
-	case len(inMemory) > 0:
+	case len(inMemory) > 0 && emptied.records > 0:
 		a.say("A server with --store memory returns empty and at new positions, so at least %s records (about %s) are copied in total. "+
 			"That applies to %s.", count(emptied.records), size(emptied.bytes), list(inMemory))
 	}
