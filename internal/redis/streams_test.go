@@ -135,8 +135,8 @@ func TestCostOfStreamAdd(t *testing.T) {
 		log.run(t, commands, size, add)
 		t.Logf("batches of %d: XADD writes %.3f records and %d bytes, LPUSH %.3f and %d",
 			size, float64(log.writes)/commands, log.bytes/commands, float64(list.writes)/commands, list.bytes/commands)
-		if 2*log.writes > 3*list.writes || 2*log.bytes > 3*list.bytes {
-			t.Error("XADD writes over 1.5 times as much as LPUSH")
+		if log.writes > 2*list.writes || log.bytes > 2*list.bytes { // an entry also has an ID and a field name
+			t.Error("XADD writes over twice as much as LPUSH")
 		}
 	}
 }

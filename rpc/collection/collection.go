@@ -19,9 +19,9 @@ var (
 	ErrTooMuch = collection.ErrTooMuch
 )
 
-// Collection is a handle for reading and modifying a hash, list, set or sorted set. A large collection is stored in
-// parts called pages, which the handle loads on demand. Because loading can fail, call the handle's Err method before
-// you use the result of any other method.
+// Collection is a handle for reading and modifying a hash, list, set, sorted set or stream. A large collection is
+// stored in parts called pages, which the handle loads on demand. Because loading can fail, call the handle's Err
+// method before you use the result of any other method.
 type Collection = collection.Collection
 
 // ID identifies a large collection, which is stored in pages.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/chordkv/chord/internal/redis"
+	"github.com/chordkv/chord/internal/redis/stream"
 )
 
 var configCommand = command{
@@ -59,6 +60,8 @@ func (s *session) parameters() [][2]string {
 		{notifyEvents, toldEvents},
 		{"proto-max-bulk-len", strconv.Itoa(d.cfg.MaxValue)},
 		{"save", ""},
+		{"stream-node-max-bytes", strconv.Itoa(stream.NodeBytes)},
+		{"stream-node-max-entries", strconv.Itoa(stream.NodeEntries)},
 		{"timeout", "0"},
 	}, more, d.slowlog.parameters())
 }

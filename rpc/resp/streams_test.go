@@ -45,6 +45,7 @@ func TestStreamsAsKeys(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		start(t).talk(t).steps([][2]string{
 			{"xadd a maxlen 0 1 f v", "$3 1-0"},
+			{"config set stream-node-max-entries 100", "+OK"},
 			{"type a", "+stream"},
 			{"scan 0 type stream count 1000", "*2 $1 0 *1 $1 a"},
 			{"xgroup create a g 0", "+OK"},

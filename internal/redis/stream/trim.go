@@ -3,7 +3,7 @@ package stream
 // The limits of a node are the defaults of stream-node-max-entries and stream-node-max-bytes in Redis.
 const (
 	NodeEntries = 100
-	nodeBytes   = 4096
+	NodeBytes   = 4096
 )
 
 // segment describes a node. Only the tail of a stream needs the fields added and bytes.
@@ -20,7 +20,7 @@ func (n *segment) full(e Entry) bool {
 	for _, text := range e.Fields {
 		size += len(text)
 	}
-	return n.added >= NodeEntries || n.added > 0 && size >= nodeBytes
+	return n.added >= NodeEntries || n.added > 0 && size >= NodeBytes
 }
 
 // add counts an entry. Redis stores the field names once for each node, provided that the entries have the same ones.

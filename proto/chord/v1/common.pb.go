@@ -271,7 +271,7 @@ type Record struct {
 	Expires  int64  `protobuf:"varint,7,opt,name=expires,proto3" json:"expires,omitempty"`
 	Manifest bool   `protobuf:"varint,8,opt,name=manifest,proto3" json:"manifest,omitempty"` // the value is the manifest of a large value
 	Flags    uint64 `protobuf:"varint,9,opt,name=flags,proto3" json:"flags,omitempty"`       // opaque flags set by the put
-	Form     uint32 `protobuf:"varint,10,opt,name=form,proto3" json:"form,omitempty"`        // data type: 0 string, 1 hash, 2 list, 3 set, 4 sorted set
+	Form     uint32 `protobuf:"varint,10,opt,name=form,proto3" json:"form,omitempty"`        // data type: 0 string, 1 hash, 2 list, 3 set, 4 sorted set, 5 stream
 	// The replies to recent programs, which are used to answer their retries; see node.Receipts. Older servers drop this
 	// field, so an owner runs programs only if all of its replicas support it.
 	Receipts      []byte `protobuf:"bytes,11,opt,name=receipts,proto3" json:"receipts,omitempty"`
