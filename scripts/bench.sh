@@ -200,7 +200,7 @@ etcd_cluster() {
     "http://127.0.0.1:${ports[etcd]}/v3/kv/put"
 }
 
-# start SIDE starts the servers of a row, and writes the keys that the row uses.
+# start SIDE starts the servers of a row.
 start() {
   local before=${#pids[@]} p=$free_port
   case $1 in
@@ -211,9 +211,16 @@ start() {
     *) ring "$1" ;;
   esac
   side_pids[$1]=${pids[*]:before}
+}
+
+await_steady() { if [ "$SECONDS" -lt "$steady" ]; then sleep $((steady - SECONDS)); fi; }
+
+# fill SIDE writes the keys that its rows use.
+fill() {
+  client "$1"
   case $1:$what in
     echo:* | etcd:* | *:memcached) ;;
-    *:redis) load redis-benchmark -h 127.0.0.1 -p "$p" -d 100 -r 10000 -t set -P 16 -n 100000 ;;
+    *:redis) load redis-benchmark -h 127.0.0.1 -p "${ports[$1]}" -d 100 -r 10000 -t set -P 16 -n 100000 ;;
     *) load "${chord[@]}" bench get --keys "$keys" --clients 2048 --warmup 0s --duration 0.1s --no-progress --server "$(addresses "$1" 1)" ;;
   esac
 }
@@ -385,6 +392,10 @@ start_row() {
       sides+=("$side")
     fi
   done
+  # In a young ring, a second replica looks up each key that is written, and so caches keys that it will not read. That
+  # matters only if the keys do not all fit into the cache.
+  if [ "$what" = pebble ] && [ "$keys" -gt 100000 ]; then await_steady; fi
+  for side in "${sides[@]}"; do fill "$side"; done
 }
 
 # compare_row prints one line for each pair.
@@ -394,7 +405,7 @@ compare_row() {
     measure "$side" 1
     measure "$side" 1
   done
-  if [ "$op" != get ] && [ "$SECONDS" -lt "$steady" ]; then sleep $((steady - SECONDS)); fi
+  if [ "$op" != get ]; then await_steady; fi
   for ((round = 0; round < rounds; round++)); do
     # The order rotates, because a system's background work can slow down the system that runs next.
     for turn in "${!sides[@]}"; do measure "${sides[(round + turn) % ${#sides[@]}]}" "$duration"; done
