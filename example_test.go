@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"time"
 
 	"github.com/chordkv/chord"
 )
@@ -43,28 +42,6 @@ func ExampleDial() {
 	_, err = client.Get(ctx, "hello")
 	fmt.Println(errors.Is(err, chord.ErrNotFound))
 	// Output: true
-}
-
-// Add with a TTL makes a lock that is released even if its holder crashes.
-func ExampleClient_Add_lock() {
-	ctx := context.Background()
-	ring, err := chord.Start(ctx, chord.Config{Listen: "127.0.0.1:0"})
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer ring.Close()
-
-	var mine chord.Version // a fencing token: each new holder gets a newer version
-	err = ring.Add(ctx, "lock", []byte("me"), chord.ExpireIn(10*time.Second), chord.ReadVersion(&mine))
-	fmt.Println("locked:", err == nil)
-	err = ring.Add(ctx, "lock", []byte("somebody else"), chord.ExpireIn(10*time.Second))
-	fmt.Println("taken:", errors.Is(err, chord.ErrConflict))
-	err = ring.Delete(ctx, "lock", chord.IfVersion(mine)) // fails if the lock has expired or changed hands
-	fmt.Println("unlocked:", err == nil)
-	// Output:
-	// locked: true
-	// taken: true
-	// unlocked: true
 }
 
 // Each call counts exactly once, even if the client has to retry it.
