@@ -35,7 +35,11 @@
 // # Collections
 //
 // This package stores byte strings, which Redis and memcached clients can read and write too. Hashes, lists, sets,
-// sorted sets and streams need a Redis client: connect one to the address in Config.Resp or chordd's --resp flag. These
-// types are called collections. If a key holds a collection, Get returns [ErrWrongType], and scans and watches yield an
-// [Entry] that has Collection set and no value.
+// sorted sets and streams need a Redis client: give [Client.DialRedis] to go-redis as its dialer. These types are
+// called collections. If a key holds a collection, Get returns [ErrWrongType], and scans and watches yield an [Entry]
+// that has Collection set and no value.
+//
+// # Coordination
+//
+// [Client.Lead] elects a leader among programs, and [Client.Lock] is a lock. Both provide a fencing token.
 package chord

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -58,6 +60,9 @@ type doors struct {
 	client      *rpc.Client
 	close       sync.Once
 
+	tunnels *door.Server // for Redis connections that arrive through the ring's own port
+	opened  atomic.Bool
+
 	channels *channels.Bus // between the clients of all processes; there without doors, too
 }
 
@@ -94,11 +99,15 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 		Registry: registry,
 		Log:      d.log.With().Str("part", frontend.Resp).Logger(),
 	}
-	for _, a := range d.cfg.doors() {
-		server := protocols.At(a.setting)
-		server.MaxConns, server.Memory, server.Log = conns, memory, d.log.With().Str("part", a.setting).Logger()
-		d.all = append(d.all, &Door{Setting: a.setting, Addr: a.addr, server: door.NewServer(server)})
+	newServer := func(setting string) *door.Server {
+		server := protocols.At(setting)
+		server.MaxConns, server.Memory, server.Log = conns, memory, d.log.With().Str("part", setting).Logger()
+		return door.NewServer(server)
 	}
+	for _, a := range d.cfg.doors() {
+		d.all = append(d.all, &Door{Setting: a.setting, Addr: a.addr, server: newServer(a.setting)})
+	}
+	d.tunnels = newServer(frontend.Resp)
 	d.core.SetRunner(protocols.Runner(memory), d.upgrade.Outdated)
 	return nil
 }
@@ -127,6 +136,7 @@ func (d *doors) probe() error {
 
 // open lets clients in.
 func (d *doors) open() error {
+	d.opened.Store(true)
 	for _, each := range d.all {
 		l, err := listen(each.Setting, each.Addr)
 		if each.Taken = d.options.SpareDoors && errors.Is(err, syscall.EADDRINUSE); each.Taken {
@@ -151,6 +161,15 @@ func (d *doors) open() error {
 	return nil
 }
 
+// tunnel implements rpc.ServerOptions.Redis.
+func (d *doors) tunnel(c net.Conn) bool {
+	open := d.opened.Load()
+	if open {
+		d.tunnels.ServeConn(c)
+	}
+	return open
+}
+
 // stop answers what clients have sent, and lets nobody in any more. It goes before all else that ends the
 // process, which serves them until then.
 func (d *doors) stop(ctx context.Context) {
@@ -164,6 +183,9 @@ func (d *doors) stop(ctx context.Context) {
 		var closing sync.WaitGroup
 		for _, each := range d.all {
 			closing.Go(func() { each.server.Stop(ctx) })
+		}
+		if d.opened.Swap(false) {
+			d.tunnels.Stop(ctx)
 		}
 		closing.Wait()
 	})

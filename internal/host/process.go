@@ -165,7 +165,7 @@ func (p *process) answer(registry *prometheus.Registry, metrics *rpc.Metrics) er
 	p.doors.channels = channels.New(channels.Setup{Addr: p.local.Addr, Process: p.core, Peers: p.member.peers})
 	p.server = rpc.NewServer(p.local, p.core, rpc.ServerOptions{
 		Logger: p.log, Metrics: metrics, Access: p.encryption.guard, Admin: &requests, Observe: p.admin.withInventory(metrics, p.admin.witness.Observe), Tell: p.selfCheck.Tell, Channels: p.doors.channels, Go: p.live.Go,
-		MaxLoad: p.budget.load, MaxUnread: p.budget.unread, MaxClients: p.budget.conns, Activity: p.activity,
+		MaxLoad: p.budget.load, MaxUnread: p.budget.unread, MaxClients: p.budget.conns, Activity: p.activity, Redis: p.doors.tunnel,
 	})
 	p.admin.server = p.server
 	registry.MustRegister(metrics, telemetry.Status(p.core.Status, p.server.Draining, p.local.Config), telemetry.Checked(p.selfCheck.Status))

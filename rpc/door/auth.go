@@ -12,6 +12,7 @@ import (
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
+	"github.com/chordkv/chord/rpc/internal/tunnel"
 )
 
 // Visitor is the authentication state of a connection. If the ring is encrypted or the listener has a password, the
@@ -37,6 +38,15 @@ const (
 func (k *Keys) Visitor(c net.Conn) *Visitor { return newVisitor(k.Guard, nil, c) }
 
 func newVisitor(guard *access.Guard, password *Password, c net.Conn) *Visitor {
+	if own, ok := c.(*conn); ok {
+		if t, ok := own.Conn.(*tunnel.Conn); ok { // the ring's port has authenticated the client, and handles revocation
+			v := &Visitor{guard: guard, conn: c}
+			if guard != nil {
+				v.visit = &access.Visit{Token: access.Token{Grant: *t.Grant}}
+			}
+			return v
+		}
+	}
 	v := &Visitor{guard: guard, password: password, conn: c}
 	if v.Asked() {
 		v.late = time.AfterFunc(firstLogin, func() { _ = c.Close() })

@@ -73,7 +73,7 @@ func (s *Server) Serve(l net.Listener) error {
 		switch {
 		case err == nil:
 			wait = minAcceptPause
-			s.take(nc)
+			s.ServeConn(nc)
 		case s.stopped(): // not every listener reports net.ErrClosed
 			return nil
 		case errors.Is(err, net.ErrClosed):
@@ -110,8 +110,8 @@ func (s *Server) stopped() bool {
 	return s.stopping
 }
 
-// take starts serving a connection, or rejects it.
-func (s *Server) take(nc net.Conn) {
+// ServeConn starts serving a connection, or rejects it. It does not block.
+func (s *Server) ServeConn(nc net.Conn) {
 	c := newConn(s, nc)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -58,7 +58,7 @@ type Protocols struct {
 	metrics *door.Metrics
 }
 
-// At returns what is spoken at a door. Ask once for each.
+// At returns what is spoken at a door. Only Resp may be asked for twice.
 func (p *Protocols) At(setting string) door.Config {
 	if setting == Memcached {
 		metrics := p.count(Memcached)

@@ -54,6 +54,8 @@ var rights = map[string]roles{
 	chordv1.KVService_Watch_FullMethodName:       users,
 	chordv1.KVService_WatchPrefix_FullMethodName: users,
 
+	chordv1.RedisService_Connect_FullMethodName: users,
+
 	chordv1.ProgramService_Run_FullMethodName:   processes,
 	chordv1.ProgramService_Claim_FullMethodName: processes,
 

@@ -68,6 +68,9 @@ type ServerOptions struct {
 	Tell    Listener                         // enables CheckService
 	Go      func(f func())                   // runs f concurrently; by default in a new goroutine. Pass node.Live.Go to reuse goroutines and their stacks
 
+	// Redis enables RedisService. It starts serving a connection and reports true, or reports false if it is not ready.
+	Redis func(net.Conn) bool
+
 	Channels chordv1.ChannelServiceServer // enables ChannelService
 	Activity *activity.Tracker            // receives the operations of clients, for chord top; requires Metrics
 
@@ -165,6 +168,9 @@ func NewServer(local *self.Local, proc Processor, opts ServerOptions) *Server {
 	}
 	if opts.Tell != nil {
 		chordv1.RegisterCheckServiceServer(s.grpc, checkService{tell: opts.Tell})
+	}
+	if opts.Redis != nil {
+		chordv1.RegisterRedisServiceServer(s.grpc, redisService{s: s})
 	}
 	if opts.Channels != nil {
 		chordv1.RegisterChannelServiceServer(s.grpc, opts.Channels)

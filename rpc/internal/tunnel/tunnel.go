@@ -1,0 +1,101 @@
+package tunnel
+
+import (
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc/access"
+)
+
+// Stream is either end of RedisService.Connect.
+type Stream interface {
+	Send(*chordv1.RedisData) error
+	Recv() (*chordv1.RedisData, error)
+}
+
+// Conn is the end of a tunnel that a Redis client or server uses.
+type Conn struct {
+	net.Conn
+	remote net.Addr
+	Grant  *access.Grant // at the server, the client's permissions
+}
+
+// Tunnel is the end that Run connects to the stream.
+type Tunnel struct{ pipe net.Conn }
+
+// New returns the two ends of a tunnel to the given address.
+func New(remote string) (*Conn, Tunnel) {
+	outer, inner := net.Pipe()
+	return &Conn{Conn: outer, remote: address(remote)}, Tunnel{inner}
+}
+
+// partBytes is the largest message, which stays below every ring's message size limit.
+const partBytes = 32 << 10
+
+// Run copies bytes in both directions until the Conn is closed, the stream ends or Close is called. The caller must then
+// end the stream, which stops the goroutine that receives from it.
+func (t Tunnel) Run(s Stream) {
+	defer t.Close()
+	go func() {
+		defer t.Close()
+		for {
+			m, err := s.Recv()
+			if err == nil {
+				_, err = t.pipe.Write(m.GetData())
+			}
+			if err != nil {
+				return
+			}
+		}
+	}()
+	part := make([]byte, partBytes)
+	for {
+		n, err := t.pipe.Read(part)
+		if err != nil {
+			return
+		}
+		if s.Send(&chordv1.RedisData{Data: append([]byte(nil), part[:n]...)}) != nil {
+			_, _ = io.Copy(io.Discard, t.pipe) // until the data that is still to be received has been read
+			return
+		}
+	}
+}
+
+// Close makes the Conn report the end of the connection.
+func (t Tunnel) Close() { _ = t.pipe.Close() } // it never fails
+
+// Write reports io.EOF once the tunnel has ended. Redis clients know that error as a broken connection, and reconnect.
+func (c *Conn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	if errors.Is(err, io.ErrClosedPipe) {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// SetDeadline implements net.Conn. As with TCP, it succeeds after the peer has closed the connection.
+func (c *Conn) SetDeadline(t time.Time) error { return unlessClosed(c.Conn.SetDeadline(t)) }
+
+// SetReadDeadline implements net.Conn; see SetDeadline.
+func (c *Conn) SetReadDeadline(t time.Time) error { return unlessClosed(c.Conn.SetReadDeadline(t)) }
+
+// SetWriteDeadline implements net.Conn; see SetDeadline.
+func (c *Conn) SetWriteDeadline(t time.Time) error { return unlessClosed(c.Conn.SetWriteDeadline(t)) }
+
+func unlessClosed(err error) error {
+	if errors.Is(err, io.ErrClosedPipe) {
+		return nil
+	}
+	return err
+}
+
+// RemoteAddr returns the address of the stream's other end.
+func (c *Conn) RemoteAddr() net.Addr { return c.remote }
+
+type address string
+
+func (a address) Network() string { return "tcp" }
+func (a address) String() string  { return string(a) }
