@@ -19,12 +19,12 @@ func (c *Cache) Touch(key []byte) {
 }
 
 // CheckGrowth implements node.Cache.
-func (c *Cache) CheckGrowth(key []byte) error {
-	d := c.databaseOf(key)
+func (c *Cache) CheckGrowth(put *node.Op) error {
+	d := c.databaseOf(put.Key)
 	if d == nil {
 		return nil
 	}
-	err := d.budget.checkGrowth()
+	err := d.budget.checkGrowth(sizeOf(put.Key, put.Value, false))
 	if err != nil {
 		d.budget.refused.Add(1)
 	}

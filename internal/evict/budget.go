@@ -159,8 +159,8 @@ func (b *budget) release(bytes int64) {
 	b.admitWaiting()
 }
 
-// checkGrowth returns an error if the database cannot accept more data, and waiting would not help.
-func (b *budget) checkGrowth() error {
+// checkGrowth returns an error if the database cannot accept so many more bytes, and waiting would not help.
+func (b *budget) checkGrowth(bytes int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch limit := b.limit.Load(); {
@@ -168,7 +168,7 @@ func (b *budget) checkGrowth() error {
 		return nil
 	case b.crowded != nil:
 		return b.crowded
-	case b.exhausted() && b.used.Load() > limit-headroom(limit):
+	case b.exhausted() && b.used.Load()+max(bytes, headroom(limit)) > limit:
 		return errNothingToEvict
 	}
 	return nil

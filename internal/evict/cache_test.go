@@ -292,7 +292,7 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("without keys that have a TTL: %v", err)
 		}
 		program := node.Op{Kind: node.OpProgram, Key: keyOf(1, 0), Value: make([]byte, 8000), Floor: 1}
-		if _, err := s.Admit(t.Context(), &program); err != nil || !errors.Is(s.CheckGrowth(program.Key), node.ErrStoreFull) {
+		if _, err := s.Admit(t.Context(), &program); err != nil || !errors.Is(s.CheckGrowth(&node.Op{Key: program.Key}), node.ErrStoreFull) {
 			t.Errorf("a program must be able to delete keys, but not to add any: %v", err)
 		}
 		if err := s.do(node.Op{Kind: node.OpDelete, Key: keyOf(1, 0)}); err != nil {

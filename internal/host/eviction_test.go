@@ -257,6 +257,10 @@ func TestEvictionNeedsAgreement(t *testing.T) {
 		}
 	}
 	c.want("-OOM", "SET", "{a}string", value)
+	for i := range 20 {
+		c.want("-OOM", "RPUSH", fmt.Sprint("{a}large", i), value, value)
+	}
+	awaitSize(t, r[0], 48*len(value)+1<<20) // the pages of refused commands do not accumulate
 	c.want("1", "LPOP", "{a}list")
 	c.want(":2", "DEL", "{a}0", "{a}1")
 }

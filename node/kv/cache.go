@@ -15,8 +15,8 @@ type Cache interface {
 	AdmitAll(ctx context.Context, ops []Op, answer func([]Answer), serve ServeFunc)
 	// Touch records that a program has used a key.
 	Touch(key []byte)
-	// CheckGrowth returns an error if a program must not add data to a key.
-	CheckGrowth(key []byte) error
+	// CheckGrowth returns an error if a program must not commit a put that adds data.
+	CheckGrowth(put *Op) error
 }
 
 // ServeFunc executes operations on keys that the server owns, and passes each outcome to answer exactly once.

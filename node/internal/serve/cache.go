@@ -10,5 +10,5 @@ func (s *Server) checkGrowth(write *kv.Op) error {
 	if s.Events.Cache == nil || write.Kind != kv.OpPut || write.Shrinks {
 		return nil
 	}
-	return s.Events.Cache.CheckGrowth(write.Key)
+	return s.Events.Cache.CheckGrowth(write)
 }
