@@ -230,8 +230,8 @@ func Own(ctx context.Context) context.Context {
 // listingKey is the context key of the database that a scan is for.
 type listingKey struct{}
 
-// Listing returns a copy of ctx for scanning a database. With it, [Keys.Scan] also accepts a client that may read all of
-// that database, but not all other databases.
+// Listing returns a copy of ctx for scanning a database. With it, [Keys.Scan] also accepts a client that may read all
+// of that database, but not all other databases.
 func Listing(ctx context.Context, db int) context.Context {
 	return context.WithValue(ctx, listingKey{}, db)
 }
