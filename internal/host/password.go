@@ -1,7 +1,6 @@
 package host
 
 import (
-	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -75,5 +74,5 @@ func (d *doors) secure(l net.Listener, at *Door) net.Listener {
 	case IsLoopback(host):
 		return l
 	}
-	return tls.NewListener(l, guard.Certificates().Server())
+	return frontend.TLS(l, guard.Certificates().Server())
 }

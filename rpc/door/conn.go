@@ -178,6 +178,9 @@ func (c *conn) readSome() error {
 		return c.readErr
 	}
 	n, err := c.Conn.Read(c.space())
+	if n > 0 && !c.received {
+		c.received = true
+	}
 	c.took(n)
 	return err
 }

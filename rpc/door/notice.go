@@ -47,7 +47,7 @@ func (r *replies) tell(n *Notice) {
 	if !r.writing && r.err == nil {
 		written, r.err = r.socket.writeNow(n.bytes)
 	}
-	if r.err != nil || written == len(n.bytes) {
+	if r.err != nil || written == len(n.bytes) && !r.socket.behind() {
 		return
 	}
 	r.put(&buffer{bytes: n.bytes, notice: n}, written)

@@ -52,7 +52,7 @@ func (r *replies) send(b *buffer) {
 	if !r.writing && r.err == nil && len(b.bytes) > 0 {
 		n, r.err = r.socket.writeNow(b.bytes)
 	}
-	if r.err != nil || n == len(b.bytes) {
+	if r.err != nil || n == len(b.bytes) && (r.writing || !r.socket.behind()) {
 		b.recycle()
 		return
 	}
@@ -150,11 +150,14 @@ func (r *replies) write(done int) {
 }
 
 func (r *replies) writeAll(b []byte) error {
-	for len(b) > 0 {
+	for len(b) > 0 || r.socket.behind() {
 		r.mu.Lock()
 		r.progress = time.Now()
 		_ = r.socket.SetWriteDeadline(r.progress.Add(r.writeTimeout))
 		r.mu.Unlock()
+		if len(b) == 0 {
+			return r.socket.catchUp()
+		}
 		n, err := r.socket.Write(b[:min(piece, len(b))])
 		if err != nil {
 			return err

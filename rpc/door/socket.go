@@ -2,6 +2,7 @@ package door
 
 import (
 	"cmp"
+	"crypto/tls"
 	"net"
 	"syscall"
 
@@ -12,6 +13,9 @@ import (
 type socket struct {
 	net.Conn
 	raw syscall.RawConn // nil: it is none of the operating system's
+
+	transport *tlsTransport // set if the connection comes from TLS
+	received  bool          // the client has sent data, so any handshake is over
 
 	// Of one writeNow.
 	write   func(fd uintptr) bool
@@ -24,11 +28,16 @@ func (s *socket) init(nc net.Conn) {
 	s.Conn, s.write = nc, s.writeSome
 	if sc, ok := nc.(syscall.Conn); ok {
 		s.raw, _ = sc.SyscallConn() // nil if it is closed already, which will be noticed
+	} else if tc, ok := nc.(*tls.Conn); ok {
+		s.transport, _ = tc.NetConn().(*tlsTransport)
 	}
 }
 
 // writeNow writes what the operating system takes at once.
 func (s *socket) writeNow(b []byte) (n int, err error) {
+	if s.transport != nil {
+		return s.writeTLS(b)
+	}
 	if s.raw == nil {
 		return 0, nil
 	}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/chordkv/chord/rpc/door"
 )
 
 const (
@@ -72,7 +74,7 @@ func (o *optionalTLS) classify(c *net.TCPConn) {
 	}
 	var ready net.Conn = c
 	if first == tlsHandshake {
-		ready = tls.Server(c, o.config)
+		ready = door.TLS(c, o.config)
 	}
 	select {
 	case o.conns <- ready:

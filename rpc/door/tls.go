@@ -1,0 +1,80 @@
+package door
+
+import (
+	"crypto/tls"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/chordkv/chord/rpc/internal/rawio"
+)
+
+// TLS is tls.Server for a connection that a [Server] will serve. A write to an ordinary TLS connection may block, so the
+// Server would have to hand every reply to a second goroutine. With this connection it can send small replies directly.
+func TLS(c net.Conn, config *tls.Config) *tls.Conn {
+	under := new(tlsTransport)
+	if under.socket.init(c); under.socket.raw == nil {
+		return tls.Server(c, config)
+	}
+	under.Conn = rawio.Wrap(c)
+	return tls.Server(under, config)
+}
+
+// maxDirectTLS is the largest reply that is encrypted without waiting, and so bounds tlsTransport.unsent.
+const maxDirectTLS = 16 << 10
+
+// tlsTransport is the connection below TLS. TLS cannot resume a partial write, so while noWait is set, Write keeps what
+// the operating system does not take at once. The next blocking Write sends that first.
+type tlsTransport struct {
+	net.Conn
+	noWait atomic.Bool
+	behind atomic.Bool // unsent is not empty
+
+	mu     sync.Mutex
+	socket socket
+	unsent []byte
+}
+
+// Write implements net.Conn.
+func (t *tlsTransport) Write(b []byte) (n int, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.noWait.Load() {
+		if len(t.unsent) == 0 {
+			if n, err = t.socket.writeNow(b); err != nil || n == len(b) {
+				return n, err
+			}
+		}
+		t.unsent = append(t.unsent, b[n:]...)
+		t.behind.Store(true)
+		return len(b), nil
+	}
+	if len(t.unsent) > 0 {
+		n, err = t.Conn.Write(t.unsent)
+		if t.unsent = t.unsent[n:]; err != nil {
+			return 0, err
+		}
+		t.unsent = nil
+		t.behind.Store(false)
+	}
+	return t.Conn.Write(b)
+}
+
+// writeTLS is writeNow for a connection that TLS has returned.
+func (s *socket) writeTLS(b []byte) (int, error) {
+	if !s.received || len(b) > maxDirectTLS { // the handshake would block
+		return 0, nil
+	}
+	s.transport.noWait.Store(true)
+	defer s.transport.noWait.Store(false)
+	return s.Conn.Write(b)
+}
+
+// behind reports whether writeNow has accepted bytes that only catchUp can send.
+func (s *socket) behind() bool { return s.transport != nil && s.transport.behind.Load() }
+
+// catchUp sends those bytes. It may block.
+func (s *socket) catchUp() error {
+	_, err := s.transport.Write(nil)
+	return err
+}
