@@ -93,7 +93,11 @@ func packValue(r *rand.Rand, depth, fields int) string {
 func packBytes(r *rand.Rand) string {
 	var b strings.Builder
 	for range r.IntN(14) {
-		fmt.Fprintf(&b, `\%d`, one(r, []int{0, r.IntN(4), r.IntN(4), r.IntN(256), 0x80 + 0x10*r.IntN(3) + r.IntN(3), 0xc0 + r.IntN(32)}))
+		c := one(r, []int{0, r.IntN(4), r.IntN(4), r.IntN(256), 0x80 + 0x10*r.IntN(3) + r.IntN(3), 0xc0 + r.IntN(32)})
+		fmt.Fprintf(&b, `\%d`, c)
+		if c == 0xce || c == 0xd2 { // a 32-bit integer, which as a table key must not be in the millions; see docs/redis.md
+			fmt.Fprintf(&b, `\%d`, 4+r.IntN(252))
+		}
 	}
 	return "('" + b.String() + "')"
 }
@@ -114,7 +118,7 @@ func structFormat(r *rand.Rand) (format, args string) {
 		case kind < 19:
 			format += one(r, []string{"<", ">", ">", " ", "x", "!", "!2", "!4", "!16"})
 		default:
-			format += one(r, strings.Fields("= z 7 !3 !0 i33 c9999999999 b s"))
+			format += one(r, strings.Fields("= z !3 !0 i33 c9999999999 b s"))
 		}
 	}
 	return format, args
