@@ -55,7 +55,10 @@ declare -A pid=()
 
 finish() {
   local p
-  for p in "${pid[@]}"; do kill -KILL -- "-$p" 2>/dev/null || true; done
+  for p in "${pid[@]}"; do
+    kill -KILL -- "-$p" || true
+    wait "$p" || true
+  done 2>/dev/null
   if [ -n "$temporary" ]; then rm -rf "$dir"; fi
 }
 trap finish EXIT
@@ -82,6 +85,7 @@ exited() { ! alive "$1"; }
 # await WHAT COMMAND...: repeats the command until it succeeds. The limit only ends a run that has hung.
 await() {
   local limit=$((SECONDS + 300))
+  echo "$SECONDS s: waiting for $1" >>"$state/$name.steps.log"
   until "${@:2}"; do
     if [ $SECONDS -ge $limit ]; then fail "timed out waiting for $1"; fi
     sleep 0.1

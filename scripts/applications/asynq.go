@@ -16,10 +16,9 @@ import (
 )
 
 func main() {
-	redis, err := asynq.ParseRedisURI(os.Getenv("REDIS_URL"))
-	if err != nil {
-		log.Fatal(err)
-	}
+	// On a busy machine, a failover can outlast the default timeout of 3 s. A task that was being fetched is then not
+	// lost, but asynq takes minutes to recover it.
+	redis := asynq.RedisClientOpt{Addr: strings.TrimPrefix(os.Getenv("REDIS_URL"), "redis://"), ReadTimeout: time.Minute}
 	if os.Args[1] == "send" {
 		send(asynq.NewClient(redis))
 	} else if err := asynq.NewServer(redis, asynq.Config{}).Run(asynq.HandlerFunc(run)); err != nil {
