@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -189,4 +190,22 @@ func TestNearReadNeedsAQuorumOfVotes(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A key's only replica leaves the read to the owner, and must not keep its value counted against the limit.
+func TestLargeReadsOnASingleServer(t *testing.T) {
+	inCluster(t, 15, quiet(), func(c *cluster) {
+		p := c.bootstrap(1, 1)[0]
+		key, value := []byte("k"), make([]byte, 1<<20)
+		c.do(p, node.Op{Kind: node.OpPut, Key: key, Value: value})
+		time.Sleep(10 * time.Second)
+		for i := range 20 { // more than the limit in total
+			ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+			a := p.DoBatch(ctx, getAll([][]byte{key}))[0]
+			cancel()
+			if a.Err != nil || len(a.Result.Value) != len(value) {
+				c.t.Fatalf("get %d: %d bytes, %v", i, len(a.Result.Value), a.Err)
+			}
+		}
+	})
 }

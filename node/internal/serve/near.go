@@ -83,6 +83,7 @@ func (b *nearBatch) run(indexes []int) {
 		b.fallBack(rest)
 	}
 	if b.undecided = len(b.reads); b.undecided == 0 {
+		b.end()
 		return
 	}
 	first := b.planQuorums()
