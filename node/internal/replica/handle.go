@@ -75,7 +75,7 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 			if err := r.Accepts(by, at); err != nil {
 				return nil, err
 			}
-		} else if d := r.Promises.At(at); r.mayVote(d, wants[i].Key) {
+		} else if d := r.Promises.At(at); mayVote(d) {
 			f.Title, f.Members = d.Filled, len(d.Group)
 		}
 		if wants[i].Request != (kv.RequestID{}) {
@@ -85,6 +85,9 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 		rec, ok, err := r.lookUp(by, at, &wants[i])
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the record at %v: %w", at, err)
+		}
+		if !f.Title.IsZero() && r.halfway(wants[i].Key) {
+			f.Title = kv.Ballot{}
 		}
 		if ok {
 			f.Version = rec.Version

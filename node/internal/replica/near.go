@@ -19,19 +19,22 @@ func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (d *kv.Promise, o
 	if d = r.Promises.At(at); d.Filled.IsZero() {
 		return nil, false
 	}
-	if !r.mayVote(d, key) {
+	if len(d.Group) < 2 || !mayVote(d) { // the only replica is the owner, which reads the record itself
 		return d, false
 	}
 	var err error
 	*rec, _, err = r.Store.GetAt(at, key)
-	return d, err == nil && r.unexpired(rec) && r.Durable(at, rec.Version)
+	return d, err == nil && r.unexpired(rec) && r.Durable(at, rec.Version) && !r.halfway(key)
 }
 
-// mayVote reports whether no election, membership change or transaction is in progress for a key with promise d.
-func (r *Replica) mayVote(d *kv.Promise, key []byte) bool {
-	return (d.Filled == d.Promised || mutant.NearPromised.On()) && (d.Over() || mutant.NearUnfinished.On()) &&
-		(!r.Journaled(key) || mutant.NearHalfway.On())
+// mayVote reports whether no election or membership change is in progress for a key with promise d.
+func mayVote(d *kv.Promise) bool {
+	return (d.Filled == d.Promised || mutant.NearPromised.On()) && (d.Over() || mutant.NearUnfinished.On())
 }
+
+// halfway reports whether a record may be part of an unfinished transaction. The caller must have read the record
+// already: a journal is stored before its keys, so an earlier check could miss the journal of the version read.
+func (r *Replica) halfway(key []byte) bool { return r.Journaled(key) && !mutant.NearHalfway.On() }
 
 // unexpired reports whether a near read may return a record. Only the owner can say that a record has expired, and it
 // advances the clocks of a quorum when it does.
