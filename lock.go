@@ -13,8 +13,8 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-// A lock uses two keys. The lease key has a TTL, and its holder renews it, which changes its version. The lock's own key
-// is written once per holder, so its version can serve as the fencing token and as a condition in transactions.
+// A lock uses two keys. The lease key has a TTL, and its holder renews it, which changes its version. The lock's own
+// key is written once per holder, so its version can serve as the fencing token and as a condition in transactions.
 
 const (
 	defaultLease = 10 * time.Second
@@ -53,8 +53,8 @@ type Lock struct {
 // The caller must call [Lock.Unlock]. Waiters are not served in order.
 //
 // The client renews a lease in the background. If the program dies or cannot reach the ring, the lease expires and
-// another program can acquire the lock. The lease lasts 10 seconds; the option [ExpireIn] changes that. A failover of the
-// ring can take several seconds, so a shorter lease may be lost when a server fails.
+// another program can acquire the lock. The lease lasts 10 seconds; the option [ExpireIn] changes that. A failover of
+// the ring can take several seconds, so a shorter lease may be lost when a server fails.
 //
 // A program that was paused can act for a moment before it notices that its lease has expired. Protect what the lock
 // guards with [Lock.Fence].
@@ -208,16 +208,16 @@ func (l *Lock) renewOnce() (until time.Time, err error) {
 }
 
 // Fence returns the fencing token, which is newer than the tokens of all earlier holders of the lock. To guard a write
-// in the ring, add [Fenced] to its transaction. To guard another system, send the token with each request, and have that
-// system reject a token that is older than one it has seen. Compare tokens with Version.Newer.
+// in the ring, add [Fenced] to its transaction. To guard another system, send the token with each request, and have
+// that system reject a token that is older than one it has seen. Compare tokens with Version.Newer.
 func (l *Lock) Fence() Version { return l.fence }
 
 // Context returns a context that ends when the lock is released or lost. If the lock was lost, context.Cause returns an
 // error that matches [ErrDeposed].
 func (l *Lock) Context() context.Context { return l.ctx }
 
-// Unlock releases the lock and invalidates its fencing token. It returns [ErrDeposed] if the lock had already been lost.
-// After any other error, the lock becomes free when its lease expires. Further calls return the same result.
+// Unlock releases the lock and invalidates its fencing token. It returns [ErrDeposed] if the lock had already been
+// lost. After any other error, the lock becomes free when its lease expires. Further calls return the same result.
 func (l *Lock) Unlock() error { return l.unlock() }
 
 func (l *Lock) stop() error {
@@ -236,7 +236,8 @@ func (l *Lock) stop() error {
 // releaseTimeout limits how long the release of a lock may delay its caller.
 const releaseTimeout = 5 * time.Second
 
-// release deletes the keys that this Lock has written. It returns ErrDeposed if the lock's key belongs to another holder.
+// release deletes the keys that this Lock has written. It returns ErrDeposed if the lock's key belongs to another
+// holder.
 func (l *Lock) release() error {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()

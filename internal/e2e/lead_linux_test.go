@@ -27,7 +27,8 @@ func init() {
 	}
 }
 
-// contend runs for leader again and again. As the leader it ignores its context, and stops only when a write is refused.
+// contend runs for leader again and again. As the leader it ignores its context, and stops only when a write is
+// refused.
 func contend(addr string) error {
 	ctx := context.Background()
 	client, err := api.Dial(addr)
@@ -135,8 +136,8 @@ func (e *election) await(not int) (leader int) {
 	return leader
 }
 
-// The leader is stalled, cut off or killed, alone and together with a server. Each time another contender takes over with
-// a newer token, and the deposed leader's writes are refused.
+// The leader is stalled, cut off or killed, alone and together with a server. Each time another contender takes over
+// with a newer token, and the deposed leader's writes are refused.
 func TestLeadUnderFaults(t *testing.T) {
 	fullTier(t)
 	t.Parallel()

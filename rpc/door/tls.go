@@ -9,8 +9,9 @@ import (
 	"github.com/chordkv/chord/rpc/internal/rawio"
 )
 
-// TLS is tls.Server for a connection that a [Server] will serve. A write to an ordinary TLS connection may block, so the
-// Server would have to hand every reply to a second goroutine. With this connection it can send small replies directly.
+// TLS is tls.Server for a connection that a [Server] will serve. A write to an ordinary TLS connection may block, so
+// the Server would have to hand every reply to a second goroutine. With this connection it can send small replies
+// directly.
 func TLS(c net.Conn, config *tls.Config) *tls.Conn {
 	under := new(tlsTransport)
 	if under.socket.init(c); under.socket.raw == nil {

@@ -35,8 +35,8 @@ func New(remote string) (*Conn, Tunnel) {
 // partBytes is the largest message, which stays below every ring's message size limit.
 const partBytes = 32 << 10
 
-// Run copies bytes in both directions until the Conn is closed, the stream ends or Close is called. The caller must then
-// end the stream, which stops the goroutine that receives from it.
+// Run copies bytes in both directions until the Conn is closed, the stream ends or Close is called. The caller must
+// then end the stream, which stops the goroutine that receives from it.
 func (t Tunnel) Run(s Stream) {
 	defer t.Close()
 	go func() {
