@@ -54,14 +54,14 @@ var sections = []section{
 	}},
 	// Some Redis Cluster clients check this first, and they work on the plain port too.
 	{"Cluster", func(_ context.Context, s *session) [][2]any {
-		if s.standalone {
+		if s.standalone || s.inScript() && s.singleShard() { // the owner does not know the client's port
 			return [][2]any{{"cluster_enabled", 0}}
 		}
 		return [][2]any{{"cluster_enabled", 1}}
 	}},
 	{"Keyspace", func(_ context.Context, s *session) [][2]any {
 		var lines [][2]any
-		if !s.visitor.Lists(s.db) {
+		if s.inScript() || !s.visitor.Lists(s.db) { // a script would hold up its tag while the ring is counted
 			return nil
 		}
 		for db, n := range s.databaseSizes() {
@@ -94,10 +94,15 @@ func info(ctx context.Context, s *session, args [][]byte) {
 	s.Verbatim(text.String())
 }
 
+// inScript reports whether the session runs a command for a script, and therefore has no connection.
+func (s *session) inScript() bool { return s.client == nil }
+
 func infoServer(_ context.Context, s *session) [][2]any {
 	port := 0
-	if local, ok := s.client.conn.LocalAddr().(*net.TCPAddr); ok {
-		port = local.Port
+	if !s.inScript() {
+		if local, ok := s.client.conn.LocalAddr().(*net.TCPAddr); ok {
+			port = local.Port
+		}
 	}
 	up := time.Since(s.door.started)
 	return [][2]any{

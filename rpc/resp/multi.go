@@ -1,9 +1,8 @@
 package resp
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"slices"
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
@@ -129,16 +128,28 @@ func watch(ctx context.Context, s *session, args [][]byte) {
 		s.Fail(redis.ErrCrossSlot)
 		return
 	}
-	for i, key := range all[before:] {
-		if slices.ContainsFunc(all[:before+i], func(k []byte) bool { return bytes.Equal(k, key) }) { // the first WATCH of a key counts
-			continue
+	var gets []node.Op
+	seen := make(map[string]bool, len(all))
+	for i, key := range all {
+		if i >= before && !seen[string(key)] { // the first WATCH of a key counts
+			gets = append(gets, node.Op{Kind: node.OpGet, Key: key, Bare: true})
 		}
-		r, err := s.door.keys.Do(ctx, node.Op{Kind: node.OpGet, Key: key, Bare: true})
-		if err != nil {
-			s.Fail(failureOf(err))
-			return
+		seen[string(key)] = true
+	}
+	if len(gets) == 0 {
+		s.OK()
+		return
+	}
+	// Keys that could be read stay watched even if others fail, because a client may ignore the error.
+	var failure error
+	for i, a := range s.door.keys.DoAll(ctx, gets) {
+		if failure = cmp.Or(failure, a.Err); a.Err == nil {
+			s.tx.watch = append(s.tx.watch, &watched{key: gets[i].Key, found: a.Result.Found, version: a.Result.Version})
 		}
-		s.tx.watch = append(s.tx.watch, &watched{key: key, found: r.Found, version: r.Version})
+	}
+	if failure != nil {
+		s.Fail(failureOf(failure))
+		return
 	}
 	s.OK()
 }

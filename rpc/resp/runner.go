@@ -51,18 +51,19 @@ func decodeRights(encoded []byte) (program.Rights, error) {
 }
 
 // scriptCommand runs a command that a script has called and that does not use keys.
-func (d *Door) scriptCommand(w *redis.Reply, rights program.Rights, args [][]byte) error {
+func (d *Door) scriptCommand(w *redis.Reply, rights program.Rights, prefix string, args [][]byte) error {
 	cmd, err := d.commands.resolve(args)
 	switch {
 	case err != nil && strings.HasPrefix(err.Error(), "ERR wrong number"):
 		return program.ErrArity
 	case err != nil:
 		return program.ErrUnknownCommand
+	case cmd.Name == "info":
 	case cmd.Flags&redis.NoScript != 0 || cmd.mode&stateless == 0 || cmd.serve == nil:
 		return program.ErrNotAllowed
 	}
 	grant, _ := rights.(*access.Grant)
-	s := session{door: d, visitor: door.VisitorWith(grant), Reply: *w}
+	s := session{door: d, visitor: door.VisitorWith(grant), Reply: *w, db: door.DatabaseOf([]byte(prefix))}
 	cmd.serve(context.Background(), &s, args)
 	*w = s.Reply
 	return nil

@@ -284,3 +284,50 @@ func TestSingleShardNeedsUpgrade(t *testing.T) {
 		c.want(":1", "incr", "k")
 	})
 }
+
+// Scripts of some libraries read the version from INFO to choose their commands.
+func TestScriptsCallInfo(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		const field = "redis.call('incr', 'k') return {string.match(redis.call('info', 'all'), ARGV[1] .. ':(%S+)')}"
+		for enabled, c := range []talk{d.single(t), d.talk(t)} {
+			c.want("*1 $5 "+redisVersion, "eval", field, "0", "redis_version")
+			c.want(fmt.Sprint("*1 $1 ", enabled), "eval", field, "0", "cluster_enabled")
+			c.want("*0", "eval", field, "0", "db0")
+		}
+	})
+}
+
+func TestWatchReadsItsKeysInOneBatch(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		d := start(t)
+		c, other := d.single(t), d.single(t)
+		c.ask("watch", "a")
+		other.ask("set", "a", "1")
+		counted := &batchCounter{Ring: d.keys.Ring}
+		d.keys.Ring = counted
+		c.ask("watch", "b", "a", "c", "b", "d")
+		if want := []int{3}; !slices.Equal(counted.sizes, want) {
+			t.Errorf("WATCH sent batches of %v keys, want %v", counted.sizes, want)
+		}
+		d.keys.Ring = counted.Ring
+		c.ask("watch", "a")
+		c.exec("incr b", "*-1") // the first WATCH of a counts
+	})
+}
+
+// batchCounter is a ring that records the sizes of its batches.
+type batchCounter struct {
+	door.Ring
+	sizes []int
+}
+
+func (r *batchCounter) DoBatch(ctx context.Context, ops []node.Op) []node.Answer {
+	r.sizes = append(r.sizes, len(ops))
+	answers := make([]node.Answer, len(ops))
+	for i, op := range ops {
+		answers[i].Index = i
+		answers[i].Result, answers[i].Err = r.Do(ctx, op)
+	}
+	return answers
+}

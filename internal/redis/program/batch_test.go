@@ -108,7 +108,7 @@ func TestFailedProgramIsDroppedInLinearTime(t *testing.T) {
 	runs, panics := 0, 0
 	o := newOwner(t, Config{
 		Panicked: func(any) { panics++ },
-		Command: func(w *redis.Reply, _ Rights, args [][]byte) error {
+		Command: func(w *redis.Reply, _ Rights, _ string, args [][]byte) error {
 			if runs++; string(args[0]) == "bad" {
 				panic("bug")
 			}

@@ -48,9 +48,9 @@ type Config struct {
 	Receivers func(Message) int
 	// Command handles a script's call of a command that this package does not know, which is any but those of package
 	// redis, TIME, PING, ECHO, PUBLISH, SPUBLISH, KEYS, SCAN, DBSIZE and RANDOMKEY. It either writes a reply or returns
-	// an error, such as [ErrNotAllowed]. It must not access keys. The rights are nil if everything is allowed. If
-	// Command is nil, the reply is [ErrUnknownCommand].
-	Command func(w *redis.Reply, rights Rights, args [][]byte) error
+	// an error, such as [ErrNotAllowed]. It must not access keys. The rights are nil if everything is allowed, and
+	// the prefix is that of the script's database. If Command is nil, the reply is [ErrUnknownCommand].
+	Command func(w *redis.Reply, rights Rights, prefix string, args [][]byte) error
 	// Panicked reports a panic that has made a program fail with [ErrPanic]. It is called by the deferred function that
 	// has recovered, so the stack is still available. It may be nil.
 	Panicked func(cause any)

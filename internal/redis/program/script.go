@@ -226,7 +226,7 @@ func (b *batch) callWithoutKeys(w *redis.Reply, args [][]byte) error {
 		}
 		b.cfg.Scripts.Pause() // the command may ask other servers
 		defer b.cfg.Scripts.Resume()
-		if err := b.cfg.Command(w, b.current.rights, args); err != nil {
+		if err := b.cfg.Command(w, b.current.rights, b.current.step.Prefix, args); err != nil {
 			w.Fail(err)
 		}
 	}

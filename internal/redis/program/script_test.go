@@ -17,7 +17,7 @@ import (
 const callArgs = "return redis.pcall(unpack(ARGV))"
 
 func TestScriptsCallCommands(t *testing.T) {
-	o := newOwner(t, Config{Command: func(w *redis.Reply, _ Rights, args [][]byte) error {
+	o := newOwner(t, Config{Command: func(w *redis.Reply, _ Rights, _ string, args [][]byte) error {
 		if string(args[0]) != "pubsub" {
 			return ErrNotAllowed
 		}
@@ -131,7 +131,7 @@ func TestWaitingScriptsDoNotHoldUpOthers(t *testing.T) {
 
 func TestScriptCannotCatchFailures(t *testing.T) {
 	const stubborn = "redis.call('set', '{t}a', 1) pcall(redis.call, unpack(ARGV)) return redis.call('set', '{t}c', 1)"
-	o := newOwner(t, Config{Command: func(*redis.Reply, Rights, [][]byte) error { panic("bug") }})
+	o := newOwner(t, Config{Command: func(*redis.Reply, Rights, string, [][]byte) error { panic("bug") }})
 	o.expect("failed: "+ErrPanic.Error(), steps(eval(stubborn, "", "buggy")))
 
 	o.onGet = func(key []byte) error {
