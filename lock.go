@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,7 +24,7 @@ const (
 	// holderPrefix begins the values of both keys, so that a lock never overwrites other data.
 	holderPrefix = "chord lock "
 	// maxLeaseMargin is how much earlier than the ring a holder considers its lease expired. It covers the tolerated
-	// difference between the clocks of two servers.
+	// difference between the clocks of two servers. A short lease has a margin of only a third of its length.
 	maxLeaseMargin = time.Second
 	// maxLockWait is how long a waiter relies on its watch, which cannot report a release that preceded it.
 	maxLockWait = time.Second
@@ -59,7 +60,8 @@ type Lock struct {
 // A program that was paused can act for a moment before it notices that its lease has expired. Protect what the lock
 // guards with [Lock.Fence].
 //
-// The lock stores key and key + ":lease". It fails with [ErrConflict] if either of them holds other data.
+// The lock stores key and key + ":lease". It fails with [ErrConflict] if either of them holds other data. The key
+// itself must not end in ":lease".
 func (c *Client) Lock(ctx context.Context, key string, options ...Option) (*Lock, error) {
 	l := &Lock{
 		client: c, key: key, leaseKey: key + leaseSuffix, holder: []byte(holderPrefix + rand.Text()),
@@ -67,6 +69,9 @@ func (c *Client) Lock(ctx context.Context, key string, options ...Option) (*Lock
 	}
 	if l.lease < minLease || l.lease > node.MaxTTL {
 		return nil, fmt.Errorf("lock %q: %w: the lease must be finite and at least %v", key, node.ErrInvalid, minLease)
+	}
+	if strings.HasSuffix(key, leaseSuffix) { // it would overwrite the lease of another lock
+		return nil, fmt.Errorf("lock %q: %w: the key must not end in %q", key, node.ErrInvalid, leaseSuffix)
 	}
 	for tried := false; ; {
 		until, wrote, err := l.acquire(ctx)

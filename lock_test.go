@@ -122,6 +122,9 @@ func TestLockRefusesBadInput(t *testing.T) {
 			t.Errorf("a lease of %v: %v", lease, err)
 		}
 	}
+	if _, err := server.Lock(ctx, "c:lease"); !errors.Is(err, node.ErrInvalid) {
+		t.Errorf("the lease key of another lock: %v", err)
+	}
 	if _, err := server.Lock(ctx, ""); !errors.Is(err, node.ErrInvalid) {
 		t.Errorf("an empty key: %v", err)
 	}
