@@ -106,6 +106,15 @@ func TestDialRedisHasTheClientsPermissions(t *testing.T) {
 	if err := rdb.HGet(ctx, "other", "field").Err(); err == nil || !strings.HasPrefix(err.Error(), "NOPERM") {
 		t.Errorf("another key: %v", err)
 	}
+	replies, _ := rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
+		p.Do(ctx, "RESET")
+		p.HGet(ctx, "app/user", "field")
+		p.HGet(ctx, "other", "field")
+		return nil
+	})
+	if own, other := replies[1].Err(), replies[2].Err(); own != nil || !redis.HasErrorPrefix(other, "NOPERM") {
+		t.Errorf("after RESET: a key of the token: %v; another key: %v", own, other)
+	}
 
 	plain, err := chord.Dial(server.Addr())
 	if err != nil {

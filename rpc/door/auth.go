@@ -23,6 +23,7 @@ type Visitor struct {
 	conn     net.Conn
 	late     *time.Timer // closes the connection unless the client logs in; nil if it need not
 	visit    *access.Visit
+	initial  *access.Visit // what a tunneled connection has without a login; nil for other connections
 }
 
 // Limits for clients that have not logged in. Without these limits, such clients could use up all of a server's
@@ -42,7 +43,8 @@ func newVisitor(guard *access.Guard, password *Password, c net.Conn) *Visitor {
 		if t, ok := own.Conn.(*tunnel.Conn); ok { // the ring's port has authenticated the client, and handles revocation
 			v := &Visitor{guard: guard, conn: c}
 			if guard != nil {
-				v.visit = &access.Visit{Token: access.Token{Grant: *t.Grant}}
+				v.initial = &access.Visit{Token: access.Token{Grant: *t.Grant}}
+				v.visit = v.initial
 			}
 			return v
 		}
@@ -104,6 +106,7 @@ func (v *Visitor) Login(name, token string) error {
 }
 
 // Leave logs the client out. Always call Leave when the connection closes, even if the client did not ask to log out.
+// A tunneled connection returns to the permissions that it was opened with.
 func (v *Visitor) Leave() {
 	if v.late != nil {
 		v.late.Stop()
@@ -111,7 +114,7 @@ func (v *Visitor) Leave() {
 	if v.visit != nil && v.guard != nil {
 		v.guard.Leave(v.visit)
 	}
-	v.visit = nil
+	v.visit = v.initial
 }
 
 // Who returns the identity in the client's token, or "" if the client has not logged in.
