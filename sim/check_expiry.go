@@ -14,6 +14,9 @@ type lives struct {
 	// ends is when a version expires, in milliseconds since 1970, 0 for never: of those that were acknowledged or read. It
 	// is made when the first is used.
 	ends map[node.Version]int64
+	// expired is the version that a quorum read has last reported as expired, and expiredAt is when that read ended.
+	expired   node.Version
+	expiredAt time.Duration
 }
 
 // began notes an operation.
@@ -63,6 +66,23 @@ func (c *Checker) sameEnd(k *keyHistory, op *Operation, v node.Version, end int6
 	return true
 }
 
+// staysExpired: once a quorum read has found a value expired, no later one returns it, although the clocks differ.
+func (c *Checker) staysExpired(k *keyHistory, op *Operation) bool {
+	l, r := &k.lives, &op.Result
+	if _, read := c.cfg.Quorums(); op.Level == node.LevelOne || 2*read <= c.cfg.Replicas {
+		return true
+	}
+	if r.Expired() && r.Version.Newer(l.expired) {
+		l.expired, l.expiredAt = r.Version, op.End
+	}
+	if r.Found && r.Version == l.expired && op.Begin > l.expiredAt {
+		c.report(CheckExpiry, fmt.Sprintf("a get of %q started at %v and returned version %v, which a get had found expired at %v", op.Key, op.Begin, r.Version, l.expiredAt),
+			append(c.groupHosts(k), op.From)...)
+		return false
+	}
+	return true
+}
+
 // checkLife: no value is read later than its time and the clock bound, none is gone before that, and none that does not
 // expire.
 func (c *Checker) checkLife(k *keyHistory, op *Operation) bool {
@@ -71,6 +91,9 @@ func (c *Checker) checkLife(k *keyHistory, op *Operation) bool {
 		return true
 	}
 	bound := c.cfg.MaxClockAhead.Milliseconds()
+	if !c.staysExpired(k, op) {
+		return false
+	}
 	if r.Found {
 		if w := k.writes[hashOf(r.Value)]; w != nil && w.kind == OpPut && !k.lives.touched {
 			want := int64(0)

@@ -78,6 +78,8 @@ var mutants = []mutant{
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-promised", scenario: "reads", seed: 3, check: sim.CheckAnswers},
+	{node: "near-expired", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
+	{node: "near-expiry-unasked", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 
 	// Journals.
 	{node: "unjournaled", scenario: "commands", seed: 1, check: sim.CheckOnce},

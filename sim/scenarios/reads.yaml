@@ -1,5 +1,5 @@
-# Batches of reads that bypass the owner, under every kind of fault. The ring is small, so a server is a replica of about
-# half of the keys that it reads. To run it with many seeds: chordsim seeds reads --count 1000.
+# Batches of reads that bypass the owner, under every kind of fault. The ring is small, so a server is a replica of
+# about half of the keys that it reads. To run it with many seeds: chordsim seeds reads --count 1000.
 name: reads
 nodes: 7
 placement: slot
