@@ -115,6 +115,16 @@ func TestDialRedisHasTheClientsPermissions(t *testing.T) {
 	if own, other := replies[1].Err(), replies[2].Err(); own != nil || !redis.HasErrorPrefix(other, "NOPERM") {
 		t.Errorf("after RESET: a key of the token: %v; another key: %v", own, other)
 	}
+	conn := rdb.Conn()
+	defer conn.Close()
+	for _, before := range []string{"ping", "reset"} {
+		if err := conn.Do(ctx, before).Err(); err != nil {
+			t.Fatal(err)
+		}
+		if list, err := conn.ClientList(ctx).Result(); err != nil || !strings.Contains(list, " user=web ") {
+			t.Errorf("CLIENT LIST after %s: %q, %v", before, list, err)
+		}
+	}
 
 	plain, err := chord.Dial(server.Addr())
 	if err != nil {
