@@ -82,6 +82,6 @@ func ExampleClient_DialRedis() {
 	if err := rdb.ZAdd(ctx, "scores", redis.Z{Score: 7, Member: "red"}, redis.Z{Score: 9, Member: "blue"}).Err(); err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(rdb.ZRevRange(ctx, "scores", 0, -1).Result())
+	fmt.Println(rdb.ZRangeArgs(ctx, redis.ZRangeArgs{Key: "scores", Start: 0, Stop: -1, Rev: true}).Result())
 	// Output: [blue red] <nil>
 }
