@@ -257,8 +257,10 @@ func (s *session) attempt(key string, commands []*blockedCommand, steps []progra
 		x.ctx = door.WithRevisions(ctx, withoutDisconnected(g, commands))
 	}
 	x.run(g)
-	for _, c := range commands {
-		c.busy += time.Since(began)
+	for i, c := range commands {
+		if i == 0 || c != commands[i-1] { // a command may have several steps
+			c.busy += time.Since(began)
+		}
 	}
 	return g.result.Replies, g.err
 }

@@ -30,7 +30,7 @@ func (s *session) readStreams(ctx context.Context, cmd *command, args [][]byte) 
 		return false
 	}
 	args = copied(args)
-	r, _ = cmd.ParseStreamRead(slices.Clone(args)) // awaitStreams replaces "$"
+	r, _ = cmd.ParseStreamRead(slices.Clone(args)) // firstRead replaces "$"
 	b := &redis.Blocking{Keys: r.Keys, Form: node.Stream, Timeout: r.Timeout, NoWait: !r.Block}
 	if err := s.checkBlocking(b, r.Grouped); err != nil {
 		s.pipeline.addError(err)
@@ -47,22 +47,13 @@ func (s *session) awaitStreams(c *blockedCommand, together bool) ([]byte, error)
 	for i, key := range c.Keys {
 		names[i] = c.prefix + string(key)
 	}
-	try := func(kind program.Kind, from, to int) (reply []byte, failed bool, err error) {
-		replies, err := s.attempt(names[from], []*blockedCommand{c}, []program.Step{c.streamStep(kind, from, to)})
+	// An error in a later stream must not follow a delivery from an earlier one, which the client would never see.
+	for i := 0; i < len(names) && r.Grouped && !together; i++ {
+		replies, err := s.attempt(names[i], []*blockedCommand{c}, []program.Step{c.streamStep(program.Check, i, i+1)})
 		if err != nil {
-			return nil, true, err
-		}
-		return replies[0], bytes.HasPrefix(replies[0], []byte("-")), nil
-	}
-	for i, id := range r.IDs {
-		// An error in a later stream must not follow a delivery from an earlier one, which the client would never see.
-		if newest := string(id) == "$"; newest || r.Grouped && !together {
-			reply, failed, err := try(program.Check, i, i+1)
-			if failed {
-				return reply, err
-			} else if newest {
-				r.IDs[i] = bytes.TrimSpace(reply[1:])
-			}
+			return nil, err
+		} else if isErrorReply(replies[0]) {
+			return replies[0], nil
 		}
 	}
 	width := 1
@@ -71,7 +62,8 @@ func (s *session) awaitStreams(c *blockedCommand, together bool) ([]byte, error)
 	}
 	var found [][]byte
 	for from := 0; from < len(names); from += width {
-		switch reply, failed, err := try(program.Command, from, from+width); {
+		reply, err := s.firstRead(c, names[from], from, from+width)
+		switch failed := err != nil || isErrorReply(reply); {
 		case failed && (len(found) == 0 || !r.Grouped):
 			return reply, err
 		case !failed && hasEntries(reply):
@@ -83,6 +75,31 @@ func (s *session) awaitStreams(c *blockedCommand, together bool) ([]byte, error)
 	}
 	return s.block(c, names)
 }
+
+// firstRead reads the streams with indexes in [from, to), and replaces each "$" with the stream's last ID. One program
+// does both, so the client waits for all entries that are added to any of these streams after one moment.
+func (s *session) firstRead(c *blockedCommand, key string, from, to int) (reply []byte, err error) {
+	steps := []program.Step{c.streamStep(program.Command, from, to)}
+	var newest []int
+	for i := from; i < to && !c.stream.Grouped; i++ {
+		if string(c.stream.IDs[i]) == "$" {
+			steps, newest = append(steps, c.streamStep(program.Check, i, i+1)), append(newest, i)
+		}
+	}
+	replies, err := s.attempt(key, slices.Repeat([]*blockedCommand{c}, len(steps)), steps)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(replies, isErrorReply); i >= 0 {
+		return replies[i], nil
+	}
+	for n, i := range newest {
+		c.stream.IDs[i] = bytes.TrimSpace(replies[1+n][1:])
+	}
+	return replies[0], nil
+}
+
+func isErrorReply(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }
 
 // streamStep returns a step for the streams with indexes in [from, to).
 func (c *blockedCommand) streamStep(kind program.Kind, from, to int) program.Step {

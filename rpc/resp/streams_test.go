@@ -179,3 +179,20 @@ func TestStreamsNeedUpgrade(t *testing.T) {
 		c.want("$3 1-0", "xadd", "a", "1", "f", "v")
 	})
 }
+
+// If each "$" took a round trip of its own, a client would miss the entries that a later stream gets in the meantime.
+func TestNewestIDsAreReadTogether(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, c := startSpy(t)
+		c.want("$3 1-0", "xadd", "{t}b", "1", "f", "v")
+		c.ask("mget", "{t}a", "{t}b") // asks the ring whether it supports transactions
+		s.fail()
+		reply := c.waits("xread block 0 streams {t}a {t}b {t}c $ $ $")
+		wantBlocked(t, reply)
+		if n := strings.Count(s.sent(), "query"); n > 4 { // one more for each key when its watch has started
+			t.Errorf("sent %s", s.sent())
+		}
+		c.s.door.talk(t).want("$3 2-0", "xadd", "{t}b", "2", "f", "v")
+		wantReply(t, reply, "*1 "+inStream("{t}b", "2-0"))
+	})
+}
