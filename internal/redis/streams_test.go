@@ -251,3 +251,21 @@ func TestStreamInPieces(t *testing.T) {
 		t.Errorf("got position %v, %d pending entries, and last ID %v", g.LastDelivered, len(g.Pending), s.Last)
 	}
 }
+
+// Most commands on a capped stream remove no node. They need the record of the oldest node, and not those of the others.
+func TestCostOfCapThatRemovesNothing(t *testing.T) {
+	b := newBatches()
+	b.sizes.Small, b.sizes.Page = 256, 256
+	b.run(t, 5000, 500, repeat("xadd k * f v"))
+	reads := func(command string) int {
+		before := b.pageReads
+		b.run(t, 1, 1, repeat(command))
+		return b.pageReads - before
+	}
+	path := reads("xinfo groups k") // the pages from the root to the first leaf
+	for _, command := range []string{"xtrim k maxlen ~ 4950", "xtrim k minid ~ 0-50"} {
+		if got := reads(command); got > path {
+			t.Errorf("%s read %d pages, want at most %d", command, got, path)
+		}
+	}
+}

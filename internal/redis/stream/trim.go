@@ -119,14 +119,18 @@ func (s *Stream) Trim(t Trim) int {
 	}
 	var partial *segment // the first full node that stays
 	first := s.c.Seek(nodePrefix)
-	s.c.Records(first, start, func(key, value []byte) bool {
+	visit := func(key, value []byte) bool {
 		if n := decodeNode(key, value); take(n) {
 			nodes++
 		} else {
 			partial = &n
 		}
 		return partial == nil
-	})
+	}
+	// Records reads several pages ahead, which most commands on a capped stream would waste: the oldest node stays.
+	if oldest := s.c.Slice(first, min(first+1, start)); len(oldest) == 2 && visit(oldest[0], oldest[1]) {
+		s.c.Records(first+1, start, visit)
+	}
 	tailTaken := partial == nil && take(s.tail)
 	rest := 0 // the entries to remove from the first node that stays
 	if !t.Approximate {
