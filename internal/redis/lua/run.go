@@ -10,7 +10,7 @@ import (
 // What a run may take. Memory counts when it is taken and is never given back, so it is more than a script ever holds.
 const (
 	maxSteps = 10_000_000 // instructions, or as much work in the libraries: some 0.3 s
-	maxBytes = 64 << 20
+	maxBytes = 96 << 20
 )
 
 var (

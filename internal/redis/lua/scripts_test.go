@@ -84,7 +84,7 @@ func TestClock(t *testing.T) {
 // Whatever a script does, it ends, with an error that says why.
 func TestBounds(t *testing.T) {
 	s := New()
-	s.steps, s.bytes = maxSteps/50, maxBytes/10
+	s.steps, s.bytes = maxSteps/50, maxBytes/15
 	for _, c := range []struct{ source, want string }{
 		{"while true do end", "too many steps"},
 		{"local function f() return f() end return f()", "too many steps"},
