@@ -93,6 +93,9 @@ const (
 
 	// resumeAfter is how long a process that was a member looks for its ring before it takes up its place alone.
 	resumeAfter = 5 * time.Second
+	// resumeTurn is how long a process defers to each waiting process with a lower ID. That process may never resume
+	// the ring: it may be leaving, or know only of peers that are gone.
+	resumeTurn = 30 * time.Second
 )
 
 // Enter connects the server to a ring. It joins a running ring, restarts a ring whose servers were all stopped, or
@@ -235,6 +238,7 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 	p := j.Process
 	patience, cancel := p.env.Runtime.WithTimeout(ctx, resumeAfter)
 	defer cancel()
+	var waitingSince time.Time
 	// Bound: the end of ctx. The waits get longer.
 	for retry := minRetry; ; retry = min(2*retry, maxRetry) {
 		l := j.look(ctx)
@@ -243,6 +247,10 @@ func (j *Joiner) join(ctx context.Context, more ...string) error {
 		if err = cmp.Or(err, ctx.Err()); err != nil { // at the end of ctx no process has answered: that says nothing
 			return err
 		}
+		if waitingSince.IsZero() || len(s.waiting) == 0 || len(s.members) > 0 {
+			waitingSince = p.env.Steady()
+		}
+		s.turns = int(p.env.Steady().Sub(waitingSince) / resumeTurn)
 		switch {
 		case len(s.members) > 0:
 			if _, known := j.Around.Cluster(); !known {

@@ -21,6 +21,8 @@ type survey struct {
 	silent   int     // processes that did not answer, or not as they should
 	deaf     int     // processes that are there, and do not understand this one: ErrEncryption
 	errs     []error
+
+	turns int // how many times resumeTurn has passed since the surveys first found a waiting process
 }
 
 // reason returns why the survey has found no member.
@@ -119,10 +121,14 @@ func (j *Joiner) mayResume(s survey, waited bool) bool {
 	if !known || own.IsZero() || s.deaf > 0 || len(s.waiting)+s.founders == 0 && len(j.Seeds) > 0 {
 		return false
 	}
+	ahead := 0
 	for _, h := range s.waiting {
-		if bytes.Compare(h.Process.Process[:], j.Process.env.Identity.Process[:]) < 0 && !mutant.ResumeAny.On() {
-			return false
+		if bytes.Compare(h.Process.Process[:], j.Process.env.Identity.Process[:]) < 0 {
+			ahead++
 		}
+	}
+	if ahead > s.turns && !mutant.ResumeAny.On() {
+		return false
 	}
 	return s.silent == 0 || waited
 }

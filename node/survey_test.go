@@ -28,6 +28,7 @@ func TestMayResume(t *testing.T) {
 		founders int
 		silent   int
 		deaf     int
+		turns    int
 		waited   bool
 		want     bool
 	}{
@@ -39,11 +40,13 @@ func TestMayResume(t *testing.T) {
 		{name: "others are about to start the ring", cluster: kv.ClusterID{1}, seeds: seeds, founders: 2, want: true},
 		{name: "all wait, lowest id", cluster: kv.ClusterID{1}, seeds: seeds, waiting: [][16]byte{higher}, want: true},
 		{name: "all wait, not the lowest id", cluster: kv.ClusterID{1}, seeds: seeds, waiting: [][16]byte{higher, lower}, waited: true},
+		{name: "the lowest id has had its turn", cluster: kv.ClusterID{1}, seeds: seeds, waiting: [][16]byte{higher, lower}, turns: 1, waited: true, want: true},
+		{name: "another id has its turn", cluster: kv.ClusterID{1}, seeds: seeds, waiting: [][16]byte{{3}, lower}, turns: 1, waited: true},
 		{name: "some wait, some are silent, at first", cluster: kv.ClusterID{1}, seeds: seeds, waiting: [][16]byte{higher}, silent: 1},
 		{name: "some wait, some are silent", cluster: kv.ClusterID{1}, seeds: seeds, waiting: [][16]byte{higher}, silent: 1, waited: true, want: true},
 	} {
 		w := Joiner{Process: &Process{env: env.Env{Identity: kv.Identity{Process: own}}}, Around: belonging{cluster: test.cluster}, Seeds: test.seeds}
-		s := survey{silent: test.silent, founders: test.founders, deaf: test.deaf}
+		s := survey{silent: test.silent, founders: test.founders, deaf: test.deaf, turns: test.turns}
 		for _, id := range test.waiting {
 			s.waiting = append(s.waiting, kv.Hello{Process: kv.Identity{Process: id}})
 		}
