@@ -31,8 +31,10 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 	h.WriteQuorum, h.ReadQuorum = c.WriteQuorum, c.ReadQuorum
 	o := host.Options{Log: c.Log, Version: version(), Listener: c.Listener, Registerer: c.Metrics, AnyGossip: true}
 
+	own, _, _ := host.SplitAddr(h.Listen)
+	o.Exposed = h.Insecure && !c.Insecure && !host.IsLoopback(own)
 	o.MayBegin = func() error {
-		if own, _, _ := host.SplitAddr(h.Listen); c.Insecure || !h.Insecure || host.IsLoopback(own) {
+		if !o.Exposed {
 			return nil
 		}
 		return fmt.Errorf("%w: %s is reachable from other machines; set Config.SecretFile to encrypt the ring, or Config.Token to join an encrypted one "+

@@ -68,6 +68,19 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
+// Only the server that creates the ring warns about its new data directory.
+func TestJoinerDoesNotAnnounceNewRing(t *testing.T) {
+	t.Parallel()
+	const warning = "starting a new, empty ring"
+	first := startHere(t, alone(t)...)
+	second := startHere(t, alone(t, "--join", first.ready(t)["advertise"])...)
+	second.ready(t)
+	second.stop(t)
+	if !strings.Contains(first.log.text(), warning) || strings.Contains(second.log.text(), warning) {
+		t.Errorf("the first server's log:\n%s\nthe second server's log:\n%s", first.log.text(), second.log.text())
+	}
+}
+
 // hold makes a call that the server has to wait for: its message never comes.
 func hold(t *testing.T, addr string) {
 	t.Helper()

@@ -31,6 +31,7 @@ type Options struct {
 	Registerer prometheus.Registerer // also receives the metrics, labeled with the server's address; may be nil
 	Outside    func(err error)       // called after each failed attempt to join; may be nil
 	Listening  func()                // called once the server accepts connections; may be nil
+	Exposed    bool                  // warn that other machines can reach the server without encryption
 	MayBegin   func() error          // can forbid creating a ring, but not joining one; may be nil
 	Ready      func(here *rpc.Here)  // called when the server has joined, and again if it restarts with an empty store
 

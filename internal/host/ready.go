@@ -23,10 +23,8 @@ func (p *process) logReady() {
 		e = e.Str("data", p.cfg.Data)
 	}
 	e.Msg("ready")
-	if p.options.MayBegin != nil {
-		if err := p.options.MayBegin(); err != nil {
-			p.log.Warn().Msg("this ring is not encrypted: anyone who can reach " + p.listener.Addr().String() + " can read and modify all data")
-		}
+	if p.options.Exposed {
+		p.log.Warn().Msg("this ring is not encrypted: anyone who can reach " + p.listener.Addr().String() + " can read and modify all data")
 	}
 	for _, problem := range p.cfg.beyondBudget() {
 		p.log.Warn().Msg(problem)
