@@ -61,7 +61,7 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	p.MemoryBytes, p.MemoryLimit = s.GetMemoryBytes(), s.GetMemoryLimit()
 	t := s.GetTombstones()
 	p.Tombstones = doctor.Tombstones{Count: t.GetCount(), Bytes: t.GetBytes(), GraceMS: t.GetGraceMs(), ConfiguredGraceMS: t.GetConfiguredGraceMs()}
-	p.Group = int(m.GetGroup())
+	p.Evict, p.Group = s.GetEvict(), int(m.GetGroup())
 	p.Gossip = nil
 	if g := s.GetGossip(); g != nil {
 		p.Gossip = &doctor.Gossip{}

@@ -234,6 +234,7 @@ func TestExamine(t *testing.T) {
 		}, "10.0.0.3:7400 is close to its memory limit.", "space soon id3: ", "95 MiB of 100 MiB"},
 		{"draining", func(v *View) { v.Processes[2].Draining = true }, "The ring is healthy.", "draining note id3: chord drain --undo --server 10.0.0.3:7400", ""},
 		{"mixed", func(v *View) { v.Processes[2].Version, v.Processes[4].WriteQuorum = "2", 3 }, "The ring is healthy.", "mixed note : \nmixed note : ", "10.0.0.1:7400 has 1, 10.0.0.3:7400 has 2"},
+		{"mixed eviction", func(v *View) { v.Processes[2].Evict = "1=4GiB,allkeys-lru" }, "The ring is healthy.", "mixed note : ", "has no --evict, 10.0.0.3:7400 has --evict 1=4GiB,allkeys-lru"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v := five()

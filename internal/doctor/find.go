@@ -287,6 +287,12 @@ func mixed(x *exam) (all []Finding) {
 		{"size limits", func(p *Process) string {
 			return fmt.Sprintf("--max-key-bytes %d --max-value-bytes %d", p.MaxKeyBytes, p.MaxValueBytes)
 		}},
+		{"eviction settings", func(p *Process) string {
+			if p.Evict == "" {
+				return "no --evict"
+			}
+			return "--evict " + p.Evict
+		}},
 	} {
 		for _, p := range x.members {
 			if first := x.members[0]; kind.of(p) != kind.of(first) {

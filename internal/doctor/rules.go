@@ -236,7 +236,7 @@ func Rules() []Rule {
 		},
 		{
 			ID: "mixed", Severity: Note, find: mixed,
-			Means:   "Servers have different versions, replication settings or size limits.",
+			Means:   "Servers have different versions, replication settings, size limits or eviction settings.",
 			Do:      "Restart the servers that differ, one at a time, with the same version and settings.",
 			Section: "maintenance.md#upgrading",
 			Alerts: []Alert{{

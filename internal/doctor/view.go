@@ -65,6 +65,7 @@ type Process struct {
 	ReadQuorum    int    `json:"read_quorum"`
 	MaxKeyBytes   int    `json:"max_key_bytes"`
 	MaxValueBytes int    `json:"max_value_bytes"`
+	Evict         string `json:"evict,omitempty"` // the --evict setting, in canonical form
 
 	Store            string `json:"store"`        // pebble or memory
 	StoreError       string `json:"store_error"`  // why writes are refused, if they are

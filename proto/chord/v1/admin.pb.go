@@ -234,6 +234,7 @@ type StatusResponse struct {
 	Check         *CheckStatus           `protobuf:"bytes,28,opt,name=check,proto3" json:"check,omitempty"`                                 // self-check results; unset for older versions
 	ClockOffMs    int64                  `protobuf:"varint,26,opt,name=clock_off_ms,json=clockOffMs,proto3" json:"clock_off_ms,omitempty"`  // how far the system clock is ahead of the ring's time; 0 if it is correct
 	Tombstones    *TombstoneStatus       `protobuf:"bytes,29,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                       // unset for older versions
+	Evict         string                 `protobuf:"bytes,30,opt,name=evict,proto3" json:"evict,omitempty"`                                 // the server's --evict setting, in canonical form
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -469,6 +470,13 @@ func (x *StatusResponse) GetTombstones() *TombstoneStatus {
 		return x.Tombstones
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetEvict() string {
+	if x != nil {
+		return x.Evict
+	}
+	return ""
 }
 
 // TombstoneStatus describes the tombstones that deleted and expired keys have left in a server's store.
@@ -1795,7 +1803,7 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\aserving\x18\x05 \x01(\bR\aserving\x12\x18\n" +
 	"\asettled\x18\x06 \x01(\bR\asettled\x12#\n" +
 	"\x05group\x18\a \x03(\v2\r.chord.v1.RefR\x05group\x12\x14\n" +
-	"\x05share\x18\b \x01(\x01R\x05share\"\xcd\a\n" +
+	"\x05share\x18\b \x01(\x01R\x05share\"\xe3\a\n" +
 	"\x0eStatusResponse\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12\x12\n" +
@@ -1836,7 +1844,8 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"clockOffMs\x129\n" +
 	"\n" +
 	"tombstones\x18\x1d \x01(\v2\x19.chord.v1.TombstoneStatusR\n" +
-	"tombstones\"\x88\x01\n" +
+	"tombstones\x12\x14\n" +
+	"\x05evict\x18\x1e \x01(\tR\x05evict\"\x88\x01\n" +
 	"\x0fTombstoneStatus\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x19\n" +

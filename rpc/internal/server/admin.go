@@ -76,7 +76,7 @@ func (a adminService) Status(ctx context.Context, _ *chordv1.StatusRequest) (*ch
 	m := &chordv1.StatusResponse{
 		Process: l.Identity.Process[:], Cluster: wire.ClusterToProto(id), Addr: l.Addr, Version: l.Version, Incarnation: l.Identity.Incarnation,
 		StartedMs: a.opts.Started.UnixMilli(), Draining: a.s.Draining(), Store: a.opts.Store,
-		Replicas: uint32(l.Config.Replicas), WriteQuorum: uint32(write), ReadQuorum: uint32(read),
+		Replicas: uint32(l.Config.Replicas), WriteQuorum: uint32(write), ReadQuorum: uint32(read), Evict: l.Evict,
 	}
 	m.Gossip = a.gossip()
 	if a.opts.Checked != nil {
