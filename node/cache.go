@@ -22,3 +22,7 @@ func (p *Process) OwnedArcs() (arcs []ring.Arc) {
 	}
 	return arcs
 }
+
+// ExpireSome removes one batch of expired values from the store without waiting for the periodic sweep. It reports
+// whether there may be more.
+func (p *Process) ExpireSome() (more bool) { return p.replica != nil && p.replica.ExpireSome() }

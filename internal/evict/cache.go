@@ -26,6 +26,10 @@ type Server interface {
 	ServeAll(ctx context.Context, ops []node.Op, answer func([]node.Answer))
 	// Free deletes the pages or blocks of a value that the operation has deleted.
 	Free(ctx context.Context, op node.Op, r node.Result)
+	// Expire removes one batch of expired values from the store, and reports whether there may be more.
+	Expire() (more bool)
+	// Sweep deletes those of the pages that no collection can refer to; see collection.Sweep.
+	Sweep(ctx context.Context, pages *collection.PageSet)
 	// Neighbors returns the addresses of the other servers that are adjacent on the ring.
 	Neighbors() []string
 	// Greet performs a handshake with each address.

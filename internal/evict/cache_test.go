@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/node/store"
 	"github.com/chordkv/chord/ring"
@@ -82,6 +83,20 @@ func (s *fakeServer) Upgraded() error                            { return locked
 func (s *fakeServer) Go(f func())                                { go f() }
 func (s *fakeServer) Free(context.Context, node.Op, node.Result) { s.t.Error("no value has pages") }
 
+func (s *fakeServer) Expire() bool {
+	const batch, clockSkew = 16, 500 * time.Millisecond
+	keys, _ := s.records.Expire(time.Now().Add(-clockSkew).UnixMilli(), batch)
+	return len(keys) == batch
+}
+
+func (s *fakeServer) Sweep(_ context.Context, pages *collection.PageSet) {
+	f, err := collection.Sweep{Ring: s.execute, Peek: s.execute, Abandoned: func(node.Version) bool { return false }}.Examine(*pages)
+	if err != nil {
+		s.t.Error(err)
+	}
+	s.execute(f.Deletes)
+}
+
 func (s *fakeServer) Neighbors() (addrs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,6 +161,12 @@ func (s *fakeServer) do(ops ...node.Op) error {
 	})
 	pending.Wait()
 	return errors.Join(errs...)
+}
+
+// victims returns the deletes that a round of eviction would execute.
+func (s *fakeServer) victims(d *database, bytes int64) []node.Op {
+	sample, expected, _ := d.sampleFor(bytes)
+	return s.choose(d, sample, expected, bytes)
 }
 
 func keyOf(db, i int) []byte { return fmt.Append([]byte(door.DatabasePrefix(db)), "key", i) }
@@ -260,7 +281,7 @@ func TestPolicies(t *testing.T) {
 				}
 				d := s.byNumber[1]
 				for d.evicted.Load() < 10 {
-					s.evict(t.Context(), d, s.choose(d, 1))
+					s.evict(t.Context(), d, s.victims(d, 1))
 				}
 				for group, want := range tt.want {
 					if got := s.kept(1, 10*group, 10*group+10); got != want {
@@ -276,7 +297,7 @@ func TestWrittenKeyIsNotEvicted(t *testing.T) {
 	raced.Bubble(t, func(t *testing.T) {
 		s := start(t, "1=1MiB,allkeys-random", store.NewMemory())
 		s.fill(1, 0, 1)
-		deletes := s.choose(s.byNumber[1], 1)
+		deletes := s.victims(s.byNumber[1], 1)
 		s.fill(1, 0, 1)
 		if n := s.evict(t.Context(), s.byNumber[1], deletes); len(deletes) != 1 || n != 0 || s.kept(1, 0, 1) != 1 {
 			t.Errorf("%d of %d deletes succeeded", n, len(deletes))

@@ -8,5 +8,6 @@
 //   - The budget (budget.go) reserves space for each write before the write starts (admit.go). Writes wait if eviction
 //     has not freed enough space yet.
 //   - The evictor (evict.go) deletes keys like any client does, on the condition that their versions have not changed.
+//     It first removes expired keys, and the pages of expired collections (pages.go).
 //   - The agreement (agree.go) enables eviction only for databases that the neighboring servers bound too.
 package evict

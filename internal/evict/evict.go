@@ -15,6 +15,8 @@ const (
 	sampled = 16
 	// maxVictims limits the deletes in one round.
 	maxVictims = 1024
+	// maxExpiries limits the batches of expired keys in one round, because they may belong to other databases.
+	maxExpiries = 16
 	// maxFreeing limits the large values whose pages or blocks are deleted concurrently.
 	maxFreeing = 16
 	// freeTimeout limits how long one round spends on pages and blocks. The page sweep and "chord gc-chunks" delete what
@@ -29,17 +31,37 @@ func (c *Cache) runEvictor(ctx context.Context, d *database) {
 	for ctx.Err() == nil {
 		if excess := d.budget.excess(); excess <= 0 {
 			pause(ctx, tick, d.budget.pressure)
-		} else if c.evict(ctx, d, c.choose(d, excess)) == 0 {
+		} else if !c.freeSome(ctx, d, excess) {
 			pause(ctx, retryPause, nil)
 		}
 	}
 }
 
-// choose returns conditional deletes that free about the given number of bytes, or less if one round is not enough.
-func (c *Cache) choose(d *database, bytes int64) (deletes []node.Op) {
+// freeSome runs one round, which frees up to about the given number of bytes. It evicts live keys only if removing
+// expired data is not enough. It reports false if it has made no progress.
+func (c *Cache) freeSome(ctx context.Context, d *database, bytes int64) bool {
+	sample, expected, expired := d.sampleFor(bytes)
+	for i := 0; expired && bytes > 0 && i < maxExpiries; i++ {
+		expired = c.server.Expire()
+		bytes = d.budget.excess()
+	}
+	if bytes <= 0 || c.sweepHeadless(ctx, d) {
+		return true
+	}
+	return c.evict(ctx, d, c.choose(d, sample, expected, bytes)) > 0
+}
+
+// sampleFor is index.sample for a round that frees the given number of bytes. It also estimates how many keys that takes.
+func (d *database) sampleFor(bytes int64) (sample []candidate, expected int, expired bool) {
 	average := max(d.used.Load()/max(d.candidates.Load(), 1), 1)
-	expected := int(min(bytes/average+1, maxVictims))
-	sample := d.sample(sampled*max(expected, sampled), time.Now().UnixMilli())
+	expected = int(min(bytes/average+1, maxVictims))
+	sample, expired = d.sample(sampled*max(expected, sampled), time.Now().UnixMilli())
+	return sample, expected, expired
+}
+
+// choose returns conditional deletes that free about the given number of bytes, which should take the expected number of
+// keys. They free less if the sample is not enough.
+func (c *Cache) choose(d *database, sample []candidate, expected int, bytes int64) (deletes []node.Op) {
 	slices.SortFunc(sample, func(a, b candidate) int { return cmp.Compare(a.score, b.score) })
 	// If the worst keys are smaller than the average, another sample is better than the good keys of this one.
 	for i := 0; i < min(len(sample), 2*expected) && bytes > 0; i++ {
@@ -50,7 +72,7 @@ func (c *Cache) choose(d *database, bytes int64) (deletes []node.Op) {
 			d.refresh(c.store, victim.place, key)
 		} else if d.unchanged(victim) {
 			deletes = append(deletes, node.Op{Kind: node.OpDelete, Key: key, If: node.IfVersion, Version: r.Version})
-			bytes -= victim.size + d.pagesOf(&r)
+			bytes -= victim.size + d.pagesOf(victim.head)
 		}
 	}
 	return deletes

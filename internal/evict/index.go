@@ -31,8 +31,9 @@ type index struct {
 	used       atomic.Int64 // bytes of the owned records
 	candidates atomic.Int64
 
-	pagesMu   sync.Mutex
-	pageBytes map[collection.ID]int64 // of the owned pages
+	pagesMu  sync.Mutex
+	pages    map[collection.ID]*ownedPages
+	headless map[collection.ID]bool // collections with owned pages whose head has gone; each counts as a candidate
 }
 
 type shard struct {
@@ -46,6 +47,7 @@ type entry struct {
 	size    int64
 	expires int64
 	place   ring.ID
+	head    collection.ID // zero unless the record is the head of a large collection
 	usage
 	owned, page bool
 }
@@ -57,7 +59,7 @@ type usage struct {
 }
 
 func newIndex(policy Policy) *index {
-	x := &index{policy: policy, seed: maphash.MakeSeed(), pageBytes: make(map[collection.ID]int64)}
+	x := &index{policy: policy, seed: maphash.MakeSeed(), pages: make(map[collection.ID]*ownedPages), headless: make(map[collection.ID]bool)}
 	x.arcs.Store(new([]ring.Arc))
 	for i := range x.shards {
 		x.shards[i].candidates, x.shards[i].others = make(map[string]entry), make(map[string]entry)
@@ -103,7 +105,15 @@ func (x *index) refresh(store node.Store, place ring.ID, key []byte) {
 		delete(in, string(key))
 	}
 	r, ok, err := store.GetAt(place, key)
-	if err != nil || !ok || r.Tombstone {
+	exists := err == nil && ok && !r.Tombstone
+	var head collection.ID
+	if exists && r.Form != node.Plain {
+		head, _ = collection.OfValue(r.Value)
+	}
+	if e.head != head && e.head != (collection.ID{}) {
+		x.markHeadless(e.head)
+	}
+	if e.head = head; !exists {
 		return
 	}
 	if in == nil {
@@ -136,23 +146,8 @@ func (x *index) count(key []byte, e *entry, sign int64) {
 		x.candidates.Add(sign)
 	}
 	if id, page := collection.OfPage(key); page {
-		x.pagesMu.Lock()
-		defer x.pagesMu.Unlock()
-		if x.pageBytes[id] += sign * e.size; x.pageBytes[id] == 0 {
-			delete(x.pageBytes, id)
-		}
+		x.countPage(id, key, sign*e.size)
 	}
-}
-
-// pagesOf returns the size of the owned pages of a record, if it is the head of a large collection.
-func (x *index) pagesOf(r *node.Record) int64 {
-	id, large := collection.OfValue(r.Value)
-	if !large || r.Form == node.Plain {
-		return 0
-	}
-	x.pagesMu.Lock()
-	defer x.pagesMu.Unlock()
-	return x.pageBytes[id]
 }
 
 func (x *index) ownedArcs() []ring.Arc { return *x.arcs.Load() }
@@ -210,9 +205,10 @@ type candidate struct {
 	score uint64
 }
 
-// sample returns n random candidates that have not expired at the given time, or all of them if there are fewer.
-func (x *index) sample(n int, nowMillis int64) []candidate {
-	list := make([]candidate, 0, min(int64(n), x.candidates.Load()))
+// sample returns n random candidates that have not expired at the given time, or all of them if there are fewer. It
+// also reports whether it has passed over an expired key.
+func (x *index) sample(n int, nowMillis int64) (list []candidate, expired bool) {
+	list = make([]candidate, 0, min(int64(n), x.candidates.Load()))
 	now, first := x.clock.Load(), rand.IntN(shards)
 	// Taking whole shards is as random as taking single keys, but would hold a large shard's lock for too long.
 	each := max(n/16, 1)
@@ -229,11 +225,13 @@ func (x *index) sample(n int, nowMillis int64) []candidate {
 			}
 			if e.expires == 0 || e.expires > nowMillis {
 				list = append(list, candidate{key, e, x.score(&e, now)})
+			} else {
+				expired = true
 			}
 		}
 		s.mu.Unlock()
 	}
-	return list
+	return list, expired
 }
 
 func (x *index) score(e *entry, now uint32) uint64 {

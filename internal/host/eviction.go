@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/chordkv/chord/internal/evict"
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/chunk"
@@ -64,6 +65,14 @@ func (s evictingServer) ServeAll(ctx context.Context, ops []node.Op, answer func
 
 func (s evictingServer) Free(ctx context.Context, op node.Op, r node.Result) {
 	chunk.Freed(ctx, s.p.doors.client, op, r)
+}
+
+func (s evictingServer) Expire() bool { return s.p.core.ExpireSome() }
+
+func (s evictingServer) Sweep(ctx context.Context, pages *collection.PageSet) {
+	sweeper := pageSweeper{process: s.p, clean: make(map[string]cleanSet)}
+	// The periodic sweep retries after an error, and it also deletes abandoned pages.
+	_ = sweeper.sweepSet(ctx, pages, 0, cleanSet{}, func(node.Version) bool { return false })
 }
 
 func (s evictingServer) Greet(ctx context.Context, addrs []string) []node.Greeting {

@@ -33,6 +33,15 @@ func Build(form node.Form, key []byte, ring Ring, sizes Sizes, source Source) ([
 	return p.save(c.trees())
 }
 
+// CommitBuilt writes the commit marker of a collection. Call it only after the head that [Build] returned has been
+// stored. A failure is ignored, because without the marker a [Sweep] only takes longer to delete the pages once the
+// collection has expired.
+func CommitBuilt(form node.Form, key, head []byte, ring Ring, sizes Sizes) {
+	if c, ok := Open(form, key, head, ring, sizes); ok && c.pages != nil {
+		c.pages.do([]node.Op{c.pages.put(c.pages.id, committed, emptyLeaf, node.Version{})})
+	}
+}
+
 // builder fills a tree from left to right.
 type builder struct {
 	t        *tree
