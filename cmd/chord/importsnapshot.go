@@ -118,6 +118,10 @@ func (f substituteTags) Complete() bool { return f() }
 func (im *importer) putLarge(ctx context.Context, e format.Entry) (err error) {
 	defer im.pages.Store(0)
 	write := func(ctx context.Context, op node.Op) (node.Result, error) {
+		if op.Kind == node.OpDelete { // cleans up after a failure or an interruption, so it is attempted once
+			op.Level = im.cfg.level
+			return im.do(context.WithoutCancel(ctx), op)
+		}
 		if ctx.Err() != nil {
 			return node.Result{}, context.Cause(ctx)
 		}

@@ -3,6 +3,7 @@ package collection
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/chordkv/chord/node"
 )
@@ -14,17 +15,31 @@ type Source func(order func(element [][]byte) []byte, visit func(element [][]byt
 // ErrDuplicate means that a [Source] has yielded the same name twice.
 var ErrDuplicate = errors.New("the collection contains an element twice")
 
+// removeAtOnce is how many pages a failed Build deletes together.
+const removeAtOnce = 256
+
 // Build writes the pages of a new large collection, and returns the head to store at key. It calls source once for each
-// tree, and holds only a few megabytes of pages in memory, however large the collection is. If it fails, or if the head
-// is never stored, a [Sweep] deletes the pages.
-func Build(form node.Form, key []byte, ring Ring, sizes Sizes, source Source) ([]byte, error) {
+// tree, and holds only a few megabytes of pages in memory, however large the collection is. If it fails, it tries to
+// delete the pages, because they may be what has filled the store. If the head is never stored, a [Sweep] deletes them.
+func Build(form node.Form, key []byte, ring Ring, sizes Sizes, source Source) (head []byte, err error) {
 	c := Of(form, key, nil, ring, sizes)
 	c.paged()
 	p := c.pages
 	p.id, p.began = p.newID(), sizes.runtime().Now().Round(0)
 	p.place()
+	var written []uint64
+	defer func() {
+		if err == nil {
+			return
+		}
+		for ids := range slices.Chunk(append(written, p.anew...), removeAtOnce) {
+			if len(p.remove(ids)) > 0 {
+				return
+			}
+		}
+	}()
 	for _, t := range c.trees() {
-		b := builder{t: t, open: []openPage{{page: &page{}}}}
+		b := builder{t: t, open: []openPage{{page: &page{}}}, written: &written}
 		if err := source(t.order, b.add); err != nil {
 			return nil, err
 		}
@@ -49,6 +64,7 @@ type builder struct {
 	previous []byte     // the key of the last element
 	puts     []node.Op  // of complete pages, not yet executed
 	bytes    int        // in puts
+	written  *[]uint64  // the IDs of all complete pages
 }
 
 type openPage struct {
@@ -81,6 +97,7 @@ func (b *builder) complete(level int) {
 	put := p.put(r.id, p.generation+1, r.seal(), node.Version{})
 	r.page = nil
 	delete(p.made, r.id)
+	*b.written = append(*b.written, r.id)
 	if b.puts, b.bytes = append(b.puts, put), b.bytes+len(put.Value); b.bytes >= maxBatch {
 		b.flush()
 	}

@@ -70,3 +70,31 @@ func TestBuildRejectsDuplicates(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// Abandoned pages would keep a bounded database full for an hour.
+func TestFailedBuildDeletesItsPages(t *testing.T) {
+	const room = 20
+	var elements [][][]byte
+	for i := range 300 {
+		elements = append(elements, [][]byte{fmt.Appendf(nil, "%050d", i)})
+	}
+	stored := make(map[string]bool)
+	full := func(ops []node.Op) []node.Answer {
+		answers := make([]node.Answer, len(ops))
+		for i, op := range ops {
+			switch {
+			case op.Kind == node.OpDelete:
+				delete(stored, string(op.Key))
+			case len(stored) < room:
+				stored[string(op.Key)] = true
+			default:
+				answers[i].Err = node.ErrStoreFull
+			}
+		}
+		return answers
+	}
+	_, err := collection.Build(node.List, []byte(key), full, tiny, sourceOf(elements))
+	if !errors.Is(err, node.ErrStoreFull) || len(stored) > 0 {
+		t.Errorf("got %v and %d pages, want a full store and no pages", err, len(stored))
+	}
+}
