@@ -51,7 +51,7 @@ func (c *Cache) freeSome(ctx context.Context, d *database, bytes int64) bool {
 	return c.evict(ctx, d, c.choose(d, sample, expected, bytes)) > 0
 }
 
-// sampleFor is index.sample for a round that frees the given number of bytes. It also estimates how many keys that takes.
+// sampleFor is index.sample for a round that frees the given number of bytes. It also estimates the number of keys.
 func (d *database) sampleFor(bytes int64) (sample []candidate, expected int, expired bool) {
 	average := max(d.used.Load()/max(d.candidates.Load(), 1), 1)
 	expected = int(min(bytes/average+1, maxVictims))
@@ -59,8 +59,8 @@ func (d *database) sampleFor(bytes int64) (sample []candidate, expected int, exp
 	return sample, expected, expired
 }
 
-// choose returns conditional deletes that free about the given number of bytes, which should take the expected number of
-// keys. They free less if the sample is not enough.
+// choose returns conditional deletes that free about the given number of bytes, which should take the expected number
+// of keys. They free less if the sample is not enough.
 func (c *Cache) choose(d *database, sample []candidate, expected int, bytes int64) (deletes []node.Op) {
 	slices.SortFunc(sample, func(a, b candidate) int { return cmp.Compare(a.score, b.score) })
 	// If the worst keys are smaller than the average, another sample is better than the good keys of this one.

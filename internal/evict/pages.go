@@ -8,7 +8,7 @@ import (
 )
 
 // When a large collection expires, no client is there to delete its pages. They count toward the bound until a sweep
-// deletes them, and the server's periodic sweep can be minutes away. The index therefore notes the collections that have
+// deletes them, and the server's periodic sweep can be minutes away. The index therefore notes collections that have
 // lost their head, and the evictor sweeps those before it evicts a live key.
 
 // ownedPages describes the pages of one collection that the server owns.
