@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"runtime"
+	"strings"
 	"testing"
 	"time"
+	"weak"
 
+	"github.com/chordkv/chord/internal/redis/collection"
 	"github.com/chordkv/chord/node"
 )
 
@@ -146,4 +150,25 @@ func BenchmarkChangingScores(b *testing.B) {
 			b.ReportMetric(float64(len(s.records)), "pages")
 		})
 	}
+}
+
+// A cleanup waits for seconds. The Runtime of an update is its batch, which refers to every value that it has used.
+func TestCleanupReleasesTheRuntime(t *testing.T) {
+	b := newBatches()
+	b.run(t, 1000, 1000, repeat("rpush k "+strings.Repeat("x", 100)))
+	trim := func() (*collection.Cleanup, weak.Pointer[batches]) {
+		batch, sizes := newBatches(), b.sizes
+		sizes.Runtime = batch
+		v := NewValue(Backing{Key: []byte("k"), Ring: b.ring, Sizes: sizes}, new(b.records["k"]), 0)
+		applyWords(t, v, "ltrim", "k", "200", "-1")
+		if _, err := v.Write(); err != nil {
+			t.Fatal(err)
+		}
+		return v.Commit(b.ring), weak.Make(batch)
+	}
+	cleanup, batch := trim()
+	if runtime.GC(); cleanup == nil || batch.Value() != nil {
+		t.Errorf("got the cleanup %v, want one that does not refer to the batch", cleanup)
+	}
+	runtime.KeepAlive(cleanup)
 }

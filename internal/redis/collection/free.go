@@ -54,9 +54,13 @@ func (c *Collection) Commit(ring Ring) *Cleanup {
 	if len(p.after.dropped) == 0 && len(p.after.retired) == 0 && !p.after.shrunk {
 		return nil
 	}
-	names := *p // without the contents, which must not stay in memory during the delay
-	names.key, names.after = slices.Clone(p.key), followUp{dropped: p.after.dropped, retired: p.after.retired, shrunk: p.after.shrunk}
-	names.ring, names.kept, names.versions, names.made, names.anew, names.gone, names.reusable = nil, nil, nil, nil, nil, nil, nil
+	// The contents must not stay in memory during the delay. Neither may the head, which the tag aliases, nor the
+	// Runtime, which can refer to a whole batch of commands.
+	names := pages{
+		sizes: p.sizes, key: slices.Clone(p.key), id: p.id, generation: p.generation, tag: slices.Clone(p.tag),
+		after: followUp{dropped: p.after.dropped, retired: p.after.retired, shrunk: p.after.shrunk},
+	}
+	names.sizes.Runtime = nil
 	cleanup := &Cleanup{pages: &names}
 	if len(p.after.dropped) <= maxGone && c.all.size > -maxGone*p.sizes.Page {
 		cleanup.Delay = readerGrace
