@@ -9,8 +9,8 @@ import (
 
 // This file has the commands that add and remove stream entries.
 
-// defaultTrimLimit is the most entries that an approximate trim without LIMIT removes.
-const defaultTrimLimit = 100 * stream.NodeEntries
+// defaultTrimNodes limits an approximate trim without LIMIT to the entries of this many full nodes.
+const defaultTrimNodes = 100
 
 // trimOptions holds the options of XADD and XTRIM.
 type trimOptions struct {
@@ -65,7 +65,7 @@ func parseTrimNumber(option Error, arg []byte) (int64, error) {
 	return n, nil
 }
 
-// finish checks the combination of options, and sets the default limit.
+// finish checks the combination of options.
 func (o *trimOptions) finish(adding bool) error {
 	switch {
 	case o.Limit > 0 && !o.trims:
@@ -74,10 +74,17 @@ func (o *trimOptions) finish(adding bool) error {
 		return ErrSyntax + ", XTRIM must be called with a trimming strategy"
 	case o.limited && !o.Approximate:
 		return ErrSyntax + ", LIMIT cannot be used without the special ~ option"
-	case !o.limited && o.Approximate:
-		o.Limit = defaultTrimLimit
 	}
 	return nil
+}
+
+// apply trims the stream, and returns the number of removed entries.
+func (o *trimOptions) apply(s openStream) int {
+	t := o.Trim
+	if t.Approximate && !o.limited {
+		t.Limit = defaultTrimNodes * int64(s.EntriesPerNode())
+	}
+	return s.Trim(t)
 }
 
 // newID is the ID argument of XADD.
@@ -146,7 +153,7 @@ func streamAdd(args [][]byte) (Change, error) {
 			return err
 		}
 		if s.Add(stream.Entry{ID: id, Fields: rest[1:]}); o.trims {
-			s.Trim(o.Trim)
+			o.apply(s)
 		}
 		s.commit()
 		w.streamID(id)
@@ -163,7 +170,7 @@ func streamTrim(args [][]byte) (Change, error) {
 		return nil, ErrSyntax
 	}
 	return onStream(func(s openStream, w *Reply) error {
-		s.replyRemoved(w, s.Trim(o.Trim))
+		s.replyRemoved(w, o.apply(s))
 		return nil
 	}), o.finish(false)
 }

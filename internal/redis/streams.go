@@ -72,8 +72,12 @@ func (v *Value) stream() (openStream, error) {
 	if !ok {
 		return openStream{}, ErrWrongType
 	}
+	s.NodeEntries = v.streamNodeEntries
 	return openStream{s, v, func() { v.commit(node.Stream, c) }}, nil
 }
+
+// SetStreamNodeEntries sets stream-node-max-entries for the next commands on the value. 0 means the default.
+func (v *Value) SetStreamNodeEntries(n int) { v.streamNodeEntries = n }
 
 // allowCreation fails if the stream does not exist and may not be created yet.
 func (s openStream) allowCreation() error {

@@ -252,7 +252,7 @@ func TestStreamInPieces(t *testing.T) {
 	}
 }
 
-// Most commands on a capped stream remove no node. They need the record of the oldest node, and not those of the others.
+// Most commands on a capped stream remove no node. They need only the record of the oldest node.
 func TestCostOfCapThatRemovesNothing(t *testing.T) {
 	b := newBatches()
 	b.sizes.Small, b.sizes.Page = 256, 256

@@ -35,6 +35,8 @@ type Value struct {
 	stored  *node.Result // the result that the value was loaded from
 	now     int64        // Unix milliseconds
 
+	streamNodeEntries int // 0 means the default
+
 	// A collection remembers a failed page read, and Err asks it. Commands therefore need no check of their own, and
 	// none can hide a failure by replacing or deleting the value.
 	opened  *collection.Collection // the latest collection that was opened from the stored bytes

@@ -2,7 +2,10 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,7 +27,7 @@ var configCommand = command{
 		{
 			spec: spec{
 				Name: "config|set", Syntax: "parameter value [parameter value ...]", Arity: -4, Flags: redis.Admin | redis.NoScript, Group: "server", Since: "2.0.0",
-				Differs: "changes only `slowlog-log-slower-than` and `slowlog-max-len`, on one server and until it restarts. For other parameters, it succeeds only if you set them to their current value, or set `notify-keyspace-events` to a combination of the flags `K`, `E`, `g` and `x`",
+				Differs: "changes only `slowlog-log-slower-than`, `slowlog-max-len` and `stream-node-max-entries`, on one server and until it restarts. For other parameters, it succeeds only if you set them to their current value, or set `notify-keyspace-events` to a combination of the flags `K`, `E`, `g` and `x`",
 			},
 			serve: configSet,
 		},
@@ -38,6 +41,9 @@ const (
 	notifyEvents = "notify-keyspace-events"
 	toldEvents   = "gxKE"
 )
+
+// nodeEntriesParameter applies to the commands of this server's clients, wherever their streams are.
+const nodeEntriesParameter = "stream-node-max-entries"
 
 // parameters returns the Redis parameters that clients read, with the values that describe this server.
 func (s *session) parameters() [][2]string {
@@ -61,7 +67,7 @@ func (s *session) parameters() [][2]string {
 		{"proto-max-bulk-len", strconv.Itoa(d.cfg.MaxValue)},
 		{"save", ""},
 		{"stream-node-max-bytes", strconv.Itoa(stream.NodeBytes)},
-		{"stream-node-max-entries", strconv.Itoa(stream.NodeEntries)},
+		{nodeEntriesParameter, strconv.FormatInt(cmp.Or(d.streamNodeEntries.Load(), stream.NodeEntries), 10)},
 		{"timeout", "0"},
 	}, more, d.slowlog.parameters())
 }
@@ -101,7 +107,7 @@ func configSet(_ context.Context, s *session, args [][]byte) {
 		if name == notifyEvents {
 			continue
 		}
-		if set, err := s.slowlogSetting(name, args[1]); err != nil {
+		if set, err := s.numericSetting(name, args[1]); err != nil {
 			s.Fail(err)
 			return
 		} else if set != nil {
@@ -121,6 +127,33 @@ func configSet(_ context.Context, s *session, args [][]byte) {
 		set()
 	}
 	s.OK()
+}
+
+// numericSetting returns a function that sets a numeric parameter to the value. It returns nil for other parameters.
+func (s *session) numericSetting(name string, value []byte) (set func(), err error) {
+	log := &s.door.slowlog
+	n, isNumber := redis.ParseInt(value)
+	var least, most int64
+	switch name {
+	case slowerThanParameter:
+		least, most, set = -1, math.MaxInt64, func() { log.slowerThan.Store(n) }
+	case maxLenParameter:
+		least, most, set = 0, maxMaxLen, func() { log.setMaxLen(int(n)) }
+	case nodeEntriesParameter:
+		least, most, set = 1, stream.MaxNodeEntries, func() { s.door.streamNodeEntries.Store(n) }
+	default:
+		return nil, nil
+	}
+	failed := "ERR CONFIG SET failed (possibly related to argument '" + name + "') - "
+	switch {
+	case !s.visitor.Operates():
+		return nil, errNotOperator
+	case !isNumber:
+		return nil, redis.Error(failed + "argument couldn't be parsed into an integer")
+	case n < least || n > most:
+		return nil, redis.Error(fmt.Sprintf("%sargument must be between %d and %d inclusive", failed, least, most))
+	}
+	return set, nil
 }
 
 // parameter returns the value of a parameter, and whether there is such a parameter.

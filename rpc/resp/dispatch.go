@@ -154,6 +154,7 @@ func mayWorkSeparately(err error) bool {
 // prepare sets up a program for its first attempt.
 func (x *dispatch) prepare(g *group) {
 	g.local, g.program.Rights, g.program.ReplyLimit = !x.atOwner, x.rights, quota.Allowance
+	g.program.StreamNodeEntries = int(x.s.door.streamNodeEntries.Load())
 	if !g.mayWrite { // door.Keys charges such a reply when it arrives, and drops it if necessary, as it does for a get
 		g.program.ReplyLimit = x.oneValue()
 		if x.atOwner { // otherwise large reads would fill the tag's queue with attempts whose replies are all dropped

@@ -68,11 +68,19 @@ type Door struct {
 	local      *program.Runner // for scripts without keys, and for compare-and-set
 	scripts    *lua.Scripts
 	queued     atomic.Int64 // bytes of commands queued by MULTI, across all connections
-	table      atomic.Pointer[slots]
-	tabling    sync.Mutex // held while table is rebuilt
 	routes     [len(routeNames)]atomic.Int64
 	started    time.Time
 	runID      string
+
+	streamNodeEntries atomic.Int64 // set by CONFIG SET; 0 means the default
+
+	slotCache
+}
+
+// slotCache holds the latest table of cluster slots.
+type slotCache struct {
+	table   atomic.Pointer[slots]
+	tabling sync.Mutex // held while table is rebuilt
 }
 
 // New returns a frontend with no connections.

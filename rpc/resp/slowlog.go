@@ -2,8 +2,6 @@ package resp
 
 import (
 	"context"
-	"fmt"
-	"math"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -130,32 +128,6 @@ func (l *slowlog) parameters() [][2]string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return [][2]string{{slowerThanParameter, strconv.FormatInt(l.slowerThan.Load(), 10)}, {maxLenParameter, strconv.Itoa(l.maxLen)}}
-}
-
-// slowlogSetting checks a parameter of CONFIG SET, and returns the function that sets it. Both results are nil if the
-// parameter does not belong to the slow log.
-func (s *session) slowlogSetting(name string, value []byte) (set func(), err error) {
-	log := &s.door.slowlog
-	n, isNumber := redis.ParseInt(value)
-	var least, most int64
-	switch name {
-	case slowerThanParameter:
-		least, most, set = -1, math.MaxInt64, func() { log.slowerThan.Store(n) }
-	case maxLenParameter:
-		least, most, set = 0, maxMaxLen, func() { log.setMaxLen(int(n)) }
-	default:
-		return nil, nil
-	}
-	failed := "ERR CONFIG SET failed (possibly related to argument '" + name + "') - "
-	switch {
-	case !s.visitor.Operates():
-		return nil, errNotOperator
-	case !isNumber:
-		return nil, redis.Error(failed + "argument couldn't be parsed into an integer")
-	case n < least || n > most:
-		return nil, redis.Error(fmt.Sprintf("%sargument must be between %d and %d inclusive", failed, least, most))
-	}
-	return set, nil
 }
 
 func slowlogGet(_ context.Context, s *session, args [][]byte) {

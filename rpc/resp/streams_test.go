@@ -78,6 +78,24 @@ func TestStreamsAsKeys(t *testing.T) {
 	})
 }
 
+func TestStreamNodeSize(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := start(t).talk(t)
+		c.steps([][2]string{
+			{"config set stream-node-max-entries 0", "-ERR CONFIG SET failed (possibly related to argument 'stream-node-max-entries') - argument must be between 1 and 10000 inclusive"},
+			{"config set stream-node-max-entries 2", "+OK"},
+			{"config get stream-node-max-entries", "*2 $23 stream-node-max-entries $1 2"},
+			{`eval "for i = 1, 205 do redis.call('xadd', KEYS[1], i, 'f', 'v') end" 1 a`, "$-1"},
+			{"xtrim a maxlen ~ 0", ":200"}, // a hundred nodes
+			{"xtrim a maxlen ~ 2", ":2"},
+			{"config set stream-node-max-entries 100", "+OK"},
+			{"xadd a maxlen ~ 1 206 f v", "$5 206-0"},
+			{"xadd a maxlen ~ 1 207 f v", "$5 207-0"},
+			{"xlen a", ":3"},
+		}...)
+	})
+}
+
 func TestBlockedStreamReads(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		d := start(t)

@@ -93,6 +93,7 @@ func (b *batch) value(name []byte) (*redis.Value, error) {
 	if !e.used {
 		e.used, e.mark, x.used = true, e.value.Mark(), append(x.used, e)
 	}
+	e.value.SetStreamNodeEntries(x.StreamNodeEntries)
 	x.operands = append(x.operands, &e.value)
 	return &e.value, nil
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/chordkv/chord/internal/redis/stream"
 	"github.com/chordkv/chord/node"
 )
 
@@ -20,6 +21,8 @@ type Program struct {
 	// ReadLimit makes the program fail with [ErrReplyTooLarge] as soon as it has read more bytes of pages. It keeps an
 	// attempt cheap whose replies would probably exceed ReplyLimit. 0 disables the limit.
 	ReadLimit int
+	// StreamNodeEntries is the stream-node-max-entries of the server that sends the program. 0 means the default.
+	StreamNodeEntries int
 	// Watch lists the keys that must not have changed. If one has, the program fails with [ErrChanged].
 	Watch []Watch
 	Steps []Step
@@ -93,6 +96,7 @@ func (p *Program) Encode() []byte {
 	b = binary.AppendUvarint(b, uint64(max(p.Timeout, 0)))
 	b = binary.AppendUvarint(b, uint64(max(p.ReplyLimit, 0)))
 	b = binary.AppendUvarint(b, uint64(max(p.ReadLimit, 0)))
+	b = binary.AppendUvarint(b, uint64(max(p.StreamNodeEntries, 0)))
 	b = binary.AppendUvarint(b, uint64(len(p.Watch)))
 	for _, w := range p.Watch {
 		b = append(appendBytes(b, w.Key), flag(w.Found, 1))
@@ -142,6 +146,7 @@ func (p *Program) decode(b []byte) error {
 	p.Rights, p.Timeout = d.bytes(), time.Duration(d.number())
 	p.ReplyLimit = int(min(d.number(), MaxReplyBytes))
 	p.ReadLimit = int(min(d.number(), math.MaxInt32))
+	p.StreamNodeEntries = int(min(d.number(), stream.MaxNodeEntries))
 	p.Watch, p.Steps = p.Watch[:0], p.Steps[:0]
 	for n := d.count(); n > 0 && !d.failed; n-- {
 		w := Watch{Key: d.bytes(), Found: d.byte() != 0}

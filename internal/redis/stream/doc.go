@@ -16,6 +16,6 @@
 // The trailer is always the last record. An append therefore changes one leaf, like a push to a list, and a stream
 // without entries is still a collection with one element.
 //
-// A node is a run of up to 100 consecutive entries. Nodes have no bearing on storage. They exist because approximate
-// trimming in Redis removes whole nodes, and applications can observe that.
+// A node is a run of consecutive entries, by default up to 100. Nodes have no bearing on storage. They exist because
+// approximate trimming in Redis removes whole nodes, and applications can observe that.
 package stream

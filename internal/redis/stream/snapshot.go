@@ -91,7 +91,7 @@ func (enc *Encoder) Add(e Entry) error {
 		return fmt.Errorf("the ID of stream entry %v must be greater than %v", e.ID, s.tail.last)
 	case len(e.Fields) == 0 || len(e.Fields)%2 != 0:
 		return fmt.Errorf("stream entry %v must have at least one field, and a value for each", e.ID)
-	case s.tail.full(e):
+	case s.tail.full(e, NodeEntries):
 		enc.Record(keyOf(nodePrefix, s.tail.last), appendNumbers(nil, int64(s.tail.entries)))
 		s.tail = segment{}
 	}

@@ -11,6 +11,8 @@ import (
 type Stream struct {
 	Counters // read-only
 
+	NodeEntries int // limits the node that [Stream.Add] fills; 0 means the constant NodeEntries
+
 	c    *collection.Collection
 	tail segment // receives new entries
 }
@@ -65,7 +67,7 @@ type Entry struct {
 
 // Add appends an entry, whose ID must be greater than s.Last.
 func (s *Stream) Add(e Entry) {
-	if s.tail.full(e) {
+	if s.tail.full(e, s.EntriesPerNode()) {
 		s.c.SetRecord(keyOf(nodePrefix, s.tail.last), appendNumbers(nil, int64(s.tail.entries)))
 		s.tail = segment{}
 	}

@@ -1,10 +1,18 @@
 package stream
 
+import "cmp"
+
 // The limits of a node are the defaults of stream-node-max-entries and stream-node-max-bytes in Redis.
 const (
 	NodeEntries = 100
 	NodeBytes   = 4096
 )
+
+// MaxNodeEntries is the highest value of [Stream.NodeEntries].
+const MaxNodeEntries = 10_000
+
+// EntriesPerNode returns the number of entries at which a node is full.
+func (s *Stream) EntriesPerNode() int { return cmp.Or(s.NodeEntries, NodeEntries) }
 
 // segment describes a node. Only the tail of a stream needs the fields added and bytes.
 type segment struct {
@@ -15,12 +23,12 @@ type segment struct {
 }
 
 // full reports whether the entry must start a new node.
-func (n *segment) full(e Entry) bool {
+func (n *segment) full(e Entry, limit int) bool {
 	size := n.bytes
 	for _, text := range e.Fields {
 		size += len(text)
 	}
-	return n.added >= NodeEntries || n.added > 0 && size >= NodeBytes
+	return n.added >= limit || n.added > 0 && size >= NodeBytes
 }
 
 // add counts an entry. Redis stores the field names once for each node, provided that the entries have the same ones.
@@ -78,7 +86,7 @@ func (s *Stream) reopenNodes(last ID) {
 		if s.c.DeleteRecord(keyOf(nodePrefix, n.last)); s.c.Len() == before {
 			break // the record is malformed
 		}
-		s.tail = segment{last: last, entries: s.tail.entries + n.entries, added: NodeEntries}
+		s.tail = segment{last: last, entries: s.tail.entries + n.entries, added: MaxNodeEntries}
 	}
 	if s.tail.entries == 0 {
 		s.tail = segment{}
