@@ -23,7 +23,6 @@ type Visitor struct {
 	conn     net.Conn
 	late     *time.Timer // closes the connection unless the client logs in; nil if it need not
 	visit    *access.Visit
-	initial  *access.Visit // what a tunneled connection has without a login; nil for other connections
 }
 
 // Limits for clients that have not logged in. Without these limits, such clients could use up all of a server's
@@ -39,15 +38,10 @@ const (
 func (k *Keys) Visitor(c net.Conn) *Visitor { return newVisitor(k.Guard, nil, c) }
 
 func newVisitor(guard *access.Guard, password *Password, c net.Conn) *Visitor {
-	if own, ok := c.(*conn); ok {
-		if t, ok := own.Conn.(*tunnel.Conn); ok { // the ring's port has authenticated the client, and handles revocation
-			v := &Visitor{guard: guard, conn: c}
-			if guard != nil {
-				v.initial = &access.Visit{Token: access.Token{Grant: *t.Grant}}
-				v.visit = v.initial
-			}
-			return v
-		}
+	if tunnelOf(c) != nil { // the ring's port has authenticated the client, and handles revocation
+		v := &Visitor{guard: guard, conn: c}
+		v.visit = v.initial()
+		return v
 	}
 	v := &Visitor{guard: guard, password: password, conn: c}
 	if v.Asked() {
@@ -114,7 +108,22 @@ func (v *Visitor) Leave() {
 	if v.visit != nil && v.guard != nil {
 		v.guard.Leave(v.visit)
 	}
-	v.visit = v.initial
+	v.visit = v.initial()
+}
+
+// initial returns what a tunneled connection has without a login, and nil for other connections.
+func (v *Visitor) initial() *access.Visit {
+	if t := tunnelOf(v.conn); t != nil && v.guard != nil {
+		return &access.Visit{Token: access.Token{Grant: *t.Grant}}
+	}
+	return nil
+}
+
+func tunnelOf(c net.Conn) (t *tunnel.Conn) {
+	if own, ok := c.(*conn); ok {
+		t, _ = own.Conn.(*tunnel.Conn)
+	}
+	return t
 }
 
 // Who returns the identity in the client's token, or "" if the client has not logged in.
