@@ -24,7 +24,7 @@ faults:
   - {kind: loss, every: 20s, for: 6s, probability: 0.05}
   - {kind: duplicate, every: 15s, for: 10s, probability: 0.2}
   - {kind: slow, every: 30s, for: 5s, count: 1, factor: 10}
-  - {kind: disk, every: 30s, for: 5s, count: 1, factor: 50}
+  - {kind: disk, every: 30s, for: 5s, count: 1, factor: 10} # overlapping faults multiply
   - {kind: full, every: 30s, for: 3s, count: 1}
   - {kind: clock, every: 15s, for: 10s, count: 3, offset: 200ms, drift: 0.0001}
 
