@@ -31,8 +31,6 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 	h.WriteQuorum, h.ReadQuorum = c.WriteQuorum, c.ReadQuorum
 	o := host.Options{Log: c.Log, Version: version(), Listener: c.Listener, Registerer: c.Metrics, AnyGossip: true}
 
-	own, _, _ := host.SplitAddr(h.Listen)
-	o.Exposed = h.Insecure && !c.Insecure && !host.IsLoopback(own)
 	o.MayBegin = func() error {
 		if !o.Exposed {
 			return nil
@@ -51,8 +49,9 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 		h.Listen = o.Listener.Addr().String()
 	}
 	h.Tidy()
+	own, _, _ := host.SplitAddr(h.Listen)
+	o.Exposed = h.Insecure && !c.Insecure && !host.IsLoopback(own)
 	if next := host.ShiftPort(h.Listen, 1); next == h.Admin || strings.HasSuffix(next, ":65536") {
-		own, _, _ := net.SplitHostPort(h.Listen)
 		h.Gossip = net.JoinHostPort(own, "0") // the usual port is not to be had
 	}
 	if err = errors.Join(err, h.Validate()); err != nil {
