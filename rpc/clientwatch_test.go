@@ -75,7 +75,7 @@ func TestClientWatch(t *testing.T) {
 	})
 }
 
-// A silent watch stays at a healthy owner, and leaves a hung one without waiting for gRPC's keepalive.
+// A server's own silent watch stays at a healthy owner, and leaves a hung one without waiting for gRPC's keepalive.
 func TestClientWatchLeavesAHungOwner(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newFakeRing(t, 3)
@@ -87,7 +87,8 @@ func TestClientWatchLeavesAHungOwner(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), quiet+10*time.Second)
 		defer cancel()
 		moved := errors.New("moved")
-		err := r.client(nil, r.all()...).Watch(ctx, key, node.Version{}, func(result node.Result) error {
+		inServer := func(cfg *rpc.ClientConfig) { cfg.Here = &rpc.Here{Addr: "127.0.0.1:1"} } // which is never dialed
+		err := r.client(inServer, r.all()...).Watch(ctx, key, node.Version{}, func(result node.Result) error {
 			if result.Version.Time > 1 {
 				return moved
 			}

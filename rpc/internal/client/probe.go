@@ -11,6 +11,9 @@ const probeInterval = time.Second
 
 // prober detects that a server hangs while the client waits for its watch streams, which are silent in either case.
 // gRPC's keepalive would need 14 s, several times as long as a failover. All watches at a server share one probe.
+//
+// Only a client inside a server probes, for its blocked Redis commands. A server can have thousands of other clients,
+// and each would cost it a connection and a request per second.
 type prober struct {
 	mu      sync.Mutex
 	current *probing // the latest series, if there has been one

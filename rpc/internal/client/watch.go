@@ -124,6 +124,9 @@ func (w *watcher) follow(ctx context.Context) error {
 	addr := trace.Owner.Self.Addr
 	w.report.attempt(addr)
 	err = w.c.listen(ctx, addr, func(ctx context.Context, conn *grpc.ClientConn) error {
+		if w.c.cfg.Here == nil {
+			return w.receive(ctx, addr, conn)
+		}
 		responsive, release := w.c.probe(w.c.servers.get(addr)) // listen keeps the server in the pool
 		defer release()
 		ctx, cancel := context.WithCancel(ctx)
