@@ -125,6 +125,9 @@ func (a *app) printStatus(s *chordv1.StatusResponse) {
 	if off := time.Duration(s.GetClockOffMs()) * time.Millisecond; off != 0 {
 		row("clock", "%s", st.Red(fmt.Sprintf("off by %v, so the server uses its peers' time; synchronize it with NTP", off)))
 	}
+	if s.GetEvict() != "" {
+		row("evict", "%s", s.GetEvict())
+	}
 	row("repair", "%s", repairText(s))
 	if s.GetCheck() != nil {
 		row("checks", "%s", selfCheckText(st, s.GetCheck()))
@@ -282,7 +285,8 @@ type statusJSON struct {
 	SlowStore   string           `json:"slow_store,omitempty"`
 	ClockError  string           `json:"clock_error,omitempty"`
 	ClockOffMS  int64            `json:"clock_off_ms,omitempty"` // how far the clock of its machine is ahead of the time that it goes by
-	Records     int64            `json:"records"`                // -1 if unknown
+	Evict       string           `json:"evict,omitempty"`
+	Records     int64            `json:"records"` // -1 if unknown
 	DiskBytes   int64            `json:"disk_bytes"`
 	FreeBytes   int64            `json:"free_bytes"`
 	MemoryBytes int64            `json:"memory_bytes"`
@@ -353,7 +357,7 @@ func statusResult(s *chordv1.StatusResponse) statusJSON {
 		Version: s.GetVersion(), Incarnation: s.GetIncarnation(), Started: time.UnixMilli(s.GetStartedMs()).UTC().Format(time.RFC3339),
 		Ready: s.GetReady(), Draining: s.GetDraining(), Problems: append([]string{}, unhealthy(s)...), Nodes: []statusNodeJSON{},
 		Store: s.GetStore(), StoreError: s.GetStoreError(), SlowStore: s.GetSlowStore(), ClockError: s.GetClockError(), ClockOffMS: s.GetClockOffMs(), Records: s.GetRecords(), DiskBytes: s.GetDiskBytes(), FreeBytes: s.GetFreeBytes(),
-		MemoryBytes: s.GetMemoryBytes(), MemoryLimit: s.GetMemoryLimit(),
+		MemoryBytes: s.GetMemoryBytes(), MemoryLimit: s.GetMemoryLimit(), Evict: s.GetEvict(),
 		Alone: s.GetAlone(), Replicas: s.GetReplicas(), WriteQuorum: s.GetWriteQuorum(), ReadQuorum: s.GetReadQuorum(), Gossip: gossipResult(s.GetGossip()),
 		Repair: repairResult(s.GetRepair()), Closed: closedResult(s.GetClosed()), Check: checkResult(s.GetCheck()),
 	}
