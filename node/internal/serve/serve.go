@@ -5,11 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/chordkv/chord/node/internal/env"
-	"github.com/chordkv/chord/node/internal/overlay"
 	"github.com/chordkv/chord/node/internal/owner"
 	"github.com/chordkv/chord/node/internal/replica"
 	"github.com/chordkv/chord/node/kv"
@@ -274,134 +272,4 @@ func (s *Server) serve(ctx context.Context, o owned) (r kv.Result, err error) {
 		return kv.Result{}, kv.ErrNotReady
 	}
 	return a.Result, a.Err
-}
-
-// routed is an operation on its way to the owner of its key.
-type routed struct {
-	server *Server
-	op     kv.Op
-	walk   overlay.Walk
-	maybe  bool      // a process that was sent the write may have applied it
-	began  time.Time // when the operation was sent first, be it by the client
-	silent string    // address of the presumed owner, if this attempt has left it out because it answers nobody
-	last   error     // of the latest attempt
-}
-
-// again marks the operation as a retry and sets its age, if it may have taken effect already.
-func (f *routed) again() {
-	if f.maybe || f.op.Retry {
-		f.op.Again(kv.Elapsed(f.began, f.server.Steady()))
-	}
-}
-
-// send looks for the owner of the key and hands the operation to it. done is false if Do has to try again later.
-func (f *routed) send(ctx context.Context) (r kv.Result, done bool, err error) {
-approaching:
-	for ctx.Err() == nil && len(f.walk.Hops) < f.server.Config.MaxHops {
-		candidates, err := f.walk.Approach(ctx)
-		if err != nil {
-			f.last = err
-			return kv.Result{}, false, nil
-		}
-		candidates = f.server.SuspectsLast(candidates)
-		tried := 0
-		for i := 0; i < len(candidates) && i < f.server.Config.MaxHops; i++ {
-			c := candidates[i]
-			if slices.Contains(f.walk.Dead, c.ID) {
-				continue
-			}
-			if c.Addr == f.server.Address { // a node of this process, which does not own the key yet: Do has looked
-				var other *kv.NotOwnerError
-				switch f.last = f.server.owner.WhyUnowned(f.walk.ID); {
-				case errors.As(f.last, &other) && f.worthAsking(other.Hint, candidates[:i+1]):
-					candidates = slices.Insert(slices.Clone(candidates), i+1, other.Hint)
-				case errors.Is(f.last, kv.ErrConsistency):
-					r, err := f.server.readAny(ctx, &f.op, f.last)
-					return r, true, f.doubt(err)
-				}
-				continue
-			}
-			if f.server.silent.Has(c.Addr) {
-				f.silent = c.Addr
-				continue
-			}
-			tried++
-			r, err := f.hand(ctx, c)
-			var other *kv.NotOwnerError
-			switch {
-			case err == nil:
-				return r, true, nil
-			case errors.As(err, &other):
-				f.maybe = f.maybe || errors.Is(err, kv.ErrUnknown) // c may have lost the key in the middle of a transaction
-				f.again()
-				// c names another node: one that has joined before c, or one that is dead, which c does not know yet.
-				if !f.worthAsking(other.Hint, candidates[:i+1]) {
-					if f.walk.FromRoster {
-						continue approaching
-					}
-					return kv.Result{}, false, nil
-				}
-				candidates = slices.Insert(slices.Clone(candidates), i+1, other.Hint)
-			case errors.Is(err, kv.ErrSuperseded): // an election for the key is under way
-				f.maybe = f.maybe || errors.Is(err, kv.ErrUnknown)
-				return kv.Result{}, false, nil
-			case errors.Is(err, kv.ErrUnknown): // not kv.Dead: the error may name a dead member, while c is alive
-				return kv.Result{}, true, err
-			case kv.Dead(err) || ctx.Err() != nil:
-				f.maybe = f.maybe || !f.op.Reads() && !kv.NotBegun(err)
-				f.again()
-			default:
-				return kv.Result{}, true, f.doubt(err)
-			}
-		}
-		if tried == 0 {
-			return kv.Result{}, false, nil
-		}
-	}
-	return kv.Result{}, false, nil
-}
-
-// worthAsking reports whether a hint names a node that was not asked yet and may be alive.
-func (f *routed) worthAsking(hint ring.Ref, asked []ring.Ref) bool {
-	return !hint.IsZero() && !slices.Contains(asked, hint) && !slices.Contains(f.walk.Dead, hint.ID) && !f.server.Suspected(hint)
-}
-
-// hand gives the operation to a node that should own its key.
-func (f *routed) hand(ctx context.Context, to ring.Ref) (r kv.Result, err error) {
-	err = f.walk.Hop(ctx, to, func() (bool, error) {
-		err := f.server.Call(ctx, to, f.server.limit(ctx), func(ctx context.Context) error {
-			r, err = f.server.Peers.Do(ctx, to, f.op)
-			return err
-		})
-		return true, err
-	})
-	if errors.Is(err, context.DeadlineExceeded) {
-		f.server.missed(to)
-	}
-	if err != nil {
-		f.server.heardClosed(err)
-		f.last = err
-	}
-	return r, err
-}
-
-// giveUp returns the error of an operation for which no owner was found.
-func (f *routed) giveUp(ctx context.Context) error {
-	err := f.last
-	if err == nil {
-		err = kv.ErrNoRoute
-	}
-	if ctx.Err() != nil {
-		err = fmt.Errorf("%w (%w)", err, ctx.Err())
-	}
-	return fmt.Errorf("%s %q: forward to the owner: %w", f.op.Kind, f.op.Key, f.doubt(err))
-}
-
-// doubt turns the error of the last attempt into the error of the operation: ErrUnknown if a process that was asked
-// before may have applied the write.
-func (f *routed) doubt(err error) error {
-	if err != nil && f.maybe && !errors.Is(err, kv.ErrUnknown) {
-		return fmt.Errorf("%w: %w", kv.ErrUnknown, err)
-	}
-	return err
 }
