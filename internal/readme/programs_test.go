@@ -34,8 +34,8 @@ func TestGoExamples(t *testing.T) {
 	if all := strings.Count(page, "```go\n"); examples == 0 || examples != all {
 		t.Fatalf("%d of the page's %d Go blocks are marked", examples, all)
 	}
-	// The page tells readers to add these two imports where an example needs them.
-	source := strings.Replace(program.String(), "import (\n", "import (\n\"errors\"\n\"time\"\n", 1) +
+	// The page tells readers to add this import where an example needs it.
+	source := strings.Replace(program.String(), "import (\n", "import (\n\"errors\"\n", 1) +
 		"func run(ctx context.Context, client *chord.Client) error {\n" + calls.String() + "return nil\n}\n"
 	file := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(file, []byte(source), 0o644); err != nil {
