@@ -45,7 +45,7 @@ func newBudget(memory int64, files int) budget {
 	memory = cmp.Or(memory, math.MaxInt64)
 	share := func(part, least, most int64) int { return int(min(max(memory/part, least), most)) }
 	b := budget{
-		cache:     share(16, 1<<20, 64<<20),
+		cache:     share(16, 1<<20, 96<<20),
 		memTable:  share(64, 1<<20, 32<<20),
 		load:      share(32, 4<<20, 1<<30),
 		unread:    share(20, 8<<20, 256<<20),
