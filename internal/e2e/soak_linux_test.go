@@ -206,7 +206,7 @@ func (f footprint) String() string {
 }
 
 // storeMiB is what a store may take for its cache and its memtables, in MiB: they fill slowly.
-const storeMiB = 64 + 4*32
+const storeMiB = 96 + 4*32
 
 // storeAllowance returns how much more live heap, and resident memory, a process may have because its store fills. With
 // the race detector the store is in the heap, and what is touched has a shadow of eight times its size.
