@@ -257,6 +257,9 @@ func TestEvictionNeedsAgreement(t *testing.T) {
 		}
 	}
 	c.want("-OOM", "SET", "{a}string", value)
+	if got := c.do("SET", "{a}string", value); !strings.Contains(got, "--evict") {
+		t.Errorf("the error does not name the bound: %q", got)
+	}
 	for i := range 20 {
 		c.want("-OOM", "RPUSH", fmt.Sprint("{a}large", i), value, value)
 	}

@@ -66,6 +66,12 @@ func failureOf(err error) redis.Error {
 			return redis.Error("ERR " + reason)
 		}
 	}
+	if is == door.Full {
+		// The disk may have plenty of space, so the operator needs to know that a database's bound is the cause.
+		if _, reason, _ := strings.Cut(err.Error(), node.ErrStoreFull.Error()+": "); strings.Contains(reason, "--evict") {
+			return redis.Error("OOM " + reason)
+		}
+	}
 	if is != door.Unknown && errors.Is(err, collection.ErrStale) {
 		return errChanging
 	}
