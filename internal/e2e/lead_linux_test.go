@@ -77,9 +77,9 @@ type election struct {
 	readers    sync.WaitGroup
 
 	mu       sync.Mutex
-	newest   string // token
-	leader   int    // who has written with it
-	writes   int    // with the newest token
+	newest   string // the newest token that has been written
+	leader   int    // the contender that holds that token
+	writes   int    // the number of writes with that token
 	refusals [5]int
 }
 

@@ -86,7 +86,7 @@ func (r *Replica) Fetch(ctx context.Context, to kv.Member, by kv.Ballot, wants [
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the record at %v: %w", at, err)
 		}
-		if !f.Title.IsZero() && r.halfway(wants[i].Key) {
+		if !f.Title.IsZero() && r.midTxn(wants[i].Key) {
 			f.Title = kv.Ballot{}
 		}
 		if ok {

@@ -24,7 +24,7 @@ func (r *Replica) Vote(at ring.ID, key []byte, rec *kv.Record) (d *kv.Promise, o
 	}
 	var err error
 	*rec, _, err = r.Store.GetAt(at, key)
-	return d, err == nil && r.unexpired(rec) && r.Durable(at, rec.Version) && !r.halfway(key)
+	return d, err == nil && r.unexpired(rec) && r.Durable(at, rec.Version) && !r.midTxn(key)
 }
 
 // mayVote reports whether no election or membership change is in progress for a key with promise d.
@@ -32,9 +32,9 @@ func mayVote(d *kv.Promise) bool {
 	return (d.Filled == d.Promised || mutant.NearPromised.On()) && (d.Over() || mutant.NearUnfinished.On())
 }
 
-// halfway reports whether a record may be part of an unfinished transaction. The caller must have read the record
+// midTxn reports whether a record may be part of an unfinished transaction. The caller must have read the record
 // already: a journal is stored before its keys, so an earlier check could miss the journal of the version read.
-func (r *Replica) halfway(key []byte) bool { return r.Journaled(key) && !mutant.NearHalfway.On() }
+func (r *Replica) midTxn(key []byte) bool { return r.Journaled(key) && !mutant.NearHalfway.On() }
 
 // unexpired reports whether a near read may return a record. Only the owner can say that a record has expired, and it
 // advances the clocks of a quorum when it does.
