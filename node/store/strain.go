@@ -39,16 +39,17 @@ func (p *Pebble) Strained() error {
 	return nil
 }
 
-// syncs knows how long the syncs of the log take. A quick one halves the time that slow ones have taken together, so a
-// disk whose syncs are quick as often as not is not slow.
+// syncs tracks the latency of the write-ahead log's syncs. Each quick sync halves the total time of the slow syncs, so
+// a disk does not count as slow if half of its syncs are quick.
 type syncs struct {
-	slowed chan struct{} // asks for probes; holds one
+	slowed chan struct{} // requests probes; has a capacity of one
+	clock  runClock      // a pause of the process says nothing about the disk
 
 	mu     sync.Mutex
-	began  []time.Time   // when the syncs under way did, the oldest first
-	spent  time.Duration // by slow ones
-	latest time.Duration // of the latest slow one
-	is     bool          // slow, until probes are quick
+	began  []time.Duration // the start of each sync in progress, oldest first
+	spent  time.Duration   // the total time of slow syncs
+	latest time.Duration   // the latency of the latest slow sync
+	is     bool            // the disk counts as slow until the probes are quick
 }
 
 // slow returns how long a sync takes on a disk that is too slow, and 0 on any other.
@@ -56,7 +57,7 @@ func (s *syncs) slow() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.began) > 0 {
-		s.judge(time.Since(s.began[0]))
+		s.judge(s.clock.now() - s.began[0])
 	}
 	if !s.is {
 		return 0
@@ -82,14 +83,14 @@ func (s *syncs) judge(took time.Duration) {
 
 // time runs a sync.
 func (s *syncs) time(sync func() error) error {
-	began := time.Now()
 	s.mu.Lock()
+	began := s.clock.start()
 	s.began = append(s.began, began)
 	s.mu.Unlock()
 	err := sync()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	took, i := time.Since(began), slices.Index(s.began, began)
+	took, i := s.clock.stop()-began, slices.Index(s.began, began)
 	s.began = slices.Delete(s.began, i, i+1)
 	s.judge(took)
 	if took < slowSync {
@@ -123,9 +124,10 @@ func (p *Pebble) probeDisk(ctx context.Context) {
 				return
 			case <-time.After(probeEvery):
 			}
-			began := time.Now()
+			began := p.syncs.clock.start()
 			p.syncLog()
-			if quick++; time.Since(began) >= slowSync {
+			took := p.syncs.clock.stop() - began
+			if quick++; took >= slowSync {
 				quick = 0
 			}
 		}
