@@ -180,6 +180,10 @@ func (w *World) send(c *call) {
 	}
 	from, to := w.hosts[c.from], w.hosts[c.to]
 	at, ok := w.net.transmit(from, to, size)
+	if ok && w.net.linkDrops(c.from, c.to, true) {
+		w.stats.Cut++
+		ok = false
+	}
 	if ok {
 		twice := w.net.duplicate > 0 && w.net.duplicated.chance(w.net.duplicate)
 		if twice && c.hasProgram() && w.net.duplicated.chance(0.5) {
@@ -251,7 +255,7 @@ func (w *World) abandon(c *call) {
 func (w *World) arrive(h *Host, c *call) {
 	c.pending--
 	switch {
-	case w.net.cut && !w.net.reaches(c.from, c.to):
+	case w.net.cut && !w.net.carriesRequest(c.from, c.to):
 		w.stats.Cut++
 		w.expire(c)
 	case h.state == down:

@@ -68,9 +68,9 @@ func (r *runner) inject(f Fault, rng *Rand) {
 	begins := map[string]func(f Fault, hosts []*Host, rng *Rand) (end func()){
 		FaultPartition: r.partition, FaultOneWay: r.mute, FaultLoss: r.lose, FaultDuplicate: r.duplicate,
 		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultCrash: r.crashHosts, FaultClock: r.setClocks,
-		FaultStall: r.stall,
+		FaultStall: r.stall, FaultCut: r.cutLinks, FaultBridge: r.bridge, FaultMute: r.blockOutbound, FaultDeaf: r.blockInbound,
 	}
-	end := begins[f.Kind](f, hosts, rng)
+	end := r.crashDuring(f, hosts, begins[f.Kind](f, hosts, rng))
 	number, note := -1, strconv.Itoa(len(hosts))+" servers"
 	if len(hosts) == 1 {
 		number, note = hosts[0].Number(), ""
@@ -198,12 +198,12 @@ func (r *runner) regroup() {
 	}
 }
 
-// healNet makes the network whole if no fault says otherwise.
+// healNet ends all partitions unless a fault still needs one.
 func (r *runner) healNet() bool {
 	if len(r.faults.partitions) > 0 || r.faults.mutes > 0 {
 		return false
 	}
-	r.w.Net().Heal()
+	r.w.net.endPartitions()
 	return true
 }
 

@@ -23,8 +23,8 @@ import (
 // server that leaves notifies all other servers directly.
 //
 // During a partition (Net.Partition), each side declares the other side dead. After the partition ends, one server
-// rediscovers the members of the other side, and the news that they are alive spreads. Net.Block, Net.Mute, message
-// loss and pauses do not affect the spread of updates.
+// rediscovers the members of the other side, and the news that they are alive spreads. Other network faults and
+// pauses do not affect the spread of updates.
 type Gossip struct {
 	On         bool
 	Probe      time.Duration // interval between probes by one server; each server is also probed this often on average
@@ -233,7 +233,7 @@ func (g *gossiping) probe(m *member, from int) {
 		for range min(probesAtOnce, len(g.alive)) {
 			from = (from + 1) % len(g.alive)
 			o := g.alive[from]
-			if o.up && o != m && g.w.net.Reaches(m.host, o.host) && g.w.net.Reaches(o.host, m.host) {
+			if o.up && o != m && g.w.net.CanCall(m.host, o.host) {
 				// If the answer takes longer, memberlist asks others to probe, who tell nothing.
 				if rtt := g.w.net.distance(m.host, o.host, &g.probeRand) + g.w.net.distance(o.host, m.host, &g.probeRand); rtt <= g.Probe/2 {
 					m.host.process.HearRoundTrip(o.nodes[0].Addr, rtt, o.host.process.Coordinate())
@@ -249,7 +249,7 @@ func (g *gossiping) exchange(m *member) {
 	wait := g.syncInterval(len(g.alive))
 	wait = wait/2 + time.Duration(g.exchangeRand.Float64()*float64(wait))
 	hostRuntime{m.host}.AfterFunc(wait, func() {
-		if o := g.alive[g.exchangeRand.IntN(len(g.alive))]; o.up && o != m && g.w.net.Reaches(m.host, o.host) && g.w.net.Reaches(o.host, m.host) {
+		if o := g.alive[g.exchangeRand.IntN(len(g.alive))]; o.up && o != m && g.w.net.CanCall(m.host, o.host) {
 			a, b := m.host.process, o.host.process
 			theirs := b.Sightings(false)
 			b.HearSightings(a.Sightings(false))

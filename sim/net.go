@@ -10,8 +10,8 @@ type Latency interface {
 	OneWay(from, to int, r *Rand) time.Duration
 }
 
-// Net controls the network faults of a World. Random loss, Partition, Block and Mute all drop messages silently: the
-// sender gets no error until the RPC times out.
+// Net controls the network faults of a World. All of them drop messages silently: the sender gets no error until the RPC
+// times out.
 type Net struct {
 	w         *World
 	latency   Latency
@@ -21,7 +21,8 @@ type Net struct {
 	groups []int32           // by host; shorter if the rest is in group 0
 	muted  []bool            // by host; shorter if the rest is not
 	blocks map[[2]int32]bool // from, to
-	cut    bool              // any of the three may be in force
+	links  []*linkFault
+	cut    bool // any of the four may be in force
 
 	distances, lost, duplicated Rand // streams of their own, so that loss does not change the latencies
 }
@@ -73,14 +74,21 @@ func (n *Net) Mute(h *Host, muted bool) {
 	n.cut = true
 }
 
-// Heal undoes all calls of Partition, Block and Mute. It does not change message loss, duplication or Host.SetSlow.
+// Heal undoes all calls of Partition, Block, Mute, CutLinks and BlockCalls. It does not change message loss,
+// duplication or Host.SetSlow.
 func (n *Net) Heal() {
-	n.groups, n.muted, n.blocks, n.cut = nil, nil, nil, false
+	n.links = nil
+	n.endPartitions()
+}
+
+// endPartitions undoes all calls of Partition, Block and Mute.
+func (n *Net) endPartitions() {
+	n.groups, n.muted, n.blocks, n.cut = nil, nil, nil, len(n.links) > 0
 	n.w.gossip.repart()
 }
 
-// Reaches reports whether one host can send messages to another, considering only Partition, Block and Mute. It does
-// not check that the hosts are running.
+// Reaches reports whether one host can send messages to another, considering only Partition, Block, Mute and
+// CutLinks. It does not check that the hosts are running. See also CanCall.
 func (n *Net) Reaches(from, to *Host) bool { return n.reaches(from.number, to.number) }
 
 func (n *Net) reaches(from, to int32) bool {
@@ -90,7 +98,7 @@ func (n *Net) reaches(from, to int32) bool {
 	case at(n.muted, from) || at(n.groups, from) != at(n.groups, to):
 		return false
 	}
-	return !n.blocks[[2]int32{from, to}]
+	return !n.blocks[[2]int32{from, to}] && !n.linkDrops(from, to, false)
 }
 
 // set sets an element of a slice that holds zero values behind its end.

@@ -253,11 +253,18 @@ type Fault struct {
 	// are assigned to those sides at random. If the list is empty, the partition isolates the affected servers from the
 	// rest.
 	Shares      []float64
-	Probability float64       // for loss and duplicate: overrides the value in Network for all messages
+	Probability float64       // for loss and duplicate: overrides the value in Network; for cut: the share of links
 	Factor      float64       // for slow and disk: multiplies the message or sync latency
 	Offset      time.Duration // for clock: added to the wall clock
 	Drift       float64       // for clock: seconds that the wall clock gains per second
 	Return      string        // for crash: same (default) or new; see Churn.Return
+
+	// OneWay applies only to a cut. It blocks only the calls from each selected server to the servers that were selected
+	// after it. Calls in the opposite direction, and their responses, still pass.
+	OneWay bool
+	// CrashAfter, if not 0, crashes the first selected server that long after the start of a network fault. The server
+	// restarts when the fault ends.
+	CrashAfter time.Duration
 }
 
 // The kinds of Fault.
@@ -273,6 +280,11 @@ const (
 	FaultCrash     = "crash" // servers crash, and restart when the fault ends
 	FaultClock     = "clock" // wall clocks get an offset or drift
 	FaultStall     = "stall" // programs do not finish, like long scripts; the servers keep running
+
+	FaultCut    = "cut"    // the links among the affected servers are cut
+	FaultBridge = "bridge" // the other servers form two sides, and only the affected servers reach both
+	FaultMute   = "mute"   // the affected servers answer calls, but their own calls fail
+	FaultDeaf   = "deaf"   // the affected servers can call others, but calls to them fail
 )
 
 // Checks selects what is verified during a run. A failed check ends the run and is reported in Result.Violation.

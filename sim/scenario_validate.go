@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -276,8 +277,12 @@ func (v *validator) commands(path string, s Scenario) {
 func (v *validator) fault(path string, f Fault, s Scenario) {
 	who := slices.Clip([]string{"nodes", "count", "share", "group"})
 	fields := map[string][]string{
-		FaultPartition: append(who, "shares"),
-		FaultOneWay:    who,
+		FaultPartition: append(who, "shares", "crash-after"),
+		FaultOneWay:    append(who, "crash-after"),
+		FaultCut:       append(who, "probability", "one-way", "crash-after"),
+		FaultBridge:    append(who, "crash-after"),
+		FaultMute:      append(who, "crash-after"),
+		FaultDeaf:      append(who, "crash-after"),
 		FaultLoss:      {"probability"},
 		FaultDuplicate: {"probability"},
 		FaultSlow:      append(who, "factor"),
@@ -288,7 +293,8 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		FaultCrash:     append(who, "return"),
 		FaultClock:     append(who, "offset", "drift"),
 	}
-	if !v.oneOf(path+".kind", f.Kind, FaultPartition, FaultOneWay, FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall) {
+	if !v.oneOf(path+".kind", f.Kind, FaultPartition, FaultOneWay, FaultCut, FaultBridge, FaultMute, FaultDeaf,
+		FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall) {
 		return
 	}
 	v.only(path, "kind: "+f.Kind, f, append([]string{"kind", "at", "for", "every", "until"}, fields[f.Kind]...)...)
@@ -309,6 +315,10 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		v.bad(path+".until", `this field requires the field "every", and must be later than the field "at" (%v); its value is %v`, f.At, f.Until)
 	}
 	v.victims(path, f, s)
+	v.duration(path+".crash-after", f.CrashAfter, 0)
+	if lasts := cmp.Or(f.For, s.Duration-f.At); f.CrashAfter > 0 && f.CrashAfter >= lasts {
+		v.bad(path+".crash-after", "the value must be less than the fault's duration (%v), but is %v", lasts, f.CrashAfter)
+	}
 	v.fraction(path+".probability", f.Probability)
 	v.shares(path+".shares", f.Shares)
 	v.oneOf(path+".return", f.Return, ReturnSame, ReturnNew, "")
@@ -323,6 +333,10 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		}
 		if f.Kind == FaultDisk && s.Disk.SyncLatency == 0 {
 			v.bad(path, "a disk fault has no effect unless disk.sync-latency is set")
+		}
+	case FaultCut:
+		if len(f.Nodes) == 1 || f.Count == 1 || !f.selects() && f.Probability == 0 {
+			v.bad(path, `select at least two servers, as in "count: 2", or set the field "probability" to cut that share of all links`)
 		}
 	case FaultStall:
 		if !s.hasCommands() {
@@ -352,7 +366,8 @@ func (v *validator) victims(path string, f Fault, s Scenario) {
 	if ways > 1 {
 		v.bad(path, "set only one of the fields \"nodes\", \"count\", \"share\", \"group\" and \"shares\"")
 	}
-	if ways == 0 && (f.Kind == FaultCrash || f.Kind == FaultPause || f.Kind == FaultOneWay || f.Kind == FaultFull || f.Kind == FaultStall) {
+	needsServers := []string{FaultCrash, FaultPause, FaultOneWay, FaultFull, FaultStall, FaultBridge, FaultMute, FaultDeaf}
+	if ways == 0 && slices.Contains(needsServers, f.Kind) || f.CrashAfter > 0 && !f.selects() {
 		v.bad(path, "select the affected servers with one of the fields \"nodes\", \"count\", \"share\" and \"group\"")
 	}
 	for i, n := range f.Nodes {

@@ -362,7 +362,7 @@ func (r *runner) mayOwn(op *Operation) bool {
 		}
 		if n, ok := numberOf(m.Addr); ok {
 			h := r.w.Host(int(n))
-			right = h.Paused() || !r.w.Net().Reaches(from, h) || !r.w.Net().Reaches(h, from)
+			right = h.Paused() || !r.w.Net().CanCall(from, h) || !r.w.Net().CanCall(h, from)
 		}
 		return right
 	})

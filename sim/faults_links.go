@@ -1,0 +1,93 @@
+package sim
+
+import "slices"
+
+// This file injects the partial network faults, in which servers disagree about which servers are reachable.
+
+// positions maps the number of each host to its index in hosts.
+func positions(hosts []*Host) map[int]int {
+	index := make(map[int]int, len(hosts))
+	for i, h := range hosts {
+		index[h.Number()] = i
+	}
+	return index
+}
+
+// cutLinks cuts links among the given hosts, or among all hosts if the fault selects none.
+func (r *runner) cutLinks(f Fault, hosts []*Host, rng *Rand) func() {
+	index, draw, all := positions(hosts), rng.Uint64(), !f.selects()
+	// chosen gives each link a fixed random number, so that hosts that join later need no special treatment.
+	chosen := func(a, b int) bool {
+		link := uint64(min(a, b))<<32 | uint64(max(a, b))
+		return f.Probability == 0 || float64(scramble(draw^scramble(link))>>11) < f.Probability*(1<<53)
+	}
+	affects := func(from, to int) bool {
+		i, okFrom := index[from]
+		j, okTo := index[to]
+		if all {
+			i, j = from, to
+		} else if !okFrom || !okTo {
+			return false
+		}
+		return (i < j || !f.OneWay) && chosen(from, to)
+	}
+	if f.OneWay {
+		return r.w.net.BlockCalls(affects)
+	}
+	return r.w.net.CutLinks(affects)
+}
+
+// selects reports whether the fault names or draws the servers that it affects.
+func (f *Fault) selects() bool { return len(f.Nodes) > 0 || f.Count > 0 || f.Share > 0 || f.Group > 0 }
+
+// bridge splits the other members into two sides of equal size, which reach only their own side and the bridges. A host
+// that is not a member yet gets its side from its number.
+func (r *runner) bridge(_ Fault, bridges []*Host, rng *Rand) func() {
+	isBridge := positions(bridges)
+	others := slices.DeleteFunc(r.draw(len(r.members), rng.Uint64()), func(h *Host) bool { return slices.Contains(bridges, h) })
+	index := positions(others)
+	side := func(number int) int {
+		if i, ok := index[number]; ok {
+			return i % 2
+		}
+		return number % 2
+	}
+	return r.w.net.CutLinks(func(a, b int) bool {
+		_, bridgeA := isBridge[a]
+		_, bridgeB := isBridge[b]
+		return !bridgeA && !bridgeB && side(a) != side(b)
+	})
+}
+
+// blockOutbound makes the calls of hosts fail. The hosts still answer calls.
+func (r *runner) blockOutbound(_ Fault, hosts []*Host, _ *Rand) func() {
+	index := positions(hosts)
+	return r.w.net.BlockCalls(func(from, _ int) bool {
+		_, affected := index[from]
+		return affected
+	})
+}
+
+// blockInbound makes the calls to hosts fail. The hosts still get the responses to their own calls.
+func (r *runner) blockInbound(_ Fault, hosts []*Host, _ *Rand) func() {
+	index := positions(hosts)
+	return r.w.net.BlockCalls(func(_, to int) bool {
+		_, affected := index[to]
+		return affected
+	})
+}
+
+// crashDuring schedules the crash of Fault.CrashAfter. It returns a function that ends the fault, by calling end, and
+// then restarts the server.
+func (r *runner) crashDuring(f Fault, hosts []*Host, end func()) func() {
+	if f.CrashAfter == 0 || len(hosts) == 0 {
+		return end
+	}
+	restart := func() {}
+	cancel := r.w.At(r.w.Now()+f.CrashAfter, func() { restart = r.crashHosts(f, hosts[:1], nil) })
+	return func() {
+		cancel()
+		end()
+		restart()
+	}
+}
