@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -232,30 +234,65 @@ func (c *client) perform(h *Host, op *Operation, retries int, then func(*Operati
 		c.r.commands.perform(ctx, op, c.what, do)
 		return
 	}
-	outcome := c.attempt(ctx, p, op)
-	for range retries {
-		if outcome == Done || outcome == Wrong || errors.Is(op.Err, node.ErrCondition) || (hostRuntime{h}).Sleep(ctx, retryPause) != nil {
+	request := c.request(op)
+	attempts := retry.Attempts{StayUnknown: true} // as in the Go client
+	for {
+		outcome := c.attempt(ctx, p, op, &request)
+		if outcome == Done || outcome == Wrong {
+			op.Outcome = outcome
+			return
+		}
+		err := op.Err
+		if outcome == Unknown && !errors.Is(err, node.ErrUnknown) {
+			err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
+		}
+		final := attempts.Fail(&request, err)
+		if final || op.Attempts > retries {
 			break
 		}
-		before := outcome
-		if outcome = c.attempt(ctx, p, op); before == Unknown && outcome == Failed {
-			outcome = Unknown // an attempt that had no effect says nothing about the one before
+		if ended := (hostRuntime{h}).Sleep(ctx, retryPause); ended != nil {
+			break
 		}
+		attempts.Prepare(&request, c.r.w.Now()-op.Begin, func() node.RequestID { return c.requestID(op) })
 	}
-	op.Outcome = outcome
+	op.Outcome = Failed
+	if attempts.Unknown() {
+		op.Outcome = Unknown
+	}
+}
+
+// request returns what the first attempt of an operation sends, except for the condition of a cas.
+func (c *client) request(op *Operation) node.Op {
+	request := node.Op{Kind: node.OpGet, Key: op.Key, Value: op.Value, TTL: op.TTL, Level: op.Level}
+	switch op.Kind {
+	case OpPut, OpCas:
+		request.Kind = node.OpPut
+	case OpDelete:
+		request.Kind = node.OpDelete
+	case OpIncr:
+		request.Kind, request.Add = node.OpIncrement, 1
+	case OpTouch:
+		request.Kind = node.OpTouch
+	default:
+		return request
+	}
+	request.Request = c.requestID(op)
+	return request
+}
+
+// requestID returns a request ID that depends on the operation and on the number of its attempts so far.
+func (c *client) requestID(op *Operation) (id node.RequestID) {
+	binary.BigEndian.PutUint64(id[:8], c.r.s.Seed+uint64(op.Attempts))
+	binary.BigEndian.PutUint64(id[8:], uint64(op.Number)+1)
+	return id
 }
 
 // attempt tries an operation once.
-func (c *client) attempt(ctx context.Context, p *node.Process, op *Operation) Outcome {
+func (c *client) attempt(ctx context.Context, p *node.Process, op *Operation, request *node.Op) Outcome {
 	op.Attempts++
-	if op.Kind == OpLookup {
-		return c.lookup(ctx, p, op)
-	}
-	kinds := map[string]node.Kind{OpPut: node.OpPut, OpGet: node.OpGet, OpDelete: node.OpDelete, OpCas: node.OpPut, OpIncr: node.OpIncrement, OpTouch: node.OpTouch}
-	request := node.Op{Kind: kinds[op.Kind], Key: op.Key, Value: op.Value, TTL: op.TTL, Level: op.Level}
 	switch op.Kind {
-	case OpIncr:
-		request.Add = 1
+	case OpLookup:
+		return c.lookup(ctx, p, op)
 	case OpCas:
 		if op.If == node.Always && !c.expect(ctx, p, op) {
 			return Failed
@@ -264,17 +301,10 @@ func (c *client) attempt(ctx context.Context, p *node.Process, op *Operation) Ou
 			request.Version = op.Expected.Version
 		}
 	}
-	if op.Kind != OpGet {
-		binary.BigEndian.PutUint64(request.Request[:8], c.r.s.Seed)
-		binary.BigEndian.PutUint64(request.Request[8:], uint64(op.Number)+1)
-		if op.Attempts > 1 {
-			request.Again(c.r.w.Now() - op.Begin)
-		}
-	}
 	if c.w.Batch > 0 {
-		op.Result, op.Err = c.r.frontend(op.From).do(ctx, request)
+		op.Result, op.Err = c.r.frontend(op.From).do(ctx, *request)
 	} else {
-		op.Result, op.Err = p.Do(ctx, request)
+		op.Result, op.Err = p.Do(ctx, *request)
 	}
 	op.Owner = op.Result.Owner
 	switch {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 )
 
@@ -176,7 +177,7 @@ func (r *request) abandon(ctx context.Context) []node.Answer {
 			continue
 		}
 		err := ctx.Err()
-		if !readsOnly(&r.ops[i]) {
+		if retry.Writes(&r.ops[i]) {
 			err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
 		}
 		r.answers[i] = node.Answer{Index: i, Err: err}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
 )
@@ -76,7 +77,7 @@ func chargeValue(ctx context.Context, op *node.Op, r *node.Result) error {
 	if len(r.Value) <= freeValue || op.Kind != node.OpGet && op.Kind != node.OpProgram {
 		return nil
 	}
-	if !readsOnly(op) {
+	if retry.Writes(op) {
 		quota.From(ctx).Force(len(r.Value))
 		return nil
 	}

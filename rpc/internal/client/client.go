@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/wire"
@@ -119,7 +120,7 @@ func NewRequestID() (id node.RequestID) {
 // If a write has a request ID, Do retries it and returns the result of the attempt that took effect. If a write has no
 // request ID, Do stops retrying as soon as an attempt may have been applied.
 func (c *Client) Do(ctx context.Context, op node.Op) (node.Result, error) {
-	a := attempts{c: c, op: op, age: op.Age, start: time.Now()}
+	a := attempts{c: c, op: op, start: time.Now(), failures: retry.Attempts{StayUnknown: true}}
 	a.expire(ctx, a.start)
 	if err := c.check(ctx, &a); err != nil {
 		return node.Result{}, err

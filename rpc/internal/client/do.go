@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/link"
@@ -21,11 +22,11 @@ const maxRedirects = 4
 type attempts struct {
 	c        *Client
 	op       node.Op
-	age      time.Duration // of the operation at the start
-	id       ring.ID       // of the key; zero as long as nobody knows the ring
+	id       ring.ID // of the key; zero as long as nobody knows the ring
 	start    time.Time
 	deadline time.Time
 
+	failures  retry.Attempts
 	report    OpError  // of the operation if it fails
 	hint      string   // address of the owner according to the last answer
 	tried     []string // servers that failed in this round through all of them
@@ -71,6 +72,9 @@ func (a *attempts) expire(ctx context.Context, now time.Time) {
 func (a *attempts) run(ctx context.Context) (node.Result, error) {
 	a.c.budget.request()
 	for {
+		if a.report.Attempts > 0 {
+			a.failures.Prepare(&a.op, node.Elapsed(a.start, time.Now()), NewRequestID)
+		}
 		s, entry := a.target()
 		result, err := a.attempt(ctx, s, entry)
 		if err == nil {
@@ -78,18 +82,17 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 		}
 		a.report.attempt(s.addr)
 		outcome, remedy := diagnose(a.op.Kind, err)
-		a.report.Outcome = max(a.report.Outcome, outcome)
+		final := a.fail(err, outcome)
 		a.heard = a.heard || !errors.Is(err, wire.ErrNotSent) || errors.Is(err, link.ErrStalled) // a stalled server may resume
 		switch {
 		case ctx.Err() != nil:
 			return node.Result{}, a.failed(err, true)
 		case a.c.ctx.Err() != nil:
 			return node.Result{}, a.failed(fmt.Errorf("%w: %w", wire.ErrClosed, err), false)
-		case remedy == giveUp || remedy == tryLater || !repeatable(a.op, outcome) || remedy == tryWithQuorum && !a.waitsForQuorum(ctx):
-			return node.Result{}, a.failed(err, remedy != giveUp)
-		}
-		if a.op.Retry || outcome == OutcomeUnknown {
-			a.op.Again(a.age + node.Elapsed(a.start, time.Now()))
+		case final || remedy == giveUp:
+			return node.Result{}, a.failed(err, false)
+		case remedy == tryLater || !repeatable(a.op, outcome) || remedy == tryWithQuorum && !a.waitsForQuorum(ctx):
+			return node.Result{}, a.failed(err, true)
 		}
 		if remedy == tryHint && a.follow(entry, err) {
 			continue
@@ -101,6 +104,19 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 			return node.Result{}, a.failed(stop, !errors.Is(stop, wire.ErrClosed))
 		}
 	}
+}
+
+// fail records a failed attempt and its outcome. It reports whether another attempt cannot help.
+func (a *attempts) fail(err error, outcome Outcome) (final bool) {
+	if outcome == OutcomeUnknown && !errors.Is(err, node.ErrUnknown) {
+		err = fmt.Errorf("%w: %w", node.ErrUnknown, err)
+	}
+	final = a.failures.Fail(&a.op, err)
+	a.report.Outcome = outcome
+	if a.failures.Unknown() {
+		a.report.Outcome = OutcomeUnknown
+	}
+	return final
 }
 
 // target chooses whom to send the operation to: the process in this program; else the server that the last answer

@@ -1,0 +1,5 @@
+//go:build !mutants
+
+package retry
+
+func (mutant) on() bool { return false }
