@@ -132,7 +132,7 @@ func (p *Process) begin() {
 			p.relieveAfter(p.env.Config.RingTimeout / 4)
 		}
 	}
-	p.ring.HealAfter(p.env.Config.HealInterval)
+	p.ring.ScheduleHeal()
 }
 
 // startNode has n answer for its arc, and stabilize from now on: nodes that join behind n, the next one of its own

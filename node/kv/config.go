@@ -91,10 +91,10 @@ type Config struct {
 	// SettleDelay is how long a server waits before it repairs a key range whose bounds or replica set have changed. If
 	// the range is under-replicated, the server waits only a tenth as long.
 	SettleDelay time.Duration
-	// HealInterval is the time between checks for a ring that has split in two. In each check, the server looks up its
-	// own ring position, starting the lookup at a peer that it has seen before. In an intact ring, that lookup leads
-	// back to the server. As long as the server's neighbors do not change, the interval grows to at most 16 times
-	// HealInterval.
+	// HealInterval is the time between routine checks for a split ring. In a check, a virtual node looks up its own
+	// successor, starting the lookup at a peer that the server has seen before. As long as the server's neighbors do
+	// not change, the interval grows to at most 16 times HealInterval. A virtual node whose neighbors have changed runs
+	// three checks, a tenth of HealInterval apart.
 	HealInterval time.Duration
 	// RingTimeout is the timeout for RPCs that a peer can answer by itself, without calling a third server. If such an
 	// RPC times out, the server suspects that the peer has failed. A timeout of any other kind of RPC does not count as
