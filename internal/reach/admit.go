@@ -1,0 +1,97 @@
+package reach
+
+import "time"
+
+const (
+	// holdSteps is how long the first calls of a peer that is down wait for a probe of that peer. A peer that calls has
+	// usually just returned, and a refusal would cost it a second outage.
+	holdSteps = 4
+	// holdPoll is how often a call that is held asks again.
+	holdPoll = 5 * time.Millisecond
+	// callingFor is how long a peer counts as calling after its last call. It exceeds maxPause, because a peer that is
+	// refused only sends probes.
+	callingFor = 5 * time.Second
+)
+
+// inbound records the calls that arrive from a peer that is down.
+type inbound struct {
+	callingUntil time.Duration
+	holding      bool // a call has been held since the peer began calling
+	holdUntil    time.Duration
+}
+
+func (in *inbound) calling(now time.Duration) bool { return now < in.callingUntil }
+
+// Admit decides on a call from the server at addr. If the call is not admitted and wait is positive, the caller must
+// hold the call for that time and ask again. If wait is 0, the caller must refuse the call.
+//
+// Calls from clients, and from servers that do not name themselves, are always admitted and must not be passed here.
+func (t *Table) Admit(addr string) (admitted bool, wait time.Duration) {
+	if t.unusable.Load() == 0 {
+		return true, 0
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.peers[addr]
+	if p == nil || p.route.State.Usable() {
+		return true, 0
+	}
+	if p.route.State == Refused {
+		t.regain(p, p.route.Via) // the peer would not call a server that it still considers down
+		return true, 0
+	}
+	t.called(p)
+	if admitAll.on() {
+		return true, 0
+	}
+	now := t.net.Now()
+	if !p.outage.holding {
+		p.outage.holding, p.outage.holdUntil = true, now+holdSteps*t.step(p)
+	}
+	return false, min(max(p.outage.holdUntil-now, 0), holdPoll)
+}
+
+// AdmitProbe returns the answer to a probe from the server at addr. A probe is never held, because the peer may be
+// holding this server's probe too.
+func (t *Table) AdmitProbe(addr string) Answer {
+	if t.unusable.Load() == 0 {
+		return Accepts
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.peers[addr]
+	if p == nil || p.route.State != Down {
+		return Accepts
+	}
+	t.called(p)
+	if admitAll.on() {
+		return Accepts
+	}
+	return Refuses
+}
+
+// called notes that a peer that is down is running, and probes it.
+func (t *Table) called(p *peer) {
+	now := t.net.Now()
+	if !p.outage.calling(now) {
+		p.outage.holding = false
+	}
+	p.outage.needed, p.outage.callingUntil = now, now+callingFor
+	t.probeNow(p)
+}
+
+// Refused reports that the peer has refused a call because it cannot call back.
+func (t *Table) Refused(addr string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.peer(addr)
+	if !p.route.State.Usable() {
+		return
+	}
+	t.lose(p, Route{State: Refused, Via: p.route.Via}, false)
+	// The peer probably refuses its neighbors too, and they must find out before they can take over its keys. A request
+	// for a bridge makes them call the peer.
+	for _, via := range t.bridges(p) {
+		t.probe(p, via, func(Answer) {})
+	}
+}

@@ -1,0 +1,5 @@
+//go:build !mutants
+
+package reach
+
+func (mutant) on() bool { return false }

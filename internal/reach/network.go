@@ -1,0 +1,59 @@
+package reach
+
+import "time"
+
+// Network is a server's connections and timers. A Table calls these methods under its lock. They must therefore not
+// block or call the Table, and must never run a callback synchronously.
+type Network interface {
+	// Now returns the time of a monotonic clock.
+	Now() time.Duration
+	// After runs f after d, unless the server has stopped.
+	After(d time.Duration, f func())
+	// Traffic returns a number that changes whenever the peer sends something on the connections that calls use, and
+	// whether any call is waiting.
+	Traffic(peer string) (received int64, waiting bool)
+	// Ping makes an ordinary call that the peer can answer immediately. The response shows in Traffic.
+	Ping(peer string)
+	// Probe makes such a call on a new connection, through the server via unless that is empty, and then calls done. The
+	// peer passes it to Table.AdmitProbe. A bridge checks Table.Bridges, and pings the peer before it connects.
+	Probe(peer, via string, timeout time.Duration, done func(Answer))
+	// Reset discards the connections to the peer, because the route has changed, and ends their calls as told.
+	Reset(peer string, how Ending)
+}
+
+// Answer is the result of a probe.
+type Answer uint8
+
+const (
+	// NoAnswer means that the connection failed, or that the probe timed out.
+	NoAnswer Answer = iota
+	// Accepts means that the peer answered.
+	Accepts
+	// Refuses means that the peer answered that it cannot call back.
+	Refuses
+)
+
+// Ending says what becomes of the calls in flight when a route changes. The peer may have received any of them.
+type Ending uint8
+
+const (
+	// Fail ends the calls as if the peer had crashed.
+	Fail Ending = iota
+	// Reroute sends the calls that are safe to repeat again, by the new route. The other calls end as if they had timed
+	// out, because the peer is alive.
+	Reroute
+	// Drain lets the calls finish, because the old route still works.
+	Drain
+)
+
+// Ring is what a Table needs from the ring protocol. The rules for Network apply to these functions too.
+type Ring struct {
+	// Member reports whether an address belongs to a server of the ring.
+	Member func(addr string) bool
+	// Bridges returns other servers that may reach the peer, the best first; see Around.
+	Bridges func(peer string) []string
+	// Lost is called when calls to the peer begin to fail at once.
+	Lost func(peer string)
+	// Back is called when the peer can be called again, or by another route.
+	Back func(peer string)
+}

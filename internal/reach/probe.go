@@ -1,0 +1,129 @@
+package reach
+
+import "time"
+
+const (
+	// probeTimeout allows for a TLS handshake through a bridge, which takes about seven round trips.
+	probeTimeout = 3 * time.Second
+	// The pause between two rounds of probes is at least minPauseSteps, and grows to maxPause as an outage lasts.
+	minPauseSteps = 4
+	maxPause      = 2 * time.Second
+	// forgetAfter is how long an outage is tracked after this server last tried to call the peer, or the peer called.
+	// A later call to the peer is sent as usual, and leads to a new verdict.
+	forgetAfter = 30 * time.Second
+	// bridgesPerRound is the number of bridges that each round of probes tries, in rotation.
+	bridgesPerRound = 2
+)
+
+// outage is the state of a peer that is down or refuses calls.
+type outage struct {
+	silent bool          // the peer was declared down for its silence alone
+	needed time.Duration // when this server last tried to call the peer, or the peer called
+	probed time.Duration // when the last round of probes began
+	rounds int
+	inbound
+}
+
+// lose makes calls to p fail at once, and starts to probe it.
+func (t *Table) lose(p *peer, route Route, silent bool) {
+	t.setRoute(p, route)
+	p.outage = outage{silent: silent, needed: p.since}
+	t.net.Reset(p.addr, Fail)
+	t.ring.Lost(p.addr)
+	t.nextRound(p)
+}
+
+// regain ends the outage of p.
+func (t *Table) regain(p *peer, via string) {
+	if p.outage.silent && via == "" && t.net.Now()-p.since < wrongWithin {
+		t.doubleStep(p)
+	}
+	t.setRoute(p, routeVia(via))
+	t.ring.Back(p.addr)
+	t.retryDirect(p)
+	// If this server was the isolated one, its other peers are back too.
+	for _, other := range t.indirect() {
+		if !other.route.State.Usable() {
+			t.probeNow(other)
+		}
+	}
+}
+
+// nextRound schedules the next round of probes. Rounds become rare for a peer that nobody needs, such as one that has
+// left the ring.
+func (t *Table) nextRound(p *peer) {
+	now := t.net.Now()
+	pause := max(minPauseSteps*t.step(p), min((now-p.since)/4, maxPause), (now-p.outage.needed)/2)
+	t.after(p, pause, func() {
+		if t.net.Now()-p.outage.needed > forgetAfter {
+			t.setRoute(p, Route{})
+			return
+		}
+		t.probeRound(p)
+		t.nextRound(p)
+	})
+}
+
+// probeNow starts an extra round of probes, unless a round has just begun.
+func (t *Table) probeNow(p *peer) {
+	if t.net.Now()-p.outage.probed >= t.step(p) {
+		t.probeRound(p)
+	}
+}
+
+// probeRound probes a peer that is down or refuses calls. Every probe opens a new connection, because TCP retransmits
+// ever more rarely on an old one.
+func (t *Table) probeRound(p *peer) {
+	needed := p.outage.needed >= p.outage.probed
+	p.outage.probed = t.net.Now()
+	p.outage.rounds++
+	if p.route.State == Refused {
+		t.probeRefuser(p)
+		return
+	}
+	t.probeDown(p, "")
+	if !needed {
+		return
+	}
+	// The direct probe gets a head start, so that a peer that has returned is not bridged.
+	round := p.outage.rounds
+	t.after(p, t.step(p), func() {
+		bridges := t.bridges(p)
+		for i := range min(bridgesPerRound, len(bridges)) {
+			t.probeDown(p, bridges[(round*bridgesPerRound+i)%len(bridges)])
+		}
+	})
+}
+
+// probeDown probes a peer that is down. A refusal ends the outage too. Otherwise two servers that have declared each
+// other down would each wait for the other to accept calls first.
+func (t *Table) probeDown(p *peer, via string) {
+	t.probe(p, via, func(a Answer) {
+		if a != NoAnswer && p.route.State == Down {
+			t.regain(p, via)
+		}
+	})
+}
+
+// probeRefuser finds out whether a peer still refuses calls, and whether it still answers.
+func (t *Table) probeRefuser(p *peer) {
+	epoch, via := p.epoch, p.route.Via
+	t.probe(p, via, func(a Answer) {
+		switch {
+		case p.epoch != epoch:
+		case a == Accepts:
+			t.regain(p, via)
+		case a == NoAnswer:
+			t.lose(p, Route{State: Down}, false)
+		}
+	})
+}
+
+// probe is Network.Probe with a callback that runs under the lock.
+func (t *Table) probe(p *peer, via string, done func(Answer)) {
+	t.net.Probe(p.addr, via, probeTimeout, func(a Answer) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		done(a)
+	})
+}

@@ -1,0 +1,171 @@
+package reach
+
+import "time"
+
+// What happens after a peer has been silent for this many steps.
+const (
+	pingAfter    = 2 // the calls may just be slow, so the peer gets one that it can answer immediately
+	searchAfter  = 3 // new connections are tried, directly and through other servers
+	verdictAfter = 8 // the peer is bridged, or declared down
+)
+
+// pausedAfter is the number of steps by which a timer must be late to show that this server was paused.
+const pausedAfter = 4
+
+// silence counts the steps since a peer last sent something. It lasts from the start of a call until the peer has sent
+// something and no call waits. It outlasts callers that give up, so that short timeouts also lead to a verdict.
+type silence struct {
+	received int64 // the peer's traffic when the count began
+	steps    int
+	search   *search // nil before searchAfter
+}
+
+// search is the state of the probes that look for a working route to a silent peer.
+type search struct {
+	alive   bool // the present route answered on a new connection
+	broken  bool // the present route failed outright, so nothing is gained by waiting for it
+	found   bool // another route answered
+	another string
+}
+
+// listen starts to count the silence of p.
+func (t *Table) listen(p *peer) {
+	received, _ := t.net.Traffic(p.addr)
+	p.silence = &silence{received: received}
+	t.nextStep(p)
+}
+
+func (t *Table) nextStep(p *peer) {
+	step := t.step(p)
+	due := t.net.Now() + step
+	t.after(p, step, func() { t.countStep(p, int((t.net.Now()-due)/step)) })
+}
+
+// countStep ends a step. lateSteps is the number of whole steps by which its timer was late.
+func (t *Table) countStep(p *peer, lateSteps int) {
+	s := p.silence
+	received, waiting := t.net.Traffic(p.addr)
+	heard := received != s.received || s.search != nil && s.search.alive
+	switch {
+	case heard && !waiting:
+		p.silence = nil
+		return
+	case heard, lateSteps >= pausedAfter && !lateStepsCount.on():
+		// After a pause of this server, the probes that it had sent have timed out, so the count starts again.
+		*s = silence{received: received}
+	case lateSteps > 0 && !lateStepsCount.on():
+		// This server was too busy to run its timer, and may not have read a response either.
+	default:
+		s.steps++
+	}
+
+	switch {
+	case s.steps >= searchAfter && !t.member(p):
+		p.silence = nil
+		return
+	case s.steps >= verdictAfter && s.search.found:
+		t.reroute(p, s.search.another)
+		return
+	case s.steps >= verdictAfter && !neverDown.on():
+		t.lose(p, Route{State: Down}, !s.search.broken)
+		return
+	case s.steps >= searchAfter && s.search == nil:
+		t.startSearch(p)
+	case s.steps == pingAfter:
+		t.net.Ping(p.addr)
+	}
+	t.nextStep(p)
+}
+
+// Failed reports that a connection to the peer could not be opened through via, or directly if via is empty. Either the
+// peer has stopped, or a firewall rejects the connection. The search for another route then starts at once.
+func (t *Table) Failed(addr, via string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.peer(addr)
+	if p.route != routeVia(via) || !t.member(p) {
+		return
+	}
+	if p.silence == nil {
+		t.listen(p)
+	}
+	if p.silence.search == nil {
+		p.silence.received, _ = t.net.Traffic(addr)
+		p.silence.steps = searchAfter
+		t.startSearch(p)
+	}
+}
+
+// Suspect reports that another server has found the peer silent. This server is about to ping the peer, and counts from
+// there, so that both reach their verdicts at about the same time.
+func (t *Table) Suspect(addr string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.peer(addr)
+	if p.route.State.Usable() && p.silence == nil {
+		t.listen(p)
+		p.silence.steps = pingAfter
+	}
+}
+
+// startSearch probes p directly and through other servers. Those servers ping p first, so they notice its failure
+// before their own calls do.
+func (t *Table) startSearch(p *peer) {
+	s := new(search)
+	p.silence.search = s
+	for _, via := range append([]string{""}, t.bridges(p)...) {
+		t.probe(p, via, func(a Answer) { t.searched(p, s, via, a) })
+	}
+}
+
+// searched takes in the result of one probe of a search.
+func (t *Table) searched(p *peer, s *search, via string, a Answer) {
+	if p.route.State == Down && a != NoAnswer {
+		t.regain(p, via) // the answer came after the verdict
+		return
+	}
+	if p.silence == nil || p.silence.search != s {
+		return
+	}
+	present := via == p.route.Via
+	switch {
+	case present && a == NoAnswer:
+		s.broken = true
+	case present:
+		s.alive = true
+	case a != NoAnswer && (!s.found || via == ""):
+		s.found, s.another = true, via
+	}
+	if s.broken && s.found {
+		t.reroute(p, s.another)
+	}
+}
+
+// reroute replaces a route that does not work with one that has answered.
+func (t *Table) reroute(p *peer, via string) {
+	t.setRoute(p, routeVia(via))
+	t.net.Reset(p.addr, Reroute)
+	t.ring.Back(p.addr)
+	t.retryDirect(p)
+}
+
+// directEvery is the interval at which the direct route to a bridged peer is probed.
+const directEvery = 2 * time.Second
+
+// retryDirect probes the direct route for as long as p is bridged.
+func (t *Table) retryDirect(p *peer) {
+	if p.route.State != Bridged {
+		return
+	}
+	t.after(p, directEvery, func() {
+		t.retryDirect(p)
+		t.probe(p, "", func(a Answer) {
+			if a != NoAnswer && p.route.State == Bridged {
+				t.setRoute(p, Route{})
+				t.net.Reset(p.addr, Drain)
+			}
+		})
+		// Without this call, an idle link would stay bridged for ever to a peer that has stopped.
+		t.net.Ping(p.addr)
+	})
+}

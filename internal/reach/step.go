@@ -1,0 +1,50 @@
+package reach
+
+import "time"
+
+// All waits are multiples of a step, which is one and a half round trips within these limits. A verdict therefore takes
+// 0.4 s in a data center, and 1.5 s between continents.
+const (
+	minStep = 50 * time.Millisecond
+	maxStep = 190 * time.Millisecond
+)
+
+const (
+	// A verdict was wrong if the silent peer answers within wrongWithin. The step then doubles for doubledFor.
+	wrongWithin  = time.Second
+	doubledFor   = time.Minute
+	maxDoublings = 2 // takes minStep beyond maxStep
+)
+
+// Answered records the round trip of a call that the peer could answer immediately.
+//
+// The estimate follows a shorter round trip at once and a longer one slowly. Such calls are rare in a stable ring, so a
+// single late response would otherwise delay failovers for minutes.
+func (t *Table) Answered(addr string, roundTrip time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.peer(addr)
+	roundTrip = min(max(roundTrip, 1), 2*maxStep)
+	if p.roundTrip == 0 || roundTrip < p.roundTrip {
+		p.roundTrip = roundTrip
+	} else {
+		p.roundTrip += (roundTrip - p.roundTrip) / 8
+	}
+}
+
+// step returns the unit of all waits for p.
+func (t *Table) step(p *peer) time.Duration {
+	if p.roundTrip == 0 {
+		return maxStep
+	}
+	if p.doublings > 0 && t.net.Now() >= p.doubledUntil {
+		p.doublings = 0
+	}
+	return min(max(p.roundTrip*3/2, minStep)<<p.doublings, maxStep)
+}
+
+// doubleStep makes the next verdicts on p take longer.
+func (t *Table) doubleStep(p *peer) {
+	p.doublings = min(p.doublings+1, maxDoublings)
+	p.doubledUntil = t.net.Now() + doubledFor
+}

@@ -1,0 +1,148 @@
+package reach
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// maxPeers is the size at which a Table forgets the peers that are healthy and idle.
+const maxPeers = 8192
+
+// Table holds the routes from one server to its peers. It is safe for concurrent use.
+type Table struct {
+	ring     Ring
+	net      Network
+	unusable atomic.Int32 // peers that are down or refuse calls; while it is 0, Admit takes no lock
+
+	mu    sync.Mutex
+	peers map[string]*peer
+}
+
+// peer is the state of the link to one server.
+type peer struct {
+	addr  string
+	route Route
+	since time.Duration // when the route was set
+	epoch uint64        // changes with the route, which cancels the timers and probes of the previous route
+
+	roundTrip    time.Duration // 0: the peer has never answered
+	doublings    uint8         // of the step, after wrong verdicts
+	doubledUntil time.Duration
+
+	silence *silence // nil while no response is outstanding
+	outage  outage   // while the route is not usable
+}
+
+// New returns a Table in which every peer is called directly. Call Attach before any other method.
+func New(ring Ring) *Table {
+	return &Table{ring: ring, peers: make(map[string]*peer)}
+}
+
+// Attach sets the network that the Table uses.
+func (t *Table) Attach(net Network) { t.net = net }
+
+// Call returns the route for a call to a peer, and starts to count the peer's silence. If the call is going to be sent,
+// Network.Traffic must already report it as waiting.
+func (t *Table) Call(addr string) Route {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.peer(addr)
+	if !p.route.State.Usable() {
+		p.outage.needed = t.net.Now()
+	} else if p.silence == nil {
+		t.listen(p)
+	}
+	return p.route
+}
+
+// Route returns the present route to a peer, and has no effect.
+func (t *Table) Route(addr string) Route {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.peers[addr]; p != nil {
+		return p.route
+	}
+	return Route{}
+}
+
+// Bridges reports whether this server may connect another server to addr. It may if addr is a member of the ring that
+// it calls directly, so a bridge never has a second hop and never leads out of the ring.
+func (t *Table) Bridges(addr string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.peers[addr]
+	if p == nil {
+		return t.ring.Member(addr)
+	}
+	return p.route.State == Direct && t.member(p)
+}
+
+// Links returns the peers that are not called directly, sorted by address.
+func (t *Table) Links() []Link {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var links []Link
+	for _, p := range t.indirect() {
+		now := t.net.Now()
+		calling := p.route.State == Down && p.outage.calling(now)
+		links = append(links, Link{Peer: p.addr, State: p.route.State, Via: p.route.Via, For: now - p.since, Calling: calling})
+	}
+	return links
+}
+
+// peer returns the state of a peer, which it creates if necessary.
+func (t *Table) peer(addr string) *peer {
+	if p := t.peers[addr]; p != nil {
+		return p
+	}
+	if len(t.peers) >= maxPeers {
+		maps.DeleteFunc(t.peers, func(_ string, p *peer) bool { return p.route.State == Direct && p.silence == nil })
+	}
+	p := &peer{addr: addr}
+	t.peers[addr] = p
+	return p
+}
+
+// member reports whether p is a server of the ring. Other addresses, such as seeds that have never answered, get no
+// verdict, so that their callers see the real error.
+func (t *Table) member(p *peer) bool { return p.roundTrip > 0 || t.ring.Member(p.addr) }
+
+// indirect returns the peers that are not called directly. They are sorted, so that simulations are deterministic.
+func (t *Table) indirect() []*peer {
+	var found []*peer
+	for _, p := range t.peers {
+		if p.route.State != Direct {
+			found = append(found, p)
+		}
+	}
+	slices.SortFunc(found, func(a, b *peer) int { return strings.Compare(a.addr, b.addr) })
+	return found
+}
+
+// setRoute changes the route, and cancels whatever the previous route had scheduled.
+func (t *Table) setRoute(p *peer, route Route) {
+	was, is := p.route.State.Usable(), route.State.Usable()
+	if was && !is {
+		t.unusable.Add(1)
+	} else if is && !was {
+		t.unusable.Add(-1)
+	}
+	p.route, p.since, p.silence = route, t.net.Now(), nil
+	p.epoch++
+}
+
+// after runs f under the lock after d, unless the route to p has changed by then.
+func (t *Table) after(p *peer, d time.Duration, f func()) {
+	epoch := p.epoch
+	t.net.After(d, func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if p.epoch == epoch {
+			f()
+		}
+	})
+}
