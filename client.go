@@ -24,7 +24,8 @@ import (
 // Each method retries a failed operation for up to 5 seconds, or until the context ends if that is sooner. A retry
 // never applies a write twice.
 type Client struct {
-	ring *rpc.Client
+	ring  *rpc.Client
+	locks lockQueues
 }
 
 // Dial returns a client for the ring at the given addresses (HOST or HOST:PORT). One reachable server is enough,

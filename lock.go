@@ -26,7 +26,7 @@ const (
 	// maxLeaseMargin is how much earlier than the ring a holder considers its lease expired. It covers the tolerated
 	// difference between the clocks of two servers. A short lease has a margin of only a third of its length.
 	maxLeaseMargin = time.Second
-	// maxLockWait is how long a waiter relies on its watch, which cannot report a release that preceded it.
+	// maxLockWait is how long a waiter relies on its watch, which is late if the owner of the lease key hangs.
 	maxLockWait = time.Second
 )
 
@@ -51,7 +51,11 @@ type Lock struct {
 }
 
 // Lock waits until no other program holds the lock with the given key, and acquires it. ctx applies only to waiting.
-// The caller must call [Lock.Unlock]. Waiters are not served in order.
+// The caller must call [Lock.Unlock]. The waiters of one Client are served in order, and only the first of them
+// contacts the ring. There is no order among clients.
+//
+// If Lock fails, it leaves nothing held. When ctx ends during an attempt, Lock therefore waits for the write in flight
+// and undoes it. If the ring becomes unavailable at that moment, the lock is free again when the lease expires.
 //
 // The client renews a lease in the background. If the program dies or cannot reach the ring, the lease expires and
 // another program can acquire the lock. The lease lasts 10 seconds; the option [ExpireIn] changes that. A failover of
@@ -73,27 +77,52 @@ func (c *Client) Lock(ctx context.Context, key string, options ...Option) (*Lock
 	if strings.HasSuffix(key, leaseSuffix) { // it would overwrite the lease of another lock
 		return nil, fmt.Errorf("lock %q: %w: the key must not end in %q", key, node.ErrInvalid, leaseSuffix)
 	}
-	for tried := false; ; {
-		until, wrote, err := l.acquire(ctx)
-		tried = tried || wrote
+	until, err := l.contend(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("lock %q: %w", key, err)
+	}
+	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
+	l.unlock = sync.OnceValue(l.stop)
+	go l.renew(until)
+	return l, nil
+}
+
+// contend repeats attempts until it has the lock. It returns when the lease must be considered expired.
+func (l *Lock) contend(ctx context.Context) (until time.Time, err error) {
+	leave, err := l.client.locks.enter(ctx, l.key)
+	if err != nil {
+		return until, err
+	}
+	defer leave()
+	for wrote := false; ; {
+		var key, lease lockKey
+		key, lease, err = l.read(ctx)
+		switch {
+		case err != nil:
+		case !lease.version.IsZero() && !lease.ours: // it is ours after an attempt with an unknown outcome
+			err = errHeld
+		default:
+			wrote = true
+			until, err = l.acquire(ctx, key, lease)
+		}
 		if err == nil {
-			l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
-			l.unlock = sync.OnceValue(l.stop)
-			go l.renew(until)
-			return l, nil
+			l.client.locks.report(l.key, nil)
+			return until, nil
 		}
 		if temporary(err) && ctx.Err() == nil {
-			l.wait(ctx, errors.Is(err, errHeld))
+			l.client.locks.report(l.key, err)
+			l.wait(ctx, errors.Is(err, errHeld), lease.version)
 		}
-		if ctx.Err() != nil {
-			err = errors.Join(ctx.Err(), err)
-		} else if temporary(err) {
+		if ctx.Err() == nil && temporary(err) {
 			continue
 		}
-		if tried {
+		if !errors.Is(err, ctx.Err()) {
+			err = errors.Join(ctx.Err(), err)
+		}
+		if wrote {
 			_ = l.release() // otherwise the lease expires
 		}
-		return nil, fmt.Errorf("lock %q: %w", key, err)
+		return until, err
 	}
 }
 
@@ -127,26 +156,24 @@ func (l *Lock) read(ctx context.Context) (key, lease lockKey, err error) {
 	return keys[0], keys[1], nil
 }
 
-// acquire makes one attempt to take the lease and then the key. It returns when the lease must be considered expired,
-// and whether it may have written anything.
+// acquire takes the lease and then the key, unless they have changed since they were read. It returns when the lease
+// must be considered expired.
 //
 // The key is read before the lease is taken, and written only if it is unchanged. An attempt that stalls in between
 // therefore cannot overwrite the fencing token of a later holder.
-func (l *Lock) acquire(ctx context.Context) (until time.Time, wrote bool, err error) {
-	key, lease, err := l.read(ctx)
-	if err != nil {
-		return until, false, err
-	}
-	if !lease.version.IsZero() && !lease.ours { // it is ours after an attempt with an unknown outcome
-		return until, false, errHeld
-	}
-	if until, err = l.extend(ctx, lease); err == nil {
-		err = l.client.Put(ctx, l.key, l.holder, IfVersion(key.version), ReadVersion(&l.fence))
+//
+// The end of ctx does not interrupt a write. An abandoned write could take effect after release has looked for it, and
+// the lock would then be held by nobody. The client's own timeout limits the wait.
+func (l *Lock) acquire(ctx context.Context, key, lease lockKey) (until time.Time, err error) {
+	writing := context.WithoutCancel(ctx)
+	until, err = l.extend(writing, lease)
+	if err = cmp.Or(err, ctx.Err()); err == nil {
+		err = l.client.Put(writing, l.key, l.holder, IfVersion(key.version), ReadVersion(&l.fence))
 	}
 	if errors.Is(err, ErrConflict) || err == nil && !time.Now().Before(until) {
 		err = errHeld
 	}
-	return until, true, err
+	return until, err
 }
 
 // extend writes the lease key, unless it has changed. It returns when the new lease must be considered expired.
@@ -155,8 +182,9 @@ func (l *Lock) extend(ctx context.Context, lease lockKey) (until time.Time, err 
 	return until, l.client.Put(ctx, l.leaseKey, l.holder, IfVersion(lease.version), ExpireIn(l.lease))
 }
 
-// wait pauses between two attempts. If the lock is held, it ends as soon as the lease key is gone.
-func (l *Lock) wait(ctx context.Context, held bool) {
+// wait pauses between two attempts. If the lock is held, it ends as soon as the lease key is gone. The watch starts at
+// the version that the attempt has seen, so it also reports a release that happened before it started.
+func (l *Lock) wait(ctx context.Context, held bool, seen Version) {
 	pause := min(l.lease, maxLockWait)
 	if !held {
 		pause /= 10
@@ -164,11 +192,12 @@ func (l *Lock) wait(ctx context.Context, held bool) {
 	ctx, cancel := context.WithTimeout(ctx, pause)
 	defer cancel()
 	if held {
-		for e, err := range l.client.Watch(ctx, l.leaseKey) {
-			if err == nil && (e.Deleted || bytes.Equal(e.Value, l.holder)) {
-				return
+		_ = l.client.ring.Watch(ctx, []byte(l.leaseKey), seen, func(r node.Result) error { // after an error, the pause remains
+			if !r.Found || bytes.Equal(r.Value, l.holder) {
+				cancel()
 			}
-		}
+			return nil
+		})
 	}
 	<-ctx.Done()
 }

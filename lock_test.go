@@ -3,10 +3,14 @@ package chord_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chordkv/chord"
 	"github.com/chordkv/chord/node"
@@ -127,5 +131,97 @@ func TestLockRefusesBadInput(t *testing.T) {
 	}
 	if _, err := server.Lock(ctx, ""); !errors.Is(err, node.ErrInvalid) {
 		t.Errorf("an empty key: %v", err)
+	}
+}
+
+// A context can end at any moment of an attempt. The timeout adapts, so that it stays near the length of an attempt.
+func TestCancelledLockIsNotHeld(t *testing.T) {
+	c := dial(t, chord.Test(t, 3)[0].Addr())
+	timeout := time.Millisecond
+	for i := range 300 {
+		ctx, cancel := context.WithTimeout(t.Context(), 1+rand.N(timeout))
+		l, err := c.Lock(ctx, fmt.Sprint("order", i), chord.ExpireIn(time.Hour))
+		cancel()
+		switch {
+		case err == nil:
+			timeout, err = timeout/2+1, l.Unlock()
+		case errors.Is(err, context.DeadlineExceeded):
+			timeout, err = timeout*5/4+time.Microsecond, nil
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for e, err := range c.Scan(t.Context(), "") {
+		t.Errorf("left behind: %q, %v", e.Key, err)
+	}
+}
+
+// requests returns how many RPCs and batched calls a server has received.
+func requests(t *testing.T, metrics *prometheus.Registry) (n float64) {
+	families, err := metrics.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range families {
+		for _, m := range f.GetMetric() {
+			if name := f.GetName(); name == "chord_rpc_batch_calls" || name == "chord_rpc_requests_total" {
+				n += m.GetHistogram().GetSampleSum() + m.GetCounter().GetValue()
+			}
+		}
+	}
+	return n
+}
+
+// Handing a lock over takes about as many requests with 1,000 waiters as with five.
+func TestLockCostDoesNotGrowWithWaiters(t *testing.T) {
+	metrics := prometheus.NewRegistry()
+	c := dial(t, start(t, chord.Config{Metrics: metrics}).Addr())
+	cost := func(waiters int) float64 {
+		const turns = 100
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+		defer cancel()
+		before, began := requests(t, metrics), time.Now()
+		var served atomic.Int32
+		var all sync.WaitGroup
+		for range waiters {
+			all.Go(func() {
+				for ctx.Err() == nil {
+					if l, err := c.Lock(ctx, "lock"); err == nil && l.Unlock() == nil && served.Add(1) == turns {
+						cancel()
+					}
+				}
+			})
+		}
+		all.Wait()
+		if served.Load() < turns {
+			t.Fatalf("%d waiters took only %d turns", waiters, served.Load())
+		}
+		each := (requests(t, metrics) - before) / turns
+		t.Logf("%d waiters: %.1f requests and %v per turn", waiters, each, time.Since(began)/turns)
+		return each
+	}
+	if few, many := cost(5), cost(1000); few == 0 || many > 2*few {
+		t.Errorf("a turn takes %.1f requests with five waiters, and %.1f with 1,000", few, many)
+	}
+}
+
+// A waiter whose context ends does not hold up the waiters behind it.
+func TestWaiterLeavesTheQueue(t *testing.T) {
+	c := start(t, chord.Config{}).Client
+	held := mustLock(t, c, "lock")
+	var waiters sync.WaitGroup
+	for range 3 {
+		waiters.Go(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+			defer cancel()
+			if _, err := c.Lock(ctx, "lock"); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("got %v, want a timeout", err)
+			}
+		})
+	}
+	waiters.Wait()
+	if err := errors.Join(held.Unlock(), mustLock(t, c, "lock").Unlock()); err != nil {
+		t.Error(err)
 	}
 }
