@@ -52,7 +52,7 @@ func (p *Process) ServeAll(ctx context.Context, ops []Op, answer func([]Answer))
 
 // Watch reports changes of a key that this server owns. The version argument is the newest version of the key that the
 // caller already knows. Whenever the key has a newer version than the last one reported, Watch calls onChange with the
-// result of a quorum read. Changes in quick succession may be coalesced.
+// key's state, which a quorum has stored. Changes in quick succession may be coalesced.
 //
 // When the key's value expires, Watch reports the expiry with the version of the expired value. After a restore from a
 // backup, the key may have an older version than before, or no version. Watch reports that change with Result.Undone

@@ -236,3 +236,28 @@ func TestWatchOfOneCutOff(t *testing.T) {
 		w.cancel()
 	})
 }
+
+// A watch reports the owner's writes without reading the key, but never one that only the owner has stored.
+func TestWatchIgnoresAWriteWithoutQuorum(t *testing.T) {
+	for _, level := range []node.Level{node.LevelQuorum, node.LevelOne} {
+		inCluster(t, 94, node.DefaultConfig(), func(c *cluster) {
+			procs := c.bootstrap(3, 1)
+			c.converge(10 * time.Second)
+			w, owner := c.watch("k", node.Version{}), c.owner("k")
+			defer w.cancel()
+			time.Sleep(time.Second)
+			c.put(owner, "k", "acknowledged")
+			time.Sleep(time.Second)
+			for _, p := range procs {
+				if p != owner {
+					c.setFault(p.addr, errSilent)
+				}
+			}
+			_, _ = owner.Do(t.Context(), node.Op{Kind: node.OpPut, Key: []byte("k"), Value: []byte("alone"), Level: level})
+			time.Sleep(10 * time.Second)
+			if got := fmt.Sprint(w.values()); got != "[acknowledged]" {
+				t.Errorf("level %v: the watch has reported %s", level, got)
+			}
+		})
+	}
+}

@@ -15,19 +15,22 @@ func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, tell f
 	lapsed, gone := false, false // the client was told that the value with version after has expired; that the key has no value
 	w := s.replica.Watches().Add(string(key))
 	defer s.replica.Watches().Remove(string(key), w)
-	// Bound: each turn tells something newer, or waits for a change, for RepairInterval if none comes.
+	// Bound: each iteration waits for a change, or for RepairInterval if none comes.
 	for ctx.Err() == nil && s.Context.Err() == nil {
-		r, err := s.Serve(ctx, op)
+		r, err := s.current(ctx, op, w, after)
 		if err != nil {
 			return err
 		}
+		read := s.Steady()
 		r.Undone = after.Newer(r.Version) && !(gone && r.Version.IsZero()) // of a deleted key, not even the tombstone stays for ever
 		if r.Version.Newer(after) || r.Version == after && r.Expired() && !lapsed || r.Undone {
 			after, lapsed, gone = r.Version, r.Expired(), !r.Found
 			if err := tell(r); err != nil {
 				return err
 			}
-			continue // with what was stored meanwhile
+			if r.Left > 0 { // a slow client must not delay the report of the expiry
+				r.Left = max(r.Left-kv.Elapsed(read, s.Steady()), time.Millisecond)
+			}
 		}
 		s.dormant(ctx, w, r.Left)
 	}
@@ -35,6 +38,27 @@ func (s *Server) Watch(ctx context.Context, key []byte, after kv.Version, tell f
 		return kv.ErrNotReady
 	}
 	return fmt.Errorf("watch %q: %w", key, ctx.Err())
+}
+
+// current returns the state of a watched key. It reads the key, unless the only change is a write of this server that a
+// quorum has acknowledged.
+func (s *Server) current(ctx context.Context, get kv.Op, w *watch.Watch, after kv.Version) (r kv.Result, err error) {
+	record, ok := w.Acknowledged()
+	if !ok || !record.Version.Newer(after) || s.replica.Lapsed(record).Tombstone != record.Tombstone {
+		return s.Serve(ctx, get)
+	}
+	r.Show(s.Runtime.Now(), &record, false)
+	return r, nil
+}
+
+// acknowledge passes the records that replicate has stored at a majority to the watches of their keys. It omits a retry
+// of a write that already had a version, because that write may have been overwritten without taking effect.
+func acknowledge(watched watch.Writes, writes []write) {
+	for i := range writes {
+		if w := &writes[i]; w.stage == answered && w.acks > len(w.e.Group)/2 && !w.known {
+			watched.Acknowledge(&w.record)
+		}
+	}
 }
 
 // dormant waits until a record is stored under a watched key, or the neighbors of the process change, and so what it

@@ -52,9 +52,12 @@ func (b *batch) write() {
 			s.replica.Requests().Underway.Begin(o.place)
 		}
 	}
+	watched := s.replica.Watched.Load().BeginWrites(len(writes), func(i int) []byte { return writes[i].Key })
+	defer func() { replica.WakeAll(watched.End()) }()
 	writes = b.order(b.each(b.recall(writes), (*write).begin))
 	if len(writes) > 0 {
 		b.replicate(writes, need)
+		acknowledge(watched, writes)
 		b.each(writes, func(w *write) error { return w.verdict(need) })
 	}
 }

@@ -24,9 +24,10 @@ type Watches struct {
 // Watch is one call of Process.Watch or Process.WatchPrefix. It waits while wake is set.
 type Watch struct {
 	in      *Watches
-	stirred bool   // something was stored, or the neighbors changed, while it did not wait
-	wake    func() // ends the wait; nil: it does not wait
-	Untold  untold // only of the watch of a prefix
+	stirred bool    // something was stored, or the neighbors changed, while it did not wait
+	wake    func()  // ends the wait; nil: it does not wait
+	changes changes // only of the watch of a key
+	Untold  untold  // only of the watch of a prefix
 }
 
 // untold has the changes that the watch of a prefix has not told its client yet, as far as there is capacity for them.
@@ -164,7 +165,12 @@ func (w *Watches) Stir(n int, stored func(i int) kv.Entry) (wakes []func()) {
 	defer w.Mu.Unlock()
 	for i := range n {
 		e := stored(i)
-		wakes = stirEach(w.ByKey[string(e.Key)], wakes)
+		ofKey := w.ByKey[string(e.Key)]
+		for j, one := range ofKey {
+			if wake := one.changes.note(e.Version); wake {
+				wakes = stirEach(ofKey[j:j+1], wakes)
+			}
+		}
 		for j, one := range w.Prefixes {
 			if strings.HasPrefix(string(e.Key), one.Untold.prefix) {
 				one.Untold.note(e)
@@ -181,6 +187,9 @@ func (w *Watches) StirAll() (wakes []func()) {
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
 	for _, key := range slices.Sorted(maps.Keys(w.ByKey)) {
+		for _, one := range w.ByKey[key] {
+			one.changes.unexplained = true
+		}
 		wakes = stirEach(w.ByKey[key], wakes)
 	}
 	for _, one := range w.Prefixes {

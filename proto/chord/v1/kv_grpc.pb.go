@@ -47,7 +47,7 @@ type KVServiceClient interface {
 	// Batch carries many concurrent operations in few messages. Replies can arrive in any order and are matched by
 	// sequence number.
 	Batch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[OpBatch, OpBatchReply], error)
-	// Watch streams the changes of a key. Each message is the result of a quorum read. The stream starts with the key's
+	// Watch streams the changes of a key. Each message is a state that a quorum holds. The stream starts with the key's
 	// current state, if that state is newer than the version in the request. If the key changes quickly, the stream may
 	// skip all but the latest change. The server sends the response headers as soon as the watch has started. The stream
 	// ends when the caller cancels it, the server stops, or the server does not own the key (NOT_OWNER).
@@ -177,7 +177,7 @@ type KVServiceServer interface {
 	// Batch carries many concurrent operations in few messages. Replies can arrive in any order and are matched by
 	// sequence number.
 	Batch(grpc.BidiStreamingServer[OpBatch, OpBatchReply]) error
-	// Watch streams the changes of a key. Each message is the result of a quorum read. The stream starts with the key's
+	// Watch streams the changes of a key. Each message is a state that a quorum holds. The stream starts with the key's
 	// current state, if that state is newer than the version in the request. If the key changes quickly, the stream may
 	// skip all but the latest change. The server sends the response headers as soon as the watch has started. The stream
 	// ends when the caller cancels it, the server stops, or the server does not own the key (NOT_OWNER).

@@ -46,7 +46,7 @@ func (v *failureTimer) over(now time.Time) bool {
 // Watch calls fn whenever a key changes. The argument after is the latest version that the caller has seen, or zero if
 // it has seen none. If the key's current version is newer than after, Watch reports the current state first.
 //
-// Each result comes from a quorum read. Results arrive in version order, even across a failover. If several changes
+// A quorum has stored each result. Results arrive in version order, even across a failover. If several changes
 // happen in quick succession or during a failover, the watch may skip all but the last. An expiry is reported with the
 // version of the expired value. If the ring is restored from a backup, Watch reports the restored state with
 // Result.Undone set, and continues from the restored version.

@@ -1,0 +1,90 @@
+package watch
+
+import "github.com/chordkv/chord/node/kv"
+
+// A watch normally learns of a change when the local store takes a record, and then needs a quorum read, because the
+// record may never reach a quorum. If the change is a write of this server, the write's own acknowledgments prove as
+// much. The watch therefore sleeps until that write ends, and reports its record without sending any message.
+
+// changes is what has happened to a watched key since the watch last called Acknowledged.
+type changes struct {
+	writes       int        // of this server, in flight
+	deferred     bool       // a record was stored during those writes, and the watch has not been woken yet
+	stored       kv.Version // the newest version that the local store has taken
+	unexplained  bool       // the value has expired, or the key may have another owner
+	acknowledged kv.Record  // the newest record that a quorum has acknowledged
+}
+
+// Writes holds the watches that wait for the end of a batch of writes.
+type Writes struct {
+	in      *Watches
+	watches []*Watch
+}
+
+// BeginWrites defers the wake-ups of the watches of n keys until the caller calls End. key returns key i. w may be nil.
+func (w *Watches) BeginWrites(n int, key func(i int) []byte) Writes {
+	if w == nil {
+		return Writes{}
+	}
+	w.Mu.Lock()
+	defer w.Mu.Unlock()
+	writes := Writes{in: w}
+	for i := range n {
+		writes.watches = append(writes.watches, w.ByKey[string(key(i))]...)
+	}
+	for _, one := range writes.watches {
+		one.changes.writes++
+	}
+	return writes
+}
+
+// Acknowledge passes a record that a quorum has stored to the watches of its key.
+func (w Writes) Acknowledge(r *kv.Record) {
+	if len(w.watches) == 0 {
+		return
+	}
+	w.in.Mu.Lock()
+	defer w.in.Mu.Unlock()
+	for _, one := range w.in.ByKey[string(r.Key)] {
+		if c := &one.changes; c.deferred && r.Version.Newer(c.acknowledged.Version) {
+			c.acknowledged = *r
+		}
+	}
+}
+
+// End ends the writes, whatever their outcome. It returns the same as Stir.
+func (w Writes) End() (wakes []func()) {
+	if len(w.watches) == 0 {
+		return nil
+	}
+	w.in.Mu.Lock()
+	defer w.in.Mu.Unlock()
+	for i, one := range w.watches {
+		if one.changes.writes--; one.changes.deferred {
+			one.changes.deferred = false
+			wakes = stirEach(w.watches[i:i+1], wakes)
+		}
+	}
+	return wakes
+}
+
+// Acknowledged returns the record that a quorum has acknowledged since the previous call. It reports false if there is
+// none, or if anything else may have changed. The watch must then read the key.
+func (one *Watch) Acknowledged() (kv.Record, bool) {
+	one.in.Mu.Lock()
+	defer one.in.Mu.Unlock()
+	c := one.changes
+	one.changes = changes{writes: c.writes}
+	return c.acknowledged, !c.unexplained && !c.stored.IsZero() && c.stored == c.acknowledged.Version
+}
+
+// note records that the local store has taken a version, which is zero for an expiry. It reports whether the watch must
+// wake now.
+func (c *changes) note(stored kv.Version) (wake bool) {
+	if stored.Newer(c.stored) {
+		c.stored = stored
+	}
+	c.unexplained = c.unexplained || stored.IsZero()
+	c.deferred = c.deferred || c.writes > 0
+	return c.writes == 0
+}
