@@ -19,13 +19,14 @@ import (
 // blockedCommand is a blocking command in progress.
 type blockedCommand struct {
 	*redis.Blocking
-	client context.Context   // ends when the client disconnects or the server stops
-	stream *redis.StreamRead // set for XREAD and XREADGROUP
-	args   [][]byte
-	prefix string
-	resp3  bool
-	began  time.Time
-	busy   time.Duration // spent on attempts, as opposed to waiting
+	client  context.Context   // ends when the client disconnects or the server stops
+	stream  *redis.StreamRead // set for XREAD and XREADGROUP
+	args    [][]byte
+	prefix  string
+	resp3   bool
+	began   time.Time
+	arrived moment        // before the first attempt
+	busy    time.Duration // spent on attempts, as opposed to waiting
 }
 
 // wait schedules a blocking command. It runs after the replies to earlier commands have been sent.
@@ -50,7 +51,7 @@ func (s *session) wait(cmd *command, args [][]byte) {
 // schedule makes the session call await, and reply with its result. An empty reply stands for a timeout.
 func (s *session) schedule(cmd *command, c *blockedCommand, await func() ([]byte, error)) {
 	s.waits = func(ctx context.Context) []byte {
-		c.client = ctx
+		c.client, c.arrived = ctx, s.door.waitQueues.now()
 		reply, err := await()
 		switch {
 		case errors.Is(err, context.Canceled) && ctx.Err() != nil:

@@ -86,7 +86,7 @@ func TestWaitingInLine(t *testing.T) {
 		if got := <-replies[4]; got != "*2 $1 b $4 last" {
 			t.Errorf("got %s", got)
 		}
-		synctest.Wait()
+		time.Sleep(idleTimeout + time.Second)
 		if len(d.waitQueues.byKey) > 0 || d.waitQueues.waiting() > 0 {
 			t.Errorf("%d keys are watched for nobody", len(d.waitQueues.byKey))
 		}
@@ -201,4 +201,56 @@ func TestGoneWithMoreBehind(t *testing.T) {
 	until(1)
 	_ = client.Close()
 	until(0)
+}
+
+// Watches without clients are limited in number, and end early on a key that keeps changing.
+func TestIdleWatchesAreBounded(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		d := start(t)
+		c := d.talk(t)
+		watched := func(key string) bool {
+			synctest.Wait()
+			d.waitQueues.mu.Lock()
+			defer d.waitQueues.mu.Unlock()
+			return d.waitQueues.byKey[queueName{key: key}] != nil
+		}
+		for i := range maxIdleQueues + 1 {
+			c.say(fmt.Sprintf("blpop k%d 0.001\r\n", i))
+		}
+		if watched("k0") || !watched("k1") {
+			t.Errorf("the oldest key is watched: %v, the next: %v", watched("k0"), watched("k1"))
+		}
+		for range maxIdleChanges {
+			c.say("rpush k1 x\r\n")
+			synctest.Wait()
+		}
+		if watched("k1") || !watched("k2") {
+			t.Errorf("the busy key is watched: %v, a quiet one: %v", watched("k1"), watched("k2"))
+		}
+	})
+}
+
+// A client that reuses a watch misses no change between its first attempt and its wait.
+func TestChangeBeforeJoiningAnIdleQueue(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		d := start(t)
+		c, queues := d.talk(t), &d.waitQueues
+		c.say("xread block 1 streams s $\r\n")
+		for _, changes := range []bool{false, true} {
+			command := &blockedCommand{Blocking: &redis.Blocking{Form: node.Stream}, stream: &redis.StreamRead{}, arrived: queues.now()}
+			if changes {
+				c.say("xadd s * f v\r\n")
+				synctest.Wait()
+			}
+			w := queues.join(command, []string{"s"})
+			r, _ := queues.next(w)
+			if (r != nil) != changes {
+				t.Errorf("the key has changed: %v, but another attempt is due: %v", changes, r != nil)
+			}
+			if r != nil {
+				queues.finish(r, [][]byte{nil}, nil)
+			}
+			queues.leave(w)
+		}
+	})
 }

@@ -36,6 +36,8 @@ type waitQueues struct {
 
 	mu    sync.Mutex
 	byKey map[queueName]*waitQueue
+	idle  []*waitQueue // those of byKey that have no clients, oldest first; see idlequeues.go
+	clock moment
 	wait  int // clients
 }
 
@@ -55,6 +57,11 @@ type waitQueue struct {
 	// What the watch has reported last.
 	known, found bool
 	form         node.Form
+	touched      moment
+
+	// While the queue has no clients.
+	expiry      *time.Timer
+	idleChanges int
 
 	changed bool // the watch has reported a change since the last round started
 	due     bool // a round should start
@@ -145,7 +152,7 @@ func (l *waitQueues) join(c *blockedCommand, keys []string) *waiter {
 	for _, key := range keys {
 		name := queueName{key, c.stream != nil}
 		q := l.byKey[name]
-		if q == nil && len(l.byKey) >= maxWaitQueues {
+		if (q == nil || q.isIdle()) && len(l.byKey)-len(l.idle) >= maxWaitQueues {
 			w.err = errTooManyWaits
 			l.remove(w)
 			break
@@ -153,16 +160,27 @@ func (l *waitQueues) join(c *blockedCommand, keys []string) *waiter {
 			q = l.open(name)
 		}
 		if n := len(q.clients); n == 0 || q.clients[n-1] != w { // a command may name a key twice
-			w.queues, q.clients = append(w.queues, q), append(q.clients, w)
-			if q.stream {
-				q.untried = append(q.untried, w)
-			}
-			if q.first() == w { // the clients before it wait for another type
-				q.schedule()
-			}
+			l.enqueue(q, w)
 		}
 	}
 	return w
+}
+
+// enqueue appends a client to one queue. The client needs another attempt, unless the watch has been open since before
+// its first attempt and has reported nothing. The caller holds the lock.
+func (l *waitQueues) enqueue(q *waitQueue, w *waiter) {
+	tried := q.known && q.touched <= w.command.arrived && (q.stream || q.isIdle() && !q.found)
+	l.unpark(q)
+	w.queues, q.clients = append(w.queues, q), append(q.clients, w)
+	if tried {
+		return
+	}
+	if q.stream {
+		q.untried = append(q.untried, w)
+	}
+	if q.first() == w { // the clients before it wait for another type
+		q.schedule()
+	}
 }
 
 // leave ends the wait of a client.
@@ -204,7 +222,7 @@ func (l *waitQueues) remove(w *waiter) {
 		q.clients = slices.DeleteFunc(q.clients, func(other *waiter) bool { return other == w })
 		q.untried = slices.DeleteFunc(q.untried, func(other *waiter) bool { return other == w })
 		if len(q.clients) == 0 {
-			l.close(q)
+			l.park(q)
 		} else if wasFirst {
 			q.schedule()
 		}
@@ -321,6 +339,10 @@ func (l *waitQueues) open(name queueName) *waitQueue {
 			defer l.mu.Unlock()
 			news := q.known || r.Found // the first client has just told the owner that it waits
 			q.known, q.found, q.form, q.pause = true, r.Found, r.Form, 0
+			l.touch(q)
+			if q.idleChanges++; q.isIdle() && q.idleChanges >= maxIdleChanges {
+				l.close(q)
+			}
 			if q.stream {
 				q.retryAll()
 			}
@@ -342,6 +364,7 @@ func (l *waitQueues) open(name queueName) *waitQueue {
 
 // close stops watching a key. The caller holds the lock.
 func (l *waitQueues) close(q *waitQueue) {
+	l.unpark(q)
 	if q.end(); q.timer != nil {
 		q.timer.Stop()
 	}
