@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
 )
 
 // observer asks a process for its status over one connection.
@@ -28,7 +30,11 @@ func observe(t *testing.T, ring []*chordd) []observer {
 	t.Helper()
 	var all []observer
 	for _, d := range ring {
-		conn, err := grpc.NewClient("passthrough:///"+d.admin, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(d.dial))
+		addr := d.admin
+		if d.pass != nil { // an encrypted ring accepts operators only on the main port
+			addr = d.listen
+		}
+		conn, err := grpc.NewClient("passthrough:///"+addr, append(rpc.WithPass(d.pass), grpc.WithContextDialer(d.dial))...)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,6 +78,26 @@ func (o observer) without(t *testing.T, other *chordd) error {
 		}
 	}
 	return nil
+}
+
+// oneRing returns nil if the nodes of all the processes are one ring with every list as it should be.
+func oneRing(t *testing.T, all []observer) error {
+	ref := func(r *chordv1.Ref) ring.Ref { return ring.Ref{ID: ring.ID(r.GetId()), Addr: r.GetAddr()} }
+	var views []ring.View
+	for _, o := range all {
+		s, err := o.status(t)
+		if err != nil {
+			return err
+		}
+		for _, n := range s.GetNodes() {
+			v := ring.View{Self: ref(n.GetSelf()), Pred: ref(n.GetPredecessor())}
+			for _, succ := range n.GetSuccessors() {
+				v.Succs = append(v.Succs, ref(succ))
+			}
+			views = append(views, v)
+		}
+	}
+	return ring.CheckIdeal(views, node.DefaultConfig().Successors)
 }
 
 const (

@@ -12,8 +12,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chordkv/chord/node"
-	chordv1 "github.com/chordkv/chord/proto/chord/v1"
-	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
 )
 
@@ -181,24 +179,4 @@ func (c *counting) since(k int) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.fresh[k]
-}
-
-// oneRing returns nil if the nodes of all the processes are one ring with every list as it should be.
-func oneRing(t *testing.T, all []observer) error {
-	ref := func(r *chordv1.Ref) ring.Ref { return ring.Ref{ID: ring.ID(r.GetId()), Addr: r.GetAddr()} }
-	var views []ring.View
-	for _, o := range all {
-		s, err := o.status(t)
-		if err != nil {
-			return err
-		}
-		for _, n := range s.GetNodes() {
-			v := ring.View{Self: ref(n.GetSelf()), Pred: ref(n.GetPredecessor())}
-			for _, succ := range n.GetSuccessors() {
-				v.Succs = append(v.Succs, ref(succ))
-			}
-			views = append(views, v)
-		}
-	}
-	return ring.CheckIdeal(views, node.DefaultConfig().Successors)
 }

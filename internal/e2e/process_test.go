@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/chordkv/chord/internal/freeport"
+	"github.com/chordkv/chord/rpc/access"
 )
 
 // chordd is a process under test: its place and settings, which outlive what is running there at the moment.
@@ -34,6 +35,8 @@ type chordd struct {
 	log    string   // file with everything that it ever printed
 
 	resp, memcached string // addresses of the frontends, after enableFrontends
+
+	pass *access.Pass // an operator's credentials, after encrypt; nil in a plaintext ring
 
 	temporary string // directory for what does not stay
 	doubtful  bool   // its ring is made to give wrong answers
@@ -72,6 +75,23 @@ func newChordd(t *testing.T, name string, args ...string) *chordd {
 		}
 	})
 	return d
+}
+
+// encrypt gives the servers a common secret, so that they form an encrypted ring. Call it before start.
+func encrypt(t *testing.T, ring []*chordd) {
+	t.Helper()
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte(access.NewSecret().Hex()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	pass, err := access.Load(secret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, d := range ring {
+		d.args = slices.DeleteFunc(slices.Clone(d.args), func(arg string) bool { return arg == "--insecure" })
+		d.args, d.pass = append(d.args, "--secret-file", secret, "--tls", "on"), pass
+	}
 }
 
 // gossip returns where the process gossips, by default.

@@ -21,6 +21,9 @@ import (
 //	format6-ring.tar.gz         commit 8c8b22b
 //	format6-collections.tar.gz  commit a0ab3395
 //	format6-backup.tar.gz       commit a0ab3395
+//	format7-ring.tar.gz         commit 2c016d55
+//
+// Leave the file records/ballast out of an archive. It is large, and a server creates it again.
 
 func unpack(t *testing.T, archive string) (dir string) {
 	t.Helper()
@@ -168,6 +171,60 @@ func TestReleasedCollections(t *testing.T) {
 	}
 	if got, err := ring[0].redis("SELECT 3", "GET elsewhere"); err != nil || got != "database-3" {
 		t.Errorf("GET in database 3 = %q, %v; want database-3", got, err)
+	}
+}
+
+// TestFormat7Ring opens the data directories of commit 2c016d55, whose servers were killed. They contain every type of
+// value, including streams with consumer groups, and a single-shard database. All of it must be complete and accept
+// changes.
+func TestFormat7Ring(t *testing.T) {
+	quickTier(t)
+	t.Parallel()
+	dir := unpack(t, "format7-ring.tar.gz")
+	ring := startArchivedRing(t, dir)
+	checkReleased(t, dir, ring[1])
+	waitForSingleShard(t, ring)
+
+	// Each paged collection has 800 elements. The paged stream was trimmed to 700, and its group has 3 pending entries.
+	padding := strings.Repeat("x", 90)
+	for i, c := range [][3]string{
+		{"0", "HGET paged:hash field-500", "value-500" + padding},
+		{"0", "HDEL paged:hash field-500 field-900", ":1"},
+		{"0", "LPOP paged:list", "element-000" + padding},
+		{"0", "SREM paged:set member-799" + padding, ":1"},
+		{"0", "ZREMRANGEBYSCORE paged:zset 100 399", ":300"},
+		{"0", "RPUSH {old}renamed last", ":801"},
+		{"0", "LINDEX odd{}list 400", "element-400" + padding},
+		{"0", "XADD paged:stream 800-* n 801", "800-1"},
+		{"0", "XLEN paged:stream", ":701"},
+		{"0", "XACK paged:stream workers 500-0 501-0 502-0 503-0 504-0", ":3"},
+		{"0", "XACK small:stream workers 1-1 2-1 3-1", ":1"},
+		{"0", "XADD small:stream 4-* n 5", "4-2"}, // the stream remembers its deleted last entry
+		{"0", "BITPOS bits 1", ":100"},
+		{"0", "EXPIRETIME expiring", ":4102444800"},
+		{"0", "EXISTS deleted", ":0"},
+		{"3", "GET elsewhere", "database-3"},
+		{"16", `EVAL "return redis.call('INCR', 'first') + redis.call('HGET', 'second', 'field')" 0`, ":4"},
+		{"16", "LMOVE jobs:list active RIGHT LEFT", "element-799" + padding},
+		{"16", "XLEN events", ":1"},
+	} {
+		if got, err := ring[i%len(ring)].redis("SELECT "+c[0], c[1]); err != nil || got != c[2] {
+			t.Errorf("database %s: %s = %q, %v; want %q", c[0], c[1], got, err, c[2])
+		}
+	}
+	if got := mustChord(t, "get", "large", "--server", ring[2].listen); got != strings.Repeat("large value ", 120_000) {
+		t.Errorf("the chunked value has %d bytes and begins with %.40q", len(got), got)
+	}
+}
+
+// waitForSingleShard waits until every server knows that its peers support single-shard databases and streams.
+func waitForSingleShard(t *testing.T, ring []*chordd) {
+	t.Helper()
+	for _, d := range ring {
+		eventually(t, time.Minute, d.name+" offers single-shard databases", func() error {
+			_, err := d.redis("SELECT 16")
+			return err
+		})
 	}
 }
 

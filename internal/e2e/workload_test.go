@@ -105,6 +105,7 @@ func startWorkload(t *testing.T, seed uint64, servers []*chordd, dial func(i int
 	var tasks sync.WaitGroup
 	for i := range workers {
 		cfg := rpc.DefaultClientConfig()
+		cfg.Access = servers[0].pass
 		for _, d := range servers {
 			cfg.Servers = append(cfg.Servers, d.listen)
 		}
