@@ -64,6 +64,10 @@ func (r *runner) startFaults() {
 
 // inject starts a fault and schedules its end.
 func (r *runner) inject(f Fault, rng *Rand) {
+	if f.Kind == FaultScramble {
+		r.scramble(f, rng)
+		return
+	}
 	hosts := r.victims(f, rng)
 	begins := map[string]func(f Fault, hosts []*Host, rng *Rand) (end func()){
 		FaultPartition: r.partition, FaultOneWay: r.mute, FaultLoss: r.lose, FaultDuplicate: r.duplicate,

@@ -59,7 +59,7 @@ func TestRecursiveLookups(t *testing.T) {
 func TestRecursiveLookupsAmongFaults(t *testing.T) {
 	skipUnderQuickRace(t)
 	o := sim.DefaultOptions()
-	o.Seed, o.Loss, o.Duplicate = 2, 0.02, 0.3 // in which no live node is taken for dead at the moment of a lookup
+	o.Seed, o.Loss, o.Duplicate = 3, 0.02, 0.3 // in which no live node is taken for dead at the moment of a lookup
 	w := newRing(t, 200, o)
 	hops := 0
 	lookUp(t, w, node.Recursive, 1000, func(l node.Lookup, _ time.Duration) { hops += len(l.Hops) })

@@ -265,6 +265,8 @@ type Fault struct {
 	// CrashAfter, if not 0, crashes the first selected server that long after the start of a network fault. The server
 	// restarts when the fault ends.
 	CrashAfter time.Duration
+	// Shape applies only to a scramble. It is one of the Shape constants; by default, each occurrence draws a shape.
+	Shape string
 }
 
 // The kinds of Fault.
@@ -285,6 +287,8 @@ const (
 	FaultBridge = "bridge" // the other servers form two sides, and only the affected servers reach both
 	FaultMute   = "mute"   // the affected servers answer calls, but their own calls fail
 	FaultDeaf   = "deaf"   // the affected servers can call others, but calls to them fail
+
+	FaultScramble = "scramble" // all virtual nodes get wrong neighbors; see World.Scramble
 )
 
 // Checks selects what is verified during a run. A failed check ends the run and is reported in Result.Violation.

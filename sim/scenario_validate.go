@@ -289,12 +289,13 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		FaultDisk:      append(who, "factor"),
 		FaultFull:      who,
 		FaultStall:     who,
+		FaultScramble:  {"shape"},
 		FaultPause:     who,
 		FaultCrash:     append(who, "return"),
 		FaultClock:     append(who, "offset", "drift"),
 	}
 	if !v.oneOf(path+".kind", f.Kind, FaultPartition, FaultOneWay, FaultCut, FaultBridge, FaultMute, FaultDeaf,
-		FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall) {
+		FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall, FaultScramble) {
 		return
 	}
 	v.only(path, "kind: "+f.Kind, f, append([]string{"kind", "at", "for", "every", "until"}, fields[f.Kind]...)...)
@@ -308,7 +309,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	if f.Every > 0 && f.Every < time.Millisecond {
 		v.bad(path+".every", "the value must be at least 1ms, but is %v", f.Every)
 	}
-	if f.Every > 0 && f.For == 0 {
+	if f.Every > 0 && f.For == 0 && f.Kind != FaultScramble {
 		v.bad(path+".for", "this field is required, because a repeating fault needs a duration")
 	}
 	if f.Until != 0 && (f.Every == 0 || f.Until <= f.At) {
@@ -337,6 +338,11 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	case FaultCut:
 		if len(f.Nodes) == 1 || f.Count == 1 || !f.selects() && f.Probability == 0 {
 			v.bad(path, `select at least two servers, as in "count: 2", or set the field "probability" to cut that share of all links`)
+		}
+	case FaultScramble:
+		v.oneOf(path+".shape", f.Shape, append(Shapes(), "")...)
+		if f.For != 0 {
+			v.bad(path+".for", "a scramble has no duration, because the servers have to repair the ring themselves")
 		}
 	case FaultStall:
 		if !s.hasCommands() {
