@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/dash"
+	"github.com/chordkv/chord/internal/doctor"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 )
@@ -39,7 +42,8 @@ other servers were lost. The server rolls each incomplete collection back to the
 the server fell behind. If that version is no longer stored, the collection remains corrupt. The
 command lists both the rolled-back and the corrupt collections.
 
-The command shows the affected keys and asks for confirmation first.`,
+The command does nothing, and exits with code 4, if it finds that a missing server is running but
+cannot be reached from --server. Otherwise it shows the affected keys and asks for confirmation.`,
 		Example: `  chord recover --server 10.0.0.3:7400
   chord recover --server 10.0.0.3:7400 --arc 00..80 --yes`,
 		Args: cli.NoArgs,
@@ -64,7 +68,7 @@ The command shows the affected keys and asks for confirmation first.`,
 }
 
 func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.Duration) error {
-	return a.withAdmin(ctx, func(ctx context.Context, c adminConn) error {
+	return a.withAdmin(ctx, func(pinned context.Context, c adminConn) error {
 		s := c.status
 		closed := slices.DeleteFunc(slices.Clone(s.GetClosed()), func(c *chordv1.ClosedArc) bool { return len(arcOfWire(c.GetArc()).Overlap(within)) == 0 })
 		if len(closed) == 0 {
@@ -73,6 +77,9 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 				Hint: `Find the key's owner with "chord lookup KEY", then run "chord status" against that server.`,
 			}
 		}
+		if err := a.refuseIfRunning(ctx, c, missedIn(closed)); err != nil {
+			return err
+		}
 		if !yes {
 			a.showClosed(s.GetAddr(), closed)
 		}
@@ -80,7 +87,7 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 			return err
 		}
 		request := &chordv1.RecoverRequest{Within: &chordv1.Arc{After: within.After[:], Through: within.Through[:]}}
-		response, err := call(ctx, c, "recover", wait, c.Recover, request)
+		response, err := call(pinned, c, "recover", wait, c.Recover, request)
 		if err != nil {
 			return err
 		}
@@ -90,21 +97,53 @@ func (a *app) recover(ctx context.Context, within ring.Arc, yes bool, wait time.
 	})
 }
 
-// showClosed says what is closed, and who would have to be back.
+// refuseIfRunning returns an error if one of the missing servers is running behind a network fault. If the servers
+// cannot be examined from here, for example through a tunnel to the admin port, the decision remains with the operator.
+func (a *app) refuseIfRunning(ctx context.Context, server adminConn, missed []string) error {
+	entry := server.addr
+	if a.globals.admin != "" {
+		entry = server.status.GetAddr()
+	}
+	c, err := a.dialServers(entry)
+	if err != nil {
+		return nil
+	}
+	defer c.Close()
+	view, _ := dash.Collect(ctx, []string{entry}, c) // empty after an error
+	running := doctor.Unreached(view, hex.EncodeToString(server.status.GetProcess()), missed)
+	if len(running) == 0 {
+		return context.Cause(ctx)
+	}
+	return &cli.Failure{
+		Exit: cli.ExitPrecondition, Code: "STILL_RUNNING",
+		Message: fmt.Sprintf("recover: %s cannot reach servers that are still running (%s), and continuing without them could lose writes; nothing was done",
+			server.status.GetAddr(), strings.Join(running, ", ")),
+		Hint: `Repair the network; "chord doctor" shows the fault. To give up those servers anyway, stop them first.`,
+	}
+}
+
+// missedIn returns the addresses of the replicas that the key ranges lack, sorted.
+func missedIn(closed []*chordv1.ClosedArc) (addrs []string) {
+	for _, c := range closed {
+		addrs = append(addrs, c.GetMissed()...)
+	}
+	slices.Sort(addrs)
+	return slices.Compact(addrs)
+}
+
+// showClosed prints the share of unavailable keys, and the missing servers.
 func (a *app) showClosed(addr string, closed []*chordv1.ClosedArc) {
-	share, records, missed := 0.0, int64(0), []string{}
+	share, records := 0.0, int64(0)
 	for _, c := range closed {
 		share += arcOfWire(c.GetArc()).Share()
 		records += c.GetRecords()
-		missed = append(missed, c.GetMissed()...)
 	}
-	slices.Sort(missed)
 	keys := "All keys"
 	if share < 0.9999 {
 		keys = fmt.Sprintf("%.1f%% of all keys", 100*share)
 	}
 	a.Note("%s are unavailable. Missing servers: %s.\n%s holds %s for these keys. Data that exists only on the missing servers will be lost.",
-		keys, strings.Join(slices.Compact(missed), ", "), addr, cli.Plural(records, "record"))
+		keys, strings.Join(missedIn(closed), ", "), addr, cli.Plural(records, "record"))
 }
 
 // warnOfKeys prints a heading and a list of keys, unless the list is empty.

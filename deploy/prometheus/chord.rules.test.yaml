@@ -15,7 +15,7 @@ tests:
           - exp_labels: {severity: now, job: c}
             exp_annotations:
               summary: 'Quorum lost: 30% of keys are unavailable'
-              description: 'Start the missing servers with their data, or repair the network. Only if they are permanently lost, run chord recover, which gives up the writes that only they received. See https://github.com/chordkv/chord/blob/main/docs/operations.md#closed-keys'
+              description: 'Run chord doctor, because a server that is cut off also reports this while the other servers still serve the keys. Start the missing servers with their data, or repair the network. See https://github.com/chordkv/chord/blob/main/docs/operations.md#closed-keys'
       - {eval_time: 3m, alertname: ChordClockWrong, exp_alerts: []}
       - eval_time: 7m
         alertname: ChordClockWrong
@@ -24,6 +24,40 @@ tests:
             exp_annotations:
               summary: a is rejecting writes because of clock skew
               description: 'Synchronize the clocks with NTP. If they are correct now, wait, or stop the server and delete the file named clock in its data directory. See https://github.com/chordkv/chord/blob/main/docs/operations.md#clocks'
+
+  # Server a has one bridged link, and c refuses its calls. A join raises the sum of the shares only briefly.
+  - interval: 30s
+    input_series:
+      - {series: 'chord_indirect_links{job="c",instance="a",state="bridged"}', values: '0x10 1x10'}
+      - {series: 'chord_indirect_links{job="c",instance="a",state="refused"}', values: '0x10 1x10'}
+      - {series: 'chord_indirect_links{job="c",instance="b",state="down"}', values: '1x20'}
+      - {series: 'chord_node_arc_share{job="c",instance="a",node="1"}', values: '1x20'}
+      - {series: 'chord_node_arc_share{job="c",instance="b",node="2"}', values: '0x5 0.9 0x3 1x10'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: ChordLinkBridged, exp_alerts: []}
+      - {eval_time: 3m, alertname: ChordOneWayNetwork, exp_alerts: []}
+      - {eval_time: 3m, alertname: ChordRingSplit, exp_alerts: []}
+      - eval_time: 7m
+        alertname: ChordLinkBridged
+        exp_alerts:
+          - exp_labels: {severity: soon, job: c, instance: a, state: bridged}
+            exp_annotations:
+              summary: a reaches some servers only through another server
+              description: 'Run chord doctor to see which link and direction are broken, then check the firewall rules and routes between those machines. See https://github.com/chordkv/chord/blob/main/docs/operations.md#network-faults'
+      - eval_time: 7m
+        alertname: ChordOneWayNetwork
+        exp_alerts:
+          - exp_labels: {severity: now, job: c}
+            exp_annotations:
+              summary: Some servers can connect to others in only one direction
+              description: 'Run chord doctor to see which server and direction are affected, then check that machine''s firewall rules and routes. See https://github.com/chordkv/chord/blob/main/docs/operations.md#network-faults'
+      - eval_time: 7m
+        alertname: ChordRingSplit
+        exp_alerts:
+          - exp_labels: {severity: now, job: c}
+            exp_annotations:
+              summary: 'The ring is split: its virtual nodes own 200% of the keys in total'
+              description: 'Run chord doctor to see whether the network is partitioned. The rings merge when the servers can reach each other. See https://github.com/chordkv/chord/blob/main/docs/operations.md#network-faults'
 
   # Server a detects a wrong response. Only b has failed enough self-check tests to raise an alert.
   - interval: 30s

@@ -8,7 +8,21 @@ groups:
         labels: {severity: now}
         annotations:
           summary: 'Quorum lost: {{ $value | humanizePercentage }} of keys are unavailable'
-          description: 'Start the missing servers with their data, or repair the network. Only if they are permanently lost, run chord recover, which gives up the writes that only they received. See https://github.com/chordkv/chord/blob/main/docs/operations.md#closed-keys'
+          description: 'Run chord doctor, because a server that is cut off also reports this while the other servers still serve the keys. Start the missing servers with their data, or repair the network. See https://github.com/chordkv/chord/blob/main/docs/operations.md#closed-keys'
+      - alert: ChordOneWayNetwork
+        expr: 'sum by (job) (chord_indirect_links{state="refused"}) > 0'
+        for: 1m
+        labels: {severity: now}
+        annotations:
+          summary: 'Some servers can connect to others in only one direction'
+          description: 'Run chord doctor to see which server and direction are affected, then check that machine''s firewall rules and routes. See https://github.com/chordkv/chord/blob/main/docs/operations.md#network-faults'
+      - alert: ChordRingSplit
+        expr: 'sum by (job) (chord_node_arc_share) > 1.5'
+        for: 1m
+        labels: {severity: now}
+        annotations:
+          summary: 'The ring is split: its virtual nodes own {{ $value | humanizePercentage }} of the keys in total'
+          description: 'Run chord doctor to see whether the network is partitioned. The rings merge when the servers can reach each other. See https://github.com/chordkv/chord/blob/main/docs/operations.md#network-faults'
       - alert: ChordLostRecords
         expr: 'chord_store_lost_stretches > 0'
         for: 5m
@@ -104,6 +118,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} is out of sync with other replicas, and repair is making no progress'
           description: 'Run chord repair on that server to see which peer fails and why. See https://github.com/chordkv/chord/blob/main/docs/operations.md#troubleshooting'
+      - alert: ChordLinkBridged
+        expr: 'chord_indirect_links{state="bridged"} > 0'
+        for: 1m
+        labels: {severity: soon}
+        annotations:
+          summary: '{{ $labels.instance }} reaches some servers only through another server'
+          description: 'Run chord doctor to see which link and direction are broken, then check the firewall rules and routes between those machines. See https://github.com/chordkv/chord/blob/main/docs/operations.md#network-faults'
       - alert: ChordComeAndGo
         expr: 'max by (job) (increase(chord_gossip_events_total{event="dead"}[10m])) > 3'
         labels: {severity: soon}

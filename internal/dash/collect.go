@@ -62,7 +62,10 @@ type census struct {
 func (c *census) ask(ctx context.Context, addr string, everybody bool) (*chordv1.ObserveResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	return c.ring.Observe(ctx, addr, &chordv1.ObserveRequest{After: ^uint64(0), SamplesAfterMs: time.Now().UnixMilli(), Everybody: everybody})
+	return c.ring.Observe(ctx, addr, &chordv1.ObserveRequest{
+		After: ^uint64(0), SamplesAfterMs: time.Now().UnixMilli(), Everybody: everybody,
+		Detail: true, // an older version reports its successors only on request
+	})
 }
 
 // walk finds the processes of a ring without gossip.
@@ -134,21 +137,39 @@ func (c *census) answered(p *doctor.Process, answer *chordv1.ObserveResponse) {
 			c.add(id, hearsay(a))
 		}
 	}
+	others := missedIn(p) // gossip forgets a server after an hour
 	if !c.view.Gossip {
-		for _, addr := range missedBy(p) {
-			c.meet(addr)
-		}
+		others = namedBy(p)
+	}
+	for _, addr := range others {
+		c.meet(addr)
 	}
 }
 
-// missedBy returns the addresses of processes that another one misses. Without gossip, nobody else tells of the dead: a
-// walk round the ring finds only those that are there.
-func missedBy(p *doctor.Process) (addrs []string) {
+// namedBy returns the addresses in a server's report. Without gossip, they are the only way to learn of servers that
+// are down or in another ring, because a walk around the ring finds neither.
+func namedBy(p *doctor.Process) []string {
+	addrs := missedIn(p)
 	for _, t := range p.Troubles {
 		if t.Kind == string(journal.Unreachable) {
 			addrs = append(addrs, t.Addr)
 		}
 	}
+	for _, l := range p.Links {
+		if l.Running() {
+			addrs = append(addrs, l.Peer)
+		}
+	}
+	for _, n := range p.Nodes {
+		if n.Successor.Addr != "" {
+			addrs = append(addrs, n.Successor.Addr)
+		}
+	}
+	return addrs
+}
+
+// missedIn returns the addresses of the replicas without which a server has no quorum.
+func missedIn(p *doctor.Process) (addrs []string) {
 	for _, c := range p.Closed {
 		addrs = append(addrs, c.Missed...)
 	}
@@ -181,6 +202,7 @@ func runOf(a *chordv1.Acquaintance) doctor.Run {
 // silent takes in that a process did not answer.
 func silent(p *doctor.Process, err error, there presence, heard bool) {
 	p.Error, p.Hangs = err.Error(), there == mute || there == talking && errors.Is(err, context.DeadlineExceeded)
+	p.Absent = there == nobody
 	if (p.State == doctor.Alive || p.State == doctor.Unknown) && (there == nobody || !heard) { // gossip takes some seconds to say so, or there is none
 		p.State, p.Since = doctor.Dead, doctor.TimeOf(time.Now())
 	}

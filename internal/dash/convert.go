@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"slices"
+	"time"
 
 	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/journal"
@@ -103,8 +104,27 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 	p.Nodes = make([]doctor.Node, len(s.GetNodes()))
 	for i, n := range s.GetNodes() {
 		p.Nodes[i] = doctor.Node{ID: idOf(n.GetSelf().GetId()), Share: n.GetShare(), Serving: n.GetServing(), Settled: n.GetSettled()}
+		if next := n.GetSuccessors(); len(next) > 0 {
+			p.Nodes[i].Successor = doctor.Ref{ID: idOf(next[0].GetId()), Addr: next[0].GetAddr()}
+		}
 	}
 	sortNodes(p.Nodes)
+	p.Links = linksOf(m.GetLinks(), time.Now())
+}
+
+// linksOf returns nil for a server of an older version, which does not report its links.
+func linksOf(m *chordv1.PeerLinks, now time.Time) []doctor.Link {
+	if m == nil {
+		return nil
+	}
+	links := []doctor.Link{}
+	for _, l := range m.GetIndirect() {
+		links = append(links, doctor.Link{
+			Peer: l.GetAddr(), State: doctor.LinkState(l.GetState()), Via: l.GetVia(),
+			Since: doctor.TimeOf(now) - doctor.Time(l.GetForMs()), Calling: l.GetCalling(),
+		})
+	}
+	return links
 }
 
 // checkOf returns nil for a process of an earlier version, which does not tell.

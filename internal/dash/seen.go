@@ -119,7 +119,7 @@ func (c *collector) forget(known []*chordv1.Acquaintance) {
 func (c *collector) take(s *seen, answer *chordv1.ObserveResponse) {
 	nodes := s.Nodes
 	describe(&s.Process, answer)
-	s.Seen, s.Error, s.Hangs = doctor.TimeOf(time.Now()), "", false
+	s.Seen, s.Error, s.Hangs, s.Absent = doctor.TimeOf(time.Now()), "", false, false
 	if s.Since == 0 {
 		s.Since = s.Started
 	}
@@ -129,6 +129,11 @@ func (c *collector) take(s *seen, answer *chordv1.ObserveResponse) {
 	s.samples = append(s.samples, answer.GetSamples()...)
 	s.samples = slices.Delete(s.samples, 0, max(0, len(s.samples)-int(samplesFor/samplesEvery)))
 	c.changed(s)
+	if c.o.Walk != nil {
+		for _, addr := range namedBy(&s.Process) {
+			c.meet(addr)
+		}
+	}
 }
 
 // askNext asks the process whose turn it is, if there is one. The caller holds mu.
@@ -153,6 +158,7 @@ func (c *collector) askNext(calls *sync.WaitGroup) {
 	}
 	next.asked, next.asking = now, true
 	request, addr := &chordv1.ObserveRequest{After: next.last, SamplesAfterMs: next.lastSample()}, next.Addr
+	request.Detail = next.Seen > 0 && next.Links == nil // an older version reports its successors only on request
 	calls.Go(func() {
 		ctx, cancel := context.WithTimeout(c.ctx, askTimeout)
 		defer cancel()
@@ -253,11 +259,6 @@ func (c *collector) answered(s *seen, answer *chordv1.ObserveResponse, err error
 	c.take(s, answer)
 	for _, a := range answer.GetKnown() {
 		c.hear(a, false)
-	}
-	if c.o.Walk != nil {
-		for _, addr := range missedBy(&s.Process) {
-			c.meet(addr)
-		}
 	}
 	first := s.last == 0
 	for _, m := range answer.GetEvents() {

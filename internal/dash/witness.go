@@ -165,7 +165,8 @@ func (w *Witness) Observe(request *chordv1.ObserveRequest) *chordv1.ObserveRespo
 			m.Group = known
 		}
 		if !request.GetDetail() {
-			n.Predecessor, n.Successors, n.Fingers, n.Group = nil, nil, nil, nil
+			n.Predecessor, n.Fingers, n.Group = nil, nil, nil
+			n.Successors = n.Successors[:min(1, len(n.Successors))] // enough to tell whether the ring is split
 		}
 	}
 	w.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -23,6 +24,7 @@ type exam struct {
 	members []*Process // alive, and have reported their status
 	away    []*Process // not responding, and not replaced
 	waiting bool       // the data of the servers in away has not been re-replicated yet
+	net     network
 }
 
 // Examine applies every rule to v and returns the findings, most severe first.
@@ -58,13 +60,42 @@ func newExam(v View) *exam {
 			x.members = append(x.members, p)
 			x.waiting = x.waiting || p.Repair.Held+p.Repair.Behind > 0 || p.group() < p.Replicas
 		}
-		if x.missed(p) {
+	}
+	x.net = newNetwork(v.Processes)
+	if x.cutOffViewpoint() {
+		return x
+	}
+	for i := range v.Processes {
+		if p := &v.Processes[i]; x.missed(p) {
 			x.away = append(x.away, p)
 		}
 	}
 	alone := func(p *Process) bool { return p.Alone }
 	x.waiting = x.waiting || len(x.away) > 0 && slices.ContainsFunc(x.members, alone)
 	return x
+}
+
+// cutOffViewpoint reports whether only isolated servers have reported. In that case, the silence of another server says
+// nothing about that server.
+func (x *exam) cutOffViewpoint() bool {
+	isolated, reporting := x.net.isolated(), 0
+	for _, addr := range isolated {
+		if x.net.reporters[addr] != nil {
+			reporting++
+		}
+	}
+	return reporting > 0 && reporting == len(x.net.reporters) || x.lone() != nil
+}
+
+// server returns what is known about the server at addr. It prefers a live server to one that it has replaced.
+func (x *exam) server(addr string) *Process {
+	if p := x.at(addr); p != nil {
+		return p
+	}
+	if i := slices.IndexFunc(x.Processes, func(p Process) bool { return p.Addr == addr }); i >= 0 {
+		return &x.Processes[i]
+	}
+	return &Process{Addr: addr}
 }
 
 // serving reports whether any server has joined the ring.
@@ -74,6 +105,9 @@ func (x *exam) serving() bool {
 
 // missed reports whether p should be serving but does not respond.
 func (x *exam) missed(p *Process) bool {
+	if x.inFault(p.Addr) {
+		return false // it is running, and the network is to blame
+	}
 	switch p.State {
 	case Dead, Stopped:
 		return !slices.ContainsFunc(x.Processes, func(o Process) bool { return o.State == Alive && o.Addr == p.Addr })
@@ -104,10 +138,18 @@ func (x *exam) sum(r Report) (sentence, detail string) {
 	}
 	for _, rule := range Rules() {
 		if rule.ID == first.ID {
-			sentence = cmp.Or(rule.Sentence, capital(first.What)+".")
+			sentence = cmp.Or(rule.Sentence, x.asSentence(first.What))
 		}
 	}
-	return sentence, capital(first.Why) + "."
+	return sentence, x.asSentence(first.Why)
+}
+
+// asSentence capitalizes text, unless it begins with a server's host name, and adds a period.
+func (x *exam) asSentence(text string) string {
+	if slices.ContainsFunc(x.Processes, func(p Process) bool { return p.Addr != "" && strings.HasPrefix(text, p.Addr) }) {
+		return text + "."
+	}
+	return capital(text) + "."
 }
 
 // copies states the number of servers and replicas.
@@ -131,11 +173,7 @@ func (x *exam) refusing() bool {
 // servers, so no data is lost while fewer than that are down.
 func (x *exam) missing() (sentence, detail string) {
 	quorum := x.members[0].WriteQuorum
-	verb := "is"
-	if len(x.away) > 1 {
-		verb = "are"
-	}
-	sentence = fmt.Sprintf("%s %s not responding.", capital(count(len(x.away), "server")), verb)
+	sentence = fmt.Sprintf("%s %s not responding.", capital(count(len(x.away), "server")), isOrAre(len(x.away)))
 	const safe = " No data has been lost."
 	switch {
 	case x.members[0].Alone:

@@ -97,16 +97,16 @@ func TestExamine(t *testing.T) {
 			"closed", func(v *View) {
 				for i := range v.Processes {
 					if i > 2 {
-						v.Processes[i].State, v.Processes[i].Since = Dead, ago(time.Hour)
+						v.Processes[i].State, v.Processes[i].Since, v.Processes[i].Absent = Dead, ago(time.Hour), true
 					}
 				}
-				v.Processes[0].Closed = []Closed{{Share: 0.1, Keep: []string{"a", "b", "c"}, Missed: []string{"10.0.0.5:7400", "10.0.0.4:7400"}}, {Share: 0.02, Keep: []string{"a"}, Missed: []string{"10.0.0.4:7400"}}}
-				v.Processes[2].Closed = []Closed{{Share: 0.005, Keep: []string{"a"}, Missed: []string{"10.0.0.4:7400"}}}
+				v.Processes[0].Closed = []Closed{{Share: 0.1, Keep: []string{"a", "b", "c"}, Missed: []string{"10.0.0.5:7400", "10.0.0.4:7400"}}, {After: "40", Share: 0.02, Keep: []string{"a"}, Missed: []string{"10.0.0.4:7400"}}}
+				v.Processes[2].Closed = []Closed{{After: "80", Share: 0.005, Keep: []string{"a"}, Missed: []string{"10.0.0.4:7400"}}}
 			}, "Quorum lost: 12.5% of keys are unavailable.",
 			"closed now : cd / && chordd --data /data4; cd / && chordd --data /data5; for p in 10.0.0.1:7400 10.0.0.3:7400; do chord recover --server \"$p\"; done", "no response from 10.0.0.4:7400, 10.0.0.5:7400",
 		},
 		{"closed by a disk that was lost", func(v *View) {
-			v.Processes[0].Closed = []Closed{{Share: 1, Keep: []string{"a"}, Missed: []string{"10.0.0.2:7400", "10.0.0.9:7400"}}}
+			v.Processes[0].Closed = []Closed{{Share: 1, Keep: []string{"a"}, Missed: []string{"10.0.0.2:7400", "10.0.0.3:7400"}}}
 		}, "Quorum lost: all keys are unavailable.", "closed now : ; ; chord recover --server 10.0.0.1:7400", ""},
 		{"closed, and nobody knows who keeps it", func(v *View) {
 			v.Processes[0].Closed = []Closed{{Share: 1e-9}}

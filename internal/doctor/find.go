@@ -151,7 +151,7 @@ func fewCopies(x *exam) []Finding {
 	}
 	least := slices.MinFunc(x.members, func(a, b *Process) int { return a.group() - b.group() })
 	few := least.group()
-	if len(x.away) > 0 { // the rule "away" explains the missing replicas
+	if len(x.away) > 0 || len(x.net.groups) > 1 || x.cutOffViewpoint() { // other rules explain the missing replicas
 		return nil
 	}
 	if held := x.held(); held > 0 { // a server was replaced by an empty one
@@ -201,30 +201,6 @@ func stuck(x *exam) []Finding {
 	})
 }
 
-func cut(x *exam) (all []Finding) {
-	const often, recent = 3, 30 * time.Second
-	for _, peer := range x.members {
-		var from []*Process
-		var last Trouble
-		for _, p := range x.members {
-			for _, t := range p.Troubles {
-				if t.Addr != peer.Addr || t.Count < often || x.At.Sub(t.Last) > recent {
-					continue
-				}
-				if t.Kind == "unreachable" && t.Last.Sub(max(peer.Since, peer.Started)) > grace && peer.Error == "" { // ignore errors from while it was down
-					from, last = append(from, p), t
-				}
-			}
-		}
-		if len(from) > 0 {
-			look := peer.chord("test the connection", "status")
-			look.On = from[0].machine()
-			all = append(all, peer.found("is running but unreachable from "+names(from), last.Text, look))
-		}
-	}
-	return all
-}
-
 func corrupt(x *exam) []Finding {
 	return x.each(func(p *Process) (Finding, bool) {
 		return p.found("has read corrupt data from its disk",
@@ -258,9 +234,12 @@ func space(x *exam) []Finding {
 }
 
 func silent(x *exam) (all []Finding) {
+	if x.cutOffViewpoint() {
+		return nil
+	}
 	for i := range x.Processes {
 		p := &x.Processes[i]
-		if p.State == Alive && p.Error != "" && !p.Hangs && x.At.Sub(max(p.Seen, p.Since)) > grace {
+		if p.State == Alive && p.Error != "" && !p.Hangs && !x.inFault(p.Addr) && x.At.Sub(max(p.Seen, p.Since)) > grace {
 			look := p.chord("check whether the server responds locally", "status")
 			look.On = p.machine()
 			all = append(all, p.found("is alive according to gossip but does not report its status", p.Error, look))

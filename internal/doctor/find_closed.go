@@ -1,43 +1,62 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 )
 
 // closed reports the keys that are unavailable because a majority of their replicas does not respond. The remedies that
 // lose no data come first.
 func closed(x *exam) []Finding {
-	var at []*Process
-	share, keepers, missed := 0.0, false, x.blocking()
+	var ranges []Closed
+	var recoverable, at []*Process
+	var unreached []string
 	for _, p := range x.members {
-		for _, c := range p.Closed {
-			share += c.Share
-			keepers = keepers || len(c.Keep) > 0
+		own := x.unavailable(p)
+		if len(own) == 0 {
+			continue
 		}
-		if len(p.Closed) > 0 {
-			at = append(at, p)
+		ranges = append(ranges, own...)
+		if running := x.unreached(p, missedIn(own)); len(running) > 0 {
+			at, unreached = append(at, p), append(unreached, running...)
+		}
+		if x.mayRecover(p) {
+			recoverable = append(recoverable, p)
 		}
 	}
-	if len(at) == 0 {
+	if len(ranges) == 0 {
 		return nil
 	}
-	f := Finding{What: "quorum lost: " + part(share) + " are unavailable", Why: "no responding server knows which servers hold their replicas"}
+	missed := missedIn(ranges)
+	f := Finding{What: "quorum lost: " + part(coverage(ranges)) + " are unavailable", Why: "no responding server knows which servers hold their replicas"}
 	if len(missed) > 0 {
 		f.Why = "reads and writes need a majority of a key's replicas, and there is no response from " + list(missed)
 	}
+	if unreached = distinct(unreached); len(unreached) > 0 {
+		f.Why += fmt.Sprintf("; %s cannot reach %s, which %s running", names(at), list(unreached), isOrAre(len(unreached)))
+		f.Do = []Step{{Text: fmt.Sprintf("repair the network between %s and %s", names(at), list(unreached))}}
+	}
 	for _, addr := range missed {
-		f.Do = append(f.Do, x.restore(addr)...)
+		if !slices.Contains(unreached, addr) {
+			f.Do = append(f.Do, x.restore(addr))
+		}
 	}
 	if len(missed) == 0 {
 		for _, p := range x.away {
 			f.Do = append(f.Do, p.restart(p.Addr))
 		}
 	}
-	if keepers {
+	switch {
+	case len(unreached) > 0: // the network comes first, and may show that nothing is lost
+	case len(recoverable) > 0:
 		f.Do = append(f.Do, forEach("only if the missing servers are permanently lost, continue with the surviving replicas. This loses writes that reached only "+
-			"the missing servers and, if those are still running behind a network partition, any writes that they accept from now on", "recover", at))
+			"the missing servers and, if those are still running behind a network partition, any writes that they accept from now on", "recover", recoverable))
+	case slices.ContainsFunc(missed, func(addr string) bool { return !x.net.running[addr] && !x.server(addr).Hangs }):
+		f.Do = append(f.Do, Step{Text: "a machine that does not respond may still be serving clients behind a network partition. " +
+			"If you have made sure that the missing servers are permanently lost, follow the documentation"})
 	}
 	if len(f.Do) == 0 {
 		f.Do = []Step{{Text: "start every server that belonged to the ring, each with its data directory"}}
@@ -45,29 +64,122 @@ func closed(x *exam) []Finding {
 	return []Finding{f}
 }
 
-// blocking returns the addresses of the servers whose absence makes keys unavailable.
-func (x *exam) blocking() (addrs []string) {
+// unavailable returns the key ranges for which p has no quorum, except those that other servers are presumably serving.
+// A server that is cut off claims the whole ring, and then lacks a quorum for all keys, but that affects only its own
+// clients. The findings about the network report it.
+func (x *exam) unavailable(p *Process) []Closed {
+	own := x.net.groupOf(p.Addr)
+	if x.cutOffViewpoint() || slices.Contains(x.net.isolated(), p.Addr) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(p.Closed), func(c Closed) bool {
+		if len(c.Keep) == 0 {
+			return len(x.net.groups) > 1 // all replicas may be in other groups
+		}
+		replicas := map[int]int{}
+		for _, addr := range c.Keep {
+			replicas[x.net.groupOf(addr)]++
+		}
+		for group, n := range replicas {
+			if own >= 0 && group >= 0 && group != own && 2*n > len(c.Keep) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// mayRecover reports whether there is evidence that every replica that p misses is down or has lost its data. Silence
+// is no evidence, because a server behind a network partition is silent too, and chord recover would then discard its
+// acknowledged writes.
+func (x *exam) mayRecover(p *Process) bool {
+	missed := missedIn(p.Closed)
+	if len(missed) == 0 || len(x.net.groups) > 1 || len(x.unreached(p, missed)) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(missed, func(addr string) bool {
+		if x.net.running[addr] {
+			return x.net.reporters[addr] == nil // a reporter that p reaches, and still misses, has lost its data
+		}
+		other := x.server(addr)
+		return other.Hangs || !other.Absent && other.State != Stopped && other.State != Left
+	})
+}
+
+// Unreached returns those of the given addresses at which a server is running that the server with the given ID cannot
+// reach. It does not return a server that responds to that server, but has lost its data.
+func Unreached(v View, id string, addrs []string) []string {
+	x := newExam(v)
 	for _, p := range x.members {
-		for _, c := range p.Closed {
-			addrs = append(addrs, c.Missed...)
+		if p.ID == id {
+			return x.unreached(p, addrs)
 		}
 	}
-	slices.Sort(addrs)
-	return slices.Compact(addrs)
+	return nil
+}
+
+func (x *exam) unreached(p *Process, addrs []string) []string {
+	return slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool {
+		if !x.net.running[addr] {
+			return true
+		}
+		if slices.ContainsFunc(p.Links, func(l Link) bool { return l.Peer == addr && l.State != Bridged }) {
+			return false
+		}
+		// Failed calls are all that an older version reports. They also cover the moment between the repair of a link and
+		// the next election.
+		t, failed := p.failedToReach(x.server(addr))
+		return !failed || p.Links != nil && x.At.Sub(t.Last) > recent
+	})
+}
+
+// missedIn returns the addresses of the replicas that the ranges lack.
+func missedIn(ranges []Closed) (addrs []string) {
+	for _, c := range ranges {
+		addrs = append(addrs, c.Missed...)
+	}
+	return distinct(addrs)
+}
+
+// blocking returns the addresses of the servers whose absence makes keys unavailable.
+func (x *exam) blocking() []string {
+	var ranges []Closed
+	for _, p := range x.members {
+		ranges = append(ranges, x.unavailable(p)...)
+	}
+	return missedIn(ranges)
 }
 
 // restore returns the step that brings back a server that holds replicas of unavailable keys.
-func (x *exam) restore(addr string) []Step {
+func (x *exam) restore(addr string) Step {
 	for _, p := range x.away {
 		if p.Addr == addr {
-			return []Step{p.restart(addr)}
+			return p.restart(addr)
 		}
 	}
-	p := &Process{Addr: addr}
-	if slices.ContainsFunc(x.members, func(m *Process) bool { return m.Addr == addr }) {
-		return []Step{{On: p.machine(), Text: addr + " is running, but is partitioned from the other servers or has lost its data; check its network and its log"}}
+	machine := x.server(addr).machine()
+	if x.net.running[addr] {
+		return Step{On: machine, Text: addr + " is running, but is partitioned from the other servers or has lost its data; check its network and its log"}
 	}
-	return []Step{{On: p.machine(), Text: "start " + addr + " with its data directory if it is not running; otherwise check the network"}}
+	return Step{On: machine, Text: "start " + addr + " with its data directory if it is not running; otherwise check the network"}
+}
+
+// coverage returns the share of the ring that the ranges cover together. They overlap if the ring is split.
+func coverage(ranges []Closed) (share float64) {
+	var spans [][2]float64
+	for _, c := range ranges {
+		const digits = 13 // as many as a float64 holds
+		position, _ := strconv.ParseUint((c.After + strings.Repeat("0", digits))[:digits], 16, 64)
+		start := float64(position) / (1 << (4 * digits))
+		spans = append(spans, [2]float64{start, min(start+c.Share, 1)}, [2]float64{0, start + c.Share - 1}) // the part after position zero
+	}
+	slices.SortFunc(spans, func(a, b [2]float64) int { return cmp.Compare(a[0], b[0]) })
+	covered := 0.0
+	for _, s := range spans {
+		share += max(0, s[1]-max(s[0], covered))
+		covered = max(covered, s[1])
+	}
+	return share
 }
 
 // part describes a share of the ring as a share of the keys.
@@ -79,13 +191,4 @@ func part(share float64) string {
 		return "all keys"
 	}
 	return fmt.Sprintf("%.1f%% of keys", 100*share)
-}
-
-// list joins addresses, abbreviating a long list.
-func list(addrs []string) string {
-	const most = 5
-	if n := len(addrs); n > most {
-		return strings.Join(addrs[:most], ", ") + fmt.Sprintf(" and %d more", n-most)
-	}
-	return strings.Join(addrs, ", ")
 }

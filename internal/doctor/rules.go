@@ -23,17 +23,46 @@ type Alert struct {
 	Summary  string // a Prometheus template
 }
 
+// networkFaults is the section about partitions and broken links.
+const networkFaults = "operations.md#network-faults"
+
 // Rules returns all rules. Findings of equal severity are reported in this order.
 func Rules() []Rule {
 	return []Rule{
 		{
 			ID: "closed", Severity: Now, find: closed,
 			Means:   "Some keys are unavailable because a majority of their replicas is not responding.",
-			Do:      "Start the missing servers with their data, or repair the network. Only if they are permanently lost, run `chord recover`, which gives up the writes that only they received.",
+			Do:      "Run `chord doctor`, because a server that is cut off also reports this while the other servers still serve the keys. Start the missing servers with their data, or repair the network.",
 			Section: "operations.md#closed-keys",
 			Alerts: []Alert{{
 				Name: "ChordKeysClosed", Expr: "sum by (job) (chord_node_closed_share) > 0", For: "30s",
 				Summary: "Quorum lost: {{ $value | humanizePercentage }} of keys are unavailable",
+			}},
+		},
+		{
+			ID: "isolated", Severity: Now, find: isolated,
+			Means:   "A server is cut off from the others, cannot open connections, or accepts none. It cannot serve its clients.",
+			Do:      "Run `chord doctor` to see which server and direction are affected, then check that machine's firewall rules and routes.",
+			Section: networkFaults,
+			Alerts: []Alert{{
+				Name: "ChordOneWayNetwork", Expr: "sum by (job) (chord_indirect_links{state=\"refused\"}) > 0", For: "1m",
+				Summary: "Some servers can connect to others in only one direction",
+			}},
+		},
+		{
+			ID: "partition", Severity: Now, find: partitioned,
+			Means:   "Running servers cannot reach each other, neither directly nor through another server.",
+			Do:      "Repair the network between the servers.",
+			Section: networkFaults,
+		},
+		{
+			ID: "split", Severity: Now, find: split,
+			Means:   "The servers form several rings, each of which claims all keys.",
+			Do:      "Run `chord doctor` to see whether the network is partitioned. The rings merge when the servers can reach each other.",
+			Section: networkFaults,
+			Alerts: []Alert{{
+				Name: "ChordRingSplit", Expr: "sum by (job) (chord_node_arc_share) > 1.5", For: "1m",
+				Summary: "The ring is split: its virtual nodes own {{ $value | humanizePercentage }} of the keys in total",
 			}},
 		},
 		{
@@ -175,8 +204,18 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "bridged", Severity: Soon, find: bridged,
+			Means:   "A link between two servers is broken, and its traffic passes through a third server.",
+			Do:      "Run `chord doctor` to see which link and direction are broken, then check the firewall rules and routes between those machines.",
+			Section: networkFaults,
+			Alerts: []Alert{{
+				Name: "ChordLinkBridged", Expr: "chord_indirect_links{state=\"bridged\"} > 0", For: "1m",
+				Summary: "{{ $labels.instance }} reaches some servers only through another server",
+			}},
+		},
+		{
 			ID: "cut", Severity: Soon, find: cut,
-			Means:   "One server cannot reach another, or servers are flapping.",
+			Means:   "Servers are flapping, or a server of an older version cannot reach another.",
 			Do:      "Check the network between the servers, then their CPU and disk load.",
 			Section: "operations.md#alerts",
 			Alerts: []Alert{{

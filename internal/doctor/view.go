@@ -44,15 +44,16 @@ const (
 
 // Process is what is known of a process. All from Version on is what it said itself when it was last Seen.
 type Process struct {
-	ID    string `json:"id"` // hexadecimal
-	Addr  string `json:"addr"`
-	Zone  string `json:"zone"`
-	State State  `json:"state"`
-	Since Time   `json:"since"` // of the state
-	Seen  Time   `json:"seen"`  // when it last told about itself; 0: never
-	Error string `json:"error"` // why it did not when it was last asked
-	Hangs bool   `json:"hangs"` // it did not answer then, though its port takes connections: the program is there, and stands still
-	Run   Run    `json:"run"`   // by hearsay
+	ID     string `json:"id"` // hexadecimal
+	Addr   string `json:"addr"`
+	Zone   string `json:"zone"`
+	State  State  `json:"state"`
+	Since  Time   `json:"since"`  // of the state
+	Seen   Time   `json:"seen"`   // when it last told about itself; 0: never
+	Error  string `json:"error"`  // why it did not when it was last asked
+	Hangs  bool   `json:"hangs"`  // it did not answer then, though its port takes connections: the program is there, and stands still
+	Absent bool   `json:"absent"` // its machine refused the connection then, so the server is not running
+	Run    Run    `json:"run"`    // by hearsay
 
 	Version       string `json:"version"`
 	Incarnation   uint64 `json:"incarnation,string"`
@@ -89,6 +90,7 @@ type Process struct {
 	Rates    Rates     `json:"rates"`          // of the last ten seconds
 	Counts   Counts    `json:"counts"`         // since it was started
 	Troubles []Trouble `json:"troubles"`       // of the last ten minutes, the newest first
+	Links    []Link    `json:"links"`          // to the peers that it does not call directly; nil for an older version
 	Nodes    []Node    `json:"nodes,omitzero"` // in the order of the ring
 }
 
@@ -184,10 +186,40 @@ type Trouble struct {
 	Last  Time   `json:"last"`
 }
 
+// Link is a server's view of a peer that it does not call directly.
+type Link struct {
+	Peer    string    `json:"peer"` // its address
+	State   LinkState `json:"state"`
+	Via     string    `json:"via"` // the address of the bridge, if State is Bridged
+	Since   Time      `json:"since"`
+	Calling bool      `json:"calling"` // State is Down, but the peer's own calls still arrive
+}
+
+// LinkState says why a server does not call a peer directly.
+type LinkState string
+
+// The states of a link.
+const (
+	Bridged LinkState = "bridged" // calls pass through a third server
+	Down    LinkState = "down"    // no calls reach the peer
+	Refused LinkState = "refused" // the peer refuses calls, because it cannot call back
+)
+
+// Running reports whether the link shows that the peer is running.
+func (l Link) Running() bool { return l.State == Bridged || l.State == Refused || l.Calling }
+
+// Ref identifies a virtual node.
+type Ref struct {
+	ID   string
+	Addr string
+}
+
 // Node is a point on the ring.
 type Node struct {
 	ID      string  `json:"id"`
 	Share   float64 `json:"share"`   // of the ring that it owns
 	Serving bool    `json:"serving"` // it has its place in the ring
 	Settled bool    `json:"settled"` // all replicas of its arc agree since the last change
+
+	Successor Ref `json:"-"` // the first one; zero if unknown
 }

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -70,4 +71,29 @@ func names(all []*Process) string {
 		return all[0].Addr
 	}
 	return fmt.Sprintf("%s and %d more", all[0].Addr, len(all)-1)
+}
+
+// list joins addresses, abbreviating a long list.
+func list(addrs []string) string {
+	const most = 5
+	if n := len(addrs); n > most {
+		return strings.Join(addrs[:most], ", ") + fmt.Sprintf(" and %d more", n-most)
+	}
+	return strings.Join(addrs, ", ")
+}
+
+// distinct returns the addresses sorted, and each only once.
+func distinct(addrs []string) []string { return slices.Compact(slices.Sorted(slices.Values(addrs))) }
+
+func isOrAre(n int) string {
+	if n == 1 {
+		return "is"
+	}
+	return "are"
+}
+
+// and joins two or more phrases.
+func and(phrases []string) string {
+	last := len(phrases) - 1
+	return strings.Join(phrases[:last], ", ") + " and " + phrases[last]
 }

@@ -6,7 +6,7 @@ import {
 } from "chord/circle.js";
 import { html } from "chord/html.js";
 import { Sign, standings } from "chord/signs.js";
-import { colorOf, flowsAt, standing, turn } from "chord/state.js";
+import { colorOf, flowsAt, linksOf, standing, turn } from "chord/state.js";
 
 const few = 8;
 
@@ -57,6 +57,8 @@ export function Picture({ state, selected, select, mark, hops = [], now }) {
           <${Dot} key=${`x${n.id}`} kind="empty" at=${n.at} from=${ring} size="4" />`)}
         ${flowsAt(state, now).map(f => ids.has(f.from) && ids.has(f.to) && html`
           <path class="flow" d=${bow(at(ids.get(f.from)), discs, at(ids.get(f.to)), discs, 0)} />`)}
+        ${!mark && linksOf(state).map(l => ids.has(l.peer) && html`
+          <${Link} state=${l.state} ends=${[at(l.from.id), at(ids.get(l.peer))]} />`)}
         ${mark && !hops.length && mark.holders.map((id, i) => html`
           <path class=${`holds ${i ? "" : "owner"}`} d=${bow(mark.at, inner, at(id), discs)} />`)}
         ${[...processes].sort((a, b) => standsOut(a) - standsOut(b)).map(p => html`
@@ -87,6 +89,11 @@ function Arcs({ nodes, colored, selected, select, at, hue, look, names }) {
       </path>`)}
     </g>
     ${colored && serving.map(n => html`<path class="edge" d=${edge(n.at)} />`)}`;
+}
+
+/** A broken link. Both directions are drawn from the same end, so that their dashes coincide. */
+function Link({ state, ends }) {
+  return html`<path class=${`broken ${state}`} d=${bow(Math.min(...ends), discs, Math.max(...ends), discs)} />`;
 }
 
 function Disc({ p, at, look, hue, name, size, selected, select }) {

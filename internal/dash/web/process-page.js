@@ -6,6 +6,7 @@ import { bytes, clock, count, duration, millis, percent, plural, rate } from "ch
 import { Happened } from "chord/happened.js";
 import { html } from "chord/html.js";
 import { Kill } from "chord/lab.js";
+import { Links } from "chord/links.js";
 import { Id, Problem, Rates, usePolled } from "chord/parts.js";
 import { Picture, open } from "chord/picture.js";
 import { Sign, standings } from "chord/signs.js";
@@ -39,6 +40,7 @@ export function ProcessPage({ state, args, now }) {
         <${Happened} lines=${lines} />
       </div>
     </div>
+    <${Links} state=${state} of=${[p]} />
     ${failure && html`<${Problem} of=${failure} />`}
     ${answer && html`<${Nodes} state=${state} nodes=${answer.nodes} />`}`;
 }

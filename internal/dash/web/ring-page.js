@@ -5,6 +5,7 @@ import { bytes, capitalized, clock, count, duration, millis, percent, plural, ra
 import { Happened } from "chord/happened.js";
 import { html } from "chord/html.js";
 import { Kill, Start } from "chord/lab.js";
+import { Links } from "chord/links.js";
 import { Command, Rates, Table, usePolled } from "chord/parts.js";
 import { Picture } from "chord/picture.js";
 import { Sign, standings } from "chord/signs.js";
@@ -26,7 +27,8 @@ export function RingPage({ state, now }) {
         <${Happened} lines=${state.lines} />
       </div>
     </div>
-    <${Processes} state=${state} now=${now} />`;
+    <${Processes} state=${state} now=${now} />
+    <${Links} state=${state} />`;
 }
 
 function Verdict({ state }) {
@@ -44,7 +46,7 @@ function ToDo({ findings }) {
     <section class="todo">
       <h2>Problems</h2>
       ${findings.length === 0 && html`<p class="soft">No problems found.</p>`}
-      <ul>${findings.map(f => html`<${Finding} key=${f.id + f.process} f=${f} />`)}</ul>
+      <ul>${findings.map(f => html`<${Finding} key=${f.id + f.what} f=${f} />`)}</ul>
     </section>`;
 }
 

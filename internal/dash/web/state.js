@@ -98,6 +98,17 @@ function flow(state, e) {
 /** The transfers in progress at the given time, which is read from the server's clock. */
 export const flowsAt = (state, now) => state.flows.filter(f => f.at > now - flowing);
 
+/**
+ * The broken links that the given servers currently report, each with its server in the field "from". A link to a
+ * server that is simply down is left out, because that server's state already says so.
+ */
+export function linksOf(state, servers = state.processes) {
+  const reporting = p => p.state === "alive" && !p.error;
+  const running = new Set(state.processes.filter(reporting).map(p => p.addr));
+  return servers.filter(reporting).flatMap(from => (from.links ?? []).map(l => ({ ...l, from })))
+    .filter(l => l.state !== "down" || l.calling || running.has(l.peer));
+}
+
 export const addressOf = (state, id) => state.processes.find(p => p.id === id)?.addr ?? id.slice(0, 8);
 
 const collator = new Intl.Collator("en", { numeric: true });

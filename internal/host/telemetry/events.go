@@ -112,7 +112,7 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 			missed := addressesOf(why.Missed)
 			ofPeer(fmt.Sprint("closed ", missed), func() {
 				log.Warn().Stringer("node", n.ID).Stringer("arc", why.Arc).Strs("missed", missed).Err(firstLine(why.Err)).
-					Msg("a key range is unavailable because it has lost quorum; start the missing servers, or see 'chord recover' if they are gone for good")
+					Msg("a key range is unavailable because it has lost quorum; start the missing servers or repair the network; 'chord doctor' shows which is needed")
 			})
 		},
 		Opened: func(n ring.Ref, arc ring.Arc, took time.Duration) {

@@ -25,7 +25,7 @@ type ObserveRequest struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	After          uint64                 `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"`                                           // return events after this sequence number; 0 for all retained events
 	SamplesAfterMs int64                  `protobuf:"varint,2,opt,name=samples_after_ms,json=samplesAfterMs,proto3" json:"samples_after_ms,omitempty"` // return samples after this time; 0 for the last hour
-	Detail         bool                   `protobuf:"varint,3,opt,name=detail,proto3" json:"detail,omitempty"`                                         // include the successors, fingers and replica set of each virtual node
+	Detail         bool                   `protobuf:"varint,3,opt,name=detail,proto3" json:"detail,omitempty"`                                         // include each virtual node's predecessor, fingers, replica set and all its successors
 	Everybody      bool                   `protobuf:"varint,4,opt,name=everybody,proto3" json:"everybody,omitempty"`                                   // list all known servers, not only those that are down
 	Inventory      *InventoryRequest      `protobuf:"bytes,10,opt,name=inventory,proto3" json:"inventory,omitempty"`                                   // if set, the response includes an Inventory
 	Activity       bool                   `protobuf:"varint,11,opt,name=activity,proto3" json:"activity,omitempty"`                                    // return only the Activity; older versions ignore this and return no Activity
@@ -124,6 +124,7 @@ type ObserveResponse struct {
 	Known            []*Acquaintance        `protobuf:"bytes,15,rep,name=known,proto3" json:"known,omitempty"`                                       // other servers
 	Inventory        *Inventory             `protobuf:"bytes,20,opt,name=inventory,proto3" json:"inventory,omitempty"`                               // unset unless requested, and for older versions
 	Activity         *Activity              `protobuf:"bytes,21,opt,name=activity,proto3" json:"activity,omitempty"`                                 // only if requested
+	Links            *PeerLinks             `protobuf:"bytes,22,opt,name=links,proto3" json:"links,omitempty"`                                       // unset for older versions
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -277,6 +278,137 @@ func (x *ObserveResponse) GetActivity() *Activity {
 	return nil
 }
 
+func (x *ObserveResponse) GetLinks() *PeerLinks {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+// PeerLinks lists the peers that a server does not call directly. A server examines a link only while it uses the link.
+type PeerLinks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Indirect      []*PeerLink            `protobuf:"bytes,1,rep,name=indirect,proto3" json:"indirect,omitempty"` // sorted by address
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerLinks) Reset() {
+	*x = PeerLinks{}
+	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerLinks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerLinks) ProtoMessage() {}
+
+func (x *PeerLinks) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerLinks.ProtoReflect.Descriptor instead.
+func (*PeerLinks) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *PeerLinks) GetIndirect() []*PeerLink {
+	if x != nil {
+		return x.Indirect
+	}
+	return nil
+}
+
+// PeerLink is the state of the link to one peer.
+type PeerLink struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Addr  string                 `protobuf:"bytes,1,opt,name=addr,proto3" json:"addr,omitempty"`
+	// "bridged": calls pass through another server. "down": no calls reach the peer. "refused": the peer refuses calls,
+	// because it cannot call back.
+	State         string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	Via           string `protobuf:"bytes,3,opt,name=via,proto3" json:"via,omitempty"`                   // address of the bridge
+	ForMs         int64  `protobuf:"varint,4,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"` // how long the state has lasted
+	Calling       bool   `protobuf:"varint,5,opt,name=calling,proto3" json:"calling,omitempty"`          // the peer is down, but its own calls still arrive
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerLink) Reset() {
+	*x = PeerLink{}
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerLink) ProtoMessage() {}
+
+func (x *PeerLink) ProtoReflect() protoreflect.Message {
+	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerLink.ProtoReflect.Descriptor instead.
+func (*PeerLink) Descriptor() ([]byte, []int) {
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *PeerLink) GetAddr() string {
+	if x != nil {
+		return x.Addr
+	}
+	return ""
+}
+
+func (x *PeerLink) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *PeerLink) GetVia() string {
+	if x != nil {
+		return x.Via
+	}
+	return ""
+}
+
+func (x *PeerLink) GetForMs() int64 {
+	if x != nil {
+		return x.ForMs
+	}
+	return 0
+}
+
+func (x *PeerLink) GetCalling() bool {
+	if x != nil {
+		return x.Calling
+	}
+	return false
+}
+
 // Activity is what the clients of one server have done in the last five seconds. It does not include operations that
 // other servers have forwarded.
 type Activity struct {
@@ -293,7 +425,7 @@ type Activity struct {
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -305,7 +437,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[2]
+	mi := &file_chord_v1_observe_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -318,7 +450,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{2}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Activity) GetRates() map[string]float64 {
@@ -377,7 +509,7 @@ type HotName struct {
 
 func (x *HotName) Reset() {
 	*x = HotName{}
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -389,7 +521,7 @@ func (x *HotName) String() string {
 func (*HotName) ProtoMessage() {}
 
 func (x *HotName) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[3]
+	mi := &file_chord_v1_observe_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -402,7 +534,7 @@ func (x *HotName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HotName.ProtoReflect.Descriptor instead.
 func (*HotName) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{3}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *HotName) GetId() uint64 {
@@ -456,7 +588,7 @@ type SlowCommand struct {
 
 func (x *SlowCommand) Reset() {
 	*x = SlowCommand{}
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -468,7 +600,7 @@ func (x *SlowCommand) String() string {
 func (*SlowCommand) ProtoMessage() {}
 
 func (x *SlowCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[4]
+	mi := &file_chord_v1_observe_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -481,7 +613,7 @@ func (x *SlowCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowCommand.ProtoReflect.Descriptor instead.
 func (*SlowCommand) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{4}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SlowCommand) GetAtMs() int64 {
@@ -560,7 +692,7 @@ type Happening struct {
 
 func (x *Happening) Reset() {
 	*x = Happening{}
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -572,7 +704,7 @@ func (x *Happening) String() string {
 func (*Happening) ProtoMessage() {}
 
 func (x *Happening) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[5]
+	mi := &file_chord_v1_observe_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -585,7 +717,7 @@ func (x *Happening) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Happening.ProtoReflect.Descriptor instead.
 func (*Happening) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{5}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Happening) GetSeq() uint64 {
@@ -725,7 +857,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_chord_v1_observe_proto_msgTypes[6]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -737,7 +869,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[6]
+	mi := &file_chord_v1_observe_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -750,7 +882,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{6}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Sample) GetAtMs() int64 {
@@ -832,7 +964,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -844,7 +976,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[7]
+	mi := &file_chord_v1_observe_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -857,7 +989,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{7}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Trouble) GetKind() string {
@@ -920,7 +1052,7 @@ type Acquaintance struct {
 
 func (x *Acquaintance) Reset() {
 	*x = Acquaintance{}
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -932,7 +1064,7 @@ func (x *Acquaintance) String() string {
 func (*Acquaintance) ProtoMessage() {}
 
 func (x *Acquaintance) ProtoReflect() protoreflect.Message {
-	mi := &file_chord_v1_observe_proto_msgTypes[8]
+	mi := &file_chord_v1_observe_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -945,7 +1077,7 @@ func (x *Acquaintance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acquaintance.ProtoReflect.Descriptor instead.
 func (*Acquaintance) Descriptor() ([]byte, []int) {
-	return file_chord_v1_observe_proto_rawDescGZIP(), []int{8}
+	return file_chord_v1_observe_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Acquaintance) GetProcess() []byte {
@@ -1023,7 +1155,7 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\teverybody\x18\x04 \x01(\bR\teverybody\x128\n" +
 	"\tinventory\x18\n" +
 	" \x01(\v2\x1a.chord.v1.InventoryRequestR\tinventory\x12\x1a\n" +
-	"\bactivity\x18\v \x01(\bR\bactivity\"\xca\x05\n" +
+	"\bactivity\x18\v \x01(\bR\bactivity\"\xf5\x05\n" +
 	"\x0fObserveResponse\x120\n" +
 	"\x06status\x18\x01 \x01(\v2\x18.chord.v1.StatusResponseR\x06status\x12\"\n" +
 	"\rmax_key_bytes\x18\x02 \x01(\rR\vmaxKeyBytes\x12&\n" +
@@ -1043,7 +1175,16 @@ const file_chord_v1_observe_proto_rawDesc = "" +
 	"\btroubles\x18\x0e \x03(\v2\x11.chord.v1.TroubleR\btroubles\x12,\n" +
 	"\x05known\x18\x0f \x03(\v2\x16.chord.v1.AcquaintanceR\x05known\x121\n" +
 	"\tinventory\x18\x14 \x01(\v2\x13.chord.v1.InventoryR\tinventory\x12.\n" +
-	"\bactivity\x18\x15 \x01(\v2\x12.chord.v1.ActivityR\bactivity\"\xa6\x02\n" +
+	"\bactivity\x18\x15 \x01(\v2\x12.chord.v1.ActivityR\bactivity\x12)\n" +
+	"\x05links\x18\x16 \x01(\v2\x13.chord.v1.PeerLinksR\x05links\";\n" +
+	"\tPeerLinks\x12.\n" +
+	"\bindirect\x18\x01 \x03(\v2\x12.chord.v1.PeerLinkR\bindirect\"w\n" +
+	"\bPeerLink\x12\x12\n" +
+	"\x04addr\x18\x01 \x01(\tR\x04addr\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x10\n" +
+	"\x03via\x18\x03 \x01(\tR\x03via\x12\x15\n" +
+	"\x06for_ms\x18\x04 \x01(\x03R\x05forMs\x12\x18\n" +
+	"\acalling\x18\x05 \x01(\bR\acalling\"\xa6\x02\n" +
 	"\bActivity\x123\n" +
 	"\x05rates\x18\x01 \x03(\v2\x1d.chord.v1.Activity.RatesEntryR\x05rates\x12\x15\n" +
 	"\x06p50_ns\x18\x02 \x01(\x03R\x05p50Ns\x12\x15\n" +
@@ -1132,42 +1273,46 @@ func file_chord_v1_observe_proto_rawDescGZIP() []byte {
 	return file_chord_v1_observe_proto_rawDescData
 }
 
-var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_chord_v1_observe_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_chord_v1_observe_proto_goTypes = []any{
 	(*ObserveRequest)(nil),   // 0: chord.v1.ObserveRequest
 	(*ObserveResponse)(nil),  // 1: chord.v1.ObserveResponse
-	(*Activity)(nil),         // 2: chord.v1.Activity
-	(*HotName)(nil),          // 3: chord.v1.HotName
-	(*SlowCommand)(nil),      // 4: chord.v1.SlowCommand
-	(*Happening)(nil),        // 5: chord.v1.Happening
-	(*Sample)(nil),           // 6: chord.v1.Sample
-	(*Trouble)(nil),          // 7: chord.v1.Trouble
-	(*Acquaintance)(nil),     // 8: chord.v1.Acquaintance
-	nil,                      // 9: chord.v1.Activity.RatesEntry
-	(*InventoryRequest)(nil), // 10: chord.v1.InventoryRequest
-	(*StatusResponse)(nil),   // 11: chord.v1.StatusResponse
-	(*Inventory)(nil),        // 12: chord.v1.Inventory
+	(*PeerLinks)(nil),        // 2: chord.v1.PeerLinks
+	(*PeerLink)(nil),         // 3: chord.v1.PeerLink
+	(*Activity)(nil),         // 4: chord.v1.Activity
+	(*HotName)(nil),          // 5: chord.v1.HotName
+	(*SlowCommand)(nil),      // 6: chord.v1.SlowCommand
+	(*Happening)(nil),        // 7: chord.v1.Happening
+	(*Sample)(nil),           // 8: chord.v1.Sample
+	(*Trouble)(nil),          // 9: chord.v1.Trouble
+	(*Acquaintance)(nil),     // 10: chord.v1.Acquaintance
+	nil,                      // 11: chord.v1.Activity.RatesEntry
+	(*InventoryRequest)(nil), // 12: chord.v1.InventoryRequest
+	(*StatusResponse)(nil),   // 13: chord.v1.StatusResponse
+	(*Inventory)(nil),        // 14: chord.v1.Inventory
 }
 var file_chord_v1_observe_proto_depIdxs = []int32{
-	10, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
-	11, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
-	5,  // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
-	6,  // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
-	7,  // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
-	8,  // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
-	12, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
-	2,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
-	9,  // 8: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
-	3,  // 9: chord.v1.Activity.keys:type_name -> chord.v1.HotName
-	3,  // 10: chord.v1.Activity.tags:type_name -> chord.v1.HotName
-	4,  // 11: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
-	0,  // 12: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
-	1,  // 13: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
-	13, // [13:14] is the sub-list for method output_type
-	12, // [12:13] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	12, // 0: chord.v1.ObserveRequest.inventory:type_name -> chord.v1.InventoryRequest
+	13, // 1: chord.v1.ObserveResponse.status:type_name -> chord.v1.StatusResponse
+	7,  // 2: chord.v1.ObserveResponse.events:type_name -> chord.v1.Happening
+	8,  // 3: chord.v1.ObserveResponse.samples:type_name -> chord.v1.Sample
+	9,  // 4: chord.v1.ObserveResponse.troubles:type_name -> chord.v1.Trouble
+	10, // 5: chord.v1.ObserveResponse.known:type_name -> chord.v1.Acquaintance
+	14, // 6: chord.v1.ObserveResponse.inventory:type_name -> chord.v1.Inventory
+	4,  // 7: chord.v1.ObserveResponse.activity:type_name -> chord.v1.Activity
+	2,  // 8: chord.v1.ObserveResponse.links:type_name -> chord.v1.PeerLinks
+	3,  // 9: chord.v1.PeerLinks.indirect:type_name -> chord.v1.PeerLink
+	11, // 10: chord.v1.Activity.rates:type_name -> chord.v1.Activity.RatesEntry
+	5,  // 11: chord.v1.Activity.keys:type_name -> chord.v1.HotName
+	5,  // 12: chord.v1.Activity.tags:type_name -> chord.v1.HotName
+	6,  // 13: chord.v1.Activity.slowest:type_name -> chord.v1.SlowCommand
+	0,  // 14: chord.v1.ObserveService.Observe:input_type -> chord.v1.ObserveRequest
+	1,  // 15: chord.v1.ObserveService.Observe:output_type -> chord.v1.ObserveResponse
+	15, // [15:16] is the sub-list for method output_type
+	14, // [14:15] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_observe_proto_init() }
@@ -1183,7 +1328,7 @@ func file_chord_v1_observe_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chord_v1_observe_proto_rawDesc), len(file_chord_v1_observe_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
