@@ -78,7 +78,7 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 		}
 	}
 	keys := door.NewLocalKeys(d.client, d.localClient)
-	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.encryption.guard
+	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.member.encryption.guard
 	keys.Activity = d.activity
 	if keys.Password, err = d.cfg.respPassword(); err != nil {
 		return err

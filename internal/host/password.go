@@ -64,7 +64,7 @@ func (d *doors) secure(l net.Listener, at *Door) net.Listener {
 		d.log.Warn().Str("part", at.Setting).Str("addr", at.Addr).
 			Msg("--resp-password-file: the password and the data of Redis clients travel unencrypted; use this port only on a private network")
 	}
-	guard := d.localClient.encryption.guard
+	guard := d.localClient.member.encryption.guard
 	host, _, _ := SplitAddr(at.Addr)
 	switch {
 	case guard == nil:

@@ -64,6 +64,15 @@ func (t *Table) nextRound(p *peer) {
 	})
 }
 
+// needed notes a call that was not sent. If the rounds have become rare, it starts one.
+func (t *Table) needed(p *peer) {
+	now := t.net.Now()
+	p.outage.needed = now
+	if now-max(p.outage.probed, p.since) > maxPause {
+		t.probeRound(p)
+	}
+}
+
 // probeNow starts an extra round of probes, unless a round has just begun.
 func (t *Table) probeNow(p *peer) {
 	if t.net.Now()-p.outage.probed >= t.step(p) {

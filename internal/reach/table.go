@@ -52,7 +52,7 @@ func (t *Table) Call(addr string) Route {
 	defer t.mu.Unlock()
 	p := t.peer(addr)
 	if !p.route.State.Usable() {
-		p.outage.needed = t.net.Now()
+		t.needed(p)
 	} else if p.silence == nil {
 		t.listen(p)
 	}

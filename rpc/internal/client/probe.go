@@ -7,13 +7,14 @@ import (
 )
 
 // probeInterval is the pause between the probes of a server that the client watches keys at.
-const probeInterval = time.Second
+// Together with the time that the local server needs to declare a peer down, it stays below a second.
+const probeInterval = 400 * time.Millisecond
 
 // prober detects that a server hangs while the client waits for its watch streams, which are silent in either case.
 // gRPC's keepalive would need 14 s, several times as long as a failover. All watches at a server share one probe.
 //
 // Only a client inside a server probes, for its blocked Redis commands. A server can have thousands of other clients,
-// and each would cost it a connection and a request per second.
+// and each would cost it a connection and several requests per second.
 type prober struct {
 	mu      sync.Mutex
 	current *probing // the latest series, if there has been one

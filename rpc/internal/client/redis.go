@@ -80,7 +80,7 @@ func (c *Client) connectRedis(ctx context.Context, addr string) (net.Conn, error
 			}
 			accepted <- nil
 			defer context.AfterFunc(ctx, t.Close)()
-			t.Run(stream)
+			t.Run(tunnel.Redis(stream))
 			return nil
 		})
 	}()

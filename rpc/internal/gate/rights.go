@@ -56,6 +56,8 @@ var rights = map[string]roles{
 
 	chordv1.RedisService_Connect_FullMethodName: users,
 
+	chordv1.BridgeService_Connect_FullMethodName: processes,
+
 	chordv1.ProgramService_Run_FullMethodName:   processes,
 	chordv1.ProgramService_Claim_FullMethodName: processes,
 

@@ -19,7 +19,7 @@ func (p *Peers) callReplica(ctx context.Context, addr string, call *wire.Replica
 	defer r.release()
 	reply, err := r.replica.Call(ctx, call, bytes)
 	if err != nil {
-		return nil, err
+		return nil, p.explain(r, err)
 	}
 	return reply, refused(addr, reply)
 }
@@ -188,7 +188,9 @@ func (p *Peers) Exchange(ctx context.Context, to node.Member, parts []node.Part)
 	}
 	r.replica.CallAll(ctx, calls, bytes, func(i int, reply *wire.ReplicaReply, err error) {
 		a, n := &answers[i], asked[i]
-		if err == nil {
+		if err != nil {
+			err = p.explain(r, err)
+		} else {
 			err = refused(to.Addr, reply)
 		}
 		switch {

@@ -38,6 +38,7 @@ type Local struct {
 	Evict    string // see node.Hello.Evict
 
 	cluster  Mark
+	links    Links                         // nil if the server handles no partial network faults
 	assembly atomic.Pointer[node.Assembly] // of who waits, or has waited, for others to bootstrap a ring
 }
 

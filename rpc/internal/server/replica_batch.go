@@ -47,9 +47,13 @@ func (r replicaService) Batch(stream grpc.BidiStreamingServer[chordv1.ReplicaBat
 		return stream.SendMsg(&out)
 	}, r.s.count.Batches("ReplicaService", "reply"))
 	received := r.s.count.Batches("ReplicaService", "received")
+	from := r.s.callerAddr(ctx)
 	return r.s.serveStream(ctx, open, func() error {
 		var m wire.ReplicaCalls
 		if err := stream.RecvMsg(&m); err != nil {
+			return err
+		}
+		if err := r.s.admit(ctx, from); err != nil {
 			return err
 		}
 		if received != nil {

@@ -27,6 +27,7 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 	if err := self.Meet(r.s.local, m); err != nil {
 		return nil, err
 	}
+	r.s.awaitReturn(ctx, m.GetSelf().GetAddr())
 	answer := self.HelloResponse(r.s.local, err == nil && p.Ready(), m.GetSelf() != nil && len(m.GetCluster()) == 0)
 	rule := placementOf(p) // not before the rest: who says that it waits to start a ring knows the placement of that
 	if m.GetSelf() == nil && self.Waits(r.s.local) {
@@ -78,6 +79,7 @@ func (r ringService) Notify(ctx context.Context, m *chordv1.NotifyRequest) (*cho
 	if err != nil {
 		return nil, err
 	}
+	r.s.awaitReturn(ctx, from.Addr)
 	if m.GetChanged() {
 		return &chordv1.NotifyResponse{}, p.Changed(id, from)
 	}

@@ -1,2 +1,3 @@
-// Package tunnel connects a net.Conn to a stream of RedisService, at either end of the stream.
+// Package tunnel carries a connection over a gRPC stream: a Redis connection over RedisService.Connect, or a connection
+// between two servers over BridgeService.Connect.
 package tunnel

@@ -6,17 +6,10 @@ import (
 	"net"
 	"time"
 
-	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/access"
 )
 
-// Stream is either end of RedisService.Connect.
-type Stream interface {
-	Send(*chordv1.RedisData) error
-	Recv() (*chordv1.RedisData, error)
-}
-
-// Conn is the end of a tunnel that a Redis client or server uses.
+// Conn is the end of a tunnel that a client or server uses.
 type Conn struct {
 	net.Conn
 	remote net.Addr
@@ -24,12 +17,18 @@ type Conn struct {
 }
 
 // Tunnel is the end that Run connects to the stream.
-type Tunnel struct{ pipe net.Conn }
+type Tunnel struct {
+	pipe  io.ReadWriter
+	Close func() // makes the other end of the connection report its end
+}
+
+// Over returns a tunnel that carries an existing connection, which end must close.
+func Over(conn net.Conn, end func()) Tunnel { return Tunnel{conn, end} }
 
 // New returns the two ends of a tunnel to the given address.
 func New(remote string) (*Conn, Tunnel) {
 	outer, inner := net.Pipe()
-	return &Conn{Conn: outer, remote: address(remote)}, Tunnel{inner}
+	return &Conn{Conn: outer, remote: address(remote)}, Over(inner, func() { _ = inner.Close() })
 }
 
 // partBytes is the largest message, which stays below every ring's message size limit.
@@ -42,9 +41,9 @@ func (t Tunnel) Run(s Stream) {
 	go func() {
 		defer t.Close()
 		for {
-			m, err := s.Recv()
+			data, err := s.recv()
 			if err == nil {
-				_, err = t.pipe.Write(m.GetData())
+				_, err = t.pipe.Write(data)
 			}
 			if err != nil {
 				return
@@ -57,15 +56,12 @@ func (t Tunnel) Run(s Stream) {
 		if err != nil {
 			return
 		}
-		if s.Send(&chordv1.RedisData{Data: append([]byte(nil), part[:n]...)}) != nil {
+		if s.send(append([]byte(nil), part[:n]...)) != nil {
 			_, _ = io.Copy(io.Discard, t.pipe) // until the data that is still to be received has been read
 			return
 		}
 	}
 }
-
-// Close makes the Conn report the end of the connection.
-func (t Tunnel) Close() { _ = t.pipe.Close() } // it never fails
 
 // Write reports io.EOF once the tunnel has ended. Redis clients know that error as a broken connection, and reconnect.
 func (c *Conn) Write(b []byte) (int, error) {

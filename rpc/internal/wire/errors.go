@@ -25,6 +25,8 @@ var (
 	// ErrRestored ends a prefix watch when the ring has been restored from a backup. Keys that were reported may be gone
 	// or have older values, so discard them and start a new watch.
 	ErrRestored = errors.New("the ring was restored from a backup")
+	// ErrNoWayBack refuses the call of a server that the callee cannot call back. Only package peers sees it.
+	ErrNoWayBack = errors.New("the server refuses calls, because it cannot call this server back")
 	// ErrClosed means that the Peers or Client was closed before or during the call.
 	ErrClosed = errors.New("the client has been closed")
 )
@@ -57,6 +59,7 @@ var errorTable = []struct {
 	{node.ErrInvalid, codes.InvalidArgument, "INVALID", true, false},
 	{ErrWrongCluster, codes.FailedPrecondition, "WRONG_CLUSTER", true, false},
 	{ErrWrongProcess, codes.FailedPrecondition, "WRONG_PROCESS", true, false},
+	{ErrNoWayBack, codes.Unavailable, "NO_WAY_BACK", false, false}, // it can end a stream with calls in flight
 	{access.ErrLogin, codes.Unauthenticated, "LOGIN", true, false},
 	{access.ErrDenied, codes.PermissionDenied, "PERMISSION", true, false},
 	{access.ErrCrowded, codes.ResourceExhausted, "CROWDED", true, false},

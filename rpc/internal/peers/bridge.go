@@ -1,0 +1,114 @@
+package peers
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+
+	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc/internal/link"
+	"github.com/chordkv/chord/rpc/internal/tunnel"
+	"github.com/chordkv/chord/rpc/internal/wire"
+)
+
+// connectVia opens a connection to the server at addr through the server via.
+func (t *routes) connectVia(ctx context.Context, via, addr string) (net.Conn, error) {
+	r, err := t.peers.acquire(via)
+	if err != nil {
+		return nil, err
+	}
+	defer r.release()
+	if r.via != "" {
+		return nil, fmt.Errorf("%s cannot be a bridge, because it is reached through %s itself", via, r.via)
+	}
+	life, end := context.WithCancel(t.life) // the stream outlives ctx, which limits only the attempt to connect
+	stop := context.AfterFunc(ctx, end)
+	stream, err := openBridge(life, r.conn, addr)
+	stop()
+	if err != nil {
+		end()
+		return nil, fmt.Errorf("through %s: %w", via, t.peers.explain(r, wire.ErrorFromStatus(ctx, via, err, false)))
+	}
+	conn, carrier := tunnel.New(addr)
+	r.pins.Add(1)
+	go func() {
+		defer r.pins.Add(-1)
+		defer end()
+		carrier.Run(tunnel.Bridge(stream))
+	}()
+	return conn, nil
+}
+
+// openBridge asks the server at the other end of conn to connect a stream to addr, and waits until it has.
+func openBridge(ctx context.Context, conn *link.Link, addr string) (chordv1.BridgeService_ConnectClient, error) {
+	stream, err := chordv1.NewBridgeServiceClient(conn).Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_ = stream.Send(&chordv1.BridgeData{To: addr}) // if it fails, Recv returns the reason
+	_, err = stream.Recv()
+	return stream, err
+}
+
+// Bridge implements self.Links.
+//
+// It first pings the destination. If the destination has failed, this server then finds out almost as soon as the one
+// that asks, and a server that hangs is not flooded with connections.
+func (t *routes) Bridge(ctx context.Context, addr string) (net.Conn, error) {
+	if !t.table.Bridges(addr) {
+		return nil, fmt.Errorf("%w: %q is not a server that this one reaches directly", node.ErrNoRoute, addr)
+	}
+	t.table.Suspect(addr)
+	if _, err := t.peers.Hello(ctx, addr); err != nil {
+		return nil, fmt.Errorf("%w: %s", node.ErrNoRoute, err.Error()) // unwrapped, or it would seem to be about this server
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.peers.local.Config.RingTimeout)
+	defer cancel()
+	conn, err := link.Connect(ctx, addr)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", node.ErrNoRoute, err.Error())
+	}
+	return conn, nil
+}
+
+// Connect opens a connection to the server at addr for a client inside this server. The connection takes the same route
+// as the calls of p, and is closed when that route changes or fails.
+func Connect(ctx context.Context, p *Peers, addr string) (net.Conn, error) {
+	r, err := p.acquire(addr)
+	if err != nil {
+		return nil, err
+	}
+	defer r.release()
+	conn, err := r.conn.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if r.ending.Load() != nil { // too late for the remote to close it
+		link.Reset(conn)
+		return nil, p.explain(r, wire.ErrNotSent)
+	}
+	r.pins.Add(1)
+	return &routedConn{Conn: conn, peers: p, addr: addr, unpin: sync.OnceFunc(func() { r.pins.Add(-1) })}, nil
+}
+
+// routedConn is a connection that Connect has opened.
+type routedConn struct {
+	net.Conn
+	peers *Peers
+	addr  string
+	unpin func()
+}
+
+// Write implements net.Conn. It counts as a call, so a server that fails is noticed even if only the client uses it.
+func (c *routedConn) Write(b []byte) (int, error) {
+	c.peers.route(c.addr)
+	return c.Conn.Write(b)
+}
+
+// Close implements net.Conn.
+func (c *routedConn) Close() error {
+	c.unpin()
+	return c.Conn.Close()
+}

@@ -1,0 +1,120 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/connectivity"
+
+	"github.com/chordkv/chord/internal/reach"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/internal/link"
+	"github.com/chordkv/chord/rpc/internal/metrics"
+	"github.com/chordkv/chord/rpc/internal/wire"
+)
+
+// remote holds the connections to another server, which all take the same route. When the route changes, a new remote
+// replaces it.
+type remote struct {
+	addr     string
+	via      string // the bridge; empty if the connections are direct
+	conn     *link.Link
+	replica  *link.ReplicaBatcher
+	ops      *link.KVBatcher
+	watching sync.WaitGroup
+	calls    atomic.Int64                 // in flight; changes from 0 only under Peers.mu
+	pins     atomic.Int64                 // long-lived connections and streams, which keep the remote from being idle
+	lastUsed atomic.Int64                 // nanoseconds since 1970
+	ending   atomic.Pointer[reach.Ending] // set when the remote is replaced
+}
+
+// newRemote returns a remote that connects with its first call.
+func (p *Peers) newRemote(addr, via string) (*remote, error) {
+	ask := func(ctx context.Context) error {
+		_, err := p.Hello(ctx, addr)
+		return err
+	}
+	conn, err := link.Dial(addr, p.local.Config.RingTimeout*5/4, ask, p.frames, slices.Concat(p.dial, p.routes.dialOptions(addr))...)
+	if err != nil {
+		return nil, err
+	}
+	if p.routes != nil {
+		conn.DialWith(p.routes.reportingDialer(via))
+	}
+	count := metrics.Into(p.metrics)
+	r := &remote{
+		addr: addr, via: via, conn: conn,
+		replica: conn.Records(count.Batches("ReplicaService", "sent")), ops: conn.Ops(count.Batches("KVService", "sent")),
+	}
+	if p.lost != nil {
+		r.watching.Go(func() { r.watch(p.lost) })
+	}
+	return r, nil
+}
+
+// watch calls lost each time that the connection breaks, until the remote is closed or replaced.
+func (r *remote) watch(lost func(addr string)) {
+	for was := connectivity.Idle; was != connectivity.Shutdown; {
+		r.conn.WaitForStateChange(context.Background(), was) // close ends the wait
+		is := r.conn.GetState()
+		if was == connectivity.Ready && is != connectivity.Ready && is != connectivity.Shutdown && r.ending.Load() == nil {
+			lost(r.addr)
+		}
+		was = is
+	}
+}
+
+func (r *remote) release() {
+	r.lastUsed.Store(time.Now().UnixNano())
+	r.calls.Add(-1)
+}
+
+// close ends all calls and returns when no goroutine is left.
+func (r *remote) close() {
+	r.replica.Close()
+	r.ops.Close()
+	_ = r.conn.Close() // its only error is that it was closed before
+	r.watching.Wait()
+	r.conn.Discard() // the connections of Connect
+}
+
+// errRerouted marks a call that ended because its route was replaced. The peer is alive, so the call counts as late.
+var errRerouted = fmt.Errorf("the connection was replaced: %w", context.DeadlineExceeded)
+
+// explain returns the error to report for a call to r that ended with err. The call may have been refused for lack of a
+// way back, or a change of the route may have ended it.
+func (p *Peers) explain(r *remote, err error) error {
+	if err == nil || p.routes == nil {
+		return err
+	}
+	sent := !errors.Is(err, wire.ErrNotSent)
+	if errors.Is(err, wire.ErrNoWayBack) {
+		// The sentinel is dropped, because a server that passed it on would seem to refuse its own caller.
+		p.routes.table.Refused(r.addr)
+		return unusable(r.addr, reach.Refused, sent)
+	}
+	ending := r.ending.Load()
+	answered := errors.As(err, new(*wire.RemoteError)) || errors.Is(err, node.ErrUnknown)
+	switch {
+	case ending == nil || answered || errors.Is(err, context.Canceled):
+		return err
+	case *ending == reach.Fail:
+		return unusable(r.addr, p.routes.table.Route(r.addr).State, sent)
+	case !sent:
+		return fmt.Errorf("%s: %w: %w: %w", r.addr, node.ErrUnreachable, wire.ErrNotSent, errRerouted)
+	}
+	return fmt.Errorf("%s: %w: %w", r.addr, node.ErrUnreachable, errRerouted)
+}
+
+// unusable returns the error of a call to a server that is down or refuses calls.
+func unusable(addr string, state reach.State, sent bool) error {
+	if state == reach.Refused {
+		return wire.Unreachable(addr, wire.ErrNoWayBack.Error(), sent)
+	}
+	return wire.Unreachable(addr, link.ErrStalled.Error(), sent)
+}

@@ -1,0 +1,223 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/chordkv/chord/internal/reach"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc/internal/link"
+	"github.com/chordkv/chord/rpc/internal/self"
+	"github.com/chordkv/chord/rpc/internal/wire"
+)
+
+// routes carries out the decisions of a reach.Table with real connections and timers.
+type routes struct {
+	peers *Peers
+	table *reach.Table
+	began time.Time
+
+	life  context.Context // ends when the Peers is closed
+	end   context.CancelFunc
+	mu    sync.Mutex // orders the start of tasks with the end of life
+	tasks sync.WaitGroup
+}
+
+var (
+	_ reach.Network = (*routes)(nil)
+	_ self.Links    = (*routes)(nil)
+)
+
+// WithReach lets table choose the route to each server. The Server that shares the Local then bridges connections for
+// other servers, and refuses those that cannot be called back.
+func WithReach(table *reach.Table) PeersOption {
+	return func(p *Peers) {
+		t := &routes{peers: p, table: table, began: time.Now()}
+		t.life, t.end = context.WithCancel(context.Background())
+		p.routes = t
+		table.Attach(t)
+		self.SetLinks(p.local, t)
+	}
+}
+
+// start runs f in the background, unless the Peers is closed.
+func (t *routes) start(f func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.life.Err() == nil {
+		t.tasks.Go(f)
+	}
+}
+
+// close ends the background tasks and waits for them.
+func (t *routes) close() {
+	t.mu.Lock()
+	t.end()
+	t.mu.Unlock()
+	t.tasks.Wait()
+}
+
+// Now implements reach.Network.
+func (t *routes) Now() time.Duration { return time.Since(t.began) }
+
+// After implements reach.Network.
+func (t *routes) After(d time.Duration, f func()) {
+	time.AfterFunc(d, func() {
+		if t.life.Err() == nil {
+			f()
+		}
+	})
+}
+
+// Traffic implements reach.Network.
+func (t *routes) Traffic(addr string) (received int64, waiting bool) {
+	r := t.peers.find(addr)
+	if r == nil {
+		return 0, false
+	}
+	return r.conn.Received(), r.calls.Load() > 0
+}
+
+// Ping implements reach.Network.
+func (t *routes) Ping(addr string) {
+	t.start(func() { _, _ = t.peers.Hello(t.life, addr) }) // any response counts, also an error
+}
+
+// Probe implements reach.Network.
+func (t *routes) Probe(addr, via string, timeout time.Duration, done func(reach.Answer)) {
+	t.start(func() {
+		ctx, cancel := context.WithTimeout(t.life, timeout)
+		defer cancel()
+		answer := t.probe(ctx, addr, via)
+		if t.life.Err() == nil {
+			done(answer)
+		}
+	})
+}
+
+// probe sends a Hello on a new connection. Opening the connection is not enough, because the kernel accepts connections
+// for a process that hangs.
+func (t *routes) probe(ctx context.Context, addr, via string) reach.Answer {
+	conn, err := link.Dial(addr, link.AnswerTime, nil, nil, t.peers.dial...)
+	if err != nil {
+		return reach.NoAnswer
+	}
+	defer conn.Close()
+	conn.DialWith(t.dialer(via))
+	ctx = metadata.AppendToOutgoingContext(ctx, self.FromKey, t.peers.local.Addr, self.ProbeKey, "1")
+	_, err = link.Invoke(ctx, addr, chordv1.NewRingServiceClient(conn).Hello, self.HelloRequest(t.peers.local))
+	switch {
+	case errors.Is(err, wire.ErrNoWayBack):
+		return reach.Refuses
+	case ctx.Err() == nil && conn.Received() > 0:
+		// The network works even if the response is an error, such as a rejected certificate. Ordinary calls must be
+		// sent, so that their callers see that error.
+		return reach.Accepts
+	}
+	return reach.NoAnswer
+}
+
+// Reset implements reach.Network.
+func (t *routes) Reset(addr string, how reach.Ending) {
+	if r := t.peers.find(addr); r != nil {
+		t.replace(r, how)
+	}
+}
+
+// drainPoll is how often a replaced remote checks whether its calls have finished. Every call has a deadline.
+const drainPoll = 10 * time.Millisecond
+
+// replace takes r out of use, so that the next call connects by the present route.
+func (t *routes) replace(r *remote, how reach.Ending) {
+	p := t.peers
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byAddr[r.addr] != r {
+		return // it has been replaced, or the Peers is closed
+	}
+	delete(p.byAddr, r.addr)
+	r.ending.Store(&how)
+	t.start(func() {
+		for how == reach.Drain && r.calls.Load() > 0 && t.life.Err() == nil {
+			time.Sleep(drainPoll)
+		}
+		r.conn.Discard()
+		r.close()
+	})
+}
+
+// dialer returns a function that opens connections through the server via, or directly if via is empty.
+func (t *routes) dialer(via string) func(ctx context.Context, addr string) (net.Conn, error) {
+	if via == "" {
+		return link.Connect
+	}
+	return func(ctx context.Context, addr string) (net.Conn, error) { return t.connectVia(ctx, via, addr) }
+}
+
+// reportingDialer is dialer for the connections that calls use. It reports failures to the table.
+func (t *routes) reportingDialer(via string) func(ctx context.Context, addr string) (net.Conn, error) {
+	dial := t.dialer(via)
+	return func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, addr)
+		if err != nil && ctx.Err() == nil {
+			t.table.Failed(addr, via)
+		}
+		return conn, err
+	}
+}
+
+// ringMethods is the prefix of the methods that a server answers immediately.
+var ringMethods = "/" + chordv1.RingService_ServiceDesc.ServiceName + "/"
+
+// dialOptions name this server in every call to addr, and measure round trips. t may be nil.
+func (t *routes) dialOptions(addr string) []grpc.DialOption {
+	if t == nil {
+		return nil
+	}
+	named := func(ctx context.Context) context.Context {
+		return metadata.AppendToOutgoingContext(ctx, self.FromKey, t.peers.local.Addr)
+	}
+	unary := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		began := time.Now()
+		err := call(named(ctx), method, req, reply, conn, opts...)
+		if err == nil && strings.HasPrefix(method, ringMethods) {
+			t.table.Answered(addr, time.Since(began))
+		}
+		return err
+	}
+	stream := func(
+		ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
+	) (grpc.ClientStream, error) {
+		return open(named(ctx), desc, conn, method, opts...)
+	}
+	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(unary), grpc.WithChainStreamInterceptor(stream)}
+}
+
+// Admit implements self.Links.
+func (t *routes) Admit(ctx context.Context, from string) error {
+	for {
+		admitted, wait := t.table.Admit(from)
+		if admitted {
+			return nil
+		}
+		if wait == 0 || ctx.Err() != nil {
+			return wire.ErrNoWayBack
+		}
+		time.Sleep(wait)
+	}
+}
+
+// AdmitProbe implements self.Links.
+func (t *routes) AdmitProbe(from string) error {
+	if t.table.AdmitProbe(from) == reach.Refuses {
+		return wire.ErrNoWayBack
+	}
+	return nil
+}

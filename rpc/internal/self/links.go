@@ -1,0 +1,30 @@
+package self
+
+import (
+	"context"
+	"net"
+)
+
+// Links is what a server's incoming side needs from its outgoing side to handle partial network faults; see package
+// internal/reach.
+type Links interface {
+	// Admit returns wire.ErrNoWayBack for a call of the server at from, if this server cannot call it back. It may first
+	// wait briefly for the link to return.
+	Admit(ctx context.Context, from string) error
+	// AdmitProbe is Admit for a probe, and never waits.
+	AdmitProbe(from string) error
+	// Bridge opens a connection to the server at addr on behalf of another server.
+	Bridge(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// Metadata of calls between servers. Clients and servers of earlier releases send neither key.
+const (
+	FromKey  = "chord-from"  // the caller's advertised address
+	ProbeKey = "chord-probe" // present if the call is a probe
+)
+
+// SetLinks connects the server's outgoing side. Call it before creating the Server.
+func SetLinks(l *Local, links Links) { l.links = links }
+
+// LinksOf returns what SetLinks has set, or nil.
+func LinksOf(l *Local) Links { return l.links }

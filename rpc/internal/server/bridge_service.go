@@ -1,0 +1,47 @@
+package server
+
+import (
+	"context"
+
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/rpc/access"
+	"github.com/chordkv/chord/rpc/internal/gate"
+	"github.com/chordkv/chord/rpc/internal/link"
+	"github.com/chordkv/chord/rpc/internal/tunnel"
+)
+
+// bridgeService implements BridgeService.
+type bridgeService struct {
+	chordv1.UnimplementedBridgeServiceServer
+	s *Server
+}
+
+// Connect carries a connection to another server until either side ends it.
+func (b bridgeService) Connect(stream chordv1.BridgeService_ConnectServer) error {
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	if gate.IsClient(b.s.gate.Caller(ctx)) {
+		return &access.Refusal{Text: "only servers may use a bridge", Err: access.ErrDenied}
+	}
+	first, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	go func() {
+		select {
+		case <-ctx.Done():
+		case <-b.s.stopping:
+			cancel()
+		}
+	}()
+	far, err := b.s.links.Bridge(ctx, first.GetTo())
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { link.Reset(far) })
+	if err := stream.Send(new(chordv1.BridgeData)); err != nil {
+		return err
+	}
+	tunnel.Over(far, func() { link.Reset(far) }).Run(tunnel.Bridge(stream))
+	return nil
+}
