@@ -25,10 +25,15 @@ func (t *Table) Answered(addr string, roundTrip time.Duration) {
 	defer t.mu.Unlock()
 	p := t.peer(addr)
 	roundTrip = min(max(roundTrip, 1), 2*maxStep)
-	if p.roundTrip == 0 || roundTrip < p.roundTrip {
+	first := p.roundTrip == 0
+	if first || roundTrip < p.roundTrip {
 		p.roundTrip = roundTrip
 	} else {
 		p.roundTrip += (roundTrip - p.roundTrip) / 8
+	}
+	if first && p.route.State == Direct && p.silence != nil {
+		p.epoch++ // cancels the step in progress, which is as long as for the most distant peer
+		t.listen(p)
 	}
 }
 

@@ -35,12 +35,17 @@ var callable = map[string]string{
 	"chord.v1.AdminService/Dashboard": "o", "chord.v1.AdminService/Recover": "o",
 	"chord.v1.AdminService/Backup": "o", "chord.v1.AdminService/Leave": "o", "chord.v1.AdminService/Drain": "o",
 	"chord.v1.ProgramService/Run": "p", "chord.v1.ProgramService/Claim": "p",
-	"chord.v1.ObserveService/Observe": "po",
-	"chord.v1.AccessService/Enter":    "n", "chord.v1.AccessService/Login": "ocl", "chord.v1.AccessService/Access": "o", "chord.v1.AccessService/Revoke": "o",
+	"chord.v1.ObserveService/Observe": "po", "chord.v1.BridgeService/Connect": "p",
+	"chord.v1.AccessService/Enter": "n", "chord.v1.AccessService/Login": "ocl", "chord.v1.AccessService/Access": "o", "chord.v1.AccessService/Revoke": "o",
 	"grpc.health.v1.Health/Check": "poc", "grpc.health.v1.Health/Watch": "poc", "grpc.health.v1.Health/List": "poc",
 	"grpc.reflection.v1.ServerReflection/ServerReflectionInfo":      "o",
 	"grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": "o",
 }
+
+// noRoutes enables BridgeService, but leads nowhere.
+type noRoutes struct{ self.Links }
+
+func (noRoutes) Bridge(context.Context, string) (net.Conn, error) { return nil, node.ErrNoRoute }
 
 // TestRights calls every method that is registered as everybody.
 func TestRights(t *testing.T) {
@@ -52,7 +57,9 @@ func TestRights(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := NewServer(&self.Local{Addr: lis.Addr().String(), Config: node.DefaultConfig()}, nil, ServerOptions{Access: access.NewGuard(certificates(keys)), Admin: &AdminOptions{}, Observe: func(*chordv1.ObserveRequest) *chordv1.ObserveResponse { return nil }})
+	local := &self.Local{Addr: lis.Addr().String(), Config: node.DefaultConfig()}
+	self.SetLinks(local, noRoutes{})
+	s := NewServer(local, nil, ServerOptions{Access: access.NewGuard(certificates(keys)), Admin: &AdminOptions{}, Observe: func(*chordv1.ObserveRequest) *chordv1.ObserveResponse { return nil }})
 	go func() { _ = s.Serve(lis) }()
 	defer s.Stop()
 

@@ -1,0 +1,231 @@
+package reach_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/internal/reach"
+	"github.com/chordkv/chord/ring"
+)
+
+const ms = time.Millisecond
+
+var (
+	direct  = reach.Route{}
+	down    = reach.Route{State: reach.Down}
+	refused = reach.Route{State: reach.Refused}
+)
+
+func via(bridge string) reach.Route { return reach.Route{State: reach.Bridged, Via: bridge} }
+
+// lose makes the peer a hang, and returns the time until the verdict.
+func lose(n *network) time.Duration {
+	n.t.Helper()
+	n.hang("a", true)
+	n.call("a")
+	return n.until("a", down)
+}
+
+func TestHealthyPeersCostNothing(t *testing.T) {
+	n := newNetwork(t, ms)
+	for range 100 {
+		n.call("a")
+		n.run(70 * ms)
+	}
+	if n.sent > 0 || len(n.timers) > 0 {
+		t.Errorf("%d pings or probes were sent and %d timers are left, want none", n.sent, len(n.timers))
+	}
+}
+
+func TestSlowCallIsNoFailure(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.waiting["a"] = true
+	n.Call("a")
+	n.run(time.Minute)
+	if len(n.resets) > 0 {
+		t.Errorf("a peer that answers pings was reset: %v", n.Links())
+	}
+}
+
+func TestVerdictFollowsTheRoundTrip(t *testing.T) {
+	for roundTrip, want := range map[time.Duration]time.Duration{ms: 400 * ms, 60 * ms: 720 * ms, 300 * ms: 1520 * ms} {
+		n := newNetwork(t, roundTrip)
+		if got := lose(n); got != want {
+			t.Errorf("with round trips of %v, the verdict took %v, want %v", roundTrip, got, want)
+		}
+		if !slices.Equal(n.lost, []string{"a"}) || !slices.Equal(n.resets, []reach.Ending{reach.Fail}) {
+			t.Errorf("lost %v and resets %v, want a to fail once", n.lost, n.resets)
+		}
+	}
+}
+
+func TestOneLateResponseDoesNotDelayVerdicts(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.Answered("a", 200*ms)
+	if got := lose(n); got != 400*ms {
+		t.Errorf("the verdict took %v, want 400ms", got)
+	}
+}
+
+func TestWrongVerdictDoublesTheWaitForAMinute(t *testing.T) {
+	n := newNetwork(t, ms)
+	lose(n)
+	n.hang("a", false)
+	n.until("a", direct)
+	if got := lose(n); got != 800*ms {
+		t.Errorf("the second verdict took %v, want 800ms", got)
+	}
+	n.run(2 * time.Second)
+	n.hang("a", false)
+	n.until("a", direct)
+	n.run(time.Minute)
+	if got := lose(n); got != 400*ms {
+		t.Errorf("a minute later, the verdict took %v, want 400ms", got)
+	}
+}
+
+func TestOwnPauseIsNotThePeersSilence(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.hang("a", true)
+	n.call("a")
+	n.run(390 * ms)
+	n.now += 10 * time.Second // no timer runs meanwhile
+	n.hang("a", false)
+	n.run(5 * time.Second)
+	if len(n.lost) > 0 {
+		t.Errorf("lost %v after a pause of this server", n.lost)
+	}
+}
+
+func TestCutLinkIsBridgedUntilItReturns(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.silent[path{"a", ""}] = true
+	n.call("a")
+	if got := n.until("a", via("b")); got != 400*ms {
+		t.Errorf("the bridge took %v, want 400ms", got)
+	}
+	if n.Bridges("a") {
+		t.Error("the server offers to bridge to a peer that it reaches through a bridge itself")
+	}
+	n.silent[path{"a", "b"}] = true
+	n.until("a", via("c"))
+	n.silent[path{"a", ""}] = false
+	n.until("a", direct)
+	if want := []reach.Ending{reach.Reroute, reach.Reroute, reach.Drain}; !slices.Equal(n.resets, want) || len(n.lost) > 0 {
+		t.Errorf("resets %v and lost %v, want %v and no loss", n.resets, n.lost, want)
+	}
+}
+
+func TestRejectedLinkIsBridgedAtOnce(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.rejected[path{"a", ""}] = true
+	n.call("a")
+	if got := n.until("a", via("b")); got > ms {
+		t.Errorf("the bridge took %v, want one round trip", got)
+	}
+}
+
+func TestPeerThatIsDownReturnsThroughABridge(t *testing.T) {
+	n := newNetwork(t, ms)
+	lose(n)
+	n.silent[path{"a", "c"}] = false
+	n.until("a", via("c"))
+	if !slices.Equal(n.back, []string{"a"}) {
+		t.Errorf("back: %v, want a", n.back)
+	}
+}
+
+func TestPeerThatNobodyNeedsIsForgotten(t *testing.T) {
+	n := newNetwork(t, ms)
+	lose(n)
+	n.run(time.Minute)
+	if links := n.Links(); len(links) > 0 || len(n.timers) > 0 || n.sent > 25 {
+		t.Errorf("links %v, %d timers and %d probes, want nothing left and at most 25 probes", links, len(n.timers), n.sent)
+	}
+}
+
+func TestUnknownAddressGetsNoVerdictAndNoBridge(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.hang("seed", true)
+	n.call("seed")
+	n.run(time.Minute)
+	if len(n.lost) > 0 || n.Bridges("seed") || n.Bridges("other") {
+		t.Errorf("lost %v; bridges to the seed: %v; to another address: %v", n.lost, n.Bridges("seed"), n.Bridges("other"))
+	}
+}
+
+// admit holds a call from a as told, and returns the decision and how long the call was held.
+func admit(n *network) (bool, time.Duration) {
+	began := n.now
+	for {
+		admitted, wait := n.Admit("a")
+		if admitted || wait == 0 {
+			return admitted, n.now - began
+		}
+		n.run(wait)
+	}
+}
+
+func TestCallerWithoutAWayBackIsRefused(t *testing.T) {
+	n := newNetwork(t, ms)
+	lose(n)
+	for _, want := range []time.Duration{200 * ms, 0} {
+		if admitted, held := admit(n); admitted || held != want {
+			t.Errorf("admitted: %v after %v, want a refusal after %v", admitted, held, want)
+		}
+	}
+	if got := n.AdmitProbe("a"); got != reach.Refuses {
+		t.Errorf("a probe got the answer %v, want a refusal", got)
+	}
+	if got, want := n.Links(), []reach.Link{{Peer: "a", State: reach.Down, For: 200 * ms, Calling: true}}; !slices.Equal(got, want) {
+		t.Errorf("links: %v, want %v", got, want)
+	}
+	if admitted, _ := n.Admit("b"); !admitted {
+		t.Error("a healthy peer was refused")
+	}
+}
+
+func TestReturningCallerIsNotRefused(t *testing.T) {
+	n := newNetwork(t, ms)
+	lose(n)
+	n.run(10 * time.Second)
+	n.hang("a", false)
+	n.refusing["a"] = true // it has declared this server down too
+	if admitted, held := admit(n); !admitted || held > 10*ms {
+		t.Errorf("admitted: %v after %v, want it admitted after one probe", admitted, held)
+	}
+}
+
+func TestRefusalLastsUntilThePeerAccepts(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.refusing["a"] = true
+	n.Refused("a")
+	n.run(5 * time.Second)
+	if got := n.Route("a"); got != refused || len(n.back) > 0 {
+		t.Fatalf("route %v and back %v, want the peer to stay refused", got, n.back)
+	}
+	n.refusing["a"] = false
+	n.until("a", direct)
+
+	n.Refused("a")
+	if admitted, _ := n.Admit("a"); !admitted || n.Route("a") != direct {
+		t.Errorf("after a call from the peer: admitted %v, route %v, want the refusal to end", admitted, n.Route("a"))
+	}
+
+	n.Refused("a")
+	n.hang("a", true)
+	n.until("a", down)
+}
+
+func TestAroundPutsNeighborsFirst(t *testing.T) {
+	var nodes []ring.Ref
+	for i, addr := range []string{"peer", "next", "far", "self", "peer", "after", "last"} {
+		nodes = append(nodes, ring.Ref{ID: ring.ID{byte(i)}, Addr: addr})
+	}
+	slices.Reverse(nodes)
+	got := reach.Around("self", "peer", nodes, []string{"far", "peer"})
+	if want := []string{"next", "last", "after", "far"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

@@ -1,0 +1,237 @@
+package rpc_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/chordkv/chord/internal/reach"
+	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
+	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
+	"github.com/chordkv/chord/rpc/internal/link"
+)
+
+// routedServer is a server that handles partial network faults.
+type routedServer struct {
+	ring.Ref
+	table *reach.Table
+	peers *rpc.Peers
+	lost  atomic.Int32
+}
+
+// routedRing starts three servers. Each answers a get with its key.
+func routedRing(t *testing.T, secured bool) (a, b, c *routedServer) {
+	t.Helper()
+	var addrs []string
+	var servers []*routedServer
+	for n := byte(1); n <= 3; n++ {
+		lis := listen(t, "127.0.0.1:0")
+		local := newLocal(n, lis.Addr().String())
+		local.Config = node.DefaultConfig()
+		s := &routedServer{Ref: ring.Ref{ID: local.Identity.Node(0), Addr: local.Addr}}
+		s.table = reach.New(reach.Ring{
+			Member:  func(addr string) bool { return slices.Contains(addrs, addr) },
+			Bridges: func(peer string) []string { return reach.Around(s.Addr, peer, nil, addrs) },
+			Lost:    func(string) { s.lost.Add(1) },
+			Back:    func(string) {},
+		})
+		options, opts := []rpc.PeersOption{rpc.WithReach(s.table)}, rpc.ServerOptions{}
+		if secured {
+			options = append(options, rpc.WithPeerAccess(certificates(ringKeys, n)))
+			opts.Access = access.NewGuard(certificates(ringKeys, n))
+		}
+		s.peers = rpc.NewPeers(local, options...)
+		t.Cleanup(s.peers.Close)
+		echo := func(_ context.Context, op node.Op) (node.Result, error) {
+			return node.Result{Found: true, Value: op.Key}, nil
+		}
+		serveAs(t, lis, local, &stub{serve: echo, do: echo}, opts)
+		addrs, servers = append(addrs, s.Addr), append(servers, s)
+	}
+	return servers[0], servers[1], servers[2]
+}
+
+func (s *routedServer) greet(t *testing.T, others ...*routedServer) {
+	t.Helper()
+	for _, other := range others {
+		if _, err := s.peers.Neighbors(within(t, time.Second), other.Ref); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// cutter drops the traffic of the connections to one address that are opened after it was installed. It spares those
+// that a bridge opens, and records their bytes.
+type cutter struct {
+	cut      atomic.Bool
+	noBridge atomic.Bool
+
+	mu      sync.Mutex
+	bridged []byte
+}
+
+func installCutter(t *testing.T, addr string) *cutter {
+	c := new(cutter)
+	t.Cleanup(link.ReplaceNetwork(func(ctx context.Context, network, to string) (net.Conn, error) {
+		conn, err := memory.dial(ctx, network, to)
+		if err != nil || to != addr {
+			return conn, err
+		}
+		_, byBridge := metadata.FromIncomingContext(ctx)
+		return &cutConn{Conn: conn, cutter: c, byBridge: byBridge}, nil
+	}))
+	return c
+}
+
+type cutConn struct {
+	net.Conn
+	cutter   *cutter
+	byBridge bool
+}
+
+func (c *cutConn) dropped() bool {
+	return c.cutter.cut.Load() && (!c.byBridge || c.cutter.noBridge.Load())
+}
+
+func (c *cutConn) Write(b []byte) (int, error) {
+	if c.dropped() {
+		return len(b), nil
+	}
+	if c.byBridge {
+		c.cutter.mu.Lock()
+		c.cutter.bridged = append(c.cutter.bridged, b...)
+		c.cutter.mu.Unlock()
+	}
+	return c.Conn.Write(b)
+}
+
+func (c *cutConn) Read(b []byte) (int, error) {
+	for {
+		n, err := c.Conn.Read(b)
+		if err != nil || !c.dropped() {
+			return n, err
+		}
+	}
+}
+
+// A ring call that is in flight when its link is cut still succeeds, through the third server. So do later operations.
+// In a secured ring, that server sees only ciphertext.
+func TestCutLinkIsBridged(t *testing.T) {
+	for name, secured := range map[string]bool{"plaintext": false, "secured": true} {
+		runBubble(t, name, func(t *testing.T) {
+			a, b, c := routedRing(t, secured)
+			c.greet(t, b)
+			wire := installCutter(t, b.Addr)
+			a.greet(t, b, c)
+			wire.cut.Store(true)
+
+			a.greet(t, b)
+			if got, want := a.table.Route(b.Addr), (reach.Route{State: reach.Bridged, Via: c.Addr}); got != want || a.lost.Load() > 0 {
+				t.Fatalf("route %v after %d losses, want %v after none", got, a.lost.Load(), want)
+			}
+			secret := []byte("a key that the bridge must not read")
+			r, err := a.peers.Do(within(t, time.Second), b.Ref, node.Op{Kind: node.OpGet, Key: secret})
+			if err != nil || !bytes.Equal(r.Value, secret) {
+				t.Fatalf("through the bridge: got %q, %v", r.Value, err)
+			}
+			wire.mu.Lock()
+			readable := bytes.Contains(wire.bridged, secret)
+			wire.mu.Unlock()
+			if readable == secured {
+				t.Errorf("the key is readable at the bridge: %v", readable)
+			}
+
+			wire.cut.Store(false)
+			eventually(t, "the direct route", func() bool { return a.table.Route(b.Addr) == reach.Route{} })
+			a.greet(t, b)
+		})
+	}
+}
+
+// A server refuses a peer that it cannot call back, but neither a client nor a server that does not name itself.
+func TestCallerWithoutAWayBack(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		a, deaf, _ := routedRing(t, false)
+		wire := installCutter(t, deaf.Addr)
+		a.greet(t, deaf)
+		get := node.Op{Kind: node.OpGet, Key: key(1)}
+		if _, err := deaf.peers.Do(within(t, time.Second), a.Ref, get); err != nil { // opens the stream before the fault
+			t.Fatal(err)
+		}
+		wire.noBridge.Store(true)
+		wire.cut.Store(true)
+
+		began := time.Now()
+		_, err := a.peers.Do(within(t, time.Minute), deaf.Ref, node.Op{Kind: node.OpPut, Key: key(1)})
+		if took := time.Since(began); !errors.Is(err, node.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) || took > 500*time.Millisecond {
+			t.Fatalf("a call to a silent server: got %v after %v, want it unreachable within 500ms", err, took)
+		}
+		if _, err := a.peers.Neighbors(within(t, time.Second), deaf.Ref); !errors.Is(err, rpc.ErrNotSent) {
+			t.Errorf("the next call: got %v, want it not sent", err)
+		}
+
+		if _, err := deaf.peers.Do(within(t, time.Second), a.Ref, get); !errors.Is(err, node.ErrUnreachable) {
+			t.Errorf("a call of the deaf server: got %v, want a refusal", err)
+		}
+		if got := deaf.table.Route(a.Addr).State; got != reach.Refused {
+			t.Errorf("the deaf server's route is %v, want it refused", got)
+		}
+		unnamed := rpc.NewPeers(newLocal(2, deaf.Addr))
+		defer unnamed.Close()
+		if _, err := unnamed.Hello(within(t, time.Second), a.Addr); err != nil {
+			t.Errorf("a server that does not name itself: %v", err)
+		}
+		if _, err := newClient(t, a.Addr, nil).Do(within(t, time.Second), get); err != nil {
+			t.Errorf("a client: %v", err)
+		}
+
+		wire.cut.Store(false)
+		eventually(t, "both directions", func() bool { return len(a.table.Links())+len(deaf.table.Links()) == 0 })
+		deaf.greet(t, a)
+	})
+}
+
+// A bridge serves only servers, and leads only to members of the ring.
+func TestBridgeStaysInTheRing(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		_, b, c := routedRing(t, false)
+		outsider := serve(t, &stub{}, rpc.ServerOptions{})
+		for name, test := range map[string]struct {
+			agent, to string
+			want      codes.Code
+		}{
+			"a server, to a member":    {link.PeerAgent, b.Addr, codes.OK},
+			"a server, to an outsider": {link.PeerAgent, outsider.addr, codes.Unavailable},
+			"a server, to nowhere":     {link.PeerAgent, "", codes.Unavailable},
+			"a client":                 {"client", b.Addr, codes.PermissionDenied},
+		} {
+			conn, err := link.NewConn(c.Addr, grpc.WithUserAgent(test.agent))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			stream, err := chordv1.NewBridgeServiceClient(conn).Connect(within(t, time.Second))
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = stream.Send(&chordv1.BridgeData{To: test.to}) // Recv reports a refusal
+			if _, err := stream.Recv(); status.Code(err) != test.want {
+				t.Errorf("%s: got %v, want the code %v", name, err, test.want)
+			}
+		}
+	})
+}
