@@ -78,7 +78,8 @@ func (t *Table) countStep(p *peer, lateSteps int) {
 }
 
 // Failed reports that a connection to the peer could not be opened through via, or directly if via is empty. Either the
-// peer has stopped, or a firewall rejects the connection. The search for another route then starts at once.
+// peer has stopped, or a firewall blocks the connection. The search for another route then starts at once. It continues
+// even if the peer is heard, because a stateful firewall lets established connections pass.
 func (t *Table) Failed(addr, via string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -93,6 +94,9 @@ func (t *Table) Failed(addr, via string) {
 		p.silence.received, _ = t.net.Traffic(addr)
 		p.silence.steps = searchAfter
 		t.startSearch(p)
+	}
+	if p.afterFailure == nil || p.afterFailure.alive || p.afterFailure.broken {
+		p.afterFailure = p.silence.search
 	}
 }
 
@@ -124,7 +128,8 @@ func (t *Table) searched(p *peer, s *search, via string, a Answer) {
 		t.regain(p, via) // the answer came after the verdict
 		return
 	}
-	if p.silence == nil || p.silence.search != s {
+	current := s == p.afterFailure || p.silence != nil && s == p.silence.search
+	if !current {
 		return
 	}
 	present := via == p.route.Via

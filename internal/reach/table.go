@@ -33,8 +33,9 @@ type peer struct {
 	doublings    uint8         // of the step, after wrong verdicts
 	doubledUntil time.Duration
 
-	silence *silence // nil while no response is outstanding
-	outage  outage   // while the route is not usable
+	silence      *silence // nil while no response is outstanding
+	afterFailure *search  // the search that a failed connection has started
+	outage       outage   // while the route is not usable
 }
 
 // New returns a Table in which every peer is called directly. Call Attach before any other method.
@@ -131,7 +132,8 @@ func (t *Table) setRoute(p *peer, route Route) {
 	} else if is && !was {
 		t.unusable.Add(-1)
 	}
-	p.route, p.since, p.silence = route, t.net.Now(), nil
+	p.route, p.since = route, t.net.Now()
+	p.silence, p.afterFailure = nil, nil
 	p.epoch++
 }
 

@@ -126,6 +126,14 @@ func TestRejectedLinkIsBridgedAtOnce(t *testing.T) {
 	}
 }
 
+func TestBlockedConnectionIsBridgedWhileOldOnesWork(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.silent[path{"a", ""}] = true
+	n.Failed("a", "")
+	n.received["a"]++
+	n.until("a", via("b"))
+}
+
 func TestPeerThatIsDownReturnsThroughABridge(t *testing.T) {
 	n := newNetwork(t, ms)
 	lose(n)

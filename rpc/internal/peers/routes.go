@@ -161,11 +161,17 @@ func (t *routes) dialer(via string) func(ctx context.Context, addr string) (net.
 	return func(ctx context.Context, addr string) (net.Conn, error) { return t.connectVia(ctx, via, addr) }
 }
 
+// slowConnect is the time after which an attempt to connect is reported as failed, although it continues. TCP
+// retransmits a lost SYN after one second.
+const slowConnect = 900 * time.Millisecond
+
 // reportingDialer is dialer for the connections that calls use. It reports failures to the table.
 func (t *routes) reportingDialer(via string) func(ctx context.Context, addr string) (net.Conn, error) {
 	dial := t.dialer(via)
 	return func(ctx context.Context, addr string) (net.Conn, error) {
+		slow := time.AfterFunc(slowConnect, func() { t.table.Failed(addr, via) })
 		conn, err := dial(ctx, addr)
+		slow.Stop()
 		if err != nil && ctx.Err() == nil {
 			t.table.Failed(addr, via)
 		}
