@@ -5,4 +5,5 @@
 // data therefore reads the file twice.
 //
 // No length in a file is trusted: memory is allocated only for bytes that have been read, or that they decompress to.
+// The limit of a [Reader] also bounds how much of that is held at once.
 package rdb

@@ -163,3 +163,30 @@ func (p *packed) nextOfZiplist() (text []byte, n int64) {
 	p.check(ok)
 	return nil, signed(p.take(size))
 }
+
+// zipmap reads a small hash of Redis 2.4 and earlier: a count that may be too low, pairs, and an end marker. Each value
+// is followed by unused bytes, whose number precedes it.
+func (r *Reader) zipmap() {
+	const longSize, end = 254, 255
+	b := r.string(r.limit + maxPacked)
+	if b == nil {
+		r.tooLong = true
+		return
+	}
+	p := &packed{d: &r.decoder, kind: "zipmap", rest: b}
+	size := func() uint64 {
+		n := p.unsigned(1)
+		if p.check(n != end) && n == longSize {
+			return p.unsigned(4)
+		}
+		return n
+	}
+	for p.take(1); p.check(len(p.rest) > 0) && p.rest[0] != end && r.err == nil; {
+		name := p.take(size())
+		used, unused := size(), p.unsigned(1)
+		value := p.take(used)
+		p.take(unused)
+		r.field(name, value, 0)
+	}
+	p.check(len(p.rest) == 1)
+}

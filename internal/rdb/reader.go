@@ -38,24 +38,26 @@ type Key struct {
 
 // Opcodes share their byte with the encodings of values.
 const (
-	opKeyMetadata = 243 // in Valkey, a slot migration
-	opSlotInfo    = 244
-	opFunction    = 245
-	opModuleAux   = 247
-	opIdle        = 248
-	opFrequency   = 249
-	opAux         = 250
-	opResize      = 251
-	opExpiresMs   = 252
-	opExpires     = 253
-	opSelect      = 254
-	opEnd         = 255
+	opKeyMetadata        = 243 // in Valkey, a slot migration
+	opSlotInfo           = 244
+	opFunction           = 245
+	opPrereleaseFunction = 246
+	opModuleAux          = 247
+	opIdle               = 248
+	opFrequency          = 249
+	opAux                = 250
+	opResize             = 251
+	opExpiresMs          = 252
+	opExpires            = 253
+	opSelect             = 254
+	opEnd                = 255
 )
 
 // Format versions.
 const (
 	firstChecksummed = 5
 	newestRedis      = 14 // Redis 8.8
+	firstValkey      = 80
 	newestValkey     = 80 // Valkey 9.0 and 9.1
 )
 
@@ -192,17 +194,29 @@ func (r *Reader) skipLengths(n int) {
 
 // beginKey reads what precedes a value.
 func (r *Reader) beginKey(k *Key, code byte) {
+	if r.selectEncoding(code); r.err == nil {
+		k.Database, k.Name = r.database, r.string(r.limit)
+		r.beginValue(k)
+	}
+}
+
+// selectEncoding sets the encoding of the next value, or fails.
+func (r *Reader) selectEncoding(code byte) {
 	switch r.unread = r.encodingOf(code); {
 	case r.unread != nil:
+	case code == prereleaseModule || code == opPrereleaseFunction:
+		r.fail(errPrerelease)
 	case r.version > newestRedis && !r.valkey, r.version > newestValkey:
 		r.fail(fmt.Errorf("the snapshot has RDB version %d and uses encoding %d, which is too new for this version of Chord", r.version, code))
-		return
 	default:
 		r.corrupt("unknown value encoding %d", code)
-		return
 	}
-	k.Database, k.Type, k.Name = r.database, r.unread.of, r.string(r.limit)
-	if k.Type == Module {
+}
+
+var errPrerelease = errors.New("the snapshot has a module value or a function in the format of a Redis release candidate, which is too old to be read; current servers refuse it too")
+
+func (r *Reader) beginValue(k *Key) {
+	if k.Type = r.unread.of; k.Type == Module {
 		k.Module = moduleName(r.length())
 	}
 }

@@ -3,6 +3,7 @@ package rdb
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -183,8 +184,9 @@ func TestOldEncodings(t *testing.T) {
 		"\xfd\x01\x00\x00\x00\x01\x01l\x02\x01a\xc0\x05" +
 		"\xf8\x05\x03\x01z\x02\x01a\x031.5\x01b\xff" +
 		"\x0a\x01p\x0e\x0e\x00\x00\x00\x0a\x00\x00\x00\x01\x00\x00\x01a\xff" +
+		"\x09\x01m\x14\x02\x01a\x01\x02x??\xfe\x02\x00\x00\x00bb\x02\x00yy\xff" +
 		"\xff"))
-	want := map[string]string{"0/l": "list@1000 a 5", "0/z": "zset a=1.5 b=-Inf", "0/p": "list a"}
+	want := map[string]string{"0/m": "hash a=x bb=yy", "0/l": "list@1000 a 5", "0/z": "zset a=1.5 b=-Inf", "0/p": "list a"}
 	if err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %q, %v", got, err)
 	}
@@ -197,6 +199,29 @@ func TestLongStringsAreSkipped(t *testing.T) {
 		want["0/compressed"], want["0/list:lengths"] = "string too long", "list too long"
 		if err != nil || !maps.Equal(got, want) {
 			t.Errorf("%s: got %q, %v", server, got, err)
+		}
+	}
+}
+
+// An entry with very many short fields is too long as a whole. A deleted one does not affect the rest of its stream.
+func TestLongStreamEntriesAreSkipped(t *testing.T) {
+	const fields = 100
+	integers := func(numbers ...byte) (items []byte) {
+		for _, n := range numbers {
+			items = append(items, n, 1)
+		}
+		return items
+	}
+	ones := bytes.Repeat(integers(1), fields)
+	for flags, want := range map[byte]string{2: "stream too long", 3: "stream {1 2}[4 5] last{1 2} deleted{0 0} added=1"} {
+		live := 4 - flags
+		items := slices.Concat(integers(live, 2-live, fields), ones, integers(0, flags, 0, 1), ones, integers(0, 0, 0, 2, 1, 4, 5, 0))
+		size := uint32(len(items) + 7)
+		file := binary.BigEndian.AppendUint64([]byte("REDIS0004\x0f\x01s\x01\x10"), 1)
+		file = binary.BigEndian.AppendUint32(append(file, 0, 0, 0, 0, 0, 0, 0, 0, 0x80), size)
+		file = slices.Concat(binary.LittleEndian.AppendUint32(file, size), []byte{0xff, 0xff}, items, []byte{0xff, live, 1, 2, 0, 0xff})
+		if got, err := describe(bufio.NewReader(bytes.NewReader(file)), fields); err != nil || got["0/s"] != want {
+			t.Errorf("flags %d: got %q, %v; want %q", flags, got, err, want)
 		}
 	}
 }
@@ -242,10 +267,12 @@ func TestChecksumIsOptional(t *testing.T) {
 
 func TestUnreadableSnapshotsAreExplained(t *testing.T) {
 	for file, want := range map[string]string{
-		"REDIS0099\xfe\x00\x63\x01k": "too new",
-		"VALKEY081\xfe\x00\x17\x01k": "too new",
-		"REDIS0011\xfe\x00\x63\x01k": "corrupt",
-		"VALKEY080\xfe\x00\xf3":      "slot migration",
+		"REDIS0099\xfe\x00\x63\x01k":          "too new",
+		"VALKEY081\xfe\x00\x17\x01k":          "too new",
+		"REDIS0011\xfe\x00\x63\x01k":          "corrupt",
+		"REDIS0008\xfe\x00\x06\x01k":          "too old",
+		"REDIS0003\x09\x01k\x04\x01\x01a\xff": "invalid zipmap",
+		"VALKEY080\xfe\x00\xf3":               "slot migration",
 	} {
 		if _, err := verify([]byte(file)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", file, err, want)

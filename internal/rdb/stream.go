@@ -109,32 +109,62 @@ func (r *Reader) streamNode(visit func(ID, [][]byte)) {
 	base := parseID(key)
 	r.eachPacked(listpack, func(p *packed) {
 		live, _ := p.integer(), p.integer()
-		var names [][]byte
-		for n := p.integer(); n > 0 && r.err == nil; n-- {
-			names = append(names, p.string())
-		}
+		names := r.streamStrings(p.integer(), func(int64) []byte { return p.string() })
 		p.check(p.integer() == 0)
 		for p.more() {
 			flags := p.integer()
 			id := ID{base.Ms + uint64(p.integer()), base.Seq + uint64(p.integer())}
-			fields := make([][]byte, 0, 2*min(len(names), 16))
+			var fields streamStrings
 			if flags&sameFields != 0 {
-				for _, name := range names {
-					fields = append(fields, name, p.string())
-				}
+				fields = r.streamStrings(2*names.count, func(i int64) []byte {
+					if i%2 == 1 {
+						return p.string()
+					}
+					return names.at(i / 2)
+				})
+				fields.tooLong = fields.tooLong || names.tooLong
 			} else {
-				for n := p.integer(); n > 0 && r.err == nil; n-- {
-					fields = append(fields, p.string(), p.string())
-				}
+				fields = r.streamStrings(2*p.integer(), func(int64) []byte { return p.string() })
 			}
 			p.integer() // the number of items in the entry, for reading backward
-			if flags&deleted == 0 && p.check(len(fields) > 0) {
+			if flags&deleted == 0 && p.check(fields.count > 0) {
 				live--
-				visit(id, fields)
+				r.tooLong = r.tooLong || fields.tooLong
+				visit(id, fields.all)
 			}
 		}
 		p.check(live == 0)
 	})
+}
+
+// streamStrings are the field names of a run of entries, or the names and values of one entry.
+type streamStrings struct {
+	all     [][]byte // nil if tooLong
+	count   int64
+	tooLong bool
+}
+
+// streamStrings collects count strings. It keeps none if they exceed the limit together, because an entry is stored as
+// one value, and a few compressed bytes can expand to millions of strings.
+func (r *Reader) streamStrings(count int64, next func(i int64) []byte) streamStrings {
+	s := streamStrings{count: count, all: make([][]byte, 0, min(max(count, 0), 32))}
+	for i, size := int64(0), 0; i < count && r.err == nil; i++ {
+		text := next(i)
+		if size += len(text) + 1; s.tooLong || size > r.limit {
+			s.all, s.tooLong = nil, true
+		} else {
+			s.all = append(s.all, text)
+		}
+	}
+	return s
+}
+
+// at returns string i, or nil if it was not kept.
+func (s *streamStrings) at(i int64) []byte {
+	if i >= int64(len(s.all)) {
+		return nil
+	}
+	return s.all[i]
 }
 
 func (r *Reader) group(revision int) Group {

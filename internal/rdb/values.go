@@ -51,7 +51,7 @@ type encoding struct {
 	read func(r *Reader)
 }
 
-// encodings are indexed by the byte that precedes a key. Redis stopped writing those that are missing before version 5.
+// encodings are indexed by the byte that precedes a key.
 var encodings = [...]*encoding{
 	0:  {String, (*Reader).item},
 	1:  {List, (*Reader).items},
@@ -60,6 +60,7 @@ var encodings = [...]*encoding{
 	4:  {Hash, func(r *Reader) { r.repeat(func() { r.field(r.element(), r.element(), 0) }) }},
 	5:  {SortedSet, func(r *Reader) { r.repeat(func() { r.member(r.element(), r.binaryScore()) }) }},
 	7:  {Module, (*Reader).skipModuleData},
+	9:  {Hash, (*Reader).zipmap},
 	10: {List, func(r *Reader) { r.packedItems(ziplist) }},
 	11: {Set, func(r *Reader) { r.packedItems(intset) }},
 	12: {SortedSet, func(r *Reader) { r.packedMembers(ziplist) }},
@@ -80,6 +81,9 @@ var encodings = [...]*encoding{
 	27: {Stream, func(r *Reader) { r.stream(streamWithReleased) }},
 	28: {Array, (*Reader).skipArray},
 }
+
+// prereleaseModule is a module value that cannot be skipped without its module.
+const prereleaseModule = 6
 
 // Valkey shares the encodings below firstDivergent with Redis, and uses that number for a hash with field TTLs.
 const firstDivergent = 22
