@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -20,6 +21,7 @@ type dryRunJSON struct {
 	Bad       int64             `json:"bad"`
 	LeftOut   map[string]int64  `json:"left_out"`
 	Databases keysByDatabase    `json:"databases,omitempty"`
+	Grew      bool              `json:"grew,omitempty"`
 }
 
 // dryRun shows how a file is read. It asks no ring, so that one can look before there is one.
@@ -51,9 +53,10 @@ func (a *app) dryRun(ctx context.Context, in *input, name format.Name) error {
 		}
 		return context.Cause(ctx)
 	})
-	if err != nil {
+	if err = cmp.Or(err, in.checkLastLine(entries)); err != nil {
 		return err
 	}
+	out.Grew = in.grown()
 	out.Databases = out.Databases.worthShowing(out.Format)
 	if a.JSON() {
 		err = a.PrintJSON(out)

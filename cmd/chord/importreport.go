@@ -79,11 +79,12 @@ type badLines struct {
 	left int
 }
 
+// report prints an error as it is, with its position. The caller passes an error of the ring through explain first.
 func (b *badLines) report(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.left--; b.left >= 0 {
-		b.a.Note("%s%s", b.a.clearLine(), explain(err).Message)
+		b.a.Note("%s%s", b.a.clearLine(), err.Error())
 	} else if b.left == -1 {
 		b.a.Note("%sFurther errors are counted but not shown.", b.a.clearLine())
 	}

@@ -109,7 +109,7 @@ func TestDamagedSnapshotWritesNothing(t *testing.T) {
 		"compressed, then cut": packed[:len(packed)-4],
 		"cut, then compressed": gzipped(whole[:len(whole)-20]),
 		"followed by garbage":  append(bytes.Clone(whole), "garbage\n"...),
-		"cut in a command":     append(bytes.Clone(whole), "*2\r\n$3\r\nDEL\r\n"...),
+		"corrupt command":      append(bytes.Clone(whole), "*2\r\n$3\r\nDEL\r\nkey\r\n"...),
 		"duplicate member":     snapshotWith("\x00\x01k\x01v\x02\x01s\x02\x01a\x01a"),
 	} {
 		for _, path := range []string{"-", saved(t, "dump", file)} {

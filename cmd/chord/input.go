@@ -15,13 +15,14 @@ import (
 
 // input is the file of an import, or standard input.
 type input struct {
-	name  string
-	from  io.Reader
-	file  io.ReadSeeker // nil if it cannot be read twice
-	print fingerprint
-	close func() error
-	done  atomic.Int64 // bytes read since the beginning
-	size  int64        // 0 if unknown
+	name   string
+	from   io.Reader
+	file   io.ReadSeeker // nil if it cannot be read twice
+	extent *format.File  // the same as file, unless that is a copy of a pipe
+	print  fingerprint
+	close  func() error
+	done   atomic.Int64 // bytes read since the beginning
+	size   int64        // 0 if unknown
 
 	ctx        context.Context // ends reading; may be nil
 	relocation relocation
@@ -37,7 +38,7 @@ func (a *app) openInput(path string) (*input, error) {
 	if log, err := format.OpenAppendOnly(path); err != nil {
 		return nil, err
 	} else if log != nil {
-		return newInput(path, log, nil)
+		return newInput(path, log)
 	}
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -53,18 +54,23 @@ func (a *app) openInput(path string) (*input, error) {
 	if err == nil && !st.Mode().IsRegular() {
 		return &input{from: f, name: path, print: fingerprint{Size: -1}, close: f.Close}, nil
 	}
-	return newInput(path, f, err)
-}
-
-// newInput is an input that can be read twice, unless there is an error already.
-func newInput(path string, f io.ReadSeekCloser, err error) (*input, error) {
-	in := &input{from: f, file: f, name: path, close: f.Close}
-	if err == nil {
-		in.print, err = takeFingerprint(f)
-	}
 	if err != nil {
 		f.Close()
 		return nil, err
+	}
+	extent, err := format.NewFile(f)
+	if err != nil {
+		return nil, fmt.Errorf("import: %w", err)
+	}
+	return newInput(path, extent)
+}
+
+// newInput returns an input that can be read several times.
+func newInput(path string, f *format.File) (_ *input, err error) {
+	in := &input{from: f, file: f, extent: f, name: path, close: f.Close}
+	if in.print, err = takeFingerprint(f); err != nil {
+		f.Close()
+		return nil, in.explain(err)
 	}
 	in.size = in.print.Size
 	return in, nil
@@ -96,8 +102,7 @@ func (in *input) open(name format.Name, o format.Options) (inputEntries, error) 
 		}
 		in.done.Store(0)
 	}
-	o.Stream, o.Survey = in.file == nil, in.survey
-	_, o.CompleteLog = in.file.(*format.AppendOnlyFile)
+	o.Stream, o.Survey, o.File, o.Name = in.file == nil, in.survey, in.extent, in.name
 	r, err := format.Open(in, name, o)
 	if err != nil {
 		return inputEntries{}, in.explain(err)

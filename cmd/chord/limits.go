@@ -37,6 +37,10 @@ func (l limits) check(p format.Pair) error {
 		return fmt.Errorf("%w: the key is empty", node.ErrInvalid)
 	case len(p.Key) > l.keyBytes:
 		return tooLong("the key", len(p.Key), l.keyBytes)
+	case node.IsJournal(p.Key):
+		return fmt.Errorf("%w: the key is reserved for transaction journals", node.ErrInvalid)
+	case p.Manifest && p.Expires != 0:
+		return fmt.Errorf("%w: a chunked value cannot expire", node.ErrInvalid)
 	case len(p.Value) > l.valueBytes:
 		return l.checkLarge(p)
 	case !l.forms && (p.Flags != 0 || p.Form != node.Plain):

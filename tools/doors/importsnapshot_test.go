@@ -5,12 +5,15 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/chordkv/chord/tools/doors/servers"
 )
 
 // The tests in this file use the redis-server in PATH, which may be any version of Redis from 6.2 on, or Valkey.
@@ -18,10 +21,23 @@ import (
 // snapshotDatabases are the databases that the tests fill.
 var snapshotDatabases = []int{0, 1, 15}
 
+// releasedStream is the stream on which the tests run XNACK. In a ring, it has one more consumer, with an empty name.
+const releasedStream = "released"
+
 // snapshotCommands add streams and bit commands to those in logged. X stands for a stream, and I for an entry's ID.
 var snapshotCommands = append(strings.Split(strings.ReplaceAll(`xadd X I E E|xadd X I E E n N|xadd X I E E|xadd X maxlen 20 I E E|xadd timed * E E|xdel X I
 xgroup create X N 0 mkstream|xreadgroup group N E count 2 streams X >|xreadgroup group N E noack streams X >|xack X N I|xgroup createconsumer X N E
 xgroup delconsumer X N E|xtrim X maxlen ~ 10|setbit K N 1|bitfield K incrby i13 N N|bitop xor K K K|bitop not K K|append K E|incr K|move K 1`, "\n", "|"), "|"), logged...)
+
+// newerCommands are logged in a form that a ring does not serve. A server that is too old refuses them. H stands for a
+// hash, R for a reference policy, and Y for a stream whose pending entries may be released.
+var newerCommands = strings.Split(strings.ReplaceAll(`xadd X maxlen ~ 5 limit 100 I E E|xtrim X minid ~ I limit 100|xadd X R maxlen 8 I E E|xtrim X R maxlen 6
+xdelex X R ids 2 O O|xackdel X N R ids 2 O O|xdelex X ids 1 O|xtrim X R minid O|xautoclaim X N E 0 0 count 2|xclaim X N E 0 O
+xadd Y I E E|xgroup create Y g 0|xreadgroup group g c streams Y >|xnack Y g silent ids 3 O O O|xnack Y g fatal ids 2 O O|xnack Y g fail ids 2 O O retrycount N force
+hset H E E E E|hsetex H ex 9999 fields 2 E E E E|hsetex H fnx fields 1 E E|hsetex H fxx keepttl fields 1 E E|hexpire H 9999 nx fields 2 E E|hpexpire H 0 fields 1 E
+hpersist H fields 1 E|hgetex H persist fields 1 E|hgetdel H fields 1 E|hincrbyfloat H n 0.5|msetex 2 K E K E nx ex 9999|msetex 1 K E keepttl|delex K ifeq E|delifeq K E
+increx K byint N|bitop diff K K K K|bitop diff1 K K K|bitop andor K K K K|bitop one K K K K|sort K alpha desc limit N 3 store K|sort K store K
+zunionstore K 2 K K weights 2 1 aggregate count|zinterstore K 2 K K aggregate count|geoadd places N N E|getex K ex 9999|getdel K`, "\n", "|"), "|")
 
 // unsuitable commands are skipped. Timeouts would take most of the time, and ZRANGESTORE of a long member crashes
 // Redis 6.2.6.
@@ -34,11 +50,15 @@ func inDatabase(t *testing.T, at endpoint, db int) *redis.Client {
 }
 
 // runRandom runs n random commands in each database.
-func runRandom(t *testing.T, server endpoint, r *rand.Rand, n int) {
+func runRandom(t *testing.T, server endpoint, r *rand.Rand, n int, commands []string) {
 	ids := 0
 	words := map[string]func() any{
 		"K": func() any { return fmt.Sprint("key", r.IntN(60)) },
 		"X": func() any { return fmt.Sprint("stream", r.IntN(10)) },
+		"Y": func() any { return releasedStream },
+		"H": func() any { return fmt.Sprint("hash", r.IntN(5)) },
+		"R": func() any { return []string{"keepref", "delref", "acked"}[r.IntN(3)] },
+		"O": func() any { return fmt.Sprint(max(ids/8+10-r.IntN(30), 1), "-", r.IntN(2)) }, // an ID that may exist
 		"I": func() any { ids++; return fmt.Sprint(ids/8+r.IntN(20), "-", r.IntN(2)) },
 		"E": func() any {
 			return []string{"a", "b", "", "10", "-70000", "\xff\x00", "x\r\ny", strings.Repeat("long", 50)}[r.IntN(8)]
@@ -50,7 +70,7 @@ func runRandom(t *testing.T, server endpoint, r *rand.Rand, n int) {
 		pipe := inDatabase(t, server, db).Pipeline()
 		for range n {
 			var args []any
-			for word := range strings.FieldsSeq(snapshotCommands[r.IntN(len(snapshotCommands))]) {
+			for word := range strings.FieldsSeq(commands[r.IntN(len(commands))]) {
 				if made := words[word]; made != nil {
 					args = append(args, made())
 				} else {
@@ -110,7 +130,9 @@ func contentsOf(t *testing.T, c *redis.Client, key string) any {
 			name := group.([]any)[1]
 			all = append(all, named(group, "name", "pending", "last-delivered-id"))
 			for _, consumer := range do("xinfo", "consumers", key, name).([]any) {
-				all = append(all, named(consumer, "name", "pending"))
+				if fields := named(consumer, "name", "pending"); key != releasedStream || fields[0] != "" {
+					all = append(all, fields)
+				}
 			}
 			for _, pending := range do("xpending", key, name, "-", "+", 10000).([]any) {
 				all = append(all, slices.Delete(pending.([]any), 2, 3)) // the idle time
@@ -132,6 +154,8 @@ func named(reply any, names ...any) (values []any) {
 	return values
 }
 
+var onlyFieldTTLs = regexp.MustCompile(`(?m)^Left out: field TTLs of a Redis hash \(\d+\)$`)
+
 // importAndCompare imports a file from the server's directory into a new ring, and compares every key. The ring's
 // database numbers are higher by offset.
 func importAndCompare(t *testing.T, server endpoint, file string, offset int, flags ...string) {
@@ -142,7 +166,7 @@ func importAndCompare(t *testing.T, server endpoint, file string, offset int, fl
 	t.Cleanup(ring.Kill)
 	ctx, path := t.Context(), filepath.Join(filepath.Dir(server.address), file)
 	out, err := programs.Chord(append([]string{"import", path, "--server", ring.Listen}, flags...)...).CombinedOutput()
-	if err != nil || strings.Contains(string(out), "Left out") {
+	if err != nil || strings.Contains(onlyFieldTTLs.ReplaceAllString(string(out), ""), "Left out") {
 		t.Fatalf("%v: %s", err, out)
 	}
 	t.Logf("%s", out)
@@ -170,7 +194,7 @@ func importAndCompare(t *testing.T, server endpoint, file string, offset int, fl
 
 func TestImportOfSnapshot(t *testing.T) {
 	server := redisServer(t)
-	runRandom(t, server, rand.New(rand.NewPCG(*firstSeed, 1)), 3000)
+	runRandom(t, server, rand.New(rand.NewPCG(*firstSeed, 1)), 3000, snapshotCommands)
 	addLarge(t, server)
 	must(t, inDatabase(t, server, 0).Save(t.Context()).Err())
 	t.Run("ordinary", func(t *testing.T) { importAndCompare(t, server, "dump.rdb", 0) })
@@ -180,7 +204,7 @@ func TestImportOfSnapshot(t *testing.T) {
 func TestImportOfPreambleAndCommands(t *testing.T) {
 	server, r, ctx := redisServer(t), rand.New(rand.NewPCG(*firstSeed, 2)), t.Context()
 	c := inDatabase(t, server, 0)
-	runRandom(t, server, r, 2000)
+	runRandom(t, server, r, 2000, snapshotCommands)
 	must(t, c.ConfigSet(ctx, "appendfsync", "always").Err())
 	must(t, c.ConfigSet(ctx, "appendonly", "yes").Err())
 	for { // the test's timeout ends this loop
@@ -191,11 +215,24 @@ func TestImportOfPreambleAndCommands(t *testing.T) {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	runRandom(t, server, r, 400)
+	runRandom(t, server, r, 400, snapshotCommands)
+	runRandom(t, server, r, 3000, slices.Concat(snapshotCommands, newerCommands))
+	for _, key := range c.Keys(ctx, "*").Val() {
+		must(t, c.RestoreReplace(ctx, "restored "+key, time.Hour, c.Dump(ctx, key).Val()).Err())
+	}
+	c.Del(ctx, "restored "+releasedStream)
 	must(t, c.Do(ctx, "swapdb", 0, 15).Err())
 	file := "appendonlydir"
 	if len(c.ConfigGet(ctx, "appenddirname").Val()) == 0 { // Redis 6
 		file = "appendonly.aof"
+	}
+	// The reference is what the server itself loads, because it does not log every change to a consumer group.
+	_ = c.ShutdownNoSave(ctx) // the server closes the connection without a reply
+	reloaded, _, err := servers.RedisFromLog(filepath.Dir(server.address))
+	must(t, err)
+	t.Cleanup(reloaded.Kill)
+	for c := inDatabase(t, server, 0); c.DBSize(ctx).Err() != nil; { // the test's timeout ends this loop
+		time.Sleep(20 * time.Millisecond)
 	}
 	importAndCompare(t, server, file, 0)
 }

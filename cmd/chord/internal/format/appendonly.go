@@ -4,34 +4,30 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/chordkv/chord/internal/cli"
 )
 
-// AppendOnlyFile reads a multi-part Redis append-only file as one input. Its directory holds a base, incremental parts
-// with the commands since then, and a manifest that lists them in order.
-type AppendOnlyFile struct {
-	parts []*os.File
-	at    int
-}
+// The directory of a multi-part Redis append-only file holds a base, incremental parts with the commands since then,
+// and a manifest that lists them in order.
 
 // appendOnlyPart matches the name of a part or of a copy of one. It captures the name of the whole file and the kind.
 var appendOnlyPart = regexp.MustCompile(`^(.+)\.\d+\.(base|incr)\.(?:aof|rdb)(?:\.\w+)?$`)
 
 // OpenAppendOnly opens the whole append-only file, given its directory, its manifest or any part. It returns nil, nil
 // if path is none of these.
-func OpenAppendOnly(path string) (*AppendOnlyFile, error) {
+func OpenAppendOnly(path string) (*File, error) {
 	if err := checkRewrite(path); err != nil {
 		return nil, err
 	}
 	manifest := path
 	part := appendOnlyPart.FindStringSubmatch(filepath.Base(path))
-	inside, _ := filepath.Glob(filepath.Join(path, "*.aof.manifest"))
+	inside := manifestsIn(path)
 	switch {
 	case len(inside) == 1:
 		manifest = inside[0]
@@ -53,20 +49,63 @@ func OpenAppendOnly(path string) (*AppendOnlyFile, error) {
 	if err := checkRewrite(filepath.Dir(manifest)); err != nil {
 		return nil, err
 	}
-	a := &AppendOnlyFile{}
-	for line := range bytes.Lines(text) {
-		words, err := splitRedisLine(bytes.TrimSpace(line))
-		if err != nil || len(words) < 6 || string(words[0]) != "file" || string(words[4]) != "type" {
-			err = cli.Usagef("import: %s is not a valid Redis append-only manifest: %q", manifest, line)
-		} else if string(words[5]) != "h" { // which is history
-			err = a.open(filepath.Join(filepath.Dir(manifest), filepath.Base(string(words[1]))))
+	names, err := parseManifest(text)
+	if err != nil {
+		return nil, cli.Usagef("import: %s is not a valid Redis append-only manifest: %v", manifest, err)
+	}
+	whole := &File{manifest: manifest, manifestText: text}
+	for _, name := range names {
+		f, err := os.Open(filepath.Join(filepath.Dir(manifest), filepath.Base(name)))
+		if err == nil {
+			err = whole.add(f)
 		}
 		if err != nil {
-			a.Close()
-			return nil, err
+			whole.Close()
+			return nil, fmt.Errorf("import: %w", err)
 		}
 	}
-	return a, nil
+	return whole, nil
+}
+
+// manifestsIn returns the paths of the manifests in a directory. Their names depend on the setting appendfilename.
+func manifestsIn(dir string) (paths []string) {
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		return nil // opening a named pipe would consume it
+	}
+	files, _ := os.ReadDir(dir) // checkRewrite has reported any error
+	for _, f := range files {
+		if name := f.Name(); strings.HasSuffix(name, ".manifest") && !strings.HasPrefix(name, "temp-") {
+			paths = append(paths, filepath.Join(dir, name))
+		}
+	}
+	return paths
+}
+
+// parseManifest returns the names of the parts in the order in which Redis loads them. Each line of a manifest is a
+// comment, or pairs of a name and a value in any order.
+func parseManifest(text []byte) (names []string, err error) {
+	for line := range bytes.Lines(text) {
+		if line = bytes.TrimSpace(line); len(line) == 0 || line[0] == '#' {
+			continue
+		}
+		words, err := splitRedisLine(line)
+		fields := make(map[string]string)
+		for ; len(words) > 1; words = words[2:] {
+			fields[strings.ToLower(string(words[0]))] = string(words[1])
+		}
+		switch name, kind := fields["file"], fields["type"]; {
+		case err != nil || name == "" || len(kind) != 1 || !strings.Contains("bih", kind):
+			return nil, fmt.Errorf("%q", line)
+		case kind == "b":
+			names = slices.Insert(names, 0, name)
+		case kind == "i": // the remaining type is history, which the base includes
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return nil, errors.New("it lists no files")
+	}
+	return names, nil
 }
 
 // checkRewrite rejects a directory in which Redis is still writing the base after CONFIG SET appendonly yes. Until it
@@ -87,47 +126,4 @@ func checkRewrite(dir string) error {
 		}
 	}
 	return nil
-}
-
-// open opens the next part.
-func (a *AppendOnlyFile) open(name string) error {
-	f, err := os.Open(name)
-	if err != nil {
-		return fmt.Errorf("import: %w", err)
-	}
-	a.parts = append(a.parts, f)
-	return nil
-}
-
-// Read implements io.Reader.
-func (a *AppendOnlyFile) Read(p []byte) (int, error) {
-	for a.at < len(a.parts) {
-		if n, err := a.parts[a.at].Read(p); n > 0 || !errors.Is(err, io.EOF) {
-			return n, err
-		}
-		a.at++
-	}
-	return 0, io.EOF
-}
-
-// Seek implements io.Seeker, but supports only offset 0 from the start or the end.
-func (a *AppendOnlyFile) Seek(_ int64, whence int) (at int64, err error) {
-	a.at = 0
-	for _, f := range a.parts {
-		part, err := f.Seek(0, whence)
-		if err != nil {
-			return 0, err
-		}
-		at += part
-	}
-	return at, nil
-}
-
-// Close implements io.Closer.
-func (a *AppendOnlyFile) Close() error {
-	var all error
-	for _, f := range a.parts {
-		all = errors.Join(all, f.Close())
-	}
-	return all
 }

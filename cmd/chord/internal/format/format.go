@@ -30,8 +30,9 @@ func (e *Entry) Position() string {
 
 // inputFormat is one variant of a format. Some formats have several.
 type inputFormat struct {
-	name Name
-	raw  bool // its values may be any bytes; the others are text, in any encoding that tells what it is
+	name      Name
+	raw       bool // its values may be any bytes; the others are text, in any encoding that tells what it is
+	lineBased bool // see Reader.LineBased
 	// is recognizes the variant from the start of the input.
 	is func(head []byte) bool
 	// read calls emit for every entry, as Reader.Each does.
@@ -40,16 +41,19 @@ type inputFormat struct {
 
 // readOptions are the Options with their defaults and derived limits.
 type readOptions struct {
-	maxBytes    int // that an entry may have, about: what is longer is over the limits of the ring
-	pairBytes   int // Options.MaxPairBytes
-	survey      *Survey
-	checkOnly   bool
-	collection  int          // bytes that a collection may have
-	now         time.Time    // from which a time to live counts
-	keysOnly    bool         // values may be missing
-	guessed     bool         // nobody has said that the file is of this format
-	completeLog bool         // an append-only file of Redis begins with its beginning
-	warn        func(string) // told of what may have been meant otherwise
+	maxBytes     int // that an entry may have, about: what is longer is over the limits of the ring
+	pairBytes    int // Options.MaxPairBytes
+	survey       *Survey
+	checkOnly    bool
+	collection   int          // bytes that a collection may have
+	now          time.Time    // from which a time to live counts
+	keysOnly     bool         // values may be missing
+	guessed      bool         // nobody has said that the file is of this format
+	completeLog  bool         // an append-only file of Redis begins with its beginning
+	appendOnly   bool         // the input may end in the middle of a command or transaction
+	snapshotOnly bool         // data other than commands may follow the snapshot
+	file         *File        // may be nil
+	warn         func(string) // told of what may have been meant otherwise
 }
 
 // maxEntryBytes returns the longest encoding of a pair of this size. In JSON, one byte can take six.
@@ -60,20 +64,20 @@ func (o *readOptions) collectionBytes() int { return max(o.maxBytes, maxEntryByt
 
 // inputFormats are in detection order: the first variant that recognizes an input reads it.
 var inputFormats = []inputFormat{
-	{RDB, true, rdb.Detect, readSnapshot},
-	{Redis, true, isRESP, readRESP},
-	{Memcached, true, isMemcached, readMemcached},
-	{Keys, true, neverDetected, readKeys},
-	{Etcd, false, isEtcd, readEtcd},
-	{Consul, false, isConsul, readConsul},
-	{Redis, false, isRedisJSON, readRedisJSON},
-	{JSON, false, isJSONDocument, readJSONDocument},
-	{JSON, false, isJSONLines, readJSONLines},
-	{Redis, false, isRedisCommands, readRedisCommands},
-	{Redis, false, isRESP, readRESP},               // as PowerShell and editors save it
-	{Memcached, false, isMemcached, readMemcached}, // and so
-	{TSV, false, isTSV, readTSV},
-	{CSV, false, isCSV, readCSV},
+	{name: RDB, raw: true, is: rdb.Detect, read: readSnapshot},
+	{name: Redis, raw: true, is: isRESP, read: readRESP},
+	{name: Memcached, raw: true, is: isMemcached, read: readMemcached},
+	{name: Keys, raw: true, lineBased: true, is: neverDetected, read: readKeys},
+	{name: Etcd, is: isEtcd, read: readEtcd},
+	{name: Consul, is: isConsul, read: readConsul},
+	{name: Redis, is: isRedisJSON, read: readRedisJSON},
+	{name: JSON, is: isJSONDocument, read: readJSONDocument},
+	{name: JSON, is: isJSONLines, read: readJSONLines},
+	{name: Redis, lineBased: true, is: isRedisCommands, read: readRedisCommands},
+	{name: Redis, is: isRESP, read: readRESP},               // as PowerShell and editors save it
+	{name: Memcached, is: isMemcached, read: readMemcached}, // and so
+	{name: TSV, lineBased: true, is: isTSV, read: readTSV},
+	{name: CSV, lineBased: true, is: isCSV, read: readCSV},
 }
 
 // neverDetected is the detector of a format that has to be chosen explicitly.

@@ -58,7 +58,7 @@ func readEntries(t *testing.T, file io.Reader, name Name, stream bool) string {
 	b := &strings.Builder{}
 	fmt.Fprintln(b, f.name)
 	o := readOptions{
-		maxBytes: 4096, collection: 4096, now: time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC), guessed: name == Auto,
+		maxBytes: 4096, pairBytes: 4096, collection: 4096, now: time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC), guessed: name == Auto,
 		warn: func(text string) { fmt.Fprintln(b, "remark:", text) },
 	}
 	last := int64(0)

@@ -53,7 +53,10 @@ func readMemcached(in *bufio.Reader, o readOptions, emit func(Entry) error) erro
 	}
 }
 
-var errDataCut = errors.New("the file is truncated in the middle of a value")
+var (
+	errDataCut    = errors.New("the file is truncated in the middle of a value")
+	errDataLength = errors.New("the value does not have its declared length")
+)
 
 // countedData reads a value of which the size was announced, and its line end.
 func countedData(in *bufio.Reader, size, most int) (value []byte, bad, err error) {
@@ -71,11 +74,15 @@ func countedData(in *bufio.Reader, size, most int) (value []byte, bad, err error
 		return nil, nil, err
 	}
 	end, err := in.ReadSlice('\n')
-	cut := errors.Is(err, io.EOF) && len(end) == 0 && !bytes.HasSuffix(value, []byte("\n")) // as editors may leave it
-	if text := string(end); text != "\r\n" && text != "\n" && !cut {
-		return nil, nil, fmt.Errorf("the value does not have its declared length of %d bytes; the file's line endings may have been converted", size)
+	switch text, last := string(end), errors.Is(err, io.EOF); {
+	case text == "\r\n" || text == "\n":
+		return value, bad, nil
+	case last && text == "" && !bytes.HasSuffix(value, []byte("\n")): // an editor may have removed the last line break
+		return value, bad, nil
+	case err != nil && !last && !errors.Is(err, bufio.ErrBufferFull):
+		return nil, nil, err
 	}
-	return value, bad, nil
+	return nil, nil, fmt.Errorf("%w of %d bytes; the file's line endings may have been converted", errDataLength, size)
 }
 
 // memcachedExpiry reads an expiry as the protocol has it: up to thirty days it counts from now. Older versions of
@@ -88,5 +95,5 @@ func memcachedExpiry(text []byte, now time.Time) int64 {
 	case seconds <= 30*24*60*60:
 		return now.UnixMilli() + seconds*1000
 	}
-	return seconds * 1000
+	return min(seconds, 1<<50) * 1000
 }

@@ -45,17 +45,17 @@ func init() { // because EXEC uses it
 		"SINTERSTORE": (*redisCommands).store, "SUNIONSTORE": (*redisCommands).store, "SDIFFSTORE": (*redisCommands).store,
 		"ZINTERSTORE": (*redisCommands).store, "ZUNIONSTORE": (*redisCommands).store, "ZDIFFSTORE": (*redisCommands).store,
 		"ZRANGESTORE": (*redisCommands).store, "GEOSEARCHSTORE": (*redisCommands).store,
-		"BITOP":  (*redisCommands).bitOp,
-		"HSETEX": (*redisCommands).changeFields, "HGETEX": (*redisCommands).changeFields, "HGETDEL": (*redisCommands).changeFields,
-		"HEXPIRE": (*redisCommands).changeFields, "HPEXPIRE": (*redisCommands).changeFields, "HPERSIST": (*redisCommands).changeFields,
-		"HEXPIREAT": (*redisCommands).changeFields, "HPEXPIREAT": (*redisCommands).changeFields,
+		"BITOP": (*redisCommands).bitOp,
+		"SORT":  (*redisCommands).sort, "MSETEX": (*redisCommands).setManyExpiring,
+		"RESTORE": (*redisCommands).restore, "RESTORE-ASKING": (*redisCommands).restore,
+		"GEORADIUS": (*redisCommands).geoRadius, "GEORADIUSBYMEMBER": (*redisCommands).geoRadius,
 		"MULTI": (*redisCommands).transaction, "EXEC": (*redisCommands).transaction, "DISCARD": (*redisCommands).transaction,
 	}
 }
 
-// redisReads change nothing that is imported.
+// redisReads change nothing that is imported. Redis logs PFCOUNT, but it only updates a cached result.
 var redisReads = strings.Fields(`PING ECHO AUTH HELLO CLIENT INFO DBSIZE WATCH UNWATCH PUBLISH SCRIPT FUNCTION TOUCH EXISTS
-	TYPE KEYS SCAN TTL PTTL GET MGET GETRANGE STRLEN GETBIT BITCOUNT BITPOS BITFIELD_RO`)
+	TYPE KEYS SCAN TTL PTTL GET MGET GETRANGE STRLEN GETBIT BITCOUNT BITPOS BITFIELD_RO PFCOUNT PFDEBUG SPUBLISH`)
 
 // do takes a command and its arguments. An error ends the reading: without the command, what the others leave is not
 // what was there. A mistake that concerns one key alone becomes that key's.
@@ -63,6 +63,9 @@ func (c *redisCommands) do(line int64, args [][]byte) error {
 	c.line = line
 	c.commands++
 	err := c.execute(args)
+	if errors.Is(err, errUnsupported) || err != nil && c.o.completeLog && !errors.Is(err, errEvicted) {
+		err = fmt.Errorf("%w%s", err, c.remedy())
+	}
 	switch {
 	case err == nil:
 		return c.evict()
@@ -94,8 +97,10 @@ func (c *redisCommands) execute(args [][]byte) error {
 	if slices.Contains(redisReads, name) {
 		return nil
 	}
-	return fmt.Errorf("unsupported command %.20q%s", name, c.remedy())
+	return fmt.Errorf("%w %.20q", errUnsupported, name)
 }
+
+var errUnsupported = errors.New("unsupported command")
 
 // remedy is how to get a file that can be read.
 func (c *redisCommands) remedy() string {
@@ -124,8 +129,12 @@ func (c *redisCommands) end() error {
 	return nil
 }
 
-// missing is about a key that has to be there, and that nothing in the file has made.
+// missing is the error for a command on a key that no earlier command has created. In a log that is known to be
+// complete, such a command has no effect, as in Redis.
 func (c *redisCommands) missing(name string, key []byte) error {
+	if c.o.completeLog {
+		return nil
+	}
 	err := fmt.Errorf("%s %s: no earlier command in the file creates this key", name, QuoteKey(key))
 	if c.log {
 		err = fmt.Errorf("%w, so the beginning of the Redis append-only file is missing; %s", err, wholeLog)

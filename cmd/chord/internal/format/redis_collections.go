@@ -28,8 +28,8 @@ var redisTypes = func() map[string]redisType {
 		redisType
 		commands string
 	}{
-		{redisType{form: node.Hash, makes: true}, "HSET HMSET HSETNX HINCRBY HINCRBYFLOAT"},
-		{redisType{form: node.Hash}, "HDEL"},
+		{redisType{form: node.Hash, makes: true}, "HSET HMSET HSETNX HINCRBY HINCRBYFLOAT HSETEX"},
+		{redisType{form: node.Hash}, "HDEL HGETDEL HGETEX HPERSIST HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT"},
 		{redisType{form: node.List, makes: true}, "LPUSH RPUSH"},
 		{redisType{form: node.List}, "LPUSHX RPUSHX LINSERT LSET LPOP RPOP LREM LTRIM BLPOP BRPOP"},
 		{redisType{form: node.Set, makes: true}, "SADD"},
@@ -39,9 +39,10 @@ var redisTypes = func() map[string]redisType {
 		{redisType{form: node.SortedSet}, "ZREM ZPOPMIN ZPOPMAX ZREMRANGEBYLEX ZREMRANGEBYRANK ZREMRANGEBYSCORE"},
 		{redisType{form: node.SortedSet, makes: true, lost: true}, "GEOADD"},
 		{redisType{form: node.Stream, makes: true}, "XADD"},
-		{redisType{form: node.Stream}, "XDEL XTRIM XACK XCLAIM XAUTOCLAIM XSETID"},
+		{redisType{form: node.Stream}, "XDEL XTRIM XACK XCLAIM XAUTOCLAIM XSETID XDELEX XACKDEL XNACK XCFGSET XIDMPRECORD"},
 		{redisType{form: node.Stream, makes: true, keyIndex: 1}, "XGROUP"},
 		{redisType{kind: hyperLogLog, makes: true}, "PFADD PFMERGE"},
+		{redisType{kind: "array", makes: true}, "ARSET ARMSET ARINSERT ARRING ARSEEK ARDEL ARDELRANGE"},
 	} {
 		for name := range strings.FieldsSeq(t.commands) {
 			types[name] = t.redisType
@@ -79,6 +80,9 @@ func (c *redisCommands) typed(name string, key []byte, t redisType) (*redisKey, 
 	switch {
 	case err != nil:
 		return nil, err
+	case k != nil && c.vanished(k, t):
+		c.drop(c.db, key)
+		return c.typed(name, key, t)
 	case k == nil && !t.makes && c.log:
 		return nil, c.missing(name, key)
 	case k == nil && !t.makes:
@@ -96,6 +100,12 @@ func (c *redisCommands) typed(name string, key []byte, t redisType) (*redisKey, 
 	return k, nil
 }
 
+// vanished reports whether a logged command for another type proves that a collection that is left out no longer
+// exists. The import cannot tell when such a collection loses its last element.
+func (c *redisCommands) vanished(k *redisKey, t redisType) bool {
+	return c.o.completeLog && k.kind != "" && k.kind != hyperLogLog && (k.Form != t.form || k.Form == node.Plain && k.kind != t.kind)
+}
+
 // change carries out a command on a collection.
 func (c *redisCommands) change(k *redisKey, args [][]byte) {
 	c.alter(k, func() {
@@ -103,7 +113,17 @@ func (c *redisCommands) change(k *redisKey, args [][]byte) {
 			k.abandon(tooLarge)
 			return
 		}
-		k.do(args, c.o.collection)
+		switch k.Form {
+		case node.Hash:
+			c.changeHash(k, args)
+		case node.Stream:
+			streamReplay{k, c.o.collection}.apply(args)
+		default:
+			k.do(args, c.o.collection)
+		}
+		if k.err != nil && c.o.completeLog {
+			k.err = fmt.Errorf("%w%s", k.err, c.remedy())
+		}
 	})
 }
 
@@ -135,7 +155,7 @@ func (k *redisKey) open() *redis.Replay {
 
 // abandon lets go of a collection that cannot be taken. why follows its type.
 func (k *redisKey) abandon(why string) {
-	k.kind, k.Value, k.replay = k.Form.String()+why, nil, nil
+	k.kind, k.Value, k.replay, k.fieldExpiry = k.Form.String()+why, nil, nil, nil
 }
 
 // known reports whether it is known what the key has.

@@ -305,7 +305,7 @@ func (r *redisJSON) readMetadata(e *Entry, members map[string]jsontext.Value) (e
 	return nil
 }
 
-// wholeMillis converts seconds to milliseconds. A number that would overflow becomes one that the ring rejects.
+// wholeMillis converts seconds to milliseconds. A number that would overflow becomes one beyond the ring's limit.
 func wholeMillis(seconds float64) int64 { return int64(min(seconds*1000, 1<<62)) }
 
 // What TTL answers for a key that does not expire, and for one that has.

@@ -23,13 +23,14 @@ type redisKey struct {
 	editor *redis.Replay    // edits a string in place, once a command has changed it; shares its bytes with Value
 
 	// Of a collection, once a command has changed it.
-	replay  *redis.Replay // in place of the value
-	dropped string        // the label of a part of the value that the ring cannot store
+	replay      *redis.Replay    // in place of the value
+	fieldExpiry map[string]int64 // of a hash's fields that have a TTL, in Unix milliseconds
+	dropped     string           // the label of a part of the value that the ring cannot store
 }
 
 // bytes is about what a key takes.
 func (k *redisKey) bytes() int {
-	size := 300 + len(k.Key) + len(k.Value)
+	size := 300 + len(k.Key) + len(k.Value) + 64*len(k.fieldExpiry)
 	if k.replay != nil {
 		size += k.replay.Size()
 	}
@@ -55,6 +56,7 @@ type redisKeys struct {
 	capacity  int // bytes to keep
 	held      int
 	latest    *redisKey // that was changed: a dump may need many commands for one collection
+	emptied   []byte    // the key that has most recently lost its last element
 	databases map[int]*redisDatabase
 	made      int64
 	emitted   int64
@@ -118,6 +120,7 @@ func (r *redisKeys) alter(k *redisKey, do func()) {
 	do()
 	if r.held += k.bytes(); k.empty() {
 		r.drop(k.database.number, k.Key)
+		r.emptied = k.Key
 	}
 }
 
@@ -189,6 +192,13 @@ func (r *redisKeys) evict() error {
 
 // emitKey emits a key, with what its database has before it.
 func (r *redisKeys) emitKey(k *redisKey) error {
+	if k.fieldExpiry != nil {
+		r.held -= k.bytes()
+		k.removeExpiredFields(&r.o)
+		if r.held += k.bytes(); k.empty() {
+			return r.emitSkipped(leftOutExpired)
+		}
+	}
 	r.emitted++
 	e := Entry{Number: r.emitted, Line: k.line, Pair: k.Pair, Large: k.large, Err: k.err}
 	if k.replay != nil {
@@ -211,4 +221,10 @@ func (r *redisKeys) emitKey(k *redisKey) error {
 		}
 	}
 	return r.emit(e)
+}
+
+// emitSkipped emits an entry for data that is left out.
+func (r *redisKeys) emitSkipped(label string) error {
+	r.emitted++
+	return r.emit(Entry{Number: r.emitted, Skip: true, LeftOut: []string{label}})
 }

@@ -3,6 +3,7 @@ package format
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"strings"
 )
 
@@ -26,6 +27,9 @@ func (c *redisCommands) del(name string, keys [][]byte) error {
 			return err
 		}
 		k, _ := c.find(c.db, key)
+		if k == nil && (c.o.completeLog || c.log && bytes.Equal(key, c.emptied)) {
+			continue // Valkey deletes a hash again when its last field has expired
+		}
 		if k == nil {
 			none = append(none, key)
 			continue
@@ -105,6 +109,7 @@ func (c *redisCommands) relocate(name string, from []byte, db int, to []byte, re
 	moved.Key, moved.line = to, c.line
 	if keep {
 		moved.Value, moved.editor = bytes.Clone(k.Value), nil
+		moved.fieldExpiry = maps.Clone(k.fieldExpiry)
 		if k.replay != nil {
 			moved.Value, moved.replay = k.replay.Value(), nil
 		}

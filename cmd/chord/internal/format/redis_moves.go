@@ -5,14 +5,14 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/node"
 )
 
-// This file is what commands do to several hashes, lists, sets and sorted sets, and to the fields of hashes that
-// expire.
+// This file replays the commands that use several lists, sets or sorted sets.
 
 // moveElement is LMOVE, SMOVE and those like these: what one collection loses is in another then.
 func (c *redisCommands) moveElement(name string, args [][]byte) error {
@@ -77,12 +77,20 @@ func (c *redisCommands) store(name string, args [][]byte) error {
 	}
 	err := c.database(c.db).checkEvicted(args[0])
 	lost := name == "GEOSEARCHSTORE"
+	counts := false
+	if name == "ZUNIONSTORE" || name == "ZINTERSTORE" {
+		args, counts = withoutAggregateCount(args)
+	}
 	of := func(key []byte) *redis.Replay {
 		k, missing := c.find(c.db, key)
 		if err = cmp.Or(err, missing); k == nil {
 			return redis.ReplayOf(node.Plain, nil)
 		}
-		lost = lost || !k.known()
+		if lost = lost || !k.known(); counts && !lost && k.Form == node.SortedSet {
+			set, failed := k.asSet(c.o.collection)
+			err = cmp.Or(err, failed)
+			return set
+		}
 		return k.open()
 	}
 	made := c.newKey(args[0], nil)
@@ -111,26 +119,13 @@ func (c *redisCommands) store(name string, args [][]byte) error {
 	return nil
 }
 
-// changeFields is HEXPIRE and those like it. The ring keeps the fields, and not when they expire.
-func (c *redisCommands) changeFields(name string, args [][]byte) error {
-	at := slices.IndexFunc(args, func(arg []byte) bool { return bytes.EqualFold(arg, []byte("FIELDS")) })
-	if at < 1 || len(args) < at+3 {
-		return wrongCount(name, args)
-	}
-	// Redis 8 logs HINCRBYFLOAT as HSETEX with KEEPTTL, which sets no TTL.
-	timed := strings.Contains(name, "EXPIRE") || slices.ContainsFunc(args[1:at], func(option []byte) bool {
-		return slices.Contains([]string{"EX", "PX", "EXAT", "PXAT"}, strings.ToUpper(string(option)))
-	})
-	command := map[string]string{"HSETEX": "HSET", "HGETDEL": "HDEL"}[name]
-	if command != "" {
-		err := c.collect(command, append([][]byte{args[0]}, args[at+2:]...))
-		if err != nil || !timed {
-			return err
+// withoutAggregateCount replaces the option AGGREGATE COUNT of ZUNIONSTORE or ZINTERSTORE, and reports whether it has.
+func withoutAggregateCount(args [][]byte) ([][]byte, bool) {
+	keys, _ := strconv.Atoi(string(args[1]))
+	for i := len(args) - 2; keys > 0 && i-2 >= keys; i-- {
+		if strings.EqualFold(string(args[i]), "AGGREGATE") && strings.EqualFold(string(args[i+1]), "COUNT") {
+			return slices.Concat(args[:i+1], words("SUM"), args[i+2:]), true
 		}
 	}
-	k, err := c.typed(name, args[0], redisTypes["HDEL"])
-	if err == nil && k != nil && timed {
-		k.dropped = leftOutFieldTTLs
-	}
-	return err
+	return args, false
 }

@@ -17,6 +17,10 @@ import (
 // timeOptions maps each command that sets a TTL to the equivalent option of SET and GETEX.
 var timeOptions = map[string]string{"EXPIRE": "EX", "PEXPIRE": "PX", "EXPIREAT": "EXAT", "PEXPIREAT": "PXAT"}
 
+func isTimeOption(word string) bool {
+	return word == "EX" || word == "PX" || word == "EXAT" || word == "PXAT"
+}
+
 // stringEdits are the commands that compute a string from its old value, with their number of arguments, or 0 if
 // it varies.
 var stringEdits = map[string]int{
@@ -44,20 +48,15 @@ func (c *redisCommands) failKey(args [][]byte, why error) error {
 }
 
 // simulate runs a command that depends only on whether a key exists and when it expires, so it also works if the value
-// is unknown. k is nil for a missing key, and is not modified. simulate reports whether the command took effect, and
-// the key's expiry afterward.
-func simulate(k *redisKey, command ...string) (applied bool, expires int64, err error) {
+// is unknown. k is nil for a missing key, and is not modified. simulate reports whether the command took effect.
+func simulate(k *redisKey, command ...string) (applied bool, err error) {
 	r := redis.ReplayOf(node.Plain, nil)
 	if k != nil {
 		r = redis.ReplayOf(node.Plain, []byte{})
-		r.SetExpiry(k.Expires)
+		r.SetExpiry(min(k.Expires, node.MaxExpires))
 	}
-	args := make([][]byte, len(command))
-	for i, word := range command {
-		args[i] = []byte(word)
-	}
-	reply, err := r.Apply(args, 0)
-	return string(reply) == "+OK\r\n" || string(reply) == ":1\r\n", r.Expiry(), err
+	reply, err := r.Apply(words(command...), 0)
+	return string(reply) == "+OK\r\n" || string(reply) == ":1\r\n", err
 }
 
 // commandError is the error of package redis for a command on a key.
@@ -86,12 +85,12 @@ func (c *redisCommands) set(name string, args [][]byte) error {
 			if err != nil {
 				return err
 			}
-			applied, expires, err := simulate(old, "SET", "", "", option)
+			applied, err := simulate(old, "SET", "", "", option)
 			if err != nil || !applied {
 				return err
 			}
 			if option == "KEEPTTL" && old != nil {
-				k.Expires = expires
+				k.Expires = old.Expires
 			}
 		case "GET":
 		case "IFEQ", "IFNE", "IFDEQ", "IFDNE":
@@ -144,6 +143,37 @@ func (c *redisCommands) setMany(name string, args [][]byte) error {
 	return nil
 }
 
+// setManyExpiring is MSETEX. It sets all keys or none.
+func (c *redisCommands) setManyExpiring(name string, args [][]byte) error {
+	n := 0
+	if len(args) > 0 {
+		n, _ = strconv.Atoi(string(args[0]))
+	}
+	if n < 1 || n > (len(args)-1)/2 {
+		return wrongCount(name, args)
+	}
+	pairs := args[1 : 1+2*n]
+	var options [][]byte
+	for _, option := range args[1+2*n:] {
+		condition := strings.ToUpper(string(option))
+		if condition != "NX" && condition != "XX" {
+			options = append(options, option)
+			continue
+		}
+		for pair := range slices.Chunk(pairs, 2) {
+			if ok, err := c.holds(c.db, pair[0], condition == "XX"); err != nil || !ok {
+				return err
+			}
+		}
+	}
+	for pair := range slices.Chunk(pairs, 2) {
+		if err := c.set(name, slices.Concat(pair, options)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // edit applies one of stringEdits.
 func (c *redisCommands) edit(name string, args [][]byte) error {
 	if count := stringEdits[name]; len(args) == 0 || count > 0 && len(args) != count {
@@ -155,7 +185,7 @@ func (c *redisCommands) edit(name string, args [][]byte) error {
 	}
 	k := c.newKey(args[0], nil)
 	switch {
-	case old == nil:
+	case old == nil || c.vanished(old, redisType{}):
 		c.warnMissing(name, k.Key)
 	case old.kind == hyperLogLog:
 		return nil // the value stays unknown
@@ -199,6 +229,7 @@ func (c *redisCommands) bitOp(name string, args [][]byte) error {
 	}
 	result := c.newKey(args[1], nil)
 	sources := make(map[string]*redis.Replay)
+	var values [][]byte
 	for _, key := range args[2:] {
 		k, err := c.find(c.db, key)
 		switch {
@@ -213,12 +244,18 @@ func (c *redisCommands) bitOp(name string, args [][]byte) error {
 		default:
 			sources[string(key)] = k.open()
 		}
+		values = append(values, sources[string(key)].Value())
 	}
-	r := redis.ReplayOf(node.Plain, nil)
-	if err := r.Store(append([][]byte{[]byte(name)}, args...), func(key []byte) *redis.Replay { return sources[string(key)] }, c.o.maxBytes); err != nil {
-		return commandError(name, result.Key, err)
+	if operation := newBitOperations[strings.ToUpper(string(args[0]))]; operation != nil {
+		result.Value = combineBits(operation, values)
+	} else {
+		r := redis.ReplayOf(node.Plain, nil)
+		if err := r.Store(append(words(name), args...), func(key []byte) *redis.Replay { return sources[string(key)] }, c.o.maxBytes); err != nil {
+			return commandError(name, result.Key, err)
+		}
+		result.Value = r.Value()
 	}
-	if result.Value = r.Value(); r.Found() {
+	if len(result.Value) > 0 {
 		c.put(c.db, result)
 	} else {
 		c.drop(c.db, result.Key)
@@ -226,7 +263,7 @@ func (c *redisCommands) bitOp(name string, args [][]byte) error {
 	return nil
 }
 
-// existing returns a key that an earlier command must have created.
+// existing returns a key that an earlier command must have created. See missing for a nil key without an error.
 func (c *redisCommands) existing(name string, key []byte) (*redisKey, error) {
 	k, err := c.find(c.db, key)
 	if err == nil && k == nil {
@@ -241,17 +278,17 @@ func (c *redisCommands) expire(name string, args [][]byte) error {
 		return wrongCount(name, args)
 	}
 	k, err := c.existing(name, args[0])
-	if err != nil {
+	if k == nil {
 		return err
 	}
 	deadline, err := c.deadline(timeOptions[name], args[1])
 	if err != nil {
 		return err
 	}
-	// Package redis takes no TTL beyond the ring's limit. The entry keeps the real one, which the ring then rejects.
+	// Package redis takes no TTL beyond the ring's limit. The entry keeps the real one until Reader.Each.
 	at := strconv.FormatInt(min(deadline, node.MaxExpires), 10)
 	for _, condition := range args[2:] {
-		applied, _, err := simulate(k, "PEXPIREAT", "", at, string(condition))
+		applied, err := simulate(k, "PEXPIREAT", "", at, string(condition))
 		if err != nil {
 			return commandError(name, k.Key, err)
 		}
@@ -272,7 +309,7 @@ func (c *redisCommands) persist(name string, args [][]byte) error {
 		return wrongCount(name, args)
 	}
 	k, err := c.existing(name, args[0])
-	if err == nil {
+	if k != nil {
 		k.Expires = 0
 	}
 	return err
@@ -298,9 +335,10 @@ func (c *redisCommands) getExpiring(name string, args [][]byte) error {
 // input was opened.
 func (c *redisCommands) deadline(option string, text []byte) (int64, error) {
 	n, err := strconv.ParseInt(string(text), 10, 64)
-	if err != nil || n > 1<<50 || n < -1<<50 {
+	if err != nil {
 		return 0, fmt.Errorf("the argument of %s must be a number, but is %q", option, text)
 	}
+	n = min(max(n, -1<<50), 1<<50) // far beyond the ring's limit, but safe from overflow
 	if !strings.HasPrefix(option, "PX") {
 		n *= 1000
 	}

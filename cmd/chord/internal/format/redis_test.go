@@ -3,6 +3,7 @@ package format
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -37,9 +38,12 @@ func TestRedisCommands(t *testing.T) {
 		if d.Cmd == "log" {
 			file = protocol(t, d.Input)
 		}
-		return readEntries(t, bytes.NewReader(file), Auto, false)
+		return seenTime.ReplaceAllString(readEntries(t, bytes.NewReader(file), Auto, false), `"seen_time": now`)
 	})
 }
+
+// seenTime matches when a consumer was last seen, which a log does not record.
+var seenTime = regexp.MustCompile(`"seen_time": \d+`)
 
 // TestLongDump: strings that are too many to keep are released, and what comes later cannot change them in silence.
 func TestLongDump(t *testing.T) {

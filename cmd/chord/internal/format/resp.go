@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/chordkv/chord/internal/cli"
 )
 
 // respHead is a command in Redis's own protocol. Append-only files may have the time before it.
@@ -33,40 +35,68 @@ func readRESP(in *bufio.Reader, o readOptions, emit func(Entry) error) error {
 
 // replay executes the rest of the input, and emits the keys that remain.
 func (c *redisCommands) replay(in *bufio.Reader) error {
-	if err := eachRESPCommand(in, c.o, func(args [][]byte) error { return c.do(0, args) }); err != nil {
+	cut, err := eachRESPCommand(in, c.o, func(args [][]byte) error { return c.do(0, args) })
+	if err != nil {
 		return err
 	}
-	return c.end()
+	if cut = cut || c.inMulti && c.o.appendOnly; !cut {
+		return c.end()
+	}
+	c.o.warn(fmt.Sprintf("The append-only file ends with an incomplete command or transaction, after %s. It is left out, as it is when Redis loads the file. "+
+		"This is normal if Redis is running or was killed. Otherwise, the file was not copied completely.", cli.Plural(c.commands, "command")))
+	c.inMulti = false
+	if err := c.end(); err != nil {
+		return err
+	}
+	return c.emitSkipped(leftOutTail)
 }
 
-// eachRESPCommand calls do with the arguments of each command, as readRESPArgs returns them.
-func eachRESPCommand(in *bufio.Reader, o readOptions, do func(args [][]byte) error) error {
-	for number := 1; ; {
-		line, err := in.ReadSlice('\n')
-		if errors.Is(err, io.EOF) && len(line) == 0 {
-			return nil
-		}
-		if err == nil && (line[0] == '#' || len(bytes.TrimSpace(line)) == 0) {
-			continue // a time, or what an editor has left
-		}
-		m := respCount.FindSubmatch(line)
+// eachRESPCommand calls do with the arguments of each command, as readRESPArgs returns them. It reports whether an
+// append-only file ends in the middle of a command. That is an error in any other input, and before the last part.
+func eachRESPCommand(in *bufio.Reader, o readOptions, do func(args [][]byte) error) (cut bool, err error) {
+	for number := 1; ; number++ {
+		mayEnd := o.appendOnly && (o.file == nil || o.file.inLastPart(in.Buffered()))
+		args, err := readRESPCommand(in, o)
 		switch {
-		case m != nil:
 		case errors.Is(err, io.EOF):
-			return fmt.Errorf("command %d: %w", number, errRESPCut)
-		default:
-			return fmt.Errorf("command %d is not valid RESP: the file is corrupt", number)
-		}
-		count, _ := strconv.Atoi(string(m[1]))
-		args, err := readRESPArgs(in, count, o)
-		if err != nil {
-			return fmt.Errorf("command %d: %w", number, err)
+			return false, nil
+		case mayEnd && (errors.Is(err, errRESPCut) || errors.Is(err, errDataLength) && atEnd(in)):
+			return true, nil
+		case errors.Is(err, errNotRESP):
+			return false, fmt.Errorf("command %d is %w", number, err)
+		case err != nil:
+			return false, fmt.Errorf("command %d: %w", number, err)
 		}
 		if err := do(args); err != nil {
-			return err
+			return false, err
 		}
-		number++
 	}
+}
+
+func atEnd(in *bufio.Reader) bool {
+	_, err := in.Peek(1)
+	return errors.Is(err, io.EOF)
+}
+
+var errNotRESP = errors.New("not valid RESP: the file is corrupt")
+
+// readRESPCommand returns the next command, or io.EOF. It skips timestamp annotations and blank lines.
+func readRESPCommand(in *bufio.Reader, o readOptions) ([][]byte, error) {
+	line, err := in.ReadSlice('\n')
+	for err == nil && (line[0] == '#' || len(bytes.TrimSpace(line)) == 0) {
+		line, err = in.ReadSlice('\n')
+	}
+	m := respCount.FindSubmatch(line)
+	switch {
+	case m != nil:
+		count, _ := strconv.Atoi(string(m[1]))
+		return readRESPArgs(in, count, o)
+	case errors.Is(err, io.EOF) && len(line) > 0 && (line[0] == '*' || line[0] == '#'):
+		return nil, errRESPCut
+	case err == nil, errors.Is(err, bufio.ErrBufferFull), errors.Is(err, io.EOF) && len(bytes.TrimSpace(line)) > 0:
+		return nil, errNotRESP
+	}
+	return nil, err
 }
 
 // readRESPArgs reads the arguments of a command. nil stands for one that is over the limits. A collection may be longer
@@ -82,6 +112,8 @@ func readRESPArgs(in *bufio.Reader, count int, o readOptions) (args [][]byte, er
 		case m != nil:
 		case errors.Is(err, io.EOF):
 			return nil, errRESPCut
+		case err != nil && !errors.Is(err, bufio.ErrBufferFull):
+			return nil, err
 		default:
 			return nil, errors.New("an argument is not valid RESP: the file is corrupt")
 		}
@@ -91,7 +123,11 @@ func readRESPArgs(in *bufio.Reader, count int, o readOptions) (args [][]byte, er
 		}
 		wanted, passed := o.maxBytes, false
 		if i >= keys-1 {
-			if t, typed := redisTypes[strings.ToUpper(string(args[0]))]; typed {
+			name := strings.ToUpper(string(args[0]))
+			if strings.HasPrefix(name, "RESTORE") {
+				wanted = o.collection
+			}
+			if t, typed := redisTypes[name]; typed {
 				wanted, left = left, left-size-1
 				passed = args[len(args)-1] == nil || t.kind != "" && i >= keys
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 
 	"github.com/chordkv/chord/internal/rdb"
 )
@@ -19,6 +20,9 @@ const (
 	leftOutProducers = "idempotent producers of a redis stream"
 	leftOutExpired   = "pair that has expired"
 	leftOutEmptyKey  = "redis key with an empty name"
+	leftOutFarExpiry = "expiry after the year 9999, lowered to the end of that year"
+	leftOutTail      = "incomplete command or transaction at the end of the file"
+	leftOutTrailer   = "data after the end of the snapshot"
 	// LeftOutOversized labels a key whose name, value or element exceeds the ring's size limits.
 	LeftOutOversized = "oversized key or value"
 )
@@ -34,7 +38,7 @@ func readSnapshot(in *bufio.Reader, o readOptions, emit func(Entry) error) error
 	if err != nil {
 		return err
 	}
-	o.completeLog = true
+	o.completeLog, o.appendOnly = true, true
 	s := snapshot{r: r, redisCommands: redisCommands{log: true, redisKeys: newRedisKeys(o, func(e Entry) error {
 		switch {
 		case e.Skip:
@@ -57,7 +61,36 @@ func readSnapshot(in *bufio.Reader, o readOptions, emit func(Entry) error) error
 			return err
 		}
 	}
+	unknown, err := skipTrailer(in, o)
+	if err != nil {
+		return err
+	}
+	if unknown {
+		return s.emitSkipped(leftOutTrailer)
+	}
 	return s.replay(in)
+}
+
+// transferMark ends a diskless transfer. "redis-cli --rdb" removes it from a file, but cannot remove it from a pipe.
+var transferMark = regexp.MustCompile(`^[0-9a-f]{40}$`)
+
+// skipTrailer consumes what follows a snapshot, unless it consists of commands. It reports whether it has skipped data
+// of unknown meaning, which Redis also ignores in a dump.rdb.
+func skipTrailer(in *bufio.Reader, o readOptions) (unknown bool, err error) {
+	head, err := in.Peek(64)
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		return false, err
+	case len(head) == 0 || head[0] == '*' || head[0] == '#':
+		return false, nil
+	case rdb.Detect(head) || len(head) > 40 && transferMark.Match(head[:40]) && rdb.Detect(head[40:]):
+		return false, errors.New("another snapshot follows the first; import them one at a time")
+	}
+	if unknown = !transferMark.Match(head); unknown && !o.snapshotOnly {
+		return false, nil
+	}
+	_, err = in.WriteTo(io.Discard) // a compressed input has its checksum at the end
+	return unknown, err
 }
 
 // snapshot is the state of readSnapshot.
@@ -88,6 +121,8 @@ func (s *snapshot) add(key rdb.Key) error {
 	switch {
 	case err != nil:
 		return err
+	case v.replayed && v.empty():
+		return nil
 	case v.replayed:
 		s.put(key.Database, k)
 		return s.evict()
@@ -96,11 +131,6 @@ func (s *snapshot) add(key rdb.Key) error {
 	}
 	k.database = s.database(db)
 	return s.emitKey(&k)
-}
-
-func (s *snapshot) emitSkipped(label string) error {
-	s.emitted++
-	return s.emit(Entry{Number: s.emitted, Skip: true, LeftOut: []string{label}})
 }
 
 // corruptValue is the error for a value that decodes, but that no server can have saved.

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -39,24 +40,46 @@ func (r *Reader) Survey() (*Survey, error) {
 		return nil, err
 	}
 	s := &Survey{Checksummed: snapshot.Checksummed(), keys: make(map[uint64]struct{})}
-	db := 0
-	err = eachRESPCommand(r.in, r.o, func(args [][]byte) error {
-		db = s.note(db, args)
-		return nil
-	})
+	o := r.o
+	o.appendOnly = true
+	if _, err = skipTrailer(r.in, o); err == nil {
+		err = s.readCommands(r.in, o)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("after the snapshot: %w", err)
 	}
 	return s, nil
 }
 
+// readCommands notes the commands that follow the snapshot. The database changes of a transaction count only once it
+// has been executed.
+func (s *Survey) readCommands(in *bufio.Reader, o readOptions) error {
+	db, inMulti := 0, false
+	executedDB, executed := 0, 0 // the state after the last command outside of a transaction
+	_, err := eachRESPCommand(in, o, func(args [][]byte) error {
+		if len(args) == 0 {
+			return nil
+		}
+		switch name := strings.ToUpper(string(args[0])); name {
+		case "MULTI", "EXEC":
+			inMulti = name == "MULTI"
+		case "DISCARD":
+			db, inMulti, s.changes = executedDB, false, s.changes[:executed]
+		default:
+			db = s.note(db, name, args[1:])
+		}
+		if !inMulti {
+			executedDB, executed = db, len(s.changes)
+		}
+		return nil
+	})
+	s.changes = s.changes[:executed]
+	return err
+}
+
 // note records a command that runs in the database db, and returns the database of the next command. It ignores
 // malformed commands, which the replay reports.
-func (s *Survey) note(db int, args [][]byte) int {
-	if len(args) == 0 {
-		return db
-	}
-	name, args := strings.ToUpper(string(args[0])), args[1:]
+func (s *Survey) note(db int, name string, args [][]byte) int {
 	number := func(i int) int {
 		n, _ := parseDatabase(args[i])
 		return n

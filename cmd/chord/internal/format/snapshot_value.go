@@ -43,7 +43,8 @@ type snapshotValue struct {
 
 	key      redisKey
 	elements [][][]byte
-	bytes    int // of all items
+	list     [][]byte // in place of elements, to save memory: a list that commands will change
+	bytes    int      // of all items
 	items    int
 	longest  int
 	err      error
@@ -72,6 +73,8 @@ func (v *snapshotValue) read(r *rdb.Reader, key rdb.Key) (redisKey, error) {
 	case err != nil, k.Form == node.Plain, !k.known():
 	case k.large != nil:
 		k.large.Longest = v.longest
+	case v.list != nil:
+		k.Value = collection.Append(nil, v.list)
 	default:
 		if k.Value, err = encodeElements(k.Form, v.elements); err != nil {
 			err = corruptValue(k.Key, err)
@@ -100,11 +103,13 @@ func (v *snapshotValue) Item(item []byte) {
 }
 
 func (v *snapshotValue) Field(name, value []byte, expires int64) {
-	// A later command may have cleared the field's TTL before it was due.
-	if expires != 0 && expires <= v.o.now.UnixMilli() && !v.replayed {
+	switch {
+	case expires == 0:
+	case v.replayed:
+		v.key.expireField(name, expires)
+	case expires <= v.o.now.UnixMilli():
 		return
-	}
-	if expires != 0 {
+	default:
 		v.key.dropped = leftOutFieldTTLs
 	}
 	v.add(name, value)
@@ -123,9 +128,12 @@ func (v *snapshotValue) add(element ...[]byte) {
 	switch {
 	case !k.known():
 		return
-	case v.replayed && v.bytes+v.items > v.o.collection:
+	case v.replayed && v.bytes+v.items*itemOverhead > v.o.collection:
 		k.abandon(tooLarge)
-		v.elements = nil
+		v.elements, v.list = nil, nil
+		return
+	case v.replayed && k.Form == node.List:
+		v.list = append(v.list, element[0])
 		return
 	}
 	v.elements = append(v.elements, element)
@@ -133,11 +141,12 @@ func (v *snapshotValue) add(element ...[]byte) {
 		return
 	}
 	if k.large == nil {
-		if k.large = (&LargeCollection{}); !v.o.checkOnly {
-			var err error
-			k.large.elements, err = spool.NewElements()
-			v.err = cmp.Or(v.err, err)
+		// A check also creates the file, so that an unusable TMPDIR does not stop the import halfway.
+		file, err := spool.NewElements()
+		if err == nil && v.o.checkOnly {
+			file, err = nil, file.Close()
 		}
+		k.large, v.err = &LargeCollection{elements: file}, cmp.Or(v.err, err)
 	}
 	if file := k.large.elements; file != nil {
 		for _, element := range v.elements {
