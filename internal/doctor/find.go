@@ -154,6 +154,9 @@ func fewCopies(x *exam) []Finding {
 	if len(x.away) > 0 || len(x.net.groups) > 1 || x.cutOffViewpoint() { // other rules explain the missing replicas
 		return nil
 	}
+	if len(x.unreached(least, missedIn(least.Closed))) > 0 { // the rule "closed" blames the network
+		return nil
+	}
 	if held := x.held(); held > 0 { // a server was replaced by an empty one
 		f := Finding{What: "some keys are under-replicated", Why: "the server that held the missing replicas may return, so re-replication starts in " + about(held)}
 		f.Do = []Step{forEach("if that server is permanently lost, re-replicate now", "repair", x.holding())}

@@ -30,16 +30,13 @@ func split(x *exam) (all []Finding) {
 		f := Finding{
 			What: fmt.Sprintf("the ring is split into %d rings", rings),
 			Why:  fmt.Sprintf("the virtual nodes own %.0f%% of the keys in total, so keys have several competing owners and requests can fail", 100*share),
-			Do: []Step{
-				{Text: "wait half a minute: the rings merge by themselves if the servers can reach each other"},
-				{Text: "if the ring stays split, check the network between the servers, start any that are down, and upgrade any that run an older version"},
-			},
+			Do: []Step{{Text: "wait half a minute for the rings to merge; if they do not, check the network between the servers"}},
 		}
 		if rings == 1 {
 			f.What = fmt.Sprintf("the ring's successor pointers go around the key space %d times", turns)
 		}
 		if slices.ContainsFunc(servers, func(p *Process) bool { return p.Links == nil }) {
-			f.Do = f.Do[1:] // older versions may never merge
+			f.Do = []Step{{Text: "start any servers that are down, and upgrade the servers that run an older version, whose rings may never merge"}}
 		}
 		all = append(all, f)
 	}

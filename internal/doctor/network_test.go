@@ -265,7 +265,7 @@ func TestNetworkFaults(t *testing.T) {
 		{"an older version opens no connections", func(v *View) {
 			v.formRing("A")
 			v.loseQuorum('A', 1, "ABC", "BC")
-			v.get('A').Links = nil
+			v.get('A').Links, v.get('A').Group = nil, 1
 			for _, peer := range "BC" {
 				v.get('A').Troubles = append(v.get('A').Troubles, Trouble{Kind: "unreachable", Addr: addrOf(peer), Count: 1, Last: ago(time.Minute)})
 			}
