@@ -10,6 +10,7 @@ import (
 	"github.com/chordkv/chord/internal/doctor"
 	"github.com/chordkv/chord/internal/host/telemetry"
 	"github.com/chordkv/chord/internal/journal"
+	"github.com/chordkv/chord/internal/reach"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
@@ -26,6 +27,7 @@ func (a *admin) newWitness(log *journal.Log, m *rpc.Metrics, counted *telemetry.
 		},
 		Static: func(o *chordv1.ObserveResponse) {
 			o.MaxKeyBytes, o.MaxValueBytes = uint32(a.local.Config.MaxKeyBytes), uint32(a.local.Config.MaxValueBytes)
+			o.Links = linksToProto(a.member.reach.Links())
 			_, panics := m.Failures()
 			o.Panics, o.RefusedByClock = int64(panics), counted.RefusedByClock()
 			if records := a.data.onDisk(); records != nil {
@@ -34,6 +36,15 @@ func (a *admin) newWitness(log *journal.Log, m *rpc.Metrics, counted *telemetry.
 			}
 		},
 	})
+}
+
+// linksToProto never returns nil, because an unset field identifies a server of an older version.
+func linksToProto(links []reach.Link) *chordv1.PeerLinks {
+	m := &chordv1.PeerLinks{}
+	for _, l := range links {
+		m.Indirect = append(m.Indirect, &chordv1.PeerLink{Addr: l.Peer, State: l.State.String(), Via: l.Via, ForMs: l.For.Milliseconds(), Calling: l.Calling})
+	}
+	return m
 }
 
 // newDashboard returns the page for browsers.
