@@ -57,6 +57,9 @@ type Events struct {
 	// Reconciled is called when the server has finished repairing a key range with one peer. It receives the numbers of
 	// records sent and received, and the error if the repair failed.
 	Reconciled func(n ring.Ref, peer ring.Ref, sent, received int, err error)
+	// Outdated is called when a replica of a key range turns out to have started from an outdated snapshot of its disk.
+	// The replica may be this server. It may be reported several times until it has been refilled.
+	Outdated func(replica ring.Ref, arc ring.Arc)
 	// Moved is called during a repair, once for each batch of records that the server has sent to a peer or received from
 	// a peer.
 	Moved func(peer ring.Ref, sent, received, bytes int)

@@ -67,6 +67,11 @@ type Promise struct {
 	// Filled is the ballot of the key range's owner that last synchronized this server's data. It is zero if the data
 	// is not in sync with any owner.
 	Filled Ballot
+	// Synced is a ballot under which every replica in SyncedMembers has been in sync. The owner records it before it
+	// purges tombstones. If one of those replicas reports an older ballot in its Filled field, its disk has been rolled
+	// back. Synced is zero if nothing is known. See docs/decisions/0033-outdated-disks.md.
+	Synced        Ballot
+	SyncedMembers []Member
 }
 
 // Check validates a Promise that an owner has sent as the result of an election. It returns an error that wraps
@@ -79,7 +84,7 @@ func (d *Promise) Check() error {
 			}
 		}
 	}
-	if d.Settled.IsZero() || len(d.Group) == 0 || !d.Filled.IsZero() && d.Filled != d.Settled {
+	if d.Settled.IsZero() || len(d.Group) == 0 || !d.Filled.IsZero() && d.Filled != d.Settled || d.Synced.Newer(d.Settled) {
 		return fmt.Errorf("%w: the election result is incomplete or inconsistent: %v", ErrInvalid, *d)
 	}
 	return nil
@@ -98,6 +103,8 @@ type Granted struct {
 	Leaving bool
 	// Strained is true if the replica's store is full or slow; see Strainer.
 	Strained bool
+	// Repairing is true if the replica's server owns a key range whose replicas are not all in sync.
+	Repairing bool
 	// Holdings describes the replica's state for the requested key ranges.
 	Holdings []Holding
 	// TombstoneGrace is how long the replica keeps tombstones, or KeptForever if it never purges them. The field is 0
@@ -177,7 +184,8 @@ func (d *Promise) Over() bool { return !d.Settled.IsZero() && len(d.Before) == 0
 
 // Alike reports whether two promises are equal apart from their key ranges.
 func (d *Promise) Alike(other *Promise) bool {
-	return d.Promised == other.Promised && d.Settled == other.Settled && d.Filled == other.Filled && slices.Equal(d.Group, other.Group) && slices.Equal(d.Before, other.Before)
+	return d.Promised == other.Promised && d.Settled == other.Settled && d.Filled == other.Filled && slices.Equal(d.Group, other.Group) && slices.Equal(d.Before, other.Before) &&
+		d.Synced == other.Synced && slices.Equal(d.SyncedMembers, other.SyncedMembers)
 }
 
 // Superseded returns a SupersededError for the given ballot. A replica returns this error to an outdated owner of a key

@@ -21,6 +21,7 @@ import (
 //
 //	0x00 'b'                 birth (8); none: 0
 //	0x00 'g' | through (20)  a promise: see encodePromise
+//	0x00 'h' | through (20)  an optional part of that promise: see syncedSpace
 //
 // Without a birth, what there is of promises are those of the store that this one is a copy of. They are good for
 // nothing but WasAt.
@@ -38,9 +39,10 @@ const (
 // promises is what a Pebble knows of its own. It is in memory too, to be written again when a block that it may be in
 // is cut out.
 type promiseTable struct {
-	birth atomic.Uint64
-	mu    sync.Mutex         // of who changes any of it on disk
-	rows  map[ring.ID][]byte // encoded promises by the end of their arc
+	birth  atomic.Uint64
+	mu     sync.Mutex         // of who changes any of it on disk
+	rows   map[ring.ID][]byte // encoded promises by the end of their arc
+	synced map[ring.ID][]byte // their optional rows; see encodeSynced
 }
 
 // openPromises reads birth and promises. A copy, or a store whose own cannot be read, has none.
@@ -112,7 +114,7 @@ func syncFS(in vfs.FS, path string) error {
 }
 
 func (p *Pebble) readPromises() error {
-	p.promises.rows = make(map[ring.ID][]byte)
+	p.promises.rows, p.promises.synced = make(map[ring.ID][]byte), make(map[ring.ID][]byte)
 	raw, closer, err := p.db.Get(birthKey)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil
@@ -127,13 +129,17 @@ func (p *Pebble) readPromises() error {
 	if err := closer.Close(); err != nil {
 		return err
 	}
-	return p.eachMeta([]byte{metaSpace, promiseSpace}, []byte{metaSpace, promiseSpace + 1}, func(key, raw []byte) error {
+	err = p.eachMeta([]byte{metaSpace, promiseSpace}, []byte{metaSpace, promiseSpace + 1}, func(key, raw []byte) error {
 		d, err := decodePromise(key, raw)
 		if err == nil {
 			p.promises.rows[d.Arc.Through] = slices.Clone(raw)
 		}
 		return err
 	})
+	if err != nil {
+		return err
+	}
+	return p.readSynced()
 }
 
 // Birth returns the replica's generation ID, as last passed to SetBirth. It returns 0 if the store is new or may have
@@ -149,7 +155,7 @@ func (p *Pebble) SetBirth(birth uint64) error {
 	p.promises.mu.Lock()
 	defer p.promises.mu.Unlock()
 	b := p.db.NewBatch()
-	err := errors.Join(b.DeleteRange([]byte{metaSpace, promiseSpace}, []byte{metaSpace, promiseSpace + 1}, nil),
+	err := errors.Join(b.DeleteRange([]byte{metaSpace, promiseSpace}, []byte{metaSpace, syncedSpace + 1}, nil),
 		b.Set(birthKey, binary.BigEndian.AppendUint64(nil, birth), nil))
 	if err == nil {
 		err = b.Commit(pebble.Sync)
@@ -159,6 +165,7 @@ func (p *Pebble) SetBirth(birth uint64) error {
 	}
 	p.promises.birth.Store(birth)
 	clear(p.promises.rows)
+	clear(p.promises.synced)
 	if p.Confirmed() { // the confirmation applied to the election state that has just been deleted
 		return errors.Join(p.fs.Remove(p.fs.PathJoin(p.dir, confirmedName)), syncFS(p.fs, p.dir))
 	}
@@ -169,7 +176,7 @@ func (p *Pebble) SetBirth(birth uint64) error {
 func (p *Pebble) writePromises(b *pebble.Batch) error {
 	err := b.Set(birthKey, binary.BigEndian.AppendUint64(nil, p.promises.birth.Load()), nil)
 	for through, row := range p.promises.rows {
-		err = errors.Join(err, b.Set(appendPromiseKey(nil, through), row, nil))
+		err = errors.Join(err, b.Set(appendPromiseKey(nil, through), row, nil), setSynced(b, through, p.promises.synced[through]))
 	}
 	return err
 }
@@ -187,6 +194,7 @@ func (p *Pebble) Deeds() ([]kv.Promise, error) {
 		if err != nil {
 			return nil, storeError("read the election state", err)
 		}
+		decodeSynced(row, p.promises.synced[through], &d)
 		all = append(all, d)
 	}
 	slices.SortFunc(all, byThrough)
@@ -225,13 +233,14 @@ func (p *Pebble) changePromises(gone []ring.ID, promises []kv.Promise) (*change,
 	b := p.db.NewBatch()
 	var err error
 	for _, through := range gone {
-		err = errors.Join(err, b.Delete(appendPromiseKey(nil, through), nil))
+		err = errors.Join(err, b.Delete(appendPromiseKey(nil, through), nil), setSynced(b, through, nil))
 	}
-	rows := make([][]byte, len(promises))
+	rows, synced := make([][]byte, len(promises)), make([][]byte, len(promises))
 	for i := range promises {
 		key := appendPromiseKey(nil, promises[i].Arc.Through)
 		rows[i] = encodePromise(key, &promises[i])
-		err = errors.Join(err, b.Set(key, rows[i], nil))
+		synced[i] = encodeSynced(rows[i], &promises[i])
+		err = errors.Join(err, b.Set(key, rows[i], nil), setSynced(b, promises[i].Arc.Through, synced[i]))
 	}
 	if err == nil {
 		err = p.db.ApplyNoSyncWait(b, pebble.Sync)
@@ -241,9 +250,11 @@ func (p *Pebble) changePromises(gone []ring.ID, promises []kv.Promise) (*change,
 	}
 	for _, through := range gone {
 		delete(p.promises.rows, through)
+		delete(p.promises.synced, through)
 	}
 	for i := range promises {
 		p.promises.rows[promises[i].Arc.Through] = rows[i]
+		p.promises.synced[promises[i].Arc.Through] = synced[i]
 	}
 	return &change{batch: b, waits: true}, nil
 }

@@ -26,16 +26,23 @@ func appendPromiseKey(dst []byte, through ring.ID) []byte {
 func encodePromise(diskKey []byte, d *kv.Promise) []byte {
 	dst := append([]byte{promiseFormat}, d.Arc.After[:]...)
 	for _, t := range []kv.Ballot{d.Promised, d.Settled, d.Filled} {
-		dst = append(binary.BigEndian.AppendUint64(dst, t.Epoch), t.Owner[:]...)
+		dst = appendBallot(dst, t)
 	}
-	for _, group := range [][]kv.Member{d.Group, d.Before} {
-		dst = binary.AppendUvarint(dst, uint64(len(group)))
-		for _, m := range group {
-			dst = binary.BigEndian.AppendUint64(append(dst, m.Process[:]...), m.Birth)
-			dst = append(binary.AppendUvarint(dst, uint64(len(m.Addr))), m.Addr...)
-		}
-	}
+	dst = appendGroup(appendGroup(dst, d.Group), d.Before)
 	return binary.BigEndian.AppendUint32(dst, checksum(diskKey, dst))
+}
+
+func appendBallot(dst []byte, t kv.Ballot) []byte {
+	return append(binary.BigEndian.AppendUint64(dst, t.Epoch), t.Owner[:]...)
+}
+
+func appendGroup(dst []byte, group []kv.Member) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(group)))
+	for _, m := range group {
+		dst = binary.BigEndian.AppendUint64(append(dst, m.Process[:]...), m.Birth)
+		dst = append(binary.AppendUvarint(dst, uint64(len(m.Addr))), m.Addr...)
+	}
+	return dst
 }
 
 // decodePromise reads what encodePromise returns. The error wraps kv.ErrCorrupt.

@@ -64,6 +64,12 @@ func (m *Counters) Events(log zerolog.Logger, ending func() bool) node.Events {
 			log.Debug().Stringer("node", n.ID).Stringer("arc", arc).Strs("group", addresses(group)).Dur("took_ms", took).
 				Msg("the replicas of a key range are in sync")
 		},
+		Outdated: func(replica ring.Ref, arc ring.Arc) {
+			throttle.Do("outdated "+replica.Addr, func() {
+				log.Warn().Str("replica", replica.Addr).Stringer("arc", arc).
+					Msg("a server has started from an outdated disk snapshot; its data is ignored until the other replicas have refilled it")
+			})
+		},
 		Moved: func(_ ring.Ref, sent, received, bytes int) {
 			m.recordsSent.Add(float64(sent))
 			m.recordsReceived.Add(float64(received))

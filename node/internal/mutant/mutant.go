@@ -49,6 +49,18 @@ const (
 	// ResumeAny: when a ring was stopped as a whole, each of its processes starts alone, without waiting for the
 	// others.
 	ResumeAny
+	// PurgeUnelected: an owner purges tombstones that were written under its current ballot.
+	PurgeUnelected
+	// SyncedUnrecorded: an owner purges tombstones without recording that all replicas are in sync.
+	SyncedUnrecorded
+	// SyncedUninherited: an election drops that record.
+	SyncedUninherited
+	// OutdatedVotes: a replica whose disk was rolled back counts in elections like any other.
+	OutdatedVotes
+	// RefillUnconfirmed: an owner refills such a replica without confirming that it is still the owner.
+	RefillUnconfirmed
+	// SettledAlone: a server reports that its replicas are in sync as soon as those of its own key ranges are.
+	SettledAlone
 	// PromiseIgnored: a member accepts an owner, though it has promised a newer ballot.
 	PromiseIgnored
 	// PromiseForgotten: a process forgets which ballot it has promised when it drops the records.

@@ -49,6 +49,9 @@ func (e *Range) current(ctx context.Context) bool {
 			if err == nil && slices.ContainsFunc(g.Holdings, func(h kv.Holding) bool { return h.Deed.Promised.Newer(e.Ballot) }) {
 				return errSuperseded
 			}
+			if o.isOutdated(others[i], g.Holdings) {
+				return errOutdated
+			}
 			return err
 		}, nil, func(_ int, err error) (enough bool) {
 			if err == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/chordkv/chord/node/kv"
 )
 
-// This file purges tombstones. The owner of a key range purges a tombstone from all replicas once three conditions
+// This file purges tombstones. The owner of a key range purges a tombstone from all replicas once four conditions
 // hold:
 //
 //   - Every replica has stored the tombstone. A replica that is down therefore delays the purge for as long as it stays
@@ -19,6 +19,8 @@ import (
 //   - The tombstone is older than the grace period, so no retry of an earlier write is accepted any more.
 //   - Every replica has also responded in the previous round. A server that was paused for longer than the grace period
 //     may still have an earlier write in its buffers. The tombstone must outlive that write.
+//   - The owner was elected after the tombstone had been written, in case a replica's disk is rolled back later. See
+//     outdated.go.
 
 // Collect purges the tombstones in this server's key ranges that are no longer needed. It returns when to run next.
 func (o *Owner) Collect(ctx context.Context) time.Duration {
@@ -49,8 +51,11 @@ func (o *Owner) Collect(ctx context.Context) time.Duration {
 		after = page[len(page)-1]
 		page = slices.DeleteFunc(page, func(t kv.Entry) bool { return o.retains(t, now) })
 		for _, e := range ranges {
-			e.collect(page)
+			e.collect(ctx, page)
 		}
+	}
+	if latest.grace != kv.KeptForever && o.replica.Clock.Known(now) == nil {
+		o.renewForPurge(ctx, latest, now)
 	}
 	return interval
 }
@@ -70,16 +75,19 @@ func (o *Owner) retains(t kv.Entry, now time.Time) bool {
 
 // collect purges the tombstones of a page that lie in the range, if all replicas have them and nothing newer. The next
 // round retries what fails.
-func (e *Range) collect(page []kv.Entry) {
+func (e *Range) collect(ctx context.Context, page []kv.Entry) {
 	o := e.Node.owner
 	var records []kv.Record
 	for _, t := range page {
-		if !e.Arc.Contains(t.Place) {
+		if !e.Arc.Contains(t.Place) || !e.mayPurge(t) {
 			continue
 		}
 		if r, ok, err := o.replica.Store.GetAt(t.Place, t.Key); err == nil && ok && r.Version == t.Version && !o.replica.Early(&r) {
 			records = append(records, r)
 		}
+	}
+	if len(records) == 0 || !e.recordSynced(ctx) {
+		return
 	}
 	for len(records) > 0 {
 		batch := records[:o.batch(records)]

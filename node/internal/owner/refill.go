@@ -39,8 +39,13 @@ func (o *Owner) refillPart(ctx context.Context, d kv.Promise) error {
 	if !d.Group[0].Is(self) {
 		from = d.Group[:1]
 	}
+	unfilled := 0 // replicas that have only the records of an older ballot
 	for _, m := range from {
-		if err := o.refillFrom(ctx, m, d.Arc, d.Filled, reconcile.Level); err != nil {
+		err := o.refillFrom(ctx, m, d.Arc, d.Filled, reconcile.Level)
+		if errors.Is(err, kv.ErrNotFilled) {
+			unfilled++
+		}
+		if err != nil && (!errors.Is(err, kv.ErrNotFilled) || unfilled == len(from)) {
 			return err
 		}
 	}

@@ -118,6 +118,11 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 				full = err
 				continue
 			}
+			if errors.Is(err, errOutdated) { // m does not count toward the quorum, and the repair must be retried
+				n.noteAbsent(m, true, o.Steady())
+				errs = append(errs, err)
+				continue
+			}
 			gone := kv.Dead(err) || errors.Is(err, kv.ErrAnother)
 			since := o.Steady()
 			if errors.Is(err, kv.ErrAnother) && o.forgotten(ctx, m) {
@@ -211,6 +216,11 @@ func (n *Node) equalize(ctx context.Context, e *Range, m kv.Member, g *reconcile
 		filled = filled && h.Deed.Promised == e.Ballot && h.Deed.Filled == e.Ballot
 		told = told && h.Deed.Settled == e.Ballot && (h.Deed.Over() || !over)
 	}
+	if o.isOutdated(m, granted.Holdings) {
+		if err := e.checkRefill(ctx, m); err != nil {
+			return fmt.Errorf("%s: %w", m.Addr, err)
+		}
+	}
 	if !filled {
 		if err := n.prepare(ctx, e, m, g, report); err != nil {
 			return err
@@ -219,7 +229,7 @@ func (n *Node) equalize(ctx context.Context, e *Range, m kv.Member, g *reconcile
 	if !filled || !told {
 		var promises []kv.Promise
 		for _, d := range o.replica.Promises.Within(e.Arc) {
-			promises = append(promises, kv.Promise{Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before, Filled: e.Ballot})
+			promises = append(promises, kv.Promise{Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before, Filled: e.Ballot, Synced: d.Synced, SyncedMembers: d.SyncedMembers})
 		}
 		if err := o.replica.CallSettle(ctx, m, promises); err != nil || !filled {
 			return err

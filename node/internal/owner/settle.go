@@ -135,8 +135,14 @@ func (c *Election) install(ctx context.Context) error {
 			return err
 		}
 		c.nextGroup(q)
+		for _, v := range c.Voters {
+			if q.outdated(v) {
+				c.Node.owner.reportOutdated(v.Member, q.Arc)
+			}
+		}
 	}
 	o, own := c.Node.owner, c.Node.owner.replica.Self()
+	purgeLimit := o.purgeLimit()
 	var members []kv.Member
 	for _, q := range c.Spans {
 		for _, m := range slices.Concat(q.group, q.before) {
@@ -172,7 +178,7 @@ func (c *Election) install(ctx context.Context) error {
 		case !q.won() && !mutant.OwnerUnfilled.On():
 			closed = append(closed, &kv.ClosedError{Arc: q.Arc, Keep: q.group, Err: errors.Join(errs...)})
 		case kv.Has(q.group, own):
-			got = append(got, &Range{Node: c.Node, Arc: q.Arc, Ballot: c.Ballot, Group: q.group, Refs: kv.RefsOf(q.group), Writes: writes, Since: c.since(q)})
+			got = append(got, &Range{Node: c.Node, Arc: q.Arc, Ballot: c.Ballot, Group: q.group, Refs: kv.RefsOf(q.group), Writes: writes, Since: c.since(q), purgeLimit: purgeLimit})
 		default:
 			closed = append(closed, errFinished)
 			finished = append(finished, kv.Promise{Arc: q.Arc, Settled: c.Ballot, Group: q.group, Before: q.before})
@@ -206,6 +212,7 @@ var errFinished = errors.New("this virtual node is not the owner yet: its electi
 func (c *Election) promisesOf(m kv.Member) (promises []kv.Promise) {
 	for _, q := range c.Spans {
 		d := kv.Promise{Arc: q.Arc, Settled: c.Ballot, Group: q.group, Before: q.before}
+		d.Synced, d.SyncedMembers = q.inheritedSynced()
 		if kv.Has(q.group, m) {
 			d.Filled = c.Ballot
 		} else if !kv.Has(q.before, m) {

@@ -20,6 +20,7 @@ type Range struct {
 	Refs        []ring.Ref
 	Writes      *env.Latch // plain writes under way
 	Since       uint64     // Version.Time when this process became the owner; 0: it has been since the ring began
+	purgeLimit  uint64     // Version.Time below which tombstones may be purged under this ballot; see mayPurge
 	lacksQuorum bool       // most members are absent: the node serves only operations of level one
 }
 

@@ -97,7 +97,7 @@ func (o *Owner) sweepArc(ctx context.Context, arc ring.Arc, owner ring.View) err
 func (o *Owner) sweepPart(ctx context.Context, own, theirs kv.Promise, owner kv.Member, wanted bool) error {
 	self := o.replica.Self()
 	if own.Settled.Newer(theirs.Settled) {
-		return o.replica.CallSettle(ctx, owner, []kv.Promise{{Arc: own.Arc, Settled: own.Settled, Group: own.Group, Before: own.Before}})
+		return o.replica.CallSettle(ctx, owner, []kv.Promise{{Arc: own.Arc, Settled: own.Settled, Group: own.Group, Before: own.Before, Synced: own.Synced, SyncedMembers: own.SyncedMembers}})
 	}
 	// A process that has stepped aside keeps the records, which the ring wants here again when it is back; but not when it
 	// has stepped aside for want of room, or it would never have any.

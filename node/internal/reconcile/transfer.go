@@ -131,7 +131,7 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 		for i, d := range part {
 			wants[i] = kv.Want{Key: d.key}
 		}
-		found, err := r.Replica.CallFetch(ctx, r.Peer, kv.Ballot{}, wants)
+		found, err := r.Replica.CallFetch(ctx, r.Peer, r.peerBallot(), wants)
 		if err != nil {
 			return err
 		}
@@ -175,6 +175,15 @@ func (r *Comparison) fetch(ctx context.Context, all []difference) error {
 		all = all[len(found):]
 	}
 	return nil
+}
+
+// peerBallot returns the ballot under which the peer must be in sync for its records to be used, or zero for any. The
+// caller of a two-way comparison has checked the ballot, but the peer may have restarted from an old disk since then.
+func (r *Comparison) peerBallot() kv.Ballot {
+	if r.Direction == Level {
+		return r.By
+	}
+	return kv.Ballot{}
 }
 
 // batch returns how many records to fetch at once: more if they are small, because others wait for the bytes.

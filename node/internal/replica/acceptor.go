@@ -131,8 +131,12 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 			switch {
 			case s.Settled.Newer(d.Settled):
 				d.Settled, d.Group, d.Before = s.Settled, s.Group, s.Before
+				d.Synced, d.SyncedMembers = s.Synced, s.SyncedMembers
 			case s.Settled == d.Settled && len(s.Before) == 0:
 				d.Before = nil
+			}
+			if s.Settled == d.Settled && s.Synced.Newer(d.Synced) {
+				d.Synced, d.SyncedMembers = s.Synced, s.SyncedMembers
 			}
 			if d.Promised.Newer(s.Settled) {
 				err = kv.Superseded(d.Promised)

@@ -65,12 +65,13 @@ func (d *Promises) At(id ring.ID) *kv.Promise {
 	return &(*table)[covering(*table, id)]
 }
 
-// all reports whether the promises of an arc are all to one ballot.
+// all reports whether the promises of an arc are all to one ballot. A replica whose records are older than
+// Promise.Synced may have forgotten a newer promise, so it vouches for no ballot.
 func (d *Promises) all(arc ring.Arc, to kv.Ballot) bool {
 	if last := d.At(arc.Through); last.Arc == arc { // as nearly always
-		return last.Promised == to
+		return last.Promised == to && !last.Synced.Newer(last.Filled)
 	}
-	return !slices.ContainsFunc(d.Within(arc), func(p kv.Promise) bool { return p.Promised != to })
+	return !slices.ContainsFunc(d.Within(arc), func(p kv.Promise) bool { return p.Promised != to || p.Synced.Newer(p.Filled) })
 }
 
 // Within returns the promises that cover an arc, cut to it, in ring order.

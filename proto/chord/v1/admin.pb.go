@@ -69,6 +69,7 @@ func (LookupStyle) EnumDescriptor() ([]byte, []int) {
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	CheckReplicas bool                   `protobuf:"varint,1,opt,name=check_replicas,json=checkReplicas,proto3" json:"check_replicas,omitempty"` // ask other servers for their state, and set StatusResponse.unsettled
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -101,6 +102,13 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_chord_v1_admin_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *StatusRequest) GetCheckReplicas() bool {
+	if x != nil {
+		return x.CheckReplicas
+	}
+	return false
 }
 
 type NodeStatus struct {
@@ -204,37 +212,40 @@ func (x *NodeStatus) GetShare() float64 {
 }
 
 type StatusResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Process       []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"` // server ID
-	Cluster       []byte                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Addr          string                 `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`
-	Version       string                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
-	Incarnation   uint64                 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	StartedMs     int64                  `protobuf:"varint,6,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
-	Ready         bool                   `protobuf:"varint,7,opt,name=ready,proto3" json:"ready,omitempty"`
-	Draining      bool                   `protobuf:"varint,8,opt,name=draining,proto3" json:"draining,omitempty"`
-	Nodes         []*NodeStatus          `protobuf:"bytes,9,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	Records       int64                  `protobuf:"varint,10,opt,name=records,proto3" json:"records,omitempty"`
-	DiskBytes     int64                  `protobuf:"varint,11,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
-	FreeBytes     int64                  `protobuf:"varint,12,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
-	Store         string                 `protobuf:"bytes,13,opt,name=store,proto3" json:"store,omitempty"`                             // "pebble" or "memory"
-	StoreError    string                 `protobuf:"bytes,14,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"` // why the store refuses writes; empty if it accepts them
-	Replicas      uint32                 `protobuf:"varint,15,opt,name=replicas,proto3" json:"replicas,omitempty"`
-	WriteQuorum   uint32                 `protobuf:"varint,16,opt,name=write_quorum,json=writeQuorum,proto3" json:"write_quorum,omitempty"`
-	ReadQuorum    uint32                 `protobuf:"varint,17,opt,name=read_quorum,json=readQuorum,proto3" json:"read_quorum,omitempty"`
-	Gossip        *GossipStatus          `protobuf:"bytes,18,opt,name=gossip,proto3" json:"gossip,omitempty"`                               // unset if gossip is disabled
-	Repair        *RepairStatus          `protobuf:"bytes,19,opt,name=repair,proto3" json:"repair,omitempty"`                               // unset until the server starts joining
-	ClockError    string                 `protobuf:"bytes,20,opt,name=clock_error,json=clockError,proto3" json:"clock_error,omitempty"`     // why clock skew makes the server refuse writes; empty if it does not
-	Alone         bool                   `protobuf:"varint,21,opt,name=alone,proto3" json:"alone,omitempty"`                                // no other server replicates its records, so one replica is enough
-	MemoryBytes   int64                  `protobuf:"varint,22,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"` // memory used by records, including other servers in the program that share the limit
-	MemoryLimit   int64                  `protobuf:"varint,23,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"` // memory use at which writes are refused; 0 for a disk store
-	Closed        []*ClosedArc           `protobuf:"bytes,24,rep,name=closed,proto3" json:"closed,omitempty"`                               // unavailable parts of its key ranges
-	Outside       string                 `protobuf:"bytes,25,opt,name=outside,proto3" json:"outside,omitempty"`                             // why the server is not a member of the ring, if known
-	SlowStore     string                 `protobuf:"bytes,27,opt,name=slow_store,json=slowStore,proto3" json:"slow_store,omitempty"`        // describes a disk so slow that other servers should take over ownership
-	Check         *CheckStatus           `protobuf:"bytes,28,opt,name=check,proto3" json:"check,omitempty"`                                 // self-check results; unset for older versions
-	ClockOffMs    int64                  `protobuf:"varint,26,opt,name=clock_off_ms,json=clockOffMs,proto3" json:"clock_off_ms,omitempty"`  // how far the system clock is ahead of the ring's time; 0 if it is correct
-	Tombstones    *TombstoneStatus       `protobuf:"bytes,29,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                       // unset for older versions
-	Evict         string                 `protobuf:"bytes,30,opt,name=evict,proto3" json:"evict,omitempty"`                                 // the server's --evict setting, in canonical form
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Process     []byte                 `protobuf:"bytes,1,opt,name=process,proto3" json:"process,omitempty"` // server ID
+	Cluster     []byte                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Addr        string                 `protobuf:"bytes,3,opt,name=addr,proto3" json:"addr,omitempty"`
+	Version     string                 `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	Incarnation uint64                 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	StartedMs   int64                  `protobuf:"varint,6,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
+	Ready       bool                   `protobuf:"varint,7,opt,name=ready,proto3" json:"ready,omitempty"`
+	Draining    bool                   `protobuf:"varint,8,opt,name=draining,proto3" json:"draining,omitempty"`
+	Nodes       []*NodeStatus          `protobuf:"bytes,9,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Records     int64                  `protobuf:"varint,10,opt,name=records,proto3" json:"records,omitempty"`
+	DiskBytes   int64                  `protobuf:"varint,11,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	FreeBytes   int64                  `protobuf:"varint,12,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	Store       string                 `protobuf:"bytes,13,opt,name=store,proto3" json:"store,omitempty"`                             // "pebble" or "memory"
+	StoreError  string                 `protobuf:"bytes,14,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"` // why the store refuses writes; empty if it accepts them
+	Replicas    uint32                 `protobuf:"varint,15,opt,name=replicas,proto3" json:"replicas,omitempty"`
+	WriteQuorum uint32                 `protobuf:"varint,16,opt,name=write_quorum,json=writeQuorum,proto3" json:"write_quorum,omitempty"`
+	ReadQuorum  uint32                 `protobuf:"varint,17,opt,name=read_quorum,json=readQuorum,proto3" json:"read_quorum,omitempty"`
+	Gossip      *GossipStatus          `protobuf:"bytes,18,opt,name=gossip,proto3" json:"gossip,omitempty"`                               // unset if gossip is disabled
+	Repair      *RepairStatus          `protobuf:"bytes,19,opt,name=repair,proto3" json:"repair,omitempty"`                               // unset until the server starts joining
+	ClockError  string                 `protobuf:"bytes,20,opt,name=clock_error,json=clockError,proto3" json:"clock_error,omitempty"`     // why clock skew makes the server refuse writes; empty if it does not
+	Alone       bool                   `protobuf:"varint,21,opt,name=alone,proto3" json:"alone,omitempty"`                                // no other server replicates its records, so one replica is enough
+	MemoryBytes int64                  `protobuf:"varint,22,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"` // memory used by records, including other servers in the program that share the limit
+	MemoryLimit int64                  `protobuf:"varint,23,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"` // memory use at which writes are refused; 0 for a disk store
+	Closed      []*ClosedArc           `protobuf:"bytes,24,rep,name=closed,proto3" json:"closed,omitempty"`                               // unavailable parts of its key ranges
+	Outside     string                 `protobuf:"bytes,25,opt,name=outside,proto3" json:"outside,omitempty"`                             // why the server is not a member of the ring, if known
+	SlowStore   string                 `protobuf:"bytes,27,opt,name=slow_store,json=slowStore,proto3" json:"slow_store,omitempty"`        // describes a disk so slow that other servers should take over ownership
+	Check       *CheckStatus           `protobuf:"bytes,28,opt,name=check,proto3" json:"check,omitempty"`                                 // self-check results; unset for older versions
+	ClockOffMs  int64                  `protobuf:"varint,26,opt,name=clock_off_ms,json=clockOffMs,proto3" json:"clock_off_ms,omitempty"`  // how far the system clock is ahead of the ring's time; 0 if it is correct
+	Tombstones  *TombstoneStatus       `protobuf:"bytes,29,opt,name=tombstones,proto3" json:"tombstones,omitempty"`                       // unset for older versions
+	Evict       string                 `protobuf:"bytes,30,opt,name=evict,proto3" json:"evict,omitempty"`                                 // the server's --evict setting, in canonical form
+	// Why the next server must not be stopped yet, as /readyz?settled reports it. Set only with check_replicas, and never
+	// by older versions.
+	Unsettled     string `protobuf:"bytes,40,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -475,6 +486,13 @@ func (x *StatusResponse) GetTombstones() *TombstoneStatus {
 func (x *StatusResponse) GetEvict() string {
 	if x != nil {
 		return x.Evict
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetUnsettled() string {
+	if x != nil {
+		return x.Unsettled
 	}
 	return ""
 }
@@ -1790,8 +1808,9 @@ var File_chord_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chord_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x14chord/v1/admin.proto\x12\bchord.v1\x1a\x14chord/v1/check.proto\x1a\x15chord/v1/common.proto\"\x0f\n" +
-	"\rStatusRequest\"\xa7\x02\n" +
+	"\x14chord/v1/admin.proto\x12\bchord.v1\x1a\x14chord/v1/check.proto\x1a\x15chord/v1/common.proto\"6\n" +
+	"\rStatusRequest\x12%\n" +
+	"\x0echeck_replicas\x18\x01 \x01(\bR\rcheckReplicas\"\xa7\x02\n" +
 	"\n" +
 	"NodeStatus\x12!\n" +
 	"\x04self\x18\x01 \x01(\v2\r.chord.v1.RefR\x04self\x12/\n" +
@@ -1803,7 +1822,7 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\aserving\x18\x05 \x01(\bR\aserving\x12\x18\n" +
 	"\asettled\x18\x06 \x01(\bR\asettled\x12#\n" +
 	"\x05group\x18\a \x03(\v2\r.chord.v1.RefR\x05group\x12\x14\n" +
-	"\x05share\x18\b \x01(\x01R\x05share\"\xe3\a\n" +
+	"\x05share\x18\b \x01(\x01R\x05share\"\x81\b\n" +
 	"\x0eStatusResponse\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12\x12\n" +
@@ -1845,7 +1864,8 @@ const file_chord_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"tombstones\x18\x1d \x01(\v2\x19.chord.v1.TombstoneStatusR\n" +
 	"tombstones\x12\x14\n" +
-	"\x05evict\x18\x1e \x01(\tR\x05evict\"\x88\x01\n" +
+	"\x05evict\x18\x1e \x01(\tR\x05evict\x12\x1c\n" +
+	"\tunsettled\x18( \x01(\tR\tunsettled\"\x88\x01\n" +
 	"\x0fTombstoneStatus\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12\x19\n" +

@@ -146,6 +146,8 @@ type Deed struct {
 	Group         []*Member              `protobuf:"bytes,4,rep,name=group,proto3" json:"group,omitempty"`
 	Before        []*Member              `protobuf:"bytes,5,rep,name=before,proto3" json:"before,omitempty"`
 	Filled        *Title                 `protobuf:"bytes,6,opt,name=filled,proto3" json:"filled,omitempty"`
+	Synced        *Title                 `protobuf:"bytes,7,opt,name=synced,proto3" json:"synced,omitempty"` // each of synced_members has been in sync under this ballot; never set by older versions
+	SyncedMembers []*Member              `protobuf:"bytes,8,rep,name=synced_members,json=syncedMembers,proto3" json:"synced_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -218,6 +220,20 @@ func (x *Deed) GetBefore() []*Member {
 func (x *Deed) GetFilled() *Title {
 	if x != nil {
 		return x.Filled
+	}
+	return nil
+}
+
+func (x *Deed) GetSynced() *Title {
+	if x != nil {
+		return x.Synced
+	}
+	return nil
+}
+
+func (x *Deed) GetSyncedMembers() []*Member {
+	if x != nil {
+		return x.SyncedMembers
 	}
 	return nil
 }
@@ -345,6 +361,7 @@ type GrantResponse struct {
 	// How long it keeps tombstones; the highest int64 means forever. Set only if the request has no key ranges, and never
 	// by older versions.
 	TombstoneGraceNs int64 `protobuf:"varint,7,opt,name=tombstone_grace_ns,json=tombstoneGraceNs,proto3" json:"tombstone_grace_ns,omitempty"`
+	Repairing        bool  `protobuf:"varint,8,opt,name=repairing,proto3" json:"repairing,omitempty"` // it owns a key range whose replicas are not all in sync; never set by older versions
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -426,6 +443,13 @@ func (x *GrantResponse) GetTombstoneGraceNs() int64 {
 		return x.TombstoneGraceNs
 	}
 	return 0
+}
+
+func (x *GrantResponse) GetRepairing() bool {
+	if x != nil {
+		return x.Repairing
+	}
+	return false
 }
 
 type SettleRequest struct {
@@ -1571,21 +1595,23 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\x06Member\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\fR\aprocess\x12\x14\n" +
 	"\x05birth\x18\x02 \x01(\x06R\x05birth\x12\x12\n" +
-	"\x04addr\x18\x03 \x01(\tR\x04addr\"\xfa\x01\n" +
+	"\x04addr\x18\x03 \x01(\tR\x04addr\"\xdc\x02\n" +
 	"\x04Deed\x12\x1f\n" +
 	"\x03arc\x18\x01 \x01(\v2\r.chord.v1.ArcR\x03arc\x12+\n" +
 	"\bpromised\x18\x02 \x01(\v2\x0f.chord.v1.TitleR\bpromised\x12)\n" +
 	"\asettled\x18\x03 \x01(\v2\x0f.chord.v1.TitleR\asettled\x12&\n" +
 	"\x05group\x18\x04 \x03(\v2\x10.chord.v1.MemberR\x05group\x12(\n" +
 	"\x06before\x18\x05 \x03(\v2\x10.chord.v1.MemberR\x06before\x12'\n" +
-	"\x06filled\x18\x06 \x01(\v2\x0f.chord.v1.TitleR\x06filled\"z\n" +
+	"\x06filled\x18\x06 \x01(\v2\x0f.chord.v1.TitleR\x06filled\x12'\n" +
+	"\x06synced\x18\a \x01(\v2\x0f.chord.v1.TitleR\x06synced\x127\n" +
+	"\x0esynced_members\x18\b \x03(\v2\x10.chord.v1.MemberR\rsyncedMembers\"z\n" +
 	"\fGrantRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12%\n" +
 	"\x05title\x18\x02 \x01(\v2\x0f.chord.v1.TitleR\x05title\x12!\n" +
 	"\x04arcs\x18\x03 \x03(\v2\r.chord.v1.ArcR\x04arcs\"Z\n" +
 	"\aHolding\x12\"\n" +
 	"\x04deed\x18\x01 \x01(\v2\x0e.chord.v1.DeedR\x04deed\x12+\n" +
-	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\xfa\x01\n" +
+	"\asummary\x18\x02 \x01(\v2\x11.chord.v1.SummaryR\asummary\"\x98\x02\n" +
 	"\rGrantResponse\x12(\n" +
 	"\x06member\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x06member\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x06R\x04last\x12-\n" +
@@ -1593,7 +1619,8 @@ const file_chord_v1_replica_proto_rawDesc = "" +
 	"\aleaving\x18\x04 \x01(\bR\aleaving\x12\x18\n" +
 	"\ajoining\x18\x05 \x01(\bR\ajoining\x12\x1a\n" +
 	"\bstrained\x18\x06 \x01(\bR\bstrained\x12,\n" +
-	"\x12tombstone_grace_ns\x18\a \x01(\x03R\x10tombstoneGraceNs\"W\n" +
+	"\x12tombstone_grace_ns\x18\a \x01(\x03R\x10tombstoneGraceNs\x12\x1c\n" +
+	"\trepairing\x18\b \x01(\bR\trepairing\"W\n" +
 	"\rSettleRequest\x12 \n" +
 	"\x02to\x18\x01 \x01(\v2\x10.chord.v1.MemberR\x02to\x12$\n" +
 	"\x05deeds\x18\x02 \x03(\v2\x0e.chord.v1.DeedR\x05deeds\"\x10\n" +
@@ -1731,56 +1758,58 @@ var file_chord_v1_replica_proto_depIdxs = []int32{
 	1,  // 3: chord.v1.Deed.group:type_name -> chord.v1.Member
 	1,  // 4: chord.v1.Deed.before:type_name -> chord.v1.Member
 	0,  // 5: chord.v1.Deed.filled:type_name -> chord.v1.Title
-	1,  // 6: chord.v1.GrantRequest.to:type_name -> chord.v1.Member
-	0,  // 7: chord.v1.GrantRequest.title:type_name -> chord.v1.Title
-	24, // 8: chord.v1.GrantRequest.arcs:type_name -> chord.v1.Arc
-	2,  // 9: chord.v1.Holding.deed:type_name -> chord.v1.Deed
-	11, // 10: chord.v1.Holding.summary:type_name -> chord.v1.Summary
-	1,  // 11: chord.v1.GrantResponse.member:type_name -> chord.v1.Member
-	4,  // 12: chord.v1.GrantResponse.holdings:type_name -> chord.v1.Holding
-	1,  // 13: chord.v1.SettleRequest.to:type_name -> chord.v1.Member
-	2,  // 14: chord.v1.SettleRequest.deeds:type_name -> chord.v1.Deed
-	25, // 15: chord.v1.Want.have:type_name -> chord.v1.Version
-	25, // 16: chord.v1.Want.trace_from:type_name -> chord.v1.Version
-	25, // 17: chord.v1.Found.version:type_name -> chord.v1.Version
-	26, // 18: chord.v1.Found.record:type_name -> chord.v1.Record
-	25, // 19: chord.v1.Found.given:type_name -> chord.v1.Version
-	24, // 20: chord.v1.DigestRequest.arcs:type_name -> chord.v1.Arc
-	11, // 21: chord.v1.DigestResponse.summaries:type_name -> chord.v1.Summary
-	24, // 22: chord.v1.OutlineRequest.arcs:type_name -> chord.v1.Arc
-	24, // 23: chord.v1.NameRequest.arcs:type_name -> chord.v1.Arc
-	18, // 24: chord.v1.NameResponse.entries:type_name -> chord.v1.Entry
-	24, // 25: chord.v1.ListRequest.arc:type_name -> chord.v1.Arc
-	25, // 26: chord.v1.Entry.version:type_name -> chord.v1.Version
-	18, // 27: chord.v1.ListResponse.entries:type_name -> chord.v1.Entry
-	2,  // 28: chord.v1.ListResponse.deed:type_name -> chord.v1.Deed
-	26, // 29: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
-	8,  // 30: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
-	25, // 31: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
-	25, // 32: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
-	9,  // 33: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
-	27, // 34: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
-	20, // 35: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
-	21, // 36: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
-	3,  // 37: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
-	6,  // 38: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
-	10, // 39: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
-	13, // 40: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
-	15, // 41: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
-	17, // 42: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
-	22, // 43: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
-	5,  // 44: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
-	7,  // 45: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
-	12, // 46: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
-	14, // 47: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
-	16, // 48: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
-	19, // 49: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
-	23, // 50: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
-	44, // [44:51] is the sub-list for method output_type
-	37, // [37:44] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	0,  // 6: chord.v1.Deed.synced:type_name -> chord.v1.Title
+	1,  // 7: chord.v1.Deed.synced_members:type_name -> chord.v1.Member
+	1,  // 8: chord.v1.GrantRequest.to:type_name -> chord.v1.Member
+	0,  // 9: chord.v1.GrantRequest.title:type_name -> chord.v1.Title
+	24, // 10: chord.v1.GrantRequest.arcs:type_name -> chord.v1.Arc
+	2,  // 11: chord.v1.Holding.deed:type_name -> chord.v1.Deed
+	11, // 12: chord.v1.Holding.summary:type_name -> chord.v1.Summary
+	1,  // 13: chord.v1.GrantResponse.member:type_name -> chord.v1.Member
+	4,  // 14: chord.v1.GrantResponse.holdings:type_name -> chord.v1.Holding
+	1,  // 15: chord.v1.SettleRequest.to:type_name -> chord.v1.Member
+	2,  // 16: chord.v1.SettleRequest.deeds:type_name -> chord.v1.Deed
+	25, // 17: chord.v1.Want.have:type_name -> chord.v1.Version
+	25, // 18: chord.v1.Want.trace_from:type_name -> chord.v1.Version
+	25, // 19: chord.v1.Found.version:type_name -> chord.v1.Version
+	26, // 20: chord.v1.Found.record:type_name -> chord.v1.Record
+	25, // 21: chord.v1.Found.given:type_name -> chord.v1.Version
+	24, // 22: chord.v1.DigestRequest.arcs:type_name -> chord.v1.Arc
+	11, // 23: chord.v1.DigestResponse.summaries:type_name -> chord.v1.Summary
+	24, // 24: chord.v1.OutlineRequest.arcs:type_name -> chord.v1.Arc
+	24, // 25: chord.v1.NameRequest.arcs:type_name -> chord.v1.Arc
+	18, // 26: chord.v1.NameResponse.entries:type_name -> chord.v1.Entry
+	24, // 27: chord.v1.ListRequest.arc:type_name -> chord.v1.Arc
+	25, // 28: chord.v1.Entry.version:type_name -> chord.v1.Version
+	18, // 29: chord.v1.ListResponse.entries:type_name -> chord.v1.Entry
+	2,  // 30: chord.v1.ListResponse.deed:type_name -> chord.v1.Deed
+	26, // 31: chord.v1.ReplicaCall.records:type_name -> chord.v1.Record
+	8,  // 32: chord.v1.ReplicaCall.wants:type_name -> chord.v1.Want
+	25, // 33: chord.v1.ReplicaCall.replaces:type_name -> chord.v1.Version
+	25, // 34: chord.v1.ReplicaReply.versions:type_name -> chord.v1.Version
+	9,  // 35: chord.v1.ReplicaReply.found:type_name -> chord.v1.Found
+	27, // 36: chord.v1.ReplicaReply.error:type_name -> chord.v1.ItemError
+	20, // 37: chord.v1.ReplicaBatch.calls:type_name -> chord.v1.ReplicaCall
+	21, // 38: chord.v1.ReplicaBatchReply.replies:type_name -> chord.v1.ReplicaReply
+	3,  // 39: chord.v1.ReplicaService.Grant:input_type -> chord.v1.GrantRequest
+	6,  // 40: chord.v1.ReplicaService.Settle:input_type -> chord.v1.SettleRequest
+	10, // 41: chord.v1.ReplicaService.Digest:input_type -> chord.v1.DigestRequest
+	13, // 42: chord.v1.ReplicaService.Outline:input_type -> chord.v1.OutlineRequest
+	15, // 43: chord.v1.ReplicaService.Name:input_type -> chord.v1.NameRequest
+	17, // 44: chord.v1.ReplicaService.List:input_type -> chord.v1.ListRequest
+	22, // 45: chord.v1.ReplicaService.Batch:input_type -> chord.v1.ReplicaBatch
+	5,  // 46: chord.v1.ReplicaService.Grant:output_type -> chord.v1.GrantResponse
+	7,  // 47: chord.v1.ReplicaService.Settle:output_type -> chord.v1.SettleResponse
+	12, // 48: chord.v1.ReplicaService.Digest:output_type -> chord.v1.DigestResponse
+	14, // 49: chord.v1.ReplicaService.Outline:output_type -> chord.v1.OutlineResponse
+	16, // 50: chord.v1.ReplicaService.Name:output_type -> chord.v1.NameResponse
+	19, // 51: chord.v1.ReplicaService.List:output_type -> chord.v1.ListResponse
+	23, // 52: chord.v1.ReplicaService.Batch:output_type -> chord.v1.ReplicaBatchReply
+	46, // [46:53] is the sub-list for method output_type
+	39, // [39:46] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_chord_v1_replica_proto_init() }

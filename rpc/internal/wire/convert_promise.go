@@ -144,7 +144,7 @@ func groupFromProto(field string, list []*chordv1.Member) ([]node.Member, error)
 func PromiseToProto(d *node.Promise) *chordv1.Deed {
 	return &chordv1.Deed{
 		Arc: ArcToProto(d.Arc), Promised: ballotToProto(d.Promised), Settled: ballotToProto(d.Settled), Filled: ballotToProto(d.Filled),
-		Group: groupToProto(d.Group), Before: groupToProto(d.Before),
+		Group: groupToProto(d.Group), Before: groupToProto(d.Before), Synced: ballotToProto(d.Synced), SyncedMembers: groupToProto(d.SyncedMembers),
 	}
 }
 
@@ -163,6 +163,12 @@ func PromiseFromProto(field string, m *chordv1.Deed) (d node.Promise, err error)
 		return d, err
 	}
 	if d.Group, err = groupFromProto(field+".group", m.GetGroup()); err != nil {
+		return d, err
+	}
+	if d.Synced, err = ballotFromProto(field+".synced", m.GetSynced()); err != nil {
+		return d, err
+	}
+	if d.SyncedMembers, err = groupFromProto(field+".synced_members", m.GetSyncedMembers()); err != nil {
 		return d, err
 	}
 	d.Before, err = groupFromProto(field+".before", m.GetBefore())
@@ -215,7 +221,7 @@ func GrantRequestFromProto(m *chordv1.GrantRequest) (to node.Member, ballot node
 func GrantedToProto(g node.Granted) *chordv1.GrantResponse {
 	g.Member.Addr = ""
 	m := &chordv1.GrantResponse{Member: MemberToProto(g.Member), Last: g.Last, Leaving: g.Leaving, Joining: g.Joining, Strained: g.Strained, Holdings: make([]*chordv1.Holding, len(g.Holdings))}
-	m.TombstoneGraceNs = int64(g.TombstoneGrace)
+	m.TombstoneGraceNs, m.Repairing = int64(g.TombstoneGrace), g.Repairing
 	for i := range g.Holdings {
 		h := &g.Holdings[i]
 		m.Holdings[i] = &chordv1.Holding{Deed: PromiseToProto(&h.Deed), Summary: &chordv1.Summary{Count: h.Summary.Count, Hash: h.Summary.Hash}}
@@ -232,7 +238,7 @@ func GrantedFromProto(addr string, m *chordv1.GrantResponse) (g node.Granted, er
 		return g, BadField("member", "missing, although the field is required")
 	}
 	g.Member.Addr, g.Last, g.Leaving, g.Joining, g.Strained = addr, m.GetLast(), m.GetLeaving(), m.GetJoining(), m.GetStrained()
-	g.TombstoneGrace = time.Duration(m.GetTombstoneGraceNs())
+	g.TombstoneGrace, g.Repairing = time.Duration(m.GetTombstoneGraceNs()), m.GetRepairing()
 	if err := checkCount("holdings", len(m.GetHoldings()), MaxItems); err != nil {
 		return g, err
 	}

@@ -1,0 +1,193 @@
+package owner
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/node/internal/hlc"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/internal/replica"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// This file protects a key range from a replica that starts from an old snapshot of its disk. The rules are argued in
+// docs/decisions/0033-outdated-disks.md:
+//
+//  1. An owner purges a tombstone only under a ballot that is newer than the tombstone. A snapshot that lacks the
+//     tombstone thus has the records of an older ballot, which are overwritten and never merged.
+//  2. Before the purge, every replica records that all replicas are in sync under that ballot (Promise.Synced). A
+//     replica that later reports an older ballot is outdated, and may have forgotten writes and promises.
+//  3. An outdated replica cannot vouch for anything in an election.
+//  4. An owner refills an outdated replica only after the other replicas have confirmed that it is still the owner.
+
+// errOutdated is why an outdated replica does not count toward a quorum.
+var errOutdated = errlike.New(kv.ErrNotFilled, "the replica has started from an outdated disk snapshot, and counts again once the other replicas have refilled it")
+
+// outdates reports whether promise d proves that the disk of replica m was rolled back. own is m's own promise.
+func outdates(d *kv.Promise, m kv.Member, own *kv.Promise) bool {
+	return d.Synced.Newer(own.Filled) && kv.Has(d.SyncedMembers, m)
+}
+
+// purgeLimit returns Range.purgeLimit for an election that has just merged the records. Later writes get newer
+// versions, except that a retry can keep the version of its first attempt. The margin covers such retries.
+func (o *Owner) purgeLimit() uint64 {
+	o.replica.Clock.ExpiryTime() // advances Last to the current time, if the clock can be trusted
+	last, margin := o.replica.Clock.Last.Load(), min(replica.RequestMemory+replica.RequestDelay, o.Config.TombstoneGrace/4)
+	return last - min(last, hlc.SpanOf(margin))
+}
+
+// mayPurge reports whether every replica that is in sync under the range's ballot has received a tombstone.
+func (e *Range) mayPurge(t kv.Entry) bool {
+	return t.Version.Time < e.purgeLimit || len(e.Group) == 1 || mutant.PurgeUnelected.On()
+}
+
+// renewForPurge has nodes elected again if their ballots would hold up a purge in the next round of Collect. One
+// election covers nearly all tombstones that exist, so a node needs about two elections per grace period.
+func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Time) {
+	ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(e *Range) bool { return len(e.Group) == 1 || !poll.reached(e) })
+	due := hlc.WallOf(now.Add(o.CollectInterval()*5/4 - poll.grace)) // the interval is jittered by a quarter
+	// Bound: the tombstones that are due; each turn moves on past a page of them.
+	for after := (kv.Entry{}); o.Ready() && ctx.Err() == nil; {
+		ranges = slices.DeleteFunc(ranges, func(e *Range) bool { return e.purgeLimit >= due })
+		if len(ranges) == 0 {
+			return
+		}
+		page, err := o.replica.Store.Tombstones(due, after, o.Config.BatchRecords)
+		if err != nil || len(page) == 0 {
+			return
+		}
+		after = page[len(page)-1]
+		for _, t := range page {
+			i := slices.IndexFunc(ranges, func(e *Range) bool { return e.Arc.Contains(t.Place) })
+			if i < 0 || ranges[i].mayPurge(t) || o.retains(t, now.Add(o.CollectInterval())) {
+				continue
+			}
+			n := ranges[i].Node
+			ranges = slices.DeleteFunc(ranges, func(e *Range) bool { return e.Node == n })
+			_ = n.renew(ctx, n.Snap.Load().Arc, nil) // the next round tries again
+		}
+	}
+}
+
+// recordSynced has every replica store that all replicas are in sync under the range's ballot. It reports whether they
+// all have. This server stores it last, so its own promises show whether anything is left to do.
+func (e *Range) recordSynced(ctx context.Context) bool {
+	o := e.Node.owner
+	var promises []kv.Promise
+	for _, d := range o.replica.Promises.Within(e.Arc) {
+		if d.Synced != e.Ballot {
+			promises = append(promises, kv.Promise{Arc: d.Arc, Settled: e.Ballot, Group: e.Group, Before: d.Before, Synced: e.Ballot, SyncedMembers: e.Group})
+		}
+	}
+	if len(promises) == 0 || len(e.Group) == 1 || mutant.SyncedUnrecorded.On() {
+		return true
+	}
+	filled := e.countOthers(func(m kv.Member) error {
+		g, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{e.Arc})
+		if slices.ContainsFunc(g.Holdings, func(h kv.Holding) bool { return h.Deed.Filled != e.Ballot }) {
+			return kv.ErrNotFilled
+		}
+		return err
+	})
+	if filled < len(e.Group)-1 {
+		return false
+	}
+	stored := e.countOthers(func(m kv.Member) error { return o.replica.CallSettle(ctx, m, promises) })
+	return stored == len(e.Group)-1 && o.replica.Settle(ctx, kv.Member{}, promises) == nil
+}
+
+// countOthers calls f concurrently for each of the other replicas, and returns how many calls succeed.
+func (e *Range) countOthers(f func(m kv.Member) error) (succeeded int) {
+	others := e.Group[1:]
+	e.Node.owner.Runtime.Gather(len(others), func(i int) error { return f(others[i]) }, nil, func(_ int, err error) (enough bool) {
+		if err == nil {
+			succeeded++
+		}
+		return false
+	})
+	return succeeded
+}
+
+// isOutdated reports whether this server's promises prove that the disk of replica m was rolled back.
+func (o *Owner) isOutdated(m kv.Member, holdings []kv.Holding) bool {
+	return slices.ContainsFunc(holdings, func(h kv.Holding) bool {
+		return slices.ContainsFunc(o.replica.Promises.Within(h.Deed.Arc), func(d kv.Promise) bool { return outdates(&d, m, &h.Deed) })
+	})
+}
+
+// checkRefill returns errOutdated unless an outdated replica may be refilled. The replica may have forgotten its vote
+// for a newer owner. That owner had a majority, which includes one of any half of the replicas.
+func (e *Range) checkRefill(ctx context.Context, outdated kv.Member) error {
+	o := e.Node.owner
+	o.reportOutdated(outdated, e.Arc)
+	confirmed := e.countOthers(func(m kv.Member) error {
+		g, err := o.replica.CallGrant(ctx, m, kv.Ballot{}, []ring.Arc{e.Arc})
+		superseded := slices.ContainsFunc(g.Holdings, func(h kv.Holding) bool { return h.Deed.Promised.Newer(e.Ballot) })
+		if superseded || o.isOutdated(m, g.Holdings) {
+			return errSuperseded
+		}
+		return err
+	})
+	if 2*(1+confirmed) < len(e.Group) && !mutant.RefillUnconfirmed.On() {
+		return errOutdated
+	}
+	return nil
+}
+
+func (o *Owner) reportOutdated(m kv.Member, arc ring.Arc) {
+	if o.Events.Outdated != nil {
+		o.Events.Outdated(kv.RefOf(m), arc)
+	}
+}
+
+// outdated reports whether a voter's disk was rolled back, according to the newest promise for the span.
+func (q *Span) outdated(v *Voter) bool {
+	h := q.holdingFrom(v.granted)
+	if h == nil {
+		h = q.holdingFrom(v.Seen)
+	}
+	return h != nil && outdates(&q.newest, v.Member, &h.Deed) && !mutant.OutdatedVotes.On()
+}
+
+// learn updates the span's newest promise from a voter's promise.
+func (q *Span) learn(d *kv.Promise) {
+	switch {
+	case d.Settled.Newer(q.newest.Settled):
+		q.newest = *d
+	case d.Settled == q.newest.Settled:
+		known := q.newest
+		if len(d.Before) == 0 {
+			q.newest = *d
+		}
+		if !known.Synced.Newer(d.Synced) {
+			known = *d
+		}
+		q.newest.Synced, q.newest.SyncedMembers = known.Synced, known.SyncedMembers
+	}
+}
+
+// remembered reports whether every majority of a replica set includes a voter that has responded and is not outdated.
+// That is so if at least half of the replicas are such voters.
+func (c *Election) remembered(q *Span, group []kv.Member, responded func(v *Voter) bool) bool {
+	n := 0
+	for _, m := range group {
+		if slices.ContainsFunc(c.Voters, func(v *Voter) bool { return v.Is(m) && responded(v) && !q.outdated(v) }) {
+			n++
+		}
+	}
+	return 2*n >= len(group)
+}
+
+// inheritedSynced returns the fields Synced and SyncedMembers for the result of an election. It leaves out servers that
+// are no longer replicas, because they drop their records and may be added again later.
+func (q *Span) inheritedSynced() (kv.Ballot, []kv.Member) {
+	d := &q.newest
+	members := slices.DeleteFunc(slices.Clone(d.SyncedMembers), func(m kv.Member) bool { return !kv.Has(d.Group, m) && !kv.Has(d.Before, m) })
+	if len(members) == 0 || mutant.SyncedUninherited.On() {
+		return kv.Ballot{}, nil
+	}
+	return d.Synced, members
+}

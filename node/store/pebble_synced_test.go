@@ -1,0 +1,53 @@
+package store
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// Promise.Synced survives a restart. It is void once a build that does not know it has changed the promise.
+func TestSyncedIsStoredWithItsPromise(t *testing.T) {
+	opts := DefaultPebbleOptions()
+	opts.FS = vfs.NewMem()
+	reopen := func(p *Pebble, want kv.Promise) *Pebble {
+		t.Helper()
+		if err := p.Close(); err != nil {
+			t.Fatal(err)
+		}
+		p, err := OpenPebble("store", opts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := p.Deeds(); err != nil || !reflect.DeepEqual(got, []kv.Promise{want}) {
+			t.Errorf("got %+v, %v, want %+v", got, err, want)
+		}
+		return p
+	}
+	p, err := OpenPebble("store", opts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = p.Close() }()
+	ballot, group := kv.Ballot{Epoch: 5, Owner: ring.ID{1}}, []kv.Member{{Process: ring.ID{1}, Birth: 1, Addr: "a:1"}}
+	d := kv.Promise{Arc: ring.Arc{Through: ring.ID{9}}, Promised: ballot, Settled: ballot, Group: group, Synced: ballot, SyncedMembers: group}
+	if err := p.SetBirth(1); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.SetDeeds(nil, []kv.Promise{d}); err != nil {
+		t.Fatal(err)
+	}
+	p = reopen(p, d)
+
+	d.Promised.Epoch, d.Synced, d.SyncedMembers = 6, kv.Ballot{}, nil
+	key := appendPromiseKey(nil, d.Arc.Through)
+	if err := p.db.Set(key, encodePromise(key, &d), pebble.Sync); err != nil {
+		t.Fatal(err)
+	}
+	p = reopen(p, d)
+}
