@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -101,4 +102,29 @@ func (p *Process) Fingers(node ring.ID) []ring.Ref {
 		return nil
 	}
 	return n.Fingers()
+}
+
+// CheckQuorum returns an error if the server reaches a majority in none of its replica sets. It calls the other
+// servers, so it also notices a network partition while the server is idle.
+func (p *Process) CheckQuorum(ctx context.Context) error {
+	if p.owner == nil {
+		return nil
+	}
+	return p.owner.CheckQuorum(ctx)
+}
+
+// CheckReplicas returns nil if the next server of a rolling restart may be stopped, and otherwise the reason to wait.
+// It calls the other servers, and covers every replica set that this server is a member of, or was a member of before
+// it lost its data.
+//
+// Until the check has succeeded once, it also waits until the ring has replaced every replica that is down, if the ring
+// has a server to spare. From then on, a replica that is down does not fail the check.
+func (p *Process) CheckReplicas(ctx context.Context) error {
+	if !p.env.Ready() {
+		return ErrNotReady
+	}
+	if p.owner == nil || p.Alone() {
+		return nil
+	}
+	return p.owner.CheckReplicas(ctx)
 }

@@ -28,20 +28,30 @@ func newStatus(a *app) *cobra.Command {
 A virtual node is one of the server's positions on the ring. Each is listed with its share of the
 key space, the IDs of its neighbors, the size of its finger table (its routing shortcuts), and
 whether its replicas are in sync. To see which server an ID belongs to, run "chord ring". To see a
-finger table, run "chord fingers".`,
+finger table, run "chord fingers".
+
+With --check, the server also asks its peers whether all its replica sets are in sync. Exit code 0
+then means that the next server of a rolling restart may be stopped.`,
 		Example: `  chord status
   chord status --server 10.0.0.3:7400
   chord status --check -q || echo unhealthy`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.status(cmd.Context(), check) },
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "exit with code 9 if the server is unhealthy")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with code 9 if the server is unhealthy or its replicas are not in sync")
 	return cmd
 }
 
 func (a *app) status(ctx context.Context, check bool) error {
-	return a.withAdmin(ctx, func(_ context.Context, c adminConn) (err error) {
+	return a.withAdmin(ctx, func(ctx context.Context, c adminConn) (err error) {
 		s := c.status
+		if check {
+			s, err = call(ctx, c, a.command, a.globals.timeout, c.Status, &chordv1.StatusRequest{CheckReplicas: true})
+			if err != nil {
+				return err
+			}
+			s.Unsettled = cmp.Or(s.GetUnsettled(), ownRangesText(s))
+		}
 		switch {
 		case a.JSON():
 			err = a.PrintJSON(statusResult(s))
@@ -80,10 +90,27 @@ func unhealthy(s *chordv1.StatusResponse) (why []string) {
 			why = append(why, "virtual node "+refOfWire(n.GetSelf()).ID.Short()+" has not joined the ring yet")
 		}
 	}
+	if len(why) == 0 && s.GetUnsettled() != "" { // otherwise it repeats a problem above, or follows from it
+		why = append(why, "not in sync: "+s.GetUnsettled())
+	}
 	for i := range why { // several errors in one have a line each
 		why[i] = strings.ReplaceAll(why[i], "\n", ", ")
 	}
 	return why
+}
+
+// ownRangesText says why the replicas of the server's own key ranges are not in sync, or returns "". Older servers
+// report nothing else about their replica sets.
+func ownRangesText(s *chordv1.StatusResponse) string {
+	switch {
+	case s.GetAlone():
+		return ""
+	case slices.ContainsFunc(s.GetNodes(), func(n *chordv1.NodeStatus) bool { return !n.GetSettled() }):
+		return "the replicas of the server's key ranges are being repaired"
+	case s.GetRepair().GetHeld() > 0:
+		return "a replica is down, and the server is waiting for it to return"
+	}
+	return ""
 }
 
 // closedText says what share of the keys has no quorum, and which servers are missing.

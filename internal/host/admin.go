@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
@@ -52,15 +51,12 @@ func (a *admin) addr() string {
 	return a.listener.Addr().String()
 }
 
-// readiness says whether clients should be sent to the process.
-func (a *admin) readiness() telemetry.Readiness {
-	return telemetry.Assess(a.core.Status(), a.member.whyOutside(), time.Since(a.started), a.server.Draining())
-}
 
 // requests is what operators may ask of the process; leave is how it leaves its ring and ends.
 func (a *admin) requests(leave func(context.Context) error) rpc.AdminOptions {
 	options := rpc.AdminOptions{Started: a.started, Store: a.cfg.Store, Leave: leave, LetIn: a.member.letIn, Outside: a.member.whyOutside}
 	options.Checked, options.Recovering, options.HistoryName = a.selfCheck.Status, a.selfCheck.Recovering, a.selfCheck.HistoryName
+	options.Unsettled = func(ctx context.Context) string { return a.readiness(ctx, true).Problem() }
 	if a.data.onDisk() != nil {
 		options.Backup = a.backup
 	}

@@ -49,7 +49,7 @@ func whole(t *testing.T, l *Lab, n int) {
 			if s == nil {
 				continue
 			}
-			if r := s.admin.readiness(); !r.OK() {
+			if r := s.admin.readiness(t.Context(), true); !r.OK() {
 				return fmt.Errorf("%s: %+v", s.local.Addr, r)
 			}
 		}

@@ -1,8 +1,30 @@
 package host
 
 import (
+	"context"
+	"time"
+
 	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/host/telemetry"
 )
+
+// readiness says whether clients should be sent to the server. With settled, it also says whether the next server may
+// be stopped. /readyz and "chord status --check" both use it.
+func (a *admin) readiness(ctx context.Context, settled bool) telemetry.Readiness {
+	var isolated error
+	if a.core.Ready() {
+		isolated = a.core.CheckQuorum(ctx)
+	}
+	r := telemetry.Assess(a.core.Status(), a.member.whyOutside(), isolated, a.server.Draining())
+	if !settled {
+		return r
+	}
+	outOfSync := isolated // asking the same servers again would only double the wait
+	if isolated == nil {
+		outOfSync = a.core.CheckReplicas(ctx)
+	}
+	return r.WithSettled(outOfSync, time.Since(a.started), a.core.Alone())
+}
 
 // logReady says that everything is up.
 func (p *process) logReady() {

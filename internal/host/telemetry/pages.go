@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"context"
 	"fmt"
 	"html/template"
 	"net/http"
@@ -10,11 +11,13 @@ import (
 )
 
 // Pages returns what operators and their programs get over any version of HTTP. profiles may be nil.
-func Pages(registry *prometheus.Registry, ready func() Readiness, title string, profiles http.Handler) *http.ServeMux {
+func Pages(registry *prometheus.Registry, ready func(ctx context.Context, settled bool) Readiness, title string, profiles http.Handler) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{Registry: registry}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { ready().ServeHTTP(w, r) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		ready(r.Context(), r.URL.Query().Has("settled")).ServeHTTP(w, r)
+	})
 	if profiles != nil {
 		mux.Handle("GET /debug/pprof/", profiles)
 	}

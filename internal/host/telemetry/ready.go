@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -22,23 +23,17 @@ type check struct {
 	detail   string
 }
 
-// settled is the name of a check that only those see who ask for it.
-const settled = "settled"
-
 // retryWindow is how long clients retry most writes that a stopped server left unanswered. A server that has just
 // started remembers none of those writes, so the next server should not be stopped before this time has passed.
 const retryWindow = 1500 * time.Millisecond
 
-// Assess derives the checks from what a process says about itself, and for how long it has been up. outside is why the
-// process is no member of its ring; nil if it is one, or does not know.
-func Assess(s node.Status, outside error, up time.Duration, draining bool) Readiness {
-	serving, agreeing := 0, 0
+// Assess derives the checks from a server's status. outside is why the server is not a member of its ring, if known.
+// isolated is the result of node.Process.CheckQuorum.
+func Assess(s node.Status, outside, isolated error, draining bool) Readiness {
+	serving := 0
 	var closed []*node.ClosedError
 	for _, n := range s.Nodes {
 		closed = append(closed, n.Closed...)
-		if n.Settled {
-			agreeing++
-		}
 		if n.Serving {
 			serving++
 		}
@@ -55,23 +50,49 @@ func Assess(s node.Status, outside error, up time.Duration, draining bool) Readi
 	if s.ClockError != nil {
 		clock.detail = s.ClockError.Error()
 	}
-	// While some keys are open, the process serves them.
-	quorum := check{name: "write-quorum", ok: len(closed) == 0, advisory: !s.Shut()}
+	// A server stays ready while it can serve some keys.
+	quorum := check{name: "write-quorum", ok: len(closed) == 0 && isolated == nil, advisory: !s.Shut() && isolated == nil}
 	switch {
 	case len(closed) > 0:
 		quorum.detail = describeUnavailable(closed)
+	case isolated != nil:
+		quorum.detail = isolated.Error()
 	case s.Alone:
 		quorum.detail = "single server, keys are not replicated"
 	}
 	return Readiness{
 		joined,
-		{name: settled, ok: agreeing == len(s.Nodes) && up >= retryWindow, detail: fmt.Sprintf("%d of %d virtual nodes have their replicas in sync", agreeing, len(s.Nodes))},
 		{name: "serving", ok: serving == len(s.Nodes), detail: fmt.Sprintf("%d of %d virtual nodes have joined the ring", serving, len(s.Nodes))},
 		{name: "not-draining", ok: !draining},
 		writable,
 		clock,
 		quorum,
 	}
+}
+
+// WithSettled adds the check that says whether the next server may be stopped. outOfSync is the result of
+// node.Process.CheckReplicas.
+func (r Readiness) WithSettled(outOfSync error, up time.Duration, alone bool) Readiness {
+	c := check{name: "settled"}
+	switch {
+	case outOfSync != nil:
+		c.detail = outOfSync.Error()
+	case up < retryWindow && !alone:
+		c.detail = "the server has just started, and clients may still be retrying writes"
+	default:
+		c.ok, c.detail = true, "all replicas are in sync"
+	}
+	return append(r, c)
+}
+
+// Problem describes the first check that makes the server unready. It returns "" if the server is ready.
+func (r Readiness) Problem() string {
+	for _, c := range r {
+		if !c.ok && !c.advisory {
+			return cmp.Or(c.detail, "the check "+c.name+" fails")
+		}
+	}
+	return ""
 }
 
 // describeUnavailable reports the share of the ring that has no quorum, and which servers are missing.
@@ -89,21 +110,10 @@ func describeUnavailable(closed []*node.ClosedError) string {
 }
 
 // OK reports whether the process should get clients.
-func (r Readiness) OK() bool {
-	for _, c := range r {
-		if !c.ok && !c.advisory {
-			return false
-		}
-	}
-	return true
-}
+func (r Readiness) OK() bool { return r.Problem() == "" }
 
-// ServeHTTP answers /readyz: 200 or 503, with the single checks if the query has "verbose" or something is wrong. With
-// "settled" it takes, too, that all replicas agree since the last change: then the next process may be stopped.
+// ServeHTTP answers /readyz with 200 or 503. It lists the checks if the query has "verbose" or the server is not ready.
 func (r Readiness) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	if !req.URL.Query().Has("settled") {
-		r = slices.DeleteFunc(r, func(c check) bool { return c.name == settled })
-	}
 	status, word := http.StatusOK, "ready"
 	if !r.OK() {
 		status, word = http.StatusServiceUnavailable, "not ready"

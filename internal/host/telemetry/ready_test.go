@@ -40,7 +40,21 @@ func TestReady(t *testing.T) {
 			target += "?verbose"
 		}
 		w := httptest.NewRecorder()
-		Assess(s, nil, time.Minute, d.HasArg("draining")).ServeHTTP(w, httptest.NewRequest(http.MethodGet, target, nil))
+		var isolated, outOfSync error
+		if d.HasArg("isolated") {
+			isolated = errors.New("no majority responds")
+		}
+		if d.HasArg("behind") {
+			outOfSync = errors.New("a replica is behind")
+		}
+		r, up := Assess(s, nil, isolated, d.HasArg("draining")), time.Minute
+		if d.HasArg("young") {
+			up = time.Second
+		}
+		if d.HasArg("settled") {
+			r = r.WithSettled(outOfSync, up, s.Alone)
+		}
+		r.ServeHTTP(w, httptest.NewRequest(http.MethodGet, target, nil))
 		return http.StatusText(w.Code) + "\n" + w.Body.String()
 	})
 }

@@ -64,6 +64,7 @@ func (r *Replica) Grant(_ context.Context, to kv.Member, ballot kv.Ballot, arcs 
 	}
 	phase := r.Phase.Load()
 	g := kv.Granted{Member: r.Self(), Last: r.Clock.Last.Load(), Joining: r.Overseer.Joining(), Leaving: phase == env.Closing, Strained: r.Strained() != nil}
+	g.Repairing = r.Overseer.Repairing()
 	if len(arcs) == 0 {
 		g.TombstoneGrace = cmp.Or(r.Config.TombstoneGrace, kv.KeptForever)
 		return g, nil

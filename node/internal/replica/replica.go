@@ -40,6 +40,8 @@ type overseer interface {
 	FinishWrites(ballot kv.Ballot, arcs []ring.Arc) (resume func())
 	// Joining reports whether the process is on its way into the ring, and may be back there before long.
 	Joining() bool
+	// Repairing reports whether the replicas of one of the server's key ranges are not all in sync.
+	Repairing() bool
 	// OwnsAny reports whether the process owns any range.
 	OwnsAny() bool
 	// Expired is told the keys whose values were taken out of the store because their time is over.

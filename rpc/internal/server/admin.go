@@ -31,6 +31,8 @@ type AdminOptions struct {
 	LetIn func() error
 	// Outside returns why the server is not a member of the ring, or nil if no reason is known.
 	Outside func() error
+	// Unsettled returns why the next server of a rolling restart must not be stopped yet, or "" if it may be.
+	Unsettled func(ctx context.Context) string
 	// Backup copies the data directory to dir. It is nil for an in-memory store. An error that wraps
 	// node.ErrNotCaughtUp is passed on to the caller as a warning.
 	Backup func(ctx context.Context, dir string) error
@@ -69,7 +71,7 @@ type adminService struct {
 }
 
 // Status describes the process. It answers even before there is a process to describe.
-func (a adminService) Status(ctx context.Context, _ *chordv1.StatusRequest) (*chordv1.StatusResponse, error) {
+func (a adminService) Status(ctx context.Context, request *chordv1.StatusRequest) (*chordv1.StatusResponse, error) {
 	l := a.s.local
 	id, _ := l.Cluster()
 	write, read := l.Config.Quorums()
@@ -90,6 +92,9 @@ func (a adminService) Status(ctx context.Context, _ *chordv1.StatusRequest) (*ch
 	p, err := a.s.process()
 	if err != nil {
 		return m, nil
+	}
+	if request.GetCheckReplicas() && a.opts.Unsettled != nil {
+		m.Unsettled = wire.Clip(a.opts.Unsettled(ctx))
 	}
 	st := p.Status()
 	m.Alone, m.ClockOffMs = st.Alone, st.ClockOff.Milliseconds()

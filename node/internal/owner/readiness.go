@@ -1,0 +1,224 @@
+package owner
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// This file has the checks behind a server's readiness. They ask other servers, because a server's own state shows
+// neither that it has been cut off while idle, nor which replica sets still list its former identity. They send
+// nothing until they are called.
+
+// CheckQuorum is Process.CheckQuorum.
+func (o *Owner) CheckQuorum(ctx context.Context) error {
+	groups, responded := o.ownGroups(), []string{o.Address}
+	reached := func() bool {
+		return len(groups) == 0 || slices.ContainsFunc(groups, func(group []kv.Member) bool {
+			return kv.Most(group, func(m kv.Member) bool { return m.Is(o.replica.Self()) || slices.Contains(responded, m.Addr) })
+		})
+	}
+	if reached() {
+		return nil
+	}
+	addrs := addressesOf(slices.Concat(groups...), responded)
+	o.Runtime.Gather(len(addrs), func(i int) error {
+		_, err := o.replica.CallGrant(ctx, kv.Member{Addr: addrs[i]}, kv.Ballot{}, nil)
+		return err
+	}, nil, func(i int, err error) (enough bool) {
+		if err == nil {
+			responded = append(responded, addrs[i])
+		}
+		return reached()
+	})
+	if !reached() {
+		return errlike.New(kv.ErrConsistency, "this server reaches a majority in none of its replica sets; %d of the %d other servers in those sets respond", len(responded)-1, len(addrs))
+	}
+	return nil
+}
+
+// ownGroups returns the replica sets that this server is a member of, as far as it knows.
+func (o *Owner) ownGroups() (groups [][]kv.Member) {
+	for _, d := range o.replica.Promises.Within(ring.FullArc()) {
+		if kv.Has(d.Group, o.replica.Self()) {
+			groups = append(groups, d.Group)
+		}
+	}
+	return groups
+}
+
+// addressesOf returns the distinct addresses of some replicas, apart from those in except.
+func addressesOf(members []kv.Member, except []string) (addrs []string) {
+	for _, m := range members {
+		addrs = append(addrs, m.Addr)
+	}
+	slices.Sort(addrs)
+	return slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return slices.Contains(except, addr) })
+}
+
+// Repairing reports whether the replicas of one of this server's key ranges are not all in sync.
+func (o *Owner) Repairing() bool {
+	return slices.ContainsFunc(o.Nodes, func(n *Node) bool {
+		settled, held := n.Settled()
+		return !settled || held
+	})
+}
+
+// CheckReplicas is Process.CheckReplicas.
+func (o *Owner) CheckReplicas(ctx context.Context) error {
+	behind := 0
+	for _, n := range o.Nodes {
+		if settled, _ := n.Settled(); !settled || len(o.Ranges.Unowned(n, n.Snap.Load().Arc)) > 0 {
+			behind++
+		}
+	}
+	if behind > 0 {
+		return fmt.Errorf("%d of %d virtual nodes have their replicas in sync", len(o.Nodes)-behind, len(o.Nodes))
+	}
+	if mutant.SettledAlone.On() {
+		return nil
+	}
+	c := census{owner: o, wholeRing: !o.wasInSync.Load(), responses: make(map[string]*kv.Granted)}
+	if err := c.take(ctx); err != nil {
+		return err
+	}
+	if err := c.check(); err != nil {
+		return err
+	}
+	o.wasInSync.Store(true)
+	return nil
+}
+
+// census holds the promises of several servers, from which it judges their replica sets.
+//
+// Until a server has passed the check once, the census covers the whole ring, and waits for every replica that the ring
+// is going to replace: any of them may be the server's former identity. Afterward it covers only the server's own
+// replica sets, and ignores replicas that are down, so that one failure does not make all servers unready.
+type census struct {
+	owner     *Owner
+	wholeRing bool
+	asked     []string
+	responses map[string]*kv.Granted // by address
+	available int                    // servers that have responded and can become replicas
+}
+
+// take asks this server and the other members of its replica sets. For the whole ring, it continues with the members of
+// their replica sets.
+func (c *census) take(ctx context.Context) error {
+	o := c.owner
+	own, err := o.replica.Grant(ctx, kv.Member{}, kv.Ballot{}, []ring.Arc{ring.FullArc()})
+	if err != nil {
+		return err
+	}
+	c.asked = []string{o.Address}
+	named := c.add(o.Address, &own)
+	// Bound: the servers of the ring, each of which is asked once.
+	for addrs := addressesOf(named, c.asked); len(addrs) > 0 && ctx.Err() == nil; addrs = addressesOf(named, c.asked) {
+		c.asked, named = append(c.asked, addrs...), nil
+		responses := make([]kv.Granted, len(addrs))
+		o.Runtime.Gather(len(addrs), func(i int) (err error) {
+			responses[i], err = o.replica.CallGrant(ctx, kv.Member{Addr: addrs[i]}, kv.Ballot{}, []ring.Arc{ring.FullArc()})
+			return err
+		}, nil, func(i int, err error) (enough bool) {
+			if err == nil {
+				named = append(named, c.add(addrs[i], &responses[i])...)
+			}
+			return false
+		})
+		if !c.wholeRing {
+			break
+		}
+	}
+	return ctx.Err()
+}
+
+// add stores a server's response, and returns the members of its replica sets.
+func (c *census) add(addr string, g *kv.Granted) (named []kv.Member) {
+	c.responses[addr] = g
+	if !g.Joining && !g.Leaving {
+		c.available++
+	}
+	for _, h := range g.Holdings {
+		if kv.Has(h.Deed.Group, g.Member) {
+			named = append(named, h.Deed.Group...)
+		}
+	}
+	return named
+}
+
+// check returns the first problem of the replica sets that the responding servers are members of.
+func (c *census) check() error {
+	for _, addr := range c.asked {
+		g := c.responses[addr]
+		if g == nil {
+			continue
+		}
+		for i := range g.Holdings {
+			d := &g.Holdings[i].Deed
+			if !kv.Has(d.Group, g.Member) || !c.wholeRing && !c.concerns(d) || c.superseded(d) {
+				continue
+			}
+			if err := c.checkSet(d); err != nil {
+				return fmt.Errorf("key range %v: %w", d.Arc, err)
+			}
+		}
+	}
+	return nil
+}
+
+// concerns reports whether a replica set lists this server, under any identity.
+func (c *census) concerns(d *kv.Promise) bool {
+	self := c.owner.replica.Self()
+	return slices.ContainsFunc(slices.Concat(d.Group, d.Before), func(m kv.Member) bool { return m.Addr == self.Addr || m.Process == self.Process })
+}
+
+// superseded reports whether a member knows a later result than d. That result is checked with the member's promises.
+func (c *census) superseded(d *kv.Promise) bool {
+	return slices.ContainsFunc(d.Group, func(m kv.Member) bool {
+		return c.anyPromise(m, d.Arc, func(e *kv.Promise) bool {
+			return e.Settled.Newer(d.Settled) || e.Settled == d.Settled && e.Over() && !d.Over()
+		})
+	})
+}
+
+// anyPromise reports whether f is true of a promise that replica m has for a key range.
+func (c *census) anyPromise(m kv.Member, arc ring.Arc, f func(*kv.Promise) bool) bool {
+	g := c.responses[m.Addr]
+	return g != nil && slices.ContainsFunc(g.Holdings, func(h kv.Holding) bool { return f(&h.Deed) && len(h.Deed.Arc.Overlap(arc)) > 0 })
+}
+
+// checkSet returns why a replica set may not survive the loss of another server.
+func (c *census) checkSet(d *kv.Promise) error {
+	concerned, spare := c.concerns(d), c.available
+	var down []string
+	for _, m := range d.Group {
+		switch g := c.responses[m.Addr]; {
+		case g == nil:
+			down = append(down, m.Addr)
+		case !g.Member.Is(m):
+			return fmt.Errorf("the replica set still lists a former identity of %s", m.Addr)
+		case concerned && c.anyPromise(m, d.Arc, func(e *kv.Promise) bool { return e.Filled != d.Settled || e.Promised != d.Settled }):
+			return fmt.Errorf("the replica on %s is not in sync", m.Addr)
+		case !g.Joining && !g.Leaving:
+			spare--
+		}
+	}
+	if !c.wholeRing {
+		return nil
+	}
+	owner, short := c.responses[d.Group[0].Addr], len(d.Group) < c.owner.Config.Replicas && spare > 0
+	switch {
+	case len(down) > 0 && spare > 0:
+		return fmt.Errorf("the replica on %s is down, and has not been replaced yet", down[0])
+	case !d.Over():
+		return fmt.Errorf("the replica set of its owner %s is being changed", d.Group[0].Addr)
+	case (concerned || short) && owner != nil && owner.Repairing:
+		return fmt.Errorf("its owner %s has not finished its repairs", d.Group[0].Addr)
+	}
+	return nil
+}
