@@ -119,7 +119,7 @@ type Config struct {
 	// MaxHops is the number of RPCs after which a lookup gives up.
 	MaxHops int
 	// MaxAttempts limits the number of times that a server retries a join, a forwarded operation, or a write that failed
-	// with ErrSuperseded.
+	// with ErrSuperseded. A forwarded operation is retried four times as often, with shorter pauses.
 	MaxAttempts int
 	// BatchRecords is the maximum number of records in one message of a bulk transfer.
 	BatchRecords int

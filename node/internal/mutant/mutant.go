@@ -19,6 +19,16 @@ const (
 	AvoidNone
 	// HealNever: a process does not look for other rings that were once one with its own.
 	HealNever
+	// CheckRarely: a node is not checked after its neighbors have changed, but only routinely.
+	CheckRarely
+	// ShortcutNever: stabilization ignores closer nodes of the same server and of the roster.
+	ShortcutNever
+	// DeferNever: a candidate deposes an owner that responds and is closer to the keys.
+	DeferNever
+	// OutvotedKept: a node that has stepped aside keeps ranges whose ballot no quorum accepts.
+	OutvotedKept
+	// DisputeNever: a forwarding server passes on an owner's report of a missing quorum without verifying it.
+	DisputeNever
 	// AckEarly: a write is acknowledged when one member less has stored it than is needed.
 	AckEarly
 	// AckOwnLate: a write is acknowledged when enough members have stored it, though the owner's own store has not.

@@ -10,7 +10,9 @@ import (
 // names has the name of each Mutant, in the order of the constants.
 var names = []string{
 	"",
-	"adopt-unasked", "rounds-overlap", "join-far", "serve-early", "avoid-none", "heal-never", "ack-early", "ack-own-late", "version-below", "retry-anew",
+	"adopt-unasked", "rounds-overlap", "join-far", "serve-early", "avoid-none", "heal-never",
+	"check-rarely", "shortcut-never", "defer-never", "outvoted-kept", "dispute-never",
+	"ack-early", "ack-own-late", "version-below", "retry-anew",
 	"read-unrepaired", "repair-never", "tombstone-early", "tombstone-unconfirmed", "history-forgotten", "expiry-ignored", "expiry-lost", "leave-bare", "clock-forgotten", "resume-any",
 	"purge-unelected", "synced-unrecorded", "synced-uninherited", "outdated-votes", "refill-unconfirmed", "settled-alone",
 	"promise-ignored", "promise-forgotten", "group-forgotten", "same-after-loss", "one-majority", "old-not-told", "unfinished-ignored", "newest-wins", "unfilled-count", "near-unfinished",

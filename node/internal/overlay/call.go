@@ -25,11 +25,21 @@ func (o *Overlay) Suspect(ref ring.Ref, err error) {
 	}
 }
 
-// recheck has each own node stabilize at once whose first successor is hosted by the process at addr.
+// recheck closes the ring at once around the local nodes' neighbors at addr, which may have failed.
+//
+// Servers notice a failure at slightly different times. The node before a failed one may therefore have notified the
+// node after it too early, and would not try again until its next round. It is asked to try again now.
 func (o *Overlay) recheck(addr string) {
 	for _, n := range o.Nodes {
-		if kv.FirstSuccessor(n.Snap.Load().View).Addr == addr {
+		view := n.Snap.Load().View
+		if kv.FirstSuccessor(view).Addr == addr {
 			n.stabilizeSoon()
+		}
+		if view.Pred.Addr != addr {
+			continue
+		}
+		if early := n.rejected.Swap(nil); early != nil {
+			o.Runtime.Go(func() { _ = o.CallChanged(o.Context, *early, n.Self) })
 		}
 	}
 }
