@@ -54,6 +54,7 @@ type fakeProcess struct {
 	server  *grpc.Server
 	stopped chan struct{}
 	hung    atomic.Bool // unary RPCs get no response
+	distant atomic.Bool // unary RPCs take ten times as long
 
 	// Under the lock of the ring.
 	state        *ring.State
@@ -113,6 +114,9 @@ func (r *fakeRing) start(id ring.ID) *fakeProcess {
 	lis := listen(r.t, "127.0.0.1:0")
 	var p *fakeProcess
 	delay := grpc.UnaryInterceptor(func(ctx context.Context, m any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		if p.distant.Load() {
+			time.Sleep(9 * fakeLatency)
+		}
 		if time.Sleep(fakeLatency); p.hung.Load() {
 			<-ctx.Done()
 			return nil, ctx.Err()

@@ -83,6 +83,9 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 		a.report.attempt(s.addr)
 		outcome, remedy := diagnose(a.op.Kind, err)
 		final := a.fail(err, outcome)
+		if remedy == tryWithQuorum && entry != nil { // the other servers may have elected another owner
+			a.c.table.forget(entry)
+		}
 		a.heard = a.heard || !errors.Is(err, wire.ErrNotSent) || errors.Is(err, link.ErrStalled) // a stalled server may resume
 		switch {
 		case ctx.Err() != nil:
@@ -96,6 +99,9 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 		}
 		if remedy == tryHint && a.follow(entry, err) {
 			continue
+		}
+		if remedy == tryWithQuorum {
+			a.hint = a.alternativeTo(ctx, s)
 		}
 		if remedy == tryElsewhere && !a.skipServer(s) {
 			return node.Result{}, a.failed(err, true)
@@ -180,6 +186,22 @@ func (a *attempts) follow(entry *ownedArc, err error) bool {
 	a.redirects++
 	a.hint = notOwner.Hint.Addr
 	return a.hint != "" || entry != nil // without a hint, any server will find the owner
+}
+
+// alternativeTo chooses the server for the next attempt after s has reported that the key has no quorum. Another server
+// may know better, because s may be isolated from the majority. The other server must respond to a Hello first: if it
+// is one of the missing replicas and hangs, sending it a write would turn a definite failure into an unknown outcome.
+func (a *attempts) alternativeTo(ctx context.Context, s *server) (addr string) {
+	other := a.c.servers.pick([]string{s.addr})
+	if a.c.cfg.Here != nil || other == s || !a.worthTrying(other) {
+		return s.addr
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(a.c.cfg.AttemptTimeout, time.Until(a.deadline))/2)
+	defer cancel()
+	if _, err := a.c.askHello(ctx, other.addr); err != nil {
+		return s.addr
+	}
+	return other.addr
 }
 
 // skipServer leaves a server out of this round. It reports false if all have been tried often enough and none was even
