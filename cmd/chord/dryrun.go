@@ -8,6 +8,7 @@ import (
 
 	"github.com/chordkv/chord/cmd/chord/internal/format"
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/node"
 )
 
 // shownPairs is how many pairs a dry run shows.
@@ -83,6 +84,10 @@ func cut(text []byte) string {
 // showPair prints a pair for people, cut where it is long, and returns it for JSON. The elements of a large
 // collection are omitted.
 func (a *app) showPair(p format.Pair, large bool) (j format.JSONPair) {
+	const longest = 1 << 20 // formatting a longer collection only to cut it would take far more memory than importing it
+	if !a.JSON() && p.Form != node.Plain && len(p.Value) > longest {
+		p.Value, large = nil, true
+	}
 	j.Key, j.KeyBase64 = format.TextOrBase64(p.Key)
 	if j.SetValue(p.Value, p.Flags, p.Form); large {
 		j.Value = nil

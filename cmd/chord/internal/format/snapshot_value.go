@@ -43,8 +43,8 @@ type snapshotValue struct {
 
 	key      redisKey
 	elements [][][]byte
-	list     [][]byte // in place of elements, to save memory: a list that commands will change
-	bytes    int      // of all items
+	list     []byte // the encoded items of a list that commands will change; they take far less memory than elements
+	bytes    int    // of all items
 	items    int
 	longest  int
 	err      error
@@ -74,7 +74,7 @@ func (v *snapshotValue) read(r *rdb.Reader, key rdb.Key) (redisKey, error) {
 	case k.large != nil:
 		k.large.Longest = v.longest
 	case v.list != nil:
-		k.Value = collection.Append(nil, v.list)
+		k.Value = append(collection.Append(nil, nil), v.list...)
 	default:
 		if k.Value, err = encodeElements(k.Form, v.elements); err != nil {
 			err = corruptValue(k.Key, err)
@@ -133,7 +133,7 @@ func (v *snapshotValue) add(element ...[]byte) {
 		v.elements, v.list = nil, nil
 		return
 	case v.replayed && k.Form == node.List:
-		v.list = append(v.list, element[0])
+		v.list = append(v.list, collection.Append(nil, element)[collection.Empty:]...)
 		return
 	}
 	v.elements = append(v.elements, element)
