@@ -108,8 +108,8 @@ type prefixWatch struct {
 	report OpError
 
 	members   members
-	greeting  int             // servers that have yet to respond to greet
-	greeted   chan string     // their addresses; empty for a server that has failed to respond
+	greeting  int         // servers that have yet to respond to greet
+	greeted   chan string // their addresses; empty for a server that has failed to respond
 	entering  bool
 	entered   chan node.Hello // of the next process after all were lost; zero if there is none
 	uncovered int             // checks in a row that found too few processes telling
