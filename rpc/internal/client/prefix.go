@@ -79,21 +79,8 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix []byte, opts PrefixOpti
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	w.members.follow(ctx, hello.Addr, w.tasks.Go)
-	w.greet(ctx)
+	w.members.greet(ctx, w.tasks.Go)
 	return w.run(ctx)
-}
-
-// greet contacts the other servers that the client knows, so that the watch follows those that respond. The first
-// server alone is not enough: if it is isolated from the ring, it names no other server, and stores no new write.
-func (w *prefixWatch) greet(ctx context.Context) {
-	servers := w.c.servers.some(maxGreeted)
-	w.greeting, w.greeted = len(servers), make(chan string, len(servers))
-	for _, s := range servers {
-		w.tasks.Go(func() {
-			hello, _ := w.c.askHello(ctx, s.addr) // a server that does not respond has an empty address
-			w.greeted <- hello.Addr
-		})
-	}
 }
 
 // prefixWatch is a WatchPrefix under way. Its fields belong to the caller's goroutine.
@@ -108,8 +95,6 @@ type prefixWatch struct {
 	report OpError
 
 	members   members
-	greeting  int         // servers that have yet to respond to greet
-	greeted   chan string // their addresses; empty for a server that has failed to respond
 	entering  bool
 	entered   chan node.Hello // of the next process after all were lost; zero if there is none
 	uncovered int             // checks in a row that found too few processes telling
@@ -161,8 +146,8 @@ func (w *prefixWatch) run(ctx context.Context) error {
 			err = w.hear(ctx, n)
 		case f := <-w.found:
 			err = w.tell(ctx, f)
-		case addr := <-w.greeted:
-			if w.greeting--; addr != "" {
+		case addr := <-w.members.greeted:
+			if w.members.greeting--; addr != "" {
 				w.members.follow(ctx, addr, w.tasks.Go)
 			}
 		case h := <-w.entered:
@@ -293,7 +278,7 @@ func (w *prefixWatch) tell(ctx context.Context, f prefixFound) error {
 
 // advance goes from listing to watching, when all that the keys had at first has been looked at.
 func (w *prefixWatch) advance() {
-	maybeIsolated := len(w.members.byAddr) == 1 && w.greeting > 0
+	maybeIsolated := len(w.members.byAddr) == 1 && w.members.greeting > 0
 	if w.phase == listing && len(w.backlog) == 0 && !maybeIsolated && w.members.listed(w.spare) {
 		w.phase = settling
 	}

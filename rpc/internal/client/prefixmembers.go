@@ -25,6 +25,9 @@ type members struct {
 	byAddr map[string]*memberStream
 	news   chan memberNews // who tells and who does not, and whom they name
 	stored chan memberNews // what they have stored, which waits until it is wanted
+
+	greeting int         // servers that have yet to respond to greet
+	greeted  chan string // their addresses; empty for a server that has failed to respond
 }
 
 // memberStream is what one process tells.
@@ -42,6 +45,19 @@ type memberNews struct {
 	told    node.Stored
 	cluster node.ClusterID // zero: it does not say
 	err     error          // it does not tell any more
+}
+
+// greet contacts the other servers that the client knows, so that the watch follows those that respond. The first
+// server alone is not enough: if it is isolated from the ring, it names no other server, and stores no new write.
+func (m *members) greet(ctx context.Context, spawn func(func())) {
+	servers := m.c.servers.some(maxGreeted)
+	m.greeting, m.greeted = len(servers), make(chan string, len(servers))
+	for _, s := range servers {
+		spawn(func() {
+			hello, _ := m.c.askHello(ctx, s.addr) // a server that does not respond has an empty address
+			m.greeted <- hello.Addr
+		})
+	}
 }
 
 // follow begins to listen to a process until ctx ends or nobody names it any more. spawn runs a task.
