@@ -348,6 +348,8 @@ var (
 	ErrRingExists = kv.ErrRingExists
 	// ErrSilent means that the key's owner does not respond and has not been replaced yet.
 	ErrSilent = kv.ErrSilent
+	// ErrOverdue means that a write did not reach the key's owner before its deadline. The attempt was not applied.
+	ErrOverdue = kv.ErrOverdue
 	// ErrStale is kept for compatibility and is never returned. It used to mean that a server had been down for too
 	// long.
 	ErrStale = kv.ErrStale

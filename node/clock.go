@@ -1,6 +1,17 @@
 package node
 
-import "time"
+import (
+	"time"
+
+	"github.com/chordkv/chord/node/kv"
+)
+
+// RingTime is a reading of the time on which the servers agree. Senders derive the deadlines of writes from it.
+type RingTime = kv.RingTime
+
+// RingTime reads the time on which the servers agree. The result is zero if this server does not know that time, which
+// is always the case unless its Runtime is a Timekeeper.
+func (p *Process) RingTime() RingTime { return p.env.RingTime() }
 
 // CheckClock installs a function that checks the server's clock. The server calls that function with the current time
 // before it assigns a version to a write. If the function returns an error, the write fails with ErrClockSkew. Call

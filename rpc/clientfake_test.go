@@ -31,17 +31,18 @@ const fakeLatency = 100 * time.Microsecond
 type fakeRing struct {
 	t testing.TB
 
-	mu       sync.Mutex
-	members  []*fakeProcess // by identifier, the dead ones too until heal
-	replicas int
-	ahead    int                             // so many places behind its owner by the ring each key is kept
-	epoch    uint64                          // of titles
-	protocol uint32                          // that all speak; 0: the newest
-	writes   map[node.RequestID]node.Version // the answers already given
-	unmarked bool                            // listings do not mark tombstones, as in earlier releases
-	clock    uint64
-	applied  map[string]int // writes that took effect, by key
-	forwards int            // operations that a process handed to another
+	mu        sync.Mutex
+	members   []*fakeProcess // by identifier, the dead ones too until heal
+	replicas  int
+	ahead     int                             // so many places behind its owner by the ring each key is kept
+	epoch     uint64                          // of titles
+	protocol  uint32                          // that all speak; 0: the newest
+	writes    map[node.RequestID]node.Version // the answers already given
+	unmarked  bool                            // listings do not mark tombstones, as in earlier releases
+	timeAhead time.Duration                   // of the ring's time that Hello reports; 0: it reports none
+	clock     uint64
+	applied   map[string]int // writes that took effect, by key
+	forwards  int            // operations that a process handed to another
 }
 
 // fakeProcess is a process of one node.
@@ -333,6 +334,7 @@ func opOf(call *chordv1.OpCall) fakeOp {
 	switch m := call.Op.(type) {
 	case *chordv1.OpCall_Put:
 		op := fakeOp{node.Op{Kind: node.OpPut, Key: m.Put.Key, Value: m.Put.Value, Retry: m.Put.Retry}, m.Put.Direct}
+		op.Age, op.Deadline, op.Issued = time.Duration(m.Put.AgeMs)*time.Millisecond, m.Put.DeadlineMs, m.Put.IssuedMs
 		copy(op.Request[:], m.Put.Request)
 		return op
 	case *chordv1.OpCall_Delete:
@@ -374,10 +376,16 @@ func refMessages(refs []ring.Ref) (list []*chordv1.Ref) {
 
 // Hello implements RingService.
 func (p *fakeProcess) Hello(context.Context, *chordv1.HelloRequest) (*chordv1.HelloResponse, error) {
+	p.ring.mu.Lock()
+	defer p.ring.mu.Unlock()
+	var now uint64
+	if p.ring.timeAhead != 0 {
+		now = uint64(time.Now().Add(p.ring.timeAhead).UnixMilli())
+	}
 	return &chordv1.HelloResponse{
 		Protocol: cmp.Or(p.ring.protocol, 3), Self: &chordv1.Process{Id: bytes.Repeat([]byte{p.self.ID[0]}, 16), Vnodes: 1, Addr: p.self.Addr}, Member: true,
 		Replicas: uint32(p.ring.replicas), WriteQuorum: 2, ReadQuorum: 2, MaxKeyBytes: 1 << 10, MaxValueBytes: 1 << 20,
-		Nodes: refMessages([]ring.Ref{p.self}),
+		Nodes: refMessages([]ring.Ref{p.self}), RingTimeMs: now,
 	}, nil
 }
 

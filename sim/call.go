@@ -185,6 +185,7 @@ func (w *World) send(c *call) {
 		ok = false
 	}
 	if ok {
+		at += w.net.late.delay(c)
 		twice := w.net.duplicate > 0 && w.net.duplicated.chance(w.net.duplicate)
 		if twice && c.hasProgram() && w.net.duplicated.chance(0.5) {
 			at, twice = at+w.net.lateness(), false

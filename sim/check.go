@@ -102,6 +102,9 @@ const (
 	// CheckAnswers verifies that the quorum reads and writes of each key are linearizable: they must behave like
 	// operations on a single variable. The check applies whenever the configured quorums are majorities.
 	CheckAnswers = "Answers"
+	// CheckLate verifies that no write gets a version, and no program starts, later than twice the tolerated clock skew
+	// after its sender's deadline. For writes, it applies whenever CheckAnswers does.
+	CheckLate = "Late"
 	// CheckQueue verifies that a queue loses, repeats and reorders no element. Like the other checks of Redis commands,
 	// it applies whenever the configured quorums are majorities.
 	CheckQueue = "Queue"

@@ -30,9 +30,12 @@ func (s *Scenario) linearizable() bool {
 	return 2*write > n.Replicas && 2*read > n.Replicas && n.ForgetDead == 0 && (s.Disk.SyncInterval == 0 || s.Crash == CrashProcess)
 }
 
-// notes returns what has processes tell what they answer.
-func (a *answers) notes() *node.Notes {
-	return &node.Notes{Chosen: func(ring.ID) bool { return true }, Turn: a.next, Note: a.add}
+// notes returns the hooks through which servers report their responses. Each note is also passed to observe.
+func (a *answers) notes(observe func(*node.Note)) *node.Notes {
+	return &node.Notes{Chosen: func(ring.ID) bool { return true }, Turn: a.next, Note: func(n node.Note) {
+		observe(&n)
+		a.add(n)
+	}}
 }
 
 func (a *answers) next() uint64 {

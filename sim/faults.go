@@ -15,6 +15,7 @@ type faultState struct {
 	stalls     []*slowness
 	loss       []*override
 	duplicate  []*override
+	late       []*override
 	ends       []*func() // of all that is under way
 }
 
@@ -72,7 +73,7 @@ func (r *runner) inject(f Fault, rng *Rand) {
 	begins := map[string]func(f Fault, hosts []*Host, rng *Rand) (end func()){
 		FaultPartition: r.partition, FaultOneWay: r.mute, FaultLoss: r.lose, FaultDuplicate: r.duplicate,
 		FaultSlow: r.slow, FaultDisk: r.slowDisks, FaultFull: r.fillDisks, FaultPause: r.pause, FaultCrash: r.crashHosts, FaultClock: r.setClocks,
-		FaultStall: r.stall, FaultCut: r.cutLinks, FaultBridge: r.bridge, FaultMute: r.blockOutbound, FaultDeaf: r.blockInbound,
+		FaultLate: r.delayRequests, FaultStall: r.stall, FaultCut: r.cutLinks, FaultBridge: r.bridge, FaultMute: r.blockOutbound, FaultDeaf: r.blockInbound,
 	}
 	end := r.crashDuring(f, hosts, begins[f.Kind](f, hosts, rng))
 	number, note := -1, strconv.Itoa(len(hosts))+" servers"

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
@@ -18,6 +19,7 @@ import (
 // safeguard in place nothing must be found there.
 type mutant struct {
 	ring, node string
+	sender     string // of package retry
 	drill      string // or
 	scenario   string // the name of a shipped scenario or of a file in testdata/mutants, with
 	seed       uint64
@@ -26,6 +28,8 @@ type mutant struct {
 
 func (m mutant) name() string {
 	switch {
+	case m.sender != "":
+		return m.sender
 	case m.ring == "":
 		return m.node
 	case m.node == "":
@@ -74,6 +78,12 @@ var mutants = []mutant{
 	{node: "requests-left", scenario: "rough", seed: 9, check: sim.CheckAnswers},
 	{node: "newcomers-witness", scenario: "rough", seed: 3, check: sim.CheckAnswers},
 
+	// Senders and deadlines.
+	{sender: "sender-forgets-unknown", scenario: "commands", seed: 1, check: sim.CheckOnce},
+	{sender: "sender-resends-anew", scenario: "commands", seed: 1, check: sim.CheckOnce},
+	{node: "deadline-ignored", scenario: "late-requests", seed: 1, check: sim.CheckLate},
+	{node: "deadline-ignored", scenario: "late-in-paused", seed: 1, check: sim.CheckLate},
+
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
@@ -107,9 +117,11 @@ func (m mutant) take(t *testing.T) {
 	t.Helper()
 	ring.SetMutant(m.ring)
 	node.SetMutant(m.node)
+	retry.SetMutant(m.sender)
 	t.Cleanup(func() {
 		ring.SetMutant("")
 		node.SetMutant("")
+		retry.SetMutant("")
 	})
 }
 
@@ -191,11 +203,16 @@ func (m mutant) search(t *testing.T) error {
 func TestMutantsAreComplete(t *testing.T) {
 	have := make(map[string]bool)
 	for _, m := range mutants {
-		have["ring "+m.ring], have["node "+m.node] = true, true
+		have["ring "+m.ring], have["node "+m.node], have["sender "+m.sender] = true, true, true
 	}
 	for _, name := range ring.Mutants() {
 		if !have["ring "+name] {
 			t.Errorf("ring: %s is in no row", name)
+		}
+	}
+	for _, name := range retry.Mutants() {
+		if !have["sender "+name] {
+			t.Errorf("retry: %s is in no row", name)
 		}
 	}
 	for _, name := range node.Mutants() {

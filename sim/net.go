@@ -24,6 +24,8 @@ type Net struct {
 	links  []*linkFault
 	cut    bool // any of the four may be in force
 
+	late lateRequests
+
 	distances, lost, duplicated Rand // streams of their own, so that loss does not change the latencies
 }
 

@@ -57,6 +57,9 @@ func (s *commands) observed(h *Host, run node.Runner) node.Runner {
 		bare := make([][]byte, len(programs))
 		for i, p := range programs {
 			bare[i] = p[numberBytes:]
+			if c := s.writers[int(binary.BigEndian.Uint64(p))]; c != nil {
+				s.r.checkBegin(h, c.what, deadlineOf(c.ctx, s.r.w))
+			}
 		}
 		batch, err := run(t, bare)
 		if err != nil {

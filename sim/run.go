@@ -34,12 +34,13 @@ func Run(ctx context.Context, s Scenario, observer Observer) (*Result, error) {
 
 // runner is a run under way.
 type runner struct {
-	s        Scenario
-	observer Observer
-	w        *World
-	oracle   *Oracle
-	checker  *Checker // nil if the scenario asks for no check of the ring or of data
-	answers  *answers // nil if it asks for no check of answers, or has none to which anything is promised
+	s         Scenario
+	observer  Observer
+	w         *World
+	oracle    *Oracle
+	checker   *Checker                         // nil if the scenario asks for no check of the ring or of data
+	deadlines map[node.RequestID]time.Duration // of the senders of writes; nil if answers is
+	answers   *answers                         // nil if it asks for no check of answers, or has none to which anything is promised
 
 	hosts   []account // by number
 	members []int     // numbers of the hosts whose process is a member and not about to leave, in no order
@@ -92,7 +93,8 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 	events := r.events()
 	if s.Checks.Answers && s.hasData() && s.linearizable() {
 		r.answers = &answers{books: make(map[string]*proof.Book)}
-		events.Notes = r.answers.notes()
+		r.deadlines = make(map[node.RequestID]time.Duration)
+		events.Notes = r.answers.notes(r.checkVersion)
 	}
 	o.Events = func(*Host) *node.Events { return events }
 	if r.checker != nil {

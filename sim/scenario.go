@@ -253,7 +253,7 @@ type Fault struct {
 	// are assigned to those sides at random. If the list is empty, the partition isolates the affected servers from the
 	// rest.
 	Shares      []float64
-	Probability float64       // for loss and duplicate: overrides the value in Network; for cut: the share of links
+	Probability float64       // for loss and duplicate: overrides the value in Network; for cut and late: the share of links or requests
 	Factor      float64       // for slow and disk: multiplies the message or sync latency
 	Offset      time.Duration // for clock: added to the wall clock
 	Drift       float64       // for clock: seconds that the wall clock gains per second
@@ -282,6 +282,7 @@ const (
 	FaultCrash     = "crash" // servers crash, and restart when the fault ends
 	FaultClock     = "clock" // wall clocks get an offset or drift
 	FaultStall     = "stall" // programs do not finish, like long scripts; the servers keep running
+	FaultLate      = "late"  // client operations are delivered up to two minutes late
 
 	FaultCut    = "cut"    // the links among the affected servers are cut
 	FaultBridge = "bridge" // the other servers form two sides, and only the affected servers reach both

@@ -285,6 +285,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		FaultDeaf:      append(who, "crash-after"),
 		FaultLoss:      {"probability"},
 		FaultDuplicate: {"probability"},
+		FaultLate:      {"probability"},
 		FaultSlow:      append(who, "factor"),
 		FaultDisk:      append(who, "factor"),
 		FaultFull:      who,
@@ -295,7 +296,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		FaultClock:     append(who, "offset", "drift"),
 	}
 	if !v.oneOf(path+".kind", f.Kind, FaultPartition, FaultOneWay, FaultCut, FaultBridge, FaultMute, FaultDeaf,
-		FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall, FaultScramble) {
+		FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall, FaultLate, FaultScramble) {
 		return
 	}
 	v.only(path, "kind: "+f.Kind, f, append([]string{"kind", "at", "for", "every", "until"}, fields[f.Kind]...)...)
@@ -324,7 +325,7 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	v.shares(path+".shares", f.Shares)
 	v.oneOf(path+".return", f.Return, ReturnSame, ReturnNew, "")
 	switch f.Kind {
-	case FaultLoss, FaultDuplicate:
+	case FaultLoss, FaultDuplicate, FaultLate:
 		if f.Probability == 0 {
 			v.bad(path+".probability", "this field is required")
 		}

@@ -304,6 +304,9 @@ func (c *client) attempt(ctx context.Context, p *node.Process, op *Operation, re
 	if c.w.Batch > 0 {
 		op.Result, op.Err = c.r.frontend(op.From).do(ctx, *request)
 	} else {
+		deadline := deadlineOf(ctx, c.r.w)
+		c.r.w.Host(op.From).stamp(request, deadline)
+		c.r.sent(request, deadline)
 		op.Result, op.Err = p.Do(ctx, *request)
 	}
 	op.Owner = op.Result.Owner

@@ -90,7 +90,7 @@ func withUnknownOutcomeHint(op node.Op, err error) error {
 	if op.Kind <= node.OpDelete || !errors.Is(err, node.ErrUnknown) {
 		return err
 	}
-	return explain(err).WithHint("Read the key to see whether it changed. Running the command again could apply the %v twice.", op.Kind)
+	return explain(err).WithHint("The write may still take effect, even if a read does not show it yet. Running the command again could apply the %v twice.", op.Kind)
 }
 
 // showWritten is how a write is shown whose result is no more than that.

@@ -63,7 +63,7 @@ func problemOf(err error) *Problem {
 	var oe *rpc.OpError
 	if errors.As(err, &oe) && oe.Write && oe.Outcome == rpc.OutcomeUnknown {
 		p.Status, p.Code = http.StatusGatewayTimeout, "OUTCOME_UNKNOWN"
-		p.Hint = "The write may or may not have taken effect. Read the key to see whether it changed."
+		p.Hint = "The write may still take effect, even if a read does not show it yet."
 	}
 	return p
 }

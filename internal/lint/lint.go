@@ -39,6 +39,7 @@ var rules = []rule{
 	{nodeCore, boundedLoops},   // 6
 	{core, doneChannel},        // 10
 	{sized, size},
+	{outsideRetry, retryRule},
 	{library, printing},
 	{library, documentation},
 }

@@ -80,6 +80,9 @@ type Hello struct {
 	RingUpgraded bool
 	// Evict is the sender's --evict setting, in canonical form. It is empty if the sender bounds no database.
 	Evict string
+	// RingTime is the time on which the sender and the other servers agree, whereas Clock may be wrong. It is zero if the
+	// sender does not know that time, and for older releases.
+	RingTime time.Time
 }
 
 // OfOldRing reports whether the server belongs to a ring or holds data from an earlier ring.

@@ -116,6 +116,7 @@ type Want struct {
 	// reports whether it remembers the write; see Found.Given.
 	Request RequestID
 	Age     time.Duration // time since the first attempt of the retried write; see Op.Age
+	Issued  int64         // time of that first attempt; see Op.Issued
 	// Clock is the time that the key's owner uses to decide whether the record has expired, in the format of
 	// Version.Time. The replica advances its own clock to this time, within the tolerated clock skew. The field is 0 if
 	// the record has no expiry as far as the owner knows.

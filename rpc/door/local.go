@@ -25,9 +25,12 @@ type Local interface {
 const LargeValue = 16 << 10
 
 // NewLocalKeys returns a Keys that batches the operations of all connections and passes them to a server in the same
-// program. Scans and watches go through the Ring r instead of the local server.
+// program. Scans and watches go through the Ring r instead of the local server. If the server has the method RingTime
+// of node.Process, each write gets the deadline of its own context, instead of the latest deadline in its batch.
 func NewLocalKeys(r Ring, server Local) *Keys {
-	return NewKeys(&localRing{Ring: r, server: server, batcher: Batcher{Each: server.DoEach}})
+	k := NewKeys(&localRing{Ring: r, server: server, batcher: Batcher{Each: server.DoEach}})
+	k.clock.source, _ = server.(timeSource)
+	return k
 }
 
 // localRing is the Ring of NewLocalKeys.

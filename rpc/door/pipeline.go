@@ -71,15 +71,16 @@ func (k *Keys) doAll(ctx context.Context, ops []node.Op) []node.Answer {
 // doBatch executes operations on different keys as one batch, and retries those that fail. It keeps ops, which the
 // ring may still read after a timeout. next returns what to run once the outcome of an operation is certain, or nil.
 func (k *Keys) doBatch(ctx context.Context, ring BatchRing, ops []node.Op, next func(i int) func()) []node.Answer {
+	began := time.Now()
 	for i := range ops {
 		k.begin(&ops[i])
+		k.clock.stamp(ctx, &ops[i], began)
 	}
 	defer func() {
 		for i := range ops {
 			k.end(&ops[i])
 		}
 	}()
-	began := time.Now()
 	answers := ring.DoBatch(ctx, ops)
 	var tasks Tasks
 	for i := range answers {

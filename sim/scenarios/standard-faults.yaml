@@ -31,6 +31,8 @@ faults:
   - {kind: loss, every: 6m, for: 30s, probability: 0.05}
   - {kind: duplicate, every: 6m, for: 1m, probability: 0.1}
   - {kind: slow, every: 5m, for: 30s, share: 0.2, factor: 5}
+  # Writes that are delivered long after their senders gave up.
+  - {kind: late, every: 5m, for: 1m, probability: 0.05}
   # Clock skew within the tolerated limit.
   - {kind: clock, every: 10m, for: 2m, count: 3, offset: 200ms, drift: 0.0001}
 

@@ -83,13 +83,29 @@ var errJumped = errors.New("the system clock has jumped and is being checked aga
 // Check returns an error if the time cannot be trusted. That is the case if Err returns an error, or if the system
 // clock has jumped forward since the last call of Compare. A server calls Check before it assigns a version to a write.
 func (k *Timekeeper) Check(time.Time) error {
-	f := k.found.Load()
-	if _, wall, right := k.clocks(f); f.err == nil && wall.Sub(right)-f.off > k.most/2 {
-		k.doubt()
-		return errJumped
-	}
-	return f.err
+	_, err := k.checked()
+	return err
 }
+
+// Agreed returns the current time, and reports whether it passes Check.
+func (k *Timekeeper) Agreed() (now time.Time, ok bool) {
+	now, err := k.checked()
+	return now, err == nil
+}
+
+func (k *Timekeeper) checked() (time.Time, error) {
+	f := k.found.Load()
+	now, wall, right := k.clocks(f)
+	if f.err == nil && wall.Sub(right)-f.off > k.most/2 {
+		k.doubt()
+		return now, errJumped
+	}
+	return now, f.err
+}
+
+// Recheck asks for a call of Compare, as a jump of the system clock does. A server calls it if another server's response
+// suggests that their clocks disagree.
+func (k *Timekeeper) Recheck() { k.doubt() }
 
 // Compare corrects the time by comparing clocks. Each element of others is how far another machine's clock is ahead of
 // Now. Compare adopts the time on which a majority of the machines agree, counting this machine.

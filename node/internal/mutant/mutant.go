@@ -71,6 +71,8 @@ const (
 	RefillUnconfirmed
 	// SettledAlone: a server reports that its replicas are in sync as soon as those of its own key ranges are.
 	SettledAlone
+	// DeadlineIgnored: an owner begins a write although its deadline has passed.
+	DeadlineIgnored
 	// PromiseIgnored: a member accepts an owner, though it has promised a newer ballot.
 	PromiseIgnored
 	// PromiseForgotten: a process forgets which ballot it has promised when it drops the records.

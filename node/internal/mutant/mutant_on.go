@@ -15,6 +15,7 @@ var names = []string{
 	"ack-early", "ack-own-late", "version-below", "retry-anew",
 	"read-unrepaired", "repair-never", "tombstone-early", "tombstone-unconfirmed", "history-forgotten", "expiry-ignored", "expiry-lost", "leave-bare", "clock-forgotten", "resume-any",
 	"purge-unelected", "synced-unrecorded", "synced-uninherited", "outdated-votes", "refill-unconfirmed", "settled-alone",
+	"deadline-ignored",
 	"promise-ignored", "promise-forgotten", "group-forgotten", "same-after-loss", "one-majority", "old-not-told", "unfinished-ignored", "newest-wins", "unfilled-count", "near-unfinished",
 	"strangers-silent", "fill-unpromised", "fetch-unpromised", "fetched-from-all", "gate-open", "read-alone", "own-store-forgotten", "requests-left", "newcomers-witness", "first-ballot-for-all",
 	"confirm-early", "confirm-superseded", "look-underway", "look-once", "unknown-forgotten", "owner-unfilled",

@@ -206,7 +206,7 @@ func (c *Election) since(q *Span) uint64 {
 
 // errFinished: the node has finished another proposer's change to a group that it is not in. The next election can
 // make it the owner.
-var errFinished = errors.New("this virtual node is not the owner yet: its election only completed an unfinished change to the replica set, so another election is needed")
+var errFinished = errlike.New(kv.ErrSuperseded, "this virtual node is not the owner yet: its election only completed an unfinished change to the replica set, so another election is needed")
 
 // promisesOf returns the promises that member m gets.
 func (c *Election) promisesOf(m kv.Member) (promises []kv.Promise) {

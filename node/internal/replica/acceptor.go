@@ -126,8 +126,10 @@ func (r *Replica) Settle(_ context.Context, to kv.Member, promises []kv.Promise)
 		}
 		r.Promises.Observe(s.Settled.Epoch)
 		change, _ = r.Promises.Change([]ring.Arc{s.Arc}, nil, func(d *kv.Promise) {
-			if s.Filled != d.Filled && !s.Filled.IsZero() && (!kv.Has(d.Group, r.Self()) || len(s.Before) > 0 && !kv.Has(s.Before, r.Self()) || len(s.Group) < len(d.Group)) {
-				r.Promises.RemembersSince.Store(uint64(r.Steady().Sub(r.Began)))
+			newcomer := !kv.Has(d.Group, r.Self()) || len(s.Before) > 0 && !kv.Has(s.Before, r.Self())
+			smallerQuorum := len(s.Group)/2 < len(d.Group)/2 // which need not overlap the quorums of earlier writes
+			if s.Filled != d.Filled && !s.Filled.IsZero() && (newcomer || smallerQuorum) {
+				r.memory.joined(d.Arc, r.Steady().Sub(r.Began))
 			}
 			switch {
 			case s.Settled.Newer(d.Settled):

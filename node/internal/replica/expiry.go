@@ -1,9 +1,7 @@
 package replica
 
 import (
-	"cmp"
 	"context"
-	"time"
 
 	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/hlc"
@@ -74,18 +72,6 @@ func (r *Replica) forgetDeletes(records []kv.Record) {
 			_, _ = r.Store.Drop([]kv.Entry{rec.Entry()})
 		}
 	}
-}
-
-// Younger reports whether this process may have missed or forgotten a request that was sent first so long ago,
-// because it was started, became a member of a group or forgot requests since. Then it proves nothing that it does
-// not remember this one. A request may be on its way for long (RequestDelay), but not for longer than there is a
-// ring.
-func (r *Replica) Younger(age time.Duration) bool {
-	came := r.Promises.RemembersSince.Load()
-	if came == 0 && r.Founder.Load() || mutant.NewcomersWitness.On() {
-		return false
-	}
-	return r.Steady().Sub(r.Began)-time.Duration(came) < cmp.Or(age, RequestMemory)+RequestDelay
 }
 
 // Strained returns why the store serves worse than those of other processes could, nil if it does not.

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/internal/hlc"
@@ -20,6 +21,7 @@ type Replica struct {
 	name             ring.ID // the lowest of the process's nodes: how members name it
 	Promises         Promises
 	unsynced         unsynced
+	memory           memorySpan
 	inMemory         bool // the store never waits for a disk, so unsynced stays empty
 	answeredRequests atomic.Pointer[requests]
 	Watched          atomic.Pointer[watch.Watches]
@@ -78,7 +80,7 @@ func (r *Replica) Requests() *requests {
 	w := new(requests)
 	for i := range w.shards {
 		w.shards[i].turned = func(dropped uint64) (now uint64) {
-			hlc.Raise(&r.Promises.RemembersSince, dropped)
+			r.memory.dropped(time.Duration(dropped))
 			return uint64(r.Steady().Sub(r.Began))
 		}
 	}

@@ -14,11 +14,10 @@ import (
 // stored ones without a lock. A change is stored before the process acts on it; one task at a time stores all changes
 // that have come meanwhile.
 type Promises struct {
-	Highest        atomic.Uint64                // the highest epoch that was heard of or given
-	earlier        uint64                       // the highest that was on the disk at the start
-	Table          atomic.Pointer[[]kv.Promise] // the stored promises, by Arc.Through; nil: there are none. They cover the circle, with zero promises where the process has made none
-	Inflight       inflight
-	RemembersSince atomic.Uint64 // how many ns after its start the process last became a member of a group, or, if later, up to when it has forgotten requests
+	Highest  atomic.Uint64                // the highest epoch that was heard of or given
+	earlier  uint64                       // the highest that was on the disk at the start
+	Table    atomic.Pointer[[]kv.Promise] // the stored promises, by Arc.Through; nil: there are none. They cover the circle, with zero promises where the process has made none
+	Inflight inflight
 
 	mu      sync.Mutex
 	next    []kv.Promise // table with the changes that are not stored yet

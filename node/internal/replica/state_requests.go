@@ -1,11 +1,17 @@
 package replica
 
 import (
+	"bytes"
+	"cmp"
+	"maps"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/chordkv/chord/node/internal/env"
 	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
 )
 
 // requests remembers which versions the latest requests were given, zero where a condition did not hold, so that a
@@ -21,9 +27,17 @@ type requests struct {
 type requestShard struct {
 	mu         sync.Mutex
 	young, old requestTable
-	busy       map[kv.RequestID][]func()         // of which a message is being carried out, and whom to wake when that is over
+	busy       map[kv.RequestID]running          // the requests of which an attempt is being executed
+	earliest   int64                             // no attempt in busy has an earlier deadline
 	begun      uint64                            // when the younger generation began
 	turned     func(dropped uint64) (now uint64) // called when the older generation is dropped: the requests from before dropped are forgotten
+}
+
+// running is an attempt that is being executed.
+type running struct {
+	place    ring.ID
+	deadline int64    // see kv.Op.Deadline
+	waiting  []func() // to call when the attempt has ended
 }
 
 const (
@@ -31,8 +45,8 @@ const (
 	requestGeneration = 4096 // requests per shard and generation: 262,144 to 524,288 in all, 19 MB at most
 )
 
-// Enter begins to carry out a message of a request. It reports false while another one is being carried out.
-func (w *requests) Enter(r kv.RequestID) bool {
+// Enter starts an attempt of a request for the key at a place. It reports false while another attempt is running.
+func (w *requests) Enter(r kv.RequestID, place ring.ID, deadline int64) bool {
 	s := w.shard(r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -40,9 +54,10 @@ func (w *requests) Enter(r kv.RequestID) bool {
 		return false
 	}
 	if s.busy == nil {
-		s.busy = make(map[kv.RequestID][]func())
+		s.busy = make(map[kv.RequestID]running)
 	}
-	s.busy[r] = nil
+	deadline = cmp.Or(deadline, math.MaxInt64)
+	s.busy[r], s.earliest = running{place: place, deadline: deadline}, min(s.earliest, deadline)
 	return true
 }
 
@@ -50,7 +65,7 @@ func (w *requests) Enter(r kv.RequestID) bool {
 func (w *requests) Leave(r kv.RequestID) {
 	s := w.shard(r)
 	s.mu.Lock()
-	waiting := s.busy[r]
+	waiting := s.busy[r].waiting
 	delete(s.busy, r)
 	s.mu.Unlock()
 	for _, wake := range waiting {
@@ -62,14 +77,40 @@ func (w *requests) Leave(r kv.RequestID) {
 func (w *requests) WhenLeft(r kv.RequestID, wake func()) {
 	s := w.shard(r)
 	s.mu.Lock()
-	waiting, busy := s.busy[r]
+	attempt, busy := s.busy[r]
 	if busy {
-		s.busy[r] = append(waiting, wake)
+		attempt.waiting = append(attempt.waiting, wake)
+		s.busy[r] = attempt
 	}
 	s.mu.Unlock()
 	if !busy {
 		wake()
 	}
+}
+
+// Overdue returns the requests for the key at a place whose running attempts have a deadline before now.
+func (w *requests) Overdue(place ring.ID, now int64) (overdue []kv.RequestID) {
+	for i := range w.shards {
+		overdue = w.shards[i].appendOverdue(overdue, place, now)
+	}
+	return overdue
+}
+
+func (s *requestShard) appendOverdue(list []kv.RequestID, place ring.ID, now int64) []kv.RequestID {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.earliest >= now {
+		return list
+	}
+	s.earliest = math.MaxInt64
+	for _, r := range slices.SortedFunc(maps.Keys(s.busy), func(a, b kv.RequestID) int { return bytes.Compare(a[:], b[:]) }) {
+		attempt := s.busy[r]
+		s.earliest = min(s.earliest, attempt.deadline)
+		if attempt.deadline < now && attempt.place == place {
+			list = append(list, r)
+		}
+	}
+	return list
 }
 
 // Add remembers the version of a request.
@@ -184,6 +225,7 @@ const (
 	// RequestMemory is for how long after it was sent first a request may come again. For as long after a node has
 	// become the owner of a range, a request that is new to it may have been sent to another owner before.
 	RequestMemory = time.Minute
-	// RequestDelay is how long a message can be in flight, including the time for which a server hangs.
+	// RequestDelay is how long a write without a kv.Op.Issued is assumed to be in flight at most, including the time for
+	// which a server hangs.
 	RequestDelay = 10 * time.Second
 )

@@ -8,8 +8,11 @@ import (
 )
 
 // SentAfter returns a version that is older than any version that an owner can have assigned to a retried request.
-// The argument is the request's kv.Op.Age. If the age is unknown, SentAfter returns the zero version.
-func (r *Replica) SentAfter(age time.Duration) kv.Version {
+// The arguments are the request's kv.Op.Issued and kv.Op.Age. If both are unknown, SentAfter returns the zero version.
+func (r *Replica) SentAfter(issued int64, age time.Duration) kv.Version {
+	if v, ok := r.IssuedAfter(issued, age); ok {
+		return v
+	}
 	now, since := r.Clock.Wall(), hlc.SpanOf(age+RequestDelay+2*r.Config.MaxClockAhead)
 	if age <= 0 || since > now || r.Clock.Known(r.Runtime.Now()) != nil {
 		return kv.Version{}
@@ -22,5 +25,5 @@ func (r *Replica) trace(w *kv.Want) kv.History {
 	if w.TraceFrom.IsZero() || w.Request == (kv.RequestID{}) {
 		return ""
 	}
-	return kv.History("").With(r.Requests().Outcomes.Trace(w.Key, w.Request, w.TraceFrom, r.SentAfter(w.Age)))
+	return kv.History("").With(r.Requests().Outcomes.Trace(w.Key, w.Request, w.TraceFrom, r.SentAfter(w.Issued, w.Age)))
 }

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -88,6 +89,8 @@ type owned struct {
 
 	heldBytes    int  // of its value, in Server.largeReads
 	holdsRequest bool // other messages of its request wait for it
+
+	stuckFirst bool // it is a first attempt that checkArrival has turned into a retry
 
 	latch *tagLatch  // of its key's tag, which it has entered; nil: the key has none
 	by    *authority // nil for the operation of a client
@@ -195,6 +198,9 @@ func (b *batch) letIn(enter func(*Server, *owned) bool, await func(*Server, *own
 // answer keeps the outcome of an operation until flush delivers it.
 func (b *batch) answer(o *owned, r kv.Result, err error) {
 	o.settle()
+	if o.stuckFirst && errors.Is(err, kv.ErrForgotten) {
+		err = errStuck
+	}
 	if err != nil {
 		r, err = kv.Result{}, fmt.Errorf("%s %q: %w", o.Kind, o.Name(), err)
 	} else {

@@ -28,12 +28,15 @@ func (c *txn) apply(abort *authority) error {
 	return nil
 }
 
-// note writes the journal: the request that the change is of, and what the keys become.
-func (c *txn) note() error {
+// note writes the journal: the request that the change is of, and what the keys become. The journal commits the
+// transaction, so only its write has a deadline.
+func (c *txn) note(deadline int64) error {
 	if mutant.Unjournaled.On() {
 		return nil
 	}
-	_, err := c.do(c.journalOp())
+	op := c.journalOp()
+	op.Deadline = deadline
+	_, err := c.do(op)
 	return err
 }
 
@@ -112,7 +115,7 @@ func (c *txn) finish() error {
 		table.loseReplies(1)
 		by.receipts, by.setsReceipts = table.encode(), true
 	} else {
-		if err := left.note(); err != nil { // maybe not most members have it
+		if err := left.note(0); err != nil { // maybe not most members have it
 			return err
 		}
 		if err := left.write(); err != nil {

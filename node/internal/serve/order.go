@@ -164,7 +164,7 @@ func (w *write) decide(latest kv.Record) error {
 		return fmt.Errorf("%w: the value would have %d bytes, but the limit is %d", kv.ErrInvalid, n, s.Config.MaxValueBytes)
 	}
 	began := s.Turn(w.place)
-	if w.record.Version, err = s.replica.Clock.Next(latest.Version); err != nil {
+	if w.record.Version, err = w.nextVersion(latest.Version); err != nil {
 		return err
 	}
 	if latest.History == "" && !w.Conditional() && w.Request != (kv.RequestID{}) { // no History would show an earlier message of the request

@@ -17,7 +17,7 @@ func (s *Server) enterRequest(o *owned) bool {
 	if o.holdsRequest || o.Reads() || o.by != nil || o.Request == (kv.RequestID{}) || mutant.MessagesOverlap.On() {
 		return true
 	}
-	o.holdsRequest = s.replica.Requests().Enter(o.Request)
+	o.holdsRequest = s.replica.Requests().Enter(o.Request, o.place, o.Deadline)
 	return o.holdsRequest
 }
 

@@ -84,6 +84,7 @@ func (t *turn) commitJournal(applied *txn) (*txn, error) {
 	}
 	note := c.journalOp()
 	t.journal.pin(&note)
+	note.Deadline = t.deadline()
 	t.by.brief = true
 	if !mutant.Unjournaled.On() {
 		if _, err := c.doAs(&t.by, note); errors.Is(err, kv.ErrUnknown) {

@@ -134,11 +134,11 @@ func (q *quorumRead) begin(o *owned) {
 	if !o.server.replica.Durable(o.place, own.Version) {
 		q.unsynced = own.Version
 	}
-	if !o.server.replica.Younger(o.Age) {
-		q.remember++
-	}
 	if o.Request != (kv.RequestID{}) {
 		q.given, _ = o.server.replica.Requests().Find(o.Request)
+		if !o.server.replica.Younger(o.place, o.Issued, o.Age) {
+			q.remember++
+		}
 	}
 }
 
@@ -268,7 +268,7 @@ func (s *Server) poll(reads []*quorumRead, refs []ring.Ref, enough int) *poll {
 	var parts []kv.Part
 	wants := make([]kv.Want, len(reads))
 	for i, q := range reads {
-		wants[i] = kv.Want{Key: q.Key, Have: q.newest.Version, Request: q.Request, Age: q.Age, Clock: q.expiryClock}
+		wants[i] = kv.Want{Key: q.Key, Have: q.newest.Version, Request: q.Request, Age: q.Age, Issued: q.Issued, Clock: q.expiryClock}
 		part := kv.PartBy(&parts, q.e.Ballot)
 		part.Wants = wants[i-len(part.Wants) : i+1]
 	}

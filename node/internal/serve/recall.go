@@ -63,7 +63,7 @@ func (s *Server) askWitnesses(reads []*quorumRead, need int) error {
 // repeated reports whether another owner may have assigned a version to the request of a write, so that the other
 // replicas must be asked. A conditional write rarely needs that, because the key's history records its outcome.
 func (w *write) repeated() bool {
-	if w.e.Since == 0 && (!w.Retry || w.server.replica.Promises.RemembersSince.Load() == 0) || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
+	if w.e.Since == 0 && (!w.Retry || w.server.replica.Continuous()) || w.Request == (kv.RequestID{}) || mutant.RetryAnew.On() {
 		return false
 	}
 	if w.Conditional() {

@@ -53,7 +53,7 @@ func (w *write) trace(latest *kv.Record, given kv.Version) traced {
 	if !w.Retry {
 		age = time.Millisecond // this message is the first attempt
 	}
-	floor := s.replica.SentAfter(age)
+	floor := s.replica.SentAfter(w.Issued, age)
 	if !given.IsZero() && !given.Newer(floor) {
 		floor = kv.Version{Time: given.Time - 1}
 	}
@@ -92,7 +92,7 @@ func (w *write) traceAtReplicas(from kv.Version) kv.Outcome {
 	if len(others) == 0 {
 		return result
 	}
-	ballot, want := w.e.Ballot, kv.Want{Key: w.Key, Bare: true, Request: w.Request, Age: w.Age, TraceFrom: from}
+	ballot, want := w.e.Ballot, kv.Want{Key: w.Key, Bare: true, Request: w.Request, Age: w.Age, Issued: w.Issued, TraceFrom: from}
 	traces := make([]kv.History, len(others))
 	s.Runtime.Gather(len(others), func(i int) error {
 		found, err := s.replica.FetchFrom(others[i], ballot, []kv.Want{want})

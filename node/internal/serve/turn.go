@@ -45,8 +45,12 @@ func (s *Server) newTurn(q *queue) *turn {
 func (t *turn) run(applied *txn) bool {
 	var out replies
 	defer out.flush()
+	now, known := t.server.Agreed()
 	t.jobs = slices.DeleteFunc(t.jobs, func(j *job) bool {
 		late := j.from.ctx.Err()
+		if late == nil && known && t.server.overdueAt(now, j.Deadline) {
+			late = kv.ErrOverdue
+		}
 		if late != nil {
 			out.fail(j, fmt.Errorf("the program waited too long for its turn: %w", late))
 		}
@@ -149,8 +153,18 @@ func (t *turn) prepare() error {
 		return t.addReceipts(t.journal)
 	}
 	t.op = t.cells[0].rewrite()
-	t.op.Request = s.newRequest()
+	t.op.Request, t.op.Deadline = s.newRequest(), t.deadline()
 	return t.addReceipts(t.cells[0])
+}
+
+// deadline returns the Op.Deadline of the turn's commit, which is the earliest deadline of its programs.
+func (t *turn) deadline() (earliest int64) {
+	for _, j := range t.jobs {
+		if j.Deadline != 0 && (earliest == 0 || j.Deadline < earliest) {
+			earliest = j.Deadline
+		}
+	}
+	return earliest
 }
 
 // shrinks reports whether the turn may use the reserve of a full store.
@@ -170,6 +184,9 @@ func (t *turn) reply(out *replies, acks int, err error) {
 		return
 	case certain && conflicts(err):
 		err = errlike.New(kv.ErrConsistency, "other writes kept changing the key: %v", err)
+	case certain && errors.Is(err, kv.ErrOverdue) && t.server.overdue(t.deadline()): // the next turn drops the overdue programs
+		q.putBack(t.jobs)
+		return
 	case certain && final(err) && len(t.jobs) > 1: // a full store, for example, admits a pop but not the push before it
 		q.alone = len(t.jobs)
 		q.putBack(t.jobs)

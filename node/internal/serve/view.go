@@ -101,15 +101,18 @@ func (v *view) read(key []byte) (*cell, error) {
 		c.receipts = r.Receipts
 		return c, nil
 	}
+	place, err := v.server.PlaceOf(key)
+	if err == nil && !v.tagged { // shutting a tag has waited for all its writes
+		err = v.server.awaitOverdue(place)
+	}
+	if err != nil {
+		return nil, err
+	}
 	a := v.server.serveOwn([]kv.Op{get}, under(v.e.Ballot))[0]
 	if a.Err != nil {
 		return nil, a.Err
 	}
 	// The local store now has that record or a later one. Only turns change receipts, so both have the same.
-	place, err := v.server.PlaceOf(key)
-	if err != nil {
-		return nil, err
-	}
 	r, err := v.server.replica.ReadBy(v.e.Ballot, place, key)
 	c.Result, c.receipts = a.Result, r.Receipts
 	return c, err

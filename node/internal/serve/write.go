@@ -37,6 +37,9 @@ func (b *batch) write() {
 		b.refuse(kv.ErrNotReady)
 		return
 	}
+	if b.rejectOverdue(); len(b.ops) == 0 {
+		return
+	}
 	if b.fit(); len(b.ops) == 0 {
 		return
 	}
@@ -168,8 +171,11 @@ func (w *write) make(latest kv.Record) error {
 	if err != nil {
 		return err
 	}
+	if known && w.server.overdue(w.Deadline) { // no record may have that version yet
+		return fmt.Errorf("%w: %w", kv.ErrUnknown, kv.ErrOverdue)
+	}
 	if !known {
-		if v, err = w.server.replica.Clock.Next(latest.Version); err != nil {
+		if v, err = w.nextVersion(latest.Version); err != nil {
 			return err
 		}
 		if w.Request != (kv.RequestID{}) && !mutant.RetryAnew.On() { // an earlier owner may have given it a version that no record has
@@ -213,16 +219,30 @@ func (w *write) earlierVersion(latest kv.Record) (v kv.Version, known bool, err 
 // elsewhere reports whether the request may have taken effect at another owner. It has not if that owner gave it a
 // version newer than that of the latest record: no record has such a version, or ever will.
 func (w *write) elsewhere(latest kv.Record) bool {
-	return w.past != nil && (w.doubtful && !w.untouched(latest) || !w.past.given.IsZero() && !w.past.given.Newer(latest.Version))
+	if w.past == nil {
+		return false
+	}
+	accounted := latest.Version // the caller has looked for the request in all writes from this one on
+	if latest.History.Len() > 0 {
+		accounted = latest.History.At(0).Version
+	}
+	return w.doubtful && !w.predatedBy(accounted) || !w.past.given.IsZero() && !w.past.given.Newer(latest.Version)
 }
 
-// untouched reports whether the key has certainly not been written since the client sent the request first: by all
-// clocks within MaxClockAhead, and however long this message was on its way. A write that takes effect leaves a record,
-// if only a tombstone, which members keep for TombstoneGrace.
-func (w *write) untouched(latest kv.Record) bool {
-	cfg := w.server.Config
-	since := w.Age + replica.RequestMemory + 2*cfg.MaxClockAhead
-	return w.Age > 0 && (cfg.TombstoneGrace == 0 || cfg.TombstoneGrace > since) && latest.Version.Time+hlc.SpanOf(since) < w.server.replica.Clock.Wall()
+// predatedBy reports whether a version of the key was certainly assigned before the request's first attempt, however
+// long this attempt has been in flight, provided that all clocks are within MaxClockAhead. The zero version counts only
+// if an applied request would still have left a record: replicas keep even a tombstone for TombstoneGrace.
+func (w *write) predatedBy(v kv.Version) bool {
+	cfg, now := w.server.Config, w.server.replica.Clock.Wall()
+	floor, ok := w.server.replica.IssuedAfter(w.Issued, w.Age)
+	if !ok {
+		since := hlc.SpanOf(w.Age + replica.RequestMemory + 2*cfg.MaxClockAhead)
+		if w.Age <= 0 || since > now {
+			return false
+		}
+		floor.Time = now - since
+	}
+	return v.Time < floor.Time && (cfg.TombstoneGrace == 0 || floor.Time+hlc.SpanOf(cfg.TombstoneGrace) > now)
 }
 
 // latest returns the key's record in the local store, which has every acknowledged write. Its version is zero if there

@@ -564,17 +564,22 @@ func (x *GetResponse) GetUndone() bool {
 }
 
 type PutRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	Level         Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=chord.v1.Level" json:"level,omitempty"`
-	Direct        bool                   `protobuf:"varint,4,opt,name=direct,proto3" json:"direct,omitempty"`            // as in GetRequest
-	Request       []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`           // random 16-byte request ID, the same in every retry; empty if the client never retries
-	Retry         bool                   `protobuf:"varint,6,opt,name=retry,proto3" json:"retry,omitempty"`              // an earlier attempt may have taken effect, so the server must check for it
-	Flags         uint64                 `protobuf:"varint,7,opt,name=flags,proto3" json:"flags,omitempty"`              // opaque flags stored with the value
-	Form          uint32                 `protobuf:"varint,8,opt,name=form,proto3" json:"form,omitempty"`                // data type, as in Record
-	AgeMs         uint32                 `protobuf:"varint,9,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // for a retry: time since the first attempt; 0 if unknown
-	Shrinks       bool                   `protobuf:"varint,10,opt,name=shrinks,proto3" json:"shrinks,omitempty"`         // the write removes data, so a full store admits it like a delete; older servers ignore it
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Key     []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value   []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	Level   Level                  `protobuf:"varint,3,opt,name=level,proto3,enum=chord.v1.Level" json:"level,omitempty"`
+	Direct  bool                   `protobuf:"varint,4,opt,name=direct,proto3" json:"direct,omitempty"`            // as in GetRequest
+	Request []byte                 `protobuf:"bytes,5,opt,name=request,proto3" json:"request,omitempty"`           // random 16-byte request ID, the same in every retry; empty if the client never retries
+	Retry   bool                   `protobuf:"varint,6,opt,name=retry,proto3" json:"retry,omitempty"`              // an earlier attempt may have taken effect, so the server must check for it
+	Flags   uint64                 `protobuf:"varint,7,opt,name=flags,proto3" json:"flags,omitempty"`              // opaque flags stored with the value
+	Form    uint32                 `protobuf:"varint,8,opt,name=form,proto3" json:"form,omitempty"`                // data type, as in Record
+	AgeMs   uint32                 `protobuf:"varint,9,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // for a retry: time since the first attempt; 0 if unknown
+	Shrinks bool                   `protobuf:"varint,10,opt,name=shrinks,proto3" json:"shrinks,omitempty"`         // the write removes data, so a full store admits it like a delete; older servers ignore it
+	// When the sender stops waiting, in Unix milliseconds of the ring's time; see HelloResponse.ring_time_ms. The owner
+	// rejects the write with the reason OVERDUE if it cannot begin it within 500 ms after that. 0 sets no deadline. Older
+	// servers ignore this field and the next.
+	DeadlineMs    int64 `protobuf:"varint,11,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
+	IssuedMs      int64 `protobuf:"varint,12,opt,name=issued_ms,json=issuedMs,proto3" json:"issued_ms,omitempty"` // when this attempt, or for a retry the first attempt, was sent, in the same time; 0 if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -679,6 +684,20 @@ func (x *PutRequest) GetShrinks() bool {
 	return false
 }
 
+func (x *PutRequest) GetDeadlineMs() int64 {
+	if x != nil {
+		return x.DeadlineMs
+	}
+	return 0
+}
+
+func (x *PutRequest) GetIssuedMs() int64 {
+	if x != nil {
+		return x.IssuedMs
+	}
+	return 0
+}
+
 type PutResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Existed       bool                   `protobuf:"varint,1,opt,name=existed,proto3" json:"existed,omitempty"` // whether the key existed before the write
@@ -772,6 +791,8 @@ type DeleteRequest struct {
 	Request       []byte                 `protobuf:"bytes,4,opt,name=request,proto3" json:"request,omitempty"`
 	Retry         bool                   `protobuf:"varint,5,opt,name=retry,proto3" json:"retry,omitempty"`
 	AgeMs         uint32                 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	DeadlineMs    int64                  `protobuf:"varint,7,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
+	IssuedMs      int64                  `protobuf:"varint,8,opt,name=issued_ms,json=issuedMs,proto3" json:"issued_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -844,6 +865,20 @@ func (x *DeleteRequest) GetRetry() bool {
 func (x *DeleteRequest) GetAgeMs() uint32 {
 	if x != nil {
 		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *DeleteRequest) GetDeadlineMs() int64 {
+	if x != nil {
+		return x.DeadlineMs
+	}
+	return 0
+}
+
+func (x *DeleteRequest) GetIssuedMs() int64 {
+	if x != nil {
+		return x.IssuedMs
 	}
 	return 0
 }
@@ -959,6 +994,8 @@ type ChangeRequest struct {
 	AgeMs         uint32 `protobuf:"varint,17,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	Shrinks       bool   `protobuf:"varint,18,opt,name=shrinks,proto3" json:"shrinks,omitempty"`
 	Floor         uint64 `protobuf:"varint,19,opt,name=floor,proto3" json:"floor,omitempty"` // for a program: the sender's lowest unanswered request number; 0 if the program only reads
+	DeadlineMs    int64  `protobuf:"varint,20,opt,name=deadline_ms,json=deadlineMs,proto3" json:"deadline_ms,omitempty"`
+	IssuedMs      int64  `protobuf:"varint,21,opt,name=issued_ms,json=issuedMs,proto3" json:"issued_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1122,6 +1159,20 @@ func (x *ChangeRequest) GetShrinks() bool {
 func (x *ChangeRequest) GetFloor() uint64 {
 	if x != nil {
 		return x.Floor
+	}
+	return 0
+}
+
+func (x *ChangeRequest) GetDeadlineMs() int64 {
+	if x != nil {
+		return x.DeadlineMs
+	}
+	return 0
+}
+
+func (x *ChangeRequest) GetIssuedMs() int64 {
+	if x != nil {
+		return x.IssuedMs
 	}
 	return 0
 }
@@ -1706,7 +1757,7 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x04form\x18\n" +
 	" \x01(\rR\x04form\x12\x12\n" +
 	"\x04size\x18\v \x01(\x04R\x04size\x12\x16\n" +
-	"\x06undone\x18\f \x01(\bR\x06undone\"\xfe\x01\n" +
+	"\x06undone\x18\f \x01(\bR\x06undone\"\xbc\x02\n" +
 	"\n" +
 	"PutRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
@@ -1719,28 +1770,34 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x04form\x18\b \x01(\rR\x04form\x12\x15\n" +
 	"\x06age_ms\x18\t \x01(\rR\x05ageMs\x12\x18\n" +
 	"\ashrinks\x18\n" +
-	" \x01(\bR\ashrinks\"\xc4\x01\n" +
+	" \x01(\bR\ashrinks\x12\x1f\n" +
+	"\vdeadline_ms\x18\v \x01(\x03R\n" +
+	"deadlineMs\x12\x1b\n" +
+	"\tissued_ms\x18\f \x01(\x03R\bissuedMs\"\xc4\x01\n" +
 	"\vPutResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +
 	"\x04acks\x18\x03 \x01(\rR\x04acks\x12(\n" +
 	"\x06served\x18\x04 \x01(\v2\x10.chord.v1.ServedR\x06served\x12\x1a\n" +
 	"\breplaced\x18\x05 \x01(\fR\breplaced\x12\x14\n" +
-	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\xa7\x01\n" +
+	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\xe5\x01\n" +
 	"\rDeleteRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12%\n" +
 	"\x05level\x18\x02 \x01(\x0e2\x0f.chord.v1.LevelR\x05level\x12\x16\n" +
 	"\x06direct\x18\x03 \x01(\bR\x06direct\x12\x18\n" +
 	"\arequest\x18\x04 \x01(\fR\arequest\x12\x14\n" +
 	"\x05retry\x18\x05 \x01(\bR\x05retry\x12\x15\n" +
-	"\x06age_ms\x18\x06 \x01(\rR\x05ageMs\"\xc7\x01\n" +
+	"\x06age_ms\x18\x06 \x01(\rR\x05ageMs\x12\x1f\n" +
+	"\vdeadline_ms\x18\a \x01(\x03R\n" +
+	"deadlineMs\x12\x1b\n" +
+	"\tissued_ms\x18\b \x01(\x03R\bissuedMs\"\xc7\x01\n" +
 	"\x0eDeleteResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +
 	"\x04acks\x18\x03 \x01(\rR\x04acks\x12(\n" +
 	"\x06served\x18\x04 \x01(\v2\x10.chord.v1.ServedR\x06served\x12\x1a\n" +
 	"\breplaced\x18\x05 \x01(\fR\breplaced\x12\x14\n" +
-	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\x96\x04\n" +
+	"\x05fresh\x18\x06 \x01(\bR\x05fresh\"\xd4\x04\n" +
 	"\rChangeRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12%\n" +
@@ -1761,7 +1818,10 @@ const file_chord_v1_kv_proto_rawDesc = "" +
 	"\x06strict\x18\x10 \x01(\bR\x06strict\x12\x15\n" +
 	"\x06age_ms\x18\x11 \x01(\rR\x05ageMs\x12\x18\n" +
 	"\ashrinks\x18\x12 \x01(\bR\ashrinks\x12\x14\n" +
-	"\x05floor\x18\x13 \x01(\x04R\x05floor\"\xa7\x02\n" +
+	"\x05floor\x18\x13 \x01(\x04R\x05floor\x12\x1f\n" +
+	"\vdeadline_ms\x18\x14 \x01(\x03R\n" +
+	"deadlineMs\x12\x1b\n" +
+	"\tissued_ms\x18\x15 \x01(\x03R\bissuedMs\"\xa7\x02\n" +
 	"\x0eChangeResponse\x12\x18\n" +
 	"\aexisted\x18\x01 \x01(\bR\aexisted\x12+\n" +
 	"\aversion\x18\x02 \x01(\v2\x11.chord.v1.VersionR\aversion\x12\x12\n" +

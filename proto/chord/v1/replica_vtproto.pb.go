@@ -579,6 +579,11 @@ func (m *Want) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.IssuedMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.IssuedMs))
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.TraceFrom != nil {
 		size, err := m.TraceFrom.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -1843,6 +1848,9 @@ func (m *Want) SizeVT() (n int) {
 	if m.TraceFrom != nil {
 		l = m.TraceFrom.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.IssuedMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.IssuedMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3668,6 +3676,25 @@ func (m *Want) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field IssuedMs", wireType)
+			}
+			m.IssuedMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.IssuedMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -218,6 +218,13 @@ func (m *HelloResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.RingTimeMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RingTimeMs))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xf0
+	}
 	if len(m.Evict) > 0 {
 		i -= len(m.Evict)
 		copy(dAtA[i:], m.Evict)
@@ -1289,6 +1296,9 @@ func (m *HelloResponse) SizeVT() (n int) {
 	l = len(m.Evict)
 	if l > 0 {
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.RingTimeMs != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.RingTimeMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2729,6 +2739,25 @@ func (m *HelloResponse) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Evict = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 30:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field RingTimeMs", wireType)
+			}
+			m.RingTimeMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.RingTimeMs |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

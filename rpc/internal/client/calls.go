@@ -107,6 +107,7 @@ func (c *Client) askHello(ctx context.Context, addr string) (hello node.Hello, e
 		}
 		if hello, err = wire.HelloFromProto(addr, m); err == nil {
 			c.servers.cluster.SetFirst(hello.Cluster)
+			c.clock.note(hello.RingTime)
 		}
 		return err
 	})

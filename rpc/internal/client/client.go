@@ -26,6 +26,7 @@ type Client struct {
 	servers *serverPool
 	table   *arcTable
 	budget  *retryBudget
+	clock   ringClock
 
 	hello   atomic.Pointer[node.Hello] // nil until a server has answered
 	watches atomic.Int64               // under way
@@ -118,7 +119,8 @@ func NewRequestID() (id node.RequestID) {
 // caller may reuse op.Key and op.Value once Do has returned.
 //
 // If a write has a request ID, Do retries it and returns the result of the attempt that took effect. If a write has no
-// request ID, Do stops retrying as soon as an attempt may have been applied.
+// request ID, Do stops retrying as soon as an attempt may have been applied. Do sets op.Deadline and op.Issued
+// itself, so that no attempt begins more than a second after Do has timed out.
 func (c *Client) Do(ctx context.Context, op node.Op) (node.Result, error) {
 	a := attempts{c: c, op: op, start: time.Now(), failures: retry.Attempts{StayUnknown: true}}
 	a.expire(ctx, a.start)

@@ -72,11 +72,12 @@ func (a *attempts) expire(ctx context.Context, now time.Time) {
 func (a *attempts) run(ctx context.Context) (node.Result, error) {
 	a.c.budget.request()
 	for {
+		now := time.Now()
 		if a.report.Attempts > 0 {
-			a.failures.Prepare(&a.op, node.Elapsed(a.start, time.Now()), NewRequestID)
+			a.failures.Prepare(&a.op, node.Elapsed(a.start, now), NewRequestID)
 		}
 		s, entry := a.target()
-		result, err := a.attempt(ctx, s, entry)
+		result, err := a.attempt(ctx, s, entry, now)
 		if err == nil {
 			return result, nil
 		}
@@ -154,15 +155,25 @@ func (a *attempts) worthTrying(s *server) bool {
 }
 
 // attempt sends the operation and learns from the answer.
-func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc) (node.Result, error) {
+func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now time.Time) (node.Result, error) {
 	deadline := a.deadline
 	if repeatable(a.op, OutcomeUnknown) {
-		if d := time.Now().Add(a.c.cfg.AttemptTimeout); d.Before(deadline) {
+		if d := now.Add(a.c.cfg.AttemptTimeout); d.Before(deadline) {
 			deadline = d
 		}
 	}
+	if !a.op.Reads() {
+		t, err := a.c.ringTime(ctx, s, now, deadline)
+		if err != nil {
+			return node.Result{}, fmt.Errorf("%w: ask for the ring's time: %w", wire.ErrNotSent, err)
+		}
+		t.Stamp(&a.op, now, a.deadline) // not the attempt's: a slow write must be able to finish for the next attempt to find it
+	}
 	result, err := a.c.send(ctx, s, a.op, entry != nil, deadline)
 	switch {
+	case errors.Is(err, node.ErrOverdue): // although the client was still waiting, so its reading of the time may be wrong
+		a.c.clock.reading.Store(nil)
+		return node.Result{}, err
 	case err != nil:
 		return node.Result{}, err
 	case entry != nil:

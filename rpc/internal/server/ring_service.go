@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc/internal/gate"
@@ -35,6 +36,11 @@ func (r ringService) Hello(ctx context.Context, m *chordv1.HelloRequest) (*chord
 	}
 	wire.SetPlacement(answer, rule, m.GetNewest())
 	answer.Frames = r.s.framed != nil
+	if clock, ok := p.(interface{ RingTime() node.RingTime }); ok && err == nil { // optional, because Processor is released
+		if t := clock.RingTime().Agreed; !t.IsZero() {
+			answer.RingTimeMs = uint64(t.UnixMilli())
+		}
+	}
 	return answer, nil
 }
 

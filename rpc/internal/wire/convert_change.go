@@ -31,6 +31,7 @@ func changeRequest(op node.Op, direct bool) *chordv1.ChangeRequest {
 		Key: op.Key, Value: op.Value, Level: levelToProto(op.Level), Direct: direct, Request: requestToProto(&op.Request), Retry: op.Retry, AgeMs: ageToProto(op.Age),
 		Condition: chordv1.Condition(op.If), Version: VersionToProto(op.Version), Add: op.Add, Initial: op.Initial,
 		TtlNs: int64(op.TTL), Expires: op.Expires, Flags: op.Flags, Form: uint32(op.Form), Strict: op.Strict, Shrinks: op.Shrinks,
+		DeadlineMs: op.Deadline, IssuedMs: op.Issued,
 	}
 	for i, kind := range changeKinds {
 		if kind == op.Kind {
@@ -62,7 +63,7 @@ func ChangeFromProto(m *chordv1.ChangeRequest) (node.Op, error) {
 		Age: ageFromProto(m.GetRetry(), m.GetAgeMs()),
 		If:  node.Condition(m.GetCondition()), Version: VersionFromProto(m.GetVersion()), Add: m.GetAdd(), Initial: m.GetInitial(),
 		TTL: time.Duration(m.GetTtlNs()), Expires: m.GetExpires(), Flags: m.GetFlags(), Form: form, Strict: m.GetStrict(), Shrinks: m.GetShrinks(),
-		Floor: m.GetFloor(),
+		Floor: m.GetFloor(), Deadline: m.GetDeadlineMs(), Issued: m.GetIssuedMs(),
 	}
 	if op.Kind == node.OpPut || op.Kind == node.OpManifest {
 		op.Value = valueFromProto(op.Value, true)

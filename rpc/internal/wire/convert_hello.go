@@ -65,6 +65,12 @@ func helloFields(m *chordv1.HelloResponse) (h node.Hello, err error) {
 		return node.Hello{}, BadField("clock_ms", "the value must be at most %d, but is %d", maxAgoMs, m.GetClockMs())
 	}
 	h.Clock = time.UnixMilli(int64(m.GetClockMs()))
+	if m.GetRingTimeMs() > maxAgoMs {
+		return node.Hello{}, BadField("ring_time_ms", "the value must be at most %d, but is %d", maxAgoMs, m.GetRingTimeMs())
+	}
+	if m.GetRingTimeMs() != 0 {
+		h.RingTime = time.UnixMilli(int64(m.GetRingTimeMs()))
+	}
 	h.Nodes, err = refsFromProto("nodes", m.GetNodes())
 	return h, err
 }

@@ -73,7 +73,7 @@ func PutFromProto(m *chordv1.PutRequest) (node.Op, error) {
 	return node.Op{
 		Kind: node.OpPut, Key: m.GetKey(), Value: valueFromProto(m.GetValue(), true), Level: level, Request: request, Retry: m.GetRetry(),
 		Age:   ageFromProto(m.GetRetry(), m.GetAgeMs()),
-		Flags: m.GetFlags(), Form: form, Shrinks: m.GetShrinks(),
+		Flags: m.GetFlags(), Form: form, Shrinks: m.GetShrinks(), Deadline: m.GetDeadlineMs(), Issued: m.GetIssuedMs(),
 	}, err
 }
 
@@ -84,7 +84,10 @@ func DeleteFromProto(m *chordv1.DeleteRequest) (node.Op, error) {
 		return node.Op{}, err
 	}
 	request, err := requestFromProto("request", m.GetRequest())
-	return node.Op{Kind: node.OpDelete, Key: m.GetKey(), Level: level, Request: request, Retry: m.GetRetry(), Age: ageFromProto(m.GetRetry(), m.GetAgeMs())}, err
+	return node.Op{
+		Kind: node.OpDelete, Key: m.GetKey(), Level: level, Request: request, Retry: m.GetRetry(),
+		Age: ageFromProto(m.GetRetry(), m.GetAgeMs()), Deadline: m.GetDeadlineMs(), Issued: m.GetIssuedMs(),
+	}, err
 }
 
 // GetToProto makes the answer to Get. known: the caller knows who has served it.

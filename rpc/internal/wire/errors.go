@@ -64,6 +64,7 @@ var errorTable = []struct {
 	{access.ErrDenied, codes.PermissionDenied, "PERMISSION", true, false},
 	{access.ErrCrowded, codes.ResourceExhausted, "CROWDED", true, false},
 	{node.ErrConsistency, codes.Unavailable, "CONSISTENCY", false, false},
+	{node.ErrOverdue, codes.Unavailable, "OVERDUE", true, false}, // beside which goes NO_ROUTE
 	{node.ErrNoRoute, codes.Unavailable, "NO_ROUTE", true, false},
 	{node.ErrMinority, codes.Unavailable, "MINORITY", true, false},
 	{node.ErrTooManyWatches, codes.ResourceExhausted, "TOO_MANY_WATCHES", true, false},

@@ -23,7 +23,9 @@ func (c *OpCall) appendProgram(b []byte) []byte {
 	b = appendBool(b, 6, op.Retry)
 	b = appendUint(b, 7, uint64(chordv1.ChangeKind_CHANGE_KIND_PROGRAM))
 	b = appendUint(b, 17, uint64(ageToProto(op.Age)))
-	return end(appendUint(b, 19, op.Floor), at)
+	b = appendUint(b, 19, op.Floor)
+	b = appendUint(b, 20, uint64(op.Deadline))
+	return end(appendUint(b, 21, uint64(op.Issued)), at)
 }
 
 // readChange decodes a ChangeRequest. The key and value of a program point into the message.
@@ -64,6 +66,10 @@ func readProgram(message []byte, m *chordv1.ChangeRequest) bool {
 			m.AgeMs = uint32(f.uint)
 		case 19:
 			m.Floor = f.uint
+		case 20:
+			m.DeadlineMs = int64(f.uint)
+		case 21:
+			m.IssuedMs = int64(f.uint)
 		default:
 			return false
 		}
@@ -106,6 +112,7 @@ func (c *OpCall) FirstPart() *chordv1.RunRequest {
 	return &chordv1.RunRequest{TimeoutMs: c.Timeout, Size: uint32(len(op.Value)), Change: &chordv1.ChangeRequest{
 		Kind: chordv1.ChangeKind_CHANGE_KIND_PROGRAM, Key: op.Key, Level: levelToProto(op.Level), Direct: c.Direct,
 		Request: requestToProto(&op.Request), Retry: op.Retry, AgeMs: ageToProto(op.Age), Floor: op.Floor,
+		DeadlineMs: op.Deadline, IssuedMs: op.Issued,
 	}}
 }
 

@@ -98,7 +98,8 @@ func appendWant(b []byte, field protowire.Number, w *node.Want) []byte {
 	b = appendBytes(b, 5, requestToProto(&w.Request))
 	b = appendUint(b, 6, uint64(ageToProto(w.Age)))
 	b = appendFixed(b, 7, w.Clock)
-	return end(appendVersion(b, 8, w.TraceFrom), at)
+	b = appendVersion(b, 8, w.TraceFrom)
+	return end(appendUint(b, 9, uint64(w.Issued)), at)
 }
 
 func readWant(message []byte, w *node.Want) (err error) {
@@ -117,6 +118,8 @@ func readWant(message []byte, w *node.Want) (err error) {
 			w.Age = time.Duration(uint32(f.uint)) * time.Millisecond
 		case 7:
 			w.Clock = f.uint
+		case 9:
+			w.Issued = int64(f.uint)
 		case 8:
 			w.TraceFrom, err = readVersion(f.bytes)
 		}

@@ -1,0 +1,22 @@
+package lint
+
+import (
+	"go/ast"
+	"go/types"
+)
+
+// outsideRetry reports whether pkg must leave the decision to resend a write to internal/retry.
+func outsideRetry(pkg string) bool { return pkg != "internal/retry" && pkg != "node/internal/serve" }
+
+// retryRule reports uses of Op.Again, which are the mark of another copy of the retry rule.
+func retryRule(p *pass) {
+	p.inspect(func(n ast.Node) {
+		id, ok := n.(*ast.Ident)
+		if !ok {
+			return
+		}
+		if f, ok := p.TypesInfo.Uses[id].(*types.Func); ok && f.FullName() == "(*"+p.module+"/node/kv.Op).Again" {
+			p.report(id.Pos(), "Op.Again is banned in %s; use internal/retry", p.name)
+		}
+	})
+}

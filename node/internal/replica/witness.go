@@ -1,0 +1,52 @@
+package replica
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/chordkv/chord/node/internal/hlc"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// A replica remembers the requests of the records that it stores. If a majority of the replicas does not know a request,
+// the request has not been applied, provided that each of them has been a replica since the request's first attempt.
+
+// Younger reports whether this server may have missed or forgotten a request for the key at a place, because the server
+// has started, joined the key's replica set or dropped requests since the request's first attempt. The other arguments
+// are the request's kv.Op.Issued and kv.Op.Age.
+func (r *Replica) Younger(at ring.ID, issued int64, age time.Duration) bool {
+	came := r.memory.since(at)
+	if came == 0 && r.Founder.Load() || mutant.NewcomersWitness.On() {
+		return false
+	}
+	remembered := r.Steady().Sub(r.Began) - came
+	if first, now, ok := r.firstAttempt(issued, age); ok {
+		return remembered-r.Config.MaxClockAhead < now.Sub(first)
+	}
+	return remembered < cmp.Or(age, RequestMemory)+RequestDelay
+}
+
+// Continuous reports whether this server has neither joined a replica set nor dropped requests since it started.
+func (r *Replica) Continuous() bool { return !r.memory.interrupted.Load() }
+
+// firstAttempt returns when a request was first sent, and the current time, both in the ring's agreed time. It reports
+// false if the sender or this server does not know that time.
+func (r *Replica) firstAttempt(issued int64, age time.Duration) (first, now time.Time, ok bool) {
+	if issued == 0 {
+		return first, now, false
+	}
+	now, ok = r.Agreed()
+	return time.UnixMilli(min(issued, now.Add(-age).UnixMilli())), now, ok // the age does not depend on any wall clock
+}
+
+// IssuedAfter is SentAfter for a request that has a kv.Op.Issued. It reports false if the time is unknown.
+func (r *Replica) IssuedAfter(issued int64, age time.Duration) (kv.Version, bool) {
+	first, _, ok := r.firstAttempt(issued, age)
+	first = first.Add(-2 * r.Config.MaxClockAhead)
+	if !ok || first.UnixMilli() <= 0 {
+		return kv.Version{}, false
+	}
+	return kv.Version{Time: hlc.WallOf(first)}, true
+}

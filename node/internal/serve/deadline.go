@@ -1,0 +1,135 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chordkv/chord/internal/errlike"
+	"github.com/chordkv/chord/node/internal/mutant"
+	"github.com/chordkv/chord/node/kv"
+	"github.com/chordkv/chord/ring"
+)
+
+// A message can wait in a socket or in a paused server for any length of time, and a timeout would start again when the
+// message arrives. Each write therefore carries an absolute deadline, and the owner assigns no version later than
+// Config.MaxClockAhead after it. See docs/decisions/0034-write-deadlines.md.
+
+// stuckAfter is the time in flight after which the owner assumes that a write's sender has sent it again.
+const stuckAfter = time.Second
+
+// stampMissing gives the deadline of ctx to a write that has none, such as that of an older client. It leaves
+// Op.Issued unset, because only the sender knows for how long a write has been in flight.
+func (s *Server) stampMissing(ctx context.Context, op *kv.Op) {
+	if op.Deadline != 0 || op.Reads() {
+		return
+	}
+	t, issued := s.RingTime(), op.Issued
+	deadline, bounded := ctx.Deadline()
+	if !bounded {
+		deadline = time.Time{}
+	}
+	t.Stamp(op, t.Local, deadline)
+	op.Issued = issued
+}
+
+// overdue reports whether it is too late to begin a write with the given Op.Deadline.
+func (s *Server) overdue(deadline int64) bool {
+	if deadline == 0 {
+		return false
+	}
+	now, ok := s.Agreed()
+	return ok && s.overdueAt(now, deadline)
+}
+
+func (s *Server) overdueAt(now time.Time, deadline int64) bool {
+	return deadline != 0 && now.Add(-s.Config.MaxClockAhead).UnixMilli() > deadline && !mutant.DeadlineIgnored.On()
+}
+
+// heardOverdue has the clock checked if an owner has rejected a write as overdue while this server was still waiting
+// for the response. A clock falls behind unnoticed if its virtual machine is frozen.
+func (s *Server) heardOverdue(err error) {
+	if errors.Is(err, kv.ErrOverdue) {
+		s.RecheckClock()
+	}
+}
+
+// rejectOverdue answers the writes of the batch that have arrived too late.
+func (b *batch) rejectOverdue() {
+	if !slices.ContainsFunc(b.ops, func(o owned) bool { return o.Deadline != 0 }) {
+		return
+	}
+	now, ok := b.server.Agreed()
+	if !ok {
+		return // the clock assigns no versions either
+	}
+	kept := b.ops[:0]
+	for i := range b.ops {
+		o := &b.ops[i]
+		if err := o.checkArrival(now); err != nil {
+			b.answer(o, kv.Result{}, err)
+		} else if kept = kept[:len(kept)+1]; len(kept) <= i {
+			kept[len(kept)-1] = *o
+		}
+	}
+	b.ops = kept
+	b.flush()
+}
+
+// checkArrival returns an error if a write has arrived too late. If the write is in time but was stuck on its way, its
+// sender may have retried it elsewhere, so checkArrival turns it into a retry with its true age.
+func (o *owned) checkArrival(now time.Time) error {
+	s := o.server
+	if s.overdueAt(now, o.Deadline) {
+		return kv.ErrOverdue
+	}
+	if o.Issued == 0 || o.Request == (kv.RequestID{}) {
+		return nil
+	}
+	age := now.Sub(time.UnixMilli(o.Issued))
+	if age < o.Age+stuckAfter {
+		return nil
+	}
+	retried := *o.Op // the caller owns the original
+	retried.Retry, retried.Age = true, age
+	o.Op, o.stuckFirst = &retried, o.stuckFirst || !o.Retry
+	if s.tooLate(age) {
+		return errForgotten
+	}
+	return nil
+}
+
+// errStuck replaces kv.ErrForgotten for a first attempt. If its sender is still waiting for it, there has been no other
+// attempt, and the sender can safely send the write again.
+var errStuck = fmt.Errorf("%w, and the replicas cannot tell whether it has been retried since", kv.ErrOverdue)
+
+// nextVersion returns a version that is newer than after, unless the write is overdue. The write may have waited for
+// other replicas or for the disk since it arrived, or this server may have been paused.
+func (w *write) nextVersion(after kv.Version) (kv.Version, error) {
+	v, err := w.server.replica.Clock.Next(after)
+	if err == nil && int64(v.Time>>16) > w.Deadline && w.server.overdue(w.Deadline) { // a version is never behind the clock
+		return kv.Version{}, kv.ErrOverdue
+	}
+	return v, err
+}
+
+// awaitOverdue waits for the writes of a key that began in time, but are still running after their deadlines. Their
+// senders have reported an unknown outcome, and a program is how a client finds out what became of them.
+func (s *Server) awaitOverdue(place ring.ID) error {
+	now, ok := s.Agreed()
+	if !ok {
+		return nil
+	}
+	requests := s.replica.Requests()
+	for _, request := range requests.Overdue(place, now.UnixMilli()) {
+		ctx, cancel := s.Runtime.WithTimeout(s.Context, s.Config.ReplicaTimeout)
+		err := s.Runtime.Await(ctx, func(wake func()) { requests.WhenLeft(request, wake) })
+		cancel()
+		if err != nil {
+			return errlike.New(kv.ErrConsistency, "an earlier write of the key has not finished yet")
+		}
+	}
+	return nil
+}

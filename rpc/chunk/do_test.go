@@ -1,0 +1,42 @@
+package chunk
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/chordkv/chord/internal/raced"
+	"github.com/chordkv/chord/internal/retry/retrytest"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc"
+)
+
+// scripted is a client whose responses a test dictates.
+type scripted struct {
+	Ring
+	respond func(op node.Op) error
+}
+
+func (s scripted) Do(_ context.Context, op node.Op) (node.Result, error) {
+	err := s.respond(op)
+	if err == nil {
+		return node.Result{}, nil
+	}
+	failed := &rpc.OpError{Write: true, Err: err}
+	if errors.Is(err, node.ErrUnknown) {
+		failed.Outcome = rpc.OutcomeUnknown
+	}
+	return node.Result{}, failed
+}
+
+func TestFailureSequences(t *testing.T) {
+	retrytest.Sender{WaitsForSpace: true, Put: func(t *testing.T, respond func(node.Op) error) error {
+		c := caller{ring: scripted{respond: respond}, opts: Options{}.withDefaults()}
+		_, err := c.do(t.Context(), node.Op{Kind: node.OpPut, Key: []byte("k")})
+		var failed *rpc.OpError
+		if err != nil && (!errors.As(err, &failed) || (failed.Outcome == rpc.OutcomeUnknown) != errors.Is(err, node.ErrUnknown)) {
+			t.Errorf("the Outcome field of %q does not cover all attempts", err)
+		}
+		return err
+	}}.Run(t, raced.Bubble)
+}

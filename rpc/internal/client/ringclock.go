@@ -1,0 +1,58 @@
+package client
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/chordkv/chord/node"
+)
+
+// ringClock holds the client's latest reading of the ring's time, from which it derives the deadlines of its writes.
+// The reading comes with each Hello.
+type ringClock struct {
+	reading    atomic.Pointer[node.RingTime] // nil if there is none; its Agreed is zero if the server did not know the time
+	refreshing atomic.Bool
+}
+
+const (
+	// refreshTime is the age of a reading at which one write renews it while the others keep using it.
+	refreshTime = time.Minute
+	// refreshUnknown replaces refreshTime if the server did not know the time, as while it starts.
+	refreshUnknown = 10 * time.Second
+	// maxReadingAge is the age at which a reading is no longer used. A monotonic clock drifts by about 30 ms in this time.
+	maxReadingAge = 5 * time.Minute
+)
+
+// note records the time that a server has just reported, which is zero if the server does not know it.
+func (k *ringClock) note(agreed time.Time) {
+	now := time.Now()
+	if old := k.reading.Load(); agreed.IsZero() && old != nil && !old.Agreed.IsZero() && node.Elapsed(old.Local, now) < refreshTime {
+		return
+	}
+	k.reading.Store(&node.RingTime{Agreed: agreed, Local: now})
+}
+
+// ringTime returns a reading of the ring's time. If it needs a new one, it asks the server s until the deadline.
+func (c *Client) ringTime(ctx context.Context, s *server, now, deadline time.Time) (node.RingTime, error) {
+	k := &c.clock
+	if t := k.reading.Load(); t != nil {
+		age, fresh := node.Elapsed(t.Local, now), refreshTime // Elapsed also counts the time for which the machine has slept
+		if t.Agreed.IsZero() {
+			fresh = refreshUnknown
+		}
+		if age < fresh {
+			return *t, nil
+		}
+		if age < maxReadingAge {
+			if !k.refreshing.CompareAndSwap(false, true) {
+				return *t, nil
+			}
+			defer k.refreshing.Store(false)
+		}
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	hello, err := c.askHello(ctx, s.addr)
+	return node.RingTime{Agreed: hello.RingTime, Local: time.Now()}, err
+}
