@@ -44,29 +44,32 @@ func (e *Range) mayPurge(t kv.Entry) bool {
 	return t.Version.Time < e.purgeLimit || len(e.Group) == 1 || mutant.PurgeUnelected.On()
 }
 
-// renewForPurge has nodes elected again if their ballots would hold up a purge in the next round of Collect. One
-// election covers nearly all tombstones that exist, so a node needs about two elections per grace period.
+// renewForPurge has nodes elected again if their ballots are older than a tombstone that is due in the next round of
+// Collect. One election covers nearly all tombstones that exist, so a node needs about two elections per grace period.
+//
+// The tombstone may lie in any key range. A snapshot that is outdated in one range is outdated in all, and the new
+// ballot exposes it also in the ranges that have nothing to purge.
 func (o *Owner) renewForPurge(ctx context.Context, poll *gracePoll, now time.Time) {
 	ranges := slices.DeleteFunc(slices.Clone(o.Ranges.All()), func(e *Range) bool { return len(e.Group) == 1 || !poll.reached(e) })
 	due := hlc.WallOf(now.Add(o.CollectInterval()*5/4 - poll.grace)) // the interval is jittered by a quarter
+	ranges = slices.DeleteFunc(ranges, func(e *Range) bool { return e.purgeLimit >= due })
+	var newest kv.Entry
+	blocked := func(e *Range) bool { return !newest.Version.IsZero() && !e.mayPurge(newest) }
 	// Bound: the tombstones that are due; each turn moves on past a page of them.
-	for after := (kv.Entry{}); o.Ready() && ctx.Err() == nil; {
-		ranges = slices.DeleteFunc(ranges, func(e *Range) bool { return e.purgeLimit >= due })
-		if len(ranges) == 0 {
-			return
-		}
+	for after := (kv.Entry{}); ctx.Err() == nil && slices.ContainsFunc(ranges, func(e *Range) bool { return !blocked(e) }); {
 		page, err := o.replica.Store.Tombstones(due, after, o.Config.BatchRecords)
 		if err != nil || len(page) == 0 {
-			return
+			break
 		}
 		after = page[len(page)-1]
 		for _, t := range page {
-			i := slices.IndexFunc(ranges, func(e *Range) bool { return e.Arc.Contains(t.Place) })
-			if i < 0 || ranges[i].mayPurge(t) || o.retains(t, now.Add(o.CollectInterval())) {
-				continue
+			if !o.retains(t, now.Add(o.CollectInterval())) {
+				newest = t
 			}
-			n := ranges[i].Node
-			ranges = slices.DeleteFunc(ranges, func(e *Range) bool { return e.Node == n })
+		}
+	}
+	for _, n := range o.Nodes {
+		if o.Ready() && slices.ContainsFunc(ranges, func(e *Range) bool { return e.Node == n && blocked(e) }) {
 			_ = n.renew(ctx, n.Snap.Load().Arc, nil) // the next round tries again
 		}
 	}
@@ -97,6 +100,19 @@ func (e *Range) recordSynced(ctx context.Context) bool {
 	}
 	stored := e.countOthers(func(m kv.Member) error { return o.replica.CallSettle(ctx, m, promises) })
 	return stored == len(e.Group)-1 && o.replica.Settle(ctx, kv.Member{}, promises) == nil
+}
+
+// recordSyncedEarly runs recordSynced after a repair, for the ranges that may never have a tombstone to purge. It does
+// nothing while the store has no tombstones.
+func (n *Node) recordSyncedEarly(ctx context.Context, owned []*Range) {
+	if n.owner.polled.Load() == nil {
+		return
+	}
+	for _, e := range owned {
+		if !slices.ContainsFunc(e.Group, func(m kv.Member) bool { return n.absent(m, n.owner.Steady()) > 0 }) {
+			e.recordSynced(ctx) // the next repair tries again
+		}
+	}
 }
 
 // countOthers calls f concurrently for each of the other replicas, and returns how many calls succeed.

@@ -153,6 +153,7 @@ func (n *Node) maintainGroup(ctx context.Context, s *overlay.Snapshot, then stat
 	if err := errors.Join(errs...); err != nil {
 		return 0, err
 	}
+	n.recordSyncedEarly(ctx, owned)
 	targets := make([][]kv.Member, len(owned))
 	for i, e := range owned {
 		var rest time.Duration
