@@ -158,6 +158,7 @@ func (d *doors) open() error {
 	if len(d.all) > 0 && d.cfg.TombstoneGrace == 0 {
 		d.log.Warn().Msg("--tombstone-grace 0: every key that Redis or memcached clients delete or let expire leaves a tombstone that is never freed")
 	}
+	d.doorsListen.Store(true)
 	return nil
 }
 

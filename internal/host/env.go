@@ -2,6 +2,7 @@ package host
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -39,6 +40,8 @@ type env struct {
 
 	serving sync.WaitGroup // the goroutines that accept connections
 	failed  chan error     // why the process cannot go on
+
+	doorsListen atomic.Bool // the Redis and memcached listeners, which open after the join, accept connections
 }
 
 // serve runs a server; that it ends with an error ends the process.

@@ -15,7 +15,9 @@ func (a *admin) readiness(ctx context.Context, settled bool) telemetry.Readiness
 	if a.core.Ready() {
 		isolated = a.core.CheckQuorum(ctx)
 	}
-	r := telemetry.Assess(a.core.Status(), a.member.whyOutside(), isolated, a.server.Draining())
+	status := a.core.Status()
+	status.Ready = status.Ready && a.doorsListen.Load()
+	r := telemetry.Assess(status, a.member.whyOutside(), isolated, a.server.Draining())
 	if !settled {
 		return r
 	}
