@@ -102,3 +102,22 @@ func TestObserveWithoutEvents(t *testing.T) {
 		}
 	}
 }
+
+// A server that does not respond is asked only rarely, but at once after the link to it has been repaired.
+func TestAskAfterRepair(t *testing.T) {
+	t.Parallel()
+	c := watched(t, &chordv1.ObserveResponse{}).ring
+	lost := func(addr string) *seen {
+		return &seen{Process: doctor.Process{Addr: addr, State: doctor.Dead, Error: "timeout"}, asked: time.Now().Add(time.Hour)}
+	}
+	repaired, broken := lost("repaired:1"), lost("broken:1")
+	links := []doctor.Link{{Peer: broken.Addr, State: doctor.Down}, {Peer: repaired.Addr, State: doctor.Down}}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.seen = map[string]*seen{"repaired": repaired, "broken": broken}
+	c.askRepaired(links, links[:1])
+	c.askNext(&c.tasks)
+	if !repaired.asking || broken.asking {
+		t.Errorf("asking over the repaired link: %v, over the broken link: %v; want true and false", repaired.asking, broken.asking)
+	}
+}

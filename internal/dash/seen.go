@@ -52,11 +52,28 @@ func (c *collector) refresh() {
 	if now := time.Now(); len(events) > 0 || now.Sub(self.asked) >= askAgain {
 		self.asked, c.own = now, last
 		answer := c.o.Witness.Observe(&chordv1.ObserveRequest{After: last, SamplesAfterMs: self.lastSample(), Everybody: true})
+		broken := self.Links
 		c.take(self, answer)
+		c.askRepaired(broken, self.Links)
 		for _, a := range answer.GetKnown() {
 			c.hear(a, true)
 		}
 		c.forget(answer.GetKnown())
+	}
+}
+
+// askRepaired moves the servers whose links have been repaired to the front of the queue. A server that does not
+// respond is otherwise asked only rarely. The caller holds mu.
+func (c *collector) askRepaired(before, after []doctor.Link) {
+	for _, l := range before {
+		if slices.ContainsFunc(after, func(still doctor.Link) bool { return still.Peer == l.Peer }) {
+			continue
+		}
+		for _, s := range c.seen {
+			if s.Addr == l.Peer {
+				s.asked = time.Time{}
+			}
+		}
 	}
 }
 
@@ -146,6 +163,7 @@ func (c *collector) askNext(calls *sync.WaitGroup) {
 		if id == c.o.Self || s.asking || wait < askAgain || s.State == doctor.Left || s.State != doctor.Alive && wait < 10*askAgain {
 			continue
 		}
+		wait = min(wait, time.Hour) // or the multiplication overflows for a server that is to be asked at once
 		if s.Error != "" || s.Repair.Behind+s.Repair.Comparing > 0 || len(s.Troubles) > 0 {
 			wait *= 4
 		}

@@ -13,8 +13,8 @@ export const begin = () => ({
 /** The state after a response to GET ring, which includes recent events. */
 export function load(state, { events = [], ...ring }) {
   const same = state.cluster === ring.cluster && state.self === ring.self && state.seq <= ring.seq; // no restart
-  const { processes } = ring, slots = colored(state.slots, processes);
-  const next = { ...state, ...ring, known: true, lost: null, nodes: layout(processes), slots };
+  const processes = marked(ring.processes), slots = colored(state.slots, processes);
+  const next = { ...state, ...ring, processes, known: true, lost: null, nodes: layout(processes), slots };
   next.lines = events.filter(e => !same || e.seq > state.seq)
     .reduce((lines, e) => tell(lines, e, id => addressOf(next, id)), same ? state.lines : []);
   return next;
@@ -41,12 +41,21 @@ export function apply(state, e) {
 function put(state, process) {
   const i = state.processes.findIndex(p => p.id === process.id), old = state.processes[i];
   const value = { ...process, nodes: process.nodes ?? old?.nodes ?? [] };
-  const processes = i < 0 ? [...state.processes, value] : state.processes.with(i, value);
+  const processes = marked(i < 0 ? [...state.processes, value] : state.processes.with(i, value));
   processes.sort(byAddress);
   const next = { ...state, processes };
   if (i < 0) next.slots = colored(state.slots, processes);
   if (process.nodes || old?.state !== value.state) next.nodes = layout(processes);
   return next;
+}
+
+const reporting = p => p.state === "alive" && !p.error;
+const showsRunning = link => link.state !== "down" || link.calling;
+
+/** Sets the field "heard" of the servers that another server still hears from over a broken link. */
+function marked(processes) {
+  const heard = new Set(processes.filter(reporting).flatMap(p => p.links ?? []).filter(showsRunning).map(l => l.peer));
+  return processes.map(p => (!!p.heard === heard.has(p.addr) ? p : { ...p, heard: !p.heard }));
 }
 
 /** A server keeps its color while others come and go. A new server gets the first unused color. */
@@ -103,10 +112,9 @@ export const flowsAt = (state, now) => state.flows.filter(f => f.at > now - flow
  * server that is simply down is left out, because that server's state already says so.
  */
 export function linksOf(state, servers = state.processes) {
-  const reporting = p => p.state === "alive" && !p.error;
   const running = new Set(state.processes.filter(reporting).map(p => p.addr));
   return servers.filter(reporting).flatMap(from => (from.links ?? []).map(l => ({ ...l, from })))
-    .filter(l => l.state !== "down" || l.calling || running.has(l.peer));
+    .filter(l => showsRunning(l) || running.has(l.peer));
 }
 
 export const addressOf = (state, id) => state.processes.find(p => p.id === id)?.addr ?? id.slice(0, 8);
@@ -119,6 +127,7 @@ export const byAddress = (a, b) => collator.compare(a.addr, b.addr);
  * status request never counts as healthy.
  */
 export function standing(p) {
+  if (p.heard && p.error && p.state !== "left" && p.state !== "stopped") return "unreachable";
   if (p.state === "dead" || p.state === "left" || p.state === "stopped") return p.state;
   if (p.state === "unknown" || p.error || !p.seen) return "unknown";
   if (!p.ready) return "joining";
