@@ -103,9 +103,13 @@ func partitioned(x *exam) (all []Finding) {
 		for _, side := range sides {
 			names = append(names, "{"+list(side)+"}")
 		}
+		why := "no calls get through between the groups"
+		if slices.ContainsFunc(between, func(f fault) bool { return f.oneWay }) {
+			why = describe(between)
+		}
 		all = append(all, Finding{
 			Since: earliest(between), What: "the network is partitioned into " + and(names),
-			Why: describe(between) + "; each key is available only through a group that contains a majority of its replicas",
+			Why: why + "; each key is available only through a group that contains a majority of its replicas",
 			Do:  []Step{{Text: "repair the network between the groups; the ring then merges by itself, and no acknowledged write is lost"}},
 		})
 	}

@@ -199,7 +199,13 @@ func TestNetworkFaults(t *testing.T) {
 			v.formRing("AB")
 			v.formRing("CDE")
 			v.report("A", "E", Link{State: Down})
-		}, nil, "partition now: the network is partitioned into {C, D, E} and {A, B}", "A cannot connect to E"},
+		}, nil, "partition now: the network is partitioned into {C, D, E} and {A, B}", "no calls get through"},
+		{"partition in one direction", func(v *View) {
+			v.formRing("AB")
+			v.formRing("CDE")
+			v.report("AB", "CDE", Link{State: Down, Calling: true})
+			v.report("CDE", "AB", Link{State: Refused})
+		}, nil, "partition now: the network is partitioned into {C, D, E} and {A, B}", "A, B cannot connect to C, D, E"},
 		{"partition without a majority", func(v *View) {
 			v.formRing("AB")
 			v.formRing("CD")
