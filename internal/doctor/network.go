@@ -33,18 +33,21 @@ type network struct {
 	reporters map[string]*Process // by address: the servers that responded to the last request for their status
 	running   map[string]bool     // the reporters, and the servers that a reporter still hears from
 	stopped   map[string]bool     // the servers that have announced their shutdown, or whose machine refuses connections
+	hanging   map[string]bool     // the servers that accept connections, but do not respond
 	faults    []fault             // sorted
 	groups    [][]string          // the running servers, divided into groups that cannot reach each other; largest first
 }
 
 func newNetwork(servers []Process) network {
-	n := network{reporters: map[string]*Process{}, running: map[string]bool{}, stopped: map[string]bool{}}
+	n := network{reporters: map[string]*Process{}, running: map[string]bool{}, stopped: map[string]bool{}, hanging: map[string]bool{}}
 	for i, p := range servers {
 		switch {
 		case p.State == Alive && p.Seen > 0 && p.Error == "":
 			n.reporters[p.Addr], n.running[p.Addr] = &servers[i], true
 		case p.Absent || p.State == Stopped || p.State == Left:
 			n.stopped[p.Addr] = true
+		case p.Hangs:
+			n.hanging[p.Addr] = true
 		}
 	}
 	for _, p := range n.reporters {
@@ -88,8 +91,15 @@ func (n *network) findFaults() {
 // faultOf interprets a link that p has reported. It returns false if the peer's absence explains the link's state.
 func (n *network) faultOf(p *Process, l Link) (fault, bool) {
 	peer := n.reporters[l.Peer]
-	if !n.running[l.Peer] || peer != nil && (p.Seen.Sub(peer.Started) < returning || !l.Running() && p.Seen < peer.Since) {
+	switch {
+	case !n.running[l.Peer]:
 		return fault{}, false
+	case n.hanging[l.Peer]:
+		return fault{}, false // a paused server that resumes calls its peers before they know that it responds again
+	case peer != nil && p.Seen.Sub(peer.Started) < returning:
+		return fault{}, false
+	case peer != nil && !l.Running() && p.Seen < peer.Since:
+		return fault{}, false // p reported before the peer returned
 	}
 	wait := settling
 	if peer == nil && n.stopped[l.Peer] {

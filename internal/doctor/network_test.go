@@ -232,6 +232,12 @@ func TestNetworkFaults(t *testing.T) {
 			v.report("B", "A", Link{State: Down, Calling: true, Since: ago(5 * time.Second)})
 			v.kill("A")
 		}, nil, "gone note: A is not responding", ""},
+		{"a paused server that has just resumed", func(v *View) {
+			v.formRing("BCDE")
+			v.report("BC", "A", Link{State: Down, Calling: true})
+			v.silence("A")
+			v.get('A').Hangs = true
+		}, nil, "gone note: A is not responding", ""},
 		{"a firewall that rejects connections", func(v *View) { deaf(v); v.kill("A") }, nil, acceptsNone, ""},
 		{"a link that has just failed", func(v *View) {
 			v.report("A", "B", Link{State: Down, Since: ago(1500 * time.Millisecond)})
