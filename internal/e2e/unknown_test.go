@@ -25,8 +25,8 @@ const lateBound = time.Second
 // settlingRead is the read that docs/redis.md recommends after -UNKNOWN.
 func settlingRead(key string) string { return `EVAL "return redis.call('GET', KEYS[1])" 1 ` + key }
 
-// startRedisRing starts three servers with a Redis port, and waits until they are in sync.
-func startRedisRing(t *testing.T, timeout time.Duration) []*chordd {
+// startRingWithTimeout starts three servers with a Redis port, and waits until they are in sync.
+func startRingWithTimeout(t *testing.T, timeout time.Duration) []*chordd {
 	t.Helper()
 	ring := make([]*chordd, 3)
 	for i := range ring {
@@ -91,7 +91,7 @@ func TestAdviceAfterUnknown(t *testing.T) {
 	fullTier(t)
 	t.Parallel()
 	const timeout = 2 * time.Second
-	ring := startRedisRing(t, timeout)
+	ring := startRingWithTimeout(t, timeout)
 	byOwner, c := putOld(t, ring), dialRedis(t, ring[0])
 	var keys, sets []string
 	for _, d := range ring {
@@ -254,7 +254,7 @@ func TestWriteIsDeliveredLate(t *testing.T) {
 func TestPlainWritesSurviveFailoverAfterARestart(t *testing.T) {
 	fullTier(t)
 	t.Parallel()
-	ring := startRedisRing(t, longRespTimeout)
+	ring := startRingWithTimeout(t, longRespTimeout)
 	ring[2].kill()
 	ring[2].start("--join", ring[1].listen)
 	waitReady(t, ring[2])
@@ -282,7 +282,7 @@ func TestPlainWritesSurviveFailoverAfterARestart(t *testing.T) {
 func TestImportReportsAnUnknownOutcome(t *testing.T) {
 	fullTier(t)
 	t.Parallel()
-	ring := startRedisRing(t, longRespTimeout)
+	ring := startRingWithTimeout(t, longRespTimeout)
 	key, file := putOld(t, ring)[ring[0].listen][0], filepath.Join(t.TempDir(), "in.tsv")
 	if err := os.WriteFile(file, []byte(key+"\tnew\n"), 0o600); err != nil {
 		t.Fatal(err)
