@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/chordkv/chord/internal/reach"
@@ -36,9 +37,14 @@ type routedServer struct {
 // routedRing starts three servers. Each answers a get with its key.
 func routedRing(t *testing.T, secured bool) (a, b, c *routedServer) {
 	t.Helper()
+	servers := routedServers(t, 3, secured)
+	return servers[0], servers[1], servers[2]
+}
+
+func routedServers(t *testing.T, count byte, secured bool) (servers []*routedServer) {
+	t.Helper()
 	var addrs []string
-	var servers []*routedServer
-	for n := byte(1); n <= 3; n++ {
+	for n := byte(1); n <= count; n++ {
 		lis := listen(t, "127.0.0.1:0")
 		local := newLocal(n, lis.Addr().String())
 		local.Config = node.DefaultConfig()
@@ -62,7 +68,7 @@ func routedRing(t *testing.T, secured bool) (a, b, c *routedServer) {
 		serveAs(t, lis, local, &stub{serve: echo, do: echo}, opts)
 		addrs, servers = append(addrs, s.Addr), append(servers, s)
 	}
-	return servers[0], servers[1], servers[2]
+	return servers
 }
 
 func (s *routedServer) greet(t *testing.T, others ...*routedServer) {
@@ -158,6 +164,41 @@ func TestCutLinkIsBridged(t *testing.T) {
 			wire.cut.Store(false)
 			eventually(t, "the direct route", func() bool { return a.table.Route(b.Addr) == reach.Route{} })
 			a.greet(t, b)
+		})
+	}
+}
+
+// The servers form the chain a, b, c, d. The connections from a to d run inside those from a to c.
+func TestBridgesNest(t *testing.T) {
+	for name, secured := range map[string]bool{"plaintext": false, "secured": true} {
+		runBubble(t, name, func(t *testing.T) {
+			chain := routedServers(t, 4, secured)
+			a, b, c, d := chain[0], chain[1], chain[2], chain[3]
+			b.greet(t, c)
+			c.greet(t, d)
+			wire := new(cutter)
+			t.Cleanup(link.ReplaceNetwork(func(ctx context.Context, network, to string) (net.Conn, error) {
+				conn, err := memory.dial(ctx, network, to)
+				bridge := ""
+				if caller, ok := grpcpeer.FromContext(ctx); ok {
+					bridge = caller.LocalAddr.String()
+				}
+				linked := bridge == b.Addr && to == c.Addr || bridge == c.Addr && to == d.Addr
+				if err != nil || to == b.Addr || linked {
+					return conn, err
+				}
+				return &cutConn{Conn: conn, cutter: wire}, nil
+			}))
+			a.greet(t, b, c, d)
+			wire.cut.Store(true)
+
+			eventually(t, "a response from d", func() bool {
+				r, err := a.peers.Do(within(t, time.Second), d.Ref, node.Op{Kind: node.OpGet, Key: key(1)})
+				return err == nil && bytes.Equal(r.Value, key(1))
+			})
+			if toC, toD := a.table.Route(c.Addr), a.table.Route(d.Addr); toC.Via != b.Addr || toD.Via != c.Addr {
+				t.Errorf("routes: %v to c and %v to d, want through %s and through %s", toC, toD, b.Addr, c.Addr)
+			}
 		})
 	}
 }

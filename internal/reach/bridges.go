@@ -10,7 +10,11 @@ import (
 // many neighbors.
 const maxBridges = 16
 
-// bridges returns the servers to ask for a bridge to p. This server must call them directly.
+// bridges returns the servers to ask for a bridge to p.
+//
+// A bridge may itself be bridged, in which case the connections nest. Any servers that some chain of links connects thus
+// reach each other. Otherwise a server could reach the replicas of a key but not its owner, and would neither serve the
+// key nor leave it to that owner.
 func (t *Table) bridges(p *peer) []string {
 	if neverBridge.on() {
 		return nil
@@ -20,13 +24,36 @@ func (t *Table) bridges(p *peer) []string {
 		if len(found) == maxBridges {
 			break
 		}
-		other := t.peers[addr]
-		direct := other == nil || other.route.State == Direct
-		if direct && addr != p.addr && !slices.Contains(found, addr) {
+		if t.canBridge(addr, p) && !slices.Contains(found, addr) {
 			found = append(found, addr)
 		}
 	}
 	return found
+}
+
+// canBridge reports whether the server via can be called, by a route that does not lead through p. It is true if via is
+// empty. Every new route must pass this test, so routes never form a cycle.
+func (t *Table) canBridge(via string, p *peer) bool {
+	for b := t.peers[via]; b != nil; b = t.peers[b.route.Via] {
+		if b == p || !b.route.State.Usable() {
+			return false
+		}
+	}
+	return true
+}
+
+// reset discards the connections to p, and with them the connections that p carries as a bridge.
+func (t *Table) reset(p *peer, how Ending) {
+	for _, behind := range t.indirect() {
+		switch {
+		case behind.route != routeVia(p.addr):
+		case how == Fail:
+			t.failed(behind)
+		default:
+			t.reset(behind, Reroute)
+		}
+	}
+	t.net.Reset(p.addr, how)
 }
 
 // Around returns the servers whose virtual nodes are next to the peer's among the given nodes, followed by the servers

@@ -6,7 +6,7 @@
 //   - Prompt (silence.go). A peer that stays silent while calls wait is declared down. Calls to it then fail at once,
 //     until it answers a probe (probe.go).
 //   - Transitive (silence.go). If only another server reaches the peer, that server becomes a bridge, and carries all
-//     connections to the peer. A bridge has one hop.
+//     connections to the peer. The connections to a bridge may cross another bridge (bridges.go).
 //   - Symmetric (admit.go). A server refuses a peer that it cannot call back. A server that can only call, or only
 //     answer, is therefore isolated in both directions, and cannot keep or take keys that it cannot serve.
 //

@@ -42,9 +42,12 @@ const (
 	// Reroute sends the calls that are safe to repeat again, by the new route. The other calls end as if they had timed
 	// out, because the peer is alive.
 	Reroute
-	// Drain lets the calls finish, because the old route still works.
+	// Drain lets the calls finish, because the old route probably still works. After DrainTime, it acts like Reroute.
 	Drain
 )
+
+// DrainTime limits the wait for the calls on a replaced route, because nothing watches that route for silence any more.
+const DrainTime = time.Second
 
 // Ring is what a Table needs from the ring protocol. The rules for Network apply to these functions too.
 type Ring struct {

@@ -7,11 +7,12 @@ const (
 	probeTimeout = 3 * time.Second
 	// The pause between two rounds of probes is at least minPauseSteps, and grows to maxPause as an outage lasts.
 	minPauseSteps = 4
-	maxPause      = 2 * time.Second
+	maxPause      = 500 * time.Millisecond
 	// forgetAfter is how long an outage is tracked after this server last tried to call the peer, or the peer called.
 	// A later call to the peer is sent as usual, and leads to a new verdict.
 	forgetAfter = 30 * time.Second
-	// bridgesPerRound is the number of bridges that each round of probes tries, in rotation.
+	// bridgesPerRound is the number of bridges that each round of probes tries, in rotation. It tries all of them if the
+	// peer is known to be running.
 	bridgesPerRound = 2
 )
 
@@ -28,7 +29,7 @@ type outage struct {
 func (t *Table) lose(p *peer, route Route, silent bool) {
 	t.setRoute(p, route)
 	p.outage = outage{silent: silent, needed: p.since}
-	t.net.Reset(p.addr, Fail)
+	t.reset(p, Fail)
 	t.ring.Lost(p.addr)
 	t.nextRound(p)
 }
@@ -41,11 +42,20 @@ func (t *Table) regain(p *peer, via string) {
 	t.setRoute(p, routeVia(via))
 	t.ring.Back(p.addr)
 	t.retryDirect(p)
-	// If this server was the isolated one, its other peers are back too.
+	// If this server was the isolated one, its other peers are back too, or p may reach them.
 	for _, other := range t.indirect() {
 		if !other.route.State.Usable() {
 			t.probeNow(other)
+			t.after(other, t.step(other), func() { t.probeThrough(other, p.addr) })
 		}
+	}
+}
+
+// probeThrough tries one new bridge to a peer that is down or refuses calls. A peer that refuses calls may no longer be
+// reachable by its route, and the probe tells it that this server is running.
+func (t *Table) probeThrough(p *peer, via string) {
+	if t.canBridge(via, p) && !neverBridge.on() {
+		t.probeDown(p, via)
 	}
 }
 
@@ -98,7 +108,11 @@ func (t *Table) probeRound(p *peer) {
 	round := p.outage.rounds
 	t.after(p, t.step(p), func() {
 		bridges := t.bridges(p)
-		for i := range min(bridgesPerRound, len(bridges)) {
+		tries := min(bridgesPerRound, len(bridges))
+		if p.outage.calling(t.net.Now()) {
+			tries = len(bridges)
+		}
+		for i := range tries {
 			t.probeDown(p, bridges[(round*bridgesPerRound+i)%len(bridges)])
 		}
 	})
@@ -117,13 +131,17 @@ func (t *Table) probeDown(p *peer, via string) {
 // probeRefuser finds out whether a peer still refuses calls, and whether it still answers.
 func (t *Table) probeRefuser(p *peer) {
 	epoch, via := p.epoch, p.route.Via
+	answered := false
 	t.probe(p, via, func(a Answer) {
-		switch {
-		case p.epoch != epoch:
-		case a == Accepts:
+		answered = a != NoAnswer
+		if a == Accepts && p.epoch == epoch {
 			t.regain(p, via)
-		case a == NoAnswer:
+		}
+	})
+	t.after(p, verdictAfter*t.step(p), func() {
+		if !answered {
 			t.lose(p, Route{State: Down}, false)
+			t.probeRound(p)
 		}
 	})
 }
@@ -133,6 +151,9 @@ func (t *Table) probe(p *peer, via string, done func(Answer)) {
 	t.net.Probe(p.addr, via, probeTimeout, func(a Answer) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
+		if !t.canBridge(via, p) { // the route to the bridge has changed meanwhile
+			a = NoAnswer
+		}
 		done(a)
 	})
 }

@@ -9,6 +9,17 @@ const (
 	verdictAfter = 8 // the peer is bridged, or declared down
 )
 
+// A search makes each bridge ping the peer, and a bridge whose ping is not answered starts a search of its own. If the
+// peer is merely distant or slow, these searches must not sustain each other.
+const (
+	// suspectSearchAfter replaces searchAfter in a count that Suspect has begun, so that the ping gets as many steps as any
+	// other call.
+	suspectSearchAfter = pingAfter + searchAfter
+	// slowSearchAfter replaces both for slowFor, after a peer has answered although a search had begun.
+	slowSearchAfter = 6
+	slowFor         = 10 * time.Second
+)
+
 // pausedAfter is the number of steps by which a timer must be late to show that this server was paused.
 const pausedAfter = 4
 
@@ -17,6 +28,7 @@ const pausedAfter = 4
 type silence struct {
 	received int64 // the peer's traffic when the count began
 	steps    int
+	suspect  bool    // Suspect has begun the count
 	search   *search // nil before searchAfter
 }
 
@@ -46,6 +58,9 @@ func (t *Table) countStep(p *peer, lateSteps int) {
 	s := p.silence
 	received, waiting := t.net.Traffic(p.addr)
 	heard := received != s.received || s.search != nil && s.search.alive
+	if heard && s.search != nil {
+		p.slowUntil = t.net.Now() + slowFor
+	}
 	switch {
 	case heard && !waiting:
 		p.silence = nil
@@ -63,18 +78,29 @@ func (t *Table) countStep(p *peer, lateSteps int) {
 	case s.steps >= searchAfter && !t.member(p):
 		p.silence = nil
 		return
-	case s.steps >= verdictAfter && s.search.found:
+	case s.steps >= verdictAfter && s.search.found && t.canBridge(s.search.another, p):
 		t.reroute(p, s.search.another)
 		return
 	case s.steps >= verdictAfter && !neverDown.on():
 		t.lose(p, Route{State: Down}, !s.search.broken)
 		return
-	case s.steps >= searchAfter && s.search == nil:
+	case s.steps >= t.searchStep(p) && s.search == nil:
 		t.startSearch(p)
 	case s.steps == pingAfter:
 		t.net.Ping(p.addr)
 	}
 	t.nextStep(p)
+}
+
+// searchStep returns the number of silent steps after which the search for another route to p begins.
+func (t *Table) searchStep(p *peer) int {
+	switch {
+	case t.net.Now() < p.slowUntil:
+		return slowSearchAfter
+	case p.silence.suspect:
+		return suspectSearchAfter
+	}
+	return searchAfter
 }
 
 // Failed reports that a connection to the peer could not be opened through via, or directly if via is empty. Either the
@@ -84,14 +110,18 @@ func (t *Table) Failed(addr, via string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peer(addr)
-	if p.route != routeVia(via) || !t.member(p) {
-		return
+	if p.route == routeVia(via) && t.member(p) {
+		t.failed(p)
 	}
+}
+
+// failed starts the search for another route to p, unless it has begun.
+func (t *Table) failed(p *peer) {
 	if p.silence == nil {
 		t.listen(p)
 	}
 	if p.silence.search == nil {
-		p.silence.received, _ = t.net.Traffic(addr)
+		p.silence.received, _ = t.net.Traffic(p.addr)
 		p.silence.steps = searchAfter
 		t.startSearch(p)
 	}
@@ -106,9 +136,9 @@ func (t *Table) Suspect(addr string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peer(addr)
-	if p.route.State.Usable() && p.silence == nil {
+	if p.route.State.Usable() && p.silence == nil && t.net.Now() >= p.slowUntil {
 		t.listen(p)
-		p.silence.steps = pingAfter
+		p.silence.steps, p.silence.suspect = pingAfter, true
 	}
 }
 
@@ -117,6 +147,7 @@ func (t *Table) Suspect(addr string) {
 func (t *Table) startSearch(p *peer) {
 	s := new(search)
 	p.silence.search = s
+	s.broken = !t.canBridge(p.route.Via, p)
 	for _, via := range append([]string{""}, t.bridges(p)...) {
 		t.probe(p, via, func(a Answer) { t.searched(p, s, via, a) })
 	}
@@ -141,7 +172,7 @@ func (t *Table) searched(p *peer, s *search, via string, a Answer) {
 	case a != NoAnswer && (!s.found || via == ""):
 		s.found, s.another = true, via
 	}
-	if s.broken && s.found {
+	if s.broken && s.found && t.canBridge(s.another, p) {
 		t.reroute(p, s.another)
 	}
 }
@@ -149,7 +180,7 @@ func (t *Table) searched(p *peer, s *search, via string, a Answer) {
 // reroute replaces a route that does not work with one that has answered.
 func (t *Table) reroute(p *peer, via string) {
 	t.setRoute(p, routeVia(via))
-	t.net.Reset(p.addr, Reroute)
+	t.reset(p, Reroute)
 	t.ring.Back(p.addr)
 	t.retryDirect(p)
 }
@@ -167,7 +198,7 @@ func (t *Table) retryDirect(p *peer) {
 		t.probe(p, "", func(a Answer) {
 			if a != NoAnswer && p.route.State == Bridged {
 				t.setRoute(p, Route{})
-				t.net.Reset(p.addr, Drain)
+				t.reset(p, Drain)
 			}
 		})
 		// Without this call, an idle link would stay bridged for ever to a peer that has stopped.

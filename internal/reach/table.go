@@ -32,6 +32,7 @@ type peer struct {
 	roundTrip    time.Duration // 0: the peer has never answered
 	doublings    uint8         // of the step, after wrong verdicts
 	doubledUntil time.Duration
+	slowUntil    time.Duration // until then, the peer is known to answer only after a search has begun
 
 	silence      *silence // nil while no response is outstanding
 	afterFailure *search  // the search that a failed connection has started
@@ -71,7 +72,7 @@ func (t *Table) Route(addr string) Route {
 }
 
 // Bridges reports whether this server may connect another server to addr. It may if addr is a member of the ring that
-// it calls directly, so a bridge never has a second hop and never leads out of the ring.
+// it calls directly, so only the caller chooses the route, and no route leads out of the ring.
 func (t *Table) Bridges(addr string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -237,3 +237,54 @@ func TestAroundPutsNeighborsFirst(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+func TestBridgedPeerCanBeABridge(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.silent[path{"b", ""}], n.silent[path{"b", "a"}] = true, true
+	n.call("b")
+	n.until("b", via("c"))
+	n.hang("a", true)
+	n.silent[path{"a", "b"}] = false
+	n.call("a")
+	n.until("a", via("b"))
+
+	// Only a, which is behind b, still reaches b. That route would be a cycle.
+	n.silent[path{"b", "c"}], n.silent[path{"b", "a"}] = true, false
+	n.call("b")
+	n.until("b", down)
+	n.silent[path{"a", "b"}] = true
+	if got := n.until("a", down); got > 250*ms {
+		t.Errorf("the peer behind a failed bridge was given up after %v, want at most 250ms", got)
+	}
+}
+
+// If the bridges' pings of a slow peer started searches as early as the first search did, each would start many more.
+func TestSearchesDoNotSustainEachOther(t *testing.T) {
+	n := newNetwork(t, 300*ms)
+	n.Suspect("a")
+	n.call("a")
+	n.run(time.Minute)
+	if n.sent > 0 {
+		t.Errorf("a distant peer that another server suspects got %d probes, want none", n.sent)
+	}
+
+	n.roundTrip = 700 * ms
+	n.call("a")
+	n.run(3 * time.Second)
+	n.sent = 0
+	n.Suspect("a")
+	n.call("a")
+	n.run(3 * time.Second)
+	if n.sent > 1 {
+		t.Errorf("a peer that is known to be slow got %d pings and probes, want one ping", n.sent)
+	}
+}
+
+func TestRefuserThatFallsSilentIsDown(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.Refused("a")
+	n.hang("a", true)
+	if got := n.until("a", down); got > 600*ms {
+		t.Errorf("the verdict took %v, want at most 600ms", got)
+	}
+}

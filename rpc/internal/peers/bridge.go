@@ -20,9 +20,6 @@ func (t *routes) connectVia(ctx context.Context, via, addr string) (net.Conn, er
 		return nil, err
 	}
 	defer r.release()
-	if r.via != "" {
-		return nil, fmt.Errorf("%s cannot be a bridge, because it is reached through %s itself", via, r.via)
-	}
 	life, end := context.WithCancel(t.life) // the stream outlives ctx, which limits only the attempt to connect
 	stop := context.AfterFunc(ctx, end)
 	stream, err := openBridge(life, r.conn, addr)

@@ -131,7 +131,7 @@ func (t *routes) Reset(addr string, how reach.Ending) {
 	}
 }
 
-// drainPoll is how often a replaced remote checks whether its calls have finished. Every call has a deadline.
+// drainPoll is how often a replaced remote checks whether its calls have finished.
 const drainPoll = 10 * time.Millisecond
 
 // replace takes r out of use, so that the next call connects by the present route.
@@ -145,7 +145,8 @@ func (t *routes) replace(r *remote, how reach.Ending) {
 	delete(p.byAddr, r.addr)
 	r.ending.Store(&how)
 	t.start(func() {
-		for how == reach.Drain && r.calls.Load() > 0 && t.life.Err() == nil {
+		end := time.Now().Add(reach.DrainTime)
+		for how == reach.Drain && r.calls.Load() > 0 && t.life.Err() == nil && time.Now().Before(end) {
 			time.Sleep(drainPoll)
 		}
 		r.conn.Discard()
