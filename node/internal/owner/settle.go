@@ -166,6 +166,8 @@ func (c *Election) install(ctx context.Context) error {
 				return false
 			}
 			c.count(members[i])
+			// Otherwise forsake would give the range up at once, and repair, which skips such ranges, would never find out.
+			c.Node.noteAbsent(members[i], false, o.Steady())
 			return c.every((*Span).won) && !finishes // a change that is only finished here is declared over below, when all members must have the records
 		})
 	}
