@@ -10,6 +10,10 @@ import (
 // many neighbors.
 const maxBridges = 16
 
+// fewBridges is the number of servers besides the peer's neighbors that a search asks in a ring that is too large to ask
+// all. Nearly any server can bridge a cut link, and every server that calls a failed peer starts a search.
+const fewBridges = 3
+
 // bridges returns the servers to ask for a bridge to p.
 //
 // A bridge may itself be bridged, in which case the connections nest. Any servers that some chain of links connects thus
@@ -57,7 +61,7 @@ func (t *Table) reset(p *peer, how Ending) {
 }
 
 // Around returns the servers whose virtual nodes are next to the peer's among the given nodes, followed by the servers
-// in others. It leaves out the server self, and sorts nodes.
+// in others, or by the first few of them if they are many. It leaves out the server self, and sorts nodes.
 //
 // A peer's neighbors are its best bridges. They certainly know that it is a member, and if the peer has failed, they
 // are the servers that must find out, because they take over its keys.
@@ -69,5 +73,10 @@ func Around(self, peer string, nodes []ring.Ref, others []string) []string {
 			around = append(around, nodes[(i+1)%len(nodes)].Addr, nodes[(i+len(nodes)-1)%len(nodes)].Addr)
 		}
 	}
-	return slices.DeleteFunc(append(around, others...), func(addr string) bool { return addr == self || addr == peer })
+	useless := func(addr string) bool { return addr == self || addr == peer }
+	others = slices.DeleteFunc(slices.Clone(others), useless)
+	if len(others) > maxBridges {
+		others = others[:fewBridges]
+	}
+	return append(slices.DeleteFunc(around, useless), others...)
 }

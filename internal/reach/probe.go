@@ -63,7 +63,7 @@ func (t *Table) probeThrough(p *peer, via string) {
 // left the ring.
 func (t *Table) nextRound(p *peer) {
 	now := t.net.Now()
-	pause := max(minPauseSteps*t.step(p), min((now-p.since)/4, maxPause), (now-p.outage.needed)/2)
+	pause := max(minPauseSteps*t.step(p), min((now-p.since)/4, maxPause), 2*(now-p.outage.needed))
 	t.after(p, pause, func() {
 		if t.net.Now()-p.outage.needed > forgetAfter {
 			t.setRoute(p, Route{})
