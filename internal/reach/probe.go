@@ -14,14 +14,19 @@ const (
 	// bridgesPerRound is the number of bridges that each round of probes tries, in rotation. It tries all of them if the
 	// peer is known to be running.
 	bridgesPerRound = 2
+	// After earlyRounds, only one in that many rounds tries bridges. A server that gains a link tries its bridges
+	// anyway (see regain), so these rounds are only a fallback.
+	earlyRounds = 5
 )
 
 // outage is the state of a peer that is down or refuses calls.
 type outage struct {
-	silent bool          // the peer was declared down for its silence alone
-	needed time.Duration // when this server last tried to call the peer, or the peer called
-	probed time.Duration // when the last round of probes began
-	rounds int
+	silent     bool          // the peer was declared down for its silence alone
+	needed     time.Duration // when this server last tried to call the peer, or the peer called
+	probed     time.Duration // when the last round of probes began
+	rounds     int
+	bridged    int  // rounds that have tried bridges
+	bridgesDue bool // see tryBridgesSoon
 	inbound
 }
 
@@ -46,17 +51,25 @@ func (t *Table) regain(p *peer, via string) {
 	for _, other := range t.indirect() {
 		if !other.route.State.Usable() {
 			t.probeNow(other)
-			t.after(other, t.step(other), func() { t.probeThrough(other, p.addr) })
+			t.tryBridgesSoon(other)
 		}
 	}
 }
 
-// probeThrough tries one new bridge to a peer that is down or refuses calls. A peer that refuses calls may no longer be
-// reachable by its route, and the probe tells it that this server is running.
-func (t *Table) probeThrough(p *peer, via string) {
-	if t.canBridge(via, p) && !neverBridge.on() {
-		t.probeDown(p, via)
+// tryBridgesSoon tries all bridges to a peer that is down or refuses calls, unless the direct probe succeeds first. A
+// peer that refuses calls may no longer be reachable by its route, and the probes tell it that this server is running.
+// When a partition ends, many links return together, and one attempt serves them all.
+func (t *Table) tryBridgesSoon(p *peer) {
+	if p.outage.bridgesDue {
+		return
 	}
+	p.outage.bridgesDue = true
+	t.after(p, 2*t.step(p), func() {
+		p.outage.bridgesDue = false
+		for _, via := range t.bridges(p) {
+			t.probeDown(p, via)
+		}
+	})
 }
 
 // nextRound schedules the next round of probes. Rounds become rare for a peer that nobody needs, such as one that has
@@ -101,15 +114,17 @@ func (t *Table) probeRound(p *peer) {
 		return
 	}
 	t.probeDown(p, "")
-	if !needed {
+	calling := p.outage.calling(t.net.Now())
+	if !needed || !calling && p.outage.rounds > earlyRounds && p.outage.rounds%earlyRounds != 0 {
 		return
 	}
 	// The direct probe gets a head start, so that a peer that has returned is not bridged.
-	round := p.outage.rounds
+	p.outage.bridged++
+	round := p.outage.bridged
 	t.after(p, t.step(p), func() {
 		bridges := t.bridges(p)
 		tries := min(bridgesPerRound, len(bridges))
-		if p.outage.calling(t.net.Now()) {
+		if calling {
 			tries = len(bridges)
 		}
 		for i := range tries {
