@@ -26,6 +26,7 @@ type call struct {
 	refused  bool  // the answer is that no process listens
 	lookup   bool  // it is part of a lookup of the workload
 
+	routing
 	request request
 	answer  answer
 }
@@ -142,11 +143,19 @@ func (h *Host) mine(what string) {
 
 // wait sends a call and suspends the caller until it has come to an end.
 func (w *World) wait(c *call) error {
+	if !w.route(c) {
+		c.answer.err = errDown
+		return errDown
+	}
 	w.send(c)
 	t := c.caller
 	t.waits = c
 	w.park(c.method.String())
 	t.waits = nil
+	c.cancelTimer()
+	if c.aborted == errRerouted && c.method.repeatable() && w.now < c.deadline {
+		w.resend(c)
+	}
 	return c.answer.err
 }
 
@@ -162,7 +171,7 @@ func (w *World) release(c *call) {
 		return
 	}
 	if len(w.calls.free) < maxSpare {
-		c.caller = nil
+		c.caller, c.routing = nil, routing{}
 		c.request = request{}
 		c.answer = answer{}
 	} else {
@@ -179,11 +188,7 @@ func (w *World) send(c *call) {
 		w.stats.Lookups.add(size, wired)
 	}
 	from, to := w.hosts[c.from], w.hosts[c.to]
-	at, ok := w.net.transmit(from, to, size)
-	if ok && w.net.linkDrops(c.from, c.to, true) {
-		w.stats.Cut++
-		ok = false
-	}
+	at, ok := w.net.transmitVia(from, c.via, to, size, true)
 	if ok {
 		at += w.net.late.delay(c)
 		twice := w.net.duplicate > 0 && w.net.duplicated.chance(w.net.duplicate)
@@ -196,14 +201,16 @@ func (w *World) send(c *call) {
 			w.sendCopy(c, size)
 		}
 	}
-	if !ok || at >= c.deadline {
+	if !ok {
+		w.stall(c)
+	} else if at >= c.deadline {
 		w.expire(c)
 	}
 }
 
 // sendCopy puts a duplicate of a call's request on the network.
 func (w *World) sendCopy(c *call, size int) {
-	at, ok := w.net.transmit(w.hosts[c.from], w.hosts[c.to], size)
+	at, ok := w.net.transmitVia(w.hosts[c.from], c.via, w.hosts[c.to], size, true)
 	if !ok {
 		return
 	}
@@ -216,6 +223,7 @@ func (w *World) sendCopy(c *call, size int) {
 
 // expire makes the caller learn at its deadline that it gets no answer in time.
 func (w *World) expire(c *call) {
+	w.watch(c, watchAfter)
 	if !c.timed && c.open && c.deadline != forever {
 		c.timed = true
 		c.pending++
@@ -230,10 +238,12 @@ func (w *World) reply(c *call) {
 	if c.lookup {
 		w.stats.Lookups.add(size, wired)
 	}
-	at, ok := w.net.transmit(w.hosts[c.to], w.hosts[c.from], size)
+	at, ok := w.net.transmitVia(w.hosts[c.from], c.via, w.hosts[c.to], size, false)
 	switch {
 	case !c.open: // nobody waits for it any more
-	case !ok || at >= c.deadline:
+	case !ok:
+		w.stall(c)
+	case at >= c.deadline:
 		w.expire(c)
 	default:
 		c.pending++
@@ -248,6 +258,8 @@ func (w *World) abandon(c *call) {
 		c.executed = true
 		c.answer.err = errReset
 		w.reply(c)
+	} else if !c.executed {
+		w.stall(c)
 	}
 	w.release(c)
 }
@@ -256,12 +268,12 @@ func (w *World) abandon(c *call) {
 func (w *World) arrive(h *Host, c *call) {
 	c.pending--
 	switch {
-	case w.net.cut && !w.net.carriesRequest(c.from, c.to):
+	case !w.net.carries(w.hosts[c.from], c.via, h, true):
 		w.stats.Cut++
-		w.expire(c)
+		w.stall(c)
 	case h.state == down:
 		w.stats.Silent++
-		w.expire(c)
+		w.stall(c)
 	case h.state == exited:
 		w.stats.Refused++
 		if !c.executed {
@@ -270,6 +282,19 @@ func (w *World) arrive(h *Host, c *call) {
 			w.reply(c)
 		}
 	case c.method == MethodDo && c.executed && !c.hasProgram(): // whoever sends an operation again, such as a proxy, has had no answer
+	default:
+		w.admit(h, c)
+		return
+	}
+	w.release(c)
+}
+
+// admit executes a request that has reached the server of h, unless the server cannot call the sender back.
+func (w *World) admit(h *Host, c *call) {
+	admitted, wait := h.admission(w.hosts[c.from])
+	switch {
+	case !admitted:
+		w.turnAway(c, wait)
 	case w.options.Sections || c.method.waits() || c.method.waitsForDisk() && w.options.SyncLatency > 0:
 		w.serve(h, c)
 		return
@@ -326,14 +351,20 @@ func (w *World) conclude(c *call, kind StepKind) bool {
 		w.release(c)
 		return false
 	}
-	if kind == StepResponse && w.net.cut && !w.net.reaches(c.to, c.from) {
+	if c.aborted != nil {
+		c.answer.err = c.aborted
+		return true
+	}
+	if kind == StepResponse && !w.net.carries(w.hosts[c.from], c.via, w.hosts[c.to], false) {
 		w.stats.Cut++
-		w.expire(c)
+		w.stall(c)
 		return false
 	}
 	if kind == StepTimeout || w.now >= c.deadline {
 		w.stats.Timeouts[c.method]++
 		c.answer.err = errLate
 	}
+	c.caller.waits = nil // so that the caller's table does not abort or retransmit this call
+	w.received(c)
 	return true
 }

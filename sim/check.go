@@ -114,6 +114,14 @@ const (
 	CheckReply = "Reply"
 	// CheckJournal verifies that no transaction journal is left after the ring has recovered and all keys have been read.
 	CheckJournal = "Journal"
+	// CheckServes verifies that a key is served during faults, through every server that reaches a connected majority
+	// of its replicas. Two servers reach each other if they can call each other in both directions, directly or through
+	// one other server. A request may wait for Checks.Serves, and may fail only if it began less than that long after a
+	// fault started or ended. The check is suspended during faults that lose, delay or reject single requests.
+	CheckServes = "Serves"
+	// CheckBallots verifies that the elections for a key stop while no fault starts or ends. It applies together with
+	// CheckServes.
+	CheckBallots = "Ballots"
 	// CheckHeal verifies that the ring recovers within the allowed time after the faults end. All predecessors and
 	// successor lists must be correct, all replicas must be in sync, and every key must be stored on the servers of its
 	// replica set and on no others.

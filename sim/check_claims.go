@@ -42,12 +42,15 @@ func (c *Checker) checkBallotOrder(h *Host, by node.Ballot, records []node.Recor
 // promisesChanged checks, after a host's promises have changed, that no key range is owned under two ballots. The check
 // is skipped with Config.ForgetDead, because each side of a partition may then give up on the other.
 func (c *Checker) promisesChanged(h *Host) {
-	if !c.checks.Data || c.cfg.ForgetDead > 0 || c.w == nil || h.Number() >= len(c.hosts) { // a new host is looked at when it is scanned
+	if !c.checks.Data && c.checks.Serves == 0 || c.w == nil || h.Number() >= len(c.hosts) { // a new host is looked at when it is scanned
 		return
 	}
 	k := &c.hosts[h.Number()]
 	was := k.promises
 	k.promises, _ = h.Store().Deeds() // a store in memory never fails
+	if !c.checks.Data || c.cfg.ForgetDead > 0 {
+		return
+	}
 	for _, d := range k.promises {
 		if i, same := findPromise(was, d.Arc.Through); same && was[i].Arc == d.Arc && was[i].Promised == d.Promised && was[i].Settled == d.Settled && was[i].Filled == d.Filled {
 			continue

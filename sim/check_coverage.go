@@ -21,6 +21,7 @@ const (
 	CoverData    = "data"    // Checks.Data, always active
 	CoverReads   = "reads"   // the part of Checks.Data that forbids stale reads, active in a stable ring
 	CoverAnswers = "answers" // Checks.Answers, always active if the settings guarantee linearizability
+	CoverServes  = "serves"  // Checks.Serves, active while the faults stay the same for longer than its bound
 )
 
 // UncheckedError lists the invariant checks that were enabled, but were active for little or none of a run. A check is

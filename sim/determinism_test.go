@@ -11,7 +11,7 @@ import (
 )
 
 // disturbed runs a ring of 24 under faults of all kinds and with clients, and returns the checksum and all steps.
-func disturbed(t *testing.T, seed uint64, d time.Duration, tweak func(o *sim.Options)) (sum uint64, steps []sim.Step) {
+func disturbed(t *testing.T, servers int, seed uint64, d time.Duration, tweak func(o *sim.Options)) (sum uint64, steps []sim.Step) {
 	t.Helper()
 	o := sim.DefaultOptions()
 	o.Seed = seed
@@ -20,12 +20,12 @@ func disturbed(t *testing.T, seed uint64, d time.Duration, tweak func(o *sim.Opt
 	if tweak != nil {
 		tweak(&o)
 	}
-	w := newRing(t, 24, o)
+	w := newRing(t, servers, o)
 	r := w.Rand("faults")
 	w.Go(func() {
 		for {
 			w.Sleep(time.Duration(r.IntN(int(4 * time.Second))))
-			h := w.Host(r.IntN(24))
+			h := w.Host(r.IntN(servers))
 			switch {
 			case !h.Running():
 				w.Go(func() { _ = h.Restart() })
@@ -40,7 +40,7 @@ func disturbed(t *testing.T, seed uint64, d time.Duration, tweak func(o *sim.Opt
 			}
 		}
 	})
-	for i := range 24 {
+	for i := range servers {
 		w.At(time.Duration(i)*4*time.Second, func() {
 			for _, h := range w.Hosts() {
 				w.Net().Partition(h, r.IntN(1+i%2))
@@ -70,19 +70,19 @@ func same(t *testing.T, name string, sum, want uint64, steps, wantSteps []sim.St
 func TestDeterminism(t *testing.T) {
 	length := testtier.Pick(15*time.Second, time.Minute)
 	for seed := range testtier.Pick[uint64](1, 2) {
-		want, wantSteps := disturbed(t, seed, length, nil)
+		want, wantSteps := disturbed(t, 24, seed, length, nil)
 		if len(wantSteps) < testtier.Pick(1_000, 5_000) {
 			t.Errorf("seed %d: %d steps, want a run that is worth the name", seed, len(wantSteps))
 		}
 		for _, kind := range []sim.TaskKind{sim.Coroutines, sim.Goroutines} {
 			for _, procs := range []int{1, 2} {
 				before := runtime.GOMAXPROCS(procs)
-				got, steps := disturbed(t, seed, length, func(o *sim.Options) { o.Tasks = kind })
+				got, steps := disturbed(t, 24, seed, length, func(o *sim.Options) { o.Tasks = kind })
 				runtime.GOMAXPROCS(before)
 				same(t, fmt.Sprintf("seed %d, task kind %d, %d processors", seed, kind, procs), got, want, steps, wantSteps)
 			}
 		}
-		if other, _ := disturbed(t, seed+100, length, nil); other == want {
+		if other, _ := disturbed(t, 24, seed+100, length, nil); other == want {
 			t.Errorf("seeds %d and %d have the same checksum", seed, seed+100)
 		}
 	}
@@ -90,8 +90,8 @@ func TestDeterminism(t *testing.T) {
 
 // TestChooseFirst: picking always the first of the pending steps is the run without picking.
 func TestChooseFirst(t *testing.T) {
-	want, wantSteps := disturbed(t, 7, 10*time.Second, nil)
-	got, steps := disturbed(t, 7, 10*time.Second, func(o *sim.Options) { o.Choose = func([]sim.Step) int { return 0 } })
+	want, wantSteps := disturbed(t, 8, 7, 10*time.Second, nil)
+	got, steps := disturbed(t, 8, 7, 10*time.Second, func(o *sim.Options) { o.Choose = func([]sim.Step) int { return 0 } })
 	same(t, "choose the first", got, want, steps, wantSteps)
 }
 

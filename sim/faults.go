@@ -17,6 +17,7 @@ type faultState struct {
 	duplicate  []*override
 	late       []*override
 	ends       []*func() // of all that is under way
+	unbearable int       // faults under way that suspend Checks.Serves
 }
 
 // override is a probability for all messages that holds instead of the network's.
@@ -76,6 +77,11 @@ func (r *runner) inject(f Fault, rng *Rand) {
 		FaultLate: r.delayRequests, FaultStall: r.stall, FaultCut: r.cutLinks, FaultBridge: r.bridge, FaultMute: r.blockOutbound, FaultDeaf: r.blockInbound,
 	}
 	end := r.crashDuring(f, hosts, begins[f.Kind](f, hosts, rng))
+	unbearable := 1
+	if slices.Contains(bearableFaults, f.Kind) {
+		unbearable = 0
+	}
+	r.faults.unbearable += unbearable
 	number, note := -1, strconv.Itoa(len(hosts))+" servers"
 	if len(hosts) == 1 {
 		number, note = hosts[0].Number(), ""
@@ -85,6 +91,7 @@ func (r *runner) inject(f Fault, rng *Rand) {
 	}
 	ended := func() {
 		end()
+		r.faults.unbearable -= unbearable
 		if f.Kind != FaultCrash {
 			r.event(f.Kind+"-end", number, note)
 		}

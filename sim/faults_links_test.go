@@ -11,12 +11,9 @@ import (
 	"github.com/chordkv/chord/sim"
 )
 
-// Blocked calls fail in one direction only, and a cut link fails both. The ring has two servers, so no third one can
-// pass a call on.
+// Blocked calls fail in one direction only, and a cut link fails both.
 func TestLinkFaults(t *testing.T) {
-	o := constant(time.Millisecond)
-	o.Config.PlainMaintenance = true // a server does not refuse a caller that it cannot call back
-	w := newRing(t, 2, o)
+	w := newRing(t, 2, plain(constant(time.Millisecond)))
 	a, b := w.Host(0), w.Host(1)
 	want := func(when string, there, back bool) {
 		t.Helper()

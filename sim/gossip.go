@@ -154,6 +154,7 @@ type gossiping struct {
 	exchangeRand Rand              // who exchanges everything with whom, and when
 	misses       Rand              // whom news misses
 	alive        []*member         // by what has been noticed, by identifier of the first node
+	sorted       []ring.Ref        // the nodes of alive, by identifier; nil if alive has changed
 	latest       map[int32]*member // by number of the host
 
 	groups []int32 // by host, as in Net, when members last heard of partitions
@@ -182,13 +183,34 @@ func (g *gossiping) indexOf(m *member) (at int, found bool) {
 	return slices.BinarySearchFunc(g.alive, m.nodes[0].ID, func(m *member, id ring.ID) int { return m.nodes[0].ID.Compare(id) })
 }
 
+// nodesAround returns the nodes of a host's server and their neighbors, if gossip lists that server.
+func (g *gossiping) nodesAround(h *Host) (nodes []ring.Ref) {
+	m := g.latest[h.number]
+	if m == nil {
+		return nil
+	}
+	byID := func(a, b ring.Ref) int { return a.ID.Compare(b.ID) }
+	if g.sorted == nil {
+		for _, o := range g.alive {
+			g.sorted = append(g.sorted, o.nodes...)
+		}
+		slices.SortFunc(g.sorted, byID)
+	}
+	for _, n := range m.nodes {
+		if i, found := slices.BinarySearchFunc(g.sorted, n, byID); found {
+			nodes = append(nodes, g.sorted[(i+len(g.sorted)-1)%len(g.sorted)], n, g.sorted[(i+1)%len(g.sorted)])
+		}
+	}
+	return nodes
+}
+
 // joined is called when the process of a host has become a member of the ring.
 func (g *gossiping) joined(h *Host) {
 	if !g.On {
 		return
 	}
 	m := &member{host: h, nodes: h.process.Nodes(), up: true}
-	g.latest[h.number] = m
+	g.latest[h.number], g.sorted = m, nil
 	if at, found := g.indexOf(m); found {
 		g.alive[at] = m
 	} else {
@@ -313,7 +335,7 @@ func (g *gossiping) lost(h *Host, noticed time.Duration, tell func(m *member, ho
 	m.up = false
 	g.w.At(g.w.now+noticed, func() {
 		if at, found := g.indexOf(m); found && g.alive[at] == m {
-			g.alive = slices.Delete(g.alive, at, at+1)
+			g.alive, g.sorted = slices.Delete(g.alive, at, at+1), nil
 		}
 	})
 	tell(m, func() bool {

@@ -18,6 +18,7 @@ type Host struct {
 	tasks   *task         // of the process, linked
 	mem     *store.Memory // what the process stored; nil if it never did
 	traits  *traits       // what makes the host different from others; nil if nothing does
+	routes  *routes       // of the process; nil while all its peers respond
 	addr    string
 	rand    Rand
 	id      [16]byte // of the process

@@ -63,7 +63,7 @@ func (h *Host) end(state machineState) {
 		h.traits.remembers, h.traits.assembly = false, nil
 	}
 	h.w.gossip.gone(h)
-	h.process = nil
+	h.process, h.routes = nil, nil
 	h.w.running--
 	p.Stop()
 	h.Resume()
@@ -235,4 +235,17 @@ func (h *Host) Leave() error {
 	h.w.gossip.leaves(h)
 	h.Kill()
 	return left
+}
+
+// withdraw is the leave of the command "chord leave". Unlike Leave, it waits for the handover however long that takes,
+// and the server keeps running if it refuses to leave.
+func (h *Host) withdraw() error {
+	var refused error
+	ended := h.Call(func() { refused = h.process.Withdraw(context.Background()) })
+	if err := errors.Join(ended, refused); err != nil {
+		return err
+	}
+	h.w.gossip.leaves(h)
+	h.Kill()
+	return nil
 }

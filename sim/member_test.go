@@ -65,18 +65,25 @@ func TestSlowRefill(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	steps := func() (n uint64) {
-		n = w.Stats().Steps
+	minute := func() (messages, probes uint64) {
+		before := w.Stats()
 		run(t, w, time.Minute)
-		return w.Stats().Steps - n
+		after := w.Stats()
+		probes = after.Requests[sim.MethodHello].Messages - before.Requests[sim.MethodHello].Messages
+		answered := after.Answers[sim.MethodHello].Messages - before.Answers[sim.MethodHello].Messages
+		return after.Total().Messages - before.Total().Messages - probes - answered, probes
 	}
-	steps()
-	idle := steps()
+	minute()
+	idle, _ := minute()
 	w.Host(3).Crash()
 	run(t, w, 10*time.Second)
 	w.Host(5).Crash()
-	if busy := steps(); busy < 3*idle/2 || busy > 6*idle {
-		t.Errorf("%d steps in a minute, %d when nothing happens; want some more", busy, idle)
+	busy, probes := minute()
+	if busy < 3*idle/2 || busy > 6*idle {
+		t.Errorf("%d messages in a minute, %d when nothing happens; want some more", busy, idle)
+	}
+	if probes > 6*2*60 {
+		t.Errorf("%d probes in a minute, want at most one per second from each server for each failed one", probes)
 	}
 }
 

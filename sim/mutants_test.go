@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/chordkv/chord/internal/reach"
 	"github.com/chordkv/chord/internal/retry"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
@@ -20,6 +21,7 @@ import (
 type mutant struct {
 	ring, node string
 	sender     string // of package retry
+	reach      string
 	drill      string // or
 	scenario   string // the name of a shipped scenario or of a file in testdata/mutants, with
 	seed       uint64
@@ -30,6 +32,8 @@ func (m mutant) name() string {
 	switch {
 	case m.sender != "":
 		return m.sender
+	case m.reach != "":
+		return m.reach
 	case m.ring == "":
 		return m.node
 	case m.node == "":
@@ -84,6 +88,11 @@ var mutants = []mutant{
 	{node: "deadline-ignored", scenario: "late-requests", seed: 1, check: sim.CheckLate},
 	{node: "deadline-ignored", scenario: "late-in-paused", seed: 1, check: sim.CheckLate},
 
+	// Partial network faults. TestMutantsLateSteps catches the remaining mutant of package reach.
+	{reach: "never-down", scenario: "partial/hang", seed: 1, check: sim.CheckServes},
+	{reach: "never-bridge", scenario: "partial/cut", seed: 1, check: sim.CheckServes},
+	{reach: "admit-all", scenario: "partial/mute", seed: 1, check: sim.CheckServes},
+
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
@@ -117,11 +126,13 @@ func (m mutant) take(t *testing.T) {
 	t.Helper()
 	ring.SetMutant(m.ring)
 	node.SetMutant(m.node)
+	reach.SetMutant(m.reach)
 	retry.SetMutant(m.sender)
 	t.Cleanup(func() {
 		ring.SetMutant("")
 		node.SetMutant("")
 		retry.SetMutant("")
+		reach.SetMutant("")
 	})
 }
 
@@ -149,6 +160,16 @@ func TestMutants(t *testing.T) {
 				t.Errorf("got %v, want a violation of %s", err, m.check)
 			}
 		})
+	}
+}
+
+// A wrong verdict costs too little time for a check of a scenario to notice it, so this mutant needs an exact schedule.
+var lateSteps = mutant{reach: "late-steps-count"}
+
+func TestMutantsLateSteps(t *testing.T) {
+	lateSteps.take(t)
+	if err := callAcrossPause(t); !errors.Is(err, node.ErrUnreachable) {
+		t.Errorf("got %v, want the peer declared down", err)
 	}
 }
 
@@ -201,9 +222,10 @@ func (m mutant) search(t *testing.T) error {
 
 // The table leaves no safeguard out.
 func TestMutantsAreComplete(t *testing.T) {
-	have := make(map[string]bool)
+	have := map[string]bool{"reach " + lateSteps.reach: true}
 	for _, m := range mutants {
 		have["ring "+m.ring], have["node "+m.node], have["sender "+m.sender] = true, true, true
+		have["reach "+m.reach] = true
 	}
 	for _, name := range ring.Mutants() {
 		if !have["ring "+name] {
@@ -213,6 +235,11 @@ func TestMutantsAreComplete(t *testing.T) {
 	for _, name := range retry.Mutants() {
 		if !have["sender "+name] {
 			t.Errorf("retry: %s is in no row", name)
+		}
+	}
+	for _, name := range reach.Mutants() {
+		if !have["reach "+name] {
+			t.Errorf("reach: %s is in no row", name)
 		}
 	}
 	for _, name := range node.Mutants() {

@@ -10,8 +10,8 @@ type Latency interface {
 	OneWay(from, to int, r *Rand) time.Duration
 }
 
-// Net controls the network faults of a World. All of them drop messages silently: the sender gets no error until the RPC
-// times out.
+// Net controls the network faults of a World. All of them drop messages silently: the sender gets no
+// error until the RPC times out, or until it declares the receiver down.
 type Net struct {
 	w         *World
 	latency   Latency
@@ -26,7 +26,7 @@ type Net struct {
 
 	late lateRequests
 
-	distances, lost, duplicated Rand // streams of their own, so that loss does not change the latencies
+	distances, lost, duplicated, probes Rand // streams of their own, so that loss does not change the latencies
 }
 
 func (n *Net) init(w *World) {
@@ -34,6 +34,7 @@ func (n *Net) init(w *World) {
 	if n.latency == nil {
 		n.latency = Constant(50 * time.Millisecond)
 	}
+	n.probes = stream(w.options.Seed, "link probes", 0)
 	n.distances, n.lost, n.duplicated = stream(w.options.Seed, "latency", 0), stream(w.options.Seed, "loss", 0), stream(w.options.Seed, "duplicate", 0)
 }
 

@@ -34,8 +34,14 @@ func constant(d time.Duration) sim.Options {
 	return o
 }
 
+// plain disables the link layer, so that a call shows what the network does to its messages.
+func plain(o sim.Options) sim.Options {
+	o.Config.PlainMaintenance = true
+	return o
+}
+
 func TestLatency(t *testing.T) {
-	w := newRing(t, 3, constant(30*time.Millisecond))
+	w := newRing(t, 3, plain(constant(30*time.Millisecond)))
 	if took, err := ask(t, w, w.Host(0), w.Host(1)); took != 60*time.Millisecond || err != nil {
 		t.Errorf("got %v, %v; want 60ms: there and back", took, err)
 	}
@@ -46,7 +52,7 @@ func TestLatency(t *testing.T) {
 
 // TestDeadPeers: a dead process is refused after a round trip, a dead machine is silent until the deadline.
 func TestDeadPeers(t *testing.T) {
-	w := newRing(t, 3, constant(30*time.Millisecond))
+	w := newRing(t, 3, plain(constant(30*time.Millisecond)))
 	w.Host(1).Kill()
 	w.Host(2).Crash()
 	if took, err := ask(t, w, w.Host(0), w.Host(1)); took != 60*time.Millisecond || !errors.Is(err, node.ErrUnreachable) || errors.Is(err, context.DeadlineExceeded) {
@@ -63,7 +69,7 @@ func TestDeadPeers(t *testing.T) {
 
 // TestLateAnswer: an answer that comes after the deadline is none.
 func TestLateAnswer(t *testing.T) {
-	w := newRing(t, 3, constant(6*time.Second))
+	w := newRing(t, 3, plain(constant(6*time.Second)))
 	if took, err := ask(t, w, w.Host(0), w.Host(1)); took != 10*time.Second || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v, %v; want the deadline after 10s", took, err)
 	}
@@ -87,8 +93,8 @@ func TestLoss(t *testing.T) {
 	w.Net().SetLoss(0)
 	converge(t, w, 2*time.Minute)
 	w.Net().SetLoss(1)
-	if _, err := ask(t, w, w.Host(0), w.Host(1)); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("everything lost: got %v, want the deadline", err)
+	if _, err := ask(t, w, w.Host(0), w.Host(1)); !errors.Is(err, node.ErrUnreachable) {
+		t.Errorf("everything lost: got %v, want the peer unreachable", err)
 	}
 }
 
@@ -127,8 +133,8 @@ func TestPartition(t *testing.T) {
 	if w.Net().Reaches(a, b) || !w.Net().Reaches(a, w.Host(2)) {
 		t.Error("hosts of different groups reach each other, or hosts of one do not")
 	}
-	if _, err := ask(t, w, a, b); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("across the partition: got %v, want the deadline", err)
+	if _, err := ask(t, w, a, b); !errors.Is(err, node.ErrUnreachable) {
+		t.Errorf("across the partition: got %v, want the peer unreachable", err)
 	}
 	run(t, w, 2*time.Minute)
 	one, other := put(t, w, w.Host(0), "side", "v"), put(t, w, w.Host(1), "side", "w")
@@ -144,7 +150,7 @@ func TestPartition(t *testing.T) {
 
 // TestUnderWay: a message that is under way when the partition comes up is lost.
 func TestUnderWay(t *testing.T) {
-	w := newRing(t, 3, constant(time.Second))
+	w := newRing(t, 3, plain(constant(time.Second)))
 	w.At(w.Now()+500*time.Millisecond, func() { w.Net().Partition(w.Host(1), 1) })
 	w.At(w.Now()+600*time.Millisecond, func() { w.Net().Heal() })
 	if _, err := ask(t, w, w.Host(0), w.Host(1)); err != nil {
@@ -158,7 +164,7 @@ func TestUnderWay(t *testing.T) {
 
 // TestOneWay: what is blocked in one direction arrives in the other, and then its answer is lost.
 func TestOneWay(t *testing.T) {
-	w := newRing(t, 3, constant(time.Second))
+	w := newRing(t, 3, plain(constant(time.Second)))
 	a, b := w.Host(0), w.Host(1)
 	for _, c := range []struct {
 		name  string
@@ -186,7 +192,7 @@ func TestOneWay(t *testing.T) {
 }
 
 func TestSlow(t *testing.T) {
-	w := newRing(t, 3, constant(10*time.Millisecond))
+	w := newRing(t, 3, plain(constant(10*time.Millisecond)))
 	w.Host(1).SetSlow(5)
 	if took, err := ask(t, w, w.Host(0), w.Host(1)); took != 100*time.Millisecond || err != nil {
 		t.Errorf("to the slow host: got %v, %v; want 100ms", took, err)
@@ -205,7 +211,7 @@ func TestSlow(t *testing.T) {
 
 // TestBandwidth: a message leaves when all of its bytes have, after those before it.
 func TestBandwidth(t *testing.T) {
-	w := newRing(t, 3, constant(0))
+	w := newRing(t, 3, plain(constant(0)))
 	run(t, w, time.Second)
 	h, to := w.Host(0), w.Host(1)
 	h.SetBandwidth(1000)

@@ -57,6 +57,7 @@ type opBatch struct {
 	rememberedBy []*node.Process // the server that executes a copy of the operation even after its response, if any
 	timeout      time.Duration   // that the caller had left when it sent the request
 	copies       int             // of the request that have arrived
+	stalled      []node.Answer   // dropped by a network fault; the connection delivers them before the last response
 
 	// The remaining fields belong to the caller.
 	incarnation uint32
@@ -74,6 +75,9 @@ func (p hostPeers) DoAll(ctx context.Context, to ring.Ref, ops []node.Op, answer
 		incarnation: p.h.incarnation, answer: answer, answered: make([]bool, len(ops)), left: len(ops),
 	}
 	last, err := p.data(ctx, MethodDo, to, dataRequest{batch: b})
+	if err == nil {
+		b.receive(b.stalled)
+	}
 	b.receive(last.answers)
 	if err == nil && b.left > 0 { // an earlier response was lost or overtaken
 		_ = hostRuntime(p).Await(ctx, func(wake func()) { b.complete = wake })
@@ -100,7 +104,7 @@ func (b *opBatch) receive(answers []node.Answer) {
 
 // handleBatch executes the request of a DoAll, and returns the answers for the last response.
 func (h *Host) handleBatch(c *call) (last []node.Answer) {
-	b, caller := c.request.data.batch, h.w.hosts[c.from]
+	b, caller, via := c.request.data.batch, h.w.hosts[c.from], c.via
 	b.copies++
 	var ops []node.Op
 	var index []int
@@ -133,7 +137,7 @@ func (h *Host) handleBatch(c *call) (last []node.Answer) {
 				case left == 0 && b.copies == 1: // with two copies, either may end the call
 					last = response
 				case len(response) > 0 && h.Running():
-					h.respondEarly(caller, b, response)
+					h.respondEarly(caller, via, b, response)
 				}
 				if left == 0 {
 					wake()
@@ -145,7 +149,7 @@ func (h *Host) handleBatch(c *call) (last []node.Answer) {
 }
 
 // respondEarly sends a response that does not end its call.
-func (h *Host) respondEarly(to *Host, b *opBatch, answers []node.Answer) {
+func (h *Host) respondEarly(to *Host, via []*Host, b *opBatch, answers []node.Answer) {
 	w, wired := h.w, 0
 	if w.wires() {
 		var err error
@@ -155,15 +159,20 @@ func (h *Host) respondEarly(to *Host, b *opBatch, answers []node.Answer) {
 	}
 	size := headerBytes + answersSize(answers)
 	w.stats.Answers[MethodDo].add(size, wired)
-	at, ok := w.net.transmit(h, to, size)
+	at, ok := w.net.transmitVia(to, via, h, size, false)
+	if !w.net.carries(to, via, h, false) {
+		b.stalled = append(b.stalled, answers...)
+	}
 	if !ok || to.incarnation != b.incarnation {
 		return
 	}
 	w.schedule(to, StepTask, at-w.now, func() {
-		if !w.net.reaches(h.number, to.number) {
+		if !w.net.carries(to, via, h, false) {
 			w.stats.Cut++
+			b.stalled = append(b.stalled, answers...)
 			return
 		}
+		to.heardFrom(h)
 		b.receive(answers)
 	})
 }

@@ -41,6 +41,7 @@ type runner struct {
 	checker   *Checker                         // nil if the scenario asks for no check of the ring or of data
 	deadlines map[node.RequestID]time.Duration // of the senders of writes; nil if answers is
 	answers   *answers                         // nil if it asks for no check of answers, or has none to which anything is promised
+	serves    *servesCheck                     // nil unless Checks.Serves is set
 
 	hosts   []account // by number
 	members []int     // numbers of the hosts whose process is a member and not about to leave, in no order
@@ -114,7 +115,7 @@ func newRunner(s Scenario, observer Observer) (*runner, error) {
 
 // hasData reports whether anything is stored.
 func (s Scenario) hasData() bool {
-	return s.Checks.Data || slices.ContainsFunc(s.Workload, func(w Workload) bool { return w.Op != OpLookup })
+	return s.Checks.Data || s.Checks.Serves > 0 || slices.ContainsFunc(s.Workload, func(w Workload) bool { return w.Op != OpLookup })
 }
 
 // longestTimeout returns how long an operation of the workload may take at most.
@@ -188,6 +189,10 @@ func (r *runner) begin() error {
 	if r.observer.Start != nil {
 		r.observer.Start(r.w)
 	}
+	if r.s.Checks.Serves > 0 {
+		r.serves = newServesCheck(r)
+		r.serves.start()
+	}
 	r.startChurn()
 	r.startFaults()
 	r.startWorkload()
@@ -237,11 +242,14 @@ func (r *runner) adapt(took time.Duration) {
 func (r *runner) settle() {
 	r.calm = true
 	if r.checker != nil {
-		r.checked = r.checker.Coverage()
+		r.checked = r.coverage()
 	}
 	r.endFaults()
 	if r.s.Heal == 0 {
 		return
+	}
+	for _, number := range r.needed() {
+		r.hosts[number].returns = true
 	}
 	for i := range r.hosts {
 		switch st := &r.hosts[i]; {
@@ -288,7 +296,7 @@ func (r *runner) result() *Result {
 	}
 	if r.checker != nil {
 		if !r.calm {
-			r.checked = r.checker.Coverage() // the run has ended early
+			r.checked = r.coverage() // the run has ended early
 		}
 		res.Violation, res.Checked = r.checker.Violation(), r.checked
 	}
@@ -303,8 +311,20 @@ func (r *runner) result() *Result {
 	return res
 }
 
-// event tells the observer what has happened to a host, or to the network if number is -1.
+// coverage returns how long the checks of the ring, the data and liveness have been active.
+func (r *runner) coverage() []Coverage {
+	list := r.checker.Coverage()
+	if r.serves != nil {
+		list = append(list, r.serves.coverage())
+	}
+	return list
+}
+
+// event reports what has happened to a host, or to the network if number is -1.
 func (r *runner) event(kind string, number int, note string) {
+	if r.serves != nil {
+		r.serves.changed()
+	}
 	if r.observer.Event != nil {
 		r.observer.Event(Event{r.w.Now(), kind, number, note})
 	}

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"github.com/chordkv/chord/node"
 )
 
 // This file is what a run knows of its hosts, and how processes come and go.
@@ -24,6 +22,7 @@ const (
 type account struct {
 	phase   phase
 	returns bool  // of a host that is away: its process will be back, and is left to whoever took it down
+	crashed bool  // of a host that is away for good: it has not handed its data over
 	again   bool  // of a process that leaves: it is to come back as soon as it is gone
 	member  int32 // index into members, -1 if it is not there
 	epoch   int32 // how often its process has ended
@@ -53,11 +52,13 @@ func (r *runner) group(number int) int { return number%r.s.Groups + 1 }
 
 // newcomer returns a host for a process that never was a member.
 func (r *runner) newcomer() *Host {
-	if len(r.resting) > 0 && r.w.Now()-r.resting[0].since >= restTime {
+	for len(r.resting) > 0 && r.w.Now()-r.resting[0].since >= restTime {
 		h := r.w.Host(r.resting[0].number)
 		r.resting = r.resting[1:]
-		h.Replace()
-		return h
+		if !slices.Contains(r.needed(), h.Number()) {
+			h.Replace()
+			return h
+		}
 	}
 	h := r.w.AddHost()
 	r.adopt(h)
@@ -69,7 +70,7 @@ func (r *runner) newcomer() *Host {
 // now.
 func (r *runner) join(h *Host, kind string) {
 	st := &r.hosts[h.Number()]
-	st.phase, st.returns = phaseJoining, false
+	st.phase, st.returns, st.crashed = phaseJoining, false, false
 	epoch := st.epoch
 	seeds := r.pickSeeds(h)
 	r.w.Go(func() {
@@ -179,6 +180,7 @@ func (r *runner) crash(h *Host, returns bool) bool {
 		h.Crash()
 	}
 	r.ended(h, returns)
+	st.crashed = !returns
 	r.meter.crashed()
 	r.event("crash", h.Number(), "")
 	return true
@@ -219,20 +221,15 @@ func (r *runner) leave(h *Host, returns bool, done func()) bool {
 	epoch := st.epoch
 	nodes := h.Process().Nodes()
 	r.w.Go(func() {
-		err := h.Leave()
-		if r.hosts[h.Number()].epoch != epoch {
-			return // it has crashed meanwhile
+		if !r.withdraw(h, epoch) {
+			return
 		}
 		for _, n := range nodes {
 			r.oracle.Remove(r.w.Now(), n)
 		}
 		r.ended(h, returns)
 		r.meter.left()
-		note := ""
-		if err != nil {
-			note = err.Error()
-		}
-		r.event("leave", h.Number(), note)
+		r.event("leave", h.Number(), "")
 		if st := &r.hosts[h.Number()]; st.again && returns {
 			st.again = false
 			r.join(h, "restart")
@@ -244,6 +241,24 @@ func (r *runner) leave(h *Host, returns bool, done func()) bool {
 	return true
 }
 
+// withdraw asks a server to leave until it has left, as an operator would. It returns false if the server has crashed
+// meanwhile, or still refuses when the churn ends. In the second case, the server stays a member.
+func (r *runner) withdraw(h *Host, epoch int32) (left bool) {
+	// Bound: the end of Scenario.Duration.
+	for r.hosts[h.Number()].epoch == epoch {
+		if h.withdraw() == nil {
+			return r.hosts[h.Number()].epoch == epoch
+		}
+		if r.calm && r.hosts[h.Number()].epoch == epoch {
+			r.meter.alive(r.w, -1) // admit counts it again
+			r.admit(h)
+			return false
+		}
+		r.w.Sleep(time.Second)
+	}
+	return false
+}
+
 // ended notes that the process of a host is no more.
 func (r *runner) ended(h *Host, returns bool) {
 	st := &r.hosts[h.Number()]
@@ -251,27 +266,11 @@ func (r *runner) ended(h *Host, returns bool) {
 		r.meter.alive(r.w, -1)
 	}
 	r.dismiss(st)
-	st.phase, st.returns = phaseAway, returns || r.s.Heal > 0 && r.missed(h)
+	st.phase, st.returns = phaseAway, returns
 	st.epoch++
 	if !st.returns {
 		r.resting = append(r.resting, rested{h.Number(), r.w.Now()})
 	}
-}
-
-// missed reports whether keys would be closed for ever without the process of a host, which has ended, because most of
-// those who keep them would be gone for good. No ring promises to heal then; but it has to when one of them is back.
-func (r *runner) missed(h *Host) bool {
-	self := memberOf(h)
-	gone := func(m node.Member) bool {
-		number, _ := numberOf(m.Addr)
-		st := &r.hosts[number]
-		return m.Is(self) || st.phase == phaseAway && !st.returns || !m.Is(memberOf(r.w.Host(int(number))))
-	}
-	closes := func(group []node.Member) bool {
-		return slices.ContainsFunc(group, self.Is) && !isMajority(group, slices.DeleteFunc(slices.Clone(group), gone))
-	}
-	promises, _ := h.Store().Deeds() // a store in memory never fails
-	return slices.ContainsFunc(promises, func(d node.Promise) bool { return closes(d.Group) || closes(d.Before) })
 }
 
 // comeBack brings back a process that was taken down for a time: the same, or a newcomer in its place. It returns the

@@ -304,6 +304,9 @@ type Checks struct {
 	// Replies requires a reply to every program of a server that keeps running. Enable it only if the faults always
 	// leave a quorum, and the workload's timeout is longer than a failover.
 	Replies bool
+	// Serves, if not 0, is the time within which a key must be served, even during faults, through every server that
+	// reaches a majority of its replicas; see CheckServes and CheckBallots. The check adds 20 requests per second.
+	Serves time.Duration
 }
 
 // DefaultScenario returns the defaults for omitted fields: an idle ring of 100 servers that runs for 10 minutes.

@@ -78,6 +78,7 @@ func (s Scenario) problems() []Problem {
 		v.fault(fmt.Sprintf("faults[%d]", i), f, s)
 	}
 	v.duration("checks.every", s.Checks.Every, 0)
+	v.duration("checks.serves", s.Checks.Serves, 0)
 	if s.Checks.Replies && !s.hasCommands() {
 		v.bad("checks.replies", "this check has no effect unless the workload has Redis commands, such as op: queue")
 	}

@@ -6,12 +6,16 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/chordkv/chord/node"
 )
 
 // Swarm returns a random variant of the scenario s, derived from seed. The variant may omit any of the churn and fault
 // entries. Rates, durations and probabilities are scaled up or down by a factor of up to three. Most variants also vary
-// the finger table's base and the number of candidates for each finger. The result is an ordinary scenario, so its YAML
-// shows which values were chosen.
+// the finger table's base and the number of candidates for each finger. A variant has three or more servers, with 1, 2
+// or 8 virtual nodes each, and some variants have the successor lists, routing table and gossip of chordd. If the
+// scenario has repeated partitions, a variant may also get the partial network faults that the scenario lacks. The
+// result is an ordinary scenario, so its YAML shows which values were chosen.
 //
 // Some bugs appear only when one kind of fault is frequent and another is absent. Running a fixed scenario with many
 // seeds would miss those bugs (Groce et al., "Swarm testing", ISSTA 2012).
@@ -19,12 +23,13 @@ func Swarm(s Scenario, seed uint64) Scenario {
 	r := NewRand(seed, "swarm", 0)
 	s.Seed = seed
 	s.Churn, s.Faults, s.Workload = slices.Clone(s.Churn), slices.Clone(s.Faults), slices.Clone(s.Workload)
+	s.Faults = append(s.Faults, partialFaults(s.Faults, r)...)
 	const missing = 0.25
 	keep := func() bool { return r.Float64() >= missing }
 	s.Churn = slices.DeleteFunc(s.Churn, func(Churn) bool { return !keep() })
 	s.Faults = slices.DeleteFunc(s.Faults, func(Fault) bool { return !keep() })
+	s.drawRing(r)
 	least := s.Node.Successors + 2
-	s.Nodes = max(least, scaled(r, s.Nodes, 2))
 	for i := range s.Churn {
 		c := &s.Churn[i]
 		c.Joins, c.Leaves, c.Crashes = c.Joins*factor(r, 3), c.Leaves*factor(r, 3), c.Crashes*factor(r, 3)
@@ -32,10 +37,17 @@ func Swarm(s Scenario, seed uint64) Scenario {
 	}
 	for i := range s.Faults {
 		f := &s.Faults[i]
+		lasted := f.For
 		f.Every, f.For = stretched(r, f.Every), stretched(r, f.For)
+		if lasted > 0 {
+			f.CrashAfter = time.Duration(float64(f.CrashAfter) / float64(lasted) * float64(f.For)).Truncate(time.Millisecond)
+		}
 		f.Probability = min(0.5, rounded(f.Probability*factor(r, 3)))
 		if f.Count > 0 {
 			f.Count = max(1, scaled(r, f.Count, 2))
+		}
+		if f.Count == 1 && f.Kind == FaultCut {
+			f.Count = 2
 		}
 	}
 	if keep() {
@@ -56,6 +68,48 @@ func Swarm(s Scenario, seed uint64) Scenario {
 		s.Node.FingerCandidates, s.Node.FingerBase = 1+r.IntN(s.Node.Successors), 2<<r.IntN(4)
 	}
 	return s
+}
+
+// drawRing draws the ring's size and its number of virtual nodes per server. The total number of virtual nodes, on which
+// the cost of a run depends, at most doubles unless the ring is very small.
+func (s *Scenario) drawRing(r *Rand) {
+	const fewest = 3
+	vnodes := []int{1, 2, 8}[r.IntN(3)]
+	most := max(2*fewest, min(2*s.Nodes, 2*s.Nodes*s.VNodes/vnodes))
+	s.Nodes, s.VNodes = int(fewest*math.Pow(float64(most+1)/fewest, r.Float64())), vnodes
+	if s.Preset == PresetPaper {
+		return
+	}
+	switch defaults := node.DefaultConfig(); r.IntN(4) {
+	case 0:
+		s.Node.Successors, s.Node.RoutingPeers, s.Gossip.On = max(defaults.Successors, s.Node.Replicas), defaults.RoutingPeers, true
+	case 1:
+		s.Gossip.On = false
+	}
+}
+
+// partialFaults draws partial network faults of the kinds that faults lacks. They are as frequent and as long as its
+// first repeated partition. Without such a partition, the scenario may not be meant to bear network faults.
+func partialFaults(faults []Fault, r *Rand) (added []Fault) {
+	i := slices.IndexFunc(faults, func(f Fault) bool { return f.Kind == FaultPartition && f.Every > 0 })
+	if i < 0 {
+		return nil
+	}
+	model := faults[i]
+	for _, kind := range []string{FaultCut, FaultBridge, FaultMute, FaultDeaf} {
+		if slices.ContainsFunc(faults, func(f Fault) bool { return f.Kind == kind }) || r.chance(0.5) {
+			continue
+		}
+		f := Fault{Kind: kind, At: model.At, For: model.For, Every: model.Every, Until: model.Until, Count: 1}
+		if kind == FaultCut {
+			f.Count, f.OneWay = 2, r.chance(0.5)
+		}
+		if r.chance(0.25) {
+			f.CrashAfter = f.For / 2
+		}
+		added = append(added, f)
+	}
+	return added
 }
 
 // factor draws a number between 1/most and most, as likely below 1 as above.
@@ -80,6 +134,9 @@ func rounded(x float64) float64 {
 func (s Scenario) Header() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s seed %d: %d nodes, %v", s.Name, s.Seed, s.Nodes, s.Duration)
+	if s.VNodes > 1 {
+		fmt.Fprintf(&b, "; %d vnodes each", s.VNodes)
+	}
 	for _, c := range s.Churn {
 		fmt.Fprintf(&b, "; %s", c.Kind)
 		if c.Kind == ChurnPoisson {

@@ -23,6 +23,7 @@ func TestSwarm(t *testing.T) {
 	text := string(base.YAML())
 	headers := make(map[string]bool)
 	kinds := make(map[string]int)
+	shapes := make(map[[2]int]bool) // servers and virtual nodes
 	const seeds = 300
 	for seed := range uint64(seeds) {
 		s := sim.Swarm(base, seed)
@@ -40,6 +41,7 @@ func TestSwarm(t *testing.T) {
 			t.Errorf("seed %d: its text reads as\n%s, want\n%s", seed, got, want)
 		}
 		headers[s.Header()] = true
+		shapes[[2]int{s.Nodes, s.VNodes}] = true
 		for _, f := range s.Faults {
 			kinds[f.Kind]++
 		}
@@ -50,6 +52,16 @@ func TestSwarm(t *testing.T) {
 	for _, f := range base.Faults {
 		if n := kinds[f.Kind]; n == 0 {
 			t.Errorf("no seed has a fault of kind %s", f.Kind)
+		}
+	}
+	for _, kind := range []string{sim.FaultCut, sim.FaultBridge, sim.FaultMute, sim.FaultDeaf} {
+		if kinds[kind] == 0 {
+			t.Errorf("no seed has a fault of kind %s", kind)
+		}
+	}
+	for _, vnodes := range []int{1, 2, 8} {
+		if !shapes[[2]int{3, vnodes}] {
+			t.Errorf("no seed has three servers with %d virtual nodes", vnodes)
 		}
 	}
 	if got := string(base.YAML()); got != text {

@@ -87,7 +87,7 @@ func TestGather(t *testing.T) {
 // waits.
 func TestStuckTask(t *testing.T) {
 	eachKind(t, func(t *testing.T, o sim.Options) {
-		w, err := sim.New(o)
+		w, err := sim.New(plain(o))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,6 +15,7 @@ func coverageMetrics(checked []sim.Coverage) []Metric {
 		{sim.CoverRing + "_checked", "", "share of the run in which checks.ring was active", 5, math.NaN()},
 		{sim.CoverLookups + "_checked", "", "share of the run in which checks.lookups was active", 5, math.NaN()},
 		{sim.CoverReads + "_checked", "", "share of the run in which checks.data forbade stale reads", 5, math.NaN()},
+		{sim.CoverServes + "_checked", "", "share of the run in which checks.serves was active", 5, math.NaN()},
 	}
 	for i := range metrics {
 		for _, c := range checked {

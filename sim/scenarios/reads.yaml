@@ -11,8 +11,7 @@ duration: 1m
 heal: 5m
 
 churn:
-  # No server goes for good: these faults can delay repair until a key has lost two of its three replicas.
-  - {kind: poisson, joins: 0.07}
+  - {kind: poisson, joins: 0.1, leaves: 0.05, crashes: 0.02, floor: 6}
 
 faults:
   - {kind: crash, every: 12s, for: 3s, count: 1}
