@@ -172,7 +172,7 @@ type Checker struct {
 	stable    bool
 	since     time.Duration // the ring is stable since
 	changed   time.Duration // a view, or the set of processes, changed last
-	ends      int           // of processes since the ring was ideal
+	ends      int           // of nodes since the ring was ideal
 	idealSize int           // members of the ring then
 	changes   int           // of the set of processes since all arcs were settled last
 	failures  int           // of these, the ends of processes

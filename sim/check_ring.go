@@ -82,11 +82,12 @@ func (c *Checker) processEnded(host int) {
 	for _, v := range k.views {
 		c.oracle.Remove(c.w.Now(), v.Self)
 	}
+	nodes := max(1, len(k.views))
 	k.views, k.running, k.aside, k.ended = nil, false, false, c.w.Now()
 	c.changes++
 	c.failures++
 	if !k.gone {
-		c.ends++
+		c.ends += nodes
 	} else {
 		k.gone, k.left = false, true
 		if k.stable {
@@ -129,7 +130,7 @@ func (c *Checker) look(host int) (changed bool) {
 			if k.aside = p.Ready(); !k.aside {
 				k.gone, k.stable = true, c.stable
 			}
-			c.ends++
+			c.ends += len(k.views)
 			for _, v := range k.views {
 				c.oracle.Remove(c.w.Now(), v.Self)
 			}

@@ -77,12 +77,14 @@ func (s *Scenario) drawRing(r *Rand) {
 	vnodes := []int{1, 2, 8}[r.IntN(3)]
 	most := max(2*fewest, min(2*s.Nodes, 2*s.Nodes*s.VNodes/vnodes))
 	s.Nodes, s.VNodes = int(fewest*math.Pow(float64(most+1)/fewest, r.Float64())), vnodes
+	// A shorter list may name too few servers for a full replica set.
+	s.Node.Successors = max(s.Node.Successors, (s.Node.Replicas-1)*vnodes)
 	if s.Preset == PresetPaper {
 		return
 	}
 	switch defaults := node.DefaultConfig(); r.IntN(4) {
 	case 0:
-		s.Node.Successors, s.Node.RoutingPeers, s.Gossip.On = max(defaults.Successors, s.Node.Replicas), defaults.RoutingPeers, true
+		s.Node.Successors, s.Node.RoutingPeers, s.Gossip.On = max(defaults.Successors, s.Node.Successors), defaults.RoutingPeers, true
 	case 1:
 		s.Gossip.On = false
 	}
