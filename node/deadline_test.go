@@ -75,8 +75,8 @@ func stamped(p *process, op node.Op, timeout time.Duration) node.Op {
 	return op
 }
 
-// "No write begins later than 1 s after its deadline", and a write that is delayed for less than its timeout is applied.
-// The sender's clock is wrong by an hour.
+// "No write begins later than 1 s after its deadline", and a write that is delayed for less than its timeout is
+// applied. The sender's clock is wrong by an hour.
 func TestNoWriteBeginsAfterItsDeadline(t *testing.T) {
 	const timeout = 3 * time.Second
 	for name, write := range map[string]func(r *timedRing) node.Op{

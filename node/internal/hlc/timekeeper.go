@@ -103,8 +103,8 @@ func (k *Timekeeper) checked() (time.Time, error) {
 	return now, f.err
 }
 
-// Recheck asks for a call of Compare, as a jump of the system clock does. A server calls it if another server's response
-// suggests that their clocks disagree.
+// Recheck asks for a call of Compare, as a jump of the system clock does. A server calls it if another server's
+// response suggests that their clocks disagree.
 func (k *Timekeeper) Recheck() { k.doubt() }
 
 // Compare corrects the time by comparing clocks. Each element of others is how far another machine's clock is ahead of

@@ -10,8 +10,8 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
-// A replica remembers the requests of the records that it stores. If a majority of the replicas does not know a request,
-// the request has not been applied, provided that each of them has been a replica since the request's first attempt.
+// A replica remembers the requests of the records that it stores. A request that a majority of the replicas does not
+// know has not been applied, provided that each of them has been a replica since the request's first attempt.
 
 // Younger reports whether this server may have missed or forgotten a request for the key at a place, because the server
 // has started, joined the key's replica set or dropped requests since the request's first attempt. The other arguments
