@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/chordkv/chord/internal/errlike"
 	"github.com/chordkv/chord/node/internal/mutant"
 	"github.com/chordkv/chord/node/kv"
 	"github.com/chordkv/chord/ring"
@@ -27,44 +28,51 @@ func disputable(op *kv.Op, err error) bool {
 	return true
 }
 
-// dispute reports whether the operation should be retried although the node owner has reported a missing quorum. The
-// retries end after RingTimeout, which is longer than a failover takes, because the owner may be right for a reason
-// that this server cannot see.
+// dispute reports whether the operation should be retried although the node owner has reported a missing quorum.
 func (f *routed) dispute(ctx context.Context, owner ring.Ref, err error) bool {
 	s := f.server
 	if !disputable(&f.op, err) || s.Config.PlainMaintenance || mutant.DisputeNever.On() {
 		return false
 	}
+	ctx, cancel := s.Runtime.WithTimeout(ctx, s.Config.RingTimeout)
+	defer cancel()
+	var closed *kv.ClosedError
+	if errors.As(err, &closed) {
+		return f.disputeElection(ctx, owner, closed)
+	}
+	return f.disputeOperation(ctx, owner)
+}
+
+// disputeElection reports whether this server reaches the quorum that an owner's last election lacked. As long as it
+// does, the client must not be told that the key has no quorum, because clients do not retry that error.
+func (f *routed) disputeElection(ctx context.Context, owner ring.Ref, closed *kv.ClosedError) bool {
+	if len(closed.Missed) == 0 || !f.server.reachesQuorum(ctx, &f.op, closed.Keep, closed.Arc) {
+		return false
+	}
+	f.last = errlike.New(kv.ErrNoRoute, "%s cannot reach the other replicas, and has not been replaced as the owner yet", owner.Addr)
+	return true
+}
+
+// disputeOperation reports whether an operation that has failed for lack of replicas is worth retrying. The same error
+// can also mean that the owner is overloaded, so these retries end after RingTimeout.
+func (f *routed) disputeOperation(ctx context.Context, owner ring.Ref) bool {
+	s := f.server
 	if !f.disputeEnds.IsZero() {
 		return s.Steady().Before(f.disputeEnds)
 	}
-	ctx, cancel := s.Runtime.WithTimeout(ctx, s.Config.RingTimeout)
-	defer cancel()
-	group, err := s.replicasOf(ctx, owner, f.walk.ID, err)
-	if !kv.Dead(err) && !s.reachesQuorum(ctx, &f.op, group) { // an owner that has failed meanwhile will be replaced
+	at := ring.Arc{After: f.walk.ID.Prev(), Through: f.walk.ID} // a larger arc would make the replicas summarize it
+	g, err := s.replica.CallGrant(ctx, kv.Member{Addr: owner.Addr}, kv.Ballot{}, []ring.Arc{at})
+	replaced := kv.Dead(err) // an owner that has failed meanwhile is about to be replaced
+	if !replaced && (len(g.Holdings) == 0 || !s.reachesQuorum(ctx, &f.op, g.Holdings[0].Deed.Group, at)) {
 		return false
 	}
 	f.disputeEnds = s.Steady().Add(s.Config.RingTimeout)
 	return true
 }
 
-// replicasOf returns the replica set that an owner's error is about. It asks the owner unless the error names the set.
-func (s *Server) replicasOf(ctx context.Context, owner ring.Ref, at ring.ID, reported error) ([]kv.Member, error) {
-	var closed *kv.ClosedError
-	if errors.As(reported, &closed) {
-		return closed.Keep, nil
-	}
-	// The smallest arc keeps the owner from summarizing its whole range.
-	g, err := s.replica.CallGrant(ctx, kv.Member{Addr: owner.Addr}, kv.Ballot{}, []ring.Arc{{After: at.Prev(), Through: at}})
-	if err != nil || len(g.Holdings) == 0 {
-		return nil, err
-	}
-	return g.Holdings[0].Deed.Group, nil
-}
-
 // reachesQuorum reports whether enough members of a group for the operation respond to this server within their usual
-// time. A server that has lost its data is no longer the same member, and does not count.
-func (s *Server) reachesQuorum(ctx context.Context, op *kv.Op, group []kv.Member) bool {
+// time. A server that has lost its data of the arc does not count.
+func (s *Server) reachesQuorum(ctx context.Context, op *kv.Op, group []kv.Member, arc ring.Arc) bool {
 	need := max(len(group)/2+1, s.Need(op.Level, s.Quorum(op), len(group)))
 	group = slices.DeleteFunc(slices.Clone(group), func(m kv.Member) bool { return s.Suspected(kv.RefOf(m)) })
 	if len(group) < need {
@@ -73,7 +81,7 @@ func (s *Server) reachesQuorum(ctx context.Context, op *kv.Op, group []kv.Member
 	s.Runtime.Gather(len(group), func(i int) error {
 		soon, cancel := s.Runtime.WithTimeout(ctx, s.FirstTimeout(kv.RefOf(group[i])))
 		defer cancel()
-		_, err := s.replica.CallGrant(soon, group[i], kv.Ballot{}, nil)
+		_, err := s.replica.CallGrant(soon, group[i], kv.Ballot{}, []ring.Arc{arc})
 		return err
 	}, nil, func(_ int, err error) (enough bool) {
 		if err == nil {
