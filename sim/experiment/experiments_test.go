@@ -137,6 +137,8 @@ func TestBadSettings(t *testing.T) {
 		{"partition-heal", "splits", "100"},
 		{"partition-heal", "splits", "a/b"},
 		{"partition-heal", "splits", "100/0"},
+		{"convergence", "shapes", "knot"},
+		{"cut-links", "cut", "1.5"},
 		{"load-balance", "chosen-nodes", "0"},
 		{"sessions", "models", "eternal"},
 		{"stretch", "networks", "ether"},

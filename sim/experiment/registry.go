@@ -18,6 +18,8 @@ func All() []*Experiment {
 		churnBamboo(),
 		sessions(),
 		partitionHeal(),
+		cutLinks(),
+		convergence(),
 		zoneLoss(),
 		durability(),
 		availability(),
