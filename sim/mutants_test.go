@@ -3,6 +3,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"strconv"
@@ -23,7 +24,7 @@ type mutant struct {
 	sender     string // of package retry
 	reach      string
 	drill      string // or
-	scenario   string // the name of a shipped scenario or of a file in testdata/mutants, with
+	scenario   string // the name of a shipped scenario or of a file in testdata/mutants (for checkOutage: a kind), with
 	seed       uint64
 	check      string
 }
@@ -58,6 +59,11 @@ var mutants = []mutant{
 	{node: "serve-early", scenario: "joins-abreast", seed: 1, check: sim.CheckOwners},
 	{node: "avoid-none", scenario: "quick-lookups", seed: 1, check: sim.CheckLookup},
 	{node: "heal-never", scenario: "cut", seed: 1, check: sim.CheckHeal},
+	{node: "check-rarely", scenario: "two-sides", seed: 1, check: sim.CheckHeal},
+	{node: "shortcut-never", scenario: "unchecked-segments", seed: 1, check: sim.CheckHeal},
+	{node: "defer-never", seed: 1, check: checkDeposed},
+	{node: "dispute-never", scenario: "mute", seed: 1, check: checkOutage},
+	{node: "outvoted-kept", seed: 1, check: checkAside},
 	{node: "ack-early", scenario: "leaving", seed: 1, check: sim.CheckAck},
 	{node: "ack-own-late", scenario: "slow-disk", seed: 1, check: sim.CheckAck},
 	{node: "retry-anew", scenario: "repeated", seed: 1, check: sim.CheckOnce},
@@ -141,7 +147,7 @@ func TestMutants(t *testing.T) {
 	for _, m := range mutants {
 		t.Run(m.name(), func(t *testing.T) {
 			// TestExploreShippedDrills is the control for the drills.
-			if control := (mutant{scenario: m.scenario, seed: m.seed}); m.drill == "" && !passed[control] {
+			if control := (mutant{scenario: cmp.Or(m.scenario, m.check), seed: m.seed}); m.drill == "" && !passed[control] {
 				if err := m.run(t); err != nil {
 					t.Fatalf("with the safeguard: %v", err)
 				}
@@ -183,6 +189,15 @@ func (m mutant) otherCheck(err error) bool {
 func (m mutant) run(t *testing.T) error {
 	if m.drill != "" {
 		return m.search(t)
+	}
+	if m.check == checkOutage {
+		return outageOf(m.scenario, m.seed).check(t)
+	}
+	if m.check == checkDeposed {
+		return deposedInMerge(t, m.seed)
+	}
+	if m.check == checkAside {
+		return returnAside(t, m.seed)
 	}
 	if m.check == checkHistory {
 		return checkHistories(t, m.scene(t), make(map[string]int))
