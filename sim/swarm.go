@@ -70,8 +70,8 @@ func Swarm(s Scenario, seed uint64) Scenario {
 	return s
 }
 
-// drawRing draws the ring's size and its number of virtual nodes per server. The total number of virtual nodes, on which
-// the cost of a run depends, at most doubles unless the ring is very small.
+// drawRing draws the ring's size and its number of virtual nodes per server. The total number of virtual nodes, on
+// which the cost of a run depends, at most doubles unless the ring is very small.
 func (s *Scenario) drawRing(r *Rand) {
 	const fewest = 3
 	vnodes := []int{1, 2, 8}[r.IntN(3)]

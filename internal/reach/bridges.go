@@ -10,15 +10,15 @@ import (
 // many neighbors.
 const maxBridges = 16
 
-// fewBridges is the number of servers besides the peer's neighbors that a search asks in a ring that is too large to ask
-// all. Nearly any server can bridge a cut link, and every server that calls a failed peer starts a search.
+// fewBridges is the number of servers besides the peer's neighbors that a search asks in a ring that is too large to
+// ask all. Nearly any server can bridge a cut link, and every server that calls a failed peer starts a search.
 const fewBridges = 3
 
 // bridges returns the servers to ask for a bridge to p.
 //
-// A bridge may itself be bridged, in which case the connections nest. Any servers that some chain of links connects thus
-// reach each other. Otherwise a server could reach the replicas of a key but not its owner, and would neither serve the
-// key nor leave it to that owner.
+// A bridge may itself be bridged, in which case the connections nest. Any servers that some chain of links connects
+// thus reach each other. Otherwise a server could reach the replicas of a key but not its owner, and would neither
+// serve the key nor leave it to that owner.
 func (t *Table) bridges(p *peer) []string {
 	if neverBridge.on() {
 		return nil

@@ -12,8 +12,8 @@ const (
 // A search makes each bridge ping the peer, and a bridge whose ping is not answered starts a search of its own. If the
 // peer is merely distant or slow, these searches must not sustain each other.
 const (
-	// suspectSearchAfter replaces searchAfter in a count that Suspect has begun, so that the ping gets as many steps as any
-	// other call.
+	// suspectSearchAfter replaces searchAfter in a count that Suspect has begun, so that the ping gets as many steps as
+	// any other call.
 	suspectSearchAfter = pingAfter + searchAfter
 	// slowSearchAfter replaces both for slowFor, after a peer has answered although a search had begun.
 	slowSearchAfter = 6
