@@ -261,12 +261,15 @@ func TestPlainWritesSurviveFailoverAfterARestart(t *testing.T) {
 	waitSettled(t, ring...)
 	time.Sleep(node.DefaultConfig().MaxClockAhead)
 
+	c := dialRedis(t, ring[1])
 	var commands, want []string
 	for i, key := range putOld(t, ring)[ring[0].listen] {
+		if _, err := c.do("SET " + key + " old"); err != nil { // opens the connection to the owner
+			t.Fatal(err)
+		}
 		write := [][2]string{{"SET %s new", "+OK"}, {"SETEX %s 1000 new", "+OK"}, {"DEL %s", ":1"}, {"APPEND %s er", ":5"}, {"EXPIRE %s 1000", ":1"}}[i%5]
 		commands, want = append(commands, fmt.Sprintf(write[0], key)), append(want, write[1])
 	}
-	c := dialRedis(t, ring[1])
 	ring[0].signal(syscall.SIGSTOP)
 	replies := sendPipeline(t, c, commands)
 	time.Sleep(100 * time.Millisecond) // lets the writes reach the owner's socket
