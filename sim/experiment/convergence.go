@@ -94,7 +94,7 @@ func reportConvergence(r *Report, p Params, points []*convergencePoint) {
 		Column{Name: "verdict", Doc: "with our protocol, every run converges within 30 s"},
 	)
 	servers := Axis{Label: "servers", Log2: true}
-	times := r.AddFigure("time", "Time to converge from scrambled lists", servers, Axis{Label: "mean time [s]", FromZero: true})
+	times := r.AddFigure("time", "Time to converge from scrambled lists, in the runs that converge", servers, Axis{Label: "mean time [s]", Log: true})
 	times.Caption = "Only the runs that converged are counted. The next figure shows their share."
 	shares := r.AddFigure("converged", "Runs that converge", servers, Axis{Label: "runs" + fractionUnit, FromZero: true, Percent: true})
 	sizes := p.Ints("nodes")
