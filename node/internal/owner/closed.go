@@ -30,9 +30,6 @@ func besides(err error, id ring.ID) (rest []error) {
 // closedAt returns why the node does not own a place in its arc: the place is closed, or else the node is about to be
 // elected.
 func (n *Node) closedAt(id ring.ID) error {
-	if n.owner.reuniting() { // the result of the last election is probably out of date
-		return ErrElecting
-	}
 	why := errors.Join(besides(n.closed(), id)...)
 	if closed := closedIn(why); len(closed) > 0 {
 		return n.expected(closed[0])
