@@ -99,6 +99,14 @@ var mutants = []mutant{
 	{reach: "never-bridge", scenario: "partial/cut", seed: 1, check: sim.CheckServes},
 	{reach: "admit-all", scenario: "partial/mute", seed: 1, check: sim.CheckServes},
 
+	// Servers that return without their latest data.
+	{node: "purge-unelected", scenario: "old-disk", seed: 1, check: sim.CheckHeal},
+	{node: "synced-unrecorded", scenario: "old-disk-votes", seed: 1, check: sim.CheckHeal},
+	{node: "synced-uninherited", scenario: "old-disk-votes", seed: 1, check: sim.CheckHeal},
+	{node: "outdated-votes", scenario: "old-disk-votes", seed: 1, check: sim.CheckHeal},
+	{node: "refill-unconfirmed", scenario: "old-disk-deposed", seed: 1, check: sim.CheckAnswers},
+	{node: "settled-alone", scenario: "rolling-empty", seed: 1, check: sim.CheckHeal},
+
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},

@@ -280,6 +280,8 @@ func (r *runner) comeBack(h *Host, how string) *Host {
 	if how == ReturnNew {
 		h = r.newcomer()
 		r.join(h, "join")
+	} else if how == ReturnEmpty {
+		r.returnEmpty(h, nil)
 	} else if st.phase == phaseAway && st.returns {
 		r.join(h, "restart")
 	} else if st.phase == phaseLeaving {

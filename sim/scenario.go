@@ -151,6 +151,7 @@ const (
 	ChurnGroups     = "groups"
 	ReturnSame      = "same"
 	ReturnNew       = "new"
+	ReturnEmpty     = "empty" // only for Fault.Return
 )
 
 // Distribution is a probability distribution of durations. Exactly one of Mean, Median and Scale must be set.
@@ -257,7 +258,7 @@ type Fault struct {
 	Factor      float64       // for slow and disk: multiplies the message or sync latency
 	Offset      time.Duration // for clock: added to the wall clock
 	Drift       float64       // for clock: seconds that the wall clock gains per second
-	Return      string        // for crash: same (default) or new; see Churn.Return
+	Return      string        // for crash and rolling: same (default), empty (the same address, but an empty disk) or, for crash, new; see Churn.Return
 
 	// OneWay applies only to a cut. It blocks only the calls from each selected server to the servers that were selected
 	// after it. Calls in the opposite direction, and their responses, still pass.
@@ -283,6 +284,9 @@ const (
 	FaultClock     = "clock" // wall clocks get an offset or drift
 	FaultStall     = "stall" // programs do not finish, like long scripts; the servers keep running
 	FaultLate      = "late"  // client operations are delivered up to two minutes late
+
+	FaultRolling  = "rolling"  // servers restart in turn, each when the previous one reports that its replicas are in sync
+	FaultRollback = "rollback" // when the fault ends, servers restart with the disks that they had when it began
 
 	FaultCut    = "cut"    // the links among the affected servers are cut
 	FaultBridge = "bridge" // the other servers form two sides, and only the affected servers reach both

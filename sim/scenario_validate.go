@@ -294,10 +294,13 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 		FaultScramble:  {"shape"},
 		FaultPause:     who,
 		FaultCrash:     append(who, "return"),
+		FaultRolling:   append(who, "return"),
+		FaultRollback:  who,
 		FaultClock:     append(who, "offset", "drift"),
 	}
 	if !v.oneOf(path+".kind", f.Kind, FaultPartition, FaultOneWay, FaultCut, FaultBridge, FaultMute, FaultDeaf,
-		FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall, FaultLate, FaultScramble) {
+		FaultLoss, FaultDuplicate, FaultSlow, FaultDisk, FaultFull, FaultPause, FaultCrash, FaultClock, FaultStall, FaultLate, FaultScramble,
+		FaultRolling, FaultRollback) {
 		return
 	}
 	v.only(path, "kind: "+f.Kind, f, append([]string{"kind", "at", "for", "every", "until"}, fields[f.Kind]...)...)
@@ -324,7 +327,11 @@ func (v *validator) fault(path string, f Fault, s Scenario) {
 	}
 	v.fraction(path+".probability", f.Probability)
 	v.shares(path+".shares", f.Shares)
-	v.oneOf(path+".return", f.Return, ReturnSame, ReturnNew, "")
+	if f.Kind == FaultRolling {
+		v.oneOf(path+".return", f.Return, ReturnSame, ReturnEmpty, "")
+	} else {
+		v.oneOf(path+".return", f.Return, ReturnSame, ReturnNew, ReturnEmpty, "")
+	}
 	switch f.Kind {
 	case FaultLoss, FaultDuplicate, FaultLate:
 		if f.Probability == 0 {
@@ -374,7 +381,7 @@ func (v *validator) victims(path string, f Fault, s Scenario) {
 	if ways > 1 {
 		v.bad(path, "set only one of the fields \"nodes\", \"count\", \"share\", \"group\" and \"shares\"")
 	}
-	needsServers := []string{FaultCrash, FaultPause, FaultOneWay, FaultFull, FaultStall, FaultBridge, FaultMute, FaultDeaf}
+	needsServers := []string{FaultCrash, FaultRollback, FaultPause, FaultOneWay, FaultFull, FaultStall, FaultBridge, FaultMute, FaultDeaf}
 	if ways == 0 && slices.Contains(needsServers, f.Kind) || f.CrashAfter > 0 && !f.selects() {
 		v.bad(path, "select the affected servers with one of the fields \"nodes\", \"count\", \"share\" and \"group\"")
 	}

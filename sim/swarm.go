@@ -67,6 +67,7 @@ func Swarm(s Scenario, seed uint64) Scenario {
 	if keep() {
 		s.Node.FingerCandidates, s.Node.FingerBase = 1+r.IntN(s.Node.Successors), 2<<r.IntN(4)
 	}
+	s.Faults = append(s.Faults, returnFaults(&s)...)
 	return s
 }
 
