@@ -51,7 +51,6 @@ func (a *admin) addr() string {
 	return a.listener.Addr().String()
 }
 
-
 // requests is what operators may ask of the process; leave is how it leaves its ring and ends.
 func (a *admin) requests(leave func(context.Context) error) rpc.AdminOptions {
 	options := rpc.AdminOptions{Started: a.started, Store: a.cfg.Store, Leave: leave, LetIn: a.member.letIn, Outside: a.member.whyOutside}
