@@ -32,11 +32,11 @@ func (r *runner) returnEmpty(h *Host, forgiven []node.Member) {
 // dispensable reports whether every current replica set of a host keeps a majority if the host loses its disk.
 func (r *runner) dispensable(h *Host, forgiven []node.Member) bool {
 	self, promises := memberOf(h), r.allPromises()
-	remains := func(m node.Member) bool {
-		present := m.Is(memberOf(r.w.Host(hostOf(m)))) && !r.goneForGood(hostOf(m))
-		return present && !m.Is(self) || slices.ContainsFunc(forgiven, m.Is)
-	}
 	for _, d := range slices.Concat(promises...) {
+		remains := func(m node.Member) bool {
+			present := m.Is(memberOf(r.w.Host(hostOf(m)))) && !r.goneForGood(hostOf(m)) && !awaitsRefill(m, d, promises)
+			return present && !m.Is(self) || slices.ContainsFunc(forgiven, m.Is)
+		}
 		for _, group := range [][]node.Member{d.Group, d.Before} {
 			others := slices.DeleteFunc(slices.Clone(group), func(m node.Member) bool { return !remains(m) })
 			if slices.ContainsFunc(group, self.Is) && !isMajority(group, others) && !r.outdated(d, promises) {
@@ -45,6 +45,13 @@ func (r *runner) dispensable(h *Host, forgiven []node.Member) bool {
 		}
 	}
 	return true
+}
+
+// awaitsRefill reports whether promise d shows that replica m was rolled back, and does not count toward a quorum yet.
+// promises holds the promises of each host.
+func awaitsRefill(m node.Member, d node.Promise, promises [][]node.Promise) bool {
+	return slices.ContainsFunc(d.SyncedMembers, m.Is) &&
+		slices.ContainsFunc(promises[hostOf(m)], func(own node.Promise) bool { return d.Synced.Newer(own.Filled) && len(own.Arc.Overlap(d.Arc)) > 0 })
 }
 
 // allPromises returns the promises on the disk of each host.

@@ -24,8 +24,9 @@ func (r *runner) needed() (numbers []int) {
 	gone := func(m node.Member) bool {
 		return r.goneForGood(hostOf(m)) && !slices.Contains(numbers, hostOf(m)) || !present(m)
 	}
-	hasQuorum := func(group []node.Member) bool { return isMajority(group, slices.DeleteFunc(slices.Clone(group), gone)) }
 	for _, d := range slices.Concat(promises...) {
+		lost := func(m node.Member) bool { return gone(m) || awaitsRefill(m, d, promises) }
+		hasQuorum := func(group []node.Member) bool { return isMajority(group, slices.DeleteFunc(slices.Clone(group), lost)) }
 		for _, group := range [][]node.Member{d.Group, d.Before} {
 			if len(group) == 0 || hasQuorum(group) || r.outdated(d, promises) {
 				continue
