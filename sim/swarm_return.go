@@ -6,10 +6,11 @@ import (
 )
 
 // returnFaults draws faults in which servers return with old or empty disks. A scenario gets them only if its servers
-// crash repeatedly anyway, and its settings promise that data survives the loss of a disk.
+// crash repeatedly anyway, and its settings promise that data survives the loss of a disk. They would suspend
+// Checks.Serves for much of a run, so a scenario with that check does not get them.
 func returnFaults(s *Scenario) (added []Fault) {
 	i := slices.IndexFunc(s.Faults, func(f Fault) bool { return f.Kind == FaultCrash && f.Every > 0 })
-	if i < 0 || !s.Checks.Data || s.Node.Replicas < 3 || !s.linearizable() || s.Disk.SyncInterval > 0 {
+	if i < 0 || !s.Checks.Data || s.Checks.Serves > 0 || s.Node.Replicas < 3 || !s.linearizable() || s.Disk.SyncInterval > 0 {
 		return nil
 	}
 	r, model := NewRand(s.Seed, "swarm-return", 0), s.Faults[i]
