@@ -44,6 +44,8 @@ type cluster struct {
 
 	orphaned func(key string, pages uint64)    // called when an owner tells that the pages of a key are useless; may be nil
 	retain   func(place ring.ID) time.Duration // Events.Retain of the servers; may be nil
+
+	outdated atomic.Int64 // calls of Events.Outdated
 }
 
 type process struct {
@@ -155,6 +157,7 @@ func (c *cluster) restart(id node.Identity, addr string, st node.Store) *process
 	proc, err := node.New(c.cfg, id, addr, peers, rt, disk, node.Events{
 		Opened:      func(ring.Ref, ring.Arc, time.Duration) { p.taken.Add(1) },
 		Violation:   func(n ring.Ref, err error) { c.t.Errorf("violation at %v: %v", n, err) },
+		Outdated:    func(ring.Ref, ring.Arc) { c.outdated.Add(1) },
 		Notes:       c.notes,
 		Retain:      c.retain,
 		Gone:        func(key []byte, expired bool) { c.gone(string(key), expired) },
