@@ -1,11 +1,15 @@
 package node_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/node/store"
 )
 
 // purge deletes a key, and waits until its tombstone is gone. All replica sets have then recorded that they are in sync.
@@ -44,6 +48,39 @@ func TestFormerReplicaIsNotOutdated(t *testing.T) {
 		c.converge(time.Minute)
 		if n := c.outdated.Load(); n > 0 {
 			t.Errorf("%d reports of an outdated disk, although no server has restarted", n)
+		}
+	})
+}
+
+// An outdated replica responds, but does not count. Every server must report the missing quorum and its reason, instead
+// of retrying until the client's timeout.
+func TestOutdatedReplicaIsNoQuorum(t *testing.T) {
+	inCluster(t, 34, node.DefaultConfig(), func(c *cluster) {
+		procs := c.bootstrap(3, 4)
+		c.converge(time.Minute)
+		old, snapshot := procs[0], store.NewMemory()
+		promises, err := old.store.Deeds()
+		if err = errors.Join(err, snapshot.SetBirth(old.store.Birth()), snapshot.SetDeeds(nil, promises)); err != nil {
+			t.Fatal(err)
+		}
+		c.purge(old)
+		c.kill(old)
+		c.kill(procs[1])
+		c.ideal(time.Minute)
+		time.Sleep(time.Minute)
+		if err := c.restart(old.id, old.addr, snapshot).Join(c.t.Context(), []string{procs[2].addr}); err != nil {
+			t.Fatal(err)
+		}
+		c.ideal(time.Minute)
+		time.Sleep(time.Minute)
+		for _, p := range c.all() {
+			for i := range 8 {
+				ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
+				_, err := p.Do(ctx, putOp(fmt.Sprint("k", i), "v"))
+				if cancel(); !errors.Is(err, node.ErrKeysClosed) || !strings.Contains(err.Error(), "outdated disk snapshot") {
+					t.Errorf("through %s: got %v, want no quorum because of the snapshot", p.addr, err)
+				}
+			}
 		}
 	})
 }

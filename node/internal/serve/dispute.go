@@ -38,7 +38,8 @@ func (f *routed) dispute(ctx context.Context, owner ring.Ref, err error) bool {
 	defer cancel()
 	var closed *kv.ClosedError
 	if errors.As(err, &closed) {
-		return f.disputeElection(ctx, owner, closed)
+		outdated := errors.Is(err, kv.ErrNotFilled) // a replica with an outdated disk responds, but does not count
+		return !outdated && f.disputeElection(ctx, owner, closed)
 	}
 	return f.disputeOperation(ctx, owner)
 }
