@@ -244,3 +244,26 @@ func TestStuckWriteAfterAllReplicasRestart(t *testing.T) {
 		r.wantValue(via, "k", "newer")
 	})
 }
+
+// A sender whose time is ahead hides for how long its retry was in flight. Replicas that have restarted meanwhile must
+// not vouch that the first attempt was not applied.
+func TestStuckRetryOfASenderThatIsAhead(t *testing.T) {
+	inTimedRing(t, 3, func(r *timedRing) {
+		procs := r.all()
+		first := stamped(procs[0], putOp("k", "stuck"), 30*time.Second)
+		r.do(procs[0], first)
+		retry := first
+		retry.Again(time.Millisecond)
+		retry.Issued, retry.Deadline = first.Issued+time.Hour.Milliseconds(), first.Deadline+time.Hour.Milliseconds()
+		r.put(procs[0], "k", "newer")
+		for i, p := range procs {
+			r.reboot(p, procs[(i+1)%len(procs)])
+		}
+		time.Sleep(2 * time.Second)
+		owner, via := r.roles("k")
+		if _, err := owner.Serve(r.t.Context(), retry); !errors.Is(err, node.ErrForgotten) {
+			r.t.Errorf("got %v, want %v", err, node.ErrForgotten)
+		}
+		r.wantValue(via, "k", "newer")
+	})
+}

@@ -32,12 +32,14 @@ func (r *Replica) Younger(at ring.ID, issued int64, age time.Duration) bool {
 func (r *Replica) Continuous() bool { return !r.memory.interrupted.Load() }
 
 // firstAttempt returns when a request was first sent, and the current time, both in the ring's agreed time. It reports
-// false if the sender or this server does not know that time.
+// false if the sender or this server does not know that time. A time in the future comes from a wrong clock, and would
+// hide for how long the request has been in flight.
 func (r *Replica) firstAttempt(issued int64, age time.Duration) (first, now time.Time, ok bool) {
 	if issued == 0 {
 		return first, now, false
 	}
 	now, ok = r.Agreed()
+	ok = ok && issued <= now.Add(r.Config.MaxClockAhead).UnixMilli()
 	return time.UnixMilli(min(issued, now.Add(-age).UnixMilli())), now, ok // the age does not depend on any wall clock
 }
 
