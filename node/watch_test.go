@@ -261,3 +261,26 @@ func TestWatchIgnoresAWriteWithoutQuorum(t *testing.T) {
 		})
 	}
 }
+
+// A result that the watch takes from a write names the owner, as the result of a read does.
+func TestWatchNamesTheOwner(t *testing.T) {
+	inCluster(t, 95, node.DefaultConfig(), func(c *cluster) {
+		c.bootstrap(3, 1)
+		c.converge(10 * time.Second)
+		owner, reported := c.owner("k"), errors.New("reported")
+		time.AfterFunc(time.Second, func() { c.put(owner, "k", "v") })
+		var got node.Result
+		err := owner.Watch(c.t.Context(), []byte("k"), node.Version{}, func(r node.Result) error {
+			got = r
+			return reported
+		})
+		time.Sleep(time.Second)
+		want, failed := owner.Serve(c.t.Context(), node.Op{Kind: node.OpGet, Key: []byte("k")})
+		if !errors.Is(err, reported) || failed != nil {
+			t.Fatal(err, failed)
+		}
+		if got.Owner != want.Owner || got.Arc != want.Arc || got.Acks < 2 {
+			t.Errorf("the watch has reported %+v, but a read returns %+v", got, want)
+		}
+	})
+}

@@ -47,7 +47,12 @@ func (s *Server) current(ctx context.Context, get kv.Op, w *watch.Watch, after k
 	if !ok || !record.Version.Newer(after) || s.replica.Lapsed(record).Tombstone != record.Tombstone {
 		return s.Serve(ctx, get)
 	}
+	e := s.owner.Owning(record.Place, &get)
+	if e == nil {
+		return s.Serve(ctx, get)
+	}
 	r.Show(s.Runtime.Now(), &record, false)
+	r.Owner, r.Arc, r.Acks = e.Node.Self, e.Arc, len(e.Group)/2+1
 	return r, nil
 }
 
