@@ -84,6 +84,7 @@ func (a *Attempts) Prepare(op *kv.Op, elapsed time.Duration, newID func() kv.Req
 		op.Request = newID()
 	case a.maybe || op.Retry:
 		op.Again(a.age + elapsed) // so that the owner checks whether an earlier attempt was applied
+	case errors.Is(a.last, kv.ErrKeysClosed): // no owner has seen the request, even if an election has failed for lack of space
 	case errors.Is(a.last, kv.ErrStoreFull) && op.Kind != kv.OpProgram: // the ID of a program belongs to its kv.Sender
 		op.Request = newID() // an owner never accepts a request that it has rejected for lack of space
 	}

@@ -46,6 +46,7 @@ func (s Sender) Cases() []Case {
 		{Name: "no route, success", responses: []error{kv.ErrNoRoute, nil}, attempts: 2},
 		{Name: "overdue, success", responses: []error{kv.ErrOverdue, nil}, attempts: 2},
 		{Name: "no quorum", responses: []error{errNoQuorum}, want: kv.ErrKeysClosed},
+		{Name: "no quorum for lack of space", responses: []error{errors.Join(errNoQuorum, kv.ErrStoreFull)}, want: kv.ErrKeysClosed},
 		{Name: "condition", responses: []error{errExists}, want: kv.ErrCondition, attempts: 1},
 		{Name: "invalid", responses: []error{kv.ErrInvalid}, want: kv.ErrInvalid, attempts: 1},
 		{Name: "unknown, success", responses: []error{kv.ErrUnknown, nil}, attempts: 2},
