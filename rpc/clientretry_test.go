@@ -69,3 +69,29 @@ func TestClientStampsWrites(t *testing.T) {
 		}
 	})
 }
+
+// A retry that the caller has prepared keeps aging while the client waits for its first handshake.
+func TestClientAgesTheRetryOfItsCaller(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var last node.Op
+		r := respondWith(t, func(op node.Op) error {
+			last = op
+			return nil
+		})
+		r.set(func() { r.timeAhead = time.Hour })
+		c, slow := r.client(nil), r.all()[0]
+		slow.hung.Store(true)
+		time.AfterFunc(time.Second/2, func() { slow.hung.Store(false) })
+		op := node.Op{Kind: node.OpPut, Key: fakeKey(1), Request: node.RequestID{1}}
+		op.Again(time.Minute)
+		first := time.Now().Add(time.Hour - time.Minute).UnixMilli()
+		if _, err := c.Do(t.Context(), op); err != nil {
+			t.Fatal(err)
+		}
+		r.set(func() {
+			if late := last.Issued - first; last.Issued == 0 || late > 10 {
+				t.Errorf("the time of issue is %d ms after the first attempt", late)
+			}
+		})
+	})
+}

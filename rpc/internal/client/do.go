@@ -167,6 +167,9 @@ func (a *attempts) attempt(ctx context.Context, s *server, entry *ownedArc, now 
 		if err != nil {
 			return node.Result{}, fmt.Errorf("%w: ask for the ring's time: %w", wire.ErrNotSent, err)
 		}
+		if a.op.Retry && a.report.Attempts == 0 {
+			now = a.start // the caller has measured the age, and the first handshake may have taken long since
+		}
 		t.Stamp(&a.op, now, a.deadline) // not the attempt's: a slow write must be able to finish for the next attempt to find it
 	}
 	result, err := a.c.send(ctx, s, a.op, entry != nil, deadline)
