@@ -12,7 +12,7 @@ import (
 	"github.com/chordkv/chord/node/store"
 )
 
-// purge deletes a key, and waits until its tombstone is gone. All replica sets have then recorded that they are in sync.
+// purge deletes a key, and waits until its tombstone is gone. All replica sets have then recorded Promise.Synced.
 func (c *cluster) purge(via *process) {
 	c.t.Helper()
 	key := []byte("purged")

@@ -26,8 +26,8 @@ import (
 // errOutdated is why an outdated replica does not count toward a quorum.
 var errOutdated = errlike.New(kv.ErrNotFilled, "the replica has started from an outdated disk snapshot, and counts again once the other replicas have refilled it")
 
-// outdates reports whether promise d proves that the disk of replica m was rolled back. own is m's own promise. A server
-// that has left the replica set drops its records, although SyncedMembers lists it until the next election.
+// outdates reports whether promise d proves that the disk of replica m was rolled back. own is m's own promise.
+// A server that has left the replica set drops its records, although SyncedMembers lists it until the next election.
 func outdates(d *kv.Promise, m kv.Member, own *kv.Promise) bool {
 	return d.Synced.Newer(own.Filled) && kv.Has(d.SyncedMembers, m) && (kv.Has(d.Group, m) || kv.Has(d.Before, m))
 }
