@@ -101,7 +101,7 @@ func (h *hosts) move(k int, bridge string) {
 // newChordd is the function of the same name for a process that runs on a host, at the usual ports.
 func (h *hosts) newChordd(i int, args ...string) *chordd {
 	h.t.Helper()
-	d := newChordd(h.t, fmt.Sprintf("process %d", i), append(args, "--insecure")...)
+	d := newChordd(h.t, fmt.Sprintf("server %d", i), append(args, "--insecure")...)
 	d.listen, d.admin = h.addr(i)+":7400", h.addr(i)+":7402"
 	d.within, d.dial = []string{ipProgram(), "netns", "exec", h.namespaces()[i]}, h.dialFrom(i)
 	return d

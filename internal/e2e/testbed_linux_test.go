@@ -36,9 +36,7 @@ func startTestbed(t *testing.T, spec ringSpec) *testbed {
 	var addrs []string
 	for i := range spec.servers {
 		d := b.newChordd(i)
-		d.name, d.program = fmt.Sprint("server ", i), spec.program
-		d.resp = b.addr(i) + ":6379"
-		d.admin = "127.0.0.1:7402"
+		d.program, d.resp, d.admin = spec.program, b.addr(i)+":6379", "127.0.0.1:7402"
 		b.ring, addrs = append(b.ring, d), append(addrs, d.listen)
 	}
 	if spec.encrypted {
