@@ -276,3 +276,31 @@ func TestBridgeStaysInTheRing(t *testing.T) {
 		}
 	})
 }
+
+// A call that a change of the route has ended may have reached the peer, even if it cannot be sent a second time.
+func TestRepeatedCallStillCountsAsSent(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		a, b, c := routedRing(t, false)
+		c.greet(t, b)
+		wire := new(cutter)
+		var bridged atomic.Int32
+		t.Cleanup(link.ReplaceNetwork(func(ctx context.Context, network, to string) (net.Conn, error) {
+			_, byBridge := metadata.FromIncomingContext(ctx)
+			if byBridge && bridged.Add(1) > 1 { // only the probe crosses the bridge
+				return nil, net.ErrClosed
+			}
+			conn, err := memory.dial(ctx, network, to)
+			if err != nil || to != b.Addr {
+				return conn, err
+			}
+			return &cutConn{Conn: conn, cutter: wire, byBridge: byBridge}, nil
+		}))
+		a.greet(t, b, c)
+		wire.cut.Store(true)
+
+		_, err := a.peers.Neighbors(within(t, time.Second), b.Ref)
+		if bridged.Load() < 2 || !errors.Is(err, node.ErrUnreachable) || errors.Is(err, rpc.ErrNotSent) {
+			t.Errorf("got %v after %d connections through the bridge, want a second attempt and a call that may have been sent", err, bridged.Load())
+		}
+	})
+}
