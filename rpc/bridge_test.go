@@ -304,3 +304,66 @@ func TestRepeatedCallStillCountsAsSent(t *testing.T) {
 		}
 	})
 }
+
+// stuckConn is a connection whose writes block, once stuck is set, until it is closed.
+type stuckConn struct {
+	net.Conn
+	stuck  *atomic.Bool
+	closed chan struct{}
+	once   sync.Once
+}
+
+func (c *stuckConn) Write(b []byte) (int, error) {
+	if c.stuck.Load() {
+		<-c.closed
+	}
+	return c.Conn.Write(b)
+}
+
+func (c *stuckConn) Close() error {
+	err := c.Conn.Close()
+	c.once.Do(func() { close(c.closed) })
+	return err
+}
+
+// A bridge drops a connection that the caller has given up, even if its buffers are full. Otherwise it would deliver
+// the buffered writes whenever the destination resumes.
+func TestBridgeDropsAFullConnection(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		a, b, c := routedRing(t, false)
+		c.greet(t, b)
+		var stuck atomic.Bool
+		var open atomic.Int32
+		t.Cleanup(link.ReplaceNetwork(func(ctx context.Context, network, to string) (net.Conn, error) {
+			_, byBridge := metadata.FromIncomingContext(ctx)
+			if to == b.Addr && (!byBridge || stuck.Load()) {
+				return nil, net.ErrClosed
+			}
+			conn, err := memory.dial(ctx, network, to)
+			if err != nil || !byBridge {
+				return conn, err
+			}
+			far := &stuckConn{Conn: conn, stuck: &stuck, closed: make(chan struct{})}
+			open.Add(1)
+			go func() {
+				<-far.closed
+				open.Add(-1)
+			}()
+			return far, nil
+		}))
+		eventually(t, "a response through the bridge", func() bool {
+			_, err := a.peers.Do(within(t, time.Second), b.Ref, node.Op{Kind: node.OpGet, Key: key(1)})
+			return err == nil
+		})
+
+		stuck.Store(true)
+		var writes sync.WaitGroup
+		for range 16 {
+			writes.Go(func() {
+				_, _ = a.peers.Do(within(t, time.Second), b.Ref, node.Op{Kind: node.OpPut, Key: key(1), Value: make([]byte, 256<<10)})
+			})
+		}
+		writes.Wait()
+		eventually(t, "the bridge to close its connections", func() bool { return open.Load() == 0 })
+	})
+}

@@ -35,7 +35,20 @@ func (t *routes) connectVia(ctx context.Context, via, addr string) (net.Conn, er
 		defer end()
 		carrier.Run(tunnel.Bridge(stream))
 	}()
-	return conn, nil
+	return &bridgedConn{Conn: conn, end: end}, nil
+}
+
+// bridgedConn is a connection that connectVia has opened.
+type bridgedConn struct {
+	net.Conn
+	end context.CancelFunc // of the stream
+}
+
+// Close implements net.Conn. It ends the stream itself, because a tunnel that is blocked by flow control would not
+// notice, and the bridge would keep trying to deliver its buffered data.
+func (c *bridgedConn) Close() error {
+	defer c.end()
+	return c.Conn.Close()
 }
 
 // openBridge asks the server at the other end of conn to connect a stream to addr, and waits until it has.
