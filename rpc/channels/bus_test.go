@@ -517,3 +517,27 @@ func TestSubscriptions(t *testing.T) {
 		}
 	})
 }
+
+// repeating sends every Relay twice, as rpc.Peers does when a change of the route loses the response.
+type repeating struct{ wire }
+
+func (c repeating) Relay(ctx context.Context, to string, q *chordv1.RelayRequest) (*chordv1.RelayResponse, error) {
+	_, _ = c.wire.Relay(ctx, to, q)
+	return c.wire.Relay(ctx, to, q)
+}
+
+func TestRepeatedRelay(t *testing.T) {
+	raced.Bubble(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		e := listen(t, w.buses["p00"], channels.Channel, "a")
+		sender := channels.New(channels.Setup{Addr: "p02", Process: place{w, "p02"}, Peers: repeating{wire{w, "p02"}}})
+		defer sender.Close()
+		w.set(func() { w.buses["p02"] = sender })
+		for _, text := range []string{"1", "2"} {
+			if n := publish(sender, "a", text); n != 1 {
+				t.Errorf("%d subscribers received message %s, want 1", n, text)
+			}
+		}
+		hears(t, e, "1", "2")
+	})
+}

@@ -37,6 +37,14 @@ type peer struct {
 	waiting   int // bytes of posts
 
 	inbox sync.Mutex // held while what it has sent is delivered
+	last  relayed    // protected by inbox
+}
+
+// relayed is the latest Relay that a server has sent here. The server repeats it if a change of the route loses the
+// response.
+type relayed struct {
+	process, turn uint64
+	response      *chordv1.RelayResponse
 }
 
 // post is a message on its way to a process.

@@ -15,7 +15,7 @@ var _ chordv1.ChannelServiceServer = (*Bus)(nil)
 var errLate = errors.New("the request arrived out of order, after a newer one from the same server")
 
 // Relay implements ChannelService. It records the subscriptions of the calling server, and delivers the messages in the
-// request to local subscribers.
+// request to local subscribers. A repetition of the latest request gets the same response, and delivers nothing.
 func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayResponse, error) {
 	p, err := b.caller(q.GetAddr())
 	if err != nil {
@@ -23,6 +23,9 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 	}
 	p.inbox.Lock()
 	defer p.inbox.Unlock()
+	if last := p.last; last.response != nil && last.process == q.GetProcess() && last.turn == q.GetTurn() {
+		return last.response, nil // after an error, the caller would stop sending messages here for a while
+	}
 	answer, err := b.take(p, q)
 	if err != nil {
 		return nil, err
@@ -38,6 +41,7 @@ func (b *Bus) Relay(_ context.Context, q *chordv1.RelayRequest) (*chordv1.RelayR
 			b.unwanted(p, told)
 		}
 	}
+	p.last = relayed{process: q.GetProcess(), turn: q.GetTurn(), response: answer}
 	return answer, nil
 }
 
