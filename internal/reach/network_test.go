@@ -16,6 +16,7 @@ type network struct {
 	now       time.Duration
 	timers    []timer
 	roundTrip time.Duration
+	bridges   []string
 
 	silent   map[path]bool // paths that drop everything
 	rejected map[path]bool // paths on which connections fail at once
@@ -39,12 +40,12 @@ var members = []string{"a", "b", "c"}
 
 func newNetwork(t *testing.T, roundTrip time.Duration) *network {
 	n := &network{
-		t: t, now: time.Hour, roundTrip: roundTrip, silent: map[path]bool{}, rejected: map[path]bool{},
+		t: t, now: time.Hour, roundTrip: roundTrip, bridges: members, silent: map[path]bool{}, rejected: map[path]bool{},
 		refusing: map[string]bool{}, waiting: map[string]bool{}, received: map[string]int64{},
 	}
 	n.Table = reach.New(reach.Ring{
 		Member:  func(addr string) bool { return slices.Contains(members, addr) },
-		Bridges: func(string) []string { return members },
+		Bridges: func(string) []string { return n.bridges },
 		Lost:    func(peer string) { n.lost = append(n.lost, peer) },
 		Back:    func(peer string) { n.back = append(n.back, peer) },
 	})

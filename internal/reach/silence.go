@@ -1,6 +1,9 @@
 package reach
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // What happens after a peer has been silent for this many steps.
 const (
@@ -148,7 +151,11 @@ func (t *Table) startSearch(p *peer) {
 	s := new(search)
 	p.silence.search = s
 	s.broken = !t.canBridge(p.route.Via, p)
-	for _, via := range append([]string{""}, t.bridges(p)...) {
+	routes := append([]string{""}, t.bridges(p)...)
+	if !s.broken && !slices.Contains(routes, p.route.Via) { // the choice of bridges changes in a large ring
+		routes = append(routes, p.route.Via)
+	}
+	for _, via := range routes {
 		t.probe(p, via, func(a Answer) { t.searched(p, s, via, a) })
 	}
 }

@@ -288,3 +288,18 @@ func TestRefuserThatFallsSilentIsDown(t *testing.T) {
 		t.Errorf("the verdict took %v, want at most 600ms", got)
 	}
 }
+
+// In a large ring, the servers that are asked for a bridge change over time.
+func TestSearchProbesThePresentBridge(t *testing.T) {
+	n := newNetwork(t, ms)
+	n.rejected[path{"a", ""}] = true
+	n.call("a")
+	n.until("a", via("b"))
+
+	n.bridges = []string{"c"}
+	n.rejected[path{"a", "b"}] = true
+	n.call("a")
+	if got := n.until("a", via("c")); got > ms {
+		t.Errorf("the next bridge took %v, want one round trip", got)
+	}
+}
