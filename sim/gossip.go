@@ -183,6 +183,16 @@ func (g *gossiping) indexOf(m *member) (at int, found bool) {
 	return slices.BinarySearchFunc(g.alive, m.nodes[0].ID, func(m *member, id ring.ID) int { return m.nodes[0].ID.Compare(id) })
 }
 
+// lists reports whether gossip considers a host's server alive.
+func (g *gossiping) lists(h *Host) bool {
+	m := g.latest[h.number]
+	if m == nil {
+		return false
+	}
+	_, found := g.indexOf(m)
+	return found
+}
+
 // nodesAround returns the nodes of a host's server and their neighbors, if gossip lists that server.
 func (g *gossiping) nodesAround(h *Host) (nodes []ring.Ref) {
 	m := g.latest[h.number]

@@ -54,9 +54,10 @@ func (h *Host) routesTo(peer *Host) *routes {
 	return t
 }
 
-// hasCalled reports whether the host's server has probably called a peer. Only the recent calls are recorded.
-func (h *Host) hasCalled(peer *Host) bool {
-	return slices.Contains(h.process.Known(), peer.addr) || h.routes != nil && h.routes.peers[peer.number] != nil
+// knows reports whether the host's server knows a peer as a member, or has called it recently.
+func (h *Host) knows(peer *Host) bool {
+	called := h.routes != nil && h.routes.peers[peer.number] != nil
+	return called || slices.Contains(h.process.Known(), peer.addr) || h.w.gossip.lists(peer)
 }
 
 // host returns the host at an address that the table has been given.
@@ -65,7 +66,9 @@ func (t *routes) host(addr string) *Host {
 	return t.h.w.hosts[number]
 }
 
-func (t *routes) member(addr string) bool { return slices.Contains(t.h.process.Known(), addr) }
+func (t *routes) member(addr string) bool {
+	return slices.Contains(t.h.process.Known(), addr) || t.h.w.gossip.lists(t.host(addr))
+}
 
 func (t *routes) bridges(peer string) []string {
 	recent := slices.Clone(t.h.process.Known())

@@ -49,7 +49,7 @@ func (t *routes) Probe(addr, via string, timeout time.Duration, done func(reach.
 func (p *probe) bridge() {
 	last := len(p.via) - 1
 	h := p.via[last]
-	if h.hasCalled(p.to) {
+	if h.knows(p.to) {
 		if table := h.routesTo(p.to).table; table.Bridges(p.to.addr) {
 			table.Suspect(p.to.addr)
 			if h.ping(p.to.addr) == nil {

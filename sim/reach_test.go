@@ -86,3 +86,18 @@ func TestSearchesDieOut(t *testing.T) {
 		t.Errorf("%d pings and probes around the fault, and %d later, want some and then none", before, more)
 	}
 }
+
+// The ring protocol remembers only 64 addresses, so a bridge must also lead to the members that gossip lists.
+func TestLargeRingBridgesEveryCutLink(t *testing.T) {
+	o := constant(time.Millisecond)
+	o.Gossip = sim.DefaultGossip()
+	o.Gossip.On = true
+	w := newRing(t, 200, o)
+	run(t, w, time.Second)
+	w.Net().CutLinks(func(a, b int) bool { return a == 0 && b%2 == 1 })
+	for peer := 1; peer < 200; peer += 2 {
+		if _, err := ask(t, w, w.Host(0), w.Host(peer)); err != nil {
+			t.Errorf("a call to server %d: %v", peer, err)
+		}
+	}
+}

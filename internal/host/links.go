@@ -6,18 +6,22 @@ import (
 
 	"github.com/chordkv/chord/internal/reach"
 	"github.com/chordkv/chord/ring"
+	"github.com/chordkv/chord/rpc/gossip"
 )
 
 // newReach returns the table that chooses the route to each peer. The table calls these functions under its lock, so
 // those that take locks of the server run in the background.
 func (p *process) newReach() *reach.Table {
-	m, positions := p.member, &positions{gossiper: p.gossiper}
+	m, view := p.member, &gossipView{members: p.gossiper.alive}
 	return reach.New(reach.Ring{
-		Member: func(addr string) bool { return slices.Contains(m.core.Known(), addr) },
+		// The ring protocol remembers only a few dozen addresses.
+		Member: func(addr string) bool {
+			return slices.Contains(m.core.Known(), addr) || addr != m.local.Addr && view.lists(addr)
+		},
 		Bridges: func(peer string) []string {
 			recent := slices.Clone(m.core.Known())
 			slices.Reverse(recent)
-			return reach.Around(m.local.Addr, peer, positions.all(), recent)
+			return reach.Around(m.local.Addr, peer, view.positions(), recent)
 		},
 		Lost: func(addr string) { m.live.Go(func() { m.connectionLost(addr) }) },
 		Back: func(addr string) { m.live.Go(func() { m.connectionBack(addr) }) },
@@ -31,24 +35,48 @@ func (m *member) connectionBack(addr string) {
 	}
 }
 
-// positionsFor is how long the list of virtual nodes is reused. Computing it takes milliseconds in a large ring.
-const positionsFor = 10 * time.Second
-
-// positions caches the virtual nodes of the servers that gossip knows. The lock of the reach.Table protects it.
-type positions struct {
-	gossiper *gossiper
-	nodes    []ring.Ref
-	expires  time.Time
+// alive returns the servers that gossip considers alive, or nil if gossip is not running.
+func (c *gossiper) alive() []gossip.Member {
+	if g := c.running(); g != nil {
+		return g.Members()
+	}
+	return nil
 }
 
-func (c *positions) all() []ring.Ref {
-	g := c.gossiper.running()
-	if g == nil || time.Now().Before(c.expires) {
-		return c.nodes
+// How long a gossipView reuses its lists. Computing the virtual nodes takes milliseconds in a large ring.
+const (
+	addrsFor     = time.Second
+	positionsFor = 10 * time.Second
+)
+
+// gossipView caches what gossip knows about the servers of the ring. The lock of the reach.Table protects it.
+type gossipView struct {
+	members func() []gossip.Member
+
+	addrs       map[string]bool
+	addrsExpire time.Time
+	nodes       []ring.Ref
+	nodesExpire time.Time
+}
+
+// lists reports whether a member has the address.
+func (v *gossipView) lists(addr string) bool {
+	if now := time.Now(); !now.Before(v.addrsExpire) {
+		v.addrs, v.addrsExpire = make(map[string]bool, len(v.addrs)), now.Add(addrsFor)
+		for _, m := range v.members() {
+			v.addrs[m.Addr] = true
+		}
 	}
-	c.nodes, c.expires = nil, time.Now().Add(positionsFor)
-	for _, m := range g.Members() {
-		c.nodes = append(c.nodes, m.Nodes()...)
+	return v.addrs[addr]
+}
+
+// positions returns the virtual nodes of all members.
+func (v *gossipView) positions() []ring.Ref {
+	if now := time.Now(); len(v.nodes) == 0 || !now.Before(v.nodesExpire) {
+		v.nodes, v.nodesExpire = nil, now.Add(positionsFor)
+		for _, m := range v.members() {
+			v.nodes = append(v.nodes, m.Nodes()...)
+		}
 	}
-	return c.nodes
+	return v.nodes
 }
