@@ -23,9 +23,13 @@ func (t *Table) bridges(p *peer) []string {
 	if neverBridge.on() {
 		return nil
 	}
+	limit := maxBridges
+	if t.congested() {
+		limit = fewBridges
+	}
 	var found []string
 	for _, addr := range t.ring.Bridges(p.addr) {
-		if len(found) == maxBridges {
+		if len(found) == limit {
 			break
 		}
 		if t.canBridge(addr, p) && !slices.Contains(found, addr) {

@@ -5,6 +5,8 @@ import "time"
 const (
 	// probeTimeout allows for a TLS handshake through a bridge, which takes about seven round trips.
 	probeTimeout = 3 * time.Second
+	// probeRoundTrips is how long a direct probe normally takes: TCP, TLS, HTTP/2 and the call.
+	probeRoundTrips = 4
 	// The pause between two rounds of probes is at least minPauseSteps, and grows to maxPause as an outage lasts.
 	minPauseSteps = 4
 	maxPause      = 500 * time.Millisecond
@@ -91,7 +93,7 @@ func (t *Table) nextRound(p *peer) {
 func (t *Table) needed(p *peer) {
 	now := t.net.Now()
 	p.outage.needed = now
-	if now-max(p.outage.probed, p.since) > maxPause {
+	if now-max(p.outage.probed, p.since) > max(maxPause, minPauseSteps*t.step(p)) {
 		t.probeRound(p)
 	}
 }

@@ -30,6 +30,7 @@ const pausedAfter = 4
 // something and no call waits. It outlasts callers that give up, so that short timeouts also lead to a verdict.
 type silence struct {
 	received int64 // the peer's traffic when the count began
+	since    time.Duration
 	steps    int
 	suspect  bool    // Suspect has begun the count
 	search   *search // nil before searchAfter
@@ -37,23 +38,28 @@ type silence struct {
 
 // search is the state of the probes that look for a working route to a silent peer.
 type search struct {
-	alive   bool // the present route answered on a new connection
-	broken  bool // the present route failed outright, so nothing is gained by waiting for it
-	found   bool // another route answered
+	since   time.Duration // when the silence began
+	alive   bool          // the present route answered on a new connection
+	broken  bool          // the present route failed outright, so nothing is gained by waiting for it
+	found   bool          // another route answered
 	another string
 }
 
 // listen starts to count the silence of p.
 func (t *Table) listen(p *peer) {
 	received, _ := t.net.Traffic(p.addr)
-	p.silence = &silence{received: received}
+	p.silence = &silence{received: received, since: t.net.Now()}
 	t.nextStep(p)
 }
 
 func (t *Table) nextStep(p *peer) {
 	step := t.step(p)
 	due := t.net.Now() + step
-	t.after(p, step, func() { t.countStep(p, int((t.net.Now()-due)/step)) })
+	t.after(p, step, func() {
+		late := t.net.Now() - due
+		t.ranLate(p, late)
+		t.countStep(p, int(late/step))
+	})
 }
 
 // countStep ends a step. lateSteps is the number of whole steps by which its timer was late.
@@ -70,7 +76,7 @@ func (t *Table) countStep(p *peer, lateSteps int) {
 		return
 	case heard, lateSteps >= pausedAfter && !lateStepsCount.on():
 		// After a pause of this server, the probes that it had sent have timed out, so the count starts again.
-		*s = silence{received: received}
+		*s = silence{received: received, since: t.net.Now()}
 	case lateSteps > 0 && !lateStepsCount.on():
 		// This server was too busy to run its timer, and may not have read a response either.
 	default:
@@ -108,12 +114,13 @@ func (t *Table) searchStep(p *peer) int {
 
 // Failed reports that a connection to the peer could not be opened through via, or directly if via is empty. Either the
 // peer has stopped, or a firewall blocks the connection. The search for another route then starts at once. It continues
-// even if the peer is heard, because a stateful firewall lets established connections pass.
+// even if the peer is heard, because a stateful firewall lets established connections pass. Under congestion,
+// attempts to connect fail for other reasons, and only silence starts a search.
 func (t *Table) Failed(addr, via string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.peer(addr)
-	if p.route == routeVia(via) && t.member(p) {
+	if p.route == routeVia(via) && t.member(p) && !t.congested() {
 		t.failed(p)
 	}
 }
@@ -148,7 +155,7 @@ func (t *Table) Suspect(addr string) {
 // startSearch probes p directly and through other servers. Those servers ping p first, so they notice its failure
 // before their own calls do.
 func (t *Table) startSearch(p *peer) {
-	s := new(search)
+	s := &search{since: p.silence.since}
 	p.silence.search = s
 	s.broken = !t.canBridge(p.route.Via, p)
 	routes := append([]string{""}, t.bridges(p)...)
@@ -162,6 +169,9 @@ func (t *Table) startSearch(p *peer) {
 
 // searched takes in the result of one probe of a search.
 func (t *Table) searched(p *peer, s *search, via string, a Answer) {
+	if via == "" && a != NoAnswer {
+		t.wasAlive(p, min(t.net.Now()-s.since, 2*probeTimeout)-probeRoundTrips*p.roundTrip)
+	}
 	if p.route.State == Down && a != NoAnswer {
 		t.regain(p, via) // the answer came after the verdict
 		return

@@ -38,7 +38,10 @@ func (t *Table) Answered(addr string, roundTrip time.Duration) {
 }
 
 // step returns the unit of all waits for p.
-func (t *Table) step(p *peer) time.Duration {
+func (t *Table) step(p *peer) time.Duration { return max(t.usualStep(p), t.congestedStep()) }
+
+// usualStep returns the step that the round trips to p suggest.
+func (t *Table) usualStep(p *peer) time.Duration {
 	if p.roundTrip == 0 {
 		return maxStep
 	}

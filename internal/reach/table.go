@@ -18,8 +18,9 @@ type Table struct {
 	net      Network
 	unusable atomic.Int32 // peers that are down or refuse calls; while it is 0, Admit takes no lock
 
-	mu    sync.Mutex
-	peers map[string]*peer
+	mu         sync.Mutex
+	peers      map[string]*peer
+	congestion congestion
 }
 
 // peer is the state of the link to one server.

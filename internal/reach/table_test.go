@@ -68,6 +68,51 @@ func TestOneLateResponseDoesNotDelayVerdicts(t *testing.T) {
 	}
 }
 
+// If several peers answer only after a second, the machine or the network is overloaded, and such a silence means
+// nothing. One slow peer does not have that effect, and the effect ends with the overload.
+func TestCongestionDelaysVerdicts(t *testing.T) {
+	for name, test := range map[string]struct {
+		slow      []string
+		wait      time.Duration
+		congested bool
+	}{
+		"two peers": {[]string{"b", "c"}, 0, true},
+		"one peer":  {[]string{"b"}, 0, false},
+		"afterward": {[]string{"b", "c"}, 20 * time.Second, false},
+	} {
+		n := newNetwork(t, ms)
+		n.roundTrip = time.Second
+		for _, peer := range test.slow {
+			n.call(peer)
+		}
+		n.run(1500 * ms)
+		n.roundTrip = ms
+		n.run(test.wait)
+		if got := lose(n); test.congested && got < 2*time.Second || !test.congested && got != 400*ms {
+			t.Errorf("%s: the verdict took %v", name, got)
+		}
+	}
+}
+
+// A server whose own timers are late is overloaded. It must not add to its load by probing the peers that it cannot
+// connect to in time.
+func TestOverloadedServerDoesNotSearch(t *testing.T) {
+	n := newNetwork(t, ms)
+	for _, peer := range members {
+		n.call(peer)
+	}
+	n.now += 300 * ms
+	n.run(0)
+	n.hang("a", true)
+	n.Failed("a", "")
+	n.call("a")
+	n.run(700 * ms)
+	if n.sent > 0 || len(n.lost) > 0 {
+		t.Errorf("%d pings or probes were sent, and %v lost, want none", n.sent, n.lost)
+	}
+	n.until("a", down)
+}
+
 func TestWrongVerdictDoublesTheWaitForAMinute(t *testing.T) {
 	n := newNetwork(t, ms)
 	lose(n)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -68,8 +69,13 @@ func (t *routes) close() {
 func (t *routes) Now() time.Duration { return time.Since(t.began) }
 
 // After implements reach.Network.
+//
+// Go runs a timer's goroutine ahead of those that the network has woken. In an overloaded program, timers would thus be
+// on time while responses lie unread for seconds. Gosched puts f in the same queue as the readers, so that the table
+// sees how late this server really is.
 func (t *routes) After(d time.Duration, f func()) {
 	time.AfterFunc(d, func() {
+		runtime.Gosched()
 		if t.life.Err() == nil {
 			f()
 		}
