@@ -82,7 +82,7 @@ func (c *Client) Get(ctx context.Context, key string, options ...Option) ([]byte
 //
 // A value larger than the ring's value size limit (1 MiB by default) is split into blocks. A Put of such a large value
 // cannot use [ExpireIn] or [IfVersion]. Append, Increment and Touch fail with [ErrConflict] on a key that holds a large
-// value.
+// value. The transfer of each block is retried for up to a minute.
 func (c *Client) Put(ctx context.Context, key string, value []byte, options ...Option) error {
 	return c.do(ctx, Put(key, value, options...)).Err
 }

@@ -22,7 +22,8 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 	h.Data, h.Join, h.Bootstrap, h.Zone, h.LeaveOnStop = c.Data, c.Join, c.Expect, c.Zone, c.Leave
 	h.Listen, h.Advertise, h.Admin = c.Listen, c.Advertise, cmp.Or(c.Admin, host.Off)
 	h.Token, h.SecretFile, h.Insecure = c.Token, c.SecretFile, !c.encrypted()
-	h.Resp, h.Memcached = c.Resp, c.Memcached
+	h.Resp, h.RespSingle, h.RespPasswordFile = c.Resp, c.RespSingle, c.RespPasswordFile
+	h.Memcached, h.MemcachedDB, h.Evict = c.Memcached, c.MemcachedDB, slices.Clone(c.Evict)
 	if c.Data == "" {
 		h.Store = host.StoreMemory
 	}
@@ -104,28 +105,23 @@ func version() string {
 
 // setting matches a setting in the errors of package host, which name it as a chordd flag or as a prefix without
 // dashes.
-var setting = regexp.MustCompile(`--[a-z]+(-[a-z]+)*|` +
-	`(?m:^(data|max-memory|join|token|secret-file|bootstrap-expect|listen|advertise|admin|resp|memcached|replicas|write-quorum|read-quorum|zone|metrics)(:| must))`)
+var setting = regexp.MustCompile(`--tls on|--[a-z]+(-[a-z]+)*|` +
+	`(?m:^(data|max-memory|join|token|secret-file|bootstrap-expect|listen|advertise|admin|resp|resp-single|resp-password-file|` +
+	`memcached|memcached-db|evict|replicas|write-quorum|read-quorum|zone|metrics)(:| must))`)
 
-// settingError is an error that names settings as a Config does.
-type settingError struct {
-	error
-	text string
-}
-
-func (e *settingError) Error() string { return e.text }
-func (e *settingError) Unwrap() error { return e.error }
+// spelling corrects the field names that do not follow from the names of their flags.
+var spelling = strings.NewReplacer("MemcachedDb", "MemcachedDB", "Tls on", "SecretFile")
 
 // inGo rewrites an error to name Config fields instead of flags.
 func inGo(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &settingError{err, setting.ReplaceAllStringFunc(err.Error(), func(name string) string {
+	return &rewordedError{err, setting.ReplaceAllStringFunc(err.Error(), func(name string) string {
 		var field strings.Builder
 		for word := range strings.SplitSeq(strings.TrimPrefix(strings.TrimPrefix(name, "--"), "bootstrap-"), "-") {
 			field.WriteString(strings.ToUpper(word[:1]) + word[1:])
 		}
-		return "Config." + field.String()
+		return "Config." + spelling.Replace(field.String())
 	})}
 }

@@ -3,7 +3,9 @@ package chord
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc"
@@ -27,7 +29,7 @@ var (
 	// ErrWrongType means that the key holds a hash, list, set, sorted set or stream, which only a Redis client can
 	// read. When Increment or Append fails for this reason, the error also matches [ErrConflict].
 	ErrWrongType = errors.New("the key holds a collection; read it with a Redis client")
-	// ErrClosed means that the [Client] or [Ring] has been closed.
+	// ErrClosed means that the [Client], [Ring] or [Service] has been closed.
 	ErrClosed = rpc.ErrClosed
 	// ErrLogin means that an encrypted ring rejected the client, because the client sent no token or a token that is
 	// invalid, expired or revoked.
@@ -46,9 +48,10 @@ var unavailable = []error{
 	node.ErrNotReady, node.ErrNoNode, node.ErrUnreachable, context.DeadlineExceeded,
 }
 
-// classify makes an error of the ring match ErrUnavailable or ErrWrongType where that applies. The error keeps its text
-// and its causes.
+// classify makes an error of the ring match ErrUnavailable or ErrWrongType where that applies. The error keeps its
+// causes, and its text except for internal keys.
 func classify(err error) error {
+	err = hideInternalKeys(err)
 	is := func(target error) bool { return errors.Is(err, target) }
 	if err == nil || is(ErrClosed) || is(ErrLogin) || is(ErrDenied) || is(ErrStranger) {
 		return err
@@ -71,6 +74,39 @@ type classifiedError struct {
 
 func (e *classifiedError) Unwrap() error        { return e.error }
 func (e *classifiedError) Is(target error) bool { return target == e.class }
+
+// internalKey matches a quoted internal key, which may be truncated. The groups are the kind of key and the rest.
+var internalKey = regexp.MustCompile(`"\\x00chord\.([a-z]+)\\x00((?:[^"\\]|\\.)*)"(?:\.\.\.)?`)
+
+// hideInternalKeys replaces the internal keys in the text of an error by what they stand for. It works on the text,
+// because a part of the text comes from servers.
+func hideInternalKeys(err error) error {
+	if _, ok := errors.AsType[*rpc.OpError](err); !ok {
+		return err
+	}
+	text := err.Error()
+	if !strings.Contains(text, `\x00chord.`) {
+		return err
+	}
+	return &rewordedError{err, internalKey.ReplaceAllStringFunc(text, func(key string) string {
+		switch parts := internalKey.FindStringSubmatch(key); parts[1] {
+		case "journal":
+			return `"` + parts[2] + `"` // the transaction's hash tag
+		case "block", "upload", "page":
+			return "a part of the value"
+		}
+		return "a reserved key"
+	})}
+}
+
+// rewordedError is an error with a text for the users of this package.
+type rewordedError struct {
+	error
+	text string
+}
+
+func (e *rewordedError) Error() string { return e.text }
+func (e *rewordedError) Unwrap() error { return e.error }
 
 // isCollection reports whether a read found a hash, list, set, sorted set or stream.
 func isCollection(r *node.Result) bool { return r.Found && r.Form != node.Plain }

@@ -2,9 +2,11 @@ package chord_test
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -165,4 +167,24 @@ func TestUnavailable(t *testing.T) {
 	if _, err := rings[0].Get(t.Context(), "{a}1"); !errors.Is(err, chord.ErrClosed) || errors.Is(err, chord.ErrUnavailable) {
 		t.Errorf("after Close: got %v, want only ErrClosed", err)
 	}
+}
+
+func TestErrorsShowNoInternalKeys(t *testing.T) {
+	t.Parallel()
+	ctx, server := t.Context(), start(t, chord.Config{MaxMemory: 1 << 20})
+	check := func(err error, want string) {
+		t.Helper()
+		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "chord.") || strings.Contains(text, `\x`) {
+			t.Errorf("got %s, want an error that names only %s", text, want)
+		}
+	}
+	for _, c := range []*chord.Client{server.Client, dial(t, server.Addr())} {
+		check(c.Txn(ctx, chord.Fenced("{cart}k", chord.Version{})), `"{cart}": not applied`)
+		check(c.Txn(ctx, chord.Fenced("{"+strings.Repeat(`"`, 100)+"}k", chord.Version{})), `"{\"`)
+	}
+	large := make([]byte, 4<<20)
+	rand.Read(large)                                     // equal blocks would be stored once
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // an upload waits for free space
+	defer cancel()
+	check(server.Put(ctx, "large", large), `"large"`)
 }

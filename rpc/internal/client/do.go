@@ -93,7 +93,7 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 			return node.Result{}, a.failed(err, true)
 		case a.c.ctx.Err() != nil:
 			return node.Result{}, a.failed(fmt.Errorf("%w: %w", wire.ErrClosed, err), false)
-		case final || remedy == giveUp:
+		case final || remedy == giveUp || a.c.neverSupported(err):
 			return node.Result{}, a.failed(err, false)
 		case remedy == tryLater || !repeatable(a.op, outcome) || remedy == tryWithQuorum && !a.waitsForQuorum(ctx):
 			return node.Result{}, a.failed(err, true)
@@ -111,6 +111,13 @@ func (a *attempts) run(ctx context.Context) (node.Result, error) {
 			return node.Result{}, a.failed(stop, !errors.Is(stop, wire.ErrClosed))
 		}
 	}
+}
+
+// neverSupported reports whether err refuses a transaction because of the ring's placement, which is permanent. The
+// other cause of node.ErrApart, a server of an older release, ends with the upgrade.
+func (c *Client) neverSupported(err error) bool {
+	hello := c.hello.Load()
+	return hello != nil && hello.Placement == ring.BySHA256 && errors.Is(err, node.ErrApart)
 }
 
 // fail records a failed attempt and its outcome. It reports whether another attempt cannot help.
