@@ -250,6 +250,7 @@ type HelloResponse struct {
 	RingUpgraded  bool   `protobuf:"varint,28,opt,name=ring_upgraded,json=ringUpgraded,proto3" json:"ring_upgraded,omitempty"` // the server knows that every server of its ring sets the field "programs"
 	Evict         string `protobuf:"bytes,29,opt,name=evict,proto3" json:"evict,omitempty"`                                    // the server's --evict setting, in canonical form
 	RingTimeMs    uint64 `protobuf:"varint,30,opt,name=ring_time_ms,json=ringTimeMs,proto3" json:"ring_time_ms,omitempty"`     // the time on which the servers agree, whereas clock_ms may be wrong; 0 if unknown
+	ZoneName      string `protobuf:"bytes,31,opt,name=zone_name,json=zoneName,proto3" json:"zone_name,omitempty"`              // the server's --zone setting; empty from older versions
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -478,6 +479,13 @@ func (x *HelloResponse) GetRingTimeMs() uint64 {
 		return x.RingTimeMs
 	}
 	return 0
+}
+
+func (x *HelloResponse) GetZoneName() string {
+	if x != nil {
+		return x.ZoneName
+	}
+	return ""
 }
 
 type NeighborsRequest struct {
@@ -1182,7 +1190,7 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\x06expect\x18\x05 \x01(\rR\x06expect\x12\x16\n" +
 	"\x06newest\x18\x06 \x01(\rR\x06newest\x12\x10\n" +
 	"\x03was\x18\a \x01(\fR\x03was\x12\x16\n" +
-	"\x06wanted\x18\b \x03(\tR\x06wanted\"\xef\x06\n" +
+	"\x06wanted\x18\b \x03(\tR\x06wanted\"\x8c\a\n" +
 	"\rHelloResponse\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\fR\acluster\x12%\n" +
@@ -1216,7 +1224,8 @@ const file_chord_v1_ring_proto_rawDesc = "" +
 	"\rring_upgraded\x18\x1c \x01(\bR\fringUpgraded\x12\x14\n" +
 	"\x05evict\x18\x1d \x01(\tR\x05evict\x12 \n" +
 	"\fring_time_ms\x18\x1e \x01(\x04R\n" +
-	"ringTimeMsJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
+	"ringTimeMs\x12\x1b\n" +
+	"\tzone_name\x18\x1f \x01(\tR\bzoneNameJ\x04\b\x10\x10\x11J\x04\b\x12\x10\x13\"<\n" +
 	"\x10NeighborsRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\fR\x04node\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\x06R\x05known\"\xcd\x01\n" +

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -27,6 +28,9 @@ func (c *Client) on(ctx context.Context, addr string, call func(ctx context.Cont
 	defer cancel()
 	err := call(callCtx, s)
 	c.judgeServer(ctx, s, err)
+	if err != nil && c.ctx.Err() != nil {
+		return fmt.Errorf("%w: %w", wire.ErrClosed, err)
+	}
 	return err
 }
 
@@ -112,6 +116,17 @@ func (c *Client) askHello(ctx context.Context, addr string) (hello node.Hello, e
 		return err
 	})
 	return hello, err
+}
+
+// ZoneName returns the name of the zone of the server at addr. The name is empty if the server has no zone, or runs a
+// release that does not report the name.
+func (c *Client) ZoneName(ctx context.Context, addr string) (name string, err error) {
+	err = c.on(ctx, addr, func(ctx context.Context, s *server) error {
+		m, err := link.Greeting(ctx, addr, s.conn)
+		name = m.GetZoneName()
+		return err
+	})
+	return name, err
 }
 
 // askNeighbors reads the view of a node.

@@ -39,7 +39,7 @@ func HelloResponse(l *Local, member, newcomer bool) *chordv1.HelloResponse {
 		MaxKeyBytes: uint32(l.Config.MaxKeyBytes), MaxValueBytes: uint32(l.Config.MaxValueBytes),
 		Nodes: wire.RefsToProto(l.nodes()), ClockMs: uint64(l.now().UnixMilli()), Forms: true,
 		Followed: wire.FollowedToProto(h.Followed), Confirmed: h.Confirmed, SubstituteTags: true,
-		Programs: true, RingUpgraded: l.Upgraded != nil && l.Upgraded(), Evict: l.Evict,
+		Programs: true, RingUpgraded: l.Upgraded != nil && l.Upgraded(), Evict: l.Evict, ZoneName: l.ZoneName,
 	}
 }
 

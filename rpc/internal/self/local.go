@@ -36,6 +36,7 @@ type Local struct {
 	// be nil.
 	Upgraded func() bool
 	Evict    string // see node.Hello.Evict
+	ZoneName string // the name of which Identity.Zone is the hash
 
 	cluster  Mark
 	links    Links                         // nil if the server handles no partial network faults
