@@ -30,7 +30,8 @@ const (
 	maxLockWait = time.Second
 )
 
-// ErrDeposed means that a leader or the holder of a lock has lost its lease, so another program may have taken over.
+// ErrDeposed means that a leader or the holder of a lock has lost its lease, or that the ownership of a [Shard] has
+// ended. Another program may have taken over.
 var ErrDeposed = errors.New("the lease was lost")
 
 // errHeld means that another program has the lock.
@@ -67,12 +68,13 @@ type Lock struct {
 // The lock stores key and key + ":lease". It fails with [ErrConflict] if either of them holds other data. The key
 // itself must not end in ":lease".
 func (c *Client) Lock(ctx context.Context, key string, options ...Option) (*Lock, error) {
+	lease, err := leaseLength(options)
+	if err != nil {
+		return nil, fmt.Errorf("lock %q: %w", key, err)
+	}
 	l := &Lock{
 		client: c, key: key, leaseKey: key + leaseSuffix, holder: []byte(holderPrefix + rand.Text()),
-		lease: cmp.Or(Get(key, options...).op.TTL, defaultLease), renewed: make(chan struct{}),
-	}
-	if l.lease < minLease || l.lease > node.MaxTTL {
-		return nil, fmt.Errorf("lock %q: %w: the lease must be finite and at least %v", key, node.ErrInvalid, minLease)
+		lease: lease, renewed: make(chan struct{}),
 	}
 	if strings.HasSuffix(key, leaseSuffix) { // it would overwrite the lease of another lock
 		return nil, fmt.Errorf("lock %q: %w: the key must not end in %q", key, node.ErrInvalid, leaseSuffix)
@@ -85,6 +87,20 @@ func (c *Client) Lock(ctx context.Context, key string, options ...Option) (*Lock
 	l.unlock = sync.OnceValue(l.stop)
 	go l.renew(until)
 	return l, nil
+}
+
+// leaseLength returns the length of the lease that the options ask for.
+func leaseLength(options []Option) (time.Duration, error) {
+	lease := cmp.Or(Get("", options...).op.TTL, defaultLease)
+	if lease < minLease || lease > node.MaxTTL {
+		return 0, fmt.Errorf("%w: the lease must be finite and at least %v", node.ErrInvalid, minLease)
+	}
+	return lease, nil
+}
+
+// leaseDeadline returns when the holder must consider a lease expired, if it sends the write of that lease now.
+func leaseDeadline(lease time.Duration) time.Time {
+	return time.Now().Add(lease - min(lease/3, maxLeaseMargin))
 }
 
 // contend repeats attempts until it has the lock. It returns when the lease must be considered expired.
@@ -178,7 +194,7 @@ func (l *Lock) acquire(ctx context.Context, key, lease lockKey) (until time.Time
 
 // extend writes the lease key, unless it has changed. It returns when the new lease must be considered expired.
 func (l *Lock) extend(ctx context.Context, lease lockKey) (until time.Time, err error) {
-	until = time.Now().Add(l.lease - min(l.lease/3, maxLeaseMargin))
+	until = leaseDeadline(l.lease)
 	return until, l.client.Put(ctx, l.leaseKey, l.holder, IfVersion(lease.version), ExpireIn(l.lease))
 }
 

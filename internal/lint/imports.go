@@ -12,7 +12,7 @@ var ours = []struct {
 	dir     string
 	imports []string
 }{
-	{"", []string{"ring", "node", "rpc", "internal/host"}}, // the root package, which other programs import
+	{"", []string{"ring", "node", "rpc", "internal/host", "internal/shardtable"}}, // the root package, which other programs import
 	{"ring", nil},
 	{"node/kv", []string{"ring", "internal/live"}}, // the packages below node, lowest first
 	{"node/internal/mutant", nil},
@@ -52,6 +52,7 @@ var ours = []struct {
 	{"internal/outfile", nil},
 	{"internal/plaintext", nil},
 	{"internal/proof", nil},
+	{"internal/shardtable", nil},
 	{"internal/shell", nil},
 	{"internal/redisfloat", nil},
 	{"internal/rdb", nil},

@@ -1,0 +1,170 @@
+package chord
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+)
+
+// A shard's fence key names its holder. A member claims the shard by compare-and-set, but only if the fence is free or
+// the holder's lease has ended. A member with an outdated view of the table can therefore claim a free shard for a
+// moment, but can never take a shard from a live owner. Every claim and release changes the version of the fence, and
+// the ring then refuses the transactions of the previous owner.
+
+const (
+	// fencePrefix begins the value of a fence, so that a claim never overwrites other data. The holder's ID follows.
+	fencePrefix = "chord shard "
+	// A member polls a fence, because it may wait for thousands of shards, and most waits take a few milliseconds. The
+	// pause grows from minFencePoll to maxFencePoll.
+	minFencePoll = 5 * time.Millisecond
+	maxFencePoll = 250 * time.Millisecond
+	// restartInterval is the shortest time between two starts of a shard that stays with its member.
+	restartInterval = time.Second
+	// successorTimeout is how long the previous owner of a shard holds back requests until the next owner has started.
+	successorTimeout = time.Second
+)
+
+// fence is the state of a fence key.
+type fence struct {
+	holder  string // empty if the shard is free
+	version Version
+}
+
+// shardClaim is a member's attempt to hold one shard. One goroutine uses it.
+type shardClaim struct {
+	*member
+	index int
+	key   string
+	// replaces is the version on which the latest write of the fence was conditional, or nil if there was no write.
+	replaces *Version
+}
+
+// hold claims a shard and runs it until assigned ends, and then hands the shard over.
+func (m *member) hold(assigned context.Context, index int) {
+	c := &shardClaim{member: m, index: index, key: m.fenceKey(index)}
+	defer m.changed.notify()
+	defer m.owned[index].Store(nil)
+	for assigned.Err() == nil {
+		var token Version
+		c.poll(assigned, func() (done bool, err error) {
+			token, err = c.claim()
+			return !token.IsZero(), err
+		})
+		if assigned.Err() != nil {
+			break
+		}
+		started := time.Now()
+		m.own(assigned, &Shard{Index: index, Fence: token, store: m.store, fenceKey: c.key})
+		sleep(assigned, restartInterval-time.Since(started))
+	}
+	if c.replaces != nil {
+		c.poll(m.ctx, c.release)
+	}
+	if m.owned[index].Load() != nil {
+		// Until the next owner knows of the assignment, it would redirect requests back to this member.
+		ctx, cancel := context.WithTimeout(m.ctx, successorTimeout)
+		defer cancel()
+		c.poll(ctx, func() (bool, error) { return c.succeeded(ctx) })
+	}
+}
+
+// poll repeats step until it is done or ctx ends. A permanent error ends the membership, and therefore ctx.
+func (c *shardClaim) poll(ctx context.Context, step func() (done bool, err error)) {
+	for pause := minFencePoll; ctx.Err() == nil; pause = min(pause*3/2, maxFencePoll) {
+		done, err := step()
+		if permanent(err) {
+			c.end(err)
+		}
+		if done && err == nil {
+			return
+		}
+		sleep(ctx, pause)
+	}
+}
+
+// claim tries to write the member's ID to the fence. It returns the new version, or zero if it has not succeeded.
+func (c *shardClaim) claim() (token Version, err error) {
+	f, err := c.read(c.ctx)
+	if err != nil {
+		return token, err
+	}
+	if f.holder != "" && f.holder != c.id {
+		// A holder that is missing from the view may have joined a moment ago. Only its lease can tell.
+		if c.view.Load().Index(f.holder) >= 0 || !c.hasEnded(f.holder) {
+			return token, nil
+		}
+	}
+	c.replaces = &f.version
+	err = c.store.Put(c.ctx, c.key, []byte(fencePrefix+c.id), IfVersion(f.version), ReadVersion(&token))
+	return token, err
+}
+
+// release tries to free the fence. A claim with an unknown outcome could still take effect, and would leave the shard
+// with a live holder that never releases it. release therefore also overwrites the version that the claim expects.
+func (c *shardClaim) release() (done bool, err error) {
+	f, err := c.read(c.ctx)
+	if err == nil && (f.holder == c.id || f.version == *c.replaces) {
+		err = c.store.Put(c.ctx, c.key, []byte(fencePrefix), IfVersion(f.version))
+	}
+	return err == nil, err
+}
+
+// succeeded reports whether another member has claimed the released shard, or no other member is going to.
+func (c *shardClaim) succeeded(ctx context.Context) (bool, error) {
+	if next := c.view.Load().addrs[c.index]; next == "" || next == c.addr {
+		return true, nil
+	}
+	f, err := c.read(ctx)
+	return f.holder != "", err
+}
+
+func (c *shardClaim) read(ctx context.Context) (f fence, err error) {
+	value, err := c.store.Get(ctx, c.key, ReadVersion(&f.version))
+	if errors.Is(err, ErrNotFound) {
+		return f, nil
+	}
+	if err != nil {
+		return f, err
+	}
+	holder, ok := strings.CutPrefix(string(value), fencePrefix)
+	if !ok {
+		return f, &unusableKey{c.key, errors.New("its value is not the fence of a shard")}
+	}
+	f.holder = holder
+	return f, nil
+}
+
+// own admits calls of Do and calls run, until the shard has to stop. It returns when the calls and run have finished,
+// or have had one lease to do so.
+func (m *member) own(assigned context.Context, s *Shard) {
+	ctx, end := context.WithCancelCause(m.ctx)
+	defer end(errOwnershipEnded)
+	open, drain := context.WithCancel(assigned)
+	defer drain()
+	s.open = open
+	s.abort = func(cause error) {
+		drain()
+		end(cause)
+	}
+	m.owned[s.Index].Store(s)
+	m.changed.notify()
+
+	returned, finished := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(returned)
+		defer drain()
+		m.run(ctx, s)
+	}()
+	<-open.Done()
+	go func() {
+		defer close(finished)
+		s.calls.Lock() // never unlocked, because a Shard does not start twice
+		end(context.Cause(m.ctx))
+		<-returned
+	}()
+	select {
+	case <-finished:
+	case <-time.After(m.lease):
+	}
+}

@@ -1,0 +1,211 @@
+package chord
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"github.com/chordkv/chord/internal/shardtable"
+	"github.com/chordkv/chord/node"
+)
+
+const maxMemberAddr = 512
+
+// Serve makes this program a member until ctx ends. It then hands its shards over and returns nil. Keep accepting
+// requests until shortly after Serve has returned, so that [Service.Do] can redirect the late ones.
+//
+// The address is any text of up to 512 bytes that tells other programs how to reach this member. It must be unique: a
+// newer member with the same address takes over the shards, and Serve then returns [ErrConflict]. A Service allows one
+// call of Serve at a time.
+//
+// For each shard that the member gains, Serve calls run in a new goroutine, unless run is nil. Do does not wait for run
+// to initialize anything. The function must keep running until its context ends. If it returns earlier, the ownership
+// ends and the shard starts again, at most once per second.
+//
+// When a shard has to move, Serve waits for the calls of Do, ends the context of run, and waits for run to return.
+// Until then, run can still save its state with [Shard.Txn]. After the length of one lease, the shard moves anyway.
+//
+// The member renews a lease of 10 seconds. The only option is [ExpireIn], which sets another length of at least 100 ms.
+// If the member crashes, its shards move when the lease expires. If the member loses its lease, the contexts of run end
+// at once with the cause [ErrDeposed], and Serve joins again. Serve waits out any outage of the ring, and returns only
+// permanent errors, such as [ErrDenied].
+func (s *Service) Serve(ctx context.Context, addr string, run func(context.Context, *Shard), options ...Option) error {
+	lease, err := leaseLength(options)
+	if err != nil {
+		return s.wrap(err)
+	}
+	if o := Get("", options...); o.version != nil || o.op.If != node.Always || o.op.Level != Get("").op.Level {
+		return s.wrap(fmt.Errorf("%w: the only option of Serve is ExpireIn", node.ErrInvalid))
+	}
+	if addr == "" || len(addr) > maxMemberAddr || !utf8.ValidString(addr) {
+		return s.wrap(fmt.Errorf("%w: the address must be UTF-8 text of 1 to %d bytes", node.ErrInvalid, maxMemberAddr))
+	}
+	if !s.serving.CompareAndSwap(false, true) {
+		return s.wrap(fmt.Errorf("%w: Serve is already running", node.ErrInvalid))
+	}
+	defer s.serving.Store(false)
+	if run == nil {
+		run = func(ctx context.Context, _ *Shard) { <-ctx.Done() }
+	}
+	for active := ctx.Err() == nil; active; active = sleep(ctx, retryPause) {
+		if s.ctx.Err() != nil {
+			return s.wrap(context.Cause(s.ctx))
+		}
+		m := &member{Service: s, id: rand.Text(), addr: addr, lease: lease, run: run, owned: make([]atomic.Pointer[Shard], s.shards)}
+		if err := m.serve(ctx); permanent(err) || errors.Is(err, errReplaced) {
+			return s.wrap(err)
+		}
+	}
+	return nil
+}
+
+var errReplaced = fmt.Errorf("%w: a newer member has the same address", ErrConflict)
+
+// member is this program's part in a service for the duration of one lease.
+type member struct {
+	*Service
+	id, addr   string
+	lease      time.Duration
+	run        func(context.Context, *Shard)
+	validUntil atomic.Pointer[time.Time]
+	owned      []atomic.Pointer[Shard] // by index; set from the start of a shard until its handover is complete
+
+	ctx context.Context // ends when the member must stop at once
+	end context.CancelCauseFunc
+}
+
+// serve joins the service and runs the member's shards. It leaves the service when stay ends. It returns the reason for
+// which the membership has ended.
+func (m *member) serve(stay context.Context) error {
+	m.ctx, m.end = context.WithCancelCause(context.WithoutCancel(stay))
+	defer m.end(nil)
+	defer context.AfterFunc(m.Service.ctx, func() { m.end(context.Cause(m.Service.ctx)) })()
+	context.AfterFunc(m.ctx, m.changed.notify)
+	m.member.Store(m)
+	if err := m.acquireLease(stay); err != nil {
+		return err
+	}
+	var tasks sync.WaitGroup
+	tasks.Go(m.renewLease)
+	tasks.Go(m.monitor)
+	tasks.Go(func() { m.register(stay) })
+	m.end(m.runShards(stay))
+	tasks.Wait()
+	err := context.Cause(m.ctx)
+	m.cleanUp(stay.Err() == nil && errors.Is(err, ErrDeposed))
+	return err
+}
+
+// register keeps the member in the table until stay ends, and then marks it as leaving. It has its own goroutine, so
+// that shards start and stop on time while it competes for the table.
+func (m *member) register(stay context.Context) {
+	joining, cancel := context.WithCancel(m.ctx)
+	defer cancel()
+	defer context.AfterFunc(stay, cancel)()
+	for active := true; active; active = sleep(joining, min(m.lease/20, tablePoll)) {
+		if m.view.Load().Index(m.id) >= 0 {
+			continue
+		}
+		if m.hasEnded(m.id) { // another member has noticed first
+			m.end(errLeaseGone)
+			return
+		}
+		if err := m.updateTable(joining, func(t *shardtable.Table) bool { return t.Join(m.id, m.addr) }); permanent(err) {
+			m.end(err)
+		}
+	}
+	if m.ctx.Err() != nil {
+		return
+	}
+	// One lease is for the shards to stop, and one for the ring to record that. Serve must return even if it cannot.
+	limit := time.AfterFunc(2*m.lease, func() { m.end(fmt.Errorf("%w: the handover has timed out", ErrDeposed)) })
+	defer limit.Stop()
+	if err := m.updateTable(m.ctx, func(t *shardtable.Table) bool { return t.Leave(m.id) }); err != nil {
+		m.end(err)
+	}
+	<-m.ctx.Done()
+}
+
+// runShards starts and stops shards as the table changes. It returns when the member has left or ended, and all its
+// shards have stopped.
+func (m *member) runShards(stay context.Context) error {
+	running := make(map[int]context.CancelFunc)
+	stopped := make(chan int, m.shards)
+	for leave := stay.Done(); m.ctx.Err() == nil; {
+		v := m.view.Load()
+		var row shardtable.Member // empty until the member has joined
+		if i := v.Index(m.id); i >= 0 {
+			row = v.Members[i]
+		}
+		m.reconcile(row.Shards, running, stopped)
+		if len(running) == 0 && stay.Err() != nil && (row.Leaving || row.ID == "") {
+			return nil
+		}
+		if len(running) == 0 && row.Leaving {
+			return errReplaced
+		}
+		select {
+		case <-v.outdated:
+		case <-m.ctx.Done():
+		case <-leave:
+			leave = nil
+		case index := <-stopped:
+			delete(running, index)
+			for range len(stopped) {
+				delete(running, <-stopped)
+			}
+		}
+	}
+	for range running {
+		<-stopped
+	}
+	return nil
+}
+
+// reconcile starts a goroutine for each assigned shard that has none, and tells the goroutines of all other shards to
+// hand over. A goroutine sends its shard's index to stopped when it is done.
+func (m *member) reconcile(shards []int, running map[int]context.CancelFunc, stopped chan<- int) {
+	assigned := make([]bool, m.shards)
+	for _, index := range shards {
+		assigned[index] = true
+		if running[index] != nil {
+			continue
+		}
+		ctx, cancel := context.WithCancel(m.ctx)
+		running[index] = cancel
+		go func() {
+			defer cancel()
+			m.hold(ctx, index)
+			stopped <- index
+		}()
+	}
+	for index, handOver := range running {
+		if !assigned[index] {
+			handOver()
+		}
+	}
+}
+
+// shard returns the member's ownership of a shard, or nil. The ownership may be in the middle of a handover.
+func (m *member) shard(index int) *Shard {
+	if shard := m.owned[index].Load(); shard != nil && m.leaseValid() {
+		return shard
+	}
+	return nil
+}
+
+// cleanUp deletes the lease and the row of a member that has ended. If the program is about to rejoin, the row stays,
+// so that the next membership can inherit its shards. If cleanUp fails, the lease expires and another member removes
+// the row.
+func (m *member) cleanUp(rejoining bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	if err := m.store.Delete(ctx, m.leaseKey(m.id)); err == nil && !rejoining {
+		_ = m.updateTable(ctx, func(t *shardtable.Table) bool { return t.Remove(m.id) })
+	}
+}
