@@ -131,6 +131,30 @@ func TestProgramOutlastsItsDeadline(t *testing.T) {
 	}
 }
 
+// A program whose deadline passes while the owner is still reading its key does not start.
+func TestProgramExpiresBeforeItStarts(t *testing.T) {
+	inTimedRing(t, 3, func(r *timedRing) {
+		owner, _ := r.roles("k")
+		r.put(owner, "k", "1")
+		owner.SetRunner(func(tag node.Tag, programs [][]byte) (node.Batch, error) {
+			r.t.Errorf("%q has started", programs)
+			return runLists(tag, programs)
+		}, nil)
+		const timeout = 100 * time.Millisecond
+		r.stall.Store(int64(2 * time.Second))
+		var write sync.WaitGroup
+		defer write.Wait()
+		write.Go(func() { // the program's first read waits for this write
+			_, _ = owner.Serve(r.t.Context(), stamped(owner, node.Op{Kind: node.OpIncrement, Key: []byte("k"), Add: 1}, timeout))
+		})
+		time.Sleep(5 * timeout)
+		_, err := owner.Serve(r.t.Context(), stamped(owner, r.begin("push k late"), timeout))
+		if !errors.Is(err, node.ErrOverdue) || errors.Is(err, node.ErrUnknown) {
+			r.t.Errorf("got %v, want %v", err, node.ErrOverdue)
+		}
+	})
+}
+
 // A server gives the deadline of the context to a write that has none.
 func TestServerStampsWritesOfOldClients(t *testing.T) {
 	inTimedRing(t, 3, func(r *timedRing) {

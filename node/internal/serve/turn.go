@@ -45,6 +45,28 @@ func (s *Server) newTurn(q *queue) *turn {
 func (t *turn) run(applied *txn) bool {
 	var out replies
 	defer out.flush()
+	t.dropLate(&out)
+	if len(t.jobs) == 0 {
+		return false
+	}
+	err := t.begin(applied)
+	if err == nil {
+		err = t.deduplicate(&out)
+		t.dropLate(&out) // the reads so far may have waited for other replicas, or finished an earlier journal
+	}
+	if out.flush(); err == nil && len(t.jobs) > 0 {
+		if err = t.execute(); err == nil {
+			err = t.prepare()
+		}
+	}
+	if err != nil {
+		t.reply(&out, 0, withoutEffect(err))
+	}
+	return err == nil && len(t.jobs) > 0
+}
+
+// dropLate answers the programs whose senders have stopped waiting, so that they do not start.
+func (t *turn) dropLate(out *replies) {
 	now, known := t.server.Agreed()
 	t.jobs = slices.DeleteFunc(t.jobs, func(j *job) bool {
 		late := j.from.ctx.Err()
@@ -56,22 +78,6 @@ func (t *turn) run(applied *txn) bool {
 		}
 		return late != nil
 	})
-	if len(t.jobs) == 0 {
-		return false
-	}
-	err := t.begin(applied)
-	if err == nil {
-		err = t.deduplicate(&out)
-	}
-	if out.flush(); err == nil && len(t.jobs) > 0 {
-		if err = t.execute(); err == nil {
-			err = t.prepare()
-		}
-	}
-	if err != nil {
-		t.reply(&out, 0, withoutEffect(err))
-	}
-	return err == nil && len(t.jobs) > 0
 }
 
 // begin fixes the turn's ballot.
