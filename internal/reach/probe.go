@@ -28,6 +28,7 @@ type outage struct {
 	probed     time.Duration // when the last round of probes began
 	rounds     int
 	bridged    int  // rounds that have tried bridges
+	roundDue   bool // see probeNow
 	bridgesDue bool // see tryBridgesSoon
 	inbound
 }
@@ -98,10 +99,19 @@ func (t *Table) needed(p *peer) {
 	}
 }
 
-// probeNow starts an extra round of probes, unless a round has just begun.
+// probeNow starts an extra round of probes, or as soon as the last round is a step old. That round may have begun just
+// before the link returned. Waiting for the next regular round would leave this link down while the others are back.
 func (t *Table) probeNow(p *peer) {
-	if t.net.Now()-p.outage.probed >= t.step(p) {
+	wait := p.outage.probed + t.step(p) - t.net.Now()
+	switch {
+	case wait <= 0:
 		t.probeRound(p)
+	case !p.outage.roundDue:
+		p.outage.roundDue = true
+		t.after(p, wait, func() {
+			p.outage.roundDue = false
+			t.probeRound(p)
+		})
 	}
 }
 

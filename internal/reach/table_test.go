@@ -250,6 +250,19 @@ func TestReturningCallerIsNotRefused(t *testing.T) {
 	}
 }
 
+func TestCallJustAfterALostProbeIsNotRefused(t *testing.T) {
+	n := newNetwork(t, ms)
+	lose(n)
+	n.run(5 * time.Second)
+	n.Call("a") // starts a round of probes, which are lost
+	n.hang("a", false)
+	n.silent[path{"a", "b"}], n.silent[path{"a", "c"}] = true, true
+	n.AdmitProbe("a")
+	if got := n.until("a", direct); got > 60*ms {
+		t.Errorf("the peer was back after %v, want one step", got)
+	}
+}
+
 func TestRefusalLastsUntilThePeerAccepts(t *testing.T) {
 	n := newNetwork(t, ms)
 	n.refusing["a"] = true
