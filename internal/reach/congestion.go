@@ -10,7 +10,9 @@ import "time"
 // under overload while a few take seconds.
 
 const (
-	congestionHalfLife = 5 * time.Second
+	// minCongestedSilence keeps the short bursts of work in a failover from slowing down the next one.
+	minCongestedSilence = 600 * time.Millisecond
+	congestionHalfLife  = 5 * time.Second
 	// maxCongestedStep is so long that calls end by their own timeouts before a search begins.
 	maxCongestedStep = 2 * time.Second
 )
@@ -37,6 +39,9 @@ func (c *congestion) decay(now time.Duration) {
 
 // wasAlive records a silence of p that did not mean a failure.
 func (t *Table) wasAlive(p *peer, silence time.Duration) {
+	if silence < minCongestedSilence {
+		return
+	}
 	c := &t.congestion
 	c.decay(t.net.Now())
 	switch {
@@ -53,7 +58,7 @@ func (t *Table) wasAlive(p *peer, silence time.Duration) {
 // longer. A timer that is later than maxLateness shows a pause, which says nothing about the load.
 func (t *Table) ranLate(p *peer, late time.Duration) {
 	const passes, maxLateness = 4, time.Second
-	if minStep < late && late < maxLateness {
+	if late < maxLateness {
 		t.wasAlive(p, passes*late)
 	}
 }
