@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,7 +15,10 @@ import (
 	"github.com/chordkv/chord/node"
 )
 
-const maxMemberAddr = 512
+const (
+	maxMemberAddr  = 512
+	idPrefixLength = 10
+)
 
 // Serve makes this program a member until ctx ends. It then hands its shards over and returns nil. Keep accepting
 // requests until shortly after Serve has returned, so that [Service.Do] can redirect the late ones.
@@ -52,11 +56,12 @@ func (s *Service) Serve(ctx context.Context, addr string, run func(context.Conte
 	if run == nil {
 		run = func(ctx context.Context, _ *Shard) { <-ctx.Done() }
 	}
+	call := &serveCall{idPrefix: rand.Text()[:idPrefixLength], addr: addr, lease: lease, run: run}
 	for active := ctx.Err() == nil; active; active = sleep(ctx, retryPause) {
 		if s.ctx.Err() != nil {
 			return s.wrap(context.Cause(s.ctx))
 		}
-		m := &member{Service: s, id: rand.Text(), addr: addr, lease: lease, run: run, owned: make([]atomic.Pointer[Shard], s.shards)}
+		m := &member{Service: s, serveCall: call, id: call.idPrefix + rand.Text(), owned: make([]atomic.Pointer[Shard], s.shards)}
 		if err := m.serve(ctx); permanent(err) || errors.Is(err, errReplaced) {
 			return s.wrap(err)
 		}
@@ -66,12 +71,20 @@ func (s *Service) Serve(ctx context.Context, addr string, run func(context.Conte
 
 var errReplaced = fmt.Errorf("%w: a newer member has the same address", ErrConflict)
 
+// serveCall is what the successive memberships of one call of Serve have in common.
+type serveCall struct {
+	idPrefix string // begins their IDs
+	addr     string
+	lease    time.Duration
+	run      func(context.Context, *Shard)
+	joined   atomic.Bool // one of them has been in the table
+}
+
 // member is this program's part in a service for the duration of one lease.
 type member struct {
 	*Service
-	id, addr   string
-	lease      time.Duration
-	run        func(context.Context, *Shard)
+	*serveCall
+	id         string
 	validUntil atomic.Pointer[time.Time]
 	owned      []atomic.Pointer[Shard] // by index; set from the start of a shard until its handover is complete
 
@@ -115,7 +128,7 @@ func (m *member) register(stay context.Context) {
 			m.end(errLeaseGone)
 			return
 		}
-		if err := m.updateTable(joining, func(t *shardtable.Table) bool { return t.Join(m.id, m.addr) }); permanent(err) {
+		if err := m.join(joining); permanent(err) || errors.Is(err, errReplaced) {
 			m.end(err)
 		}
 	}
@@ -129,6 +142,42 @@ func (m *member) register(stay context.Context) {
 		m.end(err)
 	}
 	<-m.ctx.Done()
+}
+
+// join adds the member to the table. A program that joins again after losing its lease must not take its address back
+// from the program that has replaced it meanwhile.
+func (m *member) join(ctx context.Context) error {
+	if m.joined.Load() {
+		if err := m.checkNotReplaced(ctx); err != nil {
+			return err
+		}
+	}
+	err := m.updateTable(ctx, func(t *shardtable.Table) bool { return t.Join(m.id, m.addr) })
+	if err == nil {
+		m.joined.Store(true)
+	}
+	return err
+}
+
+// checkNotReplaced returns errReplaced if a live member of another program has this member's address.
+func (m *member) checkNotReplaced(ctx context.Context) error {
+	t, _, err := m.readTable(ctx)
+	if err != nil {
+		return err
+	}
+	for _, other := range t.Members {
+		if other.Addr != m.addr || other.Leaving || strings.HasPrefix(other.ID, m.idPrefix) {
+			continue
+		}
+		lease, err := m.version(ctx, m.leaseKey(other.ID))
+		if err != nil {
+			return err
+		}
+		if !lease.IsZero() {
+			return errReplaced
+		}
+	}
+	return nil
 }
 
 // runShards starts and stops shards as the table changes. It returns when the member has left or ended, and all its

@@ -313,6 +313,31 @@ func TestRestartKeepsItsShards(t *testing.T) {
 	})
 }
 
+// A member that was replaced during a partition does not take its address back, unless its replacement has ended.
+func TestReplacedMemberDoesNotReturn(t *testing.T) {
+	for _, crashed := range []bool{false, true} {
+		withFleet(t, 2, func(t *testing.T, f *fleet) {
+			old := f.grow(1)[0]
+			f.settle(old)
+			old.client.cut.Store(true)
+			replacement := f.serve(f.open(old.addr))
+			f.settle(replacement)
+			replacement.client.cut.Store(crashed)
+			time.Sleep(2 * defaultLease)
+			old.client.cut.Store(false)
+			time.Sleep(2 * defaultLease)
+			if crashed {
+				f.settle(old)
+				return
+			}
+			f.settle(replacement)
+			if err := old.result(); !errors.Is(err, ErrConflict) {
+				t.Errorf("the replaced member: %v", err)
+			}
+		})
+	}
+}
+
 // A member with an outdated view does not take a shard from a live owner that it has not heard of.
 func TestOutdatedViewTakesNoShard(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
