@@ -216,7 +216,9 @@ func (e *unusableKey) Is(target error) bool { return target == ErrConflict }
 func permanent(err error) bool {
 	is := func(target error) bool { return errors.Is(err, target) }
 	_, unusable := errors.AsType[*unusableKey](err)
-	return unusable || is(ErrClosed) || is(ErrLogin) || is(ErrDenied) || is(ErrStranger) || is(ErrWrongType) || is(node.ErrInvalid)
+	// A timeout includes the error of the last attempt, which may have reached an address that another host has reused.
+	stranger := is(ErrStranger) && !is(context.DeadlineExceeded)
+	return unusable || stranger || is(ErrClosed) || is(ErrLogin) || is(ErrDenied) || is(ErrWrongType) || is(node.ErrInvalid)
 }
 
 // sleep waits for d, and reports whether ctx is still active.

@@ -495,6 +495,24 @@ func TestServeReturns(t *testing.T) {
 	}
 }
 
+// During an outage, a request can time out just after an attempt at an address that no longer belongs to the ring.
+func TestReusedAddressDoesNotEndTheService(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		m := f.grow(1)[0]
+		f.settle(m)
+		m.client.intercept.Store(new(func([]Op) error {
+			return fmt.Errorf("%w; the last attempt failed with: %w", context.DeadlineExceeded, ErrStranger)
+		}))
+		time.Sleep(2 * defaultLease)
+		m.client.intercept.Store(nil)
+		f.settle(m)
+		m.client.intercept.Store(new(func([]Op) error { return ErrStranger }))
+		if err := m.result(); !errors.Is(err, ErrStranger) {
+			t.Errorf("after reaching only strangers: %v", err)
+		}
+	})
+}
+
 func TestDeletedTableIsRebuilt(t *testing.T) {
 	withFleet(t, 8, func(t *testing.T, f *fleet) {
 		f.settle(f.grow(3)...)
