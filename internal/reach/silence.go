@@ -136,7 +136,14 @@ func (t *Table) failed(p *peer) {
 		t.startSearch(p)
 	}
 	if p.afterFailure == nil || p.afterFailure.alive || p.afterFailure.broken {
-		p.afterFailure = p.silence.search
+		s := p.silence.search
+		p.afterFailure = s
+		// Traffic on established connections prevents a verdict, so this search needs a time limit of its own.
+		t.after(p, (verdictAfter-searchAfter)*t.step(p), func() {
+			if s.found && !s.alive && t.canBridge(s.another, p) {
+				t.reroute(p, s.another)
+			}
+		})
 	}
 }
 

@@ -176,7 +176,9 @@ func TestBlockedConnectionIsBridgedWhileOldOnesWork(t *testing.T) {
 	n.silent[path{"a", ""}] = true
 	n.Failed("a", "")
 	n.received["a"]++
-	n.until("a", via("b"))
+	if got := n.until("a", via("b")); got != 250*ms {
+		t.Errorf("the bridge took %v, want 250ms", got)
+	}
 }
 
 func TestPeerThatIsDownReturnsThroughABridge(t *testing.T) {
