@@ -24,6 +24,7 @@ import (
 	"github.com/chordkv/chord/rpc"
 	"github.com/chordkv/chord/rpc/access"
 	"github.com/chordkv/chord/rpc/internal/link"
+	"github.com/chordkv/chord/rpc/internal/peers"
 )
 
 // routedServer is a server that handles partial network faults.
@@ -201,6 +202,32 @@ func TestBridgesNest(t *testing.T) {
 			}
 		})
 	}
+}
+
+// If a firewall blocks only new connections, a client inside a server reaches a peer through the server's established
+// connection to it.
+func TestNewConnectionsAreBlocked(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		a, b, _ := routedRing(t, false)
+		a.greet(t, b)
+		t.Cleanup(link.ReplaceNetwork(func(ctx context.Context, network, to string) (net.Conn, error) {
+			if _, byBridge := metadata.FromIncomingContext(ctx); !byBridge {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return memory.dial(ctx, network, to)
+		}))
+		conn, err := link.NewConn(b.Addr, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			return peers.Connect(ctx, a.peers, addr)
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if _, err := link.Greeting(within(t, time.Second), b.Addr, conn); err != nil || len(a.table.Links()) > 0 {
+			t.Errorf("got %v and the links %v, want a response and only direct routes", err, a.table.Links())
+		}
+	})
 }
 
 // A server refuses a peer that it cannot call back, but neither a client nor a server that does not name itself.

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
+
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -62,17 +65,12 @@ func openBridge(ctx context.Context, conn *link.Link, addr string) (chordv1.Brid
 	return stream, err
 }
 
-// Bridge implements self.Links.
-//
-// It first pings the destination. If the destination has failed, this server then finds out almost as soon as the one
-// that asks, and a server that hangs is not flooded with connections.
+// Bridge implements self.Links. The destination may be this server itself; see Peers.open.
 func (t *routes) Bridge(ctx context.Context, addr string) (net.Conn, error) {
-	if !t.table.Bridges(addr) {
-		return nil, fmt.Errorf("%w: %q is not a server that this one reaches directly", node.ErrNoRoute, addr)
-	}
-	t.table.Suspect(addr)
-	if _, err := t.peers.Hello(ctx, addr); err != nil {
-		return nil, fmt.Errorf("%w: %s", node.ErrNoRoute, err.Error()) // unwrapped, or it would seem to be about this server
+	if addr != t.peers.local.Addr {
+		if err := t.checkDestination(ctx, addr); err != nil {
+			return nil, err
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.peers.local.Config.RingTimeout)
 	defer cancel()
@@ -83,6 +81,19 @@ func (t *routes) Bridge(ctx context.Context, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
+// checkDestination pings the destination of a bridge. If it has failed, this server then finds out almost as soon as
+// the one that asks, and a server that hangs is not flooded with connections.
+func (t *routes) checkDestination(ctx context.Context, addr string) error {
+	if !t.table.Bridges(addr) {
+		return fmt.Errorf("%w: %q is not a server that this one reaches directly", node.ErrNoRoute, addr)
+	}
+	t.table.Suspect(addr)
+	if _, err := t.peers.Hello(ctx, addr); err != nil {
+		return fmt.Errorf("%w: %s", node.ErrNoRoute, err.Error()) // unwrapped, or it would seem to be about this server
+	}
+	return nil
+}
+
 // Connect opens a connection to the server at addr for a client inside this server. The connection takes the same route
 // as the calls of p, and is closed when that route changes or fails.
 func Connect(ctx context.Context, p *Peers, addr string) (net.Conn, error) {
@@ -91,7 +102,7 @@ func Connect(ctx context.Context, p *Peers, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	defer r.release()
-	conn, err := r.conn.Open(ctx)
+	conn, err := p.open(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -101,6 +112,25 @@ func Connect(ctx context.Context, p *Peers, addr string) (net.Conn, error) {
 	}
 	r.pins.Add(1)
 	return &routedConn{Conn: conn, peers: p, addr: addr, unpin: sync.OnceFunc(func() { r.pins.Add(-1) })}, nil
+}
+
+// directConnect is how long open waits for a direct connection. It is shorter than slowConnect, so that the attempt
+// does not cost the server its established connections.
+const directConnect = 600 * time.Millisecond
+
+// open opens another connection to r. A stateful firewall may block new connections while the established ones work.
+// The peer then serves as the bridge to itself.
+func (p *Peers) open(ctx context.Context, r *remote) (net.Conn, error) {
+	if p.routes == nil || r.via != "" || r.conn.GetState() != connectivity.Ready {
+		return r.conn.Open(ctx)
+	}
+	soon, cancel := context.WithTimeout(ctx, directConnect)
+	defer cancel()
+	conn, err := r.conn.Open(soon)
+	if err != nil {
+		return p.routes.connectVia(ctx, r.addr, r.addr)
+	}
+	return conn, nil
 }
 
 // routedConn is a connection that Connect has opened.
