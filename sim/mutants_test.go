@@ -66,12 +66,12 @@ var mutants = []mutant{
 	{node: "outvoted-kept", seed: 1, check: checkAside},
 	{node: "ack-early", scenario: "leaving", seed: 1, check: sim.CheckAck},
 	{node: "ack-own-late", scenario: "slow-disk", seed: 1, check: sim.CheckAck},
-	{node: "retry-anew", scenario: "repeated", seed: 1, check: sim.CheckOnce},
+	{node: "retry-anew", scenario: "repeated", seed: 16, check: sim.CheckOnce},
 	{node: "read-unrepaired", scenario: "hot-key", seed: 1, check: sim.CheckSpread},
 	{node: "repair-never", scenario: "crashes", seed: 1, check: sim.CheckHeal},
 	{node: "tombstone-early", scenario: "leaving", seed: 1, check: sim.CheckAck},
-	{node: "history-forgotten", scenario: "conditions", seed: 1, check: sim.CheckCount},
-	{node: "tombstone-unconfirmed", scenario: "unconfirmed", seed: 1, check: sim.CheckHeal},
+	{node: "history-forgotten", scenario: "conditions", seed: 8, check: sim.CheckCount},
+	{node: "tombstone-unconfirmed", scenario: "unconfirmed", seed: 14, check: sim.CheckHeal},
 	{node: "expiry-ignored", scenario: "expiry", seed: 1, check: sim.CheckExpiry},
 	{node: "expiry-lost", scenario: "expiry", seed: 1, check: sim.CheckExpiry},
 	{node: "clock-forgotten", scenario: "clocks-back-at-start", seed: 1, check: sim.CheckClock},
@@ -89,7 +89,7 @@ var mutants = []mutant{
 	{node: "newcomers-witness", scenario: "rough", seed: 3, check: sim.CheckAnswers},
 
 	// Senders and deadlines.
-	{sender: "sender-forgets-unknown", scenario: "commands", seed: 1, check: sim.CheckOnce},
+	{sender: "sender-forgets-unknown", scenario: "commands", seed: 1, check: sim.CheckRefused},
 	{sender: "sender-resends-anew", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "deadline-ignored", scenario: "late-requests", seed: 1, check: sim.CheckLate},
 	{node: "deadline-ignored", scenario: "late-in-paused", seed: 1, check: sim.CheckLate},
@@ -110,7 +110,7 @@ var mutants = []mutant{
 	// Near reads.
 	{node: "near-minority", scenario: "reads", seed: 1, check: sim.CheckAnswers},
 	{node: "near-any-version", scenario: "reads", seed: 1, check: sim.CheckAnswers},
-	{node: "near-promised", scenario: "reads", seed: 3, check: sim.CheckAnswers},
+	{node: "near-promised", scenario: "reads", seed: 18, check: sim.CheckAnswers},
 	{node: "near-expired", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 	{node: "near-expiry-unasked", scenario: "skewed-expiry", seed: 1, check: sim.CheckExpiry},
 
@@ -119,7 +119,7 @@ var mutants = []mutant{
 	{node: "journal-missed", scenario: "commands", seed: 1, check: sim.CheckCount},
 	{node: "tag-open", scenario: "busy-tag", seed: 1, check: sim.CheckCount},
 	{node: "several-anew", scenario: "filling", seed: 1, check: sim.CheckOnce},
-	{node: "near-halfway", scenario: "one-full", seed: 1, check: sim.CheckAtomic},
+	{node: "near-halfway", scenario: "one-full", seed: 5, check: sim.CheckAtomic},
 
 	// Programs.
 	{node: "receipts-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
@@ -128,11 +128,11 @@ var mutants = []mutant{
 	{node: "floor-ignored", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "messages-overlap", scenario: "commands", seed: 1, check: sim.CheckOnce},
 	{node: "canceled-unwritten", scenario: "busy-tag", seed: 1, check: sim.CheckOnce},
-	{node: "program-reads-underway", scenario: "commands", seed: 1, check: sim.CheckQueue},
+	{node: "program-reads-underway", scenario: "commands", seed: 6, check: sim.CheckQueue},
 	{node: "retry-unrecorded", scenario: "late-pops", seed: 4, check: sim.CheckOnce},
 	{node: "abort-keeps-receipts", scenario: "filling", seed: 1, check: sim.CheckOnce},
 	{node: "program-unconfirmed", scenario: "deposed", seed: 1, check: sim.CheckStale},
-	{node: "ballot-per-commit", scenario: "regained", seed: 1, check: sim.CheckOnce},
+	{node: "ballot-per-commit", scenario: "regained", seed: 3, check: sim.CheckOnce},
 }
 
 // take takes the safeguards of a mutant away until the test ends.

@@ -44,7 +44,8 @@ const (
 	RepairNever
 	// TombstoneEarly: a member forgets a delete as soon as it has stored it.
 	TombstoneEarly
-	// TombstoneUnconfirmed: an owner has deletes forgotten that not all members have stored.
+	// TombstoneUnconfirmed: an owner purges tombstones that not all replicas have stored. It includes PurgeUnelected,
+	// because an election also brings the tombstones to all replicas.
 	TombstoneUnconfirmed
 	// HistoryForgotten: an owner does not look at the History that the owner before it has left with a key.
 	HistoryForgotten

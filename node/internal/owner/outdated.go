@@ -42,7 +42,7 @@ func (o *Owner) purgeLimit() uint64 {
 
 // mayPurge reports whether every replica that is in sync under the range's ballot has received a tombstone.
 func (e *Range) mayPurge(t kv.Entry) bool {
-	return t.Version.Time < e.purgeLimit || len(e.Group) == 1 || mutant.PurgeUnelected.On()
+	return t.Version.Time < e.purgeLimit || len(e.Group) == 1 || mutant.PurgeUnelected.On() || mutant.TombstoneUnconfirmed.On()
 }
 
 // renewForPurge has nodes elected again if their ballots are older than a tombstone that is due in the next round of
