@@ -55,9 +55,10 @@ type Service struct {
 	stale   chan struct{} // asks for a new view
 	readers sync.WaitGroup
 
-	serving atomic.Bool
-	member  atomic.Pointer[member] // the latest membership of this program, which may have ended
-	changed broadcast              // of view, member, or the member's shards
+	serving     atomic.Bool
+	member      atomic.Pointer[member] // the latest membership of this program, which may have ended
+	lastAttempt atomic.Pointer[error]  // the result of the latest attempt to take a lease, join, or claim a shard
+	changed     broadcast              // of view, member, or the member's shards
 
 	ctx context.Context // ends when the table is no longer followed
 	end context.CancelCauseFunc
@@ -182,10 +183,19 @@ func (s *Service) enter(ctx context.Context, index int) (*Shard, error) {
 		case <-changed:
 		case <-s.ctx.Done():
 		case <-ctx.Done():
-			return nil, s.wrap(fmt.Errorf("shard %d has no owner: %w", index, classify(ctx.Err())))
+			return nil, s.wrap(s.noOwner(index, classify(ctx.Err())))
 		}
 	}
 	return nil, s.wrap(context.Cause(s.ctx))
+}
+
+// noOwner returns the error of a call of Do that has stopped waiting. It names the reason for which this program cannot
+// take shards, if there is one, because the background retries report it nowhere else.
+func (s *Service) noOwner(index int, err error) error {
+	if last := s.lastAttempt.Load(); last != nil && *last != nil {
+		return fmt.Errorf("shard %d has no owner: %w; this member's last attempt failed with: %s", index, err, (*last).Error())
+	}
+	return fmt.Errorf("shard %d has no owner: %w", index, err)
 }
 
 func (s *Service) wrap(err error) error { return fmt.Errorf("service %q: %w", s.name, err) }

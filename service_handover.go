@@ -73,6 +73,7 @@ func (m *member) hold(assigned context.Context, index int) {
 func (c *shardClaim) poll(ctx context.Context, step func() (done bool, err error)) {
 	for pause := minFencePoll; ctx.Err() == nil; pause = min(pause*3/2, maxFencePoll) {
 		done, err := step()
+		c.lastAttempt.Store(&err)
 		if permanent(err) {
 			c.end(err)
 		}

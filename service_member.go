@@ -100,8 +100,10 @@ func (m *member) serve(stay context.Context) error {
 	defer context.AfterFunc(m.Service.ctx, func() { m.end(context.Cause(m.Service.ctx)) })()
 	context.AfterFunc(m.ctx, m.changed.notify)
 	m.member.Store(m)
-	if err := m.acquireLease(stay); err != nil {
-		return err
+	leaseErr := m.acquireLease(stay)
+	m.lastAttempt.Store(&leaseErr)
+	if leaseErr != nil {
+		return leaseErr
 	}
 	var tasks sync.WaitGroup
 	tasks.Go(m.renewLease)
@@ -128,7 +130,9 @@ func (m *member) register(stay context.Context) {
 			m.end(errLeaseGone)
 			return
 		}
-		if err := m.join(joining); permanent(err) || errors.Is(err, errReplaced) {
+		err := m.join(joining)
+		m.lastAttempt.Store(&err)
+		if permanent(err) || errors.Is(err, errReplaced) {
 			m.end(err)
 		}
 	}

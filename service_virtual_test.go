@@ -513,6 +513,19 @@ func TestReusedAddressDoesNotEndTheService(t *testing.T) {
 	})
 }
 
+func TestDoNamesWhyAShardHasNoOwner(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		m := f.open("m0")
+		m.client.intercept.Store(new(func([]Op) error { return errors.New("the store is full") }))
+		f.serve(m)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := m.Do(ctx, "key", nil); !errors.Is(err, ErrUnavailable) || !strings.Contains(err.Error(), "the store is full") {
+			t.Errorf("got %v, want it unavailable because the store is full", err)
+		}
+	})
+}
+
 func TestDeletedTableIsRebuilt(t *testing.T) {
 	withFleet(t, 8, func(t *testing.T, f *fleet) {
 		f.settle(f.grow(3)...)

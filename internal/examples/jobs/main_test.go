@@ -34,8 +34,8 @@ func TestWorkersSplitTheJobs(t *testing.T) {
 			counts[name]++
 			everyoneWorks := len(counts) == 3
 			mu.Unlock()
-			if !everyoneWorks { // slow down more and more, so that jobs remain for the others
-				time.Sleep(time.Since(began) / 20)
+			if !everyoneWorks { // slow down, so that jobs remain for the others, but finish each batch within the lease
+				time.Sleep(min(time.Since(began)/20, 50*time.Millisecond))
 			}
 			return []byte(name)
 		}
