@@ -2,8 +2,8 @@ package reach
 
 import "time"
 
-// On an overloaded machine or network, many healthy peers are silent for a while. Searches and verdicts then add probes,
-// reconnections and elections to the load that has caused them, and without a brake the ring would never recover.
+// On an overloaded machine or network, many healthy peers are silent for a while. Searches and verdicts then add
+// probes, reconnections and elections to the load that has caused them, and the ring might never recover.
 //
 // A server therefore remembers the longest recent silences of peers that turned out to be alive, and lengthens all its
 // steps until such a silence no longer starts a search. It does not use an average, because most responses stay fast
