@@ -87,6 +87,7 @@ func TestWaitingInLine(t *testing.T) {
 			t.Errorf("got %s", got)
 		}
 		time.Sleep(idleTimeout + time.Second)
+		synctest.Wait() // orders the timers that have closed the queues before the check
 		if len(d.waitQueues.byKey) > 0 || d.waitQueues.waiting() > 0 {
 			t.Errorf("%d keys are watched for nobody", len(d.waitQueues.byKey))
 		}

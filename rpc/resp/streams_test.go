@@ -122,7 +122,9 @@ func TestBlockedStreamReads(t *testing.T) {
 		if got := c.say("xread block 1500 streams a $\r\n"); got != "*-1" || time.Since(began) != 1500*time.Millisecond {
 			t.Errorf("got %s after %v", got, time.Since(began))
 		}
-		if time.Sleep(idleTimeout + time.Second); len(d.waitQueues.byKey) > 0 {
+		time.Sleep(idleTimeout + time.Second)
+		synctest.Wait() // orders the timers that have closed the queues before the check
+		if len(d.waitQueues.byKey) > 0 {
 			t.Errorf("%d keys are still watched", len(d.waitQueues.byKey))
 		}
 	})
