@@ -51,7 +51,7 @@ type Process struct {
 	Since  Time   `json:"since"`  // of the state
 	Seen   Time   `json:"seen"`   // when it last told about itself; 0: never
 	Error  string `json:"error"`  // why it did not when it was last asked
-	Hangs  bool   `json:"hangs"`  // it did not answer then, though its port takes connections: the program is there, and stands still
+	Hangs  bool   `json:"hangs"`  // its port accepted connections, but the server did not respond
 	Absent bool   `json:"absent"` // its machine refused the connection then, so the server is not running
 	Run    Run    `json:"run"`    // by hearsay
 
