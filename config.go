@@ -23,6 +23,7 @@ func (c Config) settings(ctx context.Context) (host.Config, host.Options, error)
 	h.Listen, h.Advertise, h.Admin = c.Listen, c.Advertise, cmp.Or(c.Admin, host.Off)
 	h.Token, h.SecretFile, h.Insecure = c.Token, c.SecretFile, !c.encrypted()
 	h.Resp, h.RespSingle, h.RespPasswordFile = c.Resp, c.RespSingle, c.RespPasswordFile
+	h.RespSentinel, h.RespSentinelNames = c.RespSentinel, slices.Clone(c.RespSentinelNames)
 	h.Memcached, h.MemcachedDB, h.Evict = c.Memcached, c.MemcachedDB, slices.Clone(c.Evict)
 	if c.Data == "" {
 		h.Store = host.StoreMemory
@@ -107,10 +108,10 @@ func version() string {
 // dashes.
 var setting = regexp.MustCompile(`--tls on|--[a-z]+(-[a-z]+)*|` +
 	`(?m:^(data|max-memory|join|token|secret-file|bootstrap-expect|listen|advertise|admin|resp|resp-single|resp-password-file|` +
-	`memcached|memcached-db|evict|replicas|write-quorum|read-quorum|zone|metrics)(:| must))`)
+	`resp-sentinel|resp-sentinel-name|memcached|memcached-db|evict|replicas|write-quorum|read-quorum|zone|metrics)(:| must))`)
 
 // spelling corrects the field names that do not follow from the names of their flags.
-var spelling = strings.NewReplacer("MemcachedDb", "MemcachedDB", "Tls on", "SecretFile")
+var spelling = strings.NewReplacer("MemcachedDb", "MemcachedDB", "RespSentinelName", "RespSentinelNames", "Tls on", "SecretFile")
 
 // inGo rewrites an error to name Config fields instead of flags.
 func inGo(err error) error {

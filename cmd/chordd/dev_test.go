@@ -92,7 +92,7 @@ func TestDevWelcome(t *testing.T) {
 	server := " --server " + d[0].Addr()
 	for _, want := range []string{
 		"5 servers with 8 virtual nodes each.", "memcached      " + d[0].Doors()[2].Addr, "already in use, so skipped: " + other.Addr().String(), d[4].Addr(), "http://" + d[4].AdminAddr() + "/", "Ctrl-C",
-		"Single Redis   " + d[0].Doors()[3].Addr,
+		"Single Redis   " + d[0].Doors()[3].Addr, "Sentinel       " + d[0].Doors()[4].Addr,
 		clientCommand("") + server + " put hello world\n", server + " get hello\n", server + " lookup hello --trace\n", server + " ring\n",
 	} {
 		if !strings.Contains(b.String(), want) {

@@ -228,6 +228,12 @@ func (s *settings) adjustForDev() {
 	if s.cfg.Placement != ring.BySHA256.String() {
 		adjust(flagSingle, &s.cfg.RespSingle, s.cfg.devDoor(6479))
 	}
+	if s.cfg.Gossip != host.Off && s.cfg.RespSingle != "" && s.cfg.RespSingle != host.Off {
+		single, _, _ := net.SplitHostPort(s.cfg.RespSingle)
+		if _, port, err := net.SplitHostPort(s.cfg.devDoor(26379)); err == nil {
+			adjust(flagSentinel, &s.cfg.RespSentinel, net.JoinHostPort(single, port))
+		}
+	}
 	adjust(flagMemcached, &s.cfg.Memcached, s.cfg.devDoor(11211))
 }
 
@@ -260,7 +266,14 @@ func (s *settings) contradictions() (problems []error) {
 		refuse(flagMaxMemory, "has no effect without --store memory")
 	}
 	if s.cfg.Resp == "" && s.cfg.RespCluster == "" {
-		refuse(flagAdvertised, "has no effect without --resp or --resp-cluster")
+		if _, _, err := net.SplitHostPort(s.cfg.RespAdvertise); err == nil {
+			refuse(flagAdvertised, "has a port, which has no effect without --resp or --resp-cluster")
+		} else if s.cfg.RespSingle == "" {
+			refuse(flagAdvertised, "has no effect without --resp, --resp-cluster or --resp-single")
+		}
+	}
+	if s.cfg.RespSentinel == "" {
+		refuse(flagMasterName, "has no effect without --resp-sentinel")
 	}
 	if s.cfg.Resp == "" && s.cfg.RespCluster == "" && s.cfg.RespSingle == "" {
 		refuse(flagPassword, "has no effect without --resp, --resp-cluster or --resp-single")

@@ -69,6 +69,9 @@ type Config struct {
 	Memcached     string // HOST:PORT for clients of memcached; empty or "off": none
 	AllowFlush    bool   // those may delete all keys at once
 
+	RespSentinel      string   // HOST:PORT for clients of Redis Sentinel; empty or "off": none
+	RespSentinelNames []string // see sentinel.ParseNames
+
 	RespPasswordFile string // holds a password that Redis clients may use without TLS; empty: none
 
 	MemcachedDB int      // the database that memcached clients use
@@ -141,7 +144,7 @@ func (c Config) HasAdmin() bool { return c.Admin != "" && c.Admin != Off }
 // Tidy removes the spaces that people type around addresses and names, adds the usual port to those of other processes,
 // and makes one name of one that can be written in two ways: ü is a letter, or u with two dots (NFC, NFD).
 func (c *Config) Tidy() {
-	for _, text := range []*string{&c.Listen, &c.Advertise, &c.Gossip, &c.GossipAdvertise, &c.Resp, &c.RespCluster, &c.RespSingle, &c.RespAdvertise, &c.Memcached, &c.Admin, &c.Zone} {
+	for _, text := range []*string{&c.Listen, &c.Advertise, &c.Gossip, &c.GossipAdvertise, &c.Resp, &c.RespCluster, &c.RespSingle, &c.RespSentinel, &c.RespAdvertise, &c.Memcached, &c.Admin, &c.Zone} {
 		*text = strings.TrimSpace(*text)
 	}
 	c.Zone = norm.NFC.String(c.Zone)
@@ -188,7 +191,7 @@ func (c Config) Validate() error {
 	if err := typed.Path(c.Data); err != nil {
 		bad("data: %q: %w", c.Data, err)
 	}
-	errs = append(errs, c.validateAddresses(), c.validateGossip(), c.validateDoors(), c.validateStart(), c.validateEviction())
+	errs = append(errs, c.validateAddresses(), c.validateGossip(), c.validateDoors(), c.validateSentinel(), c.validateStart(), c.validateEviction())
 	return errors.Join(errs...)
 }
 

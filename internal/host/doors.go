@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chordkv/chord/internal/host/frontend"
+	"github.com/chordkv/chord/internal/host/sentinel"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/rpc"
@@ -26,13 +27,14 @@ type address struct{ setting, addr string }
 func (c *Config) door(setting string) *string {
 	return map[string]*string{
 		frontend.Resp: &c.Resp, frontend.RespCluster: &c.RespCluster, frontend.RespSingle: &c.RespSingle, frontend.Memcached: &c.Memcached,
+		frontend.RespSentinel: &c.RespSentinel,
 	}[setting]
 }
 
 // doors holds a server's Redis and memcached listeners, and the ring client that they share.
 func (c Config) doors() (all []address) {
-	for _, setting := range []string{frontend.Resp, frontend.RespCluster, frontend.Memcached, frontend.RespSingle} {
-		if addr := *c.door(setting); addr != "" && addr != Off {
+	for _, setting := range []string{frontend.Resp, frontend.RespCluster, frontend.Memcached, frontend.RespSingle, frontend.RespSentinel} {
+		if addr := *c.door(setting); enabled(addr) {
 			all = append(all, address{setting, addr})
 		}
 	}
@@ -60,6 +62,8 @@ type doors struct {
 	client      *rpc.Client
 	close       sync.Once
 
+	sentinel *sentinel.Sentinel // nil without --resp-sentinel
+
 	tunnels *door.Server // for Redis connections that arrive through the ring's own port
 	opened  atomic.Bool
 
@@ -68,7 +72,7 @@ type doors struct {
 
 // build creates the configured doors, which accept no connections until open is called. Even without any, it makes the
 // server run the Redis commands that other servers send to it.
-func (d *doors) build(registry *prometheus.Registry) (err error) {
+func (d *doors) build(registry *prometheus.Registry, listening net.Addr) (err error) {
 	if d.client, err = d.localClient.client(); err != nil {
 		return err
 	}
@@ -76,11 +80,15 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 		d.directory = &frontend.Directory{
 			Identity: d.local.Identity, Addr: d.local.Addr, Advertise: d.cfg.RespAdvertise, Core: d.core, Gossip: d.gossiper.running, Ask: d.gossiper.member.serves, Live: d.live,
 		}
+		d.directory.ListenHost, _, _ = net.SplitHostPort(listening.String())
 	}
 	keys := door.NewLocalKeys(d.client, d.localClient)
 	keys.MaxValue, keys.Guard = d.cfg.MaxValueBytes, d.localClient.member.encryption.guard
 	keys.Activity = d.activity
 	if keys.Password, err = d.cfg.respPassword(); err != nil {
+		return err
+	}
+	if d.sentinel, err = d.newSentinel(keys); err != nil {
 		return err
 	}
 	if d.cache != nil {
@@ -97,6 +105,7 @@ func (d *doors) build(registry *prometheus.Registry) (err error) {
 		RespTimeout: d.cfg.RespTimeout, MemcachedTimeout: d.cfg.MemcachedTimeout, MemcachedDB: d.cfg.MemcachedDB,
 		Status: d.core.Status, Expired: d.counted.Expired, Directory: d.directory, Upgrade: d.upgrade, Programs: d.upgrade.Complete, OldServers: d.upgrade.OldAddrs,
 		Registry: registry,
+		Sentinel: d.sentinel,
 		Log:      d.log.With().Str("part", frontend.Resp).Logger(),
 	}
 	newServer := func(setting string) *door.Server {

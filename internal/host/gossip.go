@@ -184,6 +184,7 @@ func (c *gossiper) start(ctx context.Context) (*gossip.Gossip, error) {
 	cfg := gossip.PacedConfig(c.cfg.GossipPace)
 	cfg.Cluster, cfg.Advertise = cluster.String(), c.local.GossipAddr
 	cfg.Self = gossip.Member{Identity: c.local.Identity, Addr: c.local.Addr, Zone: c.cfg.Zone, Version: c.local.Version, Launch: c.options.Launch, Door: c.directory.Door(), Programs: true}
+	cfg.Self.Standalone = c.directory.Standalone()
 	if guard := c.member.encryption.guard; guard != nil {
 		cfg.Certificates = guard.Certificates()
 	}

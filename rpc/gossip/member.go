@@ -24,6 +24,15 @@ type Member struct {
 	Launch   Launch        // how the server was started; empty if unknown or too long for the metadata
 	Door     Door          // the server's Redis listener
 	Programs bool          // the server sets node.Hello.Programs
+
+	Standalone Standalone // empty if too long for the metadata
+}
+
+// Standalone holds the addresses that Redis Sentinel clients need. Each has the form of Door.Addr, and is empty if the
+// server has no such listener that other machines can reach.
+type Standalone struct {
+	Single   string // the listener that behaves like a stand-alone Redis
+	Sentinel string
 }
 
 // Door describes a server's Redis listener, as advertised to Redis Cluster clients. The zero value means that the
@@ -49,9 +58,8 @@ const (
 // skips it.
 const metaFormat = 1
 
-// What follows the texts: whether the member is about to stop, then Launch, then Door, a byte and a text, and
-// then metaPrograms if it applies. The first release had nothing after that first byte, and the byte only if it was;
-// others end with Launch or Door.
+// The texts are followed by one of these bytes, Launch, Door (a byte and a text), a byte of flags, and the two texts of
+// Standalone. Metadata may end before any of these fields.
 const (
 	metaStays = 0
 	metaStops = 1
@@ -96,19 +104,33 @@ func (m Member) meta() ([]byte, error) {
 		stops = metaStops
 	}
 	b = append(b, stops)
-	launch, kind := m.Launch, byte(doorPlain)
-	if len(b)+binary.MaxVarintLen16+len(launch)+3+len(m.Door.Addr) > memberlist.MetaMaxSize {
+	room := memberlist.MetaMaxSize - len(b) - binary.MaxVarintLen16
+	if len(m.metaTail()) > room {
+		m.Standalone = Standalone{}
+	}
+	launch, tail := m.Launch, m.metaTail()
+	if len(launch)+len(tail) > room {
 		launch = ""
 	}
+	b = append(binary.AppendUvarint(b, uint64(len(launch))), launch...)
+	return append(b, tail...), nil
+}
+
+// metaTail returns the fields that follow Launch.
+func (m Member) metaTail() []byte {
+	kind, flags := byte(doorPlain), byte(0)
 	if m.Door.Cluster {
 		kind = doorCluster
 	}
-	b = append(binary.AppendUvarint(b, uint64(len(launch))), launch...)
-	b = append(append(b, kind, byte(len(m.Door.Addr))), m.Door.Addr...)
 	if m.Programs {
-		b = append(b, metaPrograms)
+		flags |= metaPrograms
 	}
-	return b, nil
+	b := append([]byte{kind, byte(len(m.Door.Addr))}, m.Door.Addr...)
+	b = append(b, flags)
+	for _, addr := range []string{m.Standalone.Single, m.Standalone.Sentinel} {
+		b = append(binary.AppendUvarint(b, uint64(len(addr))), addr...)
+	}
+	return b
 }
 
 func (m Member) validate() error {
@@ -121,7 +143,14 @@ func (m Member) validate() error {
 	for _, f := range []struct {
 		name, text string
 		most       int
-	}{{"address", m.Addr, maxAddrBytes}, {"zone", m.Zone, MaxZoneBytes}, {"version", m.Version, maxVersionBytes}, {"Redis address", m.Door.Addr, MaxDoorBytes}} {
+	}{
+		{"address", m.Addr, maxAddrBytes},
+		{"zone", m.Zone, MaxZoneBytes},
+		{"version", m.Version, maxVersionBytes},
+		{"Redis address", m.Door.Addr, MaxDoorBytes},
+		{"stand-alone Redis address", m.Standalone.Single, MaxDoorBytes},
+		{"Sentinel address", m.Standalone.Sentinel, MaxDoorBytes},
+	} {
 		if len(f.text) > f.most {
 			return fmt.Errorf("%w: the %s has %d bytes, but the limit is %d", errMeta, f.name, len(f.text), f.most)
 		}
@@ -162,6 +191,9 @@ func memberOf(n *memberlist.Node) (m Member, err error) {
 	}
 	if len(r.rest) > 0 {
 		m.Programs = r.byte()&metaPrograms != 0
+	}
+	if len(r.rest) > 0 {
+		m.Standalone.Single, m.Standalone.Sentinel = r.text(), r.text()
 	}
 	if r.err != nil {
 		return Member{}, r.err

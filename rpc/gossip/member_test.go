@@ -13,6 +13,28 @@ import (
 	"github.com/chordkv/chord/ring"
 )
 
+// The addresses for Sentinel clients displace Launch, and are left out only if they cannot fit.
+func TestStandaloneMetadata(t *testing.T) {
+	read := func(m Member) Member {
+		got, err := memberOf(&memberlist.Node{Name: m.name(), Meta: mustMeta(t, m)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return got
+	}
+	m := number(1)
+	m.Standalone = Standalone{Single: ":6479", Sentinel: strings.Repeat("s", MaxDoorBytes)}
+	want := m
+	m.Launch = Launch(strings.Repeat("l", 400))
+	if got := read(m); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	m.Addr, m.Version, m.Door.Addr = strings.Repeat("a", maxAddrBytes), strings.Repeat("v", maxVersionBytes), strings.Repeat("d", MaxDoorBytes)
+	if got := read(m); got.Standalone != (Standalone{}) || got.Door != m.Door {
+		t.Errorf("got %+v, want the Door and no Standalone", got)
+	}
+}
+
 // What a member says of itself arrives as it was said, and the longest of all fits.
 func TestMetadata(t *testing.T) {
 	longest := number(1)
@@ -35,6 +57,10 @@ func TestMetadata(t *testing.T) {
 			}
 		}
 		older := m
+		meta = meta[:len(meta)-2]
+		if got, err := memberOf(&memberlist.Node{Name: m.name(), Meta: meta}); err != nil || got != older {
+			t.Errorf("without Standalone: got %+v, error %v; want %+v", got, err, older)
+		}
 		older.Programs = false
 		if got, err := memberOf(&memberlist.Node{Name: m.name(), Meta: meta[:len(meta)-1]}); err != nil || got != older {
 			t.Errorf("without programs: got %+v, error %v; want %+v", got, err, older)

@@ -17,7 +17,7 @@ func TestIdleKeepsLittle(t *testing.T) {
 		if c.s.pipeline != nil {
 			t.Error("the pipeline was not given back")
 		}
-		for _, arg := range c.s.parser.args[:cap(c.s.parser.args)] {
+		for _, arg := range c.s.parser.Args[:cap(c.s.parser.Args)] {
 			if arg != nil {
 				t.Errorf("%q is still in memory, with all that came together with it", arg)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/quota"
+	"github.com/chordkv/chord/internal/redis/request"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/door"
 )
@@ -23,7 +24,7 @@ type session struct {
 	door    *Door
 	client  *client // what other connections can see of it
 	visitor *door.Visitor
-	parser  parser
+	parser  request.Parser
 	redis.Reply
 	pipeline   *pipeline // borrowed while commands run
 	tx         transaction
@@ -59,22 +60,22 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 		s.slots = s.door.slots()
 	}
 	for !s.closes && s.waits == nil && r.Skip == 0 && len(s.pipeline.calls) < maxRun && s.pipeline.size < maxRunBytes && !r.Enough(s.pipeline.reads, s.replyBytes()) {
-		n, err := s.parser.next(in[taken:])
-		taken, r.Skip = taken+n, s.parser.skip
+		n, err := s.parser.Next(in[taken:])
+		taken, r.Skip = taken+n, s.parser.Skip
 		if err != nil {
 			s.pipeline.addError(redis.Error("ERR " + err.Error()))
-			s.closes = !errors.Is(err, errTooLarge)
+			s.closes = !errors.Is(err, request.ErrTooLarge)
 			continue
 		}
 		if n == 0 {
-			r.Need = s.parser.need
+			r.Need = s.parser.Need
 			if !s.visitor.Known() && max(r.Need, len(in)-taken) > door.MaxUnauthenticated {
 				s.pipeline.addError(redis.Error("ERR Protocol error: unauthenticated bulk length"))
 				s.closes = true
 			}
 			break
 		}
-		if args := s.parser.args; len(args) > 0 {
+		if args := s.parser.Args; len(args) > 0 {
 			if s.do(s.visitor.Context(ctx), args); s.Memory.ShouldSettle() {
 				break
 			}
@@ -83,7 +84,7 @@ func (s *session) Serve(ctx context.Context, in []byte, r *door.Run) (taken int)
 	s.pipeline.flush(s.visitor.Context(ctx), s)
 	pipelines.Put(s.pipeline) // but not after a panic
 	s.pipeline = nil
-	s.parser.release()
+	s.parser.Release()
 	r.Out, r.Close, r.Wait, s.Reply, s.waits = s.Out, s.closes, s.waits, s.newReply(), nil
 	r.OwnTimeout, s.ownTimeout = s.ownTimeout, false
 	return taken

@@ -14,8 +14,8 @@ import (
 	"github.com/chordkv/chord/rpc/resp"
 )
 
-// Directory is what clients of Redis Cluster are told of the processes of the ring: those that gossip shows, and that
-// have said where such clients come in. All say the same of one, or clients would take it for several.
+// Directory describes the servers of the ring to Redis Cluster and Sentinel clients. It lists the servers that gossip
+// shows. All servers report the same address for a server, or clients would count that server several times.
 type Directory struct {
 	Identity  node.Identity         // of this process
 	Addr      string                // where others reach it
@@ -25,21 +25,30 @@ type Directory struct {
 	Ask       func(ctx context.Context, addr string) (serves bool)
 	Live      *node.Live
 
+	ListenHost string // the IP address on which this server listens for other servers
+
 	changes atomic.Uint64 // of what follows
 
 	mu   sync.Mutex
 	door gossip.Door         // of this process
 	port int                 // of its door for clients of clusters, if it has one
 	lost map[string]liveness // processes that may be gone, by address
+
+	standalone gossip.Standalone // of this server
+	single     string            // the address of its stand-alone listener, even if that is not advertised
 }
 
 var _ resp.Ring = (*Directory)(nil)
 
-// Open takes in that a door of Redis is open. That for clients of clusters goes before the other.
+// Open records the address of a listener. Cluster clients are sent to the cluster listener if there is one.
 func (d *Directory) Open(setting, addr string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.door.Cluster || setting == Memcached || setting == RespSingle {
+	if setting == RespSingle || setting == RespSentinel {
+		d.openStandalone(setting, addr)
+		return
+	}
+	if d.door.Cluster || setting == Memcached {
 		return
 	}
 	d.door = gossip.Door{Addr: announced(addr, d.Addr, d.Advertise), Cluster: setting == RespCluster}

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/chordkv/chord/internal/host/sentinel"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/rpc/channels"
 	"github.com/chordkv/chord/rpc/door"
@@ -21,6 +22,8 @@ const (
 	RespCluster = "resp-cluster" // for clients that go to the owners of keys themselves
 	RespSingle  = "resp-single"  // for applications that expect one stand-alone Redis
 	Memcached   = "memcached"
+
+	RespSentinel = "resp-sentinel" // for clients that discover RespSingle through Redis Sentinel
 )
 
 // The default time limits of a command. They must stay below the read timeouts of clients, because a client that gives
@@ -31,6 +34,9 @@ const (
 	DefaultRespTimeout      = 4500 * time.Millisecond
 	DefaultMemcachedTimeout = 400 * time.Millisecond
 )
+
+// redisFull is the reply to a Redis client that exceeds the connection limit.
+const redisFull = "-ERR max number of clients reached\r\n"
 
 // Protocols are what clients speak at the doors of a process.
 type Protocols struct {
@@ -48,6 +54,7 @@ type Protocols struct {
 	Status     func() node.Status
 	Expired    func() int64 // see resp.Config
 	Directory  *Directory
+	Sentinel   *sentinel.Sentinel           // required for RespSentinel
 	Upgrade    interface{ Complete() bool } // see resp.Config
 	Programs   func() bool                  // see resp.Config
 	OldServers func() []string              // see resp.Config
@@ -71,6 +78,9 @@ func (p *Protocols) At(setting string) door.Config {
 			}).Session,
 		}
 	}
+	if setting == RespSentinel {
+		return door.Config{Full: redisFull, Timeout: DefaultRespTimeout, Metrics: p.count("sentinel"), Open: p.Sentinel.Session}
+	}
 	if p.redis == nil {
 		p.metrics = p.count(Resp)
 		p.redis = p.newRedis()
@@ -84,7 +94,7 @@ func (p *Protocols) At(setting string) door.Config {
 		open = p.redis.SingleSession
 	}
 	return door.Config{
-		Full: "-ERR max number of clients reached\r\n", Timeout: cmp.Or(p.RespTimeout, DefaultRespTimeout),
+		Full: redisFull, Timeout: cmp.Or(p.RespTimeout, DefaultRespTimeout),
 		Metrics: p.metrics, Open: open,
 	}
 }

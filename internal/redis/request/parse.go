@@ -1,4 +1,4 @@
-package resp
+package request
 
 import (
 	"bytes"
@@ -21,32 +21,32 @@ type protocolError string
 
 func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 
-// errTooLarge is the error for a command that was skipped because an argument, or the whole command, is too large.
-var errTooLarge = errors.New("string exceeds maximum allowed size (proto-max-bulk-len)")
+// ErrTooLarge is the error for a command that was skipped because an argument, or the whole command, is too large.
+var ErrTooLarge = errors.New("string exceeds maximum allowed size (proto-max-bulk-len)")
 
-// parser splits a client's input into commands. It remembers its position in an incomplete command, so that it does not
+// Parser splits a client's input into commands. It remembers its position in an incomplete command, so that it does not
 // parse the same bytes again for every packet.
-type parser struct {
-	maxBulk int // bytes of an argument
+type Parser struct {
+	MaxBulk int // bytes of an argument
 
-	args [][]byte // of the last command, valid until the next call
-	need int      // for an incomplete command: how many bytes the next call needs, if known
-	skip int64    // how many bytes after the consumed ones must be discarded
+	Args [][]byte // of the last command, valid until the next call
+	Need int      // for an incomplete command: how many bytes the next call needs, if known
+	Skip int64    // how many bytes after the consumed ones must be discarded
 
 	// The state of an incomplete command: the arguments so far, how many are missing, and the bytes parsed.
 	spans   []span
 	missing int
 	at      int
-	dropped bool // an argument was too large, so the command ends with errTooLarge
+	dropped bool // an argument was too large, so the command ends with ErrTooLarge
 }
 
 // span is the position of an argument in its command.
 type span struct{ from, to int32 }
 
-// next parses one command from the start of in and sets args, which is empty for an empty command. It returns 0 if the
+// Next parses one command from the start of in and sets Args, which is empty for an empty command. It returns 0 if the
 // command is incomplete.
-func (p *parser) next(in []byte) (taken int, err error) {
-	p.args, p.need, p.skip = p.args[:0], 0, 0
+func (p *Parser) Next(in []byte) (taken int, err error) {
+	p.Args, p.Need, p.Skip = p.Args[:0], 0, 0
 	if p.at == 0 && !p.dropped {
 		if len(in) == 0 {
 			return 0, nil
@@ -69,7 +69,7 @@ func (p *parser) next(in []byte) (taken int, err error) {
 }
 
 // bulks reads the arguments that are missing.
-func (p *parser) bulks(in []byte) (taken int, err error) {
+func (p *Parser) bulks(in []byte) (taken int, err error) {
 	for p.missing > 0 {
 		if p.at == len(in) {
 			return 0, nil
@@ -83,18 +83,18 @@ func (p *parser) bulks(in []byte) (taken int, err error) {
 			return 0, err
 		case size < 0 || size > maxDropped:
 			return 0, protocolError("invalid bulk length")
-		case size > int64(p.maxBulk) || int64(from)+size > maxCommand:
-			p.missing, p.at, p.dropped, p.skip = p.missing-1, 0, true, size+2
+		case size > int64(p.MaxBulk) || int64(from)+size > maxCommand:
+			p.missing, p.at, p.dropped, p.Skip = p.missing-1, 0, true, size+2
 			p.spans = p.spans[:0]
 			if p.missing == 0 { // what follows may take long to come
 				p.dropped = false
-				return from, errTooLarge
+				return from, ErrTooLarge
 			}
 			return from, nil
 		}
 		to := from + int(size)
 		if to+2 > len(in) {
-			p.need = to + 2
+			p.Need = to + 2
 			return 0, nil
 		}
 		p.spans = append(p.spans, span{int32(from), int32(to)})
@@ -103,10 +103,10 @@ func (p *parser) bulks(in []byte) (taken int, err error) {
 	taken, p.at = p.at, 0
 	if p.dropped {
 		p.dropped = false
-		return taken, errTooLarge
+		return taken, ErrTooLarge
 	}
 	for _, s := range p.spans {
-		p.args = append(p.args, in[s.from:s.to:s.to])
+		p.Args = append(p.Args, in[s.from:s.to:s.to])
 	}
 	return taken, nil
 }
@@ -129,7 +129,7 @@ func number(in []byte, from int, tooLong, invalid protocolError) (n int64, end i
 }
 
 // inline parses an inline command.
-func (p *parser) inline(in []byte) (taken int, err error) {
+func (p *Parser) inline(in []byte) (taken int, err error) {
 	end := bytes.IndexByte(in, '\n')
 	if end < 0 {
 		if len(in) > maxLine {
@@ -138,17 +138,17 @@ func (p *parser) inline(in []byte) (taken int, err error) {
 		return 0, nil
 	}
 	var ok bool
-	if p.args, ok = splitInline(p.args, in[:end]); !ok {
+	if p.Args, ok = splitInline(p.Args, in[:end]); !ok {
 		return 0, protocolError("unbalanced quotes in request")
 	}
 	return end + 1, nil
 }
 
-// release drops references to the input, which an idle client would otherwise keep in memory. It also frees the buffers
+// Release drops references to the input, which an idle client would otherwise keep in memory. It also frees the buffers
 // of a large command that is complete.
-func (p *parser) release() {
-	clear(p.args[:cap(p.args)])
+func (p *Parser) Release() {
+	clear(p.Args[:cap(p.Args)])
 	if p.at == 0 && cap(p.spans) > 1024 {
-		p.spans, p.args = nil, nil
+		p.spans, p.Args = nil, nil
 	}
 }

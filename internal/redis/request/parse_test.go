@@ -1,4 +1,4 @@
-package resp
+package request
 
 import (
 	"bytes"
@@ -11,36 +11,36 @@ import (
 
 // read takes all commands from an input that comes in pieces of a size, as a connection does, and writes down what
 // happens.
-func read(p *parser, in string, piece int) string {
+func read(p *Parser, in string, piece int) string {
 	var out strings.Builder
 	var buffer []byte
 	skip := 0
 	for len(in) > 0 {
 		n := min(piece, len(in))
 		buffer, in = append(buffer, in[:n]...), in[n:]
-		p.release()
+		p.Release()
 		for len(buffer) > 0 {
 			if drop := min(skip, len(buffer)); drop > 0 {
 				buffer, skip = buffer[drop:], skip-drop
 				continue
 			}
-			taken, err := p.next(buffer)
+			taken, err := p.Next(buffer)
 			if err != nil {
 				fmt.Fprintf(&out, "(%v)", err)
 			}
-			if err != nil && !errors.Is(err, errTooLarge) {
+			if err != nil && !errors.Is(err, ErrTooLarge) {
 				return out.String()
 			}
 			if taken == 0 {
-				if p.need != 0 && p.need <= len(buffer) {
-					return fmt.Sprintf("%s needs %d bytes, and has %d", out.String(), p.need, len(buffer))
+				if p.Need != 0 && p.Need <= len(buffer) {
+					return fmt.Sprintf("%s needs %d bytes, and has %d", out.String(), p.Need, len(buffer))
 				}
 				break
 			}
-			if len(p.args) > 0 {
-				fmt.Fprintf(&out, "%q", p.args)
+			if len(p.Args) > 0 {
+				fmt.Fprintf(&out, "%q", p.Args)
 			}
-			buffer, skip = buffer[taken:], int(p.skip)
+			buffer, skip = buffer[taken:], int(p.Skip)
 		}
 	}
 	return out.String()
@@ -80,7 +80,7 @@ func TestParser(t *testing.T) {
 			if piece < 7 && len(c.in) > maxLine {
 				continue
 			}
-			if got := read(&parser{maxBulk: 100}, c.in, piece); got != c.want {
+			if got := read(&Parser{MaxBulk: 100}, c.in, piece); got != c.want {
 				t.Errorf("%.50q in pieces of %d: got %s, want %s", c.in, piece, got, c.want)
 			}
 		}
@@ -96,8 +96,8 @@ func FuzzParser(f *testing.F) {
 		f.Add([]byte(in), uint8(3))
 	}
 	f.Fuzz(func(t *testing.T, in []byte, piece uint8) {
-		whole := read(&parser{maxBulk: 50}, string(in), max(len(in), 1))
-		if parts := read(&parser{maxBulk: 50}, string(in), int(piece)+1); parts != whole {
+		whole := read(&Parser{MaxBulk: 50}, string(in), max(len(in), 1))
+		if parts := read(&Parser{MaxBulk: 50}, string(in), int(piece)+1); parts != whole {
 			t.Errorf("in pieces of %d: got %s, want %s", int(piece)+1, parts, whole)
 		}
 	})
@@ -105,12 +105,12 @@ func FuzzParser(f *testing.F) {
 
 func TestParserKeepsItsMemory(t *testing.T) {
 	in := bytes.Repeat([]byte("*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$5\r\nvalue\r\n"), 100)
-	p := parser{maxBulk: 100}
+	p := Parser{MaxBulk: 100}
 	allocs := testing.AllocsPerRun(10, func() {
 		for rest := in; len(rest) > 0; {
-			taken, err := p.next(rest)
-			if err != nil || !slices.EqualFunc(p.args, []string{"SET", "key", "value"}, func(a []byte, b string) bool { return string(a) == b }) {
-				t.Fatalf("got %q, %v", p.args, err)
+			taken, err := p.Next(rest)
+			if err != nil || !slices.EqualFunc(p.Args, []string{"SET", "key", "value"}, func(a []byte, b string) bool { return string(a) == b }) {
+				t.Fatalf("got %q, %v", p.Args, err)
 			}
 			rest = rest[taken:]
 		}
