@@ -117,6 +117,7 @@ func newFlags(cfg *Config, file *string) *pflag.FlagSet {
 	f.Var(cli.NewList(&cfg.AdminNames), "admin-names", "host `NAMES` that browsers may use to reach --admin, in addition to IP addresses and localhost")
 	f.BoolVar(&cfg.Insecure, "insecure", d.Insecure, "disable encryption and authentication, even if other machines can reach this server")
 	f.Var(newChoice(&cfg.TLS, host.TLSAuto, host.TLSOn), "tls", "when to require TLS and client tokens: auto (if other machines can reach this server) or on (always)")
+	f.Var(cli.NewList(&cfg.TLSNames), "tls-names", "further host `NAMES` or IP addresses for this server's TLS certificate, such as those of a load balancer or a Kubernetes Service. The certificate always contains the machine's name and the hosts in --listen and --advertise")
 	f.StringVar(&cfg.SecretFile, flagSecretFile, d.SecretFile, "`FILE` that contains the ring's secret, such as the output of \"openssl rand -hex 32\" (default: the secret stored in the data directory). The file may list several secrets, one per line. The server then creates its own TLS certificate from the first secret, and accepts certificates and tokens that were created from any listed secret")
 	f.BoolVar(&cfg.LeaveOnStop, "leave-on-stop", d.LeaveOnStop, "on SIGTERM, hand off all data and leave the ring instead of remaining a member")
 	f.DurationVar(&cfg.StopTimeout, "stop-timeout", d.StopTimeout, "maximum duration of a graceful shutdown")
@@ -139,7 +140,7 @@ func groupFlags(f *pflag.FlagSet) {
 	group("Startup:", "dev dev-servers data join bootstrap-expect listen advertise config")
 	group("Ring:", "replicas zone grace forget-dead write-quorum read-quorum tombstone-grace gossip vnodes")
 	group("Storage:", "store sync max-memory evict max-key-bytes max-value-bytes")
-	group("Clients:", "secret-file insecure resp resp-single resp-sentinel resp-sentinel-name resp-cluster resp-advertise resp-password-file resp-timeout memcached memcached-db memcached-timeout allow-flush")
+	group("Clients:", "secret-file tls-names insecure resp resp-single resp-sentinel resp-sentinel-name resp-cluster resp-advertise resp-password-file resp-timeout memcached memcached-db memcached-timeout allow-flush")
 	group("Operations:", "admin admin-names leave-on-stop stop-timeout log-level log-format")
 	cli.Rare(f, strings.Fields("dev-nodes placement tls gossip-advertise gossip-pace successors routing-peers finger-base finger-candidates "+
 		"cache-bytes repair-interval repair-rate scrub-interval")...)

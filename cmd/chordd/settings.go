@@ -262,6 +262,9 @@ func (s *settings) contradictions() (problems []error) {
 	if s.cfg.Gossip == host.Off {
 		refuse("gossip-advertise", "has no effect with --gossip off")
 	}
+	if s.cfg.Insecure {
+		refuse("tls-names", "has no effect with --insecure")
+	}
 	if s.cfg.Store != host.StoreMemory {
 		refuse(flagMaxMemory, "has no effect without --store memory")
 	}
@@ -291,7 +294,7 @@ func (s *settings) contradictions() (problems []error) {
 	if s.cfg.Token != "" {
 		problems = append(problems, fmt.Errorf("%s has no effect with --dev, which runs a standalone in-memory ring", tokenVariable))
 	}
-	for _, name := range []string{"tls", flagSecretFile, "join", "bootstrap-expect", "advertise", "gossip-advertise", flagAdvertised, flagData, "sync", "leave-on-stop"} {
+	for _, name := range []string{"tls", "tls-names", flagSecretFile, "join", "bootstrap-expect", "advertise", "gossip-advertise", flagAdvertised, flagData, "sync", "leave-on-stop"} {
 		refuse(name, "has no effect with --dev, which runs a standalone in-memory ring")
 	}
 	if s.cfg.Store != host.StoreMemory {

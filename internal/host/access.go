@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chordkv/chord/internal/host/frontend"
@@ -126,6 +128,17 @@ func (e *encryption) tokenIsNewer(secrets []access.Secret) bool {
 func (c Config) encrypts() bool {
 	host, _, err := SplitAddr(c.Listen)
 	return !c.Insecure && (c.TLS == TLSOn || c.SecretFile != "" || c.Token != "" || err == nil && !IsLoopback(host))
+}
+
+// validateTLSNames refuses what a certificate cannot contain, because every TLS handshake would fail otherwise.
+func (c Config) validateTLSNames() error {
+	var errs []error
+	for _, name := range c.TLSNames {
+		if net.ParseIP(name) == nil && (!isName(strings.TrimPrefix(name, "*.")) || strings.HasSuffix(name, ".")) {
+			errs = append(errs, fmt.Errorf("tls-names must list host names or IP addresses without ports, such as redis.example.com, but contains %q", name))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // readSecrets reads a secret file. One that has no secret in common with the last would cut the ring in two.
@@ -249,7 +262,7 @@ func (e *encryption) newGuard(process [16]byte, listen string) *access.Guard {
 	}
 	machine, _ := os.Hostname() // without it clients in other languages use an address
 	clients, _ := frontend.SplitAdvertised(e.cfg.RespAdvertise)
-	hosts := []string{machine, "localhost", clients}
+	hosts := append([]string{machine, "localhost", clients}, e.cfg.TLSNames...)
 	for _, addr := range []string{e.cfg.Advertise, listen} {
 		if host, _, err := SplitAddr(addr); err == nil && !isUnspecified(host) {
 			hosts = append(hosts, host)

@@ -83,6 +83,7 @@ type Config struct {
 	AdminNames  []string // by which browsers may reach it, besides addresses and localhost
 	Insecure    bool     // in plaintext, also where other machines reach it
 	TLS         string   // TLSAuto or TLSOn; empty: the first
+	TLSNames    []string // further host names and IP addresses for the certificate
 	SecretFile  string   // the secrets of the ring, one a line
 	Token       string   // lets the process into an encrypted ring that it is not part of yet
 	LeaveOnStop bool
@@ -191,7 +192,7 @@ func (c Config) Validate() error {
 	if err := typed.Path(c.Data); err != nil {
 		bad("data: %q: %w", c.Data, err)
 	}
-	errs = append(errs, c.validateAddresses(), c.validateGossip(), c.validateDoors(), c.validateSentinel(), c.validateStart(), c.validateEviction())
+	errs = append(errs, c.validateAddresses(), c.validateTLSNames(), c.validateGossip(), c.validateDoors(), c.validateSentinel(), c.validateStart(), c.validateEviction())
 	return errors.Join(errs...)
 }
 
