@@ -97,6 +97,7 @@ func (c *conn) serve() {
 			return
 		case err != nil:
 			c.replies.flush()
+			c.refusePlaintext(err)
 			return
 		}
 	}
@@ -291,9 +292,14 @@ func (c *conn) work() (closes bool) {
 func (c *conn) leave() {
 	c.replies.flush()
 	c.stop.Store(true)
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
-		_ = c.SetReadDeadline(time.Now().Add(lingerTimeout))
-		_, _ = io.Copy(io.Discard, c.Conn) // until the other side has closed, too, or the time is up
-	}
+	linger(c.Conn)
 	_ = c.Close()
+}
+
+// linger ends the output of a connection, and discards its input until the client closes it or lingerTimeout passes.
+func linger(nc net.Conn) {
+	if half, ok := nc.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+		_ = nc.SetReadDeadline(time.Now().Add(lingerTimeout))
+		_, _ = io.Copy(io.Discard, nc)
+	}
 }

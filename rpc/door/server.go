@@ -24,6 +24,10 @@ type Config struct {
 	Memory   *Memory       // memory limits to share with other frontends; if nil, the Server has separate limits
 	Metrics  *Metrics      // if nil, no metrics are recorded
 	Log      zerolog.Logger
+
+	// Plaintext returns the reply for a client that does not use TLS on a connection from [TLS]. The request holds at
+	// least the client's first byte. If Plaintext is nil, the connection is closed without a reply.
+	Plaintext func(request []byte) []byte
 }
 
 // Server serves the connections of one protocol.

@@ -1,10 +1,13 @@
 package door
 
 import (
+	"bytes"
 	"crypto/tls"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/chordkv/chord/rpc/internal/rawio"
 )
@@ -28,12 +31,47 @@ const maxDirectTLS = 16 << 10
 // the operating system does not take at once. The next blocking Write sends that first.
 type tlsTransport struct {
 	net.Conn
+	begun  bool // the client has sent its first bytes
 	noWait atomic.Bool
 	behind atomic.Bool // unsent is not empty
 
 	mu     sync.Mutex
 	socket socket
 	unsent []byte
+}
+
+// tlsHandshake is the first byte that a TLS client sends. No Redis or memcached request begins with it.
+const tlsHandshake = 0x16
+
+// plaintextError holds the first bytes of a client that does not use TLS.
+type plaintextError struct{ request []byte }
+
+func (*plaintextError) Error() string { return "the client does not use TLS" }
+
+// Read implements net.Conn. It detects plaintext before TLS does, which would answer some requests with a binary alert.
+func (t *tlsTransport) Read(b []byte) (int, error) {
+	n, err := t.Conn.Read(b)
+	if n == 0 || t.begun {
+		return n, err
+	}
+	t.begun = true
+	if b[0] != tlsHandshake {
+		return 0, &plaintextError{bytes.Clone(b[:n])}
+	}
+	return n, err
+}
+
+// refusePlaintext sends Config.Plaintext if a read has failed because the client does not use TLS.
+func (c *conn) refusePlaintext(readErr error) {
+	var plain *plaintextError
+	if !errors.As(readErr, &plain) || c.server.cfg.Plaintext == nil {
+		return
+	}
+	under := c.transport.Conn
+	_ = under.SetDeadline(time.Now().Add(lingerTimeout)) // if it fails, so does the write
+	if _, err := under.Write(c.server.cfg.Plaintext(plain.request)); err == nil {
+		linger(under)
+	}
 }
 
 // Write implements net.Conn.

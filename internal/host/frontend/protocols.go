@@ -71,7 +71,7 @@ func (p *Protocols) At(setting string) door.Config {
 		metrics := p.count(Memcached)
 		return door.Config{
 			Full: "ERROR Too many open connections\r\n", Timeout: cmp.Or(p.MemcachedTimeout, DefaultMemcachedTimeout),
-			Metrics: metrics,
+			Metrics: metrics, Plaintext: memcachedNeedsTLS,
 			Open: memcache.New(memcache.Config{
 				Keys: p.Keys, MaxValue: p.MaxValue, MaxConns: p.MaxConns, AllowFlush: p.AllowFlush, Status: p.Status, Metrics: metrics,
 				Database: p.MemcachedDB,
@@ -79,7 +79,7 @@ func (p *Protocols) At(setting string) door.Config {
 		}
 	}
 	if setting == RespSentinel {
-		return door.Config{Full: redisFull, Timeout: DefaultRespTimeout, Metrics: p.count("sentinel"), Open: p.Sentinel.Session}
+		return door.Config{Full: redisFull, Timeout: DefaultRespTimeout, Metrics: p.count("sentinel"), Open: p.Sentinel.Session, Plaintext: redisNeedsTLS}
 	}
 	if p.redis == nil {
 		p.metrics = p.count(Resp)
@@ -95,7 +95,7 @@ func (p *Protocols) At(setting string) door.Config {
 	}
 	return door.Config{
 		Full: redisFull, Timeout: cmp.Or(p.RespTimeout, DefaultRespTimeout),
-		Metrics: p.metrics, Open: open,
+		Metrics: p.metrics, Open: open, Plaintext: redisNeedsTLS,
 	}
 }
 
