@@ -52,7 +52,10 @@ type app struct {
 	globals  globals
 	contexts access.Contexts // of the user
 
+	serverConfig string // chordd's configuration file on this machine; may be empty
+
 	identity   *access.Context // as whom the command speaks to the ring; nil: in plaintext
+	choice     connect.Choice  // of the servers and the identity, for its hints
 	identified bool            // who is decided
 	dialed     []client        // with which the command has entered the ring
 }

@@ -27,9 +27,13 @@ that it finds:
   3. A context that lists one of the --server addresses.
   4. The default context. Without --server, chord connects to the ring
      of that context.
+  5. The ring secret of the server on this machine, which usually
+     requires sudo. chord finds the secret and the default address in
+     /etc/chord/chordd.yaml, or in the file that CHORDD_CONFIG names. With
+     --server, chord uses the secret only if that file lists the address.
 
-chord connects without encryption in three cases: you have no contexts, you pass --insecure, or the
-server is on this machine and no context lists its address.`,
+chord connects without encryption if you pass --insecure. It also does so if it finds no credentials,
+provided that you have no contexts or the server is on this machine.`,
 		Example: `  chord context
   chord context use prod
   chord put hello world --context test`,

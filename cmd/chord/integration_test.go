@@ -215,6 +215,7 @@ func realApp(servers ...*liveProcess) (a *app, out, errs *bytes.Buffer) {
 	a.stdin, a.Stdout, a.Stderr = strings.NewReader(""), out, errs
 	a.stdinTTY, a.StdoutTTY, a.StderrTTY = false, false, false
 	a.contexts = access.Contexts{} // not those of who runs the test
+	a.serverConfig = ""
 	var addrs []string
 	for _, s := range servers {
 		addrs = append(addrs, s.addr)

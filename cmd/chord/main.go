@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc"
@@ -36,6 +37,7 @@ func newApp() *app {
 		diagnose:       prober{new(net.Dialer).DialContext, diagnoseTimeout}.diagnose,
 		refreshTimeout: time.Second,
 		contexts:       access.UserContexts(),
+		serverConfig:   connect.InstalledConfig,
 	}
 }
 
@@ -64,6 +66,12 @@ func (a *app) run(ctx context.Context, args []string) int {
 		return silent.exit
 	}
 	f := a.enrich(ctx, explain(err))
+	switch {
+	case f.Code == "UNAVAILABLE" && a.choice.IfUnreachable != "":
+		f.Hint = strings.Replace(f.Hint, hintUnavailable, a.choice.IfUnreachable, 1)
+	case f.Code == codeLogin && a.identity == nil && a.choice.IfRefused != "":
+		f.Hint = a.choice.IfRefused
+	}
 	if servers, _ := a.LookupEnv(cli.EnvName(program, "server")); servers != "" && f.Code == "UNAVAILABLE" && !slices.ContainsFunc(args, namesServer) {
 		f.Hint = "This address comes from CHORD_SERVER. " + f.Hint
 	}

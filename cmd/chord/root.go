@@ -19,7 +19,7 @@ const rootLong = `chord is the command-line client for a Chord ring. It reads an
 servers, and runs benchmarks.
 
 Set --server to the address of any server in the ring. chord discovers the other servers from that
-one.
+one. On a server's machine, "sudo chord" needs neither an address nor a login.
 
   chordd --dev                 start five local servers (in another shell)
   chord put hello world        store a value

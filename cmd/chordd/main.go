@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/internal/host"
 )
@@ -23,7 +24,10 @@ func main() {
 		boundHeap(host.Memory())
 	}
 	stderr := spoolOf(os.Stderr)
-	code := run(context.Background(), environment{args: os.Args[1:], environ: os.Environ(), stdout: os.Stdout, stderr: stderr, columns: cli.TerminalWidth(os.Stdout), signals: listenForSignals})
+	code := run(context.Background(), environment{
+		args: os.Args[1:], environ: os.Environ(), installed: connect.InstalledConfig,
+		stdout: os.Stdout, stderr: stderr, columns: cli.TerminalWidth(os.Stdout), signals: listenForSignals,
+	})
 	stderr.Flush()
 	os.Exit(code)
 }
@@ -39,6 +43,7 @@ func listenForSignals() <-chan os.Signal {
 type environment struct {
 	args           []string
 	environ        []string
+	installed      string // the configuration file of this machine's server; may be empty
 	stdout, stderr io.Writer
 	columns        int                     // of the terminal that stdout is; 0: it is none
 	signals        func() <-chan os.Signal // asks to stop; the second, to stop now; SIGHUP asks for nothing

@@ -70,7 +70,7 @@ func warnIfNewData(cfg host.Config, log zerolog.Logger) func() error {
 func showToken(terminal io.Writer, joins access.Token, addr string) {
 	fmt.Fprintf(terminal, `Created an encrypted ring. To add a server, run the command below on the new machine within an hour. The command contains a join token. Keep the token secret, because anyone who has it can take over the ring.
 
-  %s=%s chordd --data /var/lib/chord --join %s
+  %s=%s chordd --join %s
 
 `, tokenVariable, joins.Text(), addr)
 }

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,59 +21,6 @@ const (
 	// maxJoinTime bounds tokens that let processes in: who has one can take over the ring.
 	maxJoinTime = 24 * time.Hour
 )
-
-// secretSource is where a command finds the secrets of the ring.
-type secretSource struct{ data, file string }
-
-// The data directories that are looked at if none is named: that of a chordd without --data, and that of the packages.
-var usualData = []string{"./chord-data", "/var/lib/chord"}
-
-func (s *secretSource) flags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&s.data, flagData, "", "data `DIR` of a server in the ring (default "+strings.Join(usualData, ", then ")+")")
-	cmd.Flags().StringVar(&s.file, flagSecretFile, "", "read the ring's secret from `FILE` instead of from a data directory")
-}
-
-// read returns the secrets. If no flag says where they are, the environment may, as for the process itself.
-func (s *secretSource) read(environ []string) ([]access.Secret, error) {
-	if s.data == "" && s.file == "" {
-		for _, variable := range environ {
-			name, value, _ := strings.Cut(variable, "=")
-			switch name {
-			case envVariable(flagData):
-				s.data = value
-			case envVariable(flagSecretFile):
-				s.file = value
-			default:
-				continue
-			}
-			if err := typed.Path(value); err != nil {
-				return nil, cli.Usagef("environment: %s=%q: %v", name, value, err)
-			}
-		}
-	}
-	if s.file != "" {
-		return access.ReadSecrets(s.file)
-	}
-	dirs := usualData
-	if s.data != "" {
-		dirs = []string{s.data}
-	}
-	f := &cli.Failure{Exit: cli.ExitPrecondition, Message: "no ring secret found in " + strings.Join(dirs, " or "), Hint: "Use --data to give the data directory of a server in an encrypted ring."}
-	for _, dir := range dirs {
-		kept, err := access.ReadFile(dir)
-		switch {
-		case errors.Is(err, os.ErrPermission):
-			return nil, &cli.Failure{Exit: cli.ExitPermission, Message: err.Error(), Hint: "Run this command as the user that runs chordd, or with sudo."}
-		case err != nil:
-			return nil, err
-		case len(kept.Secrets) > 0:
-			return kept.Secrets, nil
-		case len(kept.Names) > 0:
-			f.Hint = "The server in " + dir + " reads its secret from a file. Give that file with --secret-file."
-		}
-	}
-	return nil, f
-}
 
 // tokenCommand is "chordd token" with what it takes to find the secret of a process with this configuration.
 func tokenCommand(cfg host.Config) string {
@@ -124,7 +69,7 @@ also pass --ttl, the token needs no login: give it to a program in the CHORD_TOK
 			if err != nil {
 				return &cli.Failure{Exit: cli.ExitUsage, Message: err.Error(), Err: err}
 			}
-			secrets, err := from.read(env.environ)
+			secrets, err := from.read(env)
 			if err != nil {
 				return err
 			}
@@ -193,7 +138,7 @@ func newSecretCommand(env environment) *cobra.Command {
 until the secret is replaced.`,
 		Args: cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			secrets, err := from.read(env.environ)
+			secrets, err := from.read(env)
 			for _, s := range secrets {
 				fmt.Fprintln(env.stdout, s.Hex())
 			}
@@ -218,7 +163,7 @@ because anyone who has the ring's secret could then impersonate any website.`,
   redis-cli -h 10.0.0.1 --tls --cacert ring.pem --user shop --askpass`,
 		Args: cli.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			secrets, err := from.read(env.environ)
+			secrets, err := from.read(env)
 			if err != nil {
 				return err
 			}

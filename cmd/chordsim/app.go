@@ -15,6 +15,8 @@ type app struct {
 	profiles profiles
 	contexts access.Contexts // the user's saved logins
 
+	serverConfig string // chordd's configuration file on this machine; may be empty
+
 	// randomSeed draws the first seed of a search that names none. Tests make it a constant.
 	randomSeed func() uint32
 }

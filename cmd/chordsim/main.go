@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 
+	"github.com/chordkv/chord/cmd/internal/connect"
 	"github.com/chordkv/chord/internal/cli"
 	"github.com/chordkv/chord/rpc/access"
 )
@@ -35,7 +36,7 @@ func simulate() int {
 
 // newApp returns the app of the real process.
 func newApp() *app {
-	return &app{Console: cli.NewConsole(), build: buildVersion(), contexts: access.UserContexts(), randomSeed: rand.Uint32}
+	return &app{Console: cli.NewConsole(), build: buildVersion(), contexts: access.UserContexts(), serverConfig: connect.InstalledConfig, randomSeed: rand.Uint32}
 }
 
 // run executes one command line and returns the exit code.

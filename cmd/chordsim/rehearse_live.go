@@ -43,7 +43,7 @@ func (a *app) clientConfig(f liveFlags, named bool) (rpc.ClientConfig, error) {
 	if len(f.servers) == 0 {
 		return rpc.ClientConfig{}, cli.Usagef("--server needs at least one address")
 	}
-	target := connect.Target{Named: named, Context: f.context, Insecure: f.insecure}
+	target := connect.Target{Named: named, Context: f.context, Insecure: f.insecure, Config: a.serverConfig}
 	for _, typed := range f.servers {
 		addr, err := connect.CompleteAddr(typed, connect.DefaultPort)
 		if err != nil {
@@ -51,17 +51,14 @@ func (a *app) clientConfig(f liveFlags, named bool) (rpc.ClientConfig, error) {
 		}
 		target.Addrs = append(target.Addrs, addr)
 	}
-	login, err := target.Login(&a.Console, a.contexts)
+	choice, err := target.Choose(&a.Console, a.contexts)
 	if err != nil {
-		return rpc.ClientConfig{}, &cli.Failure{Exit: cli.ExitUsage, Code: "CONTEXT", Message: err.Error(), Err: err}
+		return rpc.ClientConfig{}, err
 	}
-	if login != nil && !named && len(login.Servers) > 0 {
-		target.Addrs = login.Servers
-	}
-	cfg := rpc.DefaultClientConfig(target.Addrs...)
+	cfg := rpc.DefaultClientConfig(choice.Addrs...)
 	cfg.Timeout, cfg.AttemptTimeout = f.timeout, f.timeout
-	if login != nil {
-		cfg.Access = login.Pass()
+	if choice.Login != nil {
+		cfg.Access = choice.Login.Pass()
 	}
 	return cfg, nil
 }

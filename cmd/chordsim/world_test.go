@@ -85,7 +85,7 @@ func process(t *testing.T, dir string, args ...string) *exec.Cmd {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), self, args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), asMain+"=1")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), asMain+"=1", "CHORDD_CONFIG="+os.DevNull)
 	return cmd
 }
 

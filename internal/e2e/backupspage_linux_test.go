@@ -23,7 +23,7 @@ type machine struct {
 // asMachine has what follows it run in the files of a machine. Its arguments are the name of that, its folder, and the
 // one that all machines see.
 const asMachine = `hostname "$0" && mount --bind "$1/lib" /var/lib && mount --bind "$1/etc" /etc && mount --bind "$1/sbin" /usr/local/sbin &&
-	mount --bind "$2" /mnt && cd /var/lib && export HOME=/var/lib PATH=/usr/local/sbin:$PATH && shift 2 && exec "$@"`
+	mount --bind "$2" /mnt && cd /var/lib && unset CHORDD_CONFIG && export HOME=/var/lib PATH=/usr/local/sbin:$PATH && shift 2 && exec "$@"`
 
 // newMachine prepares a host as one on which the package was installed.
 func (h *hosts) newMachine(i int, name, shared string) *machine {
@@ -147,4 +147,11 @@ func TestBackupsPage(t *testing.T) {
 		return nil
 	})
 	client(fresh[0], "chord put key new --server "+fresh[2].listen)
+	eventually(t, time.Minute, "the page's check", func() error {
+		if out := fresh[0].run("(" + commands["check"] + ") 2>&1 || echo failed"); !strings.Contains(out, "3 servers") || strings.HasSuffix(out, "failed\n") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	fresh[0].run("sudo chordd token") // the restored ring has a secret file
 }

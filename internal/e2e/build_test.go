@@ -101,7 +101,7 @@ func environment() []string {
 			env = append(env, e)
 		}
 	}
-	return append(env, "NO_COLOR=1")
+	return append(env, "NO_COLOR=1", "CHORDD_CONFIG="+os.DevNull) // the machine may have a server of its own
 }
 
 // output is what a command that ended left behind.

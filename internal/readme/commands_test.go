@@ -95,6 +95,7 @@ func startShell(t *testing.T, dir, script string) *shell {
 	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(e string) bool {
 		return strings.HasPrefix(e, "CHORD_") || strings.HasPrefix(e, "CHORDD_") || strings.HasPrefix(e, "CHORDSIM_")
 	})
+	cmd.Env = append(cmd.Env, "CHORDD_CONFIG="+os.DevNull) // the machine may have a server of its own
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

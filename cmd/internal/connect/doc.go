@@ -1,3 +1,3 @@
-// Package connect holds what chord and chordsim share when they connect to a ring: the syntax of addresses, and the
-// choice of credentials.
+// Package connect holds what the commands share to find a ring: the syntax of addresses, the configuration of the
+// server on this machine, and the choice of servers and credentials.
 package connect

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chordkv/chord/rpc"
+	"github.com/chordkv/chord/rpc/access"
+)
+
+// TestInstalledServer checks which server and credentials a command uses on a machine that has a configured server.
+func TestInstalledServer(t *testing.T) {
+	const plain, operator, client = "plaintext", "operator:local", "a token"
+	dir := t.TempDir()
+	t.Chdir(dir)
+	for name, text := range map[string]string{
+		"secret":                  ringSecret.Hex(),
+		"data/" + access.FileName: string((&access.File{Secrets: []access.Secret{ringSecret}, Names: access.NewKeys([]access.Secret{ringSecret}).Names(), Listen: "10.0.0.7:7410"}).Encode()),
+		"plain/identity":          "",
+		"data.yaml":               "data: data\nlisten: 10.0.0.1:7400\njoin: [dns://ring, 10.0.0.2, 10.0.0.3:7400]\nreplicas: 3\n",
+		"file.yaml":               "\ufeffdata: plain\r\nlisten: \":7500\"\r\nsecret-file: secret\r\njoin: 10.0.0.2,10.0.0.3\r\n",
+		"joined.yaml":             "data: data\n",
+		"plain.yaml":              "data: plain\nlisten: 0.0.0.0:7600\ninsecure: true\n",
+		"comments.yaml":           "# listen: 10.0.0.1:7400\n",
+		"broken.yaml":             "listen: [\n",
+	} {
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	token := tokenOf(t, ringSecret, webGrant, time.Now(), 0)
+	parsed, err := access.ParseToken(token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	saved := access.NewContexts(filepath.Join(dir, "contexts"))
+	if err := saved.Save(&access.Context{Name: "prod", Ring: "prod", Servers: []string{"10.0.9.1:7400"}, Token: parsed}); err != nil {
+		t.Fatal(err)
+	}
+	if err := saved.Use("prod"); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		config, flags, variable string
+		contexts                access.Contexts
+		who, server             string
+	}{
+		{config: "data.yaml", who: operator, server: "10.0.0.1:7400"},
+		{config: "file.yaml", who: operator, server: "127.0.0.1:7500"},
+		{config: "joined.yaml", who: operator, server: "10.0.0.7:7410"},
+		{config: "plain.yaml", who: plain, server: "127.0.0.1:7600"},
+		{config: "comments.yaml", who: plain, server: "127.0.0.1:7400"},
+		{config: "broken.yaml", who: plain, server: "127.0.0.1:7400"},
+		{config: "missing.yaml", who: plain, server: "127.0.0.1:7400"},
+		{config: "data.yaml", variable: "CHORDD_CONFIG=file.yaml", who: operator, server: "127.0.0.1:7500"},
+		{config: "data.yaml", variable: "CHORDD_CONFIG=" + os.DevNull, who: plain, server: "127.0.0.1:7400"},
+
+		// The secret is used only for servers that the file lists.
+		{config: "data.yaml", flags: "--server 10.0.0.2", who: operator, server: "10.0.0.2:7400"},
+		{config: "file.yaml", flags: "--server 10.0.0.3", who: operator, server: "10.0.0.3:7400"},
+		{config: "data.yaml", flags: "--server 10.0.0.2,10.0.0.9", who: plain, server: "10.0.0.2:7400"},
+		{config: "data.yaml", flags: "--server 127.0.0.1", who: plain, server: "127.0.0.1:7400"},
+		{config: "data.yaml", variable: "CHORD_SERVER=10.0.0.9", who: plain, server: "10.0.0.9:7400"},
+
+		// The user's own choices win. The file only supplies an address that they lack.
+		{config: "data.yaml", flags: "--insecure", who: plain, server: "127.0.0.1:7400"},
+		{config: "data.yaml", contexts: saved, who: client, server: "10.0.9.1:7400"},
+		{config: "data.yaml", contexts: saved, flags: "--server 10.0.0.1", who: client, server: "10.0.0.1:7400"},
+		{config: "data.yaml", variable: "CHORD_CONTEXT=data", who: operator, server: "10.0.0.7:7410"},
+		{config: "data.yaml", variable: "CHORD_CONTEXT=secret", who: operator, server: "10.0.0.1:7400"},
+		{config: "data.yaml", variable: "CHORD_TOKEN=" + token, who: client, server: "10.0.0.1:7400"},
+	} {
+		w := newWorld()
+		w.serverConfig, w.contexts = tt.config, tt.contexts
+		name, value, _ := strings.Cut(tt.variable, "=")
+		w.env[name] = value
+		var server string
+		w.dial = recordServer(w, &server)
+		w.chord(t, strings.Fields("get k "+tt.flags)...)
+		who := plain
+		if w.identity != nil && w.identity.Token.Text() == token {
+			who = client
+		} else if w.identity != nil {
+			who = w.identity.Token.Grant.String()
+		}
+		if who != tt.who || server != tt.server {
+			t.Errorf("%s %s %.30s: got %s at %s, want %s at %s\n%s", tt.config, tt.flags, tt.variable, who, server, tt.who, tt.server, w.err.String())
+		}
+	}
+}
+
+// recordServer returns a dial function that notes the first address.
+func recordServer(w *world, server *string) func(rpc.ClientConfig) (client, error) {
+	return func(cfg rpc.ClientConfig) (client, error) {
+		*server = cfg.Servers[0]
+		return w.ring, nil
+	}
+}
