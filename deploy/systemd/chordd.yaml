@@ -13,3 +13,4 @@ listen: 127.0.0.1:7400
 
 # Addresses of servers in the ring to join. Joining also requires a token: put CHORDD_TOKEN=... in
 # /etc/chord/environment.
+#join: [10.0.0.1:7400, 10.0.0.2:7400]
