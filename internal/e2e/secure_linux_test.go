@@ -28,7 +28,7 @@ func TestTwoCommands(t *testing.T) {
 	h := newHosts(t, 4)
 	const key, value, control = "app/treasure", "marked with an X", "anybody may read this"
 	screen := openTerminal(t)
-	one := h.typed(0, screen.slave, "chordd --data /var/lib/chord --listen "+h.addr(0)+":7400")
+	one := h.typed(0, screen.slave, "chordd --listen "+h.addr(0)+":7400")
 	var line string
 	eventually(t, 20*time.Second, "the line for other machines", func() error {
 		line = regexp.MustCompile(`CHORDD_TOKEN=\w+ chordd [^\r\n]*`).FindString(screen.text())
@@ -109,8 +109,7 @@ func (h *hosts) typed(i int, terminal *os.File, line string) *chordd {
 	h.t.Helper()
 	d := h.newChordd(i)
 	d.admin, d.terminal = "127.0.0.1:7402", terminal
-	line = strings.Replace(line, "/var/lib/chord", d.data, 1)
-	d.within = append(d.within, "env", "PATH="+binDir+":"+os.Getenv("PATH"), "CHORDD_RESP="+h.addr(i)+":6379", "CHORDD_MEMCACHED="+h.addr(i)+":11211",
+	d.within = append(d.within, "env", "PATH="+binDir+":"+os.Getenv("PATH"), "CHORDD_DATA="+d.data, "CHORDD_RESP="+h.addr(i)+":6379", "CHORDD_MEMCACHED="+h.addr(i)+":11211",
 		"sh", "-c", strings.Replace(line, "chordd ", "exec chordd ", 1)) // which has no use for what newChordd adds
 	d.start()
 	return d
