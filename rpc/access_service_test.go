@@ -361,9 +361,10 @@ func TestKeysOfOthers(t *testing.T) {
 		if err == nil {
 			_, err = stream.Recv()
 		}
-		refused("watch prefix", "", err, `client "web" may read app/, news/ only`)
+		const notAll = `client "web" may read app/, news/ only; to list keys or to watch all keys, create a token with --read-all`
+		refused("watch prefix", "", err, notAll)
 		_, err = chordv1.NewReplicaServiceClient(conn).List(t.Context(), &chordv1.ListRequest{Limit: 1})
-		refused("list", "", err, `client "web" may read app/, news/ only`)
+		refused("list", "", err, notAll)
 		if len(looked) > 0 {
 			t.Errorf("looked up: %q", looked)
 		}

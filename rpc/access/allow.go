@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/chordkv/chord/rpc/internal/database"
 )
 
 // Reserved is the prefix of the keys that store the list of revoked tokens. Only servers may write these keys.
@@ -35,7 +37,10 @@ func (g *Grant) AllowRead(key []byte) error {
 	if g.MayRead(key) {
 		return nil
 	}
-	return g.denied(ReadAll)
+	if len(key) == 0 {
+		return g.deniedListing()
+	}
+	return g.deniedKey(key, ReadAll)
 }
 
 // AllowWrite checks whether the grant permits writing key. If not, it returns an error that wraps ErrDenied.
@@ -46,18 +51,51 @@ func (g *Grant) AllowWrite(key []byte) error {
 	case g.MayWrite(key):
 		return nil
 	}
-	return g.denied(WriteAll)
+	return g.deniedKey(key, WriteAll)
+}
+
+// deniedKey returns the refusal of a key. If the key is in a database that the grant does not cover, the refusal says
+// so, because the key's name alone may look permitted.
+func (g *Grant) deniedKey(key []byte, want Reach) error {
+	allowed := g.Databases
+	if len(allowed) == 0 {
+		allowed = []int{0}
+	}
+	db, ok := databaseOf(key)
+	hasAccess := g.All >= want || len(g.Write) > 0 || want == ReadAll && len(g.Read) > 0
+	if !ok || !hasAccess || slices.Contains(allowed, db) {
+		return g.denied(want)
+	}
+	name := strconv.Itoa(db)
+	if db >= database.Ordinary {
+		name += fmt.Sprintf(" (database %d of --resp-single)", db-database.Ordinary)
+	}
+	text := fmt.Sprintf("%s, but this request is for database %s; create a token with --db %d", g.permits(want, allowed), name, db)
+	return &Refusal{text, ErrDenied}
+}
+
+// deniedListing returns the refusal to read all keys. Even a listing for a permitted prefix needs that, because keys are
+// stored in hash order.
+func (g *Grant) deniedListing() error {
+	flags := "--read-all"
+	if len(g.Databases) > 0 {
+		flags += " and without --db"
+	}
+	return &Refusal{g.permits(ReadAll, g.Databases) + "; to list keys or to watch all keys, create a token with " + flags, ErrDenied}
 }
 
 // denied returns an error that tells the client which keys it may read or write.
-func (g *Grant) denied(want Reach) error {
+func (g *Grant) denied(want Reach) error { return &Refusal{g.permits(want, g.Databases), ErrDenied} }
+
+// permits describes the keys that the client may read or write.
+func (g *Grant) permits(want Reach, databases []int) string {
 	verb, prefixes := "write", g.Write
 	if want == ReadAll {
 		verb, prefixes = "read", slices.Concat(g.Write, g.Read)
 	}
 	var where string
-	if len(g.Databases) > 0 {
-		where = " in database " + formatDatabases(g.Databases, " or ")
+	if len(databases) > 0 {
+		where = " in database " + formatDatabases(databases, " or ")
 	}
 	text := fmt.Sprintf("%s may not %s", g.Who(), verb)
 	if g.All >= want {
@@ -71,5 +109,5 @@ func (g *Grant) denied(want Reach) error {
 		}
 		text = fmt.Sprintf("%s may %s %s%s only", g.Who(), verb, strings.Join(shown, ", "), where)
 	}
-	return &Refusal{text, ErrDenied}
+	return text
 }

@@ -46,6 +46,16 @@ func parseDatabases(text string) (list []int, err error) {
 	return list, nil
 }
 
+// databaseOf returns the database of a stored key. It reports false for a key that Chord uses internally.
+func databaseOf(key []byte) (db int, ok bool) {
+	for db := 1; db < database.All; db++ {
+		if bytes.HasPrefix(key, []byte(database.Prefix(db))) {
+			return db, true
+		}
+	}
+	return 0, !internal(string(key))
+}
+
 // covers reports whether a client's grant gives the wanted access to a stored key, or to all keys with that prefix.
 func (g *Grant) covers(key []byte, want Reach) bool {
 	if len(g.Databases) == 0 {
@@ -71,17 +81,23 @@ func (g *Grant) AllowList(db int) error {
 	if g.ReadsAll() || g.Role == Client && g.All >= ReadAll && slices.Contains(g.Databases, db) {
 		return nil
 	}
-	return g.denied(ReadAll)
+	switch {
+	case len(g.Databases) == 0:
+		return g.deniedListing()
+	case g.All >= ReadAll:
+		return g.deniedKey([]byte(database.Prefix(db)+"*"), ReadAll)
+	}
+	return &Refusal{fmt.Sprintf("%s; to list keys, create a token with --read-all --db %d", g.permits(ReadAll, g.Databases), db), ErrDenied}
 }
 
 // AllowSubscribe checks whether the grant permits subscribing to a channel, or to all channels with that prefix. If
 // not, it returns an error that wraps ErrDenied. Channels belong to no database, so only the grant's key prefixes apply
 // to their names.
 func (g *Grant) AllowSubscribe(channel []byte) error {
-	if len(g.Databases) > 0 && g.coversName(channel, ReadAll) {
+	if len(g.Databases) > 0 && g.coversName(channel, ReadAll) || g.MayRead(channel) {
 		return nil
 	}
-	return g.AllowRead(channel)
+	return g.denied(ReadAll)
 }
 
 // eventChannels begins the channels of keyspace notifications.

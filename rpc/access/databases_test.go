@@ -1,6 +1,7 @@
 package access
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -55,6 +56,42 @@ func TestDatabaseGrants(t *testing.T) {
 	} {
 		if _, err := ParseGrant(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+// A refusal must not consist of a permission that seems to cover the request.
+func TestRefusalsNameTheReason(t *testing.T) {
+	write := func(db int, name string) func(*Grant) error {
+		return func(g *Grant) error { return g.AllowWrite([]byte(database.Prefix(db) + name)) }
+	}
+	list := func(db int) func(*Grant) error { return func(g *Grant) error { return g.AllowList(db) } }
+	scan := func(g *Grant) error { return g.AllowRead(nil) }
+	const listing = "; to list keys or to watch all keys, create a token with --read-all"
+	for _, c := range []struct {
+		grant string
+		try   func(*Grant) error
+		want  string
+	}{
+		{"write:shop/", write(0, "x"), "may write shop/ only"},
+		{"write:shop/", write(1, "shop/a"), "may write shop/ in database 0 only, but this request is for database 1; create a token with --db 1"},
+		{"write:shop/", write(16, "shop/a"), "may write shop/ in database 0 only, but this request is for database 16 (database 0 of --resp-single); create a token with --db 16"},
+		{"db:1 write:shop/", write(0, "shop/a"), "may write shop/ in database 1 only, but this request is for database 0; create a token with --db 0"},
+		{"db:1 write:shop/", write(1, "x"), "may write shop/ in database 1 only"},
+		{"read-all", write(1, "x"), "may not write"},
+		{"write:shop/", scan, "may read shop/ only" + listing},
+		{"write:shop/", list(0), "may read shop/ only" + listing},
+		{"db:1 read-all", scan, "may read only in database 1" + listing + " and without --db"},
+		{"db:1 read-all", list(0), "may read only in database 1, but this request is for database 0; create a token with --db 0"},
+		{"db:1 write:shop/", list(1), "may read shop/ in database 1 only; to list keys, create a token with --read-all --db 1"},
+		{"write:shop/", func(g *Grant) error { return g.AllowSubscribe(nil) }, "may read shop/ only"},
+	} {
+		g, err := ParseGrant("client:a " + c.grant)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.try(&g); !errors.Is(err, ErrDenied) || err.Error() != `client "a" `+c.want {
+			t.Errorf("%s: got %v, want %s", c.grant, err, c.want)
 		}
 	}
 }
