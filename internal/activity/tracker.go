@@ -48,6 +48,8 @@ type Tracker struct {
 
 	seconds [windowSeconds + 2]second // the window, the current second, and one that can be reset during a Snapshot
 	slowest [slowestPeriods + 1]period
+
+	lifetime lifetime
 }
 
 // second holds the operations that finished in one second.
@@ -82,17 +84,19 @@ type Batch struct {
 	size     int
 }
 
-// Finished counts n operations that have each taken the same time and have ended now.
-func (t *Tracker) Finished(protocol Protocol, n int, took time.Duration, now time.Time) Batch {
+// Finished counts operations that have each taken the same time and have ended now.
+func (t *Tracker) Finished(protocol Protocol, ops Ops, took time.Duration, now time.Time) Batch {
+	n, bucket := ops.Reads+ops.Writes, bucketOf(took)
 	if t == nil || n == 0 {
 		return Batch{}
 	}
+	t.lifetime.add(ops, bucket)
 	number := t.secondOf(now)
 	s := &t.seconds[number%int64(len(t.seconds))]
 	if s.number.Load() != number && !s.begin(number) {
 		return Batch{}
 	}
-	s.latency[protocol][bucketOf(took)].Add(uint32(n))
+	s.latency[protocol][bucket].Add(uint32(n))
 	return Batch{t: t, second: s, number: number, took: took, protocol: protocol, size: n}
 }
 

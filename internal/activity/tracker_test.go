@@ -31,7 +31,7 @@ func newSeeded() *Tracker {
 // use reports n operations in one second.
 func (t *Tracker) use(second, n int, key func(i int) string) {
 	for i := range n {
-		b := t.Finished(Redis, 1, time.Millisecond, at(second))
+		b := t.Finished(Redis, Ops{Reads: 1}, time.Millisecond, at(second))
 		b.Stored([]byte(key(i)))
 	}
 }
@@ -100,7 +100,7 @@ func TestUniformLoadHasNoHotKeys(t *testing.T) {
 
 func TestNames(t *testing.T) {
 	tracker, long := newSeeded(), strings.Repeat("x", MaxName)
-	b := tracker.Finished(GRPC, 1, 0, at(0))
+	b := tracker.Finished(GRPC, Ops{Reads: 1}, 0, at(0))
 	for _, key := range []string{"{t}a", "{t}b", "{}c", long + "1", long + "22", "\x00page", ""} {
 		b.Stored([]byte(key))
 	}
@@ -129,9 +129,9 @@ func TestLatency(t *testing.T) {
 		}
 	}
 	tracker := newSeeded()
-	tracker.Finished(Redis, 980, time.Millisecond, at(0))
-	tracker.Finished(Memcached, 19, 50*time.Millisecond, at(1))
-	tracker.Finished(GRPC, 1, time.Hour, at(1))
+	tracker.Finished(Redis, Ops{Reads: 980}, time.Millisecond, at(0))
+	tracker.Finished(Memcached, Ops{Reads: 19}, 50*time.Millisecond, at(1))
+	tracker.Finished(GRPC, Ops{Reads: 1}, time.Hour, at(1))
 	if s := tracker.Snapshot(at(2)); !within(float64(s.P50), 1e6, 0.07) || !within(float64(s.P99), 50e6, 0.07) {
 		t.Errorf("p50 %v, p99 %v", s.P50, s.P99)
 	}
@@ -140,7 +140,7 @@ func TestLatency(t *testing.T) {
 func TestSlowest(t *testing.T) {
 	tracker := newSeeded()
 	run := func(second, millis int) {
-		if b := tracker.Finished(GRPC, 1, time.Duration(millis)*time.Millisecond, at(second)); b.Slow() {
+		if b := tracker.Finished(GRPC, Ops{Reads: 1}, time.Duration(millis)*time.Millisecond, at(second)); b.Slow() {
 			b.DescribeOp(nil, at(second), "get", fmt.Append(nil, millis))
 		}
 	}
@@ -169,7 +169,7 @@ func TestNoAllocations(t *testing.T) {
 		for range 2000 { // 100 seconds, with latencies that keep setting records
 			n++
 			now := epoch.Add(time.Duration(n) * 50 * time.Millisecond)
-			b := tracker.Finished(Redis, 1, time.Duration(n), now)
+			b := tracker.Finished(Redis, Ops{Reads: 1}, time.Duration(n), now)
 			key[1] = byte(n)
 			if b.Stored(key); b.Slow() {
 				b.DescribeOp(nil, now, "get", key)
@@ -206,10 +206,27 @@ func BenchmarkOperation(b *testing.B) {
 	for b.Loop() { // 200,000 operations per second
 		n++
 		now := epoch.Add(time.Duration(n) * 5 * time.Microsecond)
-		batch := tracker.Finished(Redis, 1, time.Millisecond, now)
+		batch := tracker.Finished(Redis, Ops{Reads: 1}, time.Millisecond, now)
 		key[9], key[10] = byte(n>>8), byte(n)
 		if batch.Stored(key); batch.Slow() {
 			batch.DescribeOp(nil, now, "get", key)
 		}
+	}
+}
+
+// Totals outlast the window of a Snapshot, and cover all protocols.
+func TestTotals(t *testing.T) {
+	tracker := New(at(0), nil)
+	tracker.Finished(Redis, Ops{Reads: 500, Failed: 7}, time.Second, at(0))
+	earlier := tracker.Totals()
+	tracker.Finished(Memcached, Ops{Reads: 90, Writes: 8}, time.Millisecond, at(1))
+	tracker.Finished(GRPC, One(true, true), 64*time.Millisecond, at(100))
+	tracker.Finished(Embedded, One(false, false), 64*time.Millisecond, at(200))
+	got := tracker.Totals().Since(earlier)
+	if got.Reads != 91 || got.Writes != 9 || got.Failed != 1 {
+		t.Errorf("got %d reads, %d writes and %d failures, want 91, 9 and 1", got.Reads, got.Writes, got.Failed)
+	}
+	if p50, p99 := got.Percentile(50).Round(time.Millisecond), got.Percentile(99).Round(8*time.Millisecond); p50 != time.Millisecond || p99 != 64*time.Millisecond {
+		t.Errorf("got the percentiles %v and %v, want 1ms and 64ms", p50, p99)
 	}
 }

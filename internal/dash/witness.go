@@ -33,7 +33,7 @@ type WitnessOptions struct {
 	Log      *journal.Log
 	Now      func() time.Time
 	Status   func() *chordv1.StatusResponse
-	Work     func() Work
+	Repaired func() float64                 // bytes that repairs have copied
 	Static   func(*chordv1.ObserveResponse) // sets what the Witness does not know itself
 	Activity *activity.Tracker
 }
@@ -46,7 +46,7 @@ type Witness struct {
 	mu       sync.Mutex
 	known    map[string]*chordv1.Acquaintance // other processes, by id
 	samples  []*chordv1.Sample                // the oldest first
-	work     Work                             // at the last sample
+	work     *work                            // at the last sample
 	left     int64                            // records to repair then
 	progress time.Time
 }
@@ -73,7 +73,8 @@ func (w *Witness) Run(ctx context.Context) {
 
 // sample remembers what the process has done since the last time.
 func (w *Witness) sample() {
-	status, work, now := w.o.Status(), w.o.Work(), w.o.Now()
+	status, now := w.o.Status(), w.o.Now()
+	done := &work{at: now, operations: w.o.Activity.Totals(), repaired: w.o.Repaired()}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r := status.GetRepair()
@@ -81,15 +82,15 @@ func (w *Witness) sample() {
 		w.progress = now
 	}
 	w.left = r.GetLeft()
-	if !w.work.at.IsZero() {
-		s := work.since(w.work)
+	if w.work != nil {
+		s := done.since(w.work)
 		s.Records, s.FreeBytes = status.GetRecords(), status.GetFreeBytes()
 		if over := len(w.samples) + 1 - int(samplesFor/samplesEvery); over > 0 {
 			w.samples = slices.Delete(w.samples, 0, over)
 		}
 		w.samples = append(w.samples, s)
 	}
-	w.work = work
+	w.work = done
 }
 
 // Hear takes in what gossip says of another process: a kind of event that is hearsay.

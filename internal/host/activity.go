@@ -14,7 +14,7 @@ func (i *localClient) doForProgram(ctx context.Context, op node.Op) (node.Result
 	began := time.Now()
 	r, err := i.Do(ctx, op)
 	now := time.Now()
-	batch := i.activity.Finished(activity.Embedded, 1, now.Sub(began), now)
+	batch := i.activity.Finished(activity.Embedded, activity.One(op.Kind != node.OpGet, err != nil), now.Sub(began), now)
 	batch.Stored(op.Key)
 	if batch.Slow() {
 		batch.DescribeOp(nil, now, op.Kind.String(), op.Key)

@@ -14,6 +14,7 @@ import (
 	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/dash"
 	"github.com/chordkv/chord/node"
+	chordv1 "github.com/chordkv/chord/proto/chord/v1"
 	"github.com/chordkv/chord/rpc/door"
 )
 
@@ -136,4 +137,45 @@ func TestDashboardDatabases(t *testing.T) {
 			t.Errorf("%s: status %d", path, status)
 		}
 	}
+}
+
+// Rehearsals and the dashboard's charts get the count of chord top, whichever server owns the keys.
+func TestInventoryCountsAllProtocols(t *testing.T) {
+	const keys = 10
+	r := startDoors(t, 3)
+	grpc := client(t, r[0].local.Addr)
+	var redis, memcached strings.Builder
+	for i := range keys {
+		fmt.Fprintf(&redis, "GET k%d\r\nHSET h%[1]d f v\r\nEVAL \"return 1\" 1 h%[1]d\r\nEVAL_RO \"return nil+1\" 1 h%[1]d\r\n", i)
+		fmt.Fprintf(&memcached, "get k%d other\r\nreplace absent%[1]d 0 0 1\r\nv\r\n", i)
+	}
+	count := func() (sum [3]int64) {
+		for _, p := range r {
+			observed, err := grpc.Observe(t.Context(), p.local.Addr, &chordv1.ObserveRequest{Inventory: &chordv1.InventoryRequest{}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			u := observed.GetInventory().GetUsage()
+			sum = [3]int64{sum[0] + u.GetReads(), sum[1] + u.GetWrites(), sum[2] + int64(p.activity.Totals().Failed)}
+		}
+		return sum
+	}
+	eventually(t, func() error { // on a stalled machine, operations can fail or be retried
+		before := count()
+		converse(t, r[0].Doors()[0], redis.String()+"SELECT 16\r\n"+redis.String()+"PING\r\n", "+PONG")
+		converse(t, r[1].Doors()[1], memcached.String()+"mn\r\n", "MN")
+		for i := range keys {
+			if _, err := grpc.Do(t.Context(), node.Op{Kind: node.OpPut, Key: fmt.Append(nil, "g", i)}); err != nil {
+				return err
+			}
+		}
+		got := count()
+		for i := range got {
+			got[i] -= before[i]
+		}
+		if want := [3]int64{5*keys + 3, 6 * keys, 2 * keys}; got != want {
+			return fmt.Errorf("reads, writes and errors: got %v, want %v", got, want)
+		}
+		return nil
+	})
 }

@@ -21,10 +21,8 @@ import (
 func (a *admin) newWitness(log *journal.Log, m *rpc.Metrics, counted *telemetry.Counters) *dash.Witness {
 	return dash.NewWitness(dash.WitnessOptions{
 		Log: log, Now: a.local.Now, Activity: a.activity,
-		Status: func() *chordv1.StatusResponse { return a.server.Status() },
-		Work: func() dash.Work {
-			return dash.WorkOf(m, counted.CopiedBytes(), a.local.Now())
-		},
+		Status:   func() *chordv1.StatusResponse { return a.server.Status() },
+		Repaired: counted.CopiedBytes,
 		Static: func(o *chordv1.ObserveResponse) {
 			o.MaxKeyBytes, o.MaxValueBytes = uint32(a.local.Config.MaxKeyBytes), uint32(a.local.Config.MaxValueBytes)
 			o.Links = linksToProto(a.member.reach.Links())

@@ -7,8 +7,6 @@ import (
 	"syscall"
 	"time"
 
-	dto "github.com/prometheus/client_model/go"
-
 	"github.com/chordkv/chord/internal/host/segments"
 	"github.com/chordkv/chord/node"
 	chordv1 "github.com/chordkv/chord/proto/chord/v1"
@@ -55,13 +53,8 @@ func (a *admin) usage(m *rpc.Metrics) *chordv1.Usage {
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &used) == nil {
 		u.CpuNs = used.Utime.Nano() + used.Stime.Nano()
 	}
-	m.Operations(func(kind node.Kind, durations *dto.Histogram) {
-		if kind == node.OpGet {
-			u.Reads += int64(durations.GetSampleCount())
-		} else {
-			u.Writes += int64(durations.GetSampleCount())
-		}
-	})
+	done := a.activity.Totals()
+	u.Reads, u.Writes = int64(done.Reads), int64(done.Writes)
 	return u
 }
 

@@ -1,23 +1,26 @@
 package memcache
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/chordkv/chord/internal/activity"
+	"github.com/chordkv/chord/node"
+	"github.com/chordkv/chord/rpc/door"
 )
 
 // track reports the requests of a run to chord top. A get of several keys counts as one command.
 func (s *session) track(took time.Duration, now time.Time) {
-	commands, name, key := 0, "", []byte(nil)
+	var commands activity.Ops
+	name, key := "", []byte(nil)
 	for i := range s.requests {
 		q := &s.requests[i]
-		if commands == 0 && key == nil {
+		if name == "" && key == nil {
 			key = q.op.Key
 		}
 		if q.metric != nil {
-			if commands++; commands == 1 {
-				name = q.metric.Name()
-			}
+			commands.Add(q.writes(), q.failed())
+			name = cmp.Or(name, q.metric.Name())
 		}
 	}
 	batch := s.door.keys.Activity.Finished(activity.Memcached, commands, took, now)
@@ -27,4 +30,13 @@ func (s *session) track(took time.Duration, now time.Time) {
 	if batch.Slow() {
 		batch.DescribeOp(s.conn.RemoteAddr(), now, name, key)
 	}
+}
+
+// writes reports whether a request may modify its key.
+func (q *request) writes() bool { return q.edit != nil || q.op.Kind != 0 && q.op.Kind != node.OpGet }
+
+// failed reports whether the client gets an error. A condition that does not hold has a regular reply. A quiet request
+// may still be running, so its error must not be read.
+func (q *request) failed() bool {
+	return !q.quiet && q.err != nil && door.FailureOf(q.err) != door.Refused
 }

@@ -14,7 +14,7 @@ import (
 func (s *session) finish(cmd *command, args [][]byte, took time.Duration, how door.Failure, reply []byte) {
 	s.door.stats.count(cmd, took, how, reply)
 	now := time.Now()
-	batch := s.door.activity.Finished(activity.Redis, 1, took, now)
+	batch := s.door.activity.Finished(activity.Redis, activity.One(cmd.countsAsWrite(), isErrorReply(reply)), took, now)
 	use := func(name []byte) {
 		batch.Key(activity.Key{Database: s.db, Name: name, SingleShard: door.SingleShard(s.db)})
 	}
@@ -41,13 +41,7 @@ func (s *session) finish(cmd *command, args [][]byte, took time.Duration, how do
 }
 
 // track reports the commands of a pipeline, which are timed together, to chord top and the slow log.
-func (p *pipeline) track(s *session, took time.Duration, now time.Time) {
-	commands := 0
-	for i := range p.calls {
-		if p.calls[i].cmd != nil {
-			commands++
-		}
-	}
+func (p *pipeline) track(s *session, commands activity.Ops, took time.Duration, now time.Time) {
 	batch := s.door.activity.Finished(activity.Redis, commands, took, now)
 	for i := range p.steps {
 		if whole := p.steps[i].whole; whole != nil {
@@ -70,6 +64,11 @@ func (p *pipeline) track(s *session, took time.Duration, now time.Time) {
 			}
 		}
 	}
+}
+
+// countsAsWrite reports whether a command may modify keys. Scripts have movable keys, but no flag for writing.
+func (c *command) countsAsWrite() bool {
+	return c.Flags&redis.Write != 0 || c.Flags&(redis.MovableKeys|redis.ReadOnly) == redis.MovableKeys
 }
 
 // likelySlowest returns the first command that is not of constant cost, or else the first command.

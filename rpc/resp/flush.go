@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/chordkv/chord/internal/activity"
 	"github.com/chordkv/chord/internal/redis"
 	"github.com/chordkv/chord/internal/redis/quota"
 	"github.com/chordkv/chord/node"
@@ -78,6 +79,7 @@ func (p *pipeline) countGroups(s *session, groups []*group) (size int) {
 func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer, began time.Time) {
 	w, now, next := &s.Reply, time.Now(), 0
 	took := now.Sub(began)
+	var commands activity.Ops
 	for _, c := range p.calls {
 		from := len(w.Out)
 		switch {
@@ -108,10 +110,13 @@ func (p *pipeline) reply(ctx context.Context, s *session, answers []node.Answer,
 		if c.cmd != nil || c.err != nil {
 			s.door.stats.count(c.cmd, took, p.failed, w.Out[from:])
 		}
+		if c.cmd != nil {
+			commands.Add(c.cmd.countsAsWrite(), isErrorReply(w.Out[from:]))
+		}
 		p.failed = 0
 		s.suppress(from)
 	}
-	p.track(s, took, now)
+	p.track(s, commands, took, now)
 }
 
 // groupReply writes the reply to a step that was part of a program.

@@ -140,7 +140,7 @@ func TestTrackingDoesNotAllocate(t *testing.T) {
 	took, failure := time.Second, []byte("-ERR no\r\n")
 	track := func() {
 		took++
-		p.track(s, took, time.Now())
+		p.track(s, activity.Ops{Reads: 1}, took, time.Now())
 		s.finish(d.commands["watch"], args, took, 0, failure)
 	}
 	for range defaultMaxLen {

@@ -40,7 +40,7 @@ func (s *stats) add(p *pipeline) {
 
 // count records a command and its reply. cmd is nil if the command did not run.
 func (s *stats) count(cmd *command, took time.Duration, how door.Failure, reply []byte) {
-	failed := len(reply) > 0 && reply[0] == '-'
+	failed := isErrorReply(reply)
 	if failed {
 		s.countError(reply[1:])
 	}

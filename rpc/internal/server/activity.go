@@ -20,7 +20,7 @@ func (s *Server) track(ctx context.Context, by *access.Grant, op *node.Op, start
 	if !gate.IsClient(by) || start.IsZero() || err != nil && errors.Is(err, node.ErrNotOwner) {
 		return
 	}
-	batch := s.opts.Activity.Finished(activity.GRPC, 1, end.Sub(start), end)
+	batch := s.opts.Activity.Finished(activity.GRPC, activity.One(op.Kind != node.OpGet, err != nil), end.Sub(start), end)
 	batch.Stored(op.Key)
 	if batch.Slow() {
 		var client net.Addr
