@@ -153,7 +153,7 @@ func (a *app) printStatus(s *chordv1.StatusResponse) {
 		row("clock", "%s", st.Red(fmt.Sprintf("off by %v, so the server uses its peers' time; synchronize it with NTP", off)))
 	}
 	if s.GetEvict() != "" {
-		row("evict", "%s", s.GetEvict())
+		row("evict", "%s", doctor.EvictText(s.GetEvict()))
 	}
 	row("repair", "%s", repairText(s))
 	if s.GetCheck() != nil {

@@ -65,6 +65,8 @@ func (c *census) ask(ctx context.Context, addr string, everybody bool) (*chordv1
 	return c.ring.Observe(ctx, addr, &chordv1.ObserveRequest{
 		After: ^uint64(0), SamplesAfterMs: time.Now().UnixMilli(), Everybody: everybody,
 		Detail: true, // an older version reports its successors only on request
+
+		Inventory: &chordv1.InventoryRequest{}, // without gossip, only the inventory names the zone
 	})
 }
 

@@ -71,6 +71,9 @@ func describe(p *doctor.Process, m *chordv1.ObserveResponse) {
 		}
 		p.Zone = g.GetZone()
 	}
+	if inventory := m.GetInventory(); inventory != nil {
+		p.Zone = inventory.GetZone()
+	}
 	p.Check = checkOf(s.GetCheck())
 	p.Closed = []doctor.Closed{}
 	for _, c := range s.GetClosed() {

@@ -20,6 +20,7 @@ type Options struct {
 	Log     zerolog.Logger
 	Self    string // id of the process
 	Cluster func() string
+	Zone    string   // of the process
 	Witness *Witness // of the process
 	// Ask asks the process at an address how it is.
 	Ask func(ctx context.Context, addr string, request *chordv1.ObserveRequest) (*chordv1.ObserveResponse, error)

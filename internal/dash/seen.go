@@ -53,6 +53,7 @@ func (c *collector) refresh() {
 		self.asked, c.own = now, last
 		answer := c.o.Witness.Observe(&chordv1.ObserveRequest{After: last, SamplesAfterMs: self.lastSample(), Everybody: true})
 		broken := self.Links
+		self.Zone = c.o.Zone
 		c.take(self, answer)
 		c.askRepaired(broken, self.Links)
 		for _, a := range answer.GetKnown() {
@@ -177,6 +178,9 @@ func (c *collector) askNext(calls *sync.WaitGroup) {
 	next.asked, next.asking = now, true
 	request, addr := &chordv1.ObserveRequest{After: next.last, SamplesAfterMs: next.lastSample()}, next.Addr
 	request.Detail = next.Seen > 0 && next.Links == nil // an older version reports its successors only on request
+	if next.Gossip == nil {
+		request.Inventory = &chordv1.InventoryRequest{} // without gossip, only the inventory names the zone
+	}
 	calls.Go(func() {
 		ctx, cancel := context.WithTimeout(c.ctx, askTimeout)
 		defer cancel()

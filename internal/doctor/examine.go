@@ -155,6 +155,9 @@ func (x *exam) asSentence(text string) string {
 // copies states the number of servers and replicas.
 func (x *exam) copies() string {
 	p, who := x.members[0], capital(count(len(x.members), "server"))
+	if z := x.zones(); len(z) > 1 {
+		who += " in " + count(len(z), "zone")
+	}
 	if p.Alone || p.Replicas == 1 {
 		return who + ", one replica of each key."
 	}

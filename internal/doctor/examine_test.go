@@ -321,3 +321,10 @@ func TestRules(t *testing.T) {
 		ids = append(ids, r.ID)
 	}
 }
+
+func TestEvictText(t *testing.T) {
+	const want = "1=2MiB,allkeys-lru,2=4GB,allkeys-lfu,16=1048577,noeviction"
+	if got := EvictText("1=2097152,allkeys-lru,2=4000000000,allkeys-lfu,16=1048577,noeviction"); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

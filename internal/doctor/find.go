@@ -273,7 +273,7 @@ func mixed(x *exam) (all []Finding) {
 			if p.Evict == "" {
 				return "no --evict"
 			}
-			return "--evict " + p.Evict
+			return "--evict " + EvictText(p.Evict)
 		}},
 	} {
 		for _, p := range x.members {

@@ -26,6 +26,9 @@ type Alert struct {
 // networkFaults is the section about partitions and broken links.
 const networkFaults = "operations.md#network-faults"
 
+// zonesSection is the section about zones.
+const zonesSection = "deployment.md#zones"
+
 // Rules returns all rules. Findings of equal severity are reported in this order.
 func Rules() []Rule {
 	return []Rule{
@@ -183,6 +186,24 @@ func Rules() []Rule {
 			}},
 		},
 		{
+			ID: "lost-zone", Severity: Soon, find: lostZone,
+			Means:   "No server of a zone is responding. This is only a note if the ring would survive the loss of another zone.",
+			Do:      "Restart the zone's servers, or add servers in a new zone.",
+			Section: zonesSection,
+		},
+		{
+			ID: "no-zone", Severity: Soon, find: noZone,
+			Means:   "Some servers have a `--zone`, and others have none.",
+			Do:      "Restart the servers without a zone, one at a time, with `--zone`.",
+			Section: zonesSection,
+		},
+		{
+			ID: "few-zones", Severity: Soon, find: fewZones,
+			Means:   "The ring has several zones, but too few to keep a quorum when one of them is lost.",
+			Do:      "Add servers in another zone.",
+			Section: zonesSection,
+		},
+		{
 			ID: "small-quorums", Severity: Soon, find: smallQuorums,
 			Means:   "`--write-quorum` or `--read-quorum` is not a majority of `--replicas`, so writes can be lost or reads can be stale.",
 			Do:      "Remove `--write-quorum` and `--read-quorum`, which default to a majority, and restart the servers one at a time.",
@@ -282,6 +303,12 @@ func Rules() []Rule {
 				Name: "ChordVersionsDiffer", Expr: "count by (job) (count by (job, version) (chord_build_info)) > 1", For: "1h",
 				Summary: "The ring is running {{ $value }} different versions",
 			}},
+		},
+		{
+			ID: "uneven-zones", Severity: Note, find: unevenZones,
+			Means:   "One zone has at least 1.5 times as many servers as another, so the servers of the smaller zone store more data.",
+			Do:      "Add servers to the smallest zone.",
+			Section: "sizing.md#with-zones",
 		},
 		{
 			ID: "gone", Severity: Note, find: gone,

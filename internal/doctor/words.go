@@ -2,7 +2,9 @@ package doctor
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -63,6 +65,25 @@ func size(n int64) string {
 		return fmt.Sprintf("%d MiB", n/mib)
 	}
 	return fmt.Sprintf("%d GiB", n>>30)
+}
+
+var evictBound = regexp.MustCompile(`=\d+`)
+
+// EvictText rewrites the canonical form of an --evict setting with units, as in 1=2MiB,allkeys-lru. It does not round.
+func EvictText(canonical string) string {
+	units := []struct {
+		name  string
+		bytes int64
+	}{{"TB", 1e12}, {"TiB", 1 << 40}, {"GB", 1e9}, {"GiB", 1 << 30}, {"MB", 1e6}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"kB", 1e3}}
+	return evictBound.ReplaceAllStringFunc(canonical, func(bound string) string {
+		n, err := strconv.ParseInt(bound[1:], 10, 64)
+		for _, u := range units {
+			if err == nil && n > 0 && n%u.bytes == 0 {
+				return fmt.Sprintf("=%d%s", n/u.bytes, u.name)
+			}
+		}
+		return bound
+	})
 }
 
 // names returns the first server's address and the number of other servers.

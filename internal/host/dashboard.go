@@ -48,7 +48,7 @@ func linksToProto(links []reach.Link) *chordv1.PeerLinks {
 // newDashboard returns the page for browsers.
 func (a *admin) newDashboard() *dash.Dashboard {
 	o := dash.Options{
-		Log: a.log.With().Str("part", "dashboard").Logger(), Self: a.local.Identity.String(), Witness: a.witness,
+		Log: a.log.With().Str("part", "dashboard").Logger(), Self: a.local.Identity.String(), Zone: a.cfg.Zone, Witness: a.witness,
 		Cluster: func() string {
 			id, _ := a.local.Cluster()
 			return id.String()
