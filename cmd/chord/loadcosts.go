@@ -28,6 +28,9 @@ const (
 	leastCostKeys = 1000
 	// otherLoad is the share of operations by other clients above which the result gets a warning.
 	otherLoad = 0.1
+	// spaceAmplification allows for old versions in the upper levels of Pebble, which together hold about a ninth as much
+	// as the lowest level, and for the tables' indexes and filters.
+	spaceAmplification = 1.15
 )
 
 // costMeter measures what records and operations cost the servers of a ring, by reading the servers' counters before
@@ -73,7 +76,7 @@ func (a *app) benchCosts(ctx context.Context, f benchFlags) error {
 		}
 		file.KeyBytes = len(l.keys[0])
 	}
-	if file.Sizes, err = m.measure(ctx, loaders); err == nil {
+	if file.Sizes, err = m.measure(ctx, loaders, file.Store); err == nil {
 		err = writeCosts(out, file)
 	}
 	if err = errors.Join(err, m.removeKeys(ctx, loaders)); err != nil {
@@ -123,20 +126,19 @@ func cannotMeasure(format string, args ...any) error {
 	return &cli.Failure{Exit: cli.ExitPrecondition, Code: "CANNOT_MEASURE", Message: "bench --costs: " + fmt.Sprintf(format, args...)}
 }
 
-// measure returns the costs for each loader's value size. It writes all keys first, because overwrites leave garbage
-// on disk whose removal would distort the growth of the stores.
-func (m *costMeter) measure(ctx context.Context, loaders []*loader) ([]costs.Size, error) {
+// measure returns the costs for each loader's value size.
+func (m *costMeter) measure(ctx context.Context, loaders []*loader, store string) ([]costs.Size, error) {
 	sizes := make([]costs.Size, len(loaders))
 	for i, l := range loaders {
-		used, err := m.during(ctx, func() error { return m.fill(ctx, l) })
+		grown, err := m.during(ctx, func() error { return m.fill(ctx, l) })
 		if err != nil {
 			return nil, fmt.Errorf("preload: %w", err)
 		}
-		if used.records <= 0 || used.space <= 0 {
-			return nil, cannotMeasure("the stores did not grow when %s were written; use more --keys, on a ring without other load",
-				cli.Plural(int64(len(l.keys)), "key"))
+		space, err := recordSpace(store, len(l.keys[0]), l.cfg.size, grown)
+		if err != nil {
+			return nil, err
 		}
-		sizes[i] = costs.Size{ValueBytes: l.cfg.size, Keys: len(l.keys), RecordBytes: math.Ceil(used.space / used.records)}
+		sizes[i] = costs.Size{ValueBytes: l.cfg.size, Keys: len(l.keys), RecordBytes: space}
 	}
 	for i, l := range loaders {
 		var err error
@@ -148,6 +150,22 @@ func (m *costMeter) measure(ctx context.Context, loaders []*loader) ([]costs.Siz
 		}
 	}
 	return sizes, nil
+}
+
+// recordSpace returns the bytes that one replica of a key takes, given how the stores grew when such keys were written.
+//
+// A store in memory accounts for each record. The size of a directory does not: logs make it grow by several times the
+// data, and a flush or a compaction makes it shrink at any moment. On disk, the result is therefore the size of the
+// record in a table, which is what remains when the data is much larger than the logs.
+func recordSpace(store string, keyBytes, valueBytes int, grown ringUsage) (float64, error) {
+	if store != "memory" {
+		return math.Ceil(spaceAmplification * float64(node.Record{}.Size()+keyBytes+valueBytes)), nil
+	}
+	if grown.records <= 0 || grown.memory < grown.records*float64(valueBytes) {
+		return 0, cannotMeasure("the servers removed other records while values of %d bytes were written; "+
+			"wait until other clients have stopped and \"chord status\" shows no tombstones", valueBytes)
+	}
+	return math.Ceil(grown.memory / grown.records), nil
 }
 
 // fill writes a loader's keys to all replicas, so that no record arrives during the next measurement.
@@ -191,7 +209,7 @@ func (m *costMeter) phase(ctx context.Context, keys *loader, work workload, clie
 }
 
 // ringUsage is the sum of the servers' counters.
-type ringUsage struct{ cpu, sent, operations, records, space float64 }
+type ringUsage struct{ cpu, sent, operations, records, memory float64 }
 
 // during returns by how much the counters have grown while f ran.
 func (m *costMeter) during(ctx context.Context, f func() error) (ringUsage, error) {
@@ -212,7 +230,7 @@ func (m *costMeter) during(ctx context.Context, f func() error) (ringUsage, erro
 		}
 	}
 	a, b := sumUsage(before), sumUsage(after)
-	return ringUsage{b.cpu - a.cpu, b.sent - a.sent, b.operations - a.operations, b.records - a.records, b.space - a.space}, nil
+	return ringUsage{b.cpu - a.cpu, b.sent - a.sent, b.operations - a.operations, b.records - a.records, b.memory - a.memory}, nil
 }
 
 func sumUsage(servers []*chordv1.ObserveResponse) (sum ringUsage) {
@@ -222,11 +240,10 @@ func sumUsage(servers []*chordv1.ObserveResponse) (sum ringUsage) {
 		sum.sent += float64(u.GetSentBytes())
 		sum.operations += float64(u.GetReads() + u.GetWrites())
 		sum.records += float64(status.GetRecords())
-		sum.space += float64(status.GetDiskBytes())
 		if !programs[u.GetProgram()] { // servers in one program report the CPU time and the memory of all of them
 			programs[u.GetProgram()] = true
 			sum.cpu += float64(u.GetCpuNs())
-			sum.space += float64(status.GetMemoryBytes())
+			sum.memory += float64(status.GetMemoryBytes())
 		}
 	}
 	return sum
