@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chordkv/chord/internal/yamlfile"
 	"github.com/chordkv/chord/node"
 )
 
@@ -33,13 +34,13 @@ func presetConfig(name string) node.Config {
 
 // decodeScenario reads a scenario without validating it. The preset provides the defaults, wherever it stands in the
 // text, so a text that names a preset is read twice.
-func decodeScenario(text []byte) (Scenario, *decoder) {
+func decodeScenario(text []byte) (Scenario, *yamlfile.Result) {
 	s := DefaultScenario()
-	d := decodeYAML(text, &s)
+	d := scenarioFormat.Decode(text, &s)
 	if preset := s.Preset; preset != "" {
 		s = DefaultScenario()
 		s.UsePreset(preset)
-		d = decodeYAML(text, &s)
+		d = scenarioFormat.Decode(text, &s)
 	}
 	return s, d
 }
@@ -55,7 +56,7 @@ type Parameter struct {
 func Parameters(c node.Config) []Parameter {
 	values, defaults := reflect.ValueOf(c), reflect.ValueOf(defaultConfig())
 	var list []Parameter
-	for i, name := range fieldNames(values.Type()) {
+	for i, name := range yamlfile.FieldNames(values.Type()) {
 		if !slices.Contains(ignoredSettings, name) {
 			list = append(list, Parameter{name, fmt.Sprint(values.Field(i)), fmt.Sprint(defaults.Field(i))})
 		}
@@ -67,8 +68,8 @@ func Parameters(c node.Config) []Parameter {
 // scenario, and does not need the files that the scenario refers to.
 func ParseConfig(text []byte) (node.Config, error) {
 	s, d := decodeScenario(text)
-	if len(d.problems) > 0 {
-		return node.Config{}, &ScenarioError{File: "scenario", Problems: d.problems, text: text}
+	if len(d.Problems) > 0 {
+		return node.Config{}, &ScenarioError{File: "scenario", Problems: problemsOf(d), text: text}
 	}
 	return s.Node, nil
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chordkv/chord/internal/yamlfile"
 )
 
 // The scenario reference lists every protocol parameter with its actual default and its value in the preset
@@ -19,7 +21,7 @@ func TestProtocolParametersAreDocumented(t *testing.T) {
 	}
 	defaults := reflect.ValueOf(DefaultScenario().Node)
 	paper := reflect.ValueOf(presetConfig(PresetPaper))
-	for i, name := range fieldNames(defaults.Type()) {
+	for i, name := range yamlfile.FieldNames(defaults.Type()) {
 		row := regexp.MustCompile("(?m)^\\| `" + name + "` \\| (\\S+) \\|([^|]*)\\|").FindSubmatch(page)
 		if ignored := slices.Contains(ignoredSettings, name); ignored || row == nil {
 			if ignored != (row == nil) {
@@ -29,11 +31,11 @@ func TestProtocolParametersAreDocumented(t *testing.T) {
 		}
 		want := defaults.Field(i)
 		got := reflect.New(want.Type()).Elem()
-		if err := setScalar(got, string(row[1]), name); err != nil || !got.Equal(want) {
+		if err := yamlfile.SetScalar(got, string(row[1]), name); err != nil || !got.Equal(want) {
 			t.Errorf("%s: the documented default is %s (%v), want %v", name, row[1], err, want)
 		}
 		text := cmp.Or(strings.TrimSpace(string(row[2])), string(row[1]))
-		if err := setScalar(got, text, name); err != nil || !got.Equal(paper.Field(i)) {
+		if err := yamlfile.SetScalar(got, text, name); err != nil || !got.Equal(paper.Field(i)) {
 			t.Errorf("%s: the documented value in the preset paper is %s (%v), want %v", name, text, err, paper.Field(i))
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/goccy/go-yaml"
+
+	"github.com/chordkv/chord/internal/yamlfile"
 )
 
 // YAML returns the scenario as a YAML file, with the seed and all fields that differ from their defaults.
@@ -30,14 +32,14 @@ func encodeStruct(v, base reflect.Value) yaml.MapSlice {
 		if reflect.DeepEqual(v.Field(i).Interface(), base.Field(i).Interface()) {
 			continue
 		}
-		items = append(items, yaml.MapItem{Key: fieldName(v.Type().Field(i)), Value: encodeValue(v.Field(i), base.Field(i))})
+		items = append(items, yaml.MapItem{Key: yamlfile.FieldName(v.Type().Field(i)), Value: encodeValue(v.Field(i), base.Field(i))})
 	}
 	return items
 }
 
 func encodeValue(v, base reflect.Value) any {
 	switch {
-	case v.Type() == durationType:
+	case v.Type() == reflect.TypeFor[time.Duration]():
 		return time.Duration(v.Int()).String()
 	case v.Kind() == reflect.Struct:
 		return encodeStruct(v, base)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/chordkv/chord/internal/plaintext"
+	"github.com/chordkv/chord/internal/yamlfile"
 )
 
 //go:embed scenarios
@@ -53,13 +54,14 @@ func ReadScenario(name string) (Scenario, error) {
 // use in errors. Relative paths in the scenario are resolved against the directory part of that file name.
 func ParseScenario(name string, text []byte) (Scenario, error) {
 	s, d := decodeScenario(text)
-	problems := d.problems
+	problems := problemsOf(d)
 	if err := s.resolve(name); err != nil {
 		return Scenario{}, fmt.Errorf("scenario: %w", err)
 	}
-	for _, p := range d.locate(append(s.problems(), s.outsideProblems()...)) {
+	for _, p := range append(s.problems(), s.outsideProblems()...) {
 		// What could not be read has its default, about which nothing is to be said.
-		if !slices.ContainsFunc(d.problems, func(q Problem) bool { return q.Path == p.Path }) {
+		if !slices.ContainsFunc(d.Problems, func(q yamlfile.Problem) bool { return q.Path == p.Path }) {
+			p.Line, p.Column = d.Locate(p.Path)
 			problems = append(problems, p)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chordkv/chord/internal/yamlfile"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 )
@@ -95,7 +96,7 @@ func (v *validator) nodeConfig(c node.Config) {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		problems = joined.Unwrap()
 	}
-	known := fieldNames(reflect.TypeFor[node.Config]())
+	known := yamlfile.FieldNames(reflect.TypeFor[node.Config]())
 	for _, p := range problems {
 		name, requirement, _ := strings.Cut(p.Error(), " must ")
 		if name = strings.ReplaceAll(name, " ", "-"); slices.Contains(known, name) {
@@ -409,22 +410,3 @@ func (v *validator) shares(path string, shares []float64) {
 		v.bad(path, "the value must be a list of two or more fractions that add up to 1")
 	}
 }
-
-// locate gives problems their places in a file: that of the field, or of the nearest one around it that the file gives.
-func (d *decoder) locate(problems []Problem) []Problem {
-	for i := range problems {
-		p := &problems[i]
-		at := position{1, 1}
-		for path := p.Path; path != ""; path = parent(path) {
-			if found, ok := d.positions[path]; ok {
-				at = found
-				break
-			}
-		}
-		p.Line, p.Column = at.line, at.column
-	}
-	return problems
-}
-
-// parent returns the path of what contains the field.
-func parent(path string) string { return path[:max(0, strings.LastIndexAny(path, ".["))] }

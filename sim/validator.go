@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/chordkv/chord/internal/yamlfile"
 )
 
 // maxDuration keeps all times within the 63 bits of nanoseconds, with much room.
@@ -64,9 +66,9 @@ func (v *validator) duration(path string, value, least time.Duration) {
 // fields.
 func (v *validator) only(path, kind string, value any, fields ...string) {
 	s := reflect.ValueOf(value)
-	for i, name := range fieldNames(s.Type()) {
+	for i, name := range yamlfile.FieldNames(s.Type()) {
 		if !s.Field(i).IsZero() && !slices.Contains(fields, name) {
-			v.bad(join(path, name), "this field does not apply to an entry with %q, which accepts only these fields: %s", kind, strings.Join(fields, ", "))
+			v.bad(yamlfile.Join(path, name), "this field does not apply to an entry with %q, which accepts only these fields: %s", kind, strings.Join(fields, ", "))
 		}
 	}
 }

@@ -80,6 +80,7 @@ func newBench(a *app) *cobra.Command {
 	fl.Float64Var(&f.load.rate, "rate", 0, "total operations per second; 0 means unlimited")
 	fl.IntVar(&f.load.size, "size", 100, "value size in `BYTES`")
 	fl.IntVar(&f.load.keys, "keys", 100_000, "number of keys")
+	cli.Counts(fl, "keys", "rate")
 	fl.StringVar(&f.dist, "dist", string(distUniform), "how keys are chosen: uniform or zipf")
 	fl.Float64Var(&f.load.zipf, "zipf-exponent", 0.99, "skew of --dist zipf: with exponent s, the i-th most popular key is chosen with a probability proportional to 1/i^s")
 	fl.Float64Var(&f.load.readShare, "read-share", 0.5, "fraction of reads in the mixed workload, from 0 to 1")

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/yamlfile"
 	"github.com/chordkv/chord/sim/experiment"
 	"github.com/chordkv/chord/sim/rehearsal"
 )
@@ -57,7 +58,7 @@ func newRehearse(a *app) *cobra.Command {
 		Long:  rehearseLong,
 		Example: `  chordsim rehearse --server 10.0.0.1:7400 --what 'kill 10.0.0.4:7400'
   chordsim rehearse --ring ring.yaml --what 'join 3'
-  chordsim rehearse --costs costs.json --keys 500000000 --size 1000 --operations 200000`,
+  chordsim rehearse --costs costs.json --keys 500M --size 1kB --operations 200k`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.rehearse(cmd, &f) },
 	}
@@ -127,8 +128,11 @@ func readRing(path string) (*rehearsal.Ring, []byte, error) {
 		return nil, nil, err
 	}
 	r, err := rehearsal.ParseRing(text)
+	if invalid := (*yamlfile.Error)(nil); errors.As(err, &invalid) {
+		invalid.File = path
+	}
 	if err != nil {
-		return nil, nil, cli.Usagef("%s: %v", path, err)
+		return nil, nil, cli.Usagef("%v", err)
 	}
 	return r, text, nil
 }

@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"math"
 	"strconv"
-	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/chordkv/chord/internal/cli"
+	"github.com/chordkv/chord/internal/typed"
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/sim/experiment"
 	"github.com/chordkv/chord/sim/rehearsal"
@@ -33,9 +32,9 @@ var planFlagNames = []string{"costs", "keys", "size", "operations", "read-share"
 func (f *planFlags) add(fl *pflag.FlagSet) {
 	n := &f.needs
 	fl.StringVar(&f.costs, "costs", "", "the `file` that \"chord bench --costs\" has written")
-	fl.Int64Var(&n.Keys, "keys", 0, "number of keys")
+	fl.Int64Var(&n.Keys, "keys", 0, "number of keys, such as 500M")
 	fl.IntVar(&n.ValueBytes, "size", 0, "value size in `BYTES`")
-	fl.Float64Var(&n.Operations, "operations", 0, "operations per second")
+	fl.Float64Var(&n.Operations, "operations", 0, "operations per second, such as 200k")
 	fl.Float64Var(&n.ReadShare, "read-share", 0.8, "fraction of the operations that are reads, from 0 to 1")
 	fl.Float64Var(&n.Cores, "cores", 0, "cores of each server (default: as measured)")
 	fl.Var((*byteSize)(&f.disk), "disk", "disk space of each server, such as 500GB (default: as measured)")
@@ -43,6 +42,7 @@ func (f *planFlags) add(fl *pflag.FlagSet) {
 	fl.Var((*byteSize)(&n.Bandwidth), "bandwidth", "bytes per second that each server can send, such as 125MB (default: unlimited)")
 	fl.IntVar(&n.Zones, "zones", 0, "number of equal zones")
 	fl.IntVar(&n.Servers, "ring-size", 0, "evaluate a ring of this many servers, instead of finding the smallest one")
+	cli.Counts(fl, "keys", "operations")
 	cli.GroupFlags(fl, "Capacity planning", planFlagNames...)
 }
 
@@ -112,16 +112,10 @@ func (a *app) plan(cmd *cobra.Command, f *rehearseFlags) error {
 // byteSize is a flag for a positive number of bytes with an optional unit.
 type byteSize int64
 
-var byteUnits = map[string]float64{
-	"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
-}
-
 // Set implements pflag.Value.
 func (b *byteSize) Set(text string) error {
-	number := strings.TrimRightFunc(text, unicode.IsLetter)
-	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	n *= byteUnits[strings.ToLower(text[len(number):])]
-	if err != nil || !(n >= 1 && n < math.MaxInt64/2) {
+	n, err := typed.Size(text)
+	if err != nil || n < 1 || n >= math.MaxInt64/2 {
 		return errors.New("it must be a positive size, such as 500GB or 16GiB")
 	}
 	*b = byteSize(n)

@@ -40,6 +40,18 @@ func AsGiven(flags *pflag.FlagSet) {
 	})
 }
 
+// countFlag annotates the flags that were passed to Counts.
+const countFlag = "count"
+
+// Counts makes numeric flags also accept the forms of typed.Count, such as 500M and 500,000,000.
+func Counts(flags *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		if err := flags.SetAnnotation(name, countFlag, []string{}); err != nil {
+			panic(err) // no such flag
+		}
+	}
+}
+
 // allAsGiven is AsGiven for a command and those below it.
 func allAsGiven(cmd *cobra.Command) {
 	AsGiven(cmd.LocalFlags())
@@ -54,6 +66,13 @@ func (g given) Set(text string) error {
 		return err
 	}
 	word, _ := pflag.UnquoteUsage(g.flag)
+	if _, counts := g.flag.Annotations[countFlag]; counts {
+		if n, err := typed.Count(text); err == nil {
+			text = strconv.FormatInt(n, 10)
+		} else if g.Value.Set(text) != nil {
+			return wrong(text, err)
+		}
+	}
 	switch kind := g.Type(); {
 	case word == "file", word == "directory", word == "FILE", word == "DIR":
 		if err := typed.Path(text); err != nil {

@@ -42,7 +42,7 @@ var ours = []struct {
 	{"rpc/internal/gate", []string{"ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/rawio"}},
 	{"rpc/internal/server", []string{"rpc/internal/tunnel", "ring", "node", "proto", "rpc", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/frames", "rpc/internal/link", "rpc/internal/client", "rpc/internal/gate", "internal/activity", "internal/redis"}},
 	{"rpc", []string{"ring", "node", "proto", "rpc", "rpc/internal/tunnel", "rpc/internal/wire", "rpc/internal/metrics", "rpc/internal/self", "rpc/internal/link", "rpc/internal/client", "rpc/internal/peers", "rpc/internal/gate", "rpc/internal/rawio", "rpc/internal/server", "internal/activity", "internal/plaintext", "internal/redis", "internal/redisfloat", "internal/shell", "internal/errlike", "internal/retry", "internal/reach"}},
-	{"sim", []string{"internal/scramble", "ring", "node", "node/store", "proto", "sim", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/typed", "internal/retry", "internal/reach"}},
+	{"sim", []string{"internal/scramble", "ring", "node", "node/store", "proto", "sim", "internal/outfile", "internal/plaintext", "internal/proof", "internal/redis", "internal/typed", "internal/yamlfile", "internal/retry", "internal/reach"}},
 	{"internal/cli", []string{"internal/outfile", "internal/plaintext", "internal/typed"}},
 	{"internal/activity", []string{"ring"}},
 	{"internal/errlike", nil},
@@ -59,6 +59,7 @@ var ours = []struct {
 	{"internal/reach", []string{"ring"}},
 	{"internal/redis", []string{"ring", "node", "node/kv", "internal/redis", "internal/plaintext", "internal/redisfloat"}},
 	{"internal/typed", nil},
+	{"internal/yamlfile", []string{"internal/typed"}},
 	{"internal/survey", []string{"proto"}},
 	{"internal/doctor", []string{"internal/shell"}},
 	{"internal/selfcheck", []string{"ring", "node", "proto", "internal/journal", "internal/outfile", "internal/proof"}},
@@ -66,7 +67,7 @@ var ours = []struct {
 	{"internal/dash", []string{"ring", "node", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/journal", "internal/redis", "internal/redisfloat"}},
 	{"internal/evict", []string{"ring", "node", "rpc", "internal/redis", "internal/typed"}},
 	{"internal/host", []string{"ring", "node", "node/store", "proto", "rpc", "internal/activity", "internal/dash", "internal/doctor", "internal/evict", "internal/host", "internal/journal", "internal/plaintext", "internal/proof", "internal/redis", "internal/selfcheck", "internal/typed", "internal/reach"}},
-	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/survey", "internal/typed", "cmd", "internal/errlike", "internal/retry"}},
+	{"cmd", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/survey", "internal/typed", "internal/yamlfile", "cmd", "internal/errlike", "internal/retry"}},
 	{"internal", []string{"ring", "node", "node/store", "proto", "rpc", "sim", "internal/cli", "internal/dash", "internal/doctor", "internal/host", "internal/journal", "internal/outfile", "internal/plaintext", "internal/proof", "internal/rdb", "internal/redis", "internal/redisfloat", "internal/shell", "internal/typed", "cmd", "internal", "internal/retry"}},
 }
 

@@ -14,9 +14,9 @@ func addParameters(r *Report, configs ...node.Config) {
 	t := r.AddTable("parameters", "Protocol parameters",
 		Column{Name: "parameter", Of: Given, Doc: "field in the section \"node\" of a scenario"},
 		Column{Name: "value", Doc: "the value in effect; several values if the runs differ"},
-		Column{Name: "default", Doc: "the value in a scenario without a preset"},
+		Column{Name: "default", Doc: "the value in a scenario without a preset; chordd has other defaults for finger-candidates and grace"},
 	)
-	t.brief = &Table{Title: "Protocol parameters that differ from the defaults", Columns: t.Columns}
+	t.brief = &Table{Title: "Protocol parameters that differ from the simulator's defaults", Columns: t.Columns}
 	all := sim.Parameters(configs[0])
 	values := make([][]string, len(all))
 	for _, c := range configs {

@@ -109,8 +109,8 @@ func (m *model) introduce(a *Answer) {
 	if zones := m.zones(); len(zones) > 1 {
 		servers += " in " + plural(len(zones), "zone")
 	}
-	a.say("The ring has %s and %s records (%s) with %s each, and serves %s operations per second.",
-		servers, count(m.data.total.records), size(m.data.total.bytes), plural(min(m.Replicas, len(m.Servers)), "replica"), count(operations))
+	a.say("The ring has %s and %s (%s) with %s each, and serves %s per second.",
+		servers, counted(m.data.total.records, "record"), size(m.data.total.bytes), plural(min(m.Replicas, len(m.Servers)), "replica"), counted(operations, "operation"))
 	if len(down) > 0 {
 		a.also("Already down, and included in the figures: %s.", list(down))
 	}

@@ -65,7 +65,7 @@ func (m *model) join(ctx context.Context, n int, zone string, a *Answer) error {
 		"In simulation, clients wait %s when a key changes its owner.", waitText(wait))
 	m.tellGrowth(added, draws, a)
 	a.Assumed = append(a.Assumed, fmt.Sprintf("The servers join one after another, each when the ring has settled, with %s each. "+
-		"They choose their positions at random as chordd does, so the ranges come from %d drawn rings.",
+		"Like chordd, each picks the ID that evens out the ring best among random candidates, so the ranges come from %d drawn rings.",
 		plural(added[0].VNodes, "virtual node"), len(draws)))
 	a.cannotKnow("how much the copying and other programs on these machines slow clients down")
 	return nil
@@ -135,7 +135,7 @@ func (m *model) tellGrowth(added []Server, draws []growth, a *Answer) {
 	}
 	a.figure("copied_records", Calculated, copied)
 	a.figure("copied_bytes", Calculated, Span{unknown, bytes, unknown})
-	a.say("The servers copy %s records (about %s).", between(copied, count), size(bytes))
+	a.say("The servers copy %s (about %s).", recordsIn(copied), size(bytes))
 	if bytes > 0 {
 		a.figure("copy_seconds", Calculated, Span{unknown, seconds, unknown})
 		m.tellCopyTime("All joins are finished", Span{Expected: seconds}, a)
@@ -169,7 +169,7 @@ func (m *model) tellGrowth(added []Server, draws []growth, a *Answer) {
 	fullest.High = min(fullest.High, m.data.total.records)
 	now := slices.MaxFunc(m.held, func(a, b amount) int { return int(a.records - b.records) })
 	a.figure("fullest_records", Calculated, fullest)
-	a.also("The fullest server then stores %s records (now %s).", between(fullest, count), count(now.records))
+	a.also("The fullest server then stores %s (now %s).", recordsIn(fullest), count(now.records))
 	m.tellGrownExposure(added, draws[0], a)
 }
 

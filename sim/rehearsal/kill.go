@@ -98,6 +98,9 @@ func (m *model) tellAvailability(f *failure, a *Answer) {
 func (m *model) tellFailover(ctx context.Context, victims []int, f *failure, a *Answer) error {
 	a.figure("failover_share", Calculated, exactly(f.failover))
 	if f.failover == 0 {
+		if f.noQuorum < 1-1e-9 {
+			a.also("No key that keeps its quorum needs a new owner, so no failover was simulated.")
+		}
 		return nil
 	}
 	var waits [2]Span
@@ -118,10 +121,10 @@ func (m *model) tellFailover(ctx context.Context, victims []int, f *failure, a *
 	// Even after a crash, a few clients wait for a timeout, which few runs may not show. Only one limit is stated.
 	longest := Span{0, unknown, max(waits[0].High, waits[1].High)}
 	a.figure("wait_seconds", Simulated, longest)
-	a.also("%s of the keys are unavailable until they have a new owner. In simulation, clients wait %s.", percent(f.failover), waitText(longest))
-	if allFinite(longest.High) {
-		a.also("The longest wait is typically %s if a process crashes, and %s if its machine goes silent.",
-			duration(waits[0].Expected), duration(waits[1].Expected))
+	a.also("%s of the keys need a new owner, and requests for them wait until it is elected.", percent(f.failover))
+	a.also("In simulation, clients wait %s.", waitText(longest))
+	if waits[0].Expected < waits[1].Expected {
+		a.also("They usually wait less if a server's process crashes than if its machine goes silent.")
 	}
 	return nil
 }
@@ -132,7 +135,7 @@ func (m *model) tellCopying(f *failure, a *Answer) {
 	if f.copied.records == 0 {
 		a.say("Nothing is copied.")
 	} else {
-		a.say("The remaining servers copy %s records (about %s).", count(f.copied.records), size(f.copied.bytes))
+		a.say("The remaining servers copy %s (about %s).", counted(f.copied.records, "record"), size(f.copied.bytes))
 		m.tellRestoreTime(f, a)
 	}
 	if f.short > 0 {
@@ -204,8 +207,8 @@ func (m *model) tellFullest(after []amount, a *Answer) {
 		}
 	}
 	if after[fullest].records > m.held[fullest].records+0.5 {
-		a.also("The fullest server is then %s, with %s records (now %s).",
-			m.Servers[fullest].Addr, count(after[fullest].records), count(m.held[fullest].records))
+		a.also("The fullest server is then %s, with %s (now %s).",
+			m.Servers[fullest].Addr, counted(after[fullest].records, "record"), count(m.held[fullest].records))
 	}
 	a.figure("servers_out_of_space", Calculated, exactly(float64(len(overflow))))
 	if len(overflow) > 0 {
@@ -236,6 +239,6 @@ func (m *model) tellExposure(f *failure, a *Answer) {
 	}
 	if zone, share := f.after.worstZone(); share > 0 {
 		a.figure("next_zone_failure_share", Calculated, exactly(share))
-		a.also("Even after any copying, losing zone %s would make another %s of the keys unavailable.", zone, percent(share))
+		a.also("Even after any copying, losing zone %s would cost %s of all keys their quorum.", zone, percent(share))
 	}
 }

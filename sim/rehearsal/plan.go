@@ -194,6 +194,10 @@ func (p *planner) tell(c, previous *candidate, a *Answer) {
 		a.say("%s do not fit on %s.", workload, machines)
 	}
 	a.also("The first limit is %s, at %s on the busiest server after one server has failed.", first.resource, short(100*first.use)+"%")
+	if unbatched := c.work * p.unbatchedCores; first.use <= 1 && unbatched > p.Cores {
+		a.also("Warning: that relies on operations being batched as they were in the measurement. Without batching, CPU would be at %s.",
+			count(math.Ceil(100*unbatched/p.Cores))+"%")
+	}
 	if previous != nil {
 		exceeded := p.tightest(previous.stored, previous.work)
 		a.also("With %s, %s would be at %s.", plural(n-1, "server"), exceeded.resource, count(math.Ceil(100*exceeded.use))+"%")
@@ -262,6 +266,9 @@ func (p *planner) tellAssumptions(within bool, a *Answer) {
 			count(float64(smallest.Keys)), p.file.KeyBytes, count(float64(smallest.ValueBytes)), count(float64(largest.ValueBytes))),
 		"Keys and operations are spread evenly, without large hash tags or hot keys, and the servers join one after another. "+
 			"The plan has no reserve beyond one failed server.")
+	if p.Zones > 1 {
+		a.Assumed = append(a.Assumed, `The plan has no reserve for the loss of a whole zone. To check that, rehearse "kill zone zone-1" on its ring.yaml.`)
+	}
 	if !within {
 		a.Assumed = append(a.Assumed, "The value size is outside the measured sizes, so the costs are extrapolated. Measure again with that --size.")
 	}

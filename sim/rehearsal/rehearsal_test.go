@@ -275,7 +275,8 @@ func TestBadRingFiles(t *testing.T) {
 		"servers: [{addr: a, down: true}]":           "at least one server",
 		"servers: [{addr: a}, {addr: a}]":            "another server has the address",
 		"servers: [{addr: a, id: xyz}]":              "32 hexadecimal digits",
-		"servers: [{addr: a, cpu: .nan}]":            "not negative",
+		"servers: [{addr: a, cpu: .nan}]":            "must be a number",
+		"servers: [{addr: a, cpu: -1}]":              "not negative",
 		"servers: [{addr: a, vnodes: -1}]":           "vnodes",
 		"servers: [{addr: a, zones: b}]":             "unknown field",
 		one + "replicas: 0":                          "replicas must be at least 1",
@@ -289,6 +290,32 @@ func TestBadRingFiles(t *testing.T) {
 	} {
 		if _, err := ParseRing([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want an error with %q", text, err, want)
+		}
+	}
+}
+
+// TestSizingRuleWithZones checks the rule in docs/sizing.md against every failure of a server or a zone.
+func TestSizingRuleWithZones(t *testing.T) {
+	testtier.FullOnly(t)
+	for _, c := range []struct{ zones, each int }{{3, 2}, {3, 3}, {3, 4}} {
+		r := defaultRing()
+		r.Data = testRing().Data
+		for i := range c.zones * c.each {
+			r.Servers = append(r.Servers, Server{Addr: fmt.Sprint("s", i), Zone: fmt.Sprint(i % c.zones)})
+		}
+		m, n, fullest := modelOf(t, r), len(r.Servers), 0.0
+		for i, victim := range r.Servers {
+			zone := make([]bool, n)
+			for k, s := range r.Servers {
+				zone[k] = s.Zone == victim.Zone
+			}
+			for _, held := range slices.Concat(m.fail(marked(n, i)).held, m.fail(zone).held) {
+				fullest = max(fullest, held.share)
+			}
+		}
+		rule := min(1, 1.5*max(1/float64(c.each-1), 3/float64(n-c.each)))
+		if fullest > rule+1e-9 {
+			t.Errorf("%+v: the fullest server stores %.3f of the data, but the rule allows %.3f", c, fullest, rule)
 		}
 	}
 }

@@ -106,8 +106,8 @@ func (m *model) tellRestartCopying(up []int, a *Answer) {
 		a.say("Warning: a server with --store memory returns empty, and too few replicas remain to refill it without \"chord recover\". "+
 			"That applies to %s.", list(inMemory))
 	case len(inMemory) > 0 && emptied.records > 0:
-		a.say("A server with --store memory returns empty and at new positions, so at least %s records (about %s) are copied in total. "+
-			"That applies to %s.", count(emptied.records), size(emptied.bytes), list(inMemory))
+		a.say("A server with --store memory returns empty and at new positions, so the servers copy at least %s (about %s) in total. "+
+			"That applies to %s.", counted(emptied.records, "record"), size(emptied.bytes), list(inMemory))
 	}
 	if len(inMemory) == len(up) {
 		return
@@ -118,7 +118,7 @@ func (m *model) tellRestartCopying(up []int, a *Answer) {
 	}
 	a.say("A server that returns with its disk within %s receives only the writes that it has missed, and then stores the same records as before.", period)
 	if len(up) > m.Replicas && largest.records > 0 {
-		a.also("If it takes longer, up to %s records (about %s) are copied to other servers.", count(largest.records), size(largest.bytes))
+		a.also("If it takes longer, other servers receive up to %s (about %s).", counted(largest.records, "record"), size(largest.bytes))
 	}
 }
 

@@ -11,8 +11,6 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/goccy/go-yaml"
-
 	"github.com/chordkv/chord/node"
 	"github.com/chordkv/chord/ring"
 	"github.com/chordkv/chord/sim"
@@ -77,18 +75,6 @@ type Segment struct {
 func defaultRing() *Ring {
 	c := node.DefaultConfig()
 	return &Ring{Replicas: c.Replicas, Successors: c.Successors, GossipPace: sim.DefaultGossip().Probe, RoundTrip: time.Millisecond, Growth: 1}
-}
-
-// ParseRing decodes and validates the YAML form of a Ring. Omitted settings have chordd's defaults.
-func ParseRing(text []byte) (*Ring, error) {
-	r := defaultRing()
-	if err := yaml.UnmarshalWithOptions(text, r, yaml.Strict()); err != nil {
-		return nil, errors.New(yaml.FormatError(err, false, false))
-	}
-	if err := r.Validate(); err != nil {
-		return nil, err
-	}
-	return r, nil
 }
 
 // config returns the settings of the ring's servers.

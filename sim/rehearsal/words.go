@@ -13,11 +13,14 @@ import (
 // count formats a number as an integer with thousands separators.
 func count(x float64) string { return experiment.Column{}.Text(max(0, math.Round(x))) }
 
-func plural(n int, noun string) string {
-	if n == 1 {
+func plural(n int, noun string) string { return counted(float64(n), noun) }
+
+// counted formats a calculated number of things.
+func counted(x float64, noun string) string {
+	if math.Round(x) == 1 {
 		return "1 " + noun
 	}
-	return count(float64(n)) + " " + noun + "s"
+	return count(x) + " " + noun + "s"
 }
 
 // short formats a number with two significant digits, or as an integer if it has more digits before the point.
@@ -59,12 +62,12 @@ func duration(seconds float64) string {
 	return short(seconds/time.Hour.Seconds()) + " h"
 }
 
-// between formats the range of a span.
-func between(s Span, format func(float64) string) string {
-	if low, high := format(s.Low), format(s.High); low != high {
-		return low + " to " + high
+// recordsIn formats the range of a span of records.
+func recordsIn(s Span) string {
+	if low := count(s.Low); low != count(s.High) {
+		return low + " to " + counted(s.High, "record")
 	}
-	return format(s.High)
+	return counted(s.High, "record")
 }
 
 // list joins names, and abbreviates a long list.
