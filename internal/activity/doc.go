@@ -6,6 +6,6 @@
 // counts once. Reporting does not read the clock, and allocates nothing once the Tracker's buffers are in use.
 //
 // Operations are counted exactly, and keys are sampled (tracker.go) into a top-k sketch (sketch.go). Both start anew
-// each second, and a [Snapshot] adds up the last five seconds, so a key that was hot for days hides no newer one. [Totals]
-// cover any longer period.
+// each second, and a [Snapshot] adds up the last five seconds, so a key that was hot for days hides no newer one.
+// [Totals] cover any longer period.
 package activity

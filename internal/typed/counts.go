@@ -12,7 +12,7 @@ var (
 	errSize  = errors.New("the value must be a size, such as 500GB or 16GiB")
 )
 
-// quantity matches a number and its unit. The number has thousands separators, or a fraction and an exponent, or neither.
+// quantity matches a number and its unit. The number may have thousands separators, or a fraction and an exponent.
 var quantity = regexp.MustCompile(`^(?:([1-9]\d{0,2}(?:[,_ ]\d{3})+)|((?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d{1,2})?)) *([A-Za-z/]*)$`)
 
 // dotted matches a number whose point may be a thousands separator, as in German.

@@ -74,8 +74,8 @@ func (g *Grant) deniedKey(key []byte, want Reach) error {
 	return &Refusal{text, ErrDenied}
 }
 
-// deniedListing returns the refusal to read all keys. Even a listing for a permitted prefix needs that, because keys are
-// stored in hash order.
+// deniedListing returns the refusal to read all keys. Even a listing for a permitted prefix needs that, because keys
+// are stored in hash order.
 func (g *Grant) deniedListing() error {
 	flags := "--read-all"
 	if len(g.Databases) > 0 {
