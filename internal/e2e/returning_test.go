@@ -134,7 +134,7 @@ func TestOldDiskFormsNoQuorum(t *testing.T) {
 	eventually(t, time.Minute, "the keys are reported as unavailable", func() error {
 		var errs []error
 		for i := range 10 {
-			reply, err := ring[2].redis(fmt.Sprint("GET kept", i))
+			reply, err := ring[2].grpcGet(fmt.Sprint("kept", i)) // a server without quorum closes its Redis port
 			if err == nil {
 				t.Fatalf("GET kept%d: got %q, although the only replica with the delete is down", i, reply)
 			}

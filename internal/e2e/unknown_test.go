@@ -113,6 +113,8 @@ func TestAdviceAfterUnknown(t *testing.T) {
 		d.signal(syscall.SIGCONT)
 	}
 
+	waitReady(t, ring[0])
+	c = dialRedis(t, ring[0]) // the server has disconnected its clients
 	settled := make(map[string]string)
 	for i, key := range keys {
 		value, err := c.do(settlingRead(key))

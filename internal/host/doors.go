@@ -108,15 +108,17 @@ func (d *doors) build(registry *prometheus.Registry, listening net.Addr) (err er
 		Sentinel: d.sentinel,
 		Log:      d.log.With().Str("part", frontend.Resp).Logger(),
 	}
-	newServer := func(setting string) *door.Server {
+	configure := func(setting string) door.Config {
 		server := protocols.At(setting)
 		server.MaxConns, server.Memory, server.Log = conns, memory, d.log.With().Str("part", setting).Logger()
-		return door.NewServer(server)
+		return server
 	}
 	for _, a := range d.cfg.doors() {
-		d.all = append(d.all, &Door{Setting: a.setting, Addr: a.addr, server: newServer(a.setting)})
+		server := configure(a.setting)
+		server.Open = d.gate.Guard(a.setting, server.Open)
+		d.all = append(d.all, &Door{Setting: a.setting, Addr: a.addr, server: door.NewServer(server)})
 	}
-	d.tunnels = newServer(frontend.Resp)
+	d.tunnels = door.NewServer(configure(frontend.Resp)) // not gated, because operators need the error replies
 	d.core.SetRunner(protocols.Runner(memory), d.upgrade.Outdated)
 	return nil
 }
@@ -156,7 +158,14 @@ func (d *doors) open() error {
 		}
 		each.Addr = l.Addr().String()
 		d.directory.Open(each.Setting, each.Addr)
-		l = d.secure(l, each)
+		d.warnOfPassword(each)
+		l = d.gate.Listener(each.server, d.secure(l, each), func() (net.Listener, error) {
+			again, err := listen(each.Setting, each.Addr)
+			if err != nil {
+				return nil, err
+			}
+			return d.secure(again, each), nil
+		})
 		d.serve(func() error {
 			if err := each.server.Serve(l); err != nil {
 				return fmt.Errorf("%s: %w", each.Setting, err)
@@ -169,6 +178,17 @@ func (d *doors) open() error {
 	}
 	d.doorsListen.Store(true)
 	return nil
+}
+
+// run runs the background tasks of the open listeners until life ends.
+func (d *doors) run(life context.Context) {
+	if d.gate == nil {
+		return
+	}
+	var tasks sync.WaitGroup
+	tasks.Go(func() { d.runSentinel(life) })
+	d.gate.Run(life)
+	tasks.Wait()
 }
 
 // tunnel implements rpc.ServerOptions.Redis.

@@ -37,6 +37,7 @@ type env struct {
 	cache    *evict.Cache        // nil unless a database is bounded
 
 	directory *frontend.Directory // the topology reported to Redis Cluster clients; nil without frontends
+	gate      *frontend.Gate      // disconnects clients while the server cannot serve; nil without frontends
 
 	serving sync.WaitGroup // the goroutines that accept connections
 	failed  chan error     // why the process cannot go on

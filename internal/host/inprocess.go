@@ -93,7 +93,7 @@ func (p *process) Run(stop, now context.Context) error { return p.run(stop, now,
 func (p *process) runGossip(life context.Context) error {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { p.upgrade.Run(life) })
-	tasks.Go(func() { p.doors.runSentinel(life) })
+	tasks.Go(func() { p.doors.run(life) })
 	p.gossiper.run(life)
 	tasks.Wait()
 	return nil

@@ -58,12 +58,16 @@ func (c Config) hasPassword(setting string) bool {
 	return c.RespPasswordFile != "" && setting != frontend.Memcached
 }
 
-// secure adds TLS to a door's listener where the ring requires it. On loopback, tokens are enough.
-func (d *doors) secure(l net.Listener, at *Door) net.Listener {
+// warnOfPassword logs that a listener accepts the password in plaintext, if it does.
+func (d *doors) warnOfPassword(at *Door) {
 	if d.cfg.hasPassword(at.Setting) {
 		d.log.Warn().Str("part", at.Setting).Str("addr", at.Addr).
 			Msg("--resp-password-file: the password and the data of Redis clients travel unencrypted; use this port only on a private network")
 	}
+}
+
+// secure adds TLS to a door's listener where the ring requires it. On loopback, tokens are enough.
+func (d *doors) secure(l net.Listener, at *Door) net.Listener {
 	guard := d.localClient.member.encryption.guard
 	host, _, _ := SplitAddr(at.Addr)
 	switch {

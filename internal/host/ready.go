@@ -1,23 +1,22 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/chordkv/chord/internal/doctor"
+	"github.com/chordkv/chord/internal/host/frontend"
 	"github.com/chordkv/chord/internal/host/telemetry"
 )
 
 // readiness says whether clients should be sent to the server. With settled, it also says whether the next server may
 // be stopped. /readyz and "chord status --check" both use it.
 func (a *admin) readiness(ctx context.Context, settled bool) telemetry.Readiness {
-	var isolated error
-	if a.core.Ready() {
-		isolated = a.core.CheckQuorum(ctx)
+	r, isolated := a.assess(ctx)
+	if a.gate.Closed() {
+		r = r.WithPortsClosed()
 	}
-	status := a.core.Status()
-	status.Ready = status.Ready && a.doorsListen.Load()
-	r := telemetry.Assess(status, a.member.whyOutside(), isolated, a.server.Draining())
 	if !settled {
 		return r
 	}
@@ -26,6 +25,37 @@ func (a *admin) readiness(ctx context.Context, settled bool) telemetry.Readiness
 		outOfSync = a.core.CheckReplicas(ctx)
 	}
 	return r.WithSettled(outOfSync, time.Since(a.started), a.core.Alone())
+}
+
+// assess says whether the server can serve. isolated is the result of node.Process.CheckQuorum.
+func (a *admin) assess(ctx context.Context) (r telemetry.Readiness, isolated error) {
+	if a.core.Ready() {
+		isolated = a.core.CheckQuorum(ctx)
+	}
+	status := a.core.Status()
+	status.Ready = status.Ready && a.doorsListen.Load()
+	return telemetry.Assess(status, a.member.whyOutside(), isolated, a.server.Draining()), isolated
+}
+
+// newGate returns the gate that applies the server's readiness to its clients, or nil if it has no frontends.
+func (p *process) newGate() *frontend.Gate {
+	if !p.cfg.HasDoors() {
+		return nil
+	}
+	return frontend.NewGate(frontend.GateConfig{
+		Problem: func(ctx context.Context) string {
+			r, _ := p.admin.assess(ctx)
+			return r.Problem()
+		},
+		Doubtful: func() bool { return !p.core.Ready() || p.server.Draining() || len(p.member.reach.Links()) > 0 },
+		Advertise: func(open bool) {
+			if g := p.gossiper.running(); g != nil {
+				g.AdvertiseListeners(open)
+			}
+		},
+		Timeout: cmp.Or(p.cfg.RespTimeout, frontend.DefaultRespTimeout),
+		Log:     p.log,
+	})
 }
 
 // logReady says that everything is up.

@@ -65,7 +65,7 @@ func (p *process) joinAndServe(life context.Context) error {
 	var tasks sync.WaitGroup
 	tasks.Go(func() { p.gossiper.run(life) })
 	tasks.Go(func() { p.clock.run(life) })
-	tasks.Go(func() { p.doors.runSentinel(life) })
+	tasks.Go(func() { p.doors.run(life) })
 	tasks.Go(func() { p.upgrade.Run(life) })
 	tasks.Wait()
 	return nil

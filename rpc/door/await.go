@@ -16,8 +16,10 @@ const maxReadAhead = 1 << 20
 // disconnects. If the client sends more than maxReadAhead bytes, a disconnect is only noticed when the reply is
 // written. await reports whether the connection stays open.
 func (c *conn) await(wait func(ctx context.Context) (reply []byte)) bool {
-	ctx, gone := context.WithCancel(c.account.Attach(c.server.life))
+	ctx, gone := context.WithCancel(c.account.Attach(c.life))
 	defer gone()
+	c.blocked.Store(true)
+	defer c.blocked.Store(false)
 	var reader sync.WaitGroup
 	defer func() {
 		_ = c.SetReadDeadline(time.Unix(1, 0)) // a connection that is closed does not mind

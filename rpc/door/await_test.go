@@ -73,3 +73,43 @@ func TestWaitEnds(t *testing.T) {
 		})
 	}
 }
+
+// Disconnect answers the command that is running, cancels the one that blocks, and runs nothing that follows them.
+func TestDisconnect(t *testing.T) {
+	l, _, canceled := waits()
+	running, finish := make(chan bool), make(chan bool)
+	l.commands["slow"] = func(_ context.Context, r *door.Run) {
+		running <- true
+		<-finish
+		r.Skip = 1 // ends the run, so the next command is still buffered
+	}
+	l.commands["late"] = func(context.Context, *door.Run) { t.Error("a buffered command has run") }
+	s, dial := serve(t, door.Config{}, l)
+	idle, blocked, busy := dial(), dial(), dial()
+	expect := func(c net.Conn, want string) {
+		t.Helper()
+		got := make([]byte, len(want))
+		if _, err := io.ReadFull(c, got); err != nil || string(got) != want {
+			t.Fatalf("got %q, %v, want %q", got, err, want)
+		}
+	}
+	say(t, idle, "a\n")
+	expect(idle, "a\n")
+	say(t, blocked, "wait\nlate\n")
+	expect(blocked, "wait\n")
+	say(t, busy, "slow\n.late\n")
+	<-running
+
+	s.Disconnect()
+	<-canceled
+	close(finish)
+	expect(busy, "slow\n")
+	for _, c := range []net.Conn{idle, blocked, busy} {
+		if rest, err := io.ReadAll(c); len(rest) > 0 || err != nil {
+			t.Errorf("got %q, %v, want the end of the connection", rest, err)
+		}
+	}
+	next := dial()
+	say(t, next, "b\n")
+	expect(next, "b\n")
+}

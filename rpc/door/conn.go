@@ -41,6 +41,10 @@ type conn struct {
 	began   time.Time       // start of the latest run
 	stop    atomic.Bool
 
+	life      context.Context // ends when the server stops or disconnects the client
+	dismissed atomic.Bool     // see Server.Disconnect
+	blocked   atomic.Bool     // in await
+
 	readNow func(fd uintptr) bool
 	readErr error
 
@@ -92,7 +96,7 @@ func (c *conn) serve() {
 		err := c.fill()
 		closes := c.work()
 		switch {
-		case closes, c.stop.Load() && time.Since(c.began) < lingerTimeout:
+		case closes, c.dismissed.Load(), c.stop.Load() && time.Since(c.began) < lingerTimeout:
 			c.leave()
 			return
 		case err != nil:
@@ -229,7 +233,7 @@ func (c *conn) grow() error {
 		size = min(have+have/8, maxCommand)
 	}
 	if more := max(size, whole) - c.held; more > 0 {
-		ctx, cancel := context.WithTimeout(c.server.life, stallTimeout)
+		ctx, cancel := context.WithTimeout(c.life, stallTimeout)
 		defer cancel()
 		if !c.server.cfg.Memory.takeCommand(ctx, c.held, more) {
 			return errTooLong
@@ -264,6 +268,9 @@ func (c *conn) work() (closes bool) {
 		}
 		if len(in) == 0 || len(in) < c.need || !c.replies.wait() {
 			return false
+		}
+		if c.dismissed.Load() {
+			return true
 		}
 		if renew {
 			cancel()

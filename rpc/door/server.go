@@ -3,7 +3,9 @@ package door
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,6 +43,8 @@ type Server struct {
 	stopping  bool
 	listeners map[net.Listener]struct{}
 	open      map[*conn]struct{}
+	admitted  context.Context // of new connections; ends with life, or at the next call of Disconnect
+	dismiss   context.CancelFunc
 }
 
 // NewServer returns a Server that is not listening yet. Call [Server.Serve] to start it.
@@ -56,6 +60,7 @@ func NewServer(cfg Config) *Server {
 	}
 	s := &Server{cfg: cfg, listeners: make(map[net.Listener]struct{}), open: make(map[*conn]struct{})}
 	s.life, s.end = context.WithCancel(context.Background())
+	s.admitted, s.dismiss = context.WithCancel(s.life)
 	return s
 }
 
@@ -124,7 +129,7 @@ func (s *Server) ServeConn(nc net.Conn) {
 		_ = nc.Close() // nothing was read
 		return
 	}
-	s.open[c] = struct{}{}
+	s.open[c], c.life = struct{}{}, s.admitted
 	s.conns.Go(func() {
 		defer s.forget(c)
 		if full {
@@ -142,6 +147,29 @@ func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.open, c)
+}
+
+// Disconnect closes all current connections, and returns without waiting. Commands that are running finish and are
+// answered, blocking commands are canceled, and commands that have not started are discarded. The server continues to
+// accept connections.
+func (s *Server) Disconnect() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	conns := slices.Collect(maps.Keys(s.open))
+	for _, c := range conns {
+		c.dismissed.Store(true)
+		c.stopReading()
+	}
+	s.dismiss()
+	s.admitted, s.dismiss = context.WithCancel(s.life)
+	// A canceled pop keeps trying to learn whether it has taken an element, for much longer than its client should wait.
+	time.AfterFunc(lingerTimeout, func() {
+		for _, c := range conns {
+			if c.blocked.Load() {
+				_ = c.Close() // on purpose
+			}
+		}
+	})
 }
 
 // Stop shuts the server down gracefully. The server stops accepting connections and reading commands. Stop returns once

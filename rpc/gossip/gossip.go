@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -274,6 +275,21 @@ func (g *Gossip) Counts() *Counts { return &g.watch.counts }
 // succeed in time, and 1 if the server itself appears to be slow. As long as the score is 1, the server doubles its
 // probe timeout.
 func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
+
+// AdvertiseListeners publishes or withdraws the Door and Standalone addresses of Config.Self. It does not wait for the
+// change to spread. It must not be called during or after [Gossip.Leave].
+func (g *Gossip) AdvertiseListeners(open bool) {
+	self := g.self
+	if !open {
+		self.Door, self.Standalone = Door{}, Standalone{}
+	}
+	meta, _ := self.meta() // Start has validated the member
+	if bytes.Equal(meta, g.watch.NodeMeta(memberlist.MetaMaxSize)) {
+		return
+	}
+	g.watch.setMeta(meta)
+	_ = g.list.UpdateNode(time.Nanosecond) // it times out, but the update stays queued
+}
 
 // Leave announces that the server is shutting down, so that other members do not report it as failed. Pass true as the
 // first argument if the server has left the ring permanently. Pass false if the server may restart with its data.

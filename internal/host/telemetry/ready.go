@@ -70,6 +70,11 @@ func Assess(s node.Status, outside, isolated error, draining bool) Readiness {
 	}
 }
 
+// WithPortsClosed adds a failed check for a server that has disconnected its clients and has not reopened its ports.
+func (r Readiness) WithPortsClosed() Readiness {
+	return append(r, check{name: "accepting-clients", detail: "the Redis and memcached ports are closed"})
+}
+
 // WithSettled adds the check that says whether the next server may be stopped. outOfSync is the result of
 // node.Process.CheckReplicas.
 func (r Readiness) WithSettled(outOfSync error, up time.Duration, alone bool) Readiness {

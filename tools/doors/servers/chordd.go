@@ -55,9 +55,11 @@ type Chordd struct {
 // Addresses holds a server's listen addresses, as reported in its log.
 type Addresses struct {
 	Listen    string `json:"listen"`
-	Resp      string `json:"resp"`      // where Redis clients connect
-	Memcached string `json:"memcached"` // where memcached clients connect
-	Admin     string `json:"admin"`     // URL of the admin port
+	Resp      string `json:"resp"`          // where Redis clients connect
+	Memcached string `json:"memcached"`     // where memcached clients connect
+	Single    string `json:"resp-single"`   // empty unless the arguments ask for it
+	Sentinel  string `json:"resp-sentinel"` // the same
+	Admin     string `json:"admin"`         // URL of the admin port
 }
 
 // Ring starts n in-memory servers with the Redis and memcached frontends, and waits until they are ready. It passes
