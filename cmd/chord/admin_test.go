@@ -38,7 +38,7 @@ func TestOperateNamedServer(t *testing.T) {
 			t.Errorf("%s: another process has done %q", command, got)
 		}
 	}
-	runReal(t, cli.ExitOK, here, "status", "--check", "-q", "--admin", here[0].admin) // is not drained
+	waitHealthy(t, here, "--admin", here[0].admin) // is not drained
 }
 
 // TestOperateOlder: a process that takes such commands at its admin listener alone is reached there, if the address
@@ -55,7 +55,7 @@ func TestOperateOlder(t *testing.T) {
 	wantContains(t, errs, "a different server from here")
 	_, errs = runReal(t, cli.ExitUnavailable, nowhere, "status")
 	wantContains(t, errs, "older version", "admin address 127.0.0.1:1 is unreachable", "--admin")
-	runReal(t, cli.ExitOK, here[:1], "status", "--check", "-q") // is not drained
+	waitHealthy(t, here[:1]) // is not drained
 	runReal(t, cli.ExitOK, wrong[:1], "backup", "/mnt/monday", "--admin", right[1].admin)
 	runReal(t, cli.ExitOK, right[:1], "leave", "--yes")
 	if got, want := []string{here[0].did(), wrong[0].did(), right[1].did(), right[0].did()}, []string{"", "", "backup /mnt/monday", "leave"}; !slices.Equal(got, want) {

@@ -244,6 +244,23 @@ func wantContains(t *testing.T, got string, wants ...string) {
 	}
 }
 
+// waitHealthy runs "chord status --check" until it succeeds, and returns its output. The check also fails while the
+// replicas of a new ring, or of a range that has changed its owner, have not yet been compared.
+func waitHealthy(t *testing.T, servers []*liveProcess, flags ...string) string {
+	t.Helper()
+	args := append([]string{"status", "--check"}, flags...)
+	for deadline := time.Now().Add(generousTimeout); ; time.Sleep(20 * time.Millisecond) {
+		a, out, errs := realApp(servers...)
+		code := a.run(t.Context(), args)
+		if code == cli.ExitOK {
+			return out.String()
+		}
+		if code != cli.ExitUnhealthy || time.Now().After(deadline) {
+			t.Fatalf("chord %q: exit code: got %d, want 0\n%s%s", args, code, out, errs)
+		}
+	}
+}
+
 // TestRealRing goes through the commands against real processes.
 func TestRealRing(t *testing.T) {
 	processes := startRing(t, 4)
@@ -272,7 +289,7 @@ func TestRealRing(t *testing.T) {
 	if got, want := parseSVG(t, []byte(out))["path"], 8; got != want {
 		t.Errorf("ring --svg: got %d arcs, want %d", got, want)
 	}
-	out, _ = runReal(t, cli.ExitOK, one, "status", "--check")
+	out = waitHealthy(t, one)
 	wantContains(t, out, "at "+processes[0].addr, "health    ok", "memory")
 	out, _ = runReal(t, cli.ExitOK, one, "bench", "mixed", "--duration", "300ms", "--warmup", "50ms", "--keys", "200", "-o", "json")
 	var bench loadJSON
@@ -286,7 +303,7 @@ func TestRealRing(t *testing.T) {
 	runReal(t, cli.ExitOK, one, "drain", "--yes")
 	runReal(t, cli.ExitUnhealthy, one, "status", "--check", "-q")
 	runReal(t, cli.ExitOK, one, "drain", "--undo")
-	runReal(t, cli.ExitOK, one, "status", "--check", "-q")
+	waitHealthy(t, one)
 	runReal(t, cli.ExitOK, processes[3:], "leave", "--yes")
 	if processes[3].core.Ready() {
 		t.Error("leave: the process still is a member")
