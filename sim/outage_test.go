@@ -21,6 +21,7 @@ type outage struct {
 	servers int
 	gossip  bool
 	seed    uint64
+	slow    bool // messages take as long as on a machine that is nearly saturated
 }
 
 // outageKinds start a fault of server 0, and return the function that ends it.
@@ -49,6 +50,9 @@ func (c outage) ring(t *testing.T) *sim.World {
 	t.Helper()
 	o := sim.DefaultOptions()
 	o.Seed, o.Config, o.VNodes, o.Latency = c.seed, node.DefaultConfig(), 8, sim.UniformLatency{Min: 200 * time.Microsecond, Max: time.Millisecond}
+	if c.slow {
+		o.Latency = sim.UniformLatency{Min: 2 * time.Millisecond, Max: 20 * time.Millisecond}
+	}
 	o.Gossip = sim.DefaultGossip()
 	o.Gossip.On = c.gossip
 	return newRing(t, c.servers, o)
@@ -170,6 +174,18 @@ func TestOutageOfOneServer(t *testing.T) {
 				})
 			}
 		})
+	}
+}
+
+// In a ring of nine, a server that returns claims keys of which it has never been a replica. With slow messages, the
+// other servers send it operations before it has found its place. Its refusals must not reach their clients.
+func TestReturnToABusyRing(t *testing.T) {
+	skipUnderRace(t)
+	for _, seed := range testtier.Pick([]uint64{4}, []uint64{0, 1, 2, 3, 4, 5}) {
+		c := outage{kind: "deaf", servers: 9, gossip: true, seed: seed, slow: true}
+		if cost := c.run(t); cost.err != nil || cost.atReturn > 500*time.Millisecond {
+			t.Errorf("%+v: %v", c, cost)
+		}
 	}
 }
 

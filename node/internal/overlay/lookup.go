@@ -158,12 +158,15 @@ func (w *Walk) Approach(ctx context.Context) ([]ring.Ref, error) {
 				return nil, err
 			}
 			step := w.overlay.localStep(w.ID, w.avoid)
-			if step.Covered {
+			if step.Covered && !w.overlay.listsMaySkip() {
 				return step.Nodes, nil
 			}
 			if owners := w.overlay.Contacts.Consult((*Roster).Owners, w.ID); len(owners) > 0 && !w.askedRoster {
 				w.askedRoster, w.FromRoster = true, true
 				return w.overlay.SuspectsLast(owners), nil
+			}
+			if step.Covered {
+				return step.Nodes, nil
 			}
 			w.push(step.Nodes, step.Via, func(ring.Ref) bool { return true })
 			w.push(w.overlay.Contacts.Consult((*Roster).preceding, w.ID), viaGossip, func(r ring.Ref) bool {

@@ -47,11 +47,25 @@ func (f *routed) dispute(ctx context.Context, owner ring.Ref, err error) bool {
 // disputeElection reports whether this server reaches the quorum that an owner's last election lacked. As long as it
 // does, the client must not be told that the key has no quorum, because clients do not retry that error.
 func (f *routed) disputeElection(ctx context.Context, owner ring.Ref, closed *kv.ClosedError) bool {
+	if len(closed.Keep) == 0 {
+		return f.disputeUnknownGroup()
+	}
 	if len(closed.Missed) == 0 || !f.server.reachesQuorum(ctx, &f.op, closed.Keep, closed.Arc) {
 		return false
 	}
 	f.last = errlike.New(kv.ErrNoRoute, "%s cannot reach the other replicas, and has not been replaced as the owner yet", owner.Addr)
 	return true
+}
+
+// disputeUnknownGroup reports whether an operation is worth retrying although a node has found no replica of its key. A
+// node that was isolated claims keys that it has never stored. There is no quorum that this server could verify, and
+// all replicas may really be lost, so these retries end after RingTimeout.
+func (f *routed) disputeUnknownGroup() bool {
+	s := f.server
+	if f.disputeEnds.IsZero() {
+		f.disputeEnds = s.Steady().Add(s.Config.RingTimeout)
+	}
+	return s.Steady().Before(f.disputeEnds)
 }
 
 // disputeOperation reports whether an operation that has failed for lack of replicas is worth retrying. The same error
@@ -71,8 +85,9 @@ func (f *routed) disputeOperation(ctx context.Context, owner ring.Ref) bool {
 	return true
 }
 
-// reachesQuorum reports whether enough members of a group for the operation respond to this server within their usual
-// time. A server that has lost its data of the arc does not count.
+// reachesQuorum reports whether enough members of a group for the operation respond to this server. It waits for
+// members that are slower than usual, as all are while a server returns. A server that has lost its data of the arc
+// does not count.
 func (s *Server) reachesQuorum(ctx context.Context, op *kv.Op, group []kv.Member, arc ring.Arc) bool {
 	need := max(len(group)/2+1, s.Need(op.Level, s.Quorum(op), len(group)))
 	group = slices.DeleteFunc(slices.Clone(group), func(m kv.Member) bool { return s.Suspected(kv.RefOf(m)) })
@@ -80,9 +95,7 @@ func (s *Server) reachesQuorum(ctx context.Context, op *kv.Op, group []kv.Member
 		return false
 	}
 	s.Runtime.Gather(len(group), func(i int) error {
-		soon, cancel := s.Runtime.WithTimeout(ctx, s.FirstTimeout(kv.RefOf(group[i])))
-		defer cancel()
-		_, err := s.replica.CallGrant(soon, group[i], kv.Ballot{}, []ring.Arc{arc})
+		_, err := s.replica.CallGrant(ctx, group[i], kv.Ballot{}, []ring.Arc{arc})
 		return err
 	}, nil, func(_ int, err error) (enough bool) {
 		if err == nil {
