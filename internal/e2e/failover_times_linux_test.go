@@ -15,13 +15,12 @@ import (
 var (
 	failoverTrials = flag.Int("failover.trials", 1, "how often TestFailoverTimes repeats each fault, each time at another server")
 	failoverHold   = flag.Duration("failover.hold", 5*time.Second, "how long each fault of TestFailoverTimes lasts")
+	failoverRate   = flag.Int("failover.rate", 1000, "commands per second that the clients of TestFailoverTimes send in total")
 	failoverCommit = flag.String("failover.commit", "", "commit whose chordd TestFailoverTimes measures, instead of the working tree's")
 )
 
-const (
-	measuredRate = 1000            // commands per second, of all clients together
-	afterReturn  = 3 * time.Second // the minimum time for which clients are observed after a fault has ended
-)
+// afterReturn is the minimum time for which clients are observed after a fault has ended.
+const afterReturn = 3 * time.Second
 
 // TestFailoverTimes measures how long clients wait when a fault begins and when it ends, and prints a Markdown table.
 // The servers have default settings and store their data on disk. Every server has Redis clients, which write
@@ -33,8 +32,8 @@ func TestFailoverTimes(t *testing.T) {
 	if !testtier.Long() {
 		t.Skip("takes five minutes: set CHORD_LONG=1")
 	}
-	if *failoverTrials < 1 || *failoverHold <= 0 {
-		t.Fatal("-failover.trials and -failover.hold must be positive")
+	if *failoverTrials < 1 || *failoverHold <= 0 || *failoverRate < 1 {
+		t.Fatal("-failover.trials, -failover.hold and -failover.rate must be positive")
 	}
 	quickTier(t)
 	program := ""
@@ -56,7 +55,7 @@ func TestFailoverTimes(t *testing.T) {
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			b := startTestbed(t, r.spec)
-			load := startTraffic(t, "load", b.ring, measuredRate)
+			load := startTraffic(t, "load", b.ring, *failoverRate)
 			load.waitServed(t, b.ring)
 			for i, f := range faults {
 				t.Run(f.name, func(t *testing.T) {
