@@ -50,8 +50,7 @@ func (s *settings) withData(args []string) []string {
 // searched finds the namespace in the first domain that a pod looks for names in.
 var searched = regexp.MustCompile(`(?m)^search ([a-z0-9-]+)\.svc\.`)
 
-// namespaceIn finds the namespace of a pod in its resolv.conf: the usual file that has it comes with a token for the
-// cluster, which a chordd has no use for.
+// namespaceIn finds a pod's namespace in its resolv.conf, because the pod may have no service account files.
 func namespaceIn(names string) string {
 	if found := searched.FindStringSubmatch(names); found != nil {
 		return found[1]

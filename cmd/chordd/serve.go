@@ -25,6 +25,9 @@ func runServe(ctx context.Context, s *settings, env environment) error {
 	log := s.logger(env)
 	stop, now, release := stopContexts(ctx, env.signals(), log)
 	defer release()
+	if err := reuseVolume(s.cfg.Config, env, log); err != nil {
+		return err
+	}
 	options := hostOptions(log)
 	options.Launch = launched(s.withData(os.Args), env.environ)
 	options.MayBegin = warnIfNewData(s.cfg.Config, log)

@@ -74,7 +74,7 @@ func (a *admin) open(registry *prometheus.Registry, requests rpc.AdminOptions) {
 		a.grpc = grpc.NewServer()
 		a.server.RegisterAdmin(a.grpc, requests)
 	}
-	pages := telemetry.Pages(registry, a.readiness, a.local.Addr, a.options.Profiles)
+	pages := telemetry.Pages(registry, a.readiness, a.upgrade.Complete, a.local.Addr, a.options.Profiles)
 	pages.Handle("/", a.dashboard)
 	a.http = newAdminServer(a.grpc, pages, a.cfg.AdminNames)
 	a.serve(func() error {

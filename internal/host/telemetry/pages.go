@@ -10,13 +10,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Pages returns what operators and their programs get over any version of HTTP. profiles may be nil.
-func Pages(registry *prometheus.Registry, ready func(ctx context.Context, settled bool) Readiness, title string, profiles http.Handler) *http.ServeMux {
+// Pages returns the metrics, health checks and profiles of the admin port. profiles may be nil.
+//
+// upgraded reports whether no old server remains. Until then, /readyz?settled=upgrading is /readyz?settled, and
+// afterward it is /readyz. The pods of old servers have no preStop hook, so only readiness can pace their upgrade.
+func Pages(registry *prometheus.Registry, ready func(ctx context.Context, settled bool) Readiness, upgraded func() bool, title string, profiles http.Handler) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{Registry: registry}))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		ready(r.Context(), r.URL.Query().Has("settled")).ServeHTTP(w, r)
+		query := r.URL.Query()
+		settled := query.Has("settled") && (query.Get("settled") != "upgrading" || !upgraded())
+		ready(r.Context(), settled).ServeHTTP(w, r)
 	})
 	if profiles != nil {
 		mux.Handle("GET /debug/pprof/", profiles)
