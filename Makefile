@@ -1,8 +1,8 @@
-# The stages of CI. `make ci` runs all of them, and `.ci/run --help` describes each.
-.PHONY: ci lint quick models full race packages
+# The stages of CI. `make ci` runs all except kubernetes, and `.ci/run --help` describes each.
+.PHONY: ci lint quick models full race packages kubernetes
 ci:
 	.ci/run
-lint quick models full race packages:
+lint quick models full race packages kubernetes:
 	.ci/run $@
 
 # Runs the papers' experiments at full size, into docs/data. It takes hours. After an interruption it resumes, and it

@@ -54,6 +54,7 @@ func TestFiles(t *testing.T) {
 		part       *regexp.Regexp
 	}{
 		{"../../deploy/prometheus/chord.rules.yaml", rulesFile(), regexp.MustCompile(`(?s)^.*$`)},
+		{"../../deploy/chart/files/chord.rules.yaml", rulesFile(), regexp.MustCompile(`(?s)^.*$`)},
 		{docsDir + findingsPage, table(), regexp.MustCompile(`(?mi)^\| finding \|.*\n(\|.*\n)+`)},
 	} {
 		text, err := os.ReadFile(c.path)

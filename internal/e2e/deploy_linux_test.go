@@ -151,7 +151,7 @@ func podsOfKubernetes(t *testing.T, domain string) (pods []container) {
 			pod.args = append(pod.args, strings.NewReplacer("$(POD)", name, "$(NAMESPACE)", "default").Replace(arg))
 		}
 		for _, e := range chordd.Env {
-			if e.Value != "" { // else it is for the arguments
+			if e.Value != "" { // otherwise the kubelet provides the value
 				pod.environment = append(pod.environment, e.Name+"="+e.Value)
 			}
 		}

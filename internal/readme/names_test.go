@@ -34,12 +34,12 @@ func sources(t *testing.T, ext string, dirs ...string) string {
 
 var (
 	flagName  = regexp.MustCompile("[` (]--([a-z][a-z-]+)")
-	ofOthers  = regexp.MustCompile(`(?m)^ *(?:\w+\$ )?(?:curl|redis-cli) .*`)
+	ofOthers  = regexp.MustCompile(`(?m)^ *(?:\w+\$ )?(?:curl|redis-cli|kubectl|helm) (?:.*\\\n)*.*`)
 	firstCell = regexp.MustCompile("(?m)^\\| `([^`]+)` \\|")
 )
 
-// TestFlagsExist checks that every flag in a document belongs to one of the programs or scripts. It skips curl and
-// redis-cli commands.
+// TestFlagsExist checks that every flag in a document belongs to one of the programs or scripts. It skips the
+// commands of other programs.
 func TestFlagsExist(t *testing.T) {
 	programs, scripts := sources(t, ".go", "cmd", "internal/cli"), sources(t, ".sh", "scripts")
 	for _, file := range documents(t) {

@@ -15,8 +15,11 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
@@ -27,11 +30,11 @@ import (
 const kubernetes = "../../deploy/kubernetes"
 
 // decode returns the objects of a file. An unknown field, one that is there twice, or a value of another type is an
-// error.
+// error, except in the objects of the Prometheus Operator.
 func decode(t *testing.T, text []byte) (objects []runtime.Object) {
 	t.Helper()
 	scheme := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{appsv1.AddToScheme, batchv1.AddToScheme, corev1.AddToScheme, policyv1.AddToScheme} {
+	for _, add := range []func(*runtime.Scheme) error{appsv1.AddToScheme, batchv1.AddToScheme, corev1.AddToScheme, networkingv1.AddToScheme, policyv1.AddToScheme, rbacv1.AddToScheme} {
 		if err := add(scheme); err != nil {
 			t.Fatal(err)
 		}
@@ -48,6 +51,10 @@ func decode(t *testing.T, text []byte) (objects []runtime.Object) {
 			t.Fatal(err)
 		}
 		object, _, err := decoder.Decode(document[:n], nil, nil)
+		if runtime.IsNotRegisteredError(err) && bytes.Contains(document[:n], []byte("apiVersion: monitoring.coreos.com/")) {
+			custom := new(unstructured.Unstructured)
+			object, err = custom, yaml.UnmarshalStrict(document[:n], &custom.Object)
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,20 +79,24 @@ func TestManifests(t *testing.T) {
 	}
 	for _, name := range append(files, kubernetes+"/chord/chord.yaml") {
 		t.Run(filepath.Base(name), func(t *testing.T) {
-			objects := decode(t, read(t, name))
-			if len(objects) == 0 {
-				t.Fatal("no object")
-			}
-			for _, o := range objects {
-				switch o := o.(type) {
-				case *appsv1.StatefulSet:
-					checkPods(t, &o.Spec.Template.Spec, o.Spec.VolumeClaimTemplates)
-					checkSelectors(t, objects, o)
-				case *batchv1.Job:
-					checkPods(t, &o.Spec.Template.Spec, nil)
-				}
-			}
+			checkObjects(t, decode(t, read(t, name)))
 		})
+	}
+}
+
+func checkObjects(t *testing.T, objects []runtime.Object) {
+	t.Helper()
+	if len(objects) == 0 {
+		t.Fatal("no object")
+	}
+	for _, o := range objects {
+		switch o := o.(type) {
+		case *appsv1.StatefulSet:
+			checkPods(t, &o.Spec.Template.Spec, o.Spec.VolumeClaimTemplates)
+			checkSelectors(t, objects, o)
+		case *batchv1.Job:
+			checkPods(t, &o.Spec.Template.Spec, nil)
+		}
 	}
 }
 
@@ -131,9 +142,11 @@ func checkSelectors(t *testing.T, objects []runtime.Object, set *appsv1.Stateful
 		switch o := o.(type) {
 		case *corev1.Service:
 			selectors["service "+o.Name] = metav1.SetAsLabelSelector(o.Spec.Selector)
-			if o.Name != set.Spec.ServiceName {
-				t.Errorf("the set has service %s, not %s", set.Spec.ServiceName, o.Name)
+			if headless := o.Spec.ClusterIP == corev1.ClusterIPNone; headless != (o.Name == set.Spec.ServiceName) {
+				t.Errorf("service %s: headless is %v, but the set's service is %s", o.Name, headless, set.Spec.ServiceName)
 			}
+		case *networkingv1.NetworkPolicy:
+			selectors["network policy "+o.Name] = &o.Spec.PodSelector
 		case *policyv1.PodDisruptionBudget:
 			selectors["budget "+o.Name] = o.Spec.Selector
 		}

@@ -1,0 +1,28 @@
+{{- if .Values.networkPolicy.enabled -}}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "chord.name" . }}
+  labels: {{ include "chord.labels" . }}
+spec:
+  podSelector:
+    matchLabels: {{ include "chord.labels" . }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {{ include "chord.labels" . }}
+    - from:
+        {{- toYaml .Values.networkPolicy.clients | nindent 8 }}
+      ports:
+        - port: 6379
+        - port: 6479
+        - port: 7400
+        {{- if .Values.sentinel.enabled }}
+        - port: 26379
+        {{- end }}
+    - from:
+        {{- toYaml .Values.networkPolicy.monitors | nindent 8 }}
+      ports:
+        - port: 7402
+{{- end }}

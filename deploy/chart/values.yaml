@@ -1,0 +1,81 @@
+# docs/kubernetes.md explains how to install, scale and upgrade a ring.
+
+# The number of servers: at least 3, or 0 to stop the ring and keep its data. Each key is stored on three of them.
+replicas: 3
+
+# Build the image with deploy/Dockerfile, and push it to your cluster's registry.
+image:
+  repository: chord
+  tag: latest
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# The name of the objects. The default is the name of the release.
+fullnameOverride: ""
+clusterDomain: cluster.local
+
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+  limits: {memory: 1Gi}
+
+# If true, two servers never share a node. If false, the servers are spread evenly over however many nodes there are.
+hardAntiAffinity: true
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+
+# The limit for stopping a pod, not a delay. It must cover the handoff of one server's data when you scale down.
+terminationGracePeriodSeconds: 900
+
+# Kubernetes does not allow changing these after the installation.
+persistentVolume:
+  size: 10Gi
+  storageClass: "" # the cluster's default
+
+# With a password, Redis clients can connect without TLS. Without one, they need TLS and a token.
+auth:
+  password: ""
+  existingSecret: ""
+  existingSecretPasswordKey: redis-password
+
+# The ring secret is the key "secret" of the Secret that is named like the release. Unless that Secret exists, a Job
+# creates it during the installation.
+ringSecret:
+  create: true
+
+# Answer the Redis Sentinel protocol on port 26379.
+sentinel:
+  enabled: false
+redis:
+  masterGroupName: mymaster
+
+service:
+  # Further Services like NAME-redis, under names that applications already use, such as redis-master.
+  aliases: []
+
+networkPolicy:
+  enabled: false
+  # The NetworkPolicy peers that may connect as clients. The default is every pod in the namespace.
+  clients:
+    - podSelector: {}
+  # The peers that may read the metrics. The default is every pod in the cluster.
+  monitors:
+    - namespaceSelector: {}
+
+# These need the Prometheus Operator. Set the labels by which your Prometheus selects the objects.
+metrics:
+  serviceMonitor:
+    enabled: false
+    labels: {}
+  prometheusRule:
+    enabled: false
+    labels: {}
+
+# Settings of chordd, as in its configuration file. For example:
+#
+#   config:
+#     evict: ["17=512MiB"]
+#     allow-flush: true
+#     max-value-bytes: 4194304
+config: {}
