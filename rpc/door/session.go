@@ -37,8 +37,8 @@ type Run struct {
 	// Wait is set by the session if the last command that it consumed is a blocking command. The Server sends Out and
 	// then calls Wait, which may block indefinitely and returns the command's reply.
 	//
-	// The context passed to Wait ends if the client disconnects, or after Server.Stop or Server.Disconnect. The Server then
-	// closes the connection without executing any later commands.
+	// The context passed to Wait ends if the client disconnects, or after Server.Stop or Server.Disconnect. The Server
+	// then closes the connection without executing any later commands.
 	Wait func(ctx context.Context) (reply []byte)
 
 	// OwnTimeout is set by the session if a command has run past the deadline of the Serve call. This can happen to
